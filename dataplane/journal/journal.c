@@ -10,6 +10,9 @@
 /* Writes that are not urgent leave the device room for one that is. */
 #define PATIENT_WRITES_MAX 2
 
+/* From this length on the zeros under a write would take longer than they save its sync. */
+#define LONG_WRITE_BYTES (16u << 10)
+
 #define YIELD_AFTER_NS 20000
 #define YIELD_EVERY_NS 5000
 
@@ -51,6 +54,13 @@ static void take_keeper_error(struct journal *journal) {
     memcpy(journal->text, keeper->text, JOURNAL_TEXT_BYTES);
 }
 
+/* By the writes of the segment that ends. */
+static enum journal_making making_wanted(const struct journal *journal) {
+    uint64_t writes = journal->filling - journal->segment_batch;
+    uint64_t bytes = (journal->block_count - journal->segment_block) * JOURNAL_BLOCK_BYTES;
+    return writes && bytes / writes >= LONG_WRITE_BYTES ? JOURNAL_ALLOCATED : JOURNAL_ZEROED_SLOWLY;
+}
+
 /* Moves to the next segment. 0 when it is not prepared: then the journal waits, or fails when the
  * keeper can't prepare one. */
 static int next_segment(struct journal *journal) {
@@ -61,8 +71,10 @@ static int next_segment(struct journal *journal) {
         take_keeper_error(journal);
         return 0;
     }
+    __atomic_store_n(&keeper->making, making_wanted(journal), __ATOMIC_RELAXED);
     journal->segment = next;
-    journal->block_next = 1;
+    journal->segment_batch = journal->filling;
+    journal->segment_block = journal->block_next = 1;
     __atomic_store_n(&keeper->first_positions[next % JOURNAL_SEGMENTS_MAX], journal->next,
                      __ATOMIC_RELAXED);
     __atomic_store_n(&keeper->in_use, next, __ATOMIC_RELEASE);
@@ -383,8 +395,12 @@ void journal_read_counters(const struct journal *journal, struct journal_counter
     for (size_t i = 0; i < sizeof(*ret_counters) / sizeof(uint64_t); i++)
         to[i] = __atomic_load_n(&from[i], __ATOMIC_RELAXED);
     const struct journal_keeper *keeper = &journal->keeper;
-    ret_counters->segments_prepared = __atomic_load_n(&keeper->prepared_count, __ATOMIC_RELAXED);
-    ret_counters->segments_recycled = __atomic_load_n(&keeper->recycled_count, __ATOMIC_RELAXED);
+    uint64_t made[JOURNAL_MAKINGS];
+    for (int i = 0; i < JOURNAL_MAKINGS; i++)
+        made[i] = __atomic_load_n(&keeper->made_counts[i], __ATOMIC_RELAXED);
+    ret_counters->segments_zeroed = made[JOURNAL_ZEROED] + made[JOURNAL_ZEROED_SLOWLY];
+    ret_counters->segments_allocated = made[JOURNAL_ALLOCATED];
+    ret_counters->segments_recycled = made[JOURNAL_RECYCLED];
     ret_counters->reserved_bytes = (__atomic_load_n(&keeper->prepared, __ATOMIC_RELAXED) -
                                     __atomic_load_n(&keeper->released, __ATOMIC_RELAXED)) *
                                    journal->block_count * JOURNAL_BLOCK_BYTES;

@@ -73,6 +73,7 @@ struct journal_config {
     int create;                       /* 1: make the store if the directory holds none */
     uint64_t segment_bytes;      /* default 64 MiB; 64 KiB .. 1 GiB, multiple of 4096; fixed in a
                                     store: an existing one keeps its own */
+    uint64_t release_bytes;      /* about as much is released at once: its files are used again */
     uint32_t batch_bytes;        /* room of one batch buffer: default 1 MiB, multiple of 4096 */
     uint32_t batch_count;        /* batch buffers: default 8, 3 .. 64 */
     uint32_t writes_max;         /* batches in flight: default 4, 1 .. batch_count - 1 */
@@ -179,7 +180,7 @@ struct journal_counters {
     uint64_t records, record_bytes; /* appended */
     uint64_t writes, written_bytes; /* completed, with headers and padding */
     uint64_t full;                  /* appends that returned FULL */
-    uint64_t segments_prepared, segments_recycled;
+    uint64_t segments_zeroed, segments_allocated, segments_recycled; /* how they were made */
     uint64_t retained_bytes; /* now: of kept segments, as used (log_bytes) */
     uint64_t reserved_bytes; /* now: of all segment files */
     uint64_t recovered_records, recovered_bytes, cut_bytes; /* at open */

@@ -5,6 +5,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdarg.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include <unistd.h>
 
 #define ZERO_BYTES (1u << 20)
+#define ZERO_SLOWLY_BYTES (256u << 10)
 #define LOCK_TRIES 1000 /* of 10 ms, for a dead process's last writes */
 
 int journal_say(char text[JOURNAL_TEXT_BYTES], int error, const char *path, const char *format,
@@ -349,26 +351,39 @@ static int take_spare(struct journal_dir *dir, const char *name) {
     return taken;
 }
 
-/* Writes `bytes` bytes of zeros and the header on top; a spare gets the header only: its old blocks
- * are void, for their checksums are seeded by the old number. */
-static int fill_segment(struct journal_dir *dir, int fd, uint64_t segment, int recycled) {
+/* Returns 0 or an errno. */
+static int write_zeros(int fd, const uint8_t *zeros, uint64_t size_bytes, bool slowly) {
+    const uint64_t piece_bytes = slowly ? ZERO_SLOWLY_BYTES : ZERO_BYTES;
+    for (uint64_t at = 0; at < size_bytes;) {
+        uint64_t left = size_bytes - at;
+        ssize_t length = pwrite(fd, zeros, left < piece_bytes ? left : piece_bytes, (off_t)at);
+        if (length <= 0)
+            return length ? errno : ENOSPC;
+        if (slowly && fdatasync(fd))
+            return errno;
+        at += (uint64_t)length;
+    }
+    return 0;
+}
+
+/* Gives it its size and its header. A spare gets the header only: its old blocks are void, for their
+ * checksums are seeded by the old number. */
+static int fill_segment(struct journal_dir *dir, int fd, uint64_t segment,
+                        enum journal_making *making) {
     uint8_t *zeros = aligned_alloc(JOURNAL_BLOCK_BYTES, ZERO_BYTES);
     uint64_t size_bytes = dir->store.segment_bytes;
     int number = zeros ? 0 : ENOMEM;
-    /* Room in one piece where the file system can; the zeros take it in any case. (posix_fallocate
+    /* Room in one piece where the file system can; elsewhere the zeros take it. (posix_fallocate
      * would write single bytes then, which O_DIRECT refuses.) */
-    if (!number && !recycled && fallocate(fd, 0, 0, (off_t)size_bytes) &&
-        (errno == ENOSPC || errno == EDQUOT || errno == EFBIG || errno == EIO))
-        number = errno;
-    if (!number)
+    if (!number && *making != JOURNAL_RECYCLED && fallocate(fd, 0, 0, (off_t)size_bytes)) {
+        if (errno == ENOSPC || errno == EDQUOT || errno == EFBIG || errno == EIO)
+            number = errno;
+        else if (*making == JOURNAL_ALLOCATED)
+            *making = JOURNAL_ZEROED;
+    }
+    if (!number && (*making == JOURNAL_ZEROED || *making == JOURNAL_ZEROED_SLOWLY)) {
         memset(zeros, 0, ZERO_BYTES);
-    for (uint64_t at = 0; !number && !recycled && at < size_bytes;) {
-        uint64_t left = size_bytes - at;
-        ssize_t length = pwrite(fd, zeros, left < ZERO_BYTES ? left : ZERO_BYTES, (off_t)at);
-        if (length <= 0)
-            number = length ? errno : ENOSPC;
-        else
-            at += (uint64_t)length;
+        number = write_zeros(fd, zeros, size_bytes, *making == JOURNAL_ZEROED_SLOWLY);
     }
     if (!number) {
         journal_segment_header_set((struct journal_segment_header *)zeros,
@@ -381,13 +396,14 @@ static int fill_segment(struct journal_dir *dir, int fd, uint64_t segment, int r
     return number;
 }
 
-int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, int *ret_fd, int *ret_recycled,
-                        char text[JOURNAL_TEXT_BYTES]) {
+int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, enum journal_making *making,
+                        int *ret_fd, char text[JOURNAL_TEXT_BYTES]) {
     char name[32], half[40];
     journal_segment_name(name, segment);
     snprintf(half, sizeof(half), "%s.new", name);
     int number = journal_fault(dir->faults, JOURNAL_OP_PREPARE, segment, 0);
     int recycled = !number && dir->spare_count > 0 && take_spare(dir, half);
+    enum journal_making made = recycled ? JOURNAL_RECYCLED : *making;
     if (recycled)
         dir->spare_count--;
     int fd = number ? -1 : open_data(dir, half, O_RDWR | (recycled ? 0 : O_CREAT | O_TRUNC));
@@ -396,7 +412,7 @@ int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, int *ret_fd, 
     if (!number && flock(fd, LOCK_EX | LOCK_NB))
         number = errno;
     if (!number)
-        number = fill_segment(dir, fd, segment, recycled);
+        number = fill_segment(dir, fd, segment, &made);
     if (!number && (renameat(dir->fd, half, dir->fd, name) || sync_names(dir)))
         number = errno;
     if (number) {
@@ -404,7 +420,7 @@ int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, int *ret_fd, 
             close(fd);
         unlinkat(dir->fd, half, 0);
         if (refuses_direct(dir, number))
-            return journal_dir_prepare(dir, segment, ret_fd, ret_recycled, text);
+            return journal_dir_prepare(dir, segment, making, ret_fd, text);
         if (number == ENOSPC || number == EDQUOT)
             return journal_say(text, MRN_ERR_IO, dir->path,
                                "disk full: no room for %s (%" PRIu64
@@ -414,7 +430,7 @@ int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, int *ret_fd, 
         return say_errno(dir, text, "make", name);
     }
     *ret_fd = fd;
-    *ret_recycled = recycled;
+    *making = made;
     return 0;
 }
 
@@ -422,7 +438,7 @@ int journal_dir_retire(struct journal_dir *dir, uint64_t segment, char text[JOUR
     char name[32], spare[32];
     journal_segment_name(name, segment);
     snprintf(spare, sizeof(spare), "spare-%016" PRIx64, segment);
-    int keep = dir->spare_count < JOURNAL_SPARES_MAX;
+    int keep = dir->spare_count < dir->spares_max;
     if (keep ? renameat(dir->fd, name, dir->fd, spare) : unlinkat(dir->fd, name, 0))
         return say_errno(dir, text, "release", name);
     dir->spare_count += (uint32_t)keep;

@@ -18,8 +18,6 @@
 #include "dataplane/journal/journal_faults.h"
 #include "dataplane/journal/journal_format.h"
 
-#define JOURNAL_SPARES_MAX 2
-
 struct journal_dir {
     const char *path; /* the caller's */
     const struct journal_faults *faults;
@@ -28,7 +26,7 @@ struct journal_dir {
     int writable;
     int from_disk;      /* what is read must come from the disk, not from the kernel's cache */
     int buffered_errno; /* why O_DIRECT is not used; 0: it is */
-    uint32_t spare_count;
+    uint32_t spare_count, spares_max;
 };
 
 /* Writes "journal PATH: " and the formatted rest to `text`; returns `error`. */
@@ -65,9 +63,21 @@ int journal_dir_clean(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]);
 int journal_dir_segment(struct journal_dir *dir, uint64_t segment, int *ret_fd,
                         char text[JOURNAL_TEXT_BYTES]);
 
-/* Makes segment `segment`, zeroed or from a spare, durable under its name. Not yet in the store. */
-int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, int *ret_fd, int *ret_recycled,
-                        char text[JOURNAL_TEXT_BYTES]);
+/* How a segment is made. The first write into a block that is only allocated changes the file
+ * system's own records, too, and its sync takes longer. Zeros spare it that, and double what the
+ * device has to take. */
+enum journal_making {
+    JOURNAL_ZEROED,        /* as fast as it goes: nobody else writes */
+    JOURNAL_ZEROED_SLOWLY, /* piece by piece, so that a sync of records waits for one at most */
+    JOURNAL_ALLOCATED,     /* without zeros, where the file system can */
+    JOURNAL_RECYCLED,      /* of a spare */
+    JOURNAL_MAKINGS
+};
+
+/* Makes segment `segment`, durable under its name: of a spare if there is one, else as *making says.
+ * That tells afterwards how it was made. Not yet in the store. */
+int journal_dir_prepare(struct journal_dir *dir, uint64_t segment, enum journal_making *making,
+                        int *ret_fd, char text[JOURNAL_TEXT_BYTES]);
 
 /* Makes a spare of a segment that the store no longer lists, or deletes it. */
 int journal_dir_retire(struct journal_dir *dir, uint64_t segment, char text[JOURNAL_TEXT_BYTES]);

@@ -65,8 +65,9 @@ static void keeper_prepare(struct journal_keeper *keeper) {
     char text[JOURNAL_TEXT_BYTES];
     struct journal_store_slot *store = &keeper->dir.store;
     while (keeper->prepared <= load(&keeper->in_use) + JOURNAL_AHEAD) {
-        int fd, recycled;
-        int error = journal_dir_prepare(&keeper->dir, keeper->prepared, &fd, &recycled, text);
+        enum journal_making making = __atomic_load_n(&keeper->making, __ATOMIC_RELAXED);
+        int fd;
+        int error = journal_dir_prepare(&keeper->dir, keeper->prepared, &making, &fd, text);
         if (error) {
             keeper_fail(keeper, error, JOURNAL_KEEPER_SHORT, text);
             return;
@@ -79,7 +80,7 @@ static void keeper_prepare(struct journal_keeper *keeper) {
             keeper_fail(keeper, error, JOURNAL_KEEPER_FAILED, text);
             return;
         }
-        uint64_t *count = recycled ? &keeper->recycled_count : &keeper->prepared_count;
+        uint64_t *count = &keeper->made_counts[making];
         __atomic_store_n(count, *count + 1, __ATOMIC_RELAXED);
         __atomic_store_n(&keeper->prepared, keeper->prepared + 1, __ATOMIC_RELEASE);
     }

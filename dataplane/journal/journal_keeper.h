@@ -32,13 +32,14 @@ struct journal_keeper {
     uint64_t stable;                                /* position */
     uint64_t first_positions[JOURNAL_SEGMENTS_MAX]; /* by segment modulo; of segments <= in_use */
     uint32_t level;                                 /* store.version is to be it, or more */
+    enum journal_making making; /* of the next segments, unless there are spares */
     int stop;
     /* the keeper's */
     uint32_t level_saved; /* as the store file says */
     uint64_t prepared;    /* segments below it may be used */
     int fds[JOURNAL_FDS]; /* by segment modulo; -1: closed */
     int state;            /* enum journal_keeper_state */
-    uint64_t prepared_count, recycled_count;
+    uint64_t made_counts[JOURNAL_MAKINGS];
     char text[JOURNAL_TEXT_BYTES]; /* set before state is */
     int error;
     uint64_t closed; /* descriptors below it are closed */

@@ -12,6 +12,7 @@
 #include "dataplane/journal/journal_recover.h"
 #include "dataplane/journal/journal_state.h"
 
+#define SPARES_LEAST 2
 #define SYNC_SEGMENTS JOURNAL_WRITES_MAX /* as many as could have writes under way at a crash */
 
 static void set_defaults(struct journal_config *config) {
@@ -79,7 +80,10 @@ static int open_store(struct journal *journal, char *text) {
                             "was written under configuration %016" PRIx64
                             ", this node runs under %016" PRIx64,
                             mine->configuration_id, config->identity.configuration_id);
-    return error ? error : journal_dir_clean(dir, text);
+    if (error)
+        return error;
+    dir->spares_max = SPARES_LEAST + (uint32_t)(config->release_bytes / dir->store.segment_bytes);
+    return journal_dir_clean(dir, text);
 }
 
 static void enter_segment(void *context, uint64_t segment, uint64_t first_position) {
@@ -147,7 +151,7 @@ static int go_on(struct journal *journal, const struct journal_scan *scan,
     journal->next = journal->stable = journal->marked = scan->next;
     journal->segment_begin = store->segment_begin;
     journal->segment = end->segment;
-    journal->block_next = end->block;
+    journal->segment_block = journal->block_next = end->block;
     journal->block_count = store->segment_bytes / JOURNAL_BLOCK_BYTES;
     keeper->in_use = keeper->written = keeper->closed = end->segment;
     keeper->released = store->segment_begin;

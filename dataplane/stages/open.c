@@ -322,6 +322,7 @@ static int open_storage(void *context) {
         return 0;
     struct storage_config config = {
         .retain_bytes = g->retain_bytes,
+        .snapshot_bytes = g->snapshot_bytes,
         .data_dir = g->data_dir,
         .identity = {.incarnation = (uint64_t)randombytes_random() << 32 | randombytes_random() | 1,
                      .configuration_id = identity->configuration_id},

@@ -230,6 +230,7 @@ int storage_replay(struct storage *s, const struct storage_replay *replay, char 
                                     .identity = s->config.identity,
                                     .create = 1,
                                     .segment_bytes = s->config.segment_bytes,
+                                    .release_bytes = s->config.snapshot_bytes,
                                     .body_sync_delay_ns = s->config.body_sync_delay_ns};
     s->replay = replay;
     replay_plan_begins(s->plan, replay->snapshot_seq);

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -236,6 +237,70 @@ static void recycles_what_is_released(void **state) {
     assert_int_equal(report.next, next + 150);
     /* What a file used again holds behind the end is no torn write. */
     assert_non_null(strstr(store->text, "torn tail: none"));
+}
+
+/* When the keeper has made all that lie ahead. */
+static struct journal_counters counters_at_rest(const struct test_store *store) {
+    struct journal_counters counters;
+    uint64_t size_bytes = store->config.segment_bytes;
+    uint64_t wanted = (journal_offset_bytes(store->journal, UINT64_MAX) - 1) / size_bytes + 3;
+    for (uint32_t i = 0; i < 6000; i++, usleep(10000)) {
+        journal_read_counters(store->journal, &counters);
+        if (counters.segments_zeroed + counters.segments_allocated + counters.segments_recycled >=
+            wanted)
+            return counters;
+    }
+    fail();
+    return counters;
+}
+
+static void append_one_by_one(struct test_store *store, uint32_t segments) {
+    uint64_t end =
+        journal_offset_bytes(store->journal, UINT64_MAX) + segments * store->config.segment_bytes;
+    while (journal_offset_bytes(store->journal, UINT64_MAX) < end)
+        test_append_stable(store, 1);
+}
+
+static bool allocates(const struct test_store *store) {
+    int fd = open(store->directory, O_TMPFILE | O_WRONLY, 0600);
+    bool done = fd >= 0 && fallocate(fd, 0, 0, 4096) == 0;
+    if (fd >= 0)
+        close(fd);
+    return done;
+}
+
+static void zeroes_segments_for_short_writes_only(void **state) {
+    struct test_store *store = *state;
+    if (!allocates(store))
+        skip();
+    store->config.body_sync_delay_ns = UINT64_MAX; /* writes are as long as they can be */
+    assert_int_equal(test_open(store), 0);
+    append_one_by_one(store, 3);
+    assert_int_equal(counters_at_rest(store).segments_allocated, 0);
+    test_append_stable(store, 600);
+    uint64_t allocated = counters_at_rest(store).segments_allocated;
+    assert_true(allocated >= 4);
+    append_one_by_one(store, 2);
+    struct journal_counters before = counters_at_rest(store);
+    append_one_by_one(store, 2);
+    struct journal_counters after = counters_at_rest(store);
+    assert_int_equal(after.segments_allocated, before.segments_allocated);
+    assert_true(after.segments_zeroed > before.segments_zeroed);
+    uint64_t next = journal_next(store->journal);
+    test_close(store);
+    assert_int_equal(test_open(store), 0);
+    assert_int_equal(store->replayed, next);
+}
+
+static void keeps_the_files_of_one_release(void **state) {
+    struct test_store *store = *state;
+    store->config.release_bytes = 5 * store->config.segment_bytes;
+    assert_int_equal(test_open(store), 0);
+    append_one_by_one(store, 10);
+    (void)counters_at_rest(store);
+    journal_release(store->journal, journal_next(store->journal));
+    test_close(store);
+    assert_int_equal(count_files(store, "spare"), 7);
 }
 
 static int find_promise(void *context, enum journal_kind kind, uint64_t position,
@@ -480,6 +545,8 @@ int main(void) {
         cmocka_unit_test_setup_teardown(waits_for_company_unless_urgent, setup, teardown),
         cmocka_unit_test_setup_teardown(pushes_back_when_full, setup, teardown),
         cmocka_unit_test_setup_teardown(recycles_what_is_released, setup, teardown),
+        cmocka_unit_test_setup_teardown(zeroes_segments_for_short_writes_only, setup, teardown),
+        cmocka_unit_test_setup_teardown(keeps_the_files_of_one_release, setup, teardown),
         cmocka_unit_test_setup_teardown(never_releases_the_promise, setup, teardown),
         cmocka_unit_test_setup_teardown(says_what_records_take_on_disk, setup, teardown),
         cmocka_unit_test_setup_teardown(fails_for_good_on_a_write_error, setup, teardown),
