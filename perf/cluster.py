@@ -61,7 +61,8 @@ class Bench(Guests, c.Cluster):
             if peer != own:
                 peers.append(f"10.99.0.{peer + 1}={self.workdir}/{what}-{low}-{high}.sock{':server' if own == low else ''}")
         fabric = "virtio_user" if self.fabric == "vhost" else self.fabric
-        return {"fabric": fabric, "links": ",".join(peers), "address": f"10.99.0.{own + 1}/24"}
+        return {"fabric": fabric, "links": ",".join(peers), "address": f"10.99.0.{own + 1}/24",
+                **({"mtu-bytes": MTU} if fabric == "memif" else {})}
 
     def _node(self, index, keys):
         keys = {"publish-tick-us": 1000000, **keys}  # etcd shares the cores: as shared-cores.conf has it

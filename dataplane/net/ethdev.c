@@ -394,11 +394,8 @@ static struct net_port *headers(struct net *net, uint16_t source_port, struct ne
         p->mbuf->l3_len = sizeof *ip;
         p->mbuf->ol_flags |= RTE_MBUF_F_TX_IPV4 | RTE_MBUF_F_TX_IP_CKSUM | RTE_MBUF_F_TX_UDP_CKSUM;
         udp->dgram_cksum = rte_ipv4_phdr_cksum(ip, p->mbuf->ol_flags);
-    } else {
+    } else /* UDP's stays 0, which is none (RFC 768): the payload has a better one of its own */
         ip->hdr_checksum = rte_ipv4_cksum(ip);
-        if (!port->peer_ipv4) /* to one peer it goes through memory; 0: none (RFC 768) */
-            udp->dgram_cksum = rte_ipv4_udptcp_cksum(ip, udp);
-    }
     return port;
 }
 

@@ -19,6 +19,8 @@
 #define NET_ARP_COUNT 64
 #define NET_TX_WAITING 512        /* packets for a port whose ring is full */
 #define NET_LCORES_RING_COUNT 512 /* packets on the way to or from another lcore */
+/* Of a packet of NET_MTU_LONGEST_BYTES with what the kernel puts before it. */
+#define NET_LONG_FRAME_BYTES 9216
 #define NET_VDEV_BYTES (NET_DEVICE_BYTES + 128)
 
 struct net_arp {

@@ -10,8 +10,6 @@
 #define PACKETS_DEFAULT 1024
 #define QUEUE_DEFAULT 512
 #define SLACK_MB 24
-#define LONG_BYTES \
-    9216 /* of a packet of NET_MTU_LONGEST_BYTES with what the kernel puts before it */
 #define LONG_IN_BLOCK 28 /* they fill 63 pages */
 
 void net_text(char *text, const char *format, ...) {
@@ -131,7 +129,7 @@ struct net_packet_ring net_packet_ring(const struct net_config *c) {
     if (net_links_mtu(c) <= NET_MTU_BYTES)
         return (struct net_packet_ring){2048, 65536, count};
     uint32_t blocks = count / LONG_IN_BLOCK;
-    return (struct net_packet_ring){LONG_BYTES, LONG_BYTES * LONG_IN_BLOCK,
+    return (struct net_packet_ring){NET_LONG_FRAME_BYTES, NET_LONG_FRAME_BYTES * LONG_IN_BLOCK,
                                     (blocks ? blocks : 1) * LONG_IN_BLOCK};
 }
 
@@ -147,7 +145,7 @@ void net_memory_plan(const struct net_config *c, struct net_memory *m) {
                     c->endpoint_count * (2 * NET_BURST_COUNT + NET_FIFO_COUNT);
     m->rings_bytes = (uint64_t)foreign * 2 * NET_LCORES_RING_COUNT * sizeof(struct net_packet);
     m->data_bytes = net_links_mtu(c) <= NET_MTU_BYTES ? RTE_MBUF_DEFAULT_BUF_SIZE
-                                                      : LONG_BYTES + RTE_PKTMBUF_HEADROOM;
+                                                      : NET_LONG_FRAME_BYTES + RTE_PKTMBUF_HEADROOM;
     m->mbuf_bytes = m->data_bytes + (uint32_t)sizeof(struct rte_mbuf) + 64 + 128;
     m->pool_bytes =
         (uint64_t)m->mbuf_count * m->mbuf_bytes * 2 /* one in each page under --no-huge */;

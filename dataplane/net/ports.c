@@ -117,10 +117,13 @@ int net_ports_arguments(const struct net_config *c, char text[][NET_VDEV_BYTES],
         case NET_FABRIC_AF_XDP:
             snprintf(at, NET_VDEV_BYTES, "--vdev=%s,iface=%s", name, p->device);
             break;
+        /* Long buffers, whatever our MTU is: a peer may still take us for the process before. A packet
+         * that takes two of them leaves the ring unreadable (DPDK 22.11). */
         case NET_FABRIC_MEMIF:
             snprintf(at, NET_VDEV_BYTES,
-                     "--vdev=%s,role=%s,id=0,socket=%s,socket-abstract=no,bsize=2048,rsize=%u",
-                     name, p->server ? "server" : "client", p->device, log2 < 14 ? log2 : 14);
+                     "--vdev=%s,role=%s,id=0,socket=%s,socket-abstract=no,bsize=%d,rsize=%u", name,
+                     p->server ? "server" : "client", p->device, NET_LONG_FRAME_BYTES,
+                     log2 < 14 ? log2 : 14);
             break;
         case NET_FABRIC_VIRTIO_USER:
         case NET_FABRIC_VHOST:
@@ -209,7 +212,7 @@ static int read_mtu(struct net *net, const struct net_port *p, const char *devic
     if (net_on_kernel_interface(net)) {
         if (net_interface_ask(device, SIOCGIFMTU, &ask) && ask.ifr_mtu < mtu)
             mtu = (uint16_t)ask.ifr_mtu;
-    } else if (net->config.fabric != NET_FABRIC_RING) /* that hands on whole buffers */
+    } else if (!net_takes_long_packets(net->config.fabric)) /* else its buffers say it */
         (void)rte_eth_dev_get_mtu(p->id, &mtu);
     if (mtu < NET_MTU_LEAST_BYTES) {
         net_text(ret_error,

@@ -106,14 +106,14 @@ def ring(workdir):
         show("ring, one thread", values(output), {"held": values(output)["held"]})
 
 
-def over_sockets(workdir, name, server_fabric, client_fabric):
+def over_sockets(workdir, name, server_fabric, client_fabric, *both):
     directory = workdir / name
     with Row(directory) as row:
         link = directory / "link.sock"
         server = row.server("--fabric", server_fabric, "--device", link, "--server", "--own", "10.0.0.1",
-                            "--peer", "10.0.0.2:3000")
+                            "--peer", "10.0.0.2:3000", *both)
         client = row.client("--fabric", client_fabric, "--device", link, "--own", "10.0.0.2",
-                            "--peer", "10.0.0.1:3000", "--seconds", 120)
+                            "--peer", "10.0.0.1:3000", "--seconds", 120, *both)
         show(name, client, row.end(server))
 
 
@@ -231,6 +231,7 @@ def main():
     if os.geteuid() == 0:
         rows.update({
             "memif": lambda workdir: over_sockets(workdir, "memif", "memif", "memif"),
+            "memif-long": lambda workdir: over_sockets(workdir, "memif-long", "memif", "memif", "--mtu", 9000),
             "again": memif_again,
             "vhost": lambda workdir: over_sockets(workdir, "vhost", "vhost", "virtio_user"),
             "af_packet": af_packet,

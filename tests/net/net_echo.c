@@ -27,6 +27,7 @@
 #define SAMPLES 1000000
 
 static volatile sig_atomic_t ended;
+static uint32_t longest_bytes = NET_PAYLOAD_MAX_BYTES;
 
 struct options {
     struct net_config net;
@@ -51,7 +52,7 @@ static uint64_t clock_ns(void) {
 }
 
 static uint32_t length_of(uint32_t sequence) {
-    return 16 + sequence * 97 % (NET_PAYLOAD_MAX_BYTES - 16 + 1);
+    return 16 + sequence * 97 % (longest_bytes - 16 + 1);
 }
 
 static uint8_t byte_of(uint32_t sequence, uint32_t at) {
@@ -274,7 +275,8 @@ static void read_options(int argc, char **argv, struct options *o) {
         {"fabric", 1, NULL, 'f'},  {"device", 1, NULL, 'd'},   {"own", 1, NULL, 'o'},
         {"peer", 1, NULL, 'p'},    {"server", 0, NULL, 's'},   {"count", 1, NULL, 'n'},
         {"prefix", 1, NULL, 'b'},  {"next-hop", 1, NULL, 'g'}, {"port", 1, NULL, 'u'},
-        {"seconds", 1, NULL, 't'}, {"adaptive", 0, NULL, 'a'}, {NULL, 0, NULL, 0}};
+        {"seconds", 1, NULL, 't'}, {"adaptive", 0, NULL, 'a'}, {"mtu", 1, NULL, 'm'},
+        {NULL, 0, NULL, 0}};
     struct net_config *c = &o->net;
     int key;
     while ((key = getopt_long(argc, argv, "", known, NULL)) != -1) {
@@ -295,6 +297,10 @@ static void read_options(int argc, char **argv, struct options *o) {
         case 'g': c->gateway_ipv4 = address(optarg).ipv4; break;
         case 'u': c->endpoints[0].udp_port = (uint16_t)strtoul(optarg, NULL, 10); break;
         case 't': o->seconds_max = (uint32_t)strtoul(optarg, NULL, 10); break;
+        case 'm':
+            c->mtu_bytes = (uint16_t)strtoul(optarg, NULL, 10);
+            longest_bytes = c->mtu_bytes - 28u;
+            break;
         case 'a': o->adaptive = true; break;
         default: exit(2);
         }

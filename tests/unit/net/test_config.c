@@ -58,7 +58,7 @@ static void refuses_with_a_sentence(void **state) {
     c = linked(NET_FABRIC_RING);
     c.endpoint_count = 0;
     refused(&c, "endpoints");
-    c = linked(NET_FABRIC_MEMIF);
+    c = linked(NET_FABRIC_VHOST);
     c.mtu_bytes = 1501;
     refused(&c, "mtu");
     c = linked(NET_FABRIC_RING);

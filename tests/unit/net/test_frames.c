@@ -392,8 +392,7 @@ static void sends_right_frames(void **state) {
         assert_int_equal(get16(udp + 2), 4000);
         assert_int_equal(get16(udp + 4), UDP + n);
         assert_int_equal(sum(ip, IP, 0), 0xffff);
-        uint32_t pseudo = sum(ip + 12, 8, 17 + UDP + n);
-        assert_int_equal(sum(udp, UDP + n, pseudo), 0xffff);
+        assert_int_equal(get16(udp + 6), 0); /* no checksum: the payload has one */
         for (uint32_t k = 0; k < n; k++)
             assert_int_equal(udp[UDP + k], (uint8_t)(k * 11 + 1));
     }
