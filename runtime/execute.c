@@ -1,11 +1,14 @@
 /* Executes an epoch: controls, then each transaction to its end. */
 #include <string.h>
 
+#include "common/cache.h"
 #include "runtime/internal.h"
 #include "runtime/tasks/tasks.h"
 
 /* Rows that move to another layout after an epoch, and after one without transactions. */
 enum { ROWS_MOVED = 64, ROWS_MOVED_IDLE = 1000 };
+
+enum { BODIES_AHEAD = 2 }; /* a body is fetched into the cache so many before its turn */
 
 /* One transaction's bodies put together. */
 struct request {
@@ -302,6 +305,9 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
         struct request request;
         if (wire_tx_offset(id) != record->executed)
             return MRN_ERR_MISMATCH;
+        if (count - done > BODIES_AHEAD)
+            cache_fetch(bodies[done + BODIES_AHEAD].bytes,
+                        bodies[done + BODIES_AHEAD].length_bytes);
         request_make(runtime, &bodies[done], count - done, &request);
         if (request.malformed == NULL && request.header.low_water > record->low_water)
             runtime_results_low_water(runtime, range_offset, request.header.low_water);

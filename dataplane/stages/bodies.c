@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
+#include "common/cache.h"
 #include <maroon/error.h>
 
 #define PAGE_BYTES 4096
@@ -64,15 +65,13 @@ void stage_bodies_close(struct bodies *b) {
 
 #define AHEAD 4 /* a slot is fetched so many bodies before it is filled */
 
-uint32_t stage_bodies_next(struct bodies *b) {
+uint32_t stage_bodies_next(struct bodies *b, uint32_t length_bytes) {
     assert(b->free_count);
     uint32_t slot = b->free[--b->free_count];
     b->is_free[slot] = 0;
-    if (b->free_count > AHEAD) { /* most bodies reach into the second line of the cache */
-        const struct body *later = &b->slots[b->free[b->free_count - AHEAD]];
-        __builtin_prefetch(later, 1);
-        __builtin_prefetch((const uint8_t *)later + 64, 1);
-    }
+    if (b->free_count > AHEAD) /* bodies that follow each other are mostly alike */
+        cache_fetch(&b->slots[b->free[b->free_count - AHEAD]],
+                    offsetof(struct body, bytes) + length_bytes);
     return slot;
 }
 
@@ -89,7 +88,7 @@ uint32_t stage_bodies_take(struct bodies *b, uint64_t id, const void *bytes,
                            uint32_t length_bytes) {
     if (!b->free_count)
         return BODIES_SLOT_NONE;
-    uint32_t slot = stage_bodies_next(b);
+    uint32_t slot = stage_bodies_next(b, length_bytes);
     stage_bodies_fill(b, slot, id, bytes, length_bytes);
     return slot;
 }

@@ -19,7 +19,7 @@
 #define BODIES_NO_POSITION UINT64_MAX
 
 struct body {
-    uint64_t id;
+    _Alignas(64) uint64_t id; /* a short one takes one line of the cache */
     uint32_t length_bytes;
     uint8_t bytes[WIRE_BODY_MAX_BYTES];
 };
@@ -40,8 +40,8 @@ void stage_warm(void *memory, size_t bytes);
 int stage_bodies_open(struct bodies *bodies, uint32_t count);
 void stage_bodies_close(struct bodies *bodies);
 
-/* A free slot, now the caller's. There has to be one. */
-uint32_t stage_bodies_next(struct bodies *bodies);
+/* A free slot, now the caller's, for a body of about this length (0: not known). There has to be one. */
+uint32_t stage_bodies_next(struct bodies *bodies, uint32_t length_bytes);
 
 /* Copies a body into a slot that is the caller's already. */
 void stage_bodies_fill(struct bodies *bodies, uint32_t slot, uint64_t id, const void *bytes,

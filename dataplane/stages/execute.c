@@ -261,7 +261,6 @@ static void finish_epoch(struct stage *s) {
 static void collect_bodies(struct stage *s, const struct delivery *d) {
     for (uint32_t i = 0; i < d->count; i++) {
         const struct body *body = stage_bodies_at(&s->bodies, d->bodies[i].slot, d->bodies[i].id);
-        __builtin_prefetch(body->bytes + 64); /* its begin has just been read */
         s->execute.bodies[i] = (struct runtime_body){body->id, body->bytes, body->length_bytes};
     }
 }

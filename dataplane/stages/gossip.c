@@ -370,14 +370,14 @@ static void hand_out_slots(struct stage *s) {
         return;
     uint32_t fetch = s->fetch.worker == s->gossip.worker ? 0 : queue_room(&s->fetch_slots);
     for (; fetch && b->free_count; fetch--) {
-        uint32_t slot = stage_bodies_next(b);
+        uint32_t slot = stage_bodies_next(b, 0);
         (void)queue_put(&s->fetch_slots, &slot);
     }
     for (uint32_t i = 0; i < s->ingress_count; i++) {
         struct ingress *in = &s->ingress[i];
         uint32_t room = in->worker == s->gossip.worker ? 0 : queue_room(&in->free_slots);
         for (; room && b->free_count; room--) {
-            uint32_t slot = stage_bodies_next(b);
+            uint32_t slot = stage_bodies_next(b, 0);
             (void)queue_put(&in->free_slots, &slot);
         }
     }

@@ -86,9 +86,10 @@ static void tell_failed(struct stage *s) {
 /* Slots come ready from gossip, some at a time; who shares its thread takes them where they lie:
  * the last one given back, which is still in the cache. */
 static uint32_t free_slot(struct stage *s, const struct worker *worker, struct queue *slots,
-                          uint32_t *ready, uint32_t *ready_count) {
+                          uint32_t *ready, uint32_t *ready_count, uint32_t length_bytes) {
     if (worker == s->gossip.worker)
-        return s->bodies.free_count ? stage_bodies_next(&s->bodies) : BODIES_SLOT_NONE;
+        return s->bodies.free_count ? stage_bodies_next(&s->bodies, length_bytes)
+                                    : BODIES_SLOT_NONE;
     if (!*ready_count)
         *ready_count = queue_take(slots, ready, 32);
     return *ready_count ? ready[--*ready_count] : BODIES_SLOT_NONE;
@@ -113,7 +114,7 @@ bool stage_take_body(struct stage *s, const struct worker *worker, struct port *
     uint32_t length = frame->length_bytes - (uint32_t)head_bytes;
     uint32_t slot = atomic_load_explicit(&s->pressed, memory_order_relaxed)
                         ? BODIES_SLOT_NONE
-                        : free_slot(s, worker, slots, ready, ready_count);
+                        : free_slot(s, worker, slots, ready, ready_count, length);
     if (slot == BODIES_SLOT_NONE) {
         port_drop(port, WIRE_DROP_BODY_POOL);
         return false;
