@@ -85,7 +85,7 @@ def callgrind(probe, measurement, measured, options, out):
                measurement] + [f"--{key}={value}" for key, value in options.items()]
     # Which of several variants of a libc function is chosen depends on the processor.
     environment = {**os.environ, "GLIBC_TUNABLES": "glibc.cpu.hwcaps=-AVX512F,-AVX512VL,-ERMS,-FSRM"}
-    done = subprocess.run(command, capture_output=True, text=True, env=environment, preexec_fn=limit if "key0" in options else None)
+    done = subprocess.run(command, capture_output=True, text=True, env=environment, preexec_fn=limit)
     if done.returncode != 0:
         sys.exit(f"{measurement}: status {done.returncode}: {done.stderr.strip()}")
     return functions_of(out)

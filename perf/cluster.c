@@ -42,6 +42,9 @@ static void tell_key(struct perf_cluster *c) {
                                     .node = c->key_revision ? c->key_node : MAILBOX_NODE_NONE,
                                     .ours = c->key_revision && c->key_node == i};
         (void)mailbox_send_down(c->nodes[i].mailbox, &down);
+        /* as a cluster does that is founded today */
+        down = (struct mailbox_down){.kind = MAILBOX_DOWN_LEVEL, .revision = wire_level_newest};
+        (void)mailbox_send_down(c->nodes[i].mailbox, &down);
     }
 }
 
@@ -282,6 +285,12 @@ bool perf_cluster_ready(const struct perf_cluster *c, uint64_t now_us) {
     for (uint32_t i = 0; i < c->config.gateway_count; i++)
         if (!perf_client_ready(c->clients[i], now_us))
             return false;
+    for (uint32_t i = 0; i < c->config.node_count; i++) {
+        struct mailbox_facts facts;
+        mailbox_facts_read(mailbox_status(c->nodes[i].mailbox), &facts);
+        if (facts.level != wire_level_newest)
+            return false;
+    }
     return true;
 }
 
