@@ -157,6 +157,10 @@ struct wire_hello {
 /* A call of the system's own: set by gateways for what they do themselves, never for clients. From
  * level 5 on; before, it is refused. */
 #define WIRE_BODY_SYSTEM 2
+/* Its digest is made the way that is faster for long bodies (wire_digest.h); in any part. From
+ * WIRE_FOLDED_LEVEL on; before, it is refused. */
+#define WIRE_BODY_FOLDED 4
+#define WIRE_FOLDED_LEVEL 7
 
 /* In place of a result's code (enum mrn_code), from level 5 on: a durable call has begun, and waits.
  * The bytes are its id, 8 of them, little-endian. Its end is a result of that id. */
@@ -191,6 +195,8 @@ struct wire_body { /* then the body's bytes */
     uint64_t owner; /* of the range, under which the sender holds it; 0: it does not know */
 };
 
+/* To a gateway: the step to WIRE_FOLDED_LEVEL is executed. */
+#define WIRE_VECTOR_FOLDS 1
 struct wire_vector { /* then `count` entries */
     uint64_t commit_seq;
     uint64_t exec_seq;

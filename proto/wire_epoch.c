@@ -9,7 +9,7 @@ enum wire_drop wire_body_check(const void *body, size_t length_bytes) {
     if (length_bytes < sizeof header || length_bytes > WIRE_BODY_MAX_BYTES)
         return WIRE_DROP_FRAME_LENGTH;
     memcpy(&header, body, sizeof header);
-    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM) ||
+    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED) ||
         header.low_water > WIRE_RANGE_OFFSETS)
         return WIRE_DROP_FRAME_VALUE;
     if (header.flags & WIRE_BODY_EXTENDED &&

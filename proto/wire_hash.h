@@ -1,8 +1,8 @@
 /* Hashes of maroon, pure and behind one name: nobody else includes a hash library.
  *
- *   body digest   h = SipHash-2-4-128(digest key, id, length, bytes); digests are summed modulo
+ *   digest        h = SipHash-2-4-128(digest key, id, length, bytes); digests are summed modulo
  *                 2^128, so the digest of an interval is one subtraction (protocol.md §3; SipHash:
- *                 Aumasson and Bernstein, 2012)
+ *                 Aumasson and Bernstein, 2012). Of bodies: by wire_digest.h
  *   epoch hash    BLAKE2b-256 (RFC 7693) of the epoch's canonical bytes
  *   packet sum    two CRC32C lanes (RFC 3720 appendix B.4), seeded
  *

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "proto/wire_digest.h"
+
 #include "maroon/error.h"
 #include "proto/wire_hash.h"
 
@@ -62,6 +64,8 @@ static bool bodies_follow(const struct wire_record *record, const struct wire_di
     const uint8_t *at = record->bodies;
     uint32_t left = record->body_count;
     struct wire_digest sum = {0, 0};
+    struct wire_body_key body_key;
+    bool made = false; /* most epochs need none */
     for (uint32_t i = 0; i < epoch->interval_count; i++) {
         const struct wire_interval *v = &intervals[(epoch->seq + i) % epoch->interval_count];
         for (uint32_t n = 0; n < v->count; n++, left--) {
@@ -72,7 +76,13 @@ static bool bodies_follow(const struct wire_record *record, const struct wire_di
             if (head.id != v->first_id + n ||
                 wire_body_check(bytes, head.length_bytes) != WIRE_DROP_NONE)
                 return false;
-            sum = wire_digest_add(sum, wire_hash_body(key, head.id, bytes, head.length_bytes));
+            if (!made && wire_body_is_folded(bytes, head.length_bytes)) {
+                wire_body_key_make(key, &body_key);
+                made = true;
+            }
+            sum = wire_digest_add(
+                sum, made ? wire_digest_body(&body_key, head.id, bytes, head.length_bytes)
+                          : wire_hash_body(key, head.id, bytes, head.length_bytes));
         }
     }
     *ret_sum = sum;

@@ -28,8 +28,14 @@ static enum mrn_code refuse(struct runtime *runtime, enum mrn_code code, const c
 
 /* ---- bodies to a request ---- */
 
+/* Of a transaction's first part. */
+static uint16_t flags_known(const struct runtime *runtime) {
+    return WIRE_BODY_EXTENDED | (runtime->deployment != NULL ? WIRE_BODY_SYSTEM : 0) |
+           (runtime_level(runtime) >= WIRE_FOLDED_LEVEL ? WIRE_BODY_FOLDED : 0);
+}
+
 /* Reads header and extension; *ret_at is where the payload begins. */
-static const char *request_head(const struct runtime_body *body, uint16_t system_flag,
+static const char *request_head(const struct runtime_body *body, uint16_t known_flags,
                                 struct request *request, uint32_t *ret_at) {
     uint32_t at = sizeof request->header;
     if (body->length_bytes < at) {
@@ -45,7 +51,7 @@ static const char *request_head(const struct runtime_body *body, uint16_t system
         request->keyed = memcmp(request->extension.idempotency_key, none, sizeof none) != 0;
         at += (uint32_t)sizeof request->extension;
     }
-    if (request->header.flags & ~(WIRE_BODY_EXTENDED | system_flag))
+    if (request->header.flags & ~known_flags)
         return "a body has unknown flags";
     if (request->header.low_water > wire_tx_offset(body->id))
         return "the low-water mark is above the body's own offset";
@@ -54,7 +60,7 @@ static const char *request_head(const struct runtime_body *body, uint16_t system
 }
 
 static const char *part_wrong(const struct request *request, const struct runtime_body *part,
-                              uint32_t number) {
+                              uint32_t number, uint16_t known_flags) {
     struct wire_body_header header;
     if (part->length_bytes < sizeof header)
         return "a part is shorter than its header";
@@ -63,7 +69,9 @@ static const char *part_wrong(const struct request *request, const struct runtim
         return "parts contradict each other: parts_following";
     if (header.service != request->header.service || header.method != request->header.method)
         return "parts contradict each other: service or method";
-    return header.flags != 0 ? "a part that is not the first is extended" : NULL;
+    return header.flags & ~(known_flags & WIRE_BODY_FOLDED)
+               ? "a part that is not the first is extended"
+               : NULL;
 }
 
 /* Puts the parts behind the first one's payload, in the runtime's buffer. */
@@ -73,7 +81,7 @@ static const char *request_join(struct runtime *runtime, const struct runtime_bo
     if (length_bytes <= runtime->rules.max_transaction_bytes)
         memcpy(runtime->parts, (const uint8_t *)bodies[0].bytes + first_at, length_bytes);
     for (uint32_t i = 1; i < request->part_count; i++) {
-        const char *wrong = part_wrong(request, &bodies[i], i);
+        const char *wrong = part_wrong(request, &bodies[i], i, flags_known(runtime));
         if (wrong != NULL)
             return wrong;
         uint32_t piece = bodies[i].length_bytes - (uint32_t)sizeof request->header;
@@ -91,14 +99,13 @@ static const char *request_join(struct runtime *runtime, const struct runtime_bo
 /* Makes a request of the transaction that begins at bodies[0]; `count`: bodies left in the epoch.
  */
 static void request_make(struct runtime *runtime, const struct runtime_body *bodies, uint32_t count,
-                         struct request *request) {
+                         uint16_t known_flags, struct request *request) {
     uint32_t at = 0;
     request->keyed = request->too_large = false;
     request->bytes = NULL;
     request->length_bytes = 0;
     request->part_count = 1;
-    uint16_t system_flag = runtime->deployment != NULL ? WIRE_BODY_SYSTEM : 0;
-    request->malformed = request_head(bodies, system_flag, request, &at);
+    request->malformed = request_head(bodies, known_flags, request, &at);
     uint32_t claimed = 1 + (uint32_t)request->header.parts_following;
     while (request->part_count < claimed && request->part_count < count &&
            bodies[request->part_count].id == bodies[0].id + request->part_count &&
@@ -298,6 +305,7 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
         return MRN_ERR_MISMATCH;
     struct range_record *record =
         runtime_state_change(&runtime->state, range_offset, sizeof *record);
+    const uint16_t known_flags = flags_known(runtime);
     uint32_t done = 0;
     runtime->digests.count = 0; /* an error may have left some */
     while (done < count && wire_tx_range(bodies[done].id) == range && !runtime->pause) {
@@ -308,7 +316,7 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
         if (count - done > BODIES_AHEAD)
             cache_fetch(bodies[done + BODIES_AHEAD].bytes,
                         bodies[done + BODIES_AHEAD].length_bytes);
-        request_make(runtime, &bodies[done], count - done, &request);
+        request_make(runtime, &bodies[done], count - done, known_flags, &request);
         if (request.malformed == NULL && request.header.low_water > record->low_water)
             runtime_results_low_water(runtime, range_offset, request.header.low_water);
         enum mrn_code code = execute_request(execution, id, &request);

@@ -322,19 +322,19 @@ struct replica_action {
     uint8_t peer;  /* SEND, SEND_BODY, NEED_SNAPSHOT; DELIVER: who tells the results, or
                       REPLICA_NODE_NONE: who leads */
     uint8_t stage; /* SEND, SEND_BODY: endpoint, enum wire_stage */
-    uint8_t frame_kind, frame_flags;
-    uint32_t slot;             /* SEND_BODY, APPEND_BODY */
-    uint32_t slot_count;       /* FREE_SLOTS */
-    uint32_t gateway;          /* RESULT_WANTED, TX_STATE, SEALED, NOT_OWNER */
-    uint64_t id;               /* body or transaction */
-    uint64_t position;         /* APPEND_*: dense counter of journal records, from 0 */
-    uint64_t seq, term, token; /* DELIVER: seq. APPEND_PROMISE: term, token, peer = winner.
+    uint8_t frame_kind, frame_flags; /* SEND. RANGE_PROGRESS: the flags of its VECTOR */
+    uint32_t slot;                   /* SEND_BODY, APPEND_BODY */
+    uint32_t slot_count;             /* FREE_SLOTS */
+    uint32_t gateway;                /* RESULT_WANTED, TX_STATE, SEALED, NOT_OWNER */
+    uint64_t id;                     /* body or transaction */
+    uint64_t position;               /* APPEND_*: dense counter of journal records, from 0 */
+    uint64_t seq, term, token;       /* DELIVER: seq. APPEND_PROMISE: term, token, peer = winner.
                                   APPEND_EPOCH: seq = commit_seq, to be kept in the record;
                                   APPEND_COMMIT: seq */
-    uint64_t revision;         /* CAMPAIGN, RESIGN */
-    uint64_t range, owner;     /* RESULT_WANTED, TX_STATE: as the QUERY named him. SEALED: whose
+    uint64_t revision;               /* CAMPAIGN, RESIGN */
+    uint64_t range, owner; /* RESULT_WANTED, TX_STATE: as the QUERY named him. SEALED: whose
                                   holding ended */
-    uint32_t end;              /* SEALED, RANGE_SEALED: position. APPEND_DROP: offset */
+    uint32_t end;          /* SEALED, RANGE_SEALED: position. APPEND_DROP: offset */
     uint32_t received, committed, window; /* RANGE_PROGRESS */
     uint32_t offset_bytes, length_bytes;  /* RESULT_WANTED: of a QUERY */
     uint32_t outcome; /* TX_STATE: enum wire_tx_outcome. DROPPED: enum wire_drop. CAMPAIGN: 1 = at

@@ -68,7 +68,8 @@ static void put_progress(struct stage *s, const struct replica_action *a) {
     uint64_t commit_seq, exec_seq, acknowledged_seq;
     struct wire_hash result_hash;
     replica_progress(r, &commit_seq, &exec_seq, &acknowledged_seq, &result_hash);
-    struct answer answer = {.kind = ANSWER_PROGRESS, .gateway = a->gateway};
+    struct answer answer = {
+        .kind = ANSWER_PROGRESS, .frame_flags = a->frame_flags, .gateway = a->gateway};
     answer.progress.vector = (struct wire_vector){.commit_seq = commit_seq,
                                                   .exec_seq = exec_seq,
                                                   .acknowledged_seq = acknowledged_seq,

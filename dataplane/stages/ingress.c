@@ -36,7 +36,7 @@ static void put_bodies(struct ingress *in) {
         const struct body *body = &s->bodies.slots[in->bodies[i].body.slot];
         bytes[i] = (struct wire_body_bytes){body->id, body->bytes, body->length_bytes};
     }
-    wire_hash_bodies(&s->setup.identity->digest_key, bytes, in->body_count, digests);
+    wire_digest_bodies(&s->body_key, bytes, in->body_count, digests);
     for (uint32_t i = 0; i < in->body_count; i++) {
         struct ask *ask = &in->bodies[i];
         ask->body.digest = digests[i];
@@ -226,8 +226,9 @@ static void send_answer(struct ingress *in, const struct answer *a) {
         break;
     case ANSWER_PROGRESS:
         if (peer && holds(peer, a->progress.entry.range))
-            send(in, peer, WIRE_VECTOR, &a->progress.vector, sizeof a->progress.vector,
-                 &a->progress.entry, sizeof a->progress.entry);
+            outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_VECTOR, a->frame_flags,
+                         &a->progress.vector, sizeof a->progress.vector, &a->progress.entry,
+                         sizeof a->progress.entry);
         break;
     case ANSWER_GRANT: send_grant(in, &a->grant); break;
     case ANSWER_RESULT:

@@ -44,6 +44,7 @@
 #include "dataplane/stages/storage.h"
 #include "dataplane/stages/trail.h"
 #include "proto/retired.h"
+#include "proto/wire_digest.h"
 #include "runtime/runtime.h"
 #include <maroon/error.h>
 
@@ -121,9 +122,13 @@ struct read {
 /* To ingress, for a gateway. */
 enum answer_kind { ANSWER_FRAME = 1, ANSWER_PROGRESS, ANSWER_GRANT, ANSWER_RESULT, ANSWER_READ };
 struct answer {
-    uint8_t kind, frame_kind; /* FRAME: enum wire_kind */
-    uint16_t length_bytes;    /* FRAME: of the payload. RESULT, READ: of the piece */
-    uint32_t gateway;         /* GATEWAY_NONE: whoever has the range (RESULT), the owner (GRANT) */
+    uint8_t kind;
+    union {
+        uint8_t frame_kind;  /* FRAME: enum wire_kind */
+        uint8_t frame_flags; /* PROGRESS */
+    };
+    uint16_t length_bytes; /* FRAME: of the payload. RESULT, READ: of the piece */
+    uint32_t gateway;      /* GATEWAY_NONE: whoever has the range (RESULT), the owner (GRANT) */
     union {
         uint8_t payload[40];
         struct wire_range_grant grant;
@@ -201,7 +206,7 @@ struct worker { /* a thread */
 
 /* Of one receive queue. A gateway comes to the same one as long as it lives: the interface spreads
  * senders, not packets. All are one session of this node; each knows its own gateways. */
-#define INGRESS_BODIES 8
+#define INGRESS_BODIES WIRE_DIGEST_BODIES_MAX
 struct ingress {
     struct stage *stage;
     struct worker *worker;
@@ -333,6 +338,7 @@ struct opening {
 
 struct stage {
     struct stage_setup setup;
+    struct wire_body_key body_key;
     struct parts parts;      /* their table is in stage.c */
     struct opening *opening; /* NULL once all are there */
     struct worker workers[STAGE_THREADS_MAX];

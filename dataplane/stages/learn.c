@@ -58,7 +58,7 @@ static bool shell_store(void *context, uint64_t id, const uint8_t *bytes, uint32
     memcpy(&header, bytes, sizeof header);
     *ret_body = (struct replica_event_body){
         .id = id,
-        .digest = wire_hash_body(&s->setup.identity->digest_key, id, bytes, length_bytes),
+        .digest = wire_digest_body(&s->body_key, id, bytes, length_bytes),
         .slot = slot,
         .parts_following = header.parts_following};
     return true;

@@ -374,6 +374,7 @@ static struct stage *make(const struct stage_setup *setup, const struct replica_
     if (!s)
         return NULL;
     s->setup = *setup;
+    wire_body_key_make(&setup->identity->digest_key, &s->body_key);
     s->status = mailbox_status(setup->mailbox);
     s->rest_us = stage_rest_us(c->timeout_floor_ns);
     s->ingress_count = setup->config->ingress_queues;

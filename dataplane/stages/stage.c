@@ -133,8 +133,7 @@ bool stage_take_body(struct stage *s, const struct worker *worker, struct port *
 
 void stage_hash_body(const struct stage *s, struct replica_event_body *event) {
     const struct body *body = &s->bodies.slots[event->slot];
-    event->digest =
-        wire_hash_body(&s->setup.identity->digest_key, body->id, body->bytes, body->length_bytes);
+    event->digest = wire_digest_body(&s->body_key, body->id, body->bytes, body->length_bytes);
 }
 
 void stage_refusal_tell(struct port *port, enum wire_stage stage, uint64_t now_us,

@@ -321,7 +321,7 @@ int stage_state_start(struct stage *s, const struct replica_config *config, char
     if (covering.error)
         return covering.error;
     struct storage_replay replay = {.step = replay_step,
-                                    .digest_key = &s->setup.identity->digest_key,
+                                    .body_key = &s->body_key,
                                     .context = s,
                                     .snapshot_seq = facts.exec_seq};
     error = storage_replay(g->storage, &replay, text);

@@ -192,7 +192,7 @@ static int replay_body(struct storage *s, const uint8_t *bytes, uint32_t length_
     struct replica_event event = {.kind = REPLICA_EVENT_REPLAY_BODY};
     event.replay_body = (struct replica_event_body){
         .id = id,
-        .digest = wire_hash_body(s->replay->digest_key, id, bytes, length_bytes),
+        .digest = wire_digest_body(s->replay->body_key, id, bytes, length_bytes),
         .slot = slot,
         .parts_following = header.parts_following,
         .peer = REPLICA_NODE_NONE};

@@ -26,7 +26,7 @@
 #include "dataplane/journal/journal.h"
 #include "dataplane/replica/replica.h"
 #include "dataplane/stages/bodies.h"
-#include "proto/wire_hash.h"
+#include "proto/wire_digest.h"
 
 struct storage;
 
@@ -55,7 +55,7 @@ int storage_covered(struct storage *storage, uint64_t range, uint32_t position);
  * the journal takes appends. */
 struct storage_replay {
     int (*step)(void *context, struct replica_event *event);
-    const struct wire_digest_key *digest_key;
+    const struct wire_body_key *body_key;
     void *context;
     uint64_t snapshot_seq; /* the state it begins with */
 };

@@ -204,8 +204,11 @@ static bool goes_alone(const struct gateway_core *c, const struct part *p, uint6
 
 static void part_send_first(struct gateway_core *c, struct part *p, const struct segment *s,
                             uint64_t now_us) {
-    uint32_t low = low_water(c, s); /* a resend must be the same bytes */
-    memcpy(p->bytes + offsetof(struct wire_body_header, low_water), &low, sizeof low);
+    struct wire_body_header *header = (void *)p->bytes; /* a resend must be the same bytes */
+    header->low_water = low_water(c, s);
+    header->flags &= (uint16_t)~WIRE_BODY_FOLDED; /* it may have been sent in another range */
+    if (s->folds && p->length_bytes >= FOLDED_FROM_BYTES)
+        header->flags |= WIRE_BODY_FOLDED;
     if (goes_alone(c, p, now_us))
         part_send(c, p, c->passer, WIRE_TX_ALONE);
     else
@@ -345,6 +348,7 @@ static void vector(struct gateway_core *c, uint8_t node, const struct wire_frame
         struct segment *s = segment_of(c, entries[i].range);
         if (!s)
             continue;
+        s->folds |= (frame->flags & WIRE_VECTOR_FOLDS) != 0;
         s->received[node] = entries[i].received;
         if (entries[i].received > s->head) {
             s->head = entries[i].received;

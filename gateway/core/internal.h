@@ -22,7 +22,8 @@
     (WIRE_PACKET_SENT_BYTES - sizeof(struct wire_packet_header) -      \
      2 * sizeof(struct wire_frame_header) - sizeof(struct wire_body) - \
      sizeof(struct wire_propose) - sizeof(struct wire_epoch_head) - sizeof(struct wire_interval))
-#define ALONE_PAUSE_US 50000 /* after a resend */
+#define ALONE_PAUSE_US 50000  /* after a resend */
+#define FOLDED_FROM_BYTES 192 /* shorter bodies are hashed faster as they are */
 #define RANGE_ASK_US 200000
 #define RENEW_US 1000000
 #define CLOSE_AGAIN_US 20000
@@ -64,6 +65,7 @@ struct segment { /* numbers first_number .. of one range */
     uint64_t head_at_us;   /* when it goes again */
     uint64_t overtaken_us; /* since when a node holds what was sent after `head`, and nobody that */
     struct denial denial;
+    bool folds;    /* a node has said that long bodies may be WIRE_BODY_FOLDED */
     bool given_up; /* nothing is sent of it any more: it ends, and what waits moves on */
     bool live;     /* held: renewed; false once it is sealed */
 };

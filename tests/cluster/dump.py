@@ -1,6 +1,7 @@
 """A node with a store dumps its state, sealed; maroonctl, and a reader that knows docs/dump-format.md only, read the store without the
 node, and find damage in it. Without its disk it goes on as a new cluster, although the restore was killed again and again."""
 import importlib.util
+import base64
 import json
 import os
 import random
@@ -117,9 +118,12 @@ def dump(cluster):
     for account in range(1, 201):
         answer = http.call(address, c.BANK, "Deposit", {"account": str(account), "amount": "5"})
         assert answer.status == 200, answer
+    for length in (300, 1100, 5000):  # the reader checks their digests, which are made another way
+        answer = http.call(address, "echo.v1.Echo", "Echo", {"payload": base64.b64encode(os.urandom(length)).decode()})
+        assert answer.status == 200, answer
     epoch = int(answer.headers["maroon-epoch"])
     assert "asked" in ctl("dump", "now")
-    wait_until(lambda: int(dumps()["latestSeq"]) >= epoch, 60, "the newest deposit is in a dump", alive=cluster.others)
+    wait_until(lambda: int(dumps()["latestSeq"]) >= epoch, 60, "the newest call is in a dump", alive=cluster.others)
     assert dumps()["error"] is None, dumps()
     assert f"epoch {dumps()['latestSeq']}" in ctl("dump", "verify"), "the newest dump is whole"
     listed = ctl("dump", "list")

@@ -176,8 +176,10 @@ struct sim *sim_create(uint64_t seed, const struct sim_config *config) {
         abort();
     struct sim_random *random = &sim->random[SIM_STREAM_CONFIG];
     sim->start_wall_us = UINT64_C(1700000000000000) + sim_random_below(random, 1u << 30);
-    for (uint32_t i = 0; i < sizeof sim->digest_key.bytes; i++)
-        sim->digest_key.bytes[i] = (uint8_t)sim_random_next(random);
+    struct wire_digest_key digest_key;
+    for (uint32_t i = 0; i < sizeof digest_key.bytes; i++)
+        digest_key.bytes[i] = (uint8_t)sim_random_next(random);
+    wire_body_key_make(&digest_key, &sim->body_key);
     return sim;
 }
 

@@ -31,6 +31,7 @@
 #include "dataplane/replica/replica.h"
 #include "gateway/core/gateway_core.h"
 #include "proto/wire.h"
+#include "proto/wire_digest.h"
 #include "tests/sim/sim_calls.h"
 #include "tests/sim/sim_map.h"
 #include "tests/sim/sim_random.h"
@@ -492,7 +493,7 @@ struct sim_transaction {
     uint64_t operation, range, owner;
     uint32_t offset, parts, length_bytes, low_water, amount, tries;
     uint8_t kind, from, to;
-    bool answered, queried;
+    bool answered, queried, folded;
     uint64_t floor_order; /* every answer before its first sending has a lower order */
     uint64_t resend_ns;
 };
@@ -500,6 +501,7 @@ struct sim_transaction {
 struct sim_gateway {
     uint8_t index;
     bool alive, conflicting, has_range, asking;
+    bool folds;     /* a node has said that bodies may be WIRE_BODY_FOLDED */
     uint8_t narrow; /* node it sends to, or REPLICA_NODE_NONE: all */
     uint8_t passer; /* node that passes bodies on, as it said; REPLICA_NODE_NONE: not known */
     uint32_t life;
@@ -615,7 +617,7 @@ struct sim {
     struct sim_gone gone;
     struct sim_contest contest;
     struct sim_level level;
-    struct wire_digest_key digest_key;
+    struct wire_body_key body_key;
     struct sim_check checks;
     struct replica_actions *actions;
     struct replica_delivered_body *delivered; /* scratch, WIRE_EPOCH_BODIES_MAX */

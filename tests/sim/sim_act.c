@@ -46,20 +46,25 @@ void sim_node_flush(struct sim *sim, struct sim_node *node) {
                 packet_end(sim, node, to, stage);
 }
 
-void sim_node_to_gateway(struct sim *sim, struct sim_node *node, uint8_t gateway,
-                         enum wire_kind kind, const void *payload, uint32_t length_bytes) {
+static void to_gateway(struct sim *sim, struct sim_node *node, uint8_t gateway, enum wire_kind kind,
+                       uint8_t flags, const void *payload, uint32_t length_bytes) {
     uint8_t to = (uint8_t)(WIRE_NODES_MAX + gateway);
     if (node->gateway_owner[gateway] &&
         node->gateway_life[gateway] != sim->gateways[gateway].life && kind != WIRE_HELLO &&
         kind != WIRE_RANGE_GRANT)
         return; /* to the session of a process that is gone: another one is at its address */
-    memcpy(frame_room(sim, node, to, WIRE_STAGE_INGRESS, kind, 0, length_bytes), payload,
+    memcpy(frame_room(sim, node, to, WIRE_STAGE_INGRESS, kind, flags, length_bytes), payload,
            length_bytes);
     if (sim->trace) {
         char text[512];
         sim_trace(sim, sim_name(node->index), "  -> %s %s", sim_name(to),
-                  sim_frame_text(text, sizeof text, (uint8_t)kind, 0, payload, length_bytes));
+                  sim_frame_text(text, sizeof text, (uint8_t)kind, flags, payload, length_bytes));
     }
+}
+
+void sim_node_to_gateway(struct sim *sim, struct sim_node *node, uint8_t gateway,
+                         enum wire_kind kind, const void *payload, uint32_t length_bytes) {
+    to_gateway(sim, node, gateway, kind, 0, payload, length_bytes);
 }
 
 void sim_node_send_result(struct sim *sim, struct sim_node *node, uint8_t gateway, uint64_t owner,
@@ -119,7 +124,7 @@ bool sim_node_store(struct sim *sim, struct sim_node *node, uint64_t id, const u
     *s = (struct sim_slot){
         .id = id,
         .given_step = sim->steps + 1,
-        .digest = wire_hash_body(&sim->digest_key, id, bytes, length_bytes),
+        .digest = wire_digest_body(&sim->body_key, id, bytes, length_bytes),
         .length_bytes = length_bytes,
         .parts_following = header->parts_following,
         .owned = true,
@@ -228,7 +233,7 @@ static void act_progress(struct sim *sim, struct sim_node *node, const struct re
     v.vector.passes_on = (uint8_t)a->outcome;
     v.vector.count = 1;
     v.entry = (struct wire_vector_entry){a->range, a->received, a->committed};
-    sim_node_to_gateway(sim, node, (uint8_t)a->gateway, WIRE_VECTOR, &v, sizeof v);
+    to_gateway(sim, node, (uint8_t)a->gateway, WIRE_VECTOR, a->frame_flags, &v, sizeof v);
 }
 
 static void act_gateway(struct sim *sim, struct sim_node *node, const struct replica_action *a) {

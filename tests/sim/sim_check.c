@@ -636,9 +636,15 @@ static void reference_execute(struct sim *sim, const uint8_t *epoch, uint64_t se
     check_ranges(sim, epoch);
     check_keys(sim, epoch);
     for (uint32_t i = 0; i < count; i++) {
-        struct wire_digest d = wire_hash_body(&sim->digest_key, sim->bodies[i].id,
-                                              sim->bodies[i].bytes, sim->bodies[i].length_bytes);
+        struct wire_digest d = wire_digest_body(&sim->body_key, sim->bodies[i].id,
+                                                sim->bodies[i].bytes, sim->bodies[i].length_bytes);
         *sim_map_put(&c->body_by_id, sim->bodies[i].id) = d.low ^ d.high;
+        if (!wire_body_is_folded(sim->bodies[i].bytes, sim->bodies[i].length_bytes))
+            continue;
+        SIM_COUNT(sim, folded);
+        if (c->reference->level < WIRE_FOLDED_LEVEL)
+            sim_fail(sim, "level", "epoch %llu has a folded body below its level",
+                     (unsigned long long)seq);
     }
     c->epochs[seq].order = c->fact_count + 1;
     sim_runtime_execute(c->reference, epoch, &c->epochs[seq].hash, sim->bodies, count,

@@ -51,6 +51,7 @@ static uint32_t part_bytes(struct sim *sim, const struct sim_gateway *gateway,
     struct wire_body_header header = {.service = 1,
                                       .method = t->kind,
                                       .parts_following = (uint16_t)(t->parts - 1 - part),
+                                      .flags = t->folded ? WIRE_BODY_FOLDED : 0,
                                       .low_water = t->low_water};
     struct sim_payload payload = {.operation = t->operation,
                                   .kind = t->kind,
@@ -117,6 +118,7 @@ static bool assign(struct sim_gateway *gateway, struct sim_transaction *t) {
     t->owner = gateway->owner;
     t->offset = gateway->next;
     t->low_water = gateway->low_water;
+    t->folded = gateway->folds && t->operation % 2 == 0;
     gateway->next += t->parts;
     return true;
 }
@@ -297,6 +299,7 @@ static void vector(struct sim_gateway *gateway, uint8_t node, const struct wire_
     struct wire_vector v;
     struct wire_vector_entry e;
     memcpy(&v, frame->payload, sizeof v);
+    gateway->folds |= (frame->flags & WIRE_VECTOR_FOLDS) != 0;
     if (v.passes_on)
         gateway->passer = node;
     else if (gateway->passer == node)

@@ -163,7 +163,7 @@ bool sim_stretch_ask(struct sim *sim, struct sim_node *node, struct sim_node *fr
     struct dump_journal_span span = {.after_seq = after_seq,
                                      .to_seq = from->runtime->exec_seq,
                                      .to_hash = from->runtime->epoch_hash,
-                                     .digest_key = sim->digest_key};
+                                     .digest_key = sim->body_key.key};
     if (span.to_seq <= after_seq)
         return false;
     if (sim->config.replica.durable)

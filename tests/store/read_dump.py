@@ -3,6 +3,7 @@
     python3 read_dump.py DIRECTORY [KEY-FILE]      prints one JSON line about the newest dump"""
 import ctypes
 import ctypes.util
+import functools
 import hashlib
 import json
 import pathlib
@@ -188,6 +189,22 @@ def read_pages(store, manifest, head):
     return pages
 
 
+@functools.cache
+def fold_key(digest_key):
+    drawn = b"".join(siphash128(digest_key, struct.pack("<QQ", i, 0)).to_bytes(16, "little") for i in range(100))
+    return struct.unpack("<400I", drawn)
+
+
+def body_digest(digest_key, number, body):
+    if struct.unpack_from("<H", body, 10)[0] & 4:
+        key, padded = fold_key(digest_key), body + bytes(-len(body) % 64)
+        words = struct.unpack(f"<{len(padded) // 4}I", padded)
+        sums = [sum((words[i] + key[i + shift]) % 2**32 * ((words[i + 8] + key[i + 8 + shift]) % 2**32)
+                    for i in range(len(words)) if i % 16 < 8) % 2**64 for shift in (0, 16, 32, 48)]
+        body = body[:12] + struct.pack("<I4Q", len(body), *sums)
+    return siphash128(digest_key, struct.pack("<QQ", number, len(body)) + body)
+
+
 def read_epoch(epoch, bodies, digest_key):
     seq, term, previous, configuration, time_us, low, high, controls, intervals = struct.unpack_from("<QQ32sQQQQBB", epoch)
     at = 82 + 17 * controls
@@ -196,7 +213,7 @@ def read_epoch(epoch, bodies, digest_key):
     turn = seq % intervals if intervals else 0
     ids = [first + i for first, count in named[turn:] + named[:turn] for i in range(count)]
     assert [number for number, _ in bodies] == ids, f"epoch {seq}: not the bodies that it names"
-    digest = sum(siphash128(digest_key, struct.pack("<QQ", number, len(body)) + body) for number, body in bodies)
+    digest = sum(body_digest(digest_key, number, body) for number, body in bodies)
     assert digest % (1 << 128) == low | high << 64, f"epoch {seq}: its digest"
     return seq, previous, configuration
 

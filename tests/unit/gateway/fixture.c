@@ -160,7 +160,8 @@ const struct sent *world_last(const struct world *w, enum wire_kind kind) {
 
 enum wire_drop world_frame(struct world *w, uint8_t node, enum wire_kind kind, const void *bytes,
                            uint32_t length) {
-    struct wire_frame frame = {(uint8_t)kind, 0, (uint16_t)length, bytes};
+    struct wire_frame frame = {(uint8_t)kind, kind == WIRE_VECTOR ? w->vector_flags : 0,
+                               (uint16_t)length, bytes};
     enum wire_drop drop = gateway_core_frame(w->core, w->now_us, node, &frame);
     check(w);
     return drop;

@@ -46,6 +46,7 @@ struct world {
     uint32_t other_mark;
     uint8_t leader; /* as vectors say */
     bool passes_on; /* and whether it offers that */
+    uint8_t vector_flags;
 };
 
 /* cmocka's set-up and tear-down: *state is a struct world with three nodes, 64 parts, no range. */

@@ -1,4 +1,4 @@
-/* Which bodies go to every node, and which to the leader alone, which passes them on. */
+/* Which bodies go to every node, and which to the leader alone, which passes them on; and which are folded. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -123,6 +123,40 @@ static void a_silent_leaders_bodies_go_to_every_node(void **state) {
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, world_make, world_free)
 
+static uint16_t flags_of_one(struct world *w, uint32_t bytes) {
+    assert_int_equal(world_submit(w, bytes, 0), 0);
+    world_tick(w, 1);
+    return world_last(w, WIRE_TX)->body.flags;
+}
+
+static void long_bodies_are_folded_once_a_node_has_said_so(void **state) {
+    struct world *w = *state;
+    begin(w);
+    assert_int_equal(flags_of_one(w, 1024), 0);
+    w->vector_flags = WIRE_VECTOR_FOLDS;
+    vector(w, 2, 0);
+    w->sent_count = 0;
+    world_tick(w, 10000); /* a resend has the same bytes */
+    assert_true(world_last(w, WIRE_TX)->id == ID(0));
+    assert_int_equal(world_last(w, WIRE_TX)->body.flags, 0);
+    assert_int_equal(flags_of_one(w, 10), 0);
+    assert_int_equal(flags_of_one(w, 1024), WIRE_BODY_FOLDED);
+    assert_int_equal(flags_of_one(w, 2000), WIRE_BODY_FOLDED); /* its second part */
+}
+
+/* It may be of another cluster, which was restored from an older dump. */
+static void the_next_range_begins_without_folds(void **state) {
+    struct world *w = *state;
+    w->vector_flags = WIRE_VECTOR_FOLDS;
+    begin(w);
+    assert_int_equal(flags_of_one(w, 1024), WIRE_BODY_FOLDED);
+    world_sealed(w, R, 0);
+    world_grant(w, R + 1, 0);
+    world_tick(w, 1);
+    assert_true(world_last(w, WIRE_TX)->id == wire_tx_id(R + 1, 0));
+    assert_int_equal(world_last(w, WIRE_TX)->body.flags, 0);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_small_body_goes_to_a_leader_that_passes_it_on),
@@ -130,6 +164,8 @@ int main(void) {
         TEST(who_does_not_say_so_passes_nothing_on),
         TEST(another_leader_must_say_so_itself),
         TEST(a_silent_leaders_bodies_go_to_every_node),
+        TEST(long_bodies_are_folded_once_a_node_has_said_so),
+        TEST(the_next_range_begins_without_folds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,1 +1,2 @@
 test('wire', executable('test_wire', 'test_wire.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('wire_digest', executable('test_digest', 'test_digest.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)

@@ -30,6 +30,7 @@ struct world {
     uint32_t seen_count, fetches;
     uint64_t acknowledged;
     uint32_t offered; /* what its gateway was told last; 2: nothing */
+    uint8_t vector_flags;
     uint32_t slot;
     uint64_t delivered; /* the last epoch, */
     uint8_t teller;     /* and who tells its results */
@@ -37,8 +38,10 @@ struct world {
 
 static void see(void *context, const struct replica_action *a) {
     struct world *w = context;
-    if (a->kind == REPLICA_ACTION_RANGE_PROGRESS)
+    if (a->kind == REPLICA_ACTION_RANGE_PROGRESS) {
         w->offered = a->outcome;
+        w->vector_flags = a->frame_flags;
+    }
     w->fetches += a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_FETCH;
     if (a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_ACK)
         w->acknowledged = ((const struct wire_ack *)(const void *)a->payload)->seq;
@@ -244,6 +247,20 @@ static void nothing_is_offered_below_level_6(void **state) {
     follower_close(&w.node);
 }
 
+static void gateways_may_fold_from_level_7_on(void **state) {
+    (void)state;
+    static struct world w;
+    for (uint32_t level = 6; level <= 7; level++) {
+        lead(&w, level);
+        w.vector_flags = UINT8_MAX;
+        body(&w, 0, REPLICA_NODE_NONE, OWNER, false);
+        for (int i = 0; i < 15; i++)
+            acknowledge(&w, NEXT_SEQ), follower_run(&w.node, MS);
+        assert_int_equal(w.vector_flags, level == 7 ? WIRE_VECTOR_FOLDS : 0);
+        follower_close(&w.node);
+    }
+}
+
 /* As the first release does, too. */
 static void a_follower_acknowledges_what_came_in_one_packet(void **state) {
     (void)state;
@@ -356,6 +373,7 @@ int main(void) {
         cmocka_unit_test(who_commits_slowly_wants_bodies_sent_to_all),
         cmocka_unit_test(who_leads_under_load_wants_bodies_sent_to_all),
         cmocka_unit_test(nothing_is_offered_below_level_6),
+        cmocka_unit_test(gateways_may_fold_from_level_7_on),
         cmocka_unit_test(a_follower_acknowledges_what_came_in_one_packet),
         cmocka_unit_test(a_follower_asks_for_what_did_not_come),
         cmocka_unit_test(who_answers_the_leader_tells_the_result_of_what_came_alone),

@@ -172,6 +172,25 @@ static void test_parts(void **state) {
     feed_free(feed);
 }
 
+static void test_folded_bodies_need_their_level(void **state) {
+    (void)state;
+    static uint8_t payload[2000];
+    Echo__V1__EchoRequest request = ECHO__V1__ECHO_REQUEST__INIT;
+    request.payload = (ProtobufCBinaryData){sizeof payload, payload};
+    struct feed *feed = start();
+    for (uint32_t level = WIRE_LEVEL_FIRST + 1; level <= WIRE_FOLDED_LEVEL; level++) {
+        assert_int_equal(runtime_level_raise(feed->runtime, level), 0);
+        for (uint32_t part = 0; part < 2; part++) {
+            uint64_t id = feed_message(feed, "echo.v1.Echo", "Echo", &request.base);
+            ((struct wire_body_header *)feed->bodies[part].bytes)->flags = WIRE_BODY_FOLDED;
+            feed_run(feed);
+            assert_int_equal(feed_result(feed, id)->code,
+                             level < WIRE_FOLDED_LEVEL ? MRN_CODE_INVALID_ARGUMENT : MRN_CODE_OK);
+        }
+    }
+    feed_free(feed);
+}
+
 static void test_contradicting_parts(void **state) {
     (void)state;
     struct feed *feed = start();
@@ -500,6 +519,7 @@ int main(void) {
                                        cmocka_unit_test(test_random_bytes_never_crash),
                                        cmocka_unit_test(test_short_bodies),
                                        cmocka_unit_test(test_parts),
+                                       cmocka_unit_test(test_folded_bodies_need_their_level),
                                        cmocka_unit_test(test_contradicting_parts),
                                        cmocka_unit_test(test_too_many_bytes),
                                        cmocka_unit_test(test_context_facts),
