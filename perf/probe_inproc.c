@@ -180,7 +180,7 @@ int probe_inproc(void) {
         snprintf(keys[config.key_count], sizeof keys[0], "%s", value);
         key_list[config.key_count] = keys[config.key_count];
     }
-    config.timed = load.flight >= 64;
+    config.timed = probe_number("timed", 0) != 0;
     config.unhurried = load.flight < 64;
     run.step_ns = probe_number("virtual-step-ns", 0);
     uint64_t windows = probe_number("windows", 0), ranges = probe_number("ranges", 0);
