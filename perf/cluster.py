@@ -18,6 +18,7 @@ from guests import Guests
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/cluster"))
 from lib import cluster as c  # noqa: E402
 from lib import http as admin  # noqa: E402
+from lib.network import run  # noqa: E402
 from lib.process import wait_until  # noqa: E402
 
 RATES = (1000, 10000, 50000, 100000, 200000, 400000, 600000, 800000)
@@ -29,8 +30,8 @@ MTU = 9000  # as networks of data centres have it; for peers, too
 
 
 class Bench(Guests, c.Cluster):
-    """A cluster with hosts for clients and echo servers. `build`: its programs; `fabric`: af_packet, or a point-to-point one
-    (memif, vhost), whose links are sockets in the work directory: net namespaces then carry only etcd and admin HTTP."""
+    """A cluster with hosts for clients and echo servers. `build`: its programs; `fabric`: af_packet, af_xdp, or a point-to-point
+    one (memif, vhost), whose links are sockets in the work directory: net namespaces then carry only etcd and admin HTTP."""
 
     def __init__(self, build=None, fabric="af_packet", etcd_members=3):
         super().__init__()
@@ -48,6 +49,17 @@ class Bench(Guests, c.Cluster):
     def start_network(self):
         super().start_network()
         self.network.mtu = MTU
+        if self.fabric == "af_xdp":
+            self.interface = "eth1"
+            run("ip", "-n", self.network.switch, "link", "add", "br1", "up", "type", "bridge", "forward_delay", "0")
+
+    def _second_interface(self, name, number):
+        """af_xdp takes all frames of its interface from the kernel, so etcd and admin HTTP keep the first one. Returns the address."""
+        switch, namespace, port = self.network.switch, self.network.namespace(name), f"x-{name}"
+        run("ip", "-n", switch, "link", "add", port, "type", "veth", "peer", "name", self.interface, "netns", namespace)
+        run("ip", "-n", switch, "link", "set", port, "master", "br1", "up")
+        run("ip", "-n", namespace, "link", "set", self.interface, "up")
+        return f"10.99.0.{number}"
 
     def _environment(self, name):
         return {**super()._environment(name), "PERF_MARKS_FILE": str(self.marks)}
@@ -66,10 +78,13 @@ class Bench(Guests, c.Cluster):
 
     def _node(self, index, keys):
         keys = {"publish-tick-us": 1000000, **keys}  # etcd shares the cores: as shared-cores.conf has it
+        count = len(self.node_addresses)
         if self.fabric != "af_packet":
-            count = len(self.node_addresses)
-            keys = {**keys, **self.links(index, count + 1), "interface": "",
-                    "nodes": ",".join(f"/ip4/10.99.0.{i + 1}/udp/{c.PORT}" for i in range(count))}
+            keys["nodes"] = ",".join(f"/ip4/10.99.0.{i + 1}/udp/{c.PORT}" for i in range(count))
+        if self.fabric == "af_xdp":
+            keys |= {"fabric": self.fabric, "interface": self.interface, "address": f"{self._second_interface(f'n{index}', index + 1)}/24"}
+        elif not self.bridged:
+            keys |= {**self.links(index, count + 1), "interface": ""}
         process = super()._node(index, keys)
         process.command[0] = str(self.build / "maroon-node")
         process.own_session = False
@@ -78,7 +93,8 @@ class Bench(Guests, c.Cluster):
     def host(self):
         self.hosts += 1
         name = f"p{self.hosts}"
-        return name, self.network.add_host(name, 100 + self.hosts)
+        address = self.network.add_host(name, 100 + self.hosts)
+        return name, self._second_interface(name, 100 + self.hosts) if self.fabric == "af_xdp" else address
 
     def namespace(self, name):
         return self.network.namespace(name)
@@ -100,7 +116,7 @@ class Bench(Guests, c.Cluster):
 
     def client_links(self):
         count = len(self.node_addresses)
-        return {} if self.fabric == "af_packet" else self.links(count, count + 1)
+        return {} if self.bridged else self.links(count, count + 1)
 
     def etcd_address(self):
         return self.etcd.addresses[0]

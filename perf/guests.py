@@ -10,15 +10,19 @@ ECHO_PORT = 4000
 
 class Guests:
     """Mixed into a cluster. A guest is (name, address). The cluster has: namespace(name), guest_environment(name), node_list(),
-    and host(), which makes a guest; `links` says how one is reached where the fabric is no af_packet."""
+    and host(), which makes a guest; `links` says how one is reached where the fabric is not `bridged`."""
 
     build = bench.BUILD
-    fabric = "af_packet"
+    fabric, interface = "af_packet", "eth0"
     nice = 0
 
     def __init__(self):
         super().__init__()
         self.guests = []
+
+    @property
+    def bridged(self):
+        return self.fabric in ("af_packet", "af_xdp")
 
     def links(self, own, count, what="link"):
         return {}
@@ -30,7 +34,7 @@ class Guests:
         name, address = guest
         environment = [f"{key}={value}" for key, value in self.guest_environment(name).items()]
         if "links" not in options:
-            options = {"fabric": "af_packet", "interface": "eth0", "address": f"{address}/24", **options}
+            options = {"fabric": self.fabric, "interface": self.interface, "address": f"{address}/24", **options}
         return ["nice", "-n", str(self.nice), "ip", "netns", "exec", self.namespace(name), "env", *environment,
                 str(self.build / "perf/maroon-perf-net"), measurement, *bench.probe_options(options)]
 
@@ -59,7 +63,7 @@ class Guests:
     def echo(self, guest, servers, **options):
         """The floor: a round trip of empty packets, with as many processes polling and yielding as the cluster has."""
         links, to = [{}] * (len(servers) + 1), servers[0][1]
-        if self.fabric != "af_packet":
+        if not self.bridged:
             self.echoes = getattr(self, "echoes", 0) + 1
             links, to = [self.links(i, len(servers) + 1, f"echo{self.echoes}") for i in range(len(servers) + 1)], "10.99.0.1"
         running = [subprocess.Popen(self.command(server, "echo", server=1, seconds=30, port=ECHO_PORT, **links[i]),

@@ -38,7 +38,8 @@ class Row:
 
     def cells(self, since=""):
         """since: the commit that was measured, where that is not this one."""
-        met = {True: "met", False: "short", None: "not measured"}[self.met] + (f", at {since}" if since else "")
+        unknown = "not measured" if self.target else "no target"
+        met = {True: "met", False: "short", None: unknown}[self.met] + (f", at {since}" if since else "")
         return [self.name, self.target, self.value, self.floor, "" if self.ratio is None else f"{self.ratio:.2f}", met]
 
 
@@ -346,6 +347,26 @@ def disk(options):
         {"trips": trips, "alone": alone, "syncs": syncs, "together": together}
 
 
+def other_fabrics(options):
+    """L7: the same client on af_xdp over virtual links, and on emulated PCI cards. That it runs is the result: what a card does is not in
+    these figures."""
+    import cluster
+    with cluster.Bench(fabric="af_xdp", etcd_members=1) as running:
+        running.start_network()
+        host = running.host()
+        running.start_rest(nodes=3, gateways=0, etcd=running.etcd_members)
+        running.leader()
+        xdp = running.client(host, flight=1, count=20000, seconds=8)
+    done = subprocess.run([sys.executable, bench.ROOT / "tests/pci/cards.py", "virtio", "e1000e", "e1000e", "e1000e", "e1000"],
+                          capture_output=True, text=True, env={**os.environ, "BUILD": str(bench.BUILD)})
+    said = re.search(r"^probe: (.*)$", done.stdout, re.M)
+    assert done.returncode == 0 and said, done.stdout[-300:]
+    results = {"af_xdp": xdp, "pci": json.loads(said[1])}
+    notes = {"af_xdp": "transfers in memory", "pci": "echo on disk, in an emulated machine"}
+    rows = [Row(f"L7 {name} p50", "", spread(values([result], "latency.p50")), note=notes[name]) for name, result in results.items()]
+    return rows, results
+
+
 def point(options):
     import cluster
     rows, results = [], {}
@@ -540,12 +561,13 @@ def start_from_dump(options):
 GROUPS = {
     "L1": (inproc, ("L1", "L5 rings", "L6 rings", "B1")), "B2": (instructions, ("B2",)), "L2": (point, ("L2",)),
     "L3": (veth, ("L3", "L5 af_packet", "L6 af_packet")), "L4": (disk, ("L4",)), "B3": (journals, ("B3",)), "B4": (http, ("B4",)),
+    "L7": (other_fabrics, ("L7",)),
     "F": (failover, ("F1", "F2")), "G": (flat, ("G1 open", "G1 gate", "G2")), "history": (history, ("G1 history",)),
     "M1": (rest, ("M1",)), "M2": (memory, ("M2", "S1", "S3")), "A1": (orders, ("A1",)), "S2": (start_from_dump, ("S2",)),
     "A3": (modules, ("A3 instructions", "A3 CPU")), "A3 processes": (module_processes, ("A3 processes",)),
 }
-NEEDS_ROOT = ("L2", "L3", "L4", "F", "M1", "A1", "A3 processes")
-ORDER = ["L1", "L2", "L3", "L4", "L5", "L6", "B1", "B2", "B3", "B4", "F1", "F2", "G1", "G2", "M1", "M2", "S1", "S2", "S3", "A1", "A3"]
+NEEDS_ROOT = ("L2", "L3", "L4", "L7", "F", "M1", "A1", "A3 processes")
+ORDER = ["L1", "L2", "L3", "L4", "L5", "L6", "L7", "B1", "B2", "B3", "B4", "F1", "F2", "G1", "G2", "M1", "M2", "S1", "S2", "S3", "A1", "A3"]
 
 
 def markdown(rows):

@@ -38,12 +38,14 @@ def make_root(cards, uio, far, queues):
     root = machine.Root()
     count = len(cards) - 2
     root.product(TREE, BUILD)
+    root.program("/usr/bin/maroon-perf-net", BUILD / "perf/maroon-perf-net")
     if count > 1:
         root.tools("etcd")
     root.write("/etc/modules", "virtio_pci virtio_net vmxnet3")
     excused = "|".join(machine.address(i, far)[5:] for i, card in enumerate(cards) if card == "vmxnet3")
     root.write("/etc/cards", f"count={count}\nexcused='{excused}'\noptions={'--no-iommu' if uio else ''}\nfar={'yes' if far else ''}\n"
-               f"spread={'yes' if queues > 1 and 'igb' in cards else ''}\n")
+               f"spread={'yes' if queues > 1 and 'igb' in cards else ''}\ncard={machine.address(0, far)}\n"
+               f"nodes={','.join(f'10.0.0.{11 + i}:3000' for i in range(count))}\n")
     configs(root, count, far, queues)
     for name in ("guest.sh", "cards.sh"):
         root.write(f"/{name}", (HERE / name).read_text(), 0o755)

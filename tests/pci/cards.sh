@@ -1,15 +1,16 @@
 #!/bin/sh
 # In the machine: card 0 is the gateway's, the next ones are the nodes', the last one is free. Prepared as docs/deploy.md says it, with
 # the same tools; then deposits, and a node that is killed and comes back on the free card.
+# At the end the measuring client of perf/ has the gateway's card.
 . /guest.sh
 boot
-. /etc/cards # count, excused, options, far, spread
+. /etc/cards # count, excused, options, far, spread, card, nodes
 for module in $(cat /etc/modules); do modprobe "$module" || end "no module $module"; done
 
 maroon-node --preflight --config /etc/node1.conf >/tmp/preflight.log && end "preflight takes a card that DPDK cannot use"
 grep -q "^fail  port .*maroon-nic bind" /tmp/preflight.log || end "preflight does not say how to bind a card"
-for card in /sys/bus/pci/devices/*; do
-    case $(cat "$card/class") in 0x0200*) maroon-nic bind "${card##*/}" $options || end "bind failed" ;; esac
+for device in /sys/bus/pci/devices/*; do
+    case $(cat "$device/class") in 0x0200*) maroon-nic bind "${device##*/}" $options || end "bind failed" ;; esac
 done
 maroon-nic list
 pages=/sys/devices/system/node/node0/hugepages/hugepages-2048kB
@@ -80,6 +81,10 @@ say "and again"
 
 kill $gateway
 wait $gateway || end "status $? of the gateway"
+maroon-perf-net client --fabric=pci --interface="$card" --address=10.0.0.10/24 --queue-packets=256 --nodes="$nodes" \
+    --app=echo --warm-up=10 --count=100 --seconds=120 >/tmp/probe.json 2>/tmp/probe.log || end "status $? of the probe"
+grep -q '"latency":{"count":100,' /tmp/probe.json || end "the probe's transactions are not answered"
+echo "probe: $(cat /tmp/probe.json)"
 for i in $(seq "$count"); do
     eval "process=\$node$i"
     kill "$process"
