@@ -580,8 +580,11 @@ void replica_order_tick_leader(struct replica *r) {
                     r->now_ns + max_u64(r->peers[i].repeat_ns, REPEAT_MIN_NS);
         told_with_proposals(r, before);
     }
+    uint8_t teller = r->second.teller; /* first: a client waits for it */
+    if (is_peer(r, teller))
+        send_proposals(r, teller);
     for (uint8_t i = 0; i < peers_count(r); i++)
-        if (is_peer(r, i))
+        if (is_peer(r, i) && i != teller)
             send_proposals(r, i);
     if (r->now_ns >= r->lead.heartbeat_ns)
         send_heartbeat(r);
