@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "schema/varint.h"
+
 bool runtime_flat_descriptor(const ProtobufCMessageDescriptor *descriptor) {
     if (descriptor->n_fields > FLAT_FIELDS_MAX)
         return false;
@@ -16,21 +18,14 @@ bool runtime_flat_descriptor(const ProtobufCMessageDescriptor *descriptor) {
 
 bool runtime_flat_decode(const ProtobufCMessageDescriptor *descriptor, void *message,
                          const uint8_t *bytes, size_t length_bytes) {
-    const uint8_t *at = bytes, *end = bytes + length_bytes;
-    while (at < end) {
-        uint32_t tag = *at++;
-        uint32_t number = tag >> 3;
-        if ((tag & 0x87) != 0 || number == 0 || number > descriptor->n_fields)
+    struct bytes in = {bytes, bytes + length_bytes};
+    while (in.at < in.end) {
+        const uint8_t *tag = in.at++;
+        uint32_t number = *tag >> 3;
+        uint64_t value;
+        if ((*tag & 0x87) != 0 || number == 0 || number > descriptor->n_fields ||
+            !varint_take(&in, &value) || in.at - tag == FLAT_FIELD_MAX_BYTES)
             return false;
-        uint64_t value = 0;
-        for (unsigned shift = 0;; shift += 7) {
-            if (at == end || shift == 63)
-                return false;
-            uint64_t byte = *at++;
-            value |= (byte & 0x7f) << shift;
-            if (byte < 0x80)
-                break;
-        }
         memcpy((uint8_t *)message + descriptor->fields[number - 1].offset, &value, sizeof value);
     }
     return true;

@@ -2,51 +2,7 @@
 #include <string.h>
 
 #include "schema/bytes.h"
-
-struct bytes {
-    const uint8_t *at, *end;
-};
-
-/* The lower 7 bits of each byte, side by side. */
-static inline uint64_t squeeze(uint64_t word) {
-    word = (word & UINT64_C(0x007f007f007f007f)) | (word & UINT64_C(0x7f007f007f007f00)) >> 1;
-    word = (word & UINT64_C(0x00003fff00003fff)) | (word & UINT64_C(0x3fff00003fff0000)) >> 2;
-    return (word & UINT64_C(0x0fffffff)) | (word & UINT64_C(0x0fffffff00000000)) >> 4;
-}
-
-static inline bool take_number(struct bytes *in, uint64_t *ret_number) {
-    uint64_t number = 0, word;
-    uint32_t shift = 0;
-    if (in->at < in->end && *in->at < 128) {
-        *ret_number = *in->at++;
-        return true;
-    }
-    if ((size_t)(in->end - in->at) >= sizeof word) {
-        memcpy(&word, in->at, sizeof word);
-        uint64_t ends = ~word & UINT64_C(0x8080808080808080);
-        if (ends != 0) { /* the lowest bit is that of the last byte */
-            *ret_number = squeeze(word & (ends ^ (ends - 1)));
-            in->at += (uint32_t)__builtin_ctzll(ends) / 8 + 1;
-            return true;
-        }
-        number = squeeze(word);
-        in->at += sizeof word;
-        if (in->at < in->end && *in->at < 128) {
-            *ret_number = number | (uint64_t)*in->at++ << 7 * sizeof word;
-            return true;
-        }
-        shift = 7 * sizeof word;
-    }
-    for (; in->at < in->end && shift < 64; shift += 7) {
-        uint8_t byte = *in->at++;
-        number |= (uint64_t)(byte & 127) << shift;
-        if (byte < 128) {
-            *ret_number = number;
-            return true;
-        }
-    }
-    return false;
-}
+#include "schema/varint.h"
 
 static bool take_fixed(struct bytes *in, uint32_t length_bytes, uint64_t *ret_number) {
     if ((size_t)(in->end - in->at) < length_bytes)
@@ -59,7 +15,7 @@ static bool take_fixed(struct bytes *in, uint32_t length_bytes, uint64_t *ret_nu
 
 static bool take_delimited(struct bytes *in, struct bytes *ret_bytes) {
     uint64_t length_bytes;
-    if (!take_number(in, &length_bytes) || length_bytes > (uint64_t)(in->end - in->at))
+    if (!varint_take(in, &length_bytes) || length_bytes > (uint64_t)(in->end - in->at))
         return false;
     *ret_bytes = (struct bytes){in->at, in->at + length_bytes};
     in->at += length_bytes;
@@ -70,7 +26,7 @@ static bool skip(struct bytes *in, uint32_t wire) {
     uint64_t number;
     struct bytes bytes;
     switch (wire) {
-    case WIRE_VARINT: return take_number(in, &number);
+    case WIRE_VARINT: return varint_take(in, &number);
     case WIRE_FIXED64: return take_fixed(in, 8, &number);
     case WIRE_DELIMITED: return take_delimited(in, &bytes);
     case WIRE_FIXED32: return take_fixed(in, 4, &number);
@@ -81,7 +37,7 @@ static bool skip(struct bytes *in, uint32_t wire) {
 static bool take_scalar(const struct schema_field *field, struct bytes *in, uint8_t *to) {
     uint64_t value;
     if (!(field->coding == SCHEMA_FIXED ? take_fixed(in, field->value_bytes, &value)
-                                        : take_number(in, &value)))
+                                        : varint_take(in, &value)))
         return false;
     if (field->coding == SCHEMA_ZIGZAG) {
         if (field->value_bytes == 4) /* what is above is cut first, as protobuf does */
@@ -225,7 +181,7 @@ static inline struct bytes take_shorts(const struct schema_message *message, str
         if (next->tag != *in.at)
             continue;
         if (next->kind == SCHEMA_SHORT_NUMBER) {
-            if (!take_number(&rest, &value))
+            if (!varint_take(&rest, &value))
                 return in;
             uint32_t half = (uint32_t)value;
             if (next->bytes == sizeof value)
@@ -249,7 +205,7 @@ __attribute__((noinline)) static bool decode_rest(const struct schema_message *m
                                                   struct bytes in, uint8_t *to, char *error) {
     for (uint32_t hint = 0; in.at < in.end; hint++) { /* mostly they come by their numbers */
         uint64_t tag;
-        if (!take_number(&in, &tag) || tag >> 3 == 0 || tag >> 3 > UINT32_MAX >> 3)
+        if (!varint_take(&in, &tag) || tag >> 3 == 0 || tag >> 3 > UINT32_MAX >> 3)
             return malformed(message, error);
         const struct schema_field *field = find_field(message, tag >> 3, hint);
         uint32_t wire = tag & 7;
