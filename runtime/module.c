@@ -273,7 +273,9 @@ void mrn_call_stop(uint32_t code, const char *message) {
 /* ---- rows ---- */
 
 static inline bool key_same(const void *a, const void *b, uint32_t key_bytes) {
-    return key_bytes >= sizeof(uint64_t) ? struct_same(a, b, key_bytes)
+    if (key_bytes >= sizeof(uint64_t))
+        return struct_same(a, b, key_bytes);
+    return key_bytes == sizeof(uint32_t) ? memcmp(a, b, sizeof(uint32_t)) == 0
                                          : memcmp(a, b, key_bytes) == 0;
 }
 
@@ -370,23 +372,32 @@ __attribute__((noinline)) static bool get_any(const struct row_table *table, con
     return there;
 }
 
-uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
-    const struct row_table *t = module_table(table);
-    const struct table *rows = t->rows.list[0].rows;
-    uint64_t word, place;
-    if (!t->schema->word_key || t->to_code != NULL || t->to_rows != NULL || t->rows.count > 1)
-        return get_any(t, key, ret_row);
-    memcpy(&word, key, sizeof word);
-    place = runtime_table_find(rows, &word);
-    memcpy(ret_row, &word, sizeof word);
+/* Of a table whose key is one number, and whose rows lie as the code has them. */
+static inline __attribute__((always_inline)) bool get_by_number(const struct row_table *table,
+                                                                const void *key, uint32_t key_bytes,
+                                                                uint8_t *ret_row) {
+    const struct table *rows = table->rows.list[0].rows;
+    uint64_t number = 0;
+    memcpy(&number, key, key_bytes);
+    uint64_t place = runtime_table_find(rows, &number);
+    memcpy(ret_row, &number, key_bytes);
     if (place == 0) {
-        memset((uint8_t *)ret_row + sizeof word, 0, rows->value_bytes);
+        memset(ret_row + key_bytes, 0, rows->value_bytes);
         return false;
     }
-    struct_copy((uint8_t *)ret_row + sizeof word, runtime_state_at(rows->state, place),
-                rows->value_bytes);
-    module_see(t, place, NULL, NULL);
+    struct_copy(ret_row + key_bytes, runtime_state_at(rows->state, place), rows->value_bytes);
+    module_see(table, place, NULL, NULL);
     return true;
+}
+
+uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
+    const struct row_table *t = module_table(table);
+    bool as_they_lie = t->to_code == NULL && t->to_rows == NULL && t->rows.count <= 1;
+    if (as_they_lie && t->schema->word_key)
+        return get_by_number(t, key, sizeof(uint64_t), ret_row);
+    if (as_they_lie && t->schema->half_key)
+        return get_by_number(t, key, sizeof(uint32_t), ret_row);
+    return get_any(t, key, ret_row);
 }
 
 uint64_t mrn_row_count(uint32_t table) {

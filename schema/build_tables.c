@@ -56,6 +56,8 @@ static void build_key(struct build *build, const struct build_message *from,
     table->exact_value = is_exact_value(table);
     table->word_key = table->key_count == 1 &&
                       (table->key[0]->kind == SCHEMA_UINT64 || table->key[0]->kind == SCHEMA_INT64);
+    table->half_key = table->key_count == 1 &&
+                      (table->key[0]->kind == SCHEMA_UINT32 || table->key[0]->kind == SCHEMA_INT32);
     if (table->key_bytes > MRN_TABLE_KEY_MAX_BYTES)
         build_fail(build, &from->place, 0, -1,
                    "%s: its key takes %u bytes, more than %u (a text takes max_bytes + 1)",

@@ -95,6 +95,15 @@ void schema_copy_key(const struct schema_table *table, void *to, const void *fro
     }
 }
 
+/* Of bytes that were copied whole: false when they say that they are longer. */
+static bool clear_behind(const struct schema_field *field, uint8_t *whole) {
+    uint32_t length;
+    memcpy(&length, whole + field->length_offset, sizeof length);
+    if (length < field->max_bytes)
+        memset(whole + field->offset + length, 0, field->max_bytes - length);
+    return length <= field->max_bytes;
+}
+
 /* All at once, and then what may differ from it. */
 static const struct schema_field *copy_plain(const struct schema_message *message, uint8_t *to,
                                              const uint8_t *from) {
@@ -103,8 +112,10 @@ static const struct schema_field *copy_plain(const struct schema_message *messag
         const struct schema_field *field = message->checked[i];
         if (field->kind == SCHEMA_BOOL)
             to[field->offset] = from[field->offset] != 0;
-        else if (!copy_text(field, to + field->offset, from + field->offset))
-            return field; /* the zero behind it is in a hole */
+        else if (field->kind == SCHEMA_BYTES
+                     ? !clear_behind(field, to)
+                     : !copy_text(field, to + field->offset, from + field->offset))
+            return field; /* the zero behind a text is in a hole */
     }
     for (uint32_t i = 0; i < message->hole_count; i++) {
         uint64_t bytes;

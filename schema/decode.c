@@ -170,6 +170,19 @@ static bool take_short_text(const struct schema_short *field, struct bytes *in, 
     return true;
 }
 
+/* False: they are too long or cut off, and nothing was done. */
+static bool take_short_bytes(const struct schema_short *field, struct bytes *in, uint8_t *whole) {
+    struct bytes bytes;
+    if (!take_delimited(in, &bytes) || (size_t)(bytes.end - bytes.at) > field->most)
+        return false;
+    uint32_t length = (uint32_t)(bytes.end - bytes.at);
+    memcpy(whole + field->count_offset, &length, sizeof length);
+    memcpy(whole + field->offset, bytes.at, length);
+    if (length < field->most)
+        memset(whole + field->offset + length, 0, field->most - length);
+    return true;
+}
+
 /* Fields that come as they are mostly sent: each once, by their numbers. What is left is for decode_rest. */
 static inline struct bytes take_shorts(const struct schema_message *message, struct bytes in,
                                        uint8_t *whole) {
@@ -190,6 +203,9 @@ static inline struct bytes take_shorts(const struct schema_message *message, str
                 memcpy(to, &half, sizeof half);
         } else if (next->kind == SCHEMA_SHORT_TEXT) {
             if (!take_short_text(next, &rest, to))
+                return in;
+        } else if (next->kind == SCHEMA_SHORT_BYTES) {
+            if (!take_short_bytes(next, &rest, whole))
                 return in;
         } else if (next->kind == SCHEMA_SHORT_BOOL && rest.at < rest.end && *rest.at < 128) {
             *to = *rest.at++ != 0;

@@ -252,14 +252,18 @@ static enum schema_short_kind short_kind(const struct schema_field *field) {
         return SCHEMA_SHORT_NONE;
     if (field->kind == SCHEMA_TEXT)
         return field->max_bytes <= LENGTH_MAX ? SCHEMA_SHORT_TEXT : SCHEMA_SHORT_NONE;
+    if (field->kind == SCHEMA_BYTES)
+        return SCHEMA_SHORT_BYTES;
     if (field->coding != SCHEMA_VARINT)
         return SCHEMA_SHORT_NONE;
     return field->kind == SCHEMA_BOOL ? SCHEMA_SHORT_BOOL : SCHEMA_SHORT_NUMBER;
 }
 
+/* 0: encode.c has no short way for it. */
 static uint32_t short_most_bytes(const struct schema_short *field) {
     switch (field->kind) {
-    case SCHEMA_SHORT_NONE: return 0;
+    case SCHEMA_SHORT_NONE:
+    case SCHEMA_SHORT_BYTES: return 0;
     case SCHEMA_SHORT_NUMBER: return 1 + NUMBER_MAX_BYTES;
     case SCHEMA_SHORT_BOOL: return 2;
     case SCHEMA_SHORT_TEXT: return 2 + field->most;
@@ -281,11 +285,11 @@ static void find_shorts(struct build *build, struct schema_message *message) {
             .bytes = (uint8_t)field->value_bytes,
             .sign = field->kind == SCHEMA_INT32 || field->kind == SCHEMA_ENUM,
             .offset = field->offset,
-            .count_offset = field->count_offset,
+            .count_offset = field->max_count > 0 ? field->count_offset : field->length_offset,
             .most = field->max_count > 0 ? field->max_count : field->max_bytes,
             .message = field->message};
         message->numbers &= made->kind == SCHEMA_SHORT_NUMBER;
-        all &= made->kind != SCHEMA_SHORT_NONE;
+        all &= short_most_bytes(made) != 0;
         message->most_bytes += short_most_bytes(made);
     }
     if (!all)
@@ -305,7 +309,6 @@ static void add_hole(struct schema_message *message, uint32_t from, uint32_t end
 /* Bytes that no field has, of a message whose fields lie one behind the other. */
 static void find_holes(struct build *build, struct schema_message *message) {
     uint32_t end = 0;
-    bool texts = false;
     message->plain = true;
     message->holes = build_keep(build, message->field_count + 2, sizeof message->holes[0]);
     message->checked = build_keep(build, message->field_count, sizeof(void *));
@@ -313,13 +316,13 @@ static void find_holes(struct build *build, struct schema_message *message) {
         const struct schema_field *field = i < message->field_count ? &message->fields[i] : NULL;
         uint32_t next = message->bytes, bytes = 0;
         if (field != NULL) {
-            next = field->offset;
-            bytes = field->value_bytes;
-            if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BOOL)
+            next = field->kind == SCHEMA_BYTES ? field->length_offset : field->offset;
+            bytes = field->offset - next + field->value_bytes;
+            if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BOOL ||
+                field->kind == SCHEMA_BYTES)
                 message->checked[message->checked_count++] = field;
             message->plain &= field->max_count == 0 && field->has_offset == SCHEMA_NOWHERE &&
-                              field->kind != SCHEMA_BYTES && field->kind != SCHEMA_MESSAGE;
-            texts |= field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BOOL;
+                              field->kind != SCHEMA_MESSAGE;
         } else if (i == message->field_count && message->change_offset != SCHEMA_NOWHERE) {
             next = message->change_offset;
             bytes = sizeof(uint64_t);
@@ -328,7 +331,7 @@ static void find_holes(struct build *build, struct schema_message *message) {
             add_hole(message, end, next);
         end = next + bytes - (field != NULL && field->kind == SCHEMA_TEXT);
     }
-    message->exact = message->plain && !texts && message->hole_count == 0;
+    message->exact = message->plain && message->checked_count == 0 && message->hole_count == 0;
 }
 
 const struct schema_message *build_message(struct build *build, struct build_message *from,

@@ -84,15 +84,16 @@ enum schema_short_kind {
     SCHEMA_SHORT_NUMBER,
     SCHEMA_SHORT_BOOL,
     SCHEMA_SHORT_TEXT,
-    SCHEMA_SHORT_LIST /* of messages that are numbers */
+    SCHEMA_SHORT_BYTES, /* through decode.c only */
+    SCHEMA_SHORT_LIST   /* of messages that are numbers */
 };
 struct schema_short {
     enum schema_short_kind kind;
     uint8_t tag; /* the byte before it in protobuf's bytes */
     uint8_t bytes;
     bool sign;
-    uint32_t offset, count_offset;
-    uint32_t most; /* bytes of a text, messages of a list */
+    uint32_t offset, count_offset; /* the latter: of a list's count, of the length of bytes */
+    uint32_t most;                 /* bytes of a text or of bytes, messages of a list */
     const struct schema_message *message;
 };
 
@@ -109,7 +110,7 @@ struct schema_message {
     uint32_t bytes, align;
     uint32_t change_offset;      /* SCHEMA_NOWHERE: no table */
     bool chooses;                /* it has a oneof, or holds a message that does */
-    bool plain;                  /* each field is there once, and is a number or text */
+    bool plain;                  /* each field is there once, and is no message */
     struct schema_short *shorts; /* in the order of by_number */
     bool numbers;                /* each field is one */
     uint32_t most_bytes;         /* as protobuf has it; 0: not known, as it has others */
@@ -167,7 +168,8 @@ struct schema_table {
     const struct schema_field **key;
     uint32_t key_count, key_bytes; /* the struct's first bytes */
     bool word_key;                 /* the key is a number of 64 bits */
-    bool simple;                   /* that, an exact message, and no indexes */
+    bool half_key;                 /* or of 32 */
+    bool simple;                   /* word_key, an exact message, and no indexes */
     bool exact_value; /* a plain message, and all bytes behind the key are those of numbers */
     uint32_t max_rows;
     struct schema_index *indexes;

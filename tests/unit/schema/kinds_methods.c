@@ -24,3 +24,8 @@ enum mrn_code things_shorten(const struct kinds_short *request, struct kinds_sho
     *response = *request;
     return MRN_CODE_OK;
 }
+
+enum mrn_code things_keep(const struct kinds_blobs *request, struct kinds_blobs *response) {
+    *response = *request;
+    return MRN_CODE_OK;
+}

@@ -17,7 +17,7 @@ extern const struct mrn_module mrn_module; /* of kinds.proto */
 
 static struct schema *schema;
 static const struct schema_message *kinds; /* the message */
-static const struct schema_message *plain, *shorts;
+static const struct schema_message *plain, *shorts, *blobs;
 static const ProtobufCMessageDescriptor *descriptor;
 
 static int set_up(void **state) {
@@ -31,6 +31,7 @@ static int set_up(void **state) {
     kinds = schema->methods[0].request;
     plain = schema->methods[3].request;
     shorts = schema->methods[4].request;
+    blobs = schema->methods[5].request;
     descriptor = application->services[0].descriptor->methods[0].input;
     return 0;
 }
@@ -143,6 +144,23 @@ static void test_structs_and_protobuf(void **state) {
     assert_true(plain->numbers);
     check_protobuf(shorts);
     assert_true(shorts->most_bytes > 0);
+    check_protobuf(blobs);
+    assert_true(blobs->plain && !blobs->exact);
+}
+
+static void test_bytes_beyond_their_limit(void **state) {
+    (void)state;
+    const struct schema_field *few = &blobs->fields[1];
+    uint64_t row[64] = {0}, clean[64];
+    char error[SCHEMA_ERROR_BYTES];
+    assert_false(schema_decode(blobs, (const uint8_t *)"\x12\6uvwxyz", 8, row, error));
+    assert_non_null(strstr(error, "few has 6 bytes, more than 5"));
+    assert_true(schema_decode(blobs, (const uint8_t *)"\x12\5vwxyz", 7, row, error));
+    assert_true(schema_decode(blobs, (const uint8_t *)"\x12\1z", 3, row, error)); /* over them */
+    assert_memory_equal((uint8_t *)row + few->offset, "z\0\0\0\0", 5);
+    const uint32_t length = 6;
+    memcpy((uint8_t *)row + few->length_offset, &length, sizeof length);
+    assert_ptr_equal(schema_copy(blobs, clean, row), few);
 }
 
 /* What protobuf-c reads there gives the same struct. */
@@ -197,6 +215,7 @@ static void test_bytes_of_any_kind(void **state) {
     check_any_bytes(kinds);
     check_any_bytes(plain);
     check_any_bytes(shorts);
+    check_any_bytes(blobs);
 }
 
 /* A field of the message, all of whose bytes are `set`, is there. */
@@ -320,7 +339,7 @@ static void test_what_is_described(void **state) {
     (void)state;
     assert_string_equal(schema->name, "kinds");
     assert_int_equal(schema->version, 3);
-    assert_int_equal(schema->method_count, 5);
+    assert_int_equal(schema->method_count, 6);
     assert_false(schema->methods[0].reads);
     assert_true(schema->methods[1].reads);
     assert_false(schema->methods[2].reads);
@@ -365,6 +384,7 @@ static void test_damaged_sets(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_structs_and_protobuf),
                                        cmocka_unit_test(test_bytes_of_any_kind),
+                                       cmocka_unit_test(test_bytes_beyond_their_limit),
                                        cmocka_unit_test(test_one_of_a_oneof),
                                        cmocka_unit_test(test_keys_compare_as_fields_do),
                                        cmocka_unit_test(test_what_is_described),
