@@ -51,6 +51,13 @@ static inline void sip_word(struct sip *s, uint64_t word) {
 /* The last word, of what is left of a body after its whole words. */
 static inline uint64_t sip_last(const uint8_t *at, size_t left, size_t length_bytes) {
     uint64_t last = (uint64_t)(length_bytes + 16) << 56;
+    uint32_t half;
+    if (length_bytes >= sizeof last) /* with bytes before them, which are shifted out */
+        return last | sip_load(at + left - sizeof last) >> 8 >> 8 * (sizeof last - 1 - left);
+    if (left == sizeof half) { /* a result that is its code alone */
+        memcpy(&half, at, sizeof half);
+        return last | half;
+    }
     for (size_t i = 0; i < left; i++)
         last |= (uint64_t)at[i] << (8 * i);
     return last;
