@@ -20,7 +20,7 @@ import peer_systems
 import plot
 
 ALONE = "one in flight"
-FLIGHTS = {64: (512, 1024), 1024: (32, 128, 256)}  # of maroon at saturation, by the body's size
+FLIGHTS = {64: (512, 1024), 1024: (128, 256, 512)}  # of maroon at saturation, by the body's size
 NETWORK, LOCAL = "network", "one machine"  # between members: a bridge with a host for each, or the shortest way that the system has
 BATCH = 16
 CONNECTIONS = (16, 64)  # of Redis, with batches
