@@ -17,6 +17,7 @@
 
 #define CONNECTIONS_MAX 256
 #define ANSWER_MAX 4096
+#define PATIENCE_S 30 /* a slow peer answers all of 256 calls at their common end */
 
 /* ---- server ---- */
 
@@ -136,8 +137,8 @@ int probe_http(void) {
             start_ns = perf_clock_ns();
             end_ns = start_ns + seconds * 1000000000;
         }
-        if (poll(run.fds, flight, 5000) <= 0)
-            probe_die("no answer in 5 s");
+        if (poll(run.fds, flight, PATIENCE_S * 1000) <= 0)
+            probe_die("no answer in %d s", PATIENCE_S);
         for (uint32_t i = 0; i < flight; i++)
             if (run.fds[i].revents)
                 take(i);
