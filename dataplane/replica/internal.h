@@ -188,7 +188,8 @@ struct peer {
     uint64_t vector_packet, vector_ns, commit_seq, exec_seq, acknowledged_seq;
     /* leader's view */
     uint64_t acked, sent, repeat_at_ns, repeat_ns, answered_ns;
-    bool again; /* it asked for the proposals above `sent`, acknowledged or not */
+    uint64_t held_back; /* the first epoch that waits to be proposed to it (second.c); 0: none */
+    bool again;         /* it asked for the proposals above `sent`, acknowledged or not */
     /* candidate's view */
     uint64_t pong_ns, ping_ns, pong_term, pong_last_term, pong_last_seq;
     bool pong_hears_leader, pong_amnesiac;
@@ -606,6 +607,8 @@ bool replica_control_waiting(struct replica *r, uint8_t kind, uint64_t range, ui
 void replica_second_proposed(struct replica *r, struct epoch *e);
 /* Of the PROPOSE of an epoch to this peer. */
 uint8_t replica_second_flags(const struct replica *r, uint8_t peer, const struct epoch *e);
+/* Until when the epochs that a peer has not been sent may wait for more; 0: not at all. */
+uint64_t replica_second_later_ns(const struct replica *r, uint8_t peer);
 /* Follower: of its leader's PROPOSE, which was taken. */
 void replica_second_heard(struct replica *r, uint64_t seq, uint8_t flags);
 /* Follower: commits what it can acknowledge, and its leader has. */

@@ -549,6 +549,18 @@ static void send_proposals(struct replica *r, uint8_t peer) {
     p->again &= p->sent < r->last_seq;
 }
 
+static void propose_to(struct replica *r, uint8_t peer) {
+    struct peer *p = &r->peers[peer];
+    if (r->now_ns < replica_second_later_ns(r, peer)) {
+        p->held_back = p->sent + 1;
+        return;
+    }
+    if (p->held_back)
+        p->repeat_at_ns = r->now_ns + max_u64(p->repeat_ns, REPEAT_MIN_NS);
+    send_proposals(r, peer);
+    p->held_back = 0;
+}
+
 static void send_heartbeat(struct replica *r) {
     struct wire_heartbeat beat = {r->promised_term, r->last_seq, r->commit_seq, 0};
     for (uint8_t i = 0; i < peers_count(r); i++)
@@ -582,10 +594,10 @@ void replica_order_tick_leader(struct replica *r) {
     }
     uint8_t teller = r->second.teller; /* first: a client waits for it */
     if (is_peer(r, teller))
-        send_proposals(r, teller);
+        propose_to(r, teller);
     for (uint8_t i = 0; i < peers_count(r); i++)
         if (is_peer(r, i) && i != teller)
-            send_proposals(r, i);
+            propose_to(r, i);
     if (r->now_ns >= r->lead.heartbeat_ns)
         send_heartbeat(r);
 }

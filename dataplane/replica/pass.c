@@ -24,11 +24,14 @@ void replica_pass_proposed(struct replica *r, struct epoch *e) {
 }
 
 /* Not any more when the epoch is committed: others have them, and the range may have its next owner.
- * Nor to a peer that has answered since: mostly it has them, and its disk is slow. */
+ * Nor to a peer that has answered since: mostly it has them, and its disk is slow. But always with
+ * an epoch that was held back for it. */
 void replica_pass_bodies(struct replica *r, uint8_t peer, const struct epoch *e) {
     const struct wire_interval *intervals = wire_epoch_intervals(e->bytes);
+    const struct peer *p = &r->peers[peer];
     uint32_t left = e->alone;
-    if (e->seq <= r->commit_seq || r->peers[peer].answered_ns > e->proposed_ns)
+    bool held_back = p->held_back && e->seq >= p->held_back;
+    if (!held_back && (e->seq <= r->commit_seq || p->answered_ns > e->proposed_ns))
         return;
     for (uint32_t i = 0; left != 0 && i < head_of(e)->interval_count; i++) {
         struct range *g = replica_range_find(r, wire_tx_range(intervals[i].first_id));

@@ -511,6 +511,9 @@ uint64_t replica_next_deadline_ns(const struct replica *r) {
     at = min_u64(at, replica_log_note_ns(r));
     if (r->role == REPLICA_ROLE_LEADER || r->role == REPLICA_ROLE_PREPARING)
         at = min_u64(at, r->lead.heartbeat_ns);
+    for (uint8_t i = 0; r->role == REPLICA_ROLE_LEADER && i < peers_count(r); i++)
+        if (r->peers[i].held_back)
+            at = min_u64(at, max_u64(r->now_ns, replica_second_later_ns(r, i)));
     at = min_u64(at, replica_due_ns(r));
     if (r->epoch_fetch.purpose != FETCH_NOTHING)
         at = min_u64(at, r->epoch_fetch.retry_at_ns);

@@ -5,6 +5,8 @@
 
 #define SECOND_LEVEL 7 /* from this level on */
 #define LOOK_NS 100000000u
+#define LATER_NS 150000u /* less than a follower waits before it fetches what others have */
+#define LATER_EPOCHS 8
 
 /* ---- leader ---- */
 
@@ -46,6 +48,23 @@ void replica_second_proposed(struct replica *r, struct epoch *e) {
 
 uint8_t replica_second_flags(const struct replica *r, uint8_t peer, const struct epoch *e) {
     return e->teller == peer && e->term == r->promised_term ? WIRE_PROPOSE_TELL : 0;
+}
+
+/* Nobody waits for the other follower: it gets some epochs in one packet, and answers them in one. Not
+ * what opens or seals a range, for bodies go with the name of its owner. Nor is a heartbeat to tell of
+ * epochs that it lacks. */
+uint64_t replica_second_later_ns(const struct replica *r, uint8_t peer) {
+    const struct peer *p = &r->peers[peer];
+    if (p->again || p->sent >= r->last_seq || p->sent < r->base_seq ||
+        r->last_seq - p->acked > min_u64(LATER_EPOCHS, r->config.epochs_in_flight))
+        return 0;
+    for (uint64_t seq = r->last_seq; seq > p->sent; seq--) {
+        const struct epoch *e = epoch_at(r, seq);
+        if (e->teller == REPLICA_NODE_NONE || e->teller == peer || e->term != r->promised_term ||
+            head_of(e)->control_count)
+            return 0;
+    }
+    return min_u64(epoch_at(r, p->sent + 1)->proposed_ns + LATER_NS, r->lead.heartbeat_ns);
 }
 
 /* ---- follower ---- */

@@ -324,6 +324,42 @@ static void who_answers_the_leader_tells_the_result_of_what_came_alone(void **st
     }
 }
 
+/* One transaction that node 2 tells and acknowledges. */
+static void transact_with_node_2(struct world *w, uint32_t offset) {
+    body(w, offset, REPLICA_NODE_NONE, OWNER, true);
+    follower_run(&w->node, US);
+    acknowledge(w, NEXT_SEQ + offset);
+    assert_int_equal(w->delivered, NEXT_SEQ + offset);
+}
+
+static void the_other_follower_gets_some_epochs_at_once_and_their_bodies(void **state) {
+    (void)state;
+    static struct world w;
+    lead(&w, 7);
+    uint64_t began_ns = w.node.now_ns;
+    for (uint32_t offset = 0; offset < 3; offset++)
+        transact_with_node_2(&w, offset);
+    assert_int_equal(count(&w, 2, WIRE_PROPOSE), 3);
+    assert_int_equal(count(&w, 0, WIRE_PROPOSE), 0);
+    assert_true(replica_next_deadline_ns(w.node.replica) <= began_ns + 151 * US);
+    follower_run(&w.node, 150 * US);
+    assert_int_equal(count(&w, 0, WIRE_PROPOSE), 3);
+    assert_int_equal(count(&w, 0, WIRE_BODY), 3); /* though they are committed */
+    follower_close(&w.node);
+}
+
+static void an_epoch_that_nobody_tells_ends_the_wait(void **state) {
+    (void)state;
+    static struct world w;
+    lead(&w, 7);
+    transact_with_node_2(&w, 0);
+    assert_int_equal(count(&w, 0, WIRE_PROPOSE), 0);
+    body(&w, 1, REPLICA_NODE_NONE, OWNER, false);
+    follower_run(&w.node, US);
+    assert_int_equal(count(&w, 0, WIRE_PROPOSE), 2);
+    follower_close(&w.node);
+}
+
 /* In quarantine, for example. */
 static void who_does_not_execute_tells_no_results(void **state) {
     (void)state;
@@ -377,6 +413,8 @@ int main(void) {
         cmocka_unit_test(a_follower_acknowledges_what_came_in_one_packet),
         cmocka_unit_test(a_follower_asks_for_what_did_not_come),
         cmocka_unit_test(who_answers_the_leader_tells_the_result_of_what_came_alone),
+        cmocka_unit_test(the_other_follower_gets_some_epochs_at_once_and_their_bodies),
+        cmocka_unit_test(an_epoch_that_nobody_tells_ends_the_wait),
         cmocka_unit_test(who_does_not_execute_tells_no_results),
         cmocka_unit_test(who_is_to_tell_knows_that_it_is_committed),
     };
