@@ -77,7 +77,7 @@ struct journal_config {
     uint32_t batch_bytes;        /* room of one batch buffer: default 1 MiB, multiple of 4096 */
     uint32_t batch_count;        /* batch buffers: default 8, 3 .. 64 */
     uint32_t writes_max;         /* batches in flight: default 4, 1 .. batch_count - 1 */
-    uint64_t body_sync_delay_ns; /* default 100 us */
+    uint64_t body_sync_delay_ns; /* default 1 ms */
     uint32_t body_sync_bytes;    /* default 64 KiB */
     uint64_t mark_delay_ns;      /* idle time after which the stable position is written down:
                                     default 50 ms */

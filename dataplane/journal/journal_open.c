@@ -25,7 +25,7 @@ static void set_defaults(struct journal_config *config) {
     if (!config->writes_max)
         config->writes_max = 4;
     if (!config->body_sync_delay_ns)
-        config->body_sync_delay_ns = 100 * 1000;
+        config->body_sync_delay_ns = 1000 * 1000;
     if (!config->body_sync_bytes)
         config->body_sync_bytes = 64u << 10;
     if (!config->mark_delay_ns)

@@ -53,6 +53,7 @@
 
 /* Timers that follow from measurements have these floors and ceilings. */
 #define REPEAT_MIN_NS 50000u
+#define REPEAT_MIN_DURABLE_NS 1000000u /* of a proposal, whose answer waits for a sync */
 #define RTT_INITIAL_NS 200000u
 #define FETCH_WAIT_MIN_NS 200000u
 #define FETCH_FAR_BODIES 4096u
@@ -701,6 +702,10 @@ void replica_recovery_replay_end(struct replica *r);
 
 static inline uint32_t peers_count(const struct replica *r) {
     return r->config.node_count;
+}
+static inline uint64_t repeat_first_ns(const struct replica *r, const struct peer *p) {
+    uint64_t least_ns = r->config.durable ? REPEAT_MIN_DURABLE_NS : REPEAT_MIN_NS;
+    return 4 * p->rtt_ns > least_ns ? 4 * p->rtt_ns : least_ns;
 }
 static inline bool is_peer(const struct replica *r, uint32_t i) {
     return i < r->config.node_count && i != r->config.index;

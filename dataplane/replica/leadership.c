@@ -263,7 +263,7 @@ static void established(struct replica *r) {
         p->acked = MUTANT(old_acks_kept) ? p->acked : 0;
         p->sent = r->commit_seq;
         p->held_back = 0;
-        p->repeat_ns = max_u64(4 * p->rtt_ns, REPEAT_MIN_NS);
+        p->repeat_ns = repeat_first_ns(r, p);
         p->repeat_at_ns = r->now_ns + p->repeat_ns;
         p->answered_ns = r->now_ns;
     }

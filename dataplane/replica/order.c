@@ -109,6 +109,7 @@ void replica_order_propose_frame(struct replica *r, const struct replica_event_f
     }
     if (!leader_frame(r, frame->peer, propose->term))
         return;
+    bool is_new = head->seq > r->matched;
     enum taken taken = take(r, bytes, length);
     if (taken == TAKEN_AGAIN) {
         /* our predecessor differs, and the leader has executed and released its own */
@@ -131,7 +132,8 @@ void replica_order_propose_frame(struct replica *r, const struct replica_event_f
         return;
     take_commit(r, propose->commit_seq);
     replica_second_heard(r, head->seq, frame->flags);
-    r->ack.due = true;
+    /* An answer before the sync would say nothing, and hold it up. A repeat gets one. */
+    r->ack.due |= !r->config.durable || !is_new || taken != TAKEN;
 }
 
 void replica_order_heartbeat_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -210,7 +212,7 @@ void replica_order_ack_frame(struct replica *r, const struct replica_event_frame
     assert(p->acked <= r->last_seq || MUTANT(old_acks_kept));
     if (seq > p->acked) {
         p->acked = seq;
-        p->repeat_ns = max_u64(4 * p->rtt_ns, REPEAT_MIN_NS);
+        p->repeat_ns = repeat_first_ns(r, p);
         p->repeat_at_ns = r->now_ns + p->repeat_ns;
     }
     if (frame->flags & WIRE_ACK_AGAIN) {

@@ -29,6 +29,7 @@ struct world {
     struct seen seen[SEEN_MAX];
     uint32_t seen_count, fetches;
     uint64_t acknowledged;
+    uint32_t answers; /* ACK frames */
     uint32_t offered; /* what its gateway was told last; 2: nothing */
     uint8_t vector_flags;
     uint32_t slot;
@@ -43,8 +44,10 @@ static void see(void *context, const struct replica_action *a) {
         w->vector_flags = a->frame_flags;
     }
     w->fetches += a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_FETCH;
-    if (a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_ACK)
+    if (a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_ACK) {
         w->acknowledged = ((const struct wire_ack *)(const void *)a->payload)->seq;
+        w->answers++;
+    }
     if (a->kind == REPLICA_ACTION_DELIVER) {
         w->delivered = a->seq;
         w->teller = a->peer;
@@ -292,6 +295,44 @@ static void a_follower_asks_for_what_did_not_come(void **state) {
     follower_close(&w.node);
 }
 
+static void end_the_sync(struct world *w) {
+    struct replica_facts facts;
+    replica_facts(w->node.replica, &facts);
+    struct replica_event stable = {.kind = REPLICA_EVENT_STABLE};
+    stable.stable.position = facts.append_position;
+    follower_step(&w->node, &stable);
+    follower_run(&w->node, US);
+}
+
+static void a_follower_on_disk_answers_after_its_sync_or_a_repeat(void **state) {
+    (void)state;
+    static struct world w;
+    struct replica_config config = follower_config();
+    config.durable = true;
+    w.node = (struct follower){.now_ns = MS, .see = see, .context = &w};
+    follower_open(&w.node, &config, TERM);
+    propose(&w, true, 0);
+    follower_run(&w.node, US);
+    end_the_sync(&w);
+    assert_int_equal(w.acknowledged, 1);
+
+    struct wire_hash previous = w.previous;
+    w.answers = 0;
+    body(&w, 0, 0, OWNER, false);
+    propose(&w, false, 0);
+    follower_run(&w.node, US);
+    assert_int_equal(w.answers, 0);
+    w.seq--;
+    w.previous = previous;
+    propose(&w, false, 0);
+    follower_run(&w.node, US);
+    assert_int_equal(w.answers, 1);
+    assert_int_equal(w.acknowledged, 1);
+    end_the_sync(&w);
+    assert_int_equal(w.acknowledged, 2);
+    follower_close(&w.node);
+}
+
 /* Of the proposals seen last: the only one who is to tell the results; REPLICA_NODE_NONE: nobody. */
 static uint8_t told_to_tell(struct world *w) {
     uint8_t found = REPLICA_NODE_NONE;
@@ -412,6 +453,7 @@ int main(void) {
         cmocka_unit_test(gateways_may_fold_from_level_7_on),
         cmocka_unit_test(a_follower_acknowledges_what_came_in_one_packet),
         cmocka_unit_test(a_follower_asks_for_what_did_not_come),
+        cmocka_unit_test(a_follower_on_disk_answers_after_its_sync_or_a_repeat),
         cmocka_unit_test(who_answers_the_leader_tells_the_result_of_what_came_alone),
         cmocka_unit_test(the_other_follower_gets_some_epochs_at_once_and_their_bodies),
         cmocka_unit_test(an_epoch_that_nobody_tells_ends_the_wait),
