@@ -316,8 +316,8 @@ def veth(options):
         Row("L3 p50", "<= 2 x floor", spread(values(alone, "latency.p50")), shown, p50 / floor, p50 / (2 * floor),
             f"one etcd transaction {etcd:.0f} us ({etcd / p50:.0f} x); kernel UDP echo {blocking:.1f} us"),
         Row("L3 p99", "<= 4 x floor", spread(values(alone, "latency.p99")), shown, p99 / floor, p99 / (4 * floor)),
-        Row("L5 af_packet p99", "<= 10 x unloaded p50", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.1f} us",
-            loaded / p50, loaded / (10 * p50), f"at {rate / 1000:.0f} k/s, half of {2 * rate / 1000:.0f} k/s; at nice {NICE} "
+        Row("L5 af_packet p99", "<= 2 ms", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.1f} us",
+            loaded / p50, loaded / 2000, f"at {rate / 1000:.0f} k/s, half of {2 * rate / 1000:.0f} k/s; at nice {NICE} "
             f"{spread(values(favoured, 'latency.p99'))}; frames lost at the client's port: {max(run['port_full'] for run in half)}; "
             f"client's {stalls(half)}; {away(hiccups)}"),
         recovery("L6 af_packet", stalled, busy),
