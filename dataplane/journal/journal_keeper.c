@@ -64,6 +64,10 @@ static void keeper_level(struct journal_keeper *keeper) {
 static void keeper_prepare(struct journal_keeper *keeper) {
     char text[JOURNAL_TEXT_BYTES];
     struct journal_store_slot *store = &keeper->dir.store;
+    /* An earlier failure is void while it tries again: a producer that catches up waits. */
+    int expected = JOURNAL_KEEPER_SHORT;
+    __atomic_compare_exchange_n(&keeper->state, &expected, JOURNAL_KEEPER_FINE, 0, __ATOMIC_ACQ_REL,
+                                __ATOMIC_ACQUIRE);
     while (keeper->prepared <= load(&keeper->in_use) + JOURNAL_AHEAD) {
         enum journal_making making = __atomic_load_n(&keeper->making, __ATOMIC_RELAXED);
         int fd;
@@ -84,9 +88,6 @@ static void keeper_prepare(struct journal_keeper *keeper) {
         __atomic_store_n(count, *count + 1, __ATOMIC_RELAXED);
         __atomic_store_n(&keeper->prepared, keeper->prepared + 1, __ATOMIC_RELEASE);
     }
-    int expected = JOURNAL_KEEPER_SHORT;
-    __atomic_compare_exchange_n(&keeper->state, &expected, JOURNAL_KEEPER_FINE, 0, __ATOMIC_ACQ_REL,
-                                __ATOMIC_ACQUIRE);
 }
 
 /* Closes what is written; notices a file that somebody removed. */

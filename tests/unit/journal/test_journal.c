@@ -448,19 +448,42 @@ static void says_when_the_disk_is_full(void **state) {
     assert_true(stable > 0 && replayed >= stable);
 }
 
+/* A disk with room for three segments. When there is more, segments take long to make. */
+struct scarce_disk {
+    _Atomic uint32_t made, refused;
+    _Atomic int has_room;
+};
+
+static int scarce_before(void *context, enum journal_op op, uint64_t segment, uint64_t offset) {
+    struct scarce_disk *disk = context;
+    (void)segment, (void)offset;
+    if (op != JOURNAL_OP_PREPARE)
+        return 0;
+    if (disk->made >= 3 && !disk->has_room) {
+        disk->refused++;
+        return ENOSPC;
+    }
+    if (disk->made++ >= 3)
+        usleep(200 * 1000);
+    return 0;
+}
+
 static void goes_on_when_space_comes_back(void **state) {
     struct test_store *store = *state;
-    static struct fault_plan plan;
-    plan = (struct fault_plan){JOURNAL_OP_PREPARE, ENOSPC, 3};
-    static const struct journal_faults faults = {plan_before, &plan};
+    static struct scarce_disk disk;
+    disk.made = disk.refused = 0;
+    disk.has_room = 0;
+    static const struct journal_faults faults = {scarce_before, &disk};
     store->config.faults = &faults;
     assert_int_equal(test_open(store), 0);
     test_append_stable(store, 70); /* in the second segment: the fourth can't be made */
-    usleep(20000);
+    while (!disk.refused)
+        usleep(1000);
     assert_int_equal(journal_failed(store->journal, NULL), 0);
-    plan.after = 1000;
-    usleep(1200 * 1000); /* the keeper tries again each second */
-    test_append_stable(store, 300);
+    disk.has_room = 1;
+    while (disk.made <= 3) /* the keeper tries again each second */
+        usleep(1000);
+    test_append_stable(store, 300); /* faster than it makes segments */
     assert_int_equal(journal_failed(store->journal, NULL), 0);
 }
 
