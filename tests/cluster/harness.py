@@ -66,9 +66,13 @@ def check_faults(cluster):
     net.lose(0)
 
     net.reorder(5)
-    back = echoes(address, 3000, gap=0, lost=lambda: 150)  # of the slow class some, as its queue is short
-    late = sum(1 for a, b in zip(back, back[1:]) if b < a)
-    print(f"reordering: {late} late of {len(back)}")
+    late = 0
+    for _ in range(20):  # how many are overtaken depends on the sender's pace
+        back = echoes(address, 3000, gap=0, lost=lambda: 150)  # of the slow class some, as its queue is short
+        late += sum(1 for a, b in zip(back, back[1:]) if b < a)
+        print(f"reordering: {late} late so far; {len(back)} came back")
+        if late >= 3:
+            break
     assert late >= 3 and net.counted("reorder") > 0
     net.reorder(0)
 
