@@ -308,8 +308,8 @@ static void tell_refused(struct stage *s, const struct refused *refused) {
 }
 
 static void take_ask(struct stage *s, const struct ask *a) {
-    struct replica_event
-        event; /* a step reads the member of its kind, and clearing all takes long */
+    /* Not cleared, which takes long: a step reads only the member of its kind. */
+    struct replica_event event;
     switch ((enum ask_kind)a->kind) {
     case ASK_BODY:
         event.kind = REPLICA_EVENT_BODY;
