@@ -12,7 +12,7 @@
 
 #define FACTS_INTERVAL_US 10000
 #define TURN_US 100                /* of work, then others on this core have theirs */
-#define IDLE_PASSES_BEFORE_YIELD 1 /* the HTTP server may share it, and have what we wait for */
+#define IDLE_PASSES_BEFORE_YIELD 1 /* a node may share it, and have what we wait for */
 #define LOOKS_PER_PASS 16
 #define IDLE_PASSES_BEFORE_SLEEP 256
 #define SLEEP_US 10000
@@ -170,37 +170,40 @@ static void measure_room(struct mrn_gateway *g, const struct gateway_core_facts 
     atomic_store_explicit(&g->room, room, memory_order_relaxed);
 }
 
-static bool has_news(struct mrn_gateway *g) {
+static bool has_news(struct mrn_gateway *g, const struct gateway_guest *guest) {
     pthread_mutex_lock(&g->mutex);
     bool news = g->incoming.first || g->closing;
     pthread_mutex_unlock(&g->mutex);
-    return news;
+    return news || (guest && guest->has_work());
 }
 
-/* A look takes less than a pass, and a node on this core may have what we wait for. Returns their number. */
-static uint32_t look_out(struct mrn_gateway *g) {
+/* A look takes less than a pass, and a node on this core may have what we wait for. Returns their number. A guest
+ * has to look for itself. */
+static uint32_t look_out(struct mrn_gateway *g, const struct gateway_guest *guest) {
     uint32_t looks = 0;
     do
         sched_yield();
-    while (++looks < LOOKS_PER_PASS && !net_look(g->net, 0) && !has_news(g));
+    while (++looks < LOOKS_PER_PASS && !guest && !net_look(g->net, 0) && !has_news(g, NULL));
     return looks;
 }
 
 /* Returns for how many passes it stood. While answers take long it sleeps a little rather than to look out: on a
  * core that is never idle the kernel sees no room for a node. */
-static uint32_t sleep_until_news(struct mrn_gateway *g, uint32_t passes, bool outstanding) {
+static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_guest *guest,
+                                 uint32_t passes) {
     if (g->config.busy || passes < IDLE_PASSES_BEFORE_YIELD)
         return 0;
-    uint32_t sleep_us = outstanding ? SLEEP_OUTSTANDING_US : SLEEP_US;
-    if (passes < IDLE_PASSES_BEFORE_SLEEP && outstanding) {
+    uint32_t sleep_us = g->expects ? SLEEP_OUTSTANDING_US : SLEEP_US;
+    if (passes < IDLE_PASSES_BEFORE_SLEEP && g->expects) {
         sleep_us = g->reads.count ? 0 : gateway_core_patience_us(g->core);
         if (!sleep_us)
-            return look_out(g);
+            return look_out(g, guest);
     }
+    const int fds[] = {g->sleeper.fd, guest ? guest->fd : -1};
     bool woken = false;
     sleeper_begin(&g->sleeper);
-    if (!has_news(g))
-        woken = net_wait(g->net, 0, sleep_us, &g->sleeper.fd, 1);
+    if (!has_news(g, guest))
+        woken = net_wait(g->net, 0, sleep_us, fds, guest ? 2 : 1);
     sleeper_end(&g->sleeper, woken);
     return 0;
 }
@@ -229,39 +232,47 @@ static void leave(struct mrn_gateway *g) {
     }
 }
 
+/* Returns whether something came or went. */
+static bool pass(struct mrn_gateway *g) {
+    g->now_us = gateway_clock_us();
+    uint32_t work = port_receive(&g->port, g->now_us, take_frame, g);
+    gateway_calls_take(g);
+    uint32_t waited = g->waiting.count;
+    gateway_calls_run(g);
+    gateway_core_tick(g->core, g->now_us);
+    gateway_calls_reads_run(g);
+    outbox_flush(&g->port.outbox, g->now_us);
+    if (g->now_us - g->published_us > FACTS_INTERVAL_US) {
+        gateway_calls_expire(g);
+        publish(g);
+        g->published_us = g->now_us;
+    }
+    struct gateway_core_facts c;
+    gateway_core_facts(g->core, g->now_us, &c);
+    g->leader = c.leader;
+    g->expects = c.outstanding_parts || g->waiting.count || g->queries.count || g->reads.count;
+    measure_room(g, &c);
+    gateway_limits_tick(g, c.outstanding_parts);
+    look_for_any_cluster(g, &c);
+    return work || g->waiting.count != waited;
+}
+
 static void *run(void *argument) {
     struct mrn_gateway *g = argument;
     uint32_t idle = 0;
-    uint64_t published_us = 0, turn_us = 0;
+    uint64_t turn_us = 0;
     bool closing = false;
     (void)net_thread_enter();
     while (!closing) {
-        g->now_us = gateway_clock_us();
-        uint32_t work = port_receive(&g->port, g->now_us, take_frame, g);
-        gateway_calls_take(g);
-        uint32_t waited = g->waiting.count;
-        gateway_calls_run(g);
-        gateway_core_tick(g->core, g->now_us);
-        gateway_calls_reads_run(g);
-        outbox_flush(&g->port.outbox, g->now_us);
-        if (g->now_us - published_us > FACTS_INTERVAL_US) {
-            gateway_calls_expire(g);
-            publish(g);
-            published_us = g->now_us;
-        }
-        struct gateway_core_facts c;
-        gateway_core_facts(g->core, g->now_us, &c);
-        g->leader = c.leader;
-        measure_room(g, &c);
-        gateway_limits_tick(g, c.outstanding_parts);
-        look_for_any_cluster(g, &c);
-        idle = work || g->waiting.count != waited ? 0 : idle + 1;
+        const struct gateway_guest *guest = atomic_load(&g->guest);
+        if (guest)
+            guest->run();
+        idle = pass(g) || (guest && guest->has_work()) ? 0 : idle + 1;
         if (!idle && !g->config.busy && g->now_us - turn_us >= TURN_US) {
             sched_yield(); /* the nodes may share this core */
             turn_us = g->now_us;
         }
-        idle += sleep_until_news(
-            g, idle, c.outstanding_parts || g->waiting.count || g->queries.count || g->reads.count);
+        idle += sleep_until_news(g, guest, idle);
         pthread_mutex_lock(&g->mutex);
         closing = g->closing;
         pthread_mutex_unlock(&g->mutex);
@@ -272,6 +283,19 @@ static void *run(void *argument) {
 }
 
 /* ---- the interface ---- */
+
+void gateway_host(struct mrn_gateway *g, const struct gateway_guest *guest) {
+    atomic_store(&g->guest, guest);
+    gateway_wake(g);
+}
+
+void gateway_wake(struct mrn_gateway *g) {
+    sleeper_wake(&g->sleeper);
+}
+
+void gateway_pass(struct mrn_gateway *g) {
+    (void)pass(g);
+}
 
 void mrn_gateway_facts(struct mrn_gateway *g, struct mrn_gateway_facts *ret_facts) {
     pthread_mutex_lock(&g->mutex);

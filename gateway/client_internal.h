@@ -19,6 +19,7 @@
 
 #include "common/sleeper.h"
 #include "dataplane/port/port.h"
+#include "gateway/client_system.h"
 #include "gateway/core/gateway_core.h"
 #include "gateway/core/gateway_reads.h"
 #include "gateway/core/gateway_tasks.h"
@@ -94,7 +95,10 @@ struct mrn_gateway {
     bool has_tasks;                       /* nodes answer for durable calls: level 5 or more */
     _Atomic(void (*)(void *)) begun;      /* gateway_on_begun */
     void *begun_user;
-    struct mrn_gateway_reads reads_told; /* by mutex, as facts */
+    _Atomic(const struct gateway_guest *) guest; /* gateway_host */
+    uint64_t published_us;                       /* the facts */
+    bool expects;                                /* something is to come from the nodes */
+    struct mrn_gateway_reads reads_told;         /* by mutex, as facts */
     struct mrn_gateway_reads reads_count;
     _Atomic uint64_t configuration_id; /* of the cluster whose epochs `reads` knows */
     int waiting_error;                 /* why the first one waits */
@@ -103,8 +107,6 @@ struct mrn_gateway {
     _Atomic uint32_t room;             /* bodies that could be sent now, less those that wait */
     uint64_t latency_count, latency_sum_us, latency[MRN_GATEWAY_BUCKETS];
 };
-
-uint64_t gateway_clock_us(void);
 
 void gateway_list_push(struct calls *calls, struct call *call);
 struct call *gateway_list_remove(struct calls *calls, struct call *call);

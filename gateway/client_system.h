@@ -26,4 +26,22 @@ bool gateway_heard_newer(struct mrn_gateway *gateway);
  * the first time; it may wait for an outside service. On the library's thread. */
 void gateway_on_begun(struct mrn_gateway *gateway, void (*begun)(void *user), void *user);
 
+/* Work of the program that the library's thread does between its passes, so that calls need no change of threads.
+ * Neither function may block. */
+struct gateway_guest {
+    int fd; /* readable: there is work */
+    void (*run)(void);
+    bool (*has_work)(void); /* of which `fd` does not tell */
+};
+
+/* Once; `guest` lives until the gateway has stopped. */
+void gateway_host(struct mrn_gateway *gateway, const struct gateway_guest *guest);
+/* By any thread, after it has made has_work true. */
+void gateway_wake(struct mrn_gateway *gateway);
+/* By a guest whose `run` takes long: one pass, callbacks included. */
+void gateway_pass(struct mrn_gateway *gateway);
+
+/* The library's clock. */
+uint64_t gateway_clock_us(void);
+
 #endif

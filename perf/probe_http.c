@@ -41,12 +41,12 @@ int probe_http_floor(void) {
     static char text[] = "{\"balance\":\"100\"}";
     uint16_t port = (uint16_t)probe_number("port", 5900);
     uint64_t seconds = probe_number("seconds", 60);
+    unsigned poller = probe_number("epoll", 0) ? MHD_USE_EPOLL : MHD_USE_POLL;
     probe_options_end();
     struct MHD_Response *response =
         MHD_create_response_from_buffer(sizeof text - 1, text, MHD_RESPMEM_PERSISTENT);
-    struct MHD_Daemon *daemon =
-        MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_POLL, port, NULL, NULL, answer,
-                         response, MHD_OPTION_END);
+    struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD | poller, port,
+                                                 NULL, NULL, answer, response, MHD_OPTION_END);
     if (!daemon || !response)
         probe_die("port %u cannot be bound", port);
     MHD_add_response_header(response, "content-type", "application/json");

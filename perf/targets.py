@@ -437,7 +437,7 @@ def pinned(cpu, command):
 
 def http(options):
     """One node and a gateway over kernel sockets; gateway, or the library alone, on core 0, the rest on core 1."""
-    seconds, rows = 2 if options.quick else 4, {}
+    seconds, rows = 1, {}
     floor_port, port, node_port, admin = 5900 + os.getpid() % 50, 5950 + os.getpid() % 50, 13000 + os.getpid() % 500, 9900
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as home:
         environment = {**os.environ, "XDG_RUNTIME_DIR": home}
@@ -451,7 +451,8 @@ def http(options):
             return bench.probe(bench.PROBE, "http", port=to, flight=flight, seconds=seconds, path=path, body=body)
 
         try:
-            start(0, bench.PROBE, "http-floor", f"--port={floor_port}", "--seconds=100")
+            start(0, bench.PROBE, "http-floor", f"--port={floor_port}", "--seconds=1000")
+            start(0, bench.PROBE, "http-floor", f"--port={floor_port - 50}", "--seconds=1000", "--epoll=1")
             start(1, bench.BUILD / "maroon-node", f"--port={node_port}", "--consensus-nodes=1", f"--data-dir={home}/data",
                   f"--admin=127.0.0.1:{admin}")
             start(0, bench.BUILD / "maroon-gateway", f"--node-urls=/ip4/127.0.0.1/udp/{node_port}", f"--http-port={port}")
@@ -462,9 +463,10 @@ def http(options):
                     break
             call = {"path": "/bank.v1.Bank/Deposit", "body": '{"account":"1","amount":"1"}'}
             os.sched_setaffinity(0, {1} if os.cpu_count() > 1 else {0})
-            for _ in range(repeated):
+            for _ in range(3 * repeated):  # short turns: the machine's speed changes
                 for flight in (1, 64):
                     rows.setdefault(f"floor {flight}", []).append(client(floor_port, flight))
+                    rows.setdefault(f"epoll {flight}", []).append(client(floor_port - 50, flight))
                     rows.setdefault(f"gateway {flight}", []).append(client(port, flight, **call))
             os.sched_setaffinity(0, range(os.cpu_count()))
         finally:
@@ -476,9 +478,9 @@ def http(options):
                 except subprocess.TimeoutExpired:
                     process.kill()
     rows = {name: [run for run in found if run] for name, found in rows.items()}
-    if not all(rows.get(f"{name} {flight}") for name in ("floor", "gateway") for flight in (1, 64)):
+    if not all(rows.get(f"{name} {flight}") for name in ("floor", "epoll", "gateway") for flight in (1, 64)):
         return [Row("B4", ">= 80 %", "-")], rows
-    rate, own = median(rows["floor 64"], "per_s"), median(rows["gateway 64"], "per_s")
+    rate, own = max(median(rows[f"{name} 64"], "per_s") for name in ("floor", "epoll")), median(rows["gateway 64"], "per_s")
     added = (median(rows["gateway 1"], "latency.p50") - median(rows["floor 1"], "latency.p50")) / 1000
     return [
         Row("B4 rate", ">= 80 % of the library's", spread(values(rows["gateway 64"], "per_s"), "k/s"), f"{rate / 1000:.1f} k/s",

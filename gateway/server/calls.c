@@ -20,12 +20,6 @@
 
 /* ---- the library calls back ---- */
 
-void server_resume(struct request *r) {
-    struct MHD_Connection *connection = r->connection;
-    atomic_store(&r->done, true); /* after this the request may end at any time */
-    MHD_resume_connection(connection);
-}
-
 void server_take_answer(struct request *r, const struct mrn_gateway_answer *answer) {
     free((void *)(uintptr_t)r->answer.bytes);
     r->answer = *answer;
@@ -263,7 +257,7 @@ bool server_start_call(struct request *r, const struct target *target) {
     r->method_key = wire_method_key(wire_name_id(call.service, strlen(call.service)),
                                     wire_name_id(call.method, strlen(call.method)));
     r->looked = false; /* there may be a new version until it is answered */
-    MHD_suspend_connection(r->connection);
+    server_hold(r);
     int error = submit(r, &call, epoch_seq);
     free(bytes);
     if (error)
@@ -326,7 +320,7 @@ bool server_start_query(struct request *r, const char *text) {
     if (is_kept(r))
         return server_answer(r);
     r->wait_until_ms = wait_until_ms(r);
-    MHD_suspend_connection(r->connection);
+    server_suspend(r);
     server_ask(r);
     return true;
 }

@@ -1,8 +1,8 @@
 #include "gateway/server/connections.h"
 
 #include <assert.h>
-#include <pthread.h>
 #include <stdlib.h>
+#include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
@@ -13,6 +13,7 @@
 #define OTHER_DESCRIPTORS 64 /* of network, log, watchers */
 #define YOUNG_MS 2000        /* a request may be on its way */
 #define YOUNG_AT_END_MS 100
+#define HANGUPS_MAX 256 /* at once; epoll goes round */
 
 struct connection {
     struct connection *next, *previous;
@@ -23,12 +24,12 @@ struct connection {
 };
 
 static struct {
-    pthread_mutex_t mutex;
     uint32_t max, open;
     struct connection lists[CONNECTIONS_STATES]; /* heads; oldest first */
     uint32_t counts[CONNECTIONS_STATES];
     uint64_t closed;
-} all = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+    int hangups; /* an epoll set of all sockets, for their ends; -1: they time out instead */
+} all;
 
 static void unlink_it(struct connection *c) {
     c->previous->next = c->next;
@@ -67,6 +68,7 @@ static uint32_t fitting(uint32_t max) {
 
 uint32_t connections_start(uint32_t max) {
     all.max = fitting(max);
+    all.hangups = epoll_create1(EPOLL_CLOEXEC);
     for (int i = 0; i < CONNECTIONS_STATES; i++)
         all.lists[i].next = all.lists[i].previous = &all.lists[i];
     return all.max + CONNECTIONS_RESERVE;
@@ -105,13 +107,13 @@ static void open_it(struct MHD_Connection *connection, void **context) {
     *context = c;
     c->socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
     c->since_ms = clock_now_ms();
-    pthread_mutex_lock(&all.mutex);
+    (void)epoll_ctl(all.hangups, EPOLL_CTL_ADD, c->socket,
+                    &(struct epoll_event){.events = EPOLLRDHUP, .data.fd = c->socket});
     all.open++;
     bool full = all.open > all.max;
     if (full)
         make_room();
     link_it(c, CONNECTIONS_IDLE);
-    pthread_mutex_unlock(&all.mutex);
     if (full)
         limits_reached(LIMITS_CONNECTIONS, all.max);
 }
@@ -126,12 +128,10 @@ void connections_notify(void *user, struct MHD_Connection *connection, void **co
     struct connection *c = *context;
     if (!c)
         return;
-    pthread_mutex_lock(&all.mutex);
     if (!c->ended) {
         unlink_it(c);
         all.open--;
     }
-    pthread_mutex_unlock(&all.mutex);
     free(c);
     *context = NULL;
 }
@@ -142,32 +142,33 @@ enum connections_verdict connections_move(struct MHD_Connection *connection,
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
     if (!c)
         return CONNECTIONS_TAKEN;
-    pthread_mutex_lock(&all.mutex);
     enum connections_verdict verdict = CONNECTIONS_ENDED;
     if (!c->ended) {
         unlink_it(c);
-        c->since_ms = clock_now_ms();
+        if (state != CONNECTIONS_SERVING) /* those never make room */
+            c->since_ms = clock_now_ms();
         link_it(c, state);
         uint32_t served = all.counts[CONNECTIONS_SERVING] + all.counts[CONNECTIONS_WATCHING];
         verdict = served > all.max ? CONNECTIONS_CROWDED : CONNECTIONS_TAKEN;
     }
-    pthread_mutex_unlock(&all.mutex);
     return verdict;
+}
+
+void connections_tell_hangups(void) {
+    struct epoll_event events[HANGUPS_MAX];
+    int count = epoll_wait(all.hangups, events, HANGUPS_MAX, 0);
+    for (int i = 0; i < count; i++)
+        shutdown(events[i].data.fd, SHUT_RD); /* changes nothing, but is an event */
 }
 
 uint32_t connections_end_idle(void) {
     struct connection *idle = &all.lists[CONNECTIONS_IDLE];
-    pthread_mutex_lock(&all.mutex);
     uint64_t now = clock_now_ms();
     while (idle->next != idle && now - idle->next->since_ms >= YOUNG_AT_END_MS)
         end(idle->next);
-    uint32_t left = all.open - all.counts[CONNECTIONS_WATCHING];
-    pthread_mutex_unlock(&all.mutex);
-    return left;
+    return all.open - all.counts[CONNECTIONS_WATCHING];
 }
 
 void connections_facts(struct connections_facts *ret_facts) {
-    pthread_mutex_lock(&all.mutex);
     *ret_facts = (struct connections_facts){all.open, all.counts[CONNECTIONS_IDLE], all.closed};
-    pthread_mutex_unlock(&all.mutex);
 }

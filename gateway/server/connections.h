@@ -7,7 +7,7 @@
  * than `max` are let in, so that /healthz is answered whatever the others do; calls on them are
  * refused while `max` others are served.
  *
- * Threads: notify and move: libmicrohttpd's; the rest: any.
+ * Threads: start: main's, before all else; the rest: the loop's.
  * Ownership: sockets are libmicrohttpd's; they are only shut down here. libmicrohttpd sends no
  * answer once it has read the end, so a request that still arrives on a closed one may not be
  * executed: connections_move says so. */
@@ -49,6 +49,10 @@ enum connections_verdict {
 };
 enum connections_verdict connections_move(struct MHD_Connection *connection,
                                           enum connections_state state);
+
+/* libmicrohttpd overlooks the end of a connection that came together with its last bytes: its epoll tells of both
+ * once. This tells it again of all whose client sends no more. */
+void connections_tell_hangups(void);
 
 /* For the end: closes those that were idle for a moment; returns how many others are left, watchers
  * aside. */

@@ -5,7 +5,7 @@
  * executed and its answer lost, so it is refused before.
  *
  * Pure but for libmicrohttpd's lists.
- * Threads: libmicrohttpd's.
+ * Threads: the loop's.
  * Ownership: values are the connection's, and live as long as the request. */
 #ifndef MAROON_SERVER_HEAD_H
 #define MAROON_SERVER_HEAD_H

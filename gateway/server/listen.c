@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/log.h"
+#include "gateway/server/loop.h"
 
 static const char *advice(int error) {
     switch (error) {
@@ -90,11 +91,10 @@ int server_listen_local(const struct config *config) {
     return -1;
 }
 
-void server_accept_local(int listener, struct MHD_Daemon *daemon) {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
+void server_accept_local(int listener) {
     int fd;
     while ((fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0)
-        (void)MHD_add_connection(daemon, fd, (struct sockaddr *)&address, sizeof address);
+        loop_add(fd);
 }
 
 void server_close_local(const struct config *config, int listener) {

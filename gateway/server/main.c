@@ -21,6 +21,7 @@
 #include "dataplane/net/telemetry.h"
 #include "gateway/outside/outside.h"
 #include "gateway/server/learn.h"
+#include "gateway/server/loop.h"
 #include "gateway/server/results.h"
 #include "gateway/server/waits.h"
 #include "gateway/transcode/names.h"
@@ -155,7 +156,7 @@ static bool taken_for_good(const struct mrn_gateway_facts *f, uint32_t step_ms) 
 }
 
 /* Takes connections of http-socket until the time is over; true: a signal came. */
-static bool accept_until(uint64_t end_ms, struct MHD_Daemon *daemon) {
+static bool accept_until(uint64_t end_ms) {
     for (uint64_t now; (now = clock_now_ms()) < end_ms;) {
         struct pollfd fds[] = {{.fd = wake_pipe[0], .events = POLLIN},
                                {.fd = local_listener, .events = POLLIN}}; /* -1: left out */
@@ -163,17 +164,17 @@ static bool accept_until(uint64_t end_ms, struct MHD_Daemon *daemon) {
             continue;
         if (fds[0].revents)
             return true;
-        server_accept_local(local_listener, daemon);
+        server_accept_local(local_listener);
     }
     return false;
 }
 
 /* Until a signal, or until the pinned range turns out to be another live gateway's: then true. */
-static bool wait_for_end(struct MHD_Daemon *daemon) {
+static bool wait_for_end(void) {
     const uint32_t step_ms = 200;
     for (;;) {
         struct mrn_gateway_facts f;
-        if (accept_until(clock_now_ms() + step_ms, daemon))
+        if (accept_until(clock_now_ms() + step_ms))
             return false;
         waits_run(false);
         results_expire();
@@ -194,14 +195,17 @@ static bool wait_for_end(struct MHD_Daemon *daemon) {
 }
 
 /* Until every request that was taken has its answer, but no longer than this, nor than until
- * another signal. */
-static void wait_answered(uint32_t most_ms) {
+ * another signal. stopped: the gateway has, so this thread sends the answers. */
+static void wait_answered(uint32_t most_ms, bool stopped) {
     struct pollfd fd = {.fd = wake_pipe[0], .events = POLLIN};
     char signals[8];
     (void)!read(wake_pipe[0], signals, sizeof signals);
-    for (uint32_t ms = 0; connections_end_idle() && ms < most_ms; ms += STOP_STEP_MS)
+    for (uint32_t ms = 0; !loop_drain() && ms < most_ms; ms += STOP_STEP_MS) {
+        if (stopped)
+            loop_run();
         if (poll(&fd, 1, STOP_STEP_MS) > 0)
             return;
+    }
 }
 
 /* `results_kept` bounds transactions; a body is at least as many. */
@@ -262,13 +266,12 @@ static int serve(struct net *net, int listener, unsigned port) {
     if (!outside_start(server.gateway, g->outside_file))
         mrn_log_warning("outside_not_started", "why=\"no memory or thread for it\"");
     struct MHD_Daemon *daemon = MHD_start_daemon(
-        MHD_USE_INTERNAL_POLLING_THREAD | MHD_USE_POLL | MHD_ALLOW_SUSPEND_RESUME |
-            MHD_ALLOW_UPGRADE,
-        0, NULL, NULL, server_on_request, &server, MHD_OPTION_LISTEN_SOCKET, listener,
-        MHD_OPTION_NOTIFY_COMPLETED, server_on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION,
-        connections_notify, NULL, MHD_OPTION_CONNECTION_LIMIT,
-        connections_start(g->http_connections_max), MHD_OPTION_CONNECTION_TIMEOUT, 120u,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HEAD_CONNECTION_BYTES, MHD_OPTION_END);
+        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE, 0, NULL, NULL,
+        server_on_request, &server, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_NOTIFY_COMPLETED,
+        server_on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION, connections_notify, NULL,
+        MHD_OPTION_CONNECTION_LIMIT, connections_start(g->http_connections_max),
+        MHD_OPTION_CONNECTION_TIMEOUT, 120u, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
+        (size_t)HEAD_CONNECTION_BYTES, MHD_OPTION_END);
     if (!daemon) {
         mrn_log_error("http_refused", "why=\"no memory, thread or descriptor for it\"");
         learn_stop();
@@ -279,6 +282,7 @@ static int serve(struct net *net, int listener, unsigned port) {
         monitor_free(server.monitor);
         return 1;
     }
+    loop_start(daemon, server.gateway);
     char text[NET_TEXT_BYTES];
     net_describe(net, text, sizeof text);
     mrn_log_info("started", "version=0.1.0 http=%s:%u nodes=%u %s", g->http_address, port,
@@ -286,19 +290,19 @@ static int serve(struct net *net, int listener, unsigned port) {
     error = server_telemetry_start(&server);
     if (error) /* a gateway without it is a gateway */
         mrn_log_warning("telemetry", "error=%s", mrn_error_name(error));
-    bool taken = wait_for_end(daemon);
+    bool taken = wait_for_end();
     atomic_store(&server.stopping, true);
     waits_run(true);
     learn_stop();
     outside_stop();
-    MHD_quiesce_daemon(daemon);
+    (void)loop_drain();
     shutdown(listener, SHUT_RDWR); /* the next gateway may have the port */
     server_close_local(&server.config, local_listener);
     if (!taken) /* else nothing of ours is executed any more */
-        wait_answered(STOP_MS);
+        wait_answered(STOP_MS, false);
     net_telemetry_stop();
     mrn_gateway_stop(server.gateway); /* calls every waiting request back */
-    wait_answered(STOP_ANSWERS_MS);
+    wait_answered(STOP_ANSWERS_MS, true);
     monitor_stop(server.monitor);
     MHD_stop_daemon(daemon);
     mrn_gateway_close(server.gateway); /* asked until here */

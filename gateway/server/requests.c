@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gateway/server/loop.h"
+
 /* What JSON may add to the largest transaction, besides base64's third. */
 #define ENVELOPE_BYTES 4096
 
@@ -17,6 +19,56 @@ struct mrn_gateway_limits server_limits(const struct server *server) {
     return limits;
 }
 
+static void request_free(struct request *r) {
+    catalog_give(r->catalog);
+    free(r->tag);
+    free(r->waits_for);
+    free((void *)(uintptr_t)r->answer.bytes);
+    free(r->body);
+    free(r);
+}
+
+/* ---- waiting ---- */
+
+void server_hold(struct request *r) {
+    atomic_store_explicit(&r->wait, REQUEST_HELD, memory_order_relaxed);
+    r->held_until_us = loop_hold();
+}
+
+static void release(struct request *r) {
+    if (r->held_until_us)
+        loop_release();
+    r->held_until_us = 0;
+}
+
+void server_suspend(struct request *r) {
+    atomic_store(&r->wait, REQUEST_SUSPENDED);
+    MHD_suspend_connection(r->connection);
+}
+
+void server_resume(struct request *r) {
+    struct MHD_Connection *connection = r->connection;
+    switch (atomic_exchange(&r->wait, REQUEST_GOES_ON)) { /* now it may end at any time */
+    case REQUEST_HELD: loop_moved(); break;
+    case REQUEST_SUSPENDED: MHD_resume_connection(connection); break;
+    case REQUEST_ORPHANED: request_free(r); break;
+    case REQUEST_GOES_ON: break;
+    }
+}
+
+/* A held one whose time is over is suspended. */
+static bool still_waits(struct request *r) {
+    enum request_wait wait = atomic_load(&r->wait);
+    if (wait == REQUEST_HELD && !loop_is_past(r->held_until_us))
+        return true;
+    release(r);
+    if (wait == REQUEST_HELD)
+        server_suspend(r);
+    return wait != REQUEST_GOES_ON;
+}
+
+/* ---- from the first header to the last byte ---- */
+
 static void take_body(struct request *r, const char *bytes, size_t length) {
     if (r->too_large || r->body_bytes + length > r->body_max) {
         r->too_large = true;
@@ -24,7 +76,7 @@ static void take_body(struct request *r, const char *bytes, size_t length) {
         return;
     }
     if (r->body_bytes + length > r->body_room) {
-        size_t room = r->body_room ? r->body_room : 1024;
+        size_t room = r->body_room ? r->body_room : 64;
         while (room < r->body_bytes + length)
             room *= 2;
         char *grown = realloc(r->body, room);
@@ -83,6 +135,9 @@ enum MHD_Result server_on_request(void *user, struct MHD_Connection *connection,
                                   size_t *data_bytes, void **context) {
     (void)version;
     struct request *r = *context;
+    if (r && r->submitted && still_waits(r))
+        return MHD_YES;
+    loop_moved();
     if (!r) {
         *context = r = request_new(user, connection);
         if (!r)
@@ -102,13 +157,12 @@ enum MHD_Result server_on_request(void *user, struct MHD_Connection *connection,
         r->crowded = verdict == CONNECTIONS_CROWDED;
         r->submitted = true;
         atomic_fetch_add(&r->server->requests, 1);
-        if (!r->response && server_route(r, method, url))
-            return MHD_YES; /* suspended */
-    } else if (!atomic_load(&r->done))
-        return MHD_YES;
-    else if (r->routes_again) {
+        bool waits = !r->response && server_route(r, method, url);
+        loop_count(r->body_bytes);
+        if (waits)
+            return MHD_YES;
+    } else if (r->routes_again) {
         r->routes_again = false;
-        atomic_store(&r->done, false);
         if (server_route(r, method, url))
             return MHD_YES;
     } else if (!r->response && server_answer(r))
@@ -126,11 +180,14 @@ void server_on_completed(void *user, struct MHD_Connection *connection, void **c
     connections_move(connection, CONNECTIONS_IDLE);
     if (r->response)
         MHD_destroy_response(r->response);
-    catalog_give(r->catalog);
-    free(r->tag);
-    free(r->waits_for);
-    free((void *)(uintptr_t)r->answer.bytes);
-    free(r->body);
-    free(r);
+    loop_moved();
+    release(r);
     *context = NULL;
+    if (atomic_load(&r->wait) == REQUEST_HELD) {
+        atomic_store(&r->wait, REQUEST_ORPHANED);
+        return;
+    }
+    size_t answer_bytes = r->answer.length_bytes;
+    request_free(r);
+    loop_count(answer_bytes);
 }

@@ -126,7 +126,9 @@ static const char *path_of(const char *url, char path[PATH_BYTES]) {
     size_t length = strlen(url);
     while (length > 1 && url[length - 1] == '/')
         length--;
-    snprintf(path, PATH_BYTES, "%.*s", (int)(length < PATH_BYTES ? length : 0), *url ? url : "/");
+    length = length < PATH_BYTES ? length : 0;
+    memcpy(path, url, length);
+    path[length] = 0;
     return path;
 }
 
@@ -150,8 +152,7 @@ bool server_look(struct request *r) {
     if (r->looked)
         return false;
     r->looked = true;
-    atomic_store(&r->done, false);
-    MHD_suspend_connection(r->connection);
+    server_suspend(r);
     if (!learn_request(r))
         server_resume(r);
     return true;

@@ -1,6 +1,7 @@
 /* maroon-gateway: HTTP in front of the gateway library: the Connect protocol's unary calls,
  * transactions by id, a WebSocket of events, health, metrics.
  *
+ *   loop.c         runs libmicrohttpd
  *   requests.c     libmicrohttpd's callbacks: a request from its first header to its last byte
  *   head.c         the headers that count
  *   routes.c       which path, which method, whose page
@@ -24,13 +25,12 @@
  *   main.c         start and end
  *
  * Threads
- *   libmicrohttpd's  parses requests and sends answers
- *   the library's    runs the protocol; its callback stores an answer and resumes the connection,
- *                    which is suspended while its request is in flight
+ *   the library's    runs the protocol, and between its passes libmicrohttpd; its callback stores an
+ *                    answer and resumes the request, which is held or suspended while it is in flight
  *   learn's          asks which services there are
  *   outside's        calls services of others (gateway/outside/outside.h)
  *   the monitor's    serves the watchers of /v1/monitor
- * Ownership: a request is its connection's until on_completed.
+ * Ownership: a request is its connection's until on_completed; one that is held then is its answer's.
  * Errors: answered in Connect's form, with its codes. */
 #ifndef MAROON_GATEWAY_SERVER_H
 #define MAROON_GATEWAY_SERVER_H
@@ -65,6 +65,13 @@ struct target { /* what a path names */
     bool reads; /* it changes nothing */
 };
 
+enum request_wait {
+    REQUEST_GOES_ON = 0, /* it waits for nothing, or has what it waited for */
+    REQUEST_HELD,        /* loop.h */
+    REQUEST_SUSPENDED,
+    REQUEST_ORPHANED /* its connection ended while it was held: its answer frees it */
+};
+
 struct request {
     struct server *server;
     struct MHD_Connection *connection;
@@ -86,7 +93,8 @@ struct request {
     uint32_t method_key;       /* of `output` */
     bool looked, routes_again; /* the services were looked at for it; when it is resumed */
     bool unseen;               /* no node could be asked for them */
-    _Atomic bool done;
+    _Atomic enum request_wait wait;
+    uint64_t held_until_us;           /* 0: not counted as held by the loop */
     struct mrn_gateway_answer answer; /* bytes: malloc'ed copy */
     char *waits_for;                  /* of a durable call; malloc'ed */
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
@@ -102,12 +110,18 @@ enum MHD_Result server_on_request(void *user, struct MHD_Connection *connection,
 void server_on_completed(void *user, struct MHD_Connection *connection, void **context,
                          enum MHD_RequestTerminationCode code);
 
+/* The request waits for server_resume: for a moment, if all goes well; for any time. */
+void server_hold(struct request *r);
+void server_suspend(struct request *r);
+/* r->answer is there. Of a held one: on the loop's thread. The request may end at any time after. */
+void server_resume(struct request *r);
+
 /* What the cluster takes from this gateway now. */
 struct mrn_gateway_limits server_limits(const struct server *server);
 
 /* ---- routes.c ---- */
 
-/* Answers a request whose body is there; true: later, its connection is suspended. */
+/* Answers a request whose body is there; true: later, it waits. */
 bool server_route(struct request *r, const char *method, const char *url);
 /* What was asked for, or came, may be of a version that this gateway does not know yet. True: it looks, once, and the
  * request is suspended meanwhile. Then it goes the same way again: from its route on, if routes_again is set. */
@@ -119,7 +133,7 @@ bool server_refuse_crowded(struct request *r);
 /* What a page of another origin needs to read the answer. */
 void server_add_origin(struct request *r);
 
-/* ---- calls.c: true when the connection is suspended, false when the answer is made ---- */
+/* ---- calls.c: true when the request waits, false when the answer is made ---- */
 
 /* "/package.Service/Method"; false: no such call, *ret_why says what there is not. What it finds is
  * r->catalog's. */
@@ -132,8 +146,6 @@ bool server_start_query(struct request *r, const char *id);
 void server_ask(struct request *r);
 /* Keeps a copy in r->answer. */
 void server_take_answer(struct request *r, const struct mrn_gateway_answer *answer);
-/* r->answer is there. The request may end at any time after. */
-void server_resume(struct request *r);
 /* mrn_gateway_on_late. */
 void server_on_late(void *user, const struct mrn_gateway_answer *answer);
 
@@ -192,7 +204,7 @@ int server_listen(const struct config *config, unsigned *ret_port);
 /* The same for http-socket. */
 int server_listen_local(const struct config *config);
 /* Takes the connections that wait on it; main's thread. */
-void server_accept_local(int listener, struct MHD_Daemon *daemon);
+void server_accept_local(int listener);
 /* Nobody comes in by it any more, and its file is gone. */
 void server_close_local(const struct config *config, int listener);
 

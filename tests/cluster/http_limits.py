@@ -3,6 +3,7 @@ that are fetched late. One node and one gateway, without privileges."""
 import http.client
 import json
 import socket
+import struct
 import threading
 import time
 
@@ -62,6 +63,48 @@ def check_busy(node, address):
         thread.join()
     assert [answer.status for answer in answers] == [200] * MOST, answers
     assert balance(address, "1") == str(MOST)
+
+
+def deposit(account):
+    body = json.dumps({"account": account, "amount": "1"})
+    return f"POST {DEPOSIT} HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode()
+
+
+def check_last_bytes(gateway, address):
+    """The end of a connection comes together with its last bytes. A whole request is answered, and the gateway ends each, too."""
+    whole = deposit("33")
+    gateway.pause()
+    try:
+        connections = {sent: connect(address) for sent in (whole, whole[:-3], whole[:20])}
+        for sent, connection in connections.items():
+            connection.sendall(sent)
+            connection.shutdown(socket.SHUT_WR)
+    finally:
+        gateway.resume()
+    for sent, connection in connections.items():
+        with connection, connection.makefile("rb") as answer:
+            assert answer.read().startswith(b"HTTP/1.1 200") == (sent == whole), sent
+    assert balance(address, "33") == "1"
+
+
+def check_gone_while_waiting(node, gateway, address):
+    """Clients break their connections right after a call, or a little later. Their results disturb no other call."""
+    node.pause()
+    try:
+        for number in range(MOST - 1):
+            with connect(address) as connection:
+                connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                connection.sendall(deposit("34"))
+                time.sleep(number / 2000)
+        last = connect(address)
+        last.sendall(deposit("35"))
+        last.shutdown(socket.SHUT_WR)
+    finally:
+        node.resume()
+    with last, last.makefile("rb") as answer:
+        assert answer.read().endswith(b'{"balance":"1"}')
+    wait_until(lambda: h.metrics(address)["maroon_outstanding_bodies"] == 0, 60, "each that was sent has its result", alive=[gateway])
+    wait_until(lambda: h.metrics(address)["maroon_http_connections"] == 1, 60, "their connections are gone", alive=[gateway])
 
 
 def check_late_results(node, gateway, address, other):
@@ -140,6 +183,8 @@ def http_limits(cluster):
     wait_until(lambda: h.request(address, "/readyz").status == 200, 60, "it is ready", alive=[gateway])
     check_idle_and_slow(gateway, address)
     check_busy(node, address)
+    check_last_bytes(gateway, address)
+    check_gone_while_waiting(node, gateway, address)
     check_late_results(node, gateway, address, first)
     check_end(node, gateway, address)
     began = time.monotonic()
