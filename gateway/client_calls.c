@@ -207,6 +207,10 @@ int mrn_gateway_query(struct mrn_gateway *g, uint64_t id, uint32_t owner_mark,
     return gateway_call_enqueue(g, call);
 }
 
+void mrn_gateway_shed(struct mrn_gateway *g, uint64_t after_us) {
+    atomic_store(&g->shed_after_us, after_us);
+}
+
 uint32_t mrn_gateway_window(struct mrn_gateway *g) {
     uint32_t room = atomic_load_explicit(&g->room, memory_order_relaxed);
     pthread_mutex_lock(&g->mutex);
@@ -237,6 +241,24 @@ void gateway_calls_take(struct mrn_gateway *g) {
     }
 }
 
+/* Of those that found no room. Calls of the system stay: they end the work of others. */
+static void shed_late(struct mrn_gateway *g) {
+    g->shed.after_us = atomic_load_explicit(&g->shed_after_us, memory_order_relaxed);
+    if (!g->shed.after_us)
+        return;
+    int error = g->waiting_error == MRN_ERR_UNAVAILABLE ? MRN_ERR_UNAVAILABLE : MRN_ERR_FULL;
+    for (struct call *call = g->waiting.first, *next; call; call = next) {
+        next = call->next;
+        if (call->system)
+            continue;
+        if (call->since_us > g->now_us ||
+            !gateway_shed_is_late(&g->shed, g->now_us - call->since_us))
+            return;
+        gateway_call_fail(g, gateway_list_remove(&g->waiting, call), error);
+        gateway_call_free(call);
+    }
+}
+
 static void submit_waiting(struct mrn_gateway *g) {
     while (g->waiting.first) {
         struct call *call = g->waiting.first;
@@ -259,6 +281,8 @@ static void submit_waiting(struct mrn_gateway *g) {
         if (error == MRN_ERR_FULL || error == MRN_ERR_UNAVAILABLE)
             return;
         gateway_list_remove(&g->waiting, call);
+        if (!g->waiting.first)
+            gateway_shed_drained(&g->shed);
         if (!error) {
             call->id = MRN_GATEWAY_ID_NONE; /* until it is sent */
             gateway_list_push(&g->outstanding, call);
@@ -286,6 +310,7 @@ static void run_queries(struct mrn_gateway *g) {
 
 void gateway_calls_run(struct mrn_gateway *g) {
     submit_waiting(g);
+    shed_late(g);
     run_queries(g);
 }
 

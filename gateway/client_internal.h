@@ -22,6 +22,7 @@
 #include "gateway/client_system.h"
 #include "gateway/core/gateway_core.h"
 #include "gateway/core/gateway_reads.h"
+#include "gateway/core/gateway_shed.h"
 #include "gateway/core/gateway_tasks.h"
 #include <maroon/gateway.h>
 
@@ -87,6 +88,8 @@ struct mrn_gateway {
 
     struct ready *given; /* by the last mrn_gateway_poll */
     struct calls waiting, outstanding, queries, reading, lasting;
+    struct gateway_shed shed; /* of `waiting` */
+    _Atomic uint64_t shed_after_us;
     struct gateway_reads reads;
     struct gateway_tasks tasks;
     _Atomic uint32_t lasting_count;       /* told to any thread */

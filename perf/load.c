@@ -46,6 +46,7 @@ int perf_load_open(struct perf_load *l, const struct perf_load_config *config) {
     for (uint32_t i = 0; i < config->flight; i++)
         l->free[l->free_count++] = i;
     l->random = 1;
+    l->shed.after_us = config->shed_after_us;
     bool bank = config->app == PERF_LOAD_BANK;
     l->service = name(APPS[config->app].service);
     l->method = name(APPS[config->app].method);
@@ -132,6 +133,19 @@ static uint64_t due_at(const struct perf_load *l, uint64_t now_ns) {
     return l->start_ns + (uint64_t)((double)l->submitted * 1e9 / l->config.rate_per_s);
 }
 
+static void shed_late(struct perf_load *l, uint64_t now_ns) {
+    for (; l->submitted < l->config.count + l->config.warm_up; l->submitted++) {
+        uint64_t due_ns = due_at(l, now_ns);
+        if (due_ns > now_ns && l->free_count)
+            gateway_shed_drained(&l->shed);
+        if (due_ns > now_ns || l->free_count ||
+            !gateway_shed_is_late(&l->shed, (now_ns - due_ns) / 1000))
+            return;
+        l->answered++;
+        l->shed_count++;
+    }
+}
+
 uint32_t perf_load_due(struct perf_load *l, uint64_t now_ns, uint8_t *request,
                        uint32_t *ret_service, uint32_t *ret_method) {
     if (!l->start_ns)
@@ -140,6 +154,8 @@ uint32_t perf_load_due(struct perf_load *l, uint64_t now_ns, uint8_t *request,
     if (l->submitted == PERF_LOAD_ACCOUNTS && l->config.app == PERF_LOAD_BANK &&
         l->answered < PERF_LOAD_ACCOUNTS)
         return 0; /* transfers would meet accounts that are not there yet */
+    if (l->shed.after_us && l->first_ns)
+        shed_late(l, now_ns);
     if (!l->free_count || l->submitted >= l->config.count + l->config.warm_up ||
         (!deposits && due_at(l, now_ns) > now_ns))
         return 0;

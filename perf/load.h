@@ -17,6 +17,7 @@
 
 #include <stdbool.h>
 
+#include "gateway/core/gateway_shed.h"
 #include "perf/histogram.h"
 #include "perf/recovery.h"
 
@@ -44,14 +45,18 @@ struct perf_load_config {
     uint32_t flight;         /* most under way at once; closed loop: always so many */
     double rate_per_s;       /* 0: closed loop */
     uint64_t count, warm_up; /* transactions counted, and before them */
+    uint64_t
+        shed_after_us; /* open loop: what is due waits in a queue that sheds as the gateway's does */
 };
 
 struct perf_load {
     struct perf_load_config config;
-    struct perf_histogram latency;       /* ns */
-    struct perf_recovery recovery;       /* of an open loop */
-    uint64_t start_ns, first_ns, end_ns; /* begin; of the counted part: first due, last answer */
-    uint64_t submitted, answered, refused;
+    struct perf_histogram latency;         /* ns */
+    struct perf_recovery recovery;         /* of an open loop */
+    uint64_t start_ns, first_ns, end_ns;   /* begin; of the counted part: first due, last answer */
+    uint64_t submitted, answered, refused; /* the first two with those that were shed */
+    struct gateway_shed shed;
+    uint64_t shed_count;
     uint64_t *due_ns; /* by ticket; 0: warm-up */
     uint32_t *free;
     uint32_t free_count;

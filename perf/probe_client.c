@@ -106,6 +106,7 @@ int probe_client(void) {
                                     .count = probe_number("count", UINT64_MAX / 2),
                                     .warm_up = probe_number("warm-up", 2000)};
     uint64_t limit_ns = probe_number("seconds", 10) * 1000000000;
+    load.shed_after_us = probe_number("shed-after-ms", 0) * 1000;
     uint64_t stall_ns = probe_number("stall-ms", 0) * 1000000;
     uint32_t node_count = probe_net_addresses("nodes", nodes, WIRE_NODES_MAX);
     struct net *net = probe_net_open((uint16_t)probe_number("port", 4000));
@@ -151,14 +152,15 @@ int probe_client(void) {
     net_endpoint_counters(net_endpoint(net, WIRE_STAGE_INGRESS), &counters);
     double count = (double)run.load.latency.count;
     probe_print(json_pack(
-        "{ss si sf sf sf sI sI sI sI so so so so so}", "app", perf_load_app_name(load.app),
+        "{ss si sf sf sf sI sI sI sI so so so so so sI}", "app", perf_load_app_name(load.app),
         "flight", (int)load.flight, "offered_per_s", load.rate_per_s, "per_s",
         count * 1e9 / took_ns, "cpu_ns_per_tx",
         (double)(perf_clock_cpu_ns() - cpu_ns) / (count > 0 ? count : 1), "resent",
         (json_int_t)facts.resent, "port_full", (json_int_t)counters.drops[WIRE_DROP_PORT_FULL],
         "refused", (json_int_t)run.load.refused, "epochs", (json_int_t)run.epochs, "gaps", run.gaps,
         "latency", probe_latency(&run.load.latency), "hops", perf_hops_table(&run.hops), "stalls",
-        perf_stalls_json(&run.stalls), "recovery", perf_recovery_json(&run.load.recovery)));
+        perf_stalls_json(&run.stalls), "recovery", perf_recovery_json(&run.load.recovery), "shed",
+        (json_int_t)run.load.shed_count));
     probe_net_close(net);
     return 0;
 }

@@ -184,6 +184,7 @@ int probe_inproc(void) {
     config.unhurried = load.flight < 64;
     run.step_ns = probe_number("virtual-step-ns", 0);
     uint64_t windows = probe_number("windows", 0), ranges = probe_number("ranges", 0);
+    load.shed_after_us = probe_number("shed-after-ms", 0) * 1000;
     uint64_t stall_ns = probe_number("stall-ms", 0) * 1000000;
     run.window_count = run.window_at = windows ? load.count / windows : 0;
     run.windows = json_array();
@@ -228,16 +229,16 @@ int probe_inproc(void) {
     double took_ns = (double)(run.load.end_ns - run.load.first_ns);
     double count = (double)run.load.latency.count;
     probe_print(json_pack(
-        "{ss ss si si si sf sf sf sf sI sI sI sI so so so so so so}", "fabric", perf_fabric_name(),
-        "app", perf_load_app_name(load.app), "nodes", (int)config.node_count, "gateways",
-        (int)config.gateway_count, "flight", (int)load.flight, "offered_per_s", load.rate_per_s,
-        "per_s", count * 1e9 / took_ns, "cpu_ns_per_tx", (double)cpu_ns / count, "nodes_ns_per_tx",
-        (double)nodes_ns / count, "refused", (json_int_t)run.load.refused, "lost_tx_full",
-        (json_int_t)tx_full, "lost_no_buffer", (json_int_t)no_buffer, "lost_other",
+        "{ss ss si si si sf sf sf sf sI sI sI sI so so so so so so sI}", "fabric",
+        perf_fabric_name(), "app", perf_load_app_name(load.app), "nodes", (int)config.node_count,
+        "gateways", (int)config.gateway_count, "flight", (int)load.flight, "offered_per_s",
+        load.rate_per_s, "per_s", count * 1e9 / took_ns, "cpu_ns_per_tx", (double)cpu_ns / count,
+        "nodes_ns_per_tx", (double)nodes_ns / count, "refused", (json_int_t)run.load.refused,
+        "lost_tx_full", (json_int_t)tx_full, "lost_no_buffer", (json_int_t)no_buffer, "lost_other",
         (json_int_t)other, "latency", probe_latency(&run.load.latency), "node0",
         counts(&before, &after), "windows", run.windows, "hops", perf_hops_table(&run.hops),
-        "stalls", perf_stalls_json(&run.stalls), "recovery",
-        perf_recovery_json(&run.load.recovery)));
+        "stalls", perf_stalls_json(&run.stalls), "recovery", perf_recovery_json(&run.load.recovery),
+        "shed", (json_int_t)run.load.shed_count));
     perf_cluster_close(run.cluster);
     perf_load_close(&run.load);
     return 0;

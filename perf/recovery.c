@@ -5,8 +5,7 @@
 #include "perf/clock.h"
 
 #define WINDOW_NS 5000000
-#define USUAL_SHARE 0.99
-#define LATE_ONE_IN 20
+#define LATE_TIMES 2
 
 void perf_recovery_pass(struct perf_recovery *r, const struct perf_histogram *latency,
                         uint64_t first_ns, uint64_t now_ns) {
@@ -14,7 +13,7 @@ void perf_recovery_pass(struct perf_recovery *r, const struct perf_histogram *la
         now_ns < first_ns + PERF_RECOVERY_AFTER_NS)
         return;
     struct timespec stall = {(time_t)(r->stall_ns / 1000000000), (long)(r->stall_ns % 1000000000)};
-    r->usual_ns = perf_histogram_at(latency, USUAL_SHARE);
+    r->usual_ns = perf_histogram_at(latency, 0.5);
     (void)nanosleep(&stall, NULL);
     r->ended_ns = r->window_ns = perf_clock_ns();
 }
@@ -23,10 +22,10 @@ void perf_recovery_answer(struct perf_recovery *r, uint64_t latency_ns, uint64_t
     if (r->ended_ns == 0 || r->took_ns != 0)
         return;
     r->answers++;
-    r->late += latency_ns > r->usual_ns;
+    r->late += latency_ns > LATE_TIMES * r->usual_ns;
     if (now_ns < r->window_ns + WINDOW_NS)
         return;
-    if (r->late * LATE_ONE_IN <= r->answers)
+    if (2 * r->late <= r->answers)
         r->took_ns = r->window_ns - r->ended_ns + 1;
     r->window_ns = now_ns;
     r->answers = r->late = 0;

@@ -3,7 +3,8 @@
  *   runs for PERF_RECOVERY_AFTER_NS -> the measuring thread sleeps -> behind -> as usual again
  *
  * What fell due meanwhile is late, and what comes then waits behind it. It is as usual again with the first
- * 5 ms in which no more than 5 % of the answers took longer than 99 % did before the stall.
+ * 5 ms whose median is at most twice that before the stall. A high percentile would not do: one pause of the
+ * machine before the stall makes it so long that a backlog passes for usual.
  *
  * Threads: the measuring one's. */
 #ifndef MAROON_PERF_RECOVERY_H

@@ -20,6 +20,7 @@ import machine
 import plot
 
 repeated = 3  # --repeat
+SHED_AFTER_MS = 50  # the gateway's `shed-after-ms`; a backlog that is not shed then takes 200 ms at most
 STALL_MS, BUSY = 100, 0.8  # of a stall, and the load then, as a share of saturation
 NICE = -15  # of nodes and client beside etcd, for comparison
 
@@ -83,13 +84,14 @@ def stalls(results):
     return "longest pass of each run: " + "; ".join(each)
 
 
-def recovery(name, results, rate):
-    """L6: how soon latency is as usual again. The floor: what fell due in the stall takes what the load leaves of the machine. A run
-    in which it never was counts as all that was left of it."""
-    took = [(result["recovery"]["took_ns"] or 2e9) / 1e6 for result in results]
-    floor = STALL_MS * BUSY / (1 - BUSY)
-    return Row(name, "<= 200 ms", spread(took, "ms"), f"{floor:.0f} ms", statistics.median(took) / floor, statistics.median(took) / 200,
-               f"after a stall of {STALL_MS} ms at {rate / 1000:.0f} k/s, {BUSY:.0%} of saturation")
+def recovery(name, shed, kept, rate):
+    """L6: how soon latency is as usual again, with a queue that sheds and with one that does not. The floor of the latter: what fell due
+    in the stall takes what the load leaves of the machine. A run in which it never was counts as all that was left of it."""
+    took, whole = ([(result["recovery"]["took_ns"] or 2e9) / 1e6 for result in results] for results in (shed, kept))
+    floor, middle = STALL_MS * BUSY / (1 - BUSY), statistics.median(took)
+    return Row(name, "<= 200 ms", spread(took, "ms"), f"without shedding {spread(whole, 'ms')}", middle / statistics.median(whole), middle / 200,
+               f"after a stall of {STALL_MS} ms at {rate / 1000:.0f} k/s, {BUSY:.0%} of saturation; shed-after-ms = {SHED_AFTER_MS} refused what came in "
+               f"{spread(values(shed, 'shed', rate / 1000), 'ms')}; to serve all of it takes {floor:.0f} ms")
 
 
 # ---- in one process ----
@@ -109,8 +111,9 @@ def inproc(options):
         half += runs(lambda: bench.probe(bench.NET, "inproc", flight=8000, parts=8192, rate=rate, warm_up=rate // 4,
                                          count=rate // 2 if options.quick else 2 * rate), 1)
     busy = int(2 * BUSY * rate)
-    stalled = runs(lambda: bench.probe(bench.NET, "inproc", flight=256, parts=4096, rate=busy, warm_up=busy // 4, count=3 * busy,
-                                       stall_ms=STALL_MS))
+    stall = {"flight": 256, "parts": 4096, "rate": busy, "warm_up": busy // 4, "count": 3 * busy, "stall_ms": STALL_MS}
+    stalled = runs(lambda: bench.probe(bench.NET, "inproc", **stall))
+    shed = runs(lambda: bench.probe(bench.NET, "inproc", shed_after_ms=SHED_AFTER_MS, **stall))
     floor, p50, p999 = (median(hops, "latency.p50") / 1000, median(alone, "latency.p50") / 1000,
                         median(alone, "latency.p999") / 1000)
     loaded = median(half, "latency.p99") / 1000
@@ -120,10 +123,10 @@ def inproc(options):
         Row("L1 p99.9", "<= 30 us", spread(values(alone, "latency.p999")), f"4 hops {floor:.2f} us", p999 / floor, p999 / 30),
         Row("L5 rings p99", "<= 10 x unloaded p50", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.2f} us",
             loaded / p50, loaded / (10 * p50), f"at {rate / 1000:.0f} k/s, half of saturation; {stalls(half)}; {away(hiccups)}"),
-        recovery("L6 rings", stalled, busy),
+        recovery("L6 rings", shed, stalled, busy),
         Row("B1", ">= 1.0 M/s", spread(values(full, "per_s", 1e6), "M/s"), f"memcpy {copy:.0f} ns", cpu / copy,
             1e6 / median(full, "per_s"), f"256 in flight; {cpu:.0f} ns of CPU a transaction"),
-    ], {"alone": alone, "hops": hops, "full": full, "half": half, "hiccups": hiccups, "stalled": stalled}
+    ], {"alone": alone, "hops": hops, "full": full, "half": half, "hiccups": hiccups, "shed": shed, "stalled": stalled}
 
 
 def inclusive(path, name):
@@ -305,6 +308,7 @@ def veth(options):
             running.renice(0)
         busy = int(2 * BUSY * rate)
         stalled = runs(lambda: running.client(host, flight=4096, rate=busy, seconds=4, stall_ms=STALL_MS))
+        shed = runs(lambda: running.client(host, flight=4096, rate=busy, seconds=4, stall_ms=STALL_MS, shed_after_ms=SHED_AFTER_MS))
         peer = runs(lambda: cluster.etcd_transactions(running, 200))
     floor, p50, p99 = (2 * median(trips, "latency.p50") / 1000, median(alone, "latency.p50") / 1000,
                        median(alone, "latency.p99") / 1000)
@@ -320,8 +324,8 @@ def veth(options):
             loaded / p50, loaded / 2000, f"at {rate / 1000:.0f} k/s, half of {2 * rate / 1000:.0f} k/s; at nice {NICE} "
             f"{spread(values(favoured, 'latency.p99'))}; frames lost at the client's port: {max(run['port_full'] for run in half)}; "
             f"client's {stalls(half)}; {away(hiccups)}"),
-        recovery("L6 af_packet", stalled, busy),
-    ], {"stalled": stalled, "favoured": favoured, "hiccups": hiccups, "trips": trips, "alone": alone, "full": full, "half": half, "etcd": peer, "udp": udp}
+        recovery("L6 af_packet", shed, stalled, busy),
+    ], {"shed": shed, "stalled": stalled, "favoured": favoured, "hiccups": hiccups, "trips": trips, "alone": alone, "full": full, "half": half, "etcd": peer, "udp": udp}
 
 
 def disk(options):

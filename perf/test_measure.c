@@ -120,6 +120,39 @@ static void test_a_transfer_has_the_size_that_is_told(void **state) {
     perf_load_close(&load);
 }
 
+/* Nobody looks twice, for 49 ms and for 100 ms. Returns how many were shed. */
+static uint64_t shed_of_stalls(uint64_t after_us) {
+    struct perf_load load;
+    const struct perf_load_config config = {.app = PERF_LOAD_ECHO,
+                                            .flight = 1,
+                                            .rate_per_s = 1000,
+                                            .count = 500,
+                                            .shed_after_us = after_us};
+    uint8_t request[PERF_LOAD_REQUEST_MAX + 8];
+    uint32_t service, method;
+    assert_int_equal(perf_load_open(&load, &config), 0);
+    for (uint64_t ms = 1; ms <= 500; ms++) {
+        bool stands = (ms > 100 && ms < 201) || (ms > 300 && ms < 350);
+        uint64_t now_ns = ms * 1000000;
+        while (!stands && perf_load_due(&load, now_ns, request, &service, &method)) {
+            uint32_t ticket = perf_load_take(&load, now_ns);
+            assert_int_equal(perf_load_due(&load, now_ns, request, &service, &method),
+                             0); /* no room */
+            perf_load_done(&load, ticket, now_ns, 0);
+        }
+    }
+    assert_true(perf_load_over(&load));
+    assert_int_equal(load.latency.count + load.shed_count, 500);
+    perf_load_close(&load);
+    return load.shed_count;
+}
+
+static void test_a_backlog_is_shed_and_a_short_one_after_it_is_not(void **state) {
+    (void)state;
+    assert_int_equal(shed_of_stalls(50000), 94); /* those of 6 to 99 ms: for one there was room */
+    assert_int_equal(shed_of_stalls(0), 0);
+}
+
 /* 1 us is usual. After the stall answers take longer for 23 ms, and then one in 30 does. */
 static void test_a_recovery_ends_when_most_answers_are_usual(void **state) {
     (void)state;
@@ -144,6 +177,7 @@ int main(void) {
         cmocka_unit_test(test_an_open_loop_does_not_hide_a_stall),
         cmocka_unit_test(test_a_closed_loop_counts_from_the_submission),
         cmocka_unit_test(test_a_transfer_has_the_size_that_is_told),
+        cmocka_unit_test(test_a_backlog_is_shed_and_a_short_one_after_it_is_not),
         cmocka_unit_test(test_a_recovery_ends_when_most_answers_are_usual),
     };
     return cmocka_run_group_tests_name("perf_measure", tests, NULL, NULL);

@@ -261,6 +261,7 @@ static int serve(struct net *net, int listener, unsigned port) {
     }
     mrn_gateway_on_late(server.gateway, server_on_late, NULL);
     mrn_gateway_follow(server.gateway);
+    mrn_gateway_shed(server.gateway, (uint64_t)g->shed_after_ms * 1000);
     if (!learn_start(server.gateway, server_resume))
         mrn_log_warning("services_not_learned", "why=\"no thread for it\"");
     if (!outside_start(server.gateway, g->outside_file))

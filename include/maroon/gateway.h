@@ -156,6 +156,11 @@ uint32_t mrn_gateway_poll(struct mrn_gateway *gateway, struct mrn_gateway_answer
  * `results-kept`), also when it is changed; up to 1.2 KB of memory each. */
 void mrn_gateway_follow(struct mrn_gateway *gateway);
 
+/* From now on a backlog is shed: once a request has waited so long to be sent, all that wait for more than a tenth of
+ * that are answered with MRN_ERR_FULL (MRN_ERR_UNAVAILABLE without a key range), until there is room for all that
+ * wait. They were never sent. 0, as at the start: each waits until its timeout. */
+void mrn_gateway_shed(struct mrn_gateway *gateway, uint64_t after_us);
+
 /* What rules now: settings of the cluster, once a node has said them. */
 struct mrn_gateway_limits {
     uint32_t transaction_bytes; /* of the longest request */

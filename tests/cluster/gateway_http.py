@@ -6,6 +6,7 @@ import threading
 import time
 
 import local
+from http_clients import another
 from lib import cluster as c
 from lib import http, scenario
 from lib.process import Process, wait_until
@@ -239,6 +240,39 @@ def check_full_window(cluster, address):
     wait_until(lambda: http.request(address, "/v1/status").json()["window"] > 0, 60, "the window is open again")
 
 
+def check_shedding(cluster, address):
+    """A gateway that sheds refuses what has no room long before its timeout of an hour. It was not executed, and later calls are."""
+    node = cluster.others[0]
+    gateway, address = another(cluster, address, 7, "--shed-after-ms=1000", "--request-timeout-ms=3600000")
+    gateway.start()
+    wait_until(lambda: http.request(address, "/readyz").status == 200, 60, "it is ready", alive=[gateway])
+    wait_until(lambda: http.request(address, "/v1/status").json()["window"] == 16, 60, "it has the cluster's window")
+    answers = []
+
+    def ask():
+        answers.append(http.call(address, c.BANK, "Deposit", {"account": "91", "amount": "1"}))
+    threads = [threading.Thread(target=ask) for _ in range(24)]
+    node.pause()
+    try:
+        began = time.monotonic()
+        for thread in threads:
+            thread.start()
+        wait_until(lambda: answers, 60, "one is refused")
+        assert time.monotonic() - began >= 1, "a short wait is no backlog"
+        wait_until(lambda: len(answers) == 8, 60, "all are refused that have no room")
+    finally:
+        node.resume()
+    for thread in threads:
+        thread.join()
+    assert [answer.status for answer in answers] == [429] * 8 + [200] * 16, answers
+    assert all("retry-after" in answer.headers and "maroon-tx-id" not in answer.headers for answer in answers[:8])
+    ask()
+    assert answers[-1].json() == {"balance": "17"}
+    assert http.metrics(address)['maroon_limits_reached_total{limit="results-kept"}'] == 8
+    assert gateway.stop() == 0
+    cluster.others.remove(gateway)
+
+
 def check_no_node(cluster, address):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as nobody:
         nobody.bind(("127.0.0.1", 0))
@@ -339,6 +373,7 @@ def gateway_http(cluster):
     watch = check_monitor(one)
     check_deadline(cluster, one)
     check_full_window(cluster, two)
+    check_shedding(cluster, one)
     check_no_node(cluster, one)
     check_metrics(one)
     check_end_while_asked(cluster, one)
