@@ -41,6 +41,22 @@ bool queue_put(struct queue *q, const void *message) {
     return true;
 }
 
+uint32_t queue_put_some(struct queue *q, const void *messages, uint32_t count) {
+    uint32_t put = atomic_load_explicit(&q->ring->put, memory_order_relaxed); /* ours */
+    uint32_t room = queue_room(q);                                            /* E2 */
+    count = count < room ? count : room;
+    uint32_t to_end = q->count - (put & (q->count - 1));
+    uint32_t first = count < to_end ? count : to_end;
+    memcpy(place(q, put), messages, (size_t)first * q->message_bytes);
+    if (count > first)
+        memcpy(q->ring->messages, (const uint8_t *)messages + (size_t)first * q->message_bytes,
+               (size_t)(count - first) * q->message_bytes);
+    atomic_store_explicit(&q->ring->put, put + count, memory_order_release); /* E1 */
+    if (q->reader && count)
+        sleeper_wake(q->reader);
+    return count;
+}
+
 uint32_t queue_take_some(struct queue *q, void *ret_messages, uint32_t max) {
     uint32_t taken = atomic_load_explicit(&q->ring->taken, memory_order_relaxed);       /* ours */
     uint32_t count = atomic_load_explicit(&q->ring->put, memory_order_acquire) - taken; /* E1 */

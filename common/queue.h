@@ -39,6 +39,9 @@ void queue_close(struct queue *queue); /* also one that is not open */
 /* Copies the message in; false when the queue is full. */
 bool queue_put(struct queue *queue, const void *message);
 
+/* As many of these as fit, with one wake-up; returns how many. */
+uint32_t queue_put_some(struct queue *queue, const void *messages, uint32_t count);
+
 /* Takes the oldest messages, at most `max`; returns how many. */
 uint32_t queue_take_some(struct queue *queue, void *ret_messages, uint32_t max);
 

@@ -2,8 +2,12 @@
 
 /* ---- chunks: open addressing as in ranges.c ---- */
 
+static uint32_t chunk_home(const struct replica *r, uint64_t key) {
+    return (uint32_t)replica_mix(key) & r->chunk_index_mask;
+}
+
 static uint32_t chunk_probe(const struct replica *r, uint64_t key) {
-    uint32_t at = (uint32_t)replica_mix(key) & r->chunk_index_mask;
+    uint32_t at = chunk_home(r, key);
     while (r->chunk_index[at] != INDEX_NONE && r->chunks[r->chunk_index[at]].key != key)
         at = (at + 1) & r->chunk_index_mask;
     return at;
@@ -40,6 +44,7 @@ static struct chunk *chunk_get(struct replica *r, struct range *g, uint32_t offs
         c->slot[i] = REPLICA_SLOT_NONE;
     r->chunk_index[chunk_probe(r, c->key)] = place;
     g->hot_chunk = place;
+    __builtin_prefetch(&r->chunk_index[chunk_home(r, c->key + 1)]);
     return c;
 }
 
@@ -49,8 +54,7 @@ static void chunk_drop(struct replica *r, struct range *g, struct chunk *c) {
     assert(place == (uint32_t)(c - r->chunks) && c->used == 0);
     for (uint32_t at = (hole + 1) & r->chunk_index_mask; r->chunk_index[at] != INDEX_NONE;
          at = (at + 1) & r->chunk_index_mask) {
-        uint32_t home =
-            (uint32_t)replica_mix(r->chunks[r->chunk_index[at]].key) & r->chunk_index_mask;
+        uint32_t home = chunk_home(r, r->chunks[r->chunk_index[at]].key);
         if (((at - home) & r->chunk_index_mask) >= ((at - hole) & r->chunk_index_mask)) {
             r->chunk_index[hole] = r->chunk_index[at];
             hole = at;
@@ -70,6 +74,7 @@ void replica_chunks_reset(struct replica *r) {
 
 void replica_chunks_move(struct replica *r, const struct chunk *from, uint32_t count) {
     assert(count <= r->chunk_count);
+    r->run.left = 0;
     if (count)
         memcpy(r->chunks, from, count * sizeof *from);
     else
@@ -112,27 +117,76 @@ bool replica_body_alone(struct replica *r, struct range *g, uint32_t offset) {
 }
 
 /* Many to an action: all bodies of the last pass are freed in one tick. */
-static void slot_free(struct replica *r, uint32_t slot) {
-    assert(slot != REPLICA_SLOT_NONE); /* I13 */
+static struct replica_action *freeing(struct replica *r) {
     struct replica_actions *all = r->actions;
     struct replica_action *a = all->count ? &all->items[all->count - 1] : NULL;
-    if (!a || a->kind != REPLICA_ACTION_FREE_SLOTS || a->slot_count == REPLICA_SLOTS_MAX)
-        a = replica_action_new(r, REPLICA_ACTION_FREE_SLOTS);
+    return a && a->kind == REPLICA_ACTION_FREE_SLOTS && a->slot_count < REPLICA_SLOTS_MAX
+               ? a
+               : replica_action_new(r, REPLICA_ACTION_FREE_SLOTS);
+}
+
+static void slot_free(struct replica *r, uint32_t slot) {
+    assert(slot != REPLICA_SLOT_NONE); /* I13 */
+    struct replica_action *a = freeing(r);
     a->slots[a->slot_count++] = slot;
 }
 
-void replica_body_free(struct replica *r, struct range *g, uint32_t offset) {
-    struct chunk *c = chunk_find(r, g, offset);
-    uint32_t i = offset & (CHUNK_BODIES - 1);
-    if (!c || c->slot[i] == REPLICA_SLOT_NONE)
+/* Of `count` offsets from this one on, so many are in its chunk. */
+static uint32_t in_chunk(uint32_t offset, uint32_t count) {
+    return min_u32(count, CHUNK_BODIES - (offset & (CHUNK_BODIES - 1)));
+}
+
+static void chunk_free(struct replica *r, struct range *g, struct chunk *c, uint32_t i,
+                       uint32_t end) {
+    uint32_t freed = 0;
+    while (i < end) {
+        if (c->slot[i] == REPLICA_SLOT_NONE) {
+            i++;
+            continue;
+        }
+        struct replica_action *a = freeing(r);
+        uint32_t count = a->slot_count;
+        for (; i < end && count < REPLICA_SLOTS_MAX && c->slot[i] != REPLICA_SLOT_NONE; i++) {
+            a->slots[count++] = c->slot[i];
+            c->slot[i] = REPLICA_SLOT_NONE;
+        }
+        freed += count - a->slot_count;
+        a->slot_count = count;
+    }
+    if (!freed)
         return;
-    slot_free(r, c->slot[i]);
-    c->slot[i] = REPLICA_SLOT_NONE;
-    assert(r->slots_used > 0 && c->used > 0); /* I13 */
-    r->slots_used--;
+    assert(r->slots_used >= freed && c->used >= freed); /* I13 */
+    r->slots_used -= freed;
     r->refused_ns = 0;
-    if (--c->used == 0)
+    c->used -= freed;
+    if (!c->used)
         chunk_drop(r, g, c);
+}
+
+void replica_bodies_free(struct replica *r, struct range *g, uint32_t offset, uint32_t count) {
+    for (uint32_t here; count; offset += here, count -= here) {
+        struct chunk *c = chunk_find(r, g, offset);
+        uint32_t i = offset & (CHUNK_BODIES - 1);
+        here = in_chunk(offset, count);
+        if (c)
+            chunk_free(r, g, c, i, i + here);
+    }
+}
+
+void replica_bodies_list(struct replica *r, const struct wire_interval *interval,
+                         struct replica_delivered_body *ret_bodies) {
+    struct range *g = replica_range_find(r, wire_tx_range(interval->first_id));
+    uint64_t id = interval->first_id;
+    for (uint32_t count = interval->count, here; count; count -= here) {
+        const struct chunk *c = chunk_find(r, g, wire_tx_offset(id));
+        assert(c); /* I6 */
+        const uint32_t *slots = &c->slot[id & (CHUNK_BODIES - 1)];
+        here = in_chunk(wire_tx_offset(id), count);
+        for (uint32_t i = 0; i < here; i++) {
+            assert(slots[i] != REPLICA_SLOT_NONE); /* I6 */
+            *ret_bodies++ = (struct replica_delivered_body){id++, slots[i]};
+        }
+    }
 }
 
 /* Sum of the digests of an interval that is held; false when a body of it is missing. */
@@ -322,13 +376,9 @@ static void body_again(struct replica *r, const struct replica_event_body *b, st
     }
 }
 
-static void body_store(struct replica *r, struct range *g, const struct replica_event_body *b) {
+static inline void body_put(struct replica *r, struct range *g, struct chunk *c,
+                            const struct replica_event_body *b) {
     uint32_t offset = wire_tx_offset(b->id), i = offset & (CHUNK_BODIES - 1);
-    struct chunk *c = chunk_get(r, g, offset);
-    if (!c) {
-        refuse(r, b, WIRE_DROP_BODY_POOL);
-        return;
-    }
     assert(c->slot[i] == REPLICA_SLOT_NONE); /* I13 */
     c->slot[i] = b->slot;
     c->digest[i] = b->digest;
@@ -346,15 +396,63 @@ static void body_store(struct replica *r, struct range *g, const struct replica_
         a->slot = b->slot;
         a->position = r->append_position++;
     }
+}
+
+/* After a gateway's body was stored. Those behind it in its chunk find nothing in their way if it is the last of all
+ * that are held or named: no check but those of window and room has another outcome for them. */
+static void run_begin(struct replica *r, const struct range *g, const struct chunk *c,
+                      const struct replica_event_body *b) {
+    uint32_t next = wire_tx_offset(b->id) + 1, room = replica_slots_room(r);
+    uint64_t window_end = (uint64_t)g->logged + r->config.window;
+    if (g->received != next || g->highest != next || g->named >= next || g->state == RANGE_SEALED ||
+        g->purging || g->behind)
+        return;
+    assert(next <= window_end && r->slots_used <= room);
+    uint32_t left = (uint32_t)min_u64(window_end - next, room - r->slots_used);
+    r->run.left = min_u32(left, -next & (CHUNK_BODIES - 1));
+    r->run.id = b->id + 1;
+    r->run.owner = b->owner;
+    r->run.gateway = b->gateway;
+    r->run.range = range_place(r, g);
+    r->run.chunk = (uint32_t)(c - r->chunks);
+}
+
+static inline bool run_takes(struct replica *r, const struct replica_event_body *b) {
+    if (!r->run.left || b->id != r->run.id || b->owner != r->run.owner ||
+        b->gateway != r->run.gateway || b->peer != REPLICA_NODE_NONE ||
+        b->parts_following >= r->config.epoch_cap)
+        return false;
+    struct range *g = &r->ranges[r->run.range];
+    r->run.left--;
+    r->run.id++;
+    if (g->hello_owner == b->owner)
+        g->hello_ns = r->now_ns;
+    body_put(r, g, &r->chunks[r->run.chunk], b);
+    advance_over(g, b->parts_following);
+    if (!g->waiting) /* else it stands in all queues since the first one */
+        replica_range_mark(r, g);
+    return true;
+}
+
+static void body_store(struct replica *r, struct range *g, const struct replica_event_body *b) {
+    uint32_t offset = wire_tx_offset(b->id);
+    struct chunk *c = chunk_get(r, g, offset);
+    if (!c) {
+        refuse(r, b, WIRE_DROP_BODY_POOL);
+        return;
+    }
+    body_put(r, g, c, b);
     if (b->peer != REPLICA_NODE_NONE && !r->replaying)
         r->counts.fetched++;
     if (offset == g->received)
         replica_range_advance(r, g);
     else if (offset > g->received && !g->behind) /* a gap: what is below may be lost */
         replica_fetch_want(r, g, r->now_ns + replica_fetch_wait_ns(r));
+    if (b->peer == REPLICA_NODE_NONE && !r->replaying)
+        run_begin(r, g, c, b);
 }
 
-void replica_body_event(struct replica *r, const struct replica_event_body *b) {
+static void body_check(struct replica *r, const struct replica_event_body *b) {
     bool from_gateway = b->peer == REPLICA_NODE_NONE && !r->replaying;
     uint32_t offset = wire_tx_offset(b->id);
     if (b->parts_following >= r->config.epoch_cap) { /* could never be cut into an epoch */
@@ -430,4 +528,11 @@ void replica_body_event(struct replica *r, const struct replica_event_body *b) {
         }
     }
     body_store(r, g, b);
+}
+
+void replica_body_event(struct replica *r, const struct replica_event_body *b) {
+    if (run_takes(r, b))
+        return;
+    r->run.left = 0;
+    body_check(r, b);
 }

@@ -347,6 +347,12 @@ struct replica {
     struct chunk *chunks;
     uint32_t *chunk_index;
     uint32_t chunk_index_mask, chunk_count, chunk_free;
+    struct
+    { /* a gateway's next bodies pass the checks that its last one did, if nothing else happens between */
+        uint64_t id, owner;
+        uint32_t left; /* so many; 0: none */
+        uint32_t gateway, range, chunk;
+    } run;
     uint32_t slots_used;
     /* no place was left for a range's next body; 0: one was given back since */
     uint64_t refused_ns;
@@ -511,7 +517,11 @@ uint32_t replica_body_slot(struct replica *r, struct range *g, uint32_t offset,
 bool replica_body_parts(struct replica *r, struct range *g, uint32_t offset, uint16_t *ret_parts);
 /* Did it come to us alone? */
 bool replica_body_alone(struct replica *r, struct range *g, uint32_t offset);
-void replica_body_free(struct replica *r, struct range *g, uint32_t offset);
+/* Of `count` offsets from this one on, those that are held. */
+void replica_bodies_free(struct replica *r, struct range *g, uint32_t offset, uint32_t count);
+/* Those of an interval that is held. */
+void replica_bodies_list(struct replica *r, const struct wire_interval *interval,
+                         struct replica_delivered_body *ret_bodies);
 void replica_body_event(struct replica *r, const struct replica_event_body *body);
 void replica_range_advance(struct replica *r, struct range *g);
 void replica_range_mark(struct replica *r, struct range *g); /* its positions changed */

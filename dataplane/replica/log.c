@@ -411,11 +411,12 @@ static void release(struct replica *r, uint32_t budget) {
         while (r->release.interval < head_of(e)->interval_count) {
             const struct wire_interval *v = &intervals[r->release.interval];
             struct range *g = replica_range_find(r, wire_tx_range(v->first_id));
-            while (r->release.offset < v->count) {
-                if (budget-- == 0)
-                    return;
-                replica_body_free(r, g, wire_tx_offset(v->first_id) + r->release.offset++);
-            }
+            uint32_t count = min_u32(v->count - r->release.offset, budget);
+            replica_bodies_free(r, g, wire_tx_offset(v->first_id) + r->release.offset, count);
+            budget -= count;
+            r->release.offset += count;
+            if (r->release.offset < v->count)
+                return;
             g->released = wire_tx_offset(v->first_id) + v->count;
             assert_range(g);
             r->release.interval++;

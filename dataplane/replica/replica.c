@@ -235,9 +235,16 @@ void replica_step(struct replica *r, const struct replica_event *event,
         replica_timeout_pass(r);
     if (event->wall_us)
         r->wall_us = event->wall_us;
+    if (event->kind != REPLICA_EVENT_BODY && event->kind != REPLICA_EVENT_BODIES)
+        r->run.left = 0;
     switch (event->kind) {
     case REPLICA_EVENT_TICK: tick_event(r); break;
     case REPLICA_EVENT_BODY: replica_body_event(r, &event->body); break;
+    case REPLICA_EVENT_BODIES:
+        assert(event->bodies.count <= REPLICA_BODIES_MAX);
+        for (uint32_t i = 0; i < event->bodies.count; i++)
+            replica_body_event(r, &event->bodies.each[i]);
+        break;
     case REPLICA_EVENT_FRAME:
         if (!r->stopped)
             frame_event(r, &event->frame);
@@ -334,12 +341,8 @@ uint32_t replica_delivery(const struct replica *replica, uint64_t seq, const uin
     for (uint32_t i = 0; i < head->interval_count; i++) { /* number seq mod count comes first */
         const struct wire_interval *v =
             &intervals[(MUTANT(order_unrotated) ? i : seq + i) % head->interval_count];
-        struct range *g = replica_range_find(r, wire_tx_range(v->first_id));
-        for (uint32_t j = 0; j < v->count; j++) {
-            uint32_t slot = replica_body_slot(r, g, wire_tx_offset(v->first_id) + j, NULL);
-            assert(slot != REPLICA_SLOT_NONE); /* I6 */
-            bodies[count++] = (struct replica_delivered_body){v->first_id + j, slot};
-        }
+        replica_bodies_list(r, v, bodies + count);
+        count += v->count;
     }
     assert(count == e->body_count);
     *ret_epoch = e->bytes;

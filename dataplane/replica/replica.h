@@ -94,6 +94,7 @@
 
 #include "proto/wire.h"
 
+#define REPLICA_BODIES_MAX 32    /* of one event */
 #define REPLICA_ACTIONS_MAX 2048 /* room every call of replica_step needs */
 #define REPLICA_NODE_NONE 255
 #define REPLICA_SLOT_NONE UINT32_MAX
@@ -133,6 +134,7 @@ struct replica_config {
 enum replica_event_kind {
     REPLICA_EVENT_TICK = 1,        /* once per loop pass, after its other events */
     REPLICA_EVENT_BODY,            /* a body was stored in a slot */
+    REPLICA_EVENT_BODIES,          /* several from gateways: as so many BODY */
     REPLICA_EVENT_FRAME,           /* a frame from another node, checked by wire_frame_next */
     REPLICA_EVENT_QUERY,           /* a gateway asks what became of an id */
     REPLICA_EVENT_STABLE,          /* everything appended below `position` is on stable storage */
@@ -203,6 +205,10 @@ struct replica_event {
     uint64_t wall_us; /* since 1970; read by TICK and PREPARE only, may jump */
     union {
         struct replica_event_body body;
+        struct {
+            const struct replica_event_body *each;
+            uint32_t count; /* at most REPLICA_BODIES_MAX */
+        } bodies;
         struct replica_event_frame frame;
         struct {
             uint64_t id;

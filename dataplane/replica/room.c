@@ -40,7 +40,7 @@ static void purge_tick(struct replica *r) {
         while (g->below_from < g->below_to) {
             if (budget-- == 0)
                 return;
-            replica_body_free(r, g, g->below_from++);
+            replica_bodies_free(r, g, g->below_from++, 1);
         }
         if (g->drop_due) {
             g->drop_due = false;
@@ -49,7 +49,7 @@ static void purge_tick(struct replica *r) {
         while (g->purging && g->highest > g->purge_from) {
             if (budget-- == 0)
                 return;
-            replica_body_free(r, g, --g->highest);
+            replica_bodies_free(r, g, --g->highest, 1);
         }
         if (g->purging) {
             g->purging = false;

@@ -311,10 +311,7 @@ static void take_ask(struct stage *s, const struct ask *a) {
     /* Not cleared, which takes long: a step reads only the member of its kind. */
     struct replica_event event;
     switch ((enum ask_kind)a->kind) {
-    case ASK_BODY:
-        event.kind = REPLICA_EVENT_BODY;
-        event.body = a->body;
-        break;
+    case ASK_BODY: return; /* take_bodies */
     case ASK_QUERY:
         event.kind = REPLICA_EVENT_QUERY;
         event.query.id = a->query.id;
@@ -345,12 +342,29 @@ static void take_ask(struct stage *s, const struct ask *a) {
     stage_step(s, &event);
 }
 
+/* Those with which the asks begin. Returns their number. */
+static uint32_t take_bodies(struct stage *s, const struct ask *asks, uint32_t count) {
+    struct replica_event_body bodies[REPLICA_BODIES_MAX];
+    struct replica_event event; /* not cleared, as above */
+    uint32_t taken = 0;
+    for (; taken < count && asks[taken].kind == ASK_BODY; taken++)
+        bodies[taken] = asks[taken].body;
+    event.kind = REPLICA_EVENT_BODIES;
+    event.bodies.each = bodies;
+    event.bodies.count = taken;
+    stage_step(s, &event);
+    return taken;
+}
+
 static uint32_t drain_asks(struct stage *s, struct queue *queue) {
-    struct ask asks[32];
+    struct ask asks[REPLICA_BODIES_MAX];
     uint32_t count, total = 0;
-    while (total < ASKS_PER_PASS && (count = queue_take(queue, asks, 32)) != 0) {
-        for (uint32_t i = 0; i < count; i++)
-            take_ask(s, &asks[i]);
+    while (total < ASKS_PER_PASS && (count = queue_take(queue, asks, REPLICA_BODIES_MAX)) != 0) {
+        for (uint32_t i = 0; i < count;)
+            if (asks[i].kind == ASK_BODY)
+                i += take_bodies(s, &asks[i], count - i);
+            else
+                take_ask(s, &asks[i++]);
         total += count;
     }
     return total;

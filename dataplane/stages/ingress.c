@@ -32,18 +32,20 @@ static void put_bodies(struct ingress *in) {
     const struct stage *s = in->stage;
     struct wire_body_bytes bytes[INGRESS_BODIES];
     struct wire_digest digests[INGRESS_BODIES];
+    if (!in->body_count)
+        return;
     for (uint32_t i = 0; i < in->body_count; i++) {
         const struct body *body = &s->bodies.slots[in->bodies[i].body.slot];
         bytes[i] = (struct wire_body_bytes){body->id, body->bytes, body->length_bytes};
     }
     wire_digest_bodies(&s->body_key, bytes, in->body_count, digests);
-    for (uint32_t i = 0; i < in->body_count; i++) {
-        struct ask *ask = &in->bodies[i];
-        ask->body.digest = digests[i];
-        if (queue_put(&in->asks, ask))
-            continue;
+    for (uint32_t i = 0; i < in->body_count; i++)
+        in->bodies[i].body.digest = digests[i];
+    for (uint32_t i = queue_put_some(&in->asks, in->bodies, in->body_count); i < in->body_count;
+         i++) {
         port_drop(&in->port, WIRE_DROP_RING_FULL);
-        stage_return_slot(in->stage, in->worker, in->slots, &in->slot_count, ask->body.slot);
+        stage_return_slot(in->stage, in->worker, in->slots, &in->slot_count,
+                          in->bodies[i].body.slot);
     }
     in->body_count = 0;
 }
@@ -208,7 +210,7 @@ static void send_result(struct ingress *in, const struct answer *a) {
              a->length_bytes);
     else if (peer) {
         send(in, peer, WIRE_RESULT, &a->result.head, sizeof a->result.head, bytes, a->length_bytes);
-        atomic_fetch_add_explicit(&in->stage->status->results_sent, 1, memory_order_relaxed);
+        in->results_sent++;
     }
     if (long_piece) {
         bool given = queue_put(&in->free_pieces, &a->result.piece);
@@ -250,5 +252,9 @@ static uint32_t drain(struct ingress *in, struct queue *queue) {
 uint32_t stage_ingress_send(struct ingress *in) {
     uint32_t count = drain(in, &in->answers) + drain(in, &in->results);
     outbox_flush(&in->port.outbox, in->worker->now_us);
+    if (in->results_sent)
+        atomic_fetch_add_explicit(&in->stage->status->results_sent, in->results_sent,
+                                  memory_order_relaxed);
+    in->results_sent = 0;
     return count;
 }

@@ -213,6 +213,7 @@ struct ingress {
     struct port port;
     uint32_t first_gateway; /* its gateways' numbers count from here: its place << GATEWAY_BITS */
     uint32_t slots[64], slot_count;
+    uint32_t results_sent;             /* and not counted in the status yet */
     struct ask bodies[INGRESS_BODIES]; /* taken, and not hashed yet: some at once take less */
     uint32_t body_count;
 #define WIRING_QUEUE_RING(name, type, room, from, to, wakes, carries) struct queue name;

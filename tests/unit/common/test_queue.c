@@ -47,6 +47,25 @@ static void test_is_full_and_empty(void **state) {
     queue_close(&queue);
 }
 
+static void test_takes_as_many_as_fit(void **state) {
+    (void)state;
+    struct queue queue;
+    const struct message some[3] = {{1, 2}, {3, 4}, {5, 6}};
+    struct message taken[4];
+    assert_int_equal(queue_open(&queue, 4, sizeof some[0]), 0);
+    for (uint32_t round = 0; round < 4; round++) { /* each begins at another place */
+        assert_int_equal(queue_put_some(&queue, some, 3), 3);
+        assert_int_equal(queue_put_some(&queue, some, 3), 1);
+        assert_int_equal(queue_put_some(&queue, some, 3), 0);
+        assert_int_equal(queue_take(&queue, taken, 4), 4);
+        assert_memory_equal(taken, some, sizeof some);
+        assert_memory_equal(&taken[3], some, sizeof some[0]);
+        put(&queue, round);
+        assert_int_equal(queue_take(&queue, taken, 4), 1);
+    }
+    queue_close(&queue);
+}
+
 #define COUNT 200000u
 
 static void *send_all(void *context) {
@@ -90,6 +109,7 @@ static void test_wakes_its_reader(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_is_full_and_empty),
+        cmocka_unit_test(test_takes_as_many_as_fit),
         cmocka_unit_test(test_wakes_its_reader),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -20,3 +20,5 @@ test('replica_due', executable('test_due', 'test_due.c', 'follower.c', dependenc
   suite: 'unit', timeout: 60)
 test('replica_pass', executable('test_pass', 'test_pass.c', 'follower.c', dependencies: [replica_dep, cmocka_dep]),
   suite: 'unit', timeout: 60)
+test('replica_run', executable('test_run', 'test_run.c', 'follower.c', dependencies: [replica_dep, cmocka_dep]),
+  suite: 'unit', timeout: 120)
