@@ -9,7 +9,7 @@ void runtime_digests_add(struct digests *digests, const struct wire_digest_key *
         return;
     }
     uint8_t *copy = digests->bytes[digests->count];
-    memcpy(copy, bytes, length_bytes);
+    memcpy(copy, bytes, DIGESTS_SHORT_BYTES); /* needs no call */
     digests->results[digests->count++] = (struct wire_body_bytes){id, copy, length_bytes};
     if (digests->count == DIGESTS_MAX)
         runtime_digests_finish(digests, key, sum);

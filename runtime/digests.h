@@ -16,7 +16,7 @@ struct digests { /* all zeros: none wait */
     uint8_t bytes[DIGESTS_MAX][DIGESTS_SHORT_BYTES];
 };
 
-/* It is in *sum now, or waits. */
+/* It is in *sum now, or waits. At least DIGESTS_SHORT_BYTES can be read at `bytes`. */
 void runtime_digests_add(struct digests *digests, const struct wire_digest_key *key, uint64_t id,
                          const void *bytes, uint32_t length_bytes, struct wire_digest *sum);
 

@@ -4,6 +4,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/cache.h"
 #include "runtime/internal.h"
 
 static uint64_t chunk_offset(const struct runtime *runtime, uint32_t chunk) {
@@ -17,6 +18,12 @@ static void chunk_link(struct runtime *runtime, uint32_t chunk, uint32_t next) {
         next;
 }
 
+static void chunk_fetch(const struct runtime *runtime, uint32_t chunk) {
+    if (chunk != 0)
+        cache_fetch(runtime_state_at(&runtime->state, chunk_offset(runtime, chunk)),
+                    RESULT_CHUNK_BYTES);
+}
+
 static uint32_t chunk_take(struct runtime *runtime) {
     struct region_header *header = region_change(runtime);
     uint32_t chunk = header->chunk_free;
@@ -27,6 +34,7 @@ static uint32_t chunk_take(struct runtime *runtime) {
     assert(chunk <= runtime->layout.chunk_count);
     header->chunk_used_count++;
     chunk_link(runtime, chunk, 0);
+    chunk_fetch(runtime, header->chunk_free);
     return chunk;
 }
 
@@ -125,6 +133,28 @@ static void drop_oldest(struct runtime *runtime, uint64_t range_offset, struct r
     }
     range->head_chunk = cursor.chunk;
     range->head_at = (uint16_t)cursor.at;
+    chunk_fetch(runtime, chunk_next(runtime, cursor.chunk));
+}
+
+/* As drop_oldest, of all below the mark that lie whole in the first chunk, but for the range's last. */
+static void drop_within_chunk(struct runtime *runtime, struct range_record *range,
+                              uint32_t low_water) {
+    const uint8_t *room = runtime_state_at(
+        &runtime->state, chunk_offset(runtime, range->head_chunk) + sizeof(uint32_t));
+    uint32_t at = range->head_at, kept = range->kept_count, from = range->results_from;
+    struct result_record record;
+    for (; kept > 1 && at + sizeof record <= RESULT_CHUNK_ROOM; kept--) {
+        memcpy(&record, room + at, sizeof record);
+        uint64_t end = at + sizeof record + record.length_bytes;
+        if (record.offset >= low_water || end > RESULT_CHUNK_ROOM)
+            break;
+        at = (uint32_t)end;
+        from = record.offset + 1;
+    }
+    region_change(runtime)->results_kept -= range->kept_count - kept;
+    range->head_at = (uint16_t)at;
+    range->kept_count = kept;
+    range->results_from = from;
 }
 
 void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, uint32_t low_water) {
@@ -134,6 +164,7 @@ void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, u
     range->low_water = low_water;
     while (range->kept_count > 0) {
         struct result_record record;
+        drop_within_chunk(runtime, range, low_water);
         read_oldest(runtime, range, &record);
         if (record.offset >= low_water)
             break;

@@ -4,8 +4,10 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/cache.h"
 #include <maroon/error.h>
 
+#define PARTS_AHEAD 2 /* room for a body is fetched so many before it is filled; most are alike */
 #define PATIENT_FROM_US 1500
 #define PATIENCE_SHARE 16 /* of the usual latency */
 #define PATIENCE_MOST_US 200
@@ -131,6 +133,7 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
         bytes = bytes < length_bytes ? bytes : length_bytes;
         header.parts_following = (uint16_t)(parts - 1 - i);
         part_fill(p, header, i ? NULL : key, request_hash, at, bytes);
+        cache_fetch(part_at(c, c->end + PARTS_AHEAD)->bytes, p->length_bytes);
         part_new(p, now_us, i ? NULL : user, i == 0);
         at += bytes;
         length_bytes -= bytes;
