@@ -1,8 +1,8 @@
 """train.py BUILD: a build of the programs for the best speed, as packages have them.
 
 The compiler learns from a cluster under load which ways the programs mostly take (profile-guided optimization). BUILD is a
-directory of meson's, which is made if it is not there. It is built twice: with counters, and by what they counted. The result is
-the same programs, which answer the same."""
+directory of meson's, which is made if it is not there. It is built twice: with counters, and by what they counted, then across
+files (link-time optimization). The result is the same programs, which answer the same."""
 import os
 import pathlib
 import subprocess
@@ -52,12 +52,12 @@ def main(arguments: list[str]) -> int:
         run("meson", "setup", build, "-Dtests=false")
     for old in build.rglob("*.gcda"):  # of other sources
         old.unlink()
-    run("meson", "configure", build, "-Dinstruments=true", "-Db_pgo=generate")
+    run("meson", "configure", build, "-Dinstruments=true", "-Db_pgo=generate", "-Db_lto=false")
     run("ninja", "-C", build, *NEEDED)
     with tempfile.TemporaryDirectory(prefix="maroon-train-") as directory:
         load(build, pathlib.Path(directory))
     # Compilers say other things of code that they know to be rare. Warnings are errors in the usual build.
-    run("meson", "configure", build, "-Db_pgo=use", "-Dwerror=false")
+    run("meson", "configure", build, "-Db_pgo=use", "-Db_lto=true", "-Dwerror=false")
     run("ninja", "-C", build)
     return 0
 
