@@ -80,8 +80,8 @@ def orderbook(probe, workdir):
 
 
 def callgrind(probe, measurement, measured, options, out):
-    """Instructions by function of one run of the probe, within the function `measured`."""
-    command = ["valgrind", "-q", "--tool=callgrind", f"--toggle-collect={measured}", f"--callgrind-out-file={out}", probe,
+    """Instructions by function of one run of the probe, within the function `measured`, or the copy that the compiler made of it."""
+    command = ["valgrind", "-q", "--tool=callgrind", f"--toggle-collect={measured}*", f"--callgrind-out-file={out}", probe,
                measurement] + [f"--{key}={value}" for key, value in options.items()]
     # Which of several variants of a libc function is chosen depends on the processor.
     environment = {**os.environ, "GLIBC_TUNABLES": "glibc.cpu.hwcaps=-AVX512F,-AVX512VL,-ERMS,-FSRM"}

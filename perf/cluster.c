@@ -234,9 +234,14 @@ void perf_cluster_receive(struct perf_cluster *c, uint64_t now_us) {
         perf_client_poll(c->clients[i], now_us);
 }
 
+/* Row B2 finds it by its name. */
+__attribute__((noinline)) static bool node_pass(struct stage *stage) {
+    return stage_poll(stage);
+}
+
 static bool turn_of(struct perf_cluster *c, uint32_t node, uint64_t now_us) {
     uint64_t begun_ns = c->config.timed ? perf_clock_cpu_ns() : 0;
-    bool work = stage_poll(c->nodes[node].stage);
+    bool work = node_pass(c->nodes[node].stage);
     c->nodes_ns += c->config.timed ? perf_clock_cpu_ns() - begun_ns : 0;
     perf_cluster_receive(c, now_us);
     return work;

@@ -148,27 +148,29 @@ def inclusive(path, name):
                 called = True
             elif line[:1].isdigit() or line[:1] in "+-*":
                 words = line.split()
-                if re.sub(r"'\d+$", "", current or "") == name and len(words) > 1 and not (called and called_name == name):
+                if re.split(r"[.']", current or "")[0] == name and len(words) > 1 and not (called and called_name == name):
                     total += int(words[1])
                 called = False
     return total
 
 
 def instructions(options):
-    """B2: of the loaded workload of bench-check; the time by each part's share of the CPU time."""
+    """B2: instructions of the loaded workload of bench-check, and the CPU time of the nodes' passes."""
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as workdir:
         total, _ = check.count(str(bench.PROBE), "loaded", workdir)
         transactions = check.WORKLOADS["loaded"][0]
         path = pathlib.Path(workdir) / "loaded.callgrind"
-        node, replica = (inclusive(path, name) / transactions / 3 for name in ("stage_poll", "replica_step"))
-    timed = runs(lambda: bench.probe(bench.PROBE, "inproc", flight=256, parts=4096, warm_up=100000, count=400000))
-    cpu = median(timed, "cpu_ns_per_tx")
-    node_ns, replica_ns = cpu * node / total, cpu * replica / total
-    note = "time by share of instructions, in memory fabric"
+        node, replica = (inclusive(path, name) / transactions / 3 for name in ("node_pass", "replica_step"))
+    timed = runs(lambda: bench.probe(bench.PROBE, "inproc", flight=256, parts=4096, warm_up=100000, count=1000000, timed=1))
+    cpu, nodes_ns = median(timed, "cpu_ns_per_tx"), median(timed, "nodes_ns_per_tx")
+    node_ns, replica_ns = nodes_ns / 3, nodes_ns / 3 * replica / node
+    note = "in memory fabric"
     return [
-        Row("B2 node", "<= 250 ns", f"{node_ns:.0f} ns, {node:.0f} instructions", f"all {cpu:.0f} ns, {total:.0f}", None,
+        Row("B2 node", "<= 250 ns", f"{node_ns:.0f} ns, {node:.0f} instructions", f"with the gateway {cpu:.0f} ns, {total:.0f}", None,
             node_ns / 250, note),
-        Row("B2 replica", "<= 80 ns", f"{replica_ns:.0f} ns, {replica:.0f} instructions", "", None, replica_ns / 80, note),
+        Row("B2 three nodes", "<= 500 ns", spread(values(timed, "nodes_ns_per_tx", 1), "ns"), "", None, nodes_ns / 500, note),
+        Row("B2 replica", "<= 80 ns", f"{replica_ns:.0f} ns, {replica:.0f} instructions", "", None, replica_ns / 80,
+            "time by its share of a node's instructions"),
     ], {"instructions": {"all": total, "node": node, "replica": replica}, "timed": timed}
 
 
