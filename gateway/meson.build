@@ -7,7 +7,11 @@ gateway_dep = declare_dependency(link_with: gateway_lib, include_directories: ro
 jansson_dep = dependency('jansson', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 # A request takes twenty small blocks, and glibc's allocator a twentieth of its time for them. Sanitizers bring their own.
-allocator_dep = get_option('b_sanitize') == 'none' ? cc.find_library('mimalloc', required: false) : declare_dependency()
+allocator_dep = declare_dependency()
+if get_option('b_sanitize') == 'none' and cc.find_library('mimalloc', required: false).found()
+  # Optimized across files, a program does not seem to need it.
+  allocator_dep = declare_dependency(link_args: '-Wl,--push-state,--no-as-needed,-lmimalloc,--pop-state')
+endif
 wslay_dep = cc.find_library('wslay', has_headers: 'wslay/wslay.h')
 md_dep = dependency('libmd', include_type: 'system')
 gateway_text_sources = files('server/origins.c')
