@@ -166,7 +166,7 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_request *reque
     call->method = wire_name_id(request->method, strlen(request->method));
     call->callback = callback;
     call->user = user;
-    call->since_us = gateway_clock_us();
+    call->since_us = call->queued_us = gateway_clock_us();
     call->timeout_us = request->timeout_us ? request->timeout_us : g->config.request_timeout_us;
     call->answer_when_sent = request->answer_when_sent;
     call->length_bytes = (uint32_t)request->length_bytes;
@@ -251,8 +251,8 @@ static void shed_late(struct mrn_gateway *g) {
         next = call->next;
         if (call->system)
             continue;
-        if (call->since_us > g->now_us ||
-            !gateway_shed_is_late(&g->shed, g->now_us - call->since_us))
+        if (call->queued_us > g->now_us ||
+            !gateway_shed_is_late(&g->shed, g->now_us - call->queued_us))
             return;
         gateway_call_fail(g, gateway_list_remove(&g->waiting, call), error);
         gateway_call_free(call);

@@ -35,6 +35,7 @@ struct call {
     uint64_t id;               /* MRN_GATEWAY_ID_NONE: not sent, or sealed off */
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
     uint64_t since_us, timeout_us, repeat_us;
+    uint64_t queued_us; /* since then it waits to be sent */
     uint32_t service, method, length_bytes;
     uint8_t key[16], hash[16];
     mrn_gateway_callback callback;

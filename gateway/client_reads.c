@@ -38,6 +38,7 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
     if (d->ordered && !call->never_ordered) {
         call->reads = false;
         g->reads_count.ordered++;
+        call->queued_us = g->now_us;
         gateway_list_push(&g->waiting, call);
         return;
     }
