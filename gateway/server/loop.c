@@ -27,7 +27,7 @@ static struct {
     uint64_t hangups_us;
     size_t turn_bytes; /* dealt with since then */
     uint32_t held;
-    _Atomic bool draining;
+    _Atomic bool woken, draining;
     _Atomic uint32_t left;       /* connections, while draining */
     bool moved, quiesced, alone; /* alone: the gateway has stopped */
 } loop = {.left = UINT32_MAX};
@@ -51,11 +51,19 @@ void loop_moved(void) {
 
 void loop_count(size_t body_bytes) {
     loop.turn_bytes += STEP_BYTES + body_bytes;
+}
+
+void loop_take_turns(void) {
     if (loop.alone || loop.turn_bytes < TURN_BYTES)
         return;
     gateway_pass(loop.gateway);
     loop.turn_bytes = 0;
     loop.now_us = gateway_clock_us();
+}
+
+void loop_wake(void) {
+    atomic_store(&loop.woken, true);
+    gateway_wake(loop.gateway);
 }
 
 void loop_add(int socket) {
@@ -67,7 +75,7 @@ void loop_add(int socket) {
     *added = (struct added){atomic_load(&loop.added), socket};
     while (!atomic_compare_exchange_weak(&loop.added, &added->next, added))
         continue;
-    gateway_wake(loop.gateway);
+    loop_wake();
 }
 
 static void take_added(void) {
@@ -85,6 +93,8 @@ static void run_round(void) {
     loop.now_us = gateway_clock_us();
     loop.turn_bytes = 0;
     loop.moved = false;
+    if (atomic_load(&loop.woken))
+        (void)atomic_exchange(&loop.woken, false);
     take_added();
     if (loop.now_us - loop.hangups_us >= HANGUPS_US) {
         loop.hangups_us = loop.now_us;
@@ -103,7 +113,7 @@ static void run_round(void) {
  * the next pass, which comes within a millisecond while a call is under way. */
 static bool has_work(void) {
     MHD_UNSIGNED_LONG_LONG ms;
-    return loop.moved || atomic_load(&loop.added) ||
+    return loop.moved || atomic_load(&loop.woken) ||
            (!loop.held && MHD_get_timeout(loop.daemon, &ms) == MHD_YES && !ms);
 }
 

@@ -6,7 +6,7 @@
  *
  * To suspend and resume a connection takes five system calls. A held one takes none, but each round looks at it.
  *
- * Threads: start and drain: main's; add: any; the rest: the loop's. That is the library's thread, and main's once the
+ * Threads: start and drain: main's; wake and add: any; the rest: the loop's. That is the library's thread, and main's once the
  * gateway has stopped.
  * Ownership: the daemon is the caller's, which ends it after the gateway has stopped. */
 #ifndef MAROON_SERVER_LOOP_H
@@ -26,6 +26,8 @@ bool loop_drain(void);
 /* After the gateway has stopped: rounds in the caller's thread, until one brings nothing. */
 void loop_run(void);
 
+/* A connection was resumed; a daemon without a thread does not notice that by itself. */
+void loop_wake(void);
 /* Takes a connection of the Unix socket; closes it if there is no memory. */
 void loop_add(int socket);
 
@@ -36,7 +38,10 @@ bool loop_is_past(uint64_t until_us);
 void loop_release(void);
 /* A request got further, or a held one has its answer: another round follows at once. */
 void loop_moved(void);
-/* A request has been read, or answered. In a long round packets may now have their turn, so answers may come. */
+/* A request has been read, or answered. */
 void loop_count(size_t body_bytes);
+/* In a long round packets now have their turn, so answers may come and resume connections. Only from the handler
+ * of requests: around its other callbacks libmicrohttpd may hold the lock that resuming takes. */
+void loop_take_turns(void);
 
 #endif

@@ -303,6 +303,7 @@ static int serve(struct net *net, int listener, unsigned port) {
         wait_answered(STOP_MS, false);
     net_telemetry_stop();
     mrn_gateway_stop(server.gateway); /* calls every waiting request back */
+    loop_run();
     wait_answered(STOP_ANSWERS_MS, true);
     monitor_stop(server.monitor);
     MHD_stop_daemon(daemon);

@@ -50,7 +50,10 @@ void server_resume(struct request *r) {
     struct MHD_Connection *connection = r->connection;
     switch (atomic_exchange(&r->wait, REQUEST_GOES_ON)) { /* now it may end at any time */
     case REQUEST_HELD: loop_moved(); break;
-    case REQUEST_SUSPENDED: MHD_resume_connection(connection); break;
+    case REQUEST_SUSPENDED:
+        MHD_resume_connection(connection);
+        loop_wake();
+        break;
     case REQUEST_ORPHANED: request_free(r); break;
     case REQUEST_GOES_ON: break;
     }
@@ -159,6 +162,7 @@ enum MHD_Result server_on_request(void *user, struct MHD_Connection *connection,
         atomic_fetch_add(&r->server->requests, 1);
         bool waits = !r->response && server_route(r, method, url);
         loop_count(r->body_bytes);
+        loop_take_turns();
         if (waits)
             return MHD_YES;
     } else if (r->routes_again) {
@@ -181,13 +185,11 @@ void server_on_completed(void *user, struct MHD_Connection *connection, void **c
     if (r->response)
         MHD_destroy_response(r->response);
     loop_moved();
+    loop_count(r->answer.length_bytes);
     release(r);
     *context = NULL;
-    if (atomic_load(&r->wait) == REQUEST_HELD) {
+    if (atomic_load(&r->wait) == REQUEST_HELD)
         atomic_store(&r->wait, REQUEST_ORPHANED);
-        return;
-    }
-    size_t answer_bytes = r->answer.length_bytes;
-    request_free(r);
-    loop_count(answer_bytes);
+    else
+        request_free(r);
 }

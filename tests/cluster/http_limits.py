@@ -13,6 +13,7 @@ from lib import cluster as c
 from lib import http as h
 from lib import scenario
 from lib.process import wait_until
+from lib.websocket import WebSocket
 
 MOST = 16
 
@@ -107,6 +108,28 @@ def check_gone_while_waiting(node, gateway, address):
     wait_until(lambda: h.metrics(address)["maroon_http_connections"] == 1, 60, "their connections are gone", alive=[gateway])
 
 
+def check_watchers_leave(node, address):
+    """Many watchers leave at the moment at which calls that have waited get their results."""
+    calls = [http.client.HTTPConnection(address, timeout=60) for _ in range(8)]
+    for _ in range(40):
+        watchers = [WebSocket(address, "/v1/monitor") for _ in range(64)]
+        node.pause()
+        try:
+            for call in calls:
+                call.request("POST", DEPOSIT, '{"account":"36","amount":"1"}', JSON)
+            time.sleep(0.02)  # longer than a request is held
+            for watcher in watchers:
+                watcher.socket.close()
+        finally:
+            node.resume()
+        for call in calls:
+            assert "balance" in json.load(call.getresponse())
+        wait_until(lambda: h.metrics(address)["maroon_monitor_watchers"] == 0, 60, "they are gone")
+    for call in calls:
+        call.close()
+    assert balance(address, "36") == str(40 * len(calls))
+
+
 def check_late_results(node, gateway, address, other):
     """What was answered with an id alone (202, 504) has its result kept at its gateway, whatever else that does; a client may
     wait for the end, at any gateway."""
@@ -185,6 +208,7 @@ def http_limits(cluster):
     check_busy(node, address)
     check_last_bytes(gateway, address)
     check_gone_while_waiting(node, gateway, address)
+    check_watchers_leave(node, first)
     check_late_results(node, gateway, address, first)
     check_end(node, gateway, address)
     began = time.monotonic()
