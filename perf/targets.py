@@ -304,9 +304,9 @@ def veth(options):
         half, favoured, hiccups = [], [], []
         for _ in range(repeated):
             hiccups += runs(lambda: bench.probe(bench.PROBE, "hiccups", seconds=1), 1)
-            half += runs(lambda: running.client(host, flight=4096, rate=rate, seconds=4), 1)
+            half += runs(lambda: running.client(host, flight=4096, rate=rate, warm_up=rate // 4, seconds=4), 1)
             running.renice(NICE)
-            favoured += runs(lambda: running.client(host, flight=4096, rate=rate, seconds=4), 1)
+            favoured += runs(lambda: running.client(host, flight=4096, rate=rate, warm_up=rate // 4, seconds=4), 1)
             running.renice(0)
         busy = int(2 * BUSY * rate)
         stalled = runs(lambda: running.client(host, flight=4096, rate=busy, seconds=4, stall_ms=STALL_MS))
