@@ -347,8 +347,8 @@ struct replica {
     struct chunk *chunks;
     uint32_t *chunk_index;
     uint32_t chunk_index_mask, chunk_count, chunk_free;
-    struct
-    { /* a gateway's next bodies pass the checks that its last one did, if nothing else happens between */
+    /* A gateway's next bodies pass the checks that its last one did, if nothing else happens between. */
+    struct {
         uint64_t id, owner;
         uint32_t left; /* so many; 0: none */
         uint32_t gateway, range, chunk;

@@ -2,7 +2,7 @@
  *
  *   keeps all --the oldest has waited after_us--> sheds all that have waited a tenth of that --is empty--> keeps all
  *
- * A burst or a change of leader passes untouched. A backlog does not: at 80 % load it would stay for four times
+ * A burst or a change of leader that is over sooner passes untouched. A backlog does not: at 80 % load it would stay for four times
  * as long as it took to build. This is controlled delay (CoDel: Nichols and Jacobson, 2012) as servers use it.
  *
  * Pure. Threads: the queue's. */

@@ -4,7 +4,7 @@
  *   a call is submitted -> its request is held --answered within LOOP_HOLD_US--> the next rounds send the answer
  *                                              '--not--> its connection is suspended, as for any long wait
  *
- * To suspend and resume a connection takes five system calls. A held one takes none, but each round looks at it.
+ * To suspend and resume a connection takes three system calls. A held one takes none, but each round looks at it.
  *
  * Threads: start and drain: main's; wake and add: any; the rest: the loop's. That is the library's thread, and main's once the
  * gateway has stopped.
