@@ -70,13 +70,16 @@ INLINE void transpose(const struct wire_body_bytes *b, size_t at, int g,
 }
 
 /* A word of each body, as `of` gives it. */
-#define TAKE(of)                                                                                   \
-    do {                                                                                           \
-        lanes each[GROUPS_MAX];                                                                    \
-        EACH_GROUP each[g] = (lanes){of(b[g * LANES]), of(b[g * LANES + 1]), of(b[g * LANES + 2]), \
-                                     of(b[g * LANES + 3])};                                        \
-        take_word(s, groups, each);                                                                \
+#define EACH_LANE(of) \
+    ((lanes){of(b[g * LANES]), of(b[g * LANES + 1]), of(b[g * LANES + 2]), of(b[g * LANES + 3])})
+#define TAKE(of)                            \
+    do {                                    \
+        lanes each[GROUPS_MAX];             \
+        EACH_GROUP each[g] = EACH_LANE(of); \
+        take_word(s, groups, each);         \
     } while (0)
+#define END(body) sip_load((const uint8_t *)(body).bytes + least - 8)
+#define LEAST(body) least
 #define ID(body) (body).id
 #define LENGTH(body) (body).length_bytes
 #define WHOLE(body) sip_load((const uint8_t *)(body).bytes + at)
@@ -92,12 +95,15 @@ INLINE void hash_groups(const struct wire_digest_key *key, const struct wire_bod
     EACH_GROUP s[g] = (struct group){(SIP_V0 ^ k0) + zero, (SIP_V1 ^ k1) + zero,
                                      (SIP_V2 ^ k0) + zero, (SIP_V3 ^ k1) + zero};
     size_t least = b[0].length_bytes, differ = 0, at = 0;
-    for (int i = 1; i < groups * LANES; i++) {
-        least = b[i].length_bytes < least ? b[i].length_bytes : least;
+    for (int i = 1; i < groups * LANES; i++)
         differ |= b[i].length_bytes ^ b[0].length_bytes;
-    }
+    for (int i = 1; differ != 0 && i < groups * LANES; i++)
+        least = b[i].length_bytes < least ? b[i].length_bytes : least;
     TAKE(ID);
-    TAKE(LENGTH);
+    if (differ == 0)
+        TAKE(LEAST);
+    else
+        TAKE(LENGTH);
     for (; at + BLOCK_BYTES <= least; at += BLOCK_BYTES) {
         EACH_GROUP transpose(b, at, g, words);
         for (int i = 0; i < LANES; i++)
@@ -111,7 +117,11 @@ INLINE void hash_groups(const struct wire_digest_key *key, const struct wire_bod
     }
     for (; at + 8 <= least; at += 8)
         TAKE(WHOLE);
-    TAKE(LAST);
+    if (differ == 0 && least >= 8) { /* as sip_last */
+        EACH_GROUP words[0][g] = EACH_LANE(END) >> 8 >> 8 * (7 - least % 8) | (least + 16) << 56;
+        take_word(s, groups, words[0]);
+    } else
+        TAKE(LAST);
     EACH_GROUP s[g].v2 ^= SIP_LOW;
     rounds(s, groups, 4);
     EACH_GROUP {
