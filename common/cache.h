@@ -8,11 +8,17 @@
 
 #define CACHE_LINE_BYTES 64
 
+/* Of at least one byte, from the beginning of a line on. */
+static inline void cache_fetch_lines(const void *line, size_t length_bytes) {
+    size_t at = 0;
+    do
+        __builtin_prefetch((const uint8_t *)line + at);
+    while ((at += CACHE_LINE_BYTES) < length_bytes);
+}
+
 static inline void cache_fetch(const void *bytes, size_t length_bytes) {
-    const uint8_t *first = bytes;
-    size_t before = (uintptr_t)first % CACHE_LINE_BYTES;
-    for (size_t at = 0; at < before + length_bytes; at += CACHE_LINE_BYTES)
-        __builtin_prefetch(first - before + at);
+    size_t before = (uintptr_t)bytes % CACHE_LINE_BYTES;
+    cache_fetch_lines((const uint8_t *)bytes - before, before + length_bytes);
 }
 
 #endif
