@@ -1,5 +1,7 @@
 #include "dataplane/replica/internal.h"
 
+#define CHUNKS_AHEAD 8 /* the place of a chunk in the index is fetched so many before it is made */
+
 /* ---- chunks: open addressing as in ranges.c ---- */
 
 static uint32_t chunk_home(const struct replica *r, uint64_t key) {
@@ -44,7 +46,7 @@ static struct chunk *chunk_get(struct replica *r, struct range *g, uint32_t offs
         c->slot[i] = REPLICA_SLOT_NONE;
     r->chunk_index[chunk_probe(r, c->key)] = place;
     g->hot_chunk = place;
-    __builtin_prefetch(&r->chunk_index[chunk_home(r, c->key + 1)]);
+    __builtin_prefetch(&r->chunk_index[chunk_home(r, c->key + CHUNKS_AHEAD)]);
     return c;
 }
 
@@ -195,18 +197,20 @@ bool replica_interval_digest(struct replica *r, const struct wire_interval *inte
     struct range *g = replica_range_find(r, wire_tx_range(interval->first_id));
     if (!g)
         return false;
-    uint32_t offset = wire_tx_offset(interval->first_id), end = offset + interval->count;
-    while (offset < end) {
-        struct chunk *c = chunk_find(r, g, offset);
+    uint32_t offset = wire_tx_offset(interval->first_id);
+    struct wire_digest total = *sum;
+    for (uint32_t count = interval->count, here; count; offset += here, count -= here) {
+        const struct chunk *c = chunk_find(r, g, offset);
         if (!c)
             return false;
-        for (uint32_t i = offset & (CHUNK_BODIES - 1); i < CHUNK_BODIES && offset < end;
-             i++, offset++) {
+        here = in_chunk(offset, count);
+        for (size_t i = offset & (CHUNK_BODIES - 1), end = i + here; i < end; i++) {
             if (c->slot[i] == REPLICA_SLOT_NONE)
                 return false;
-            *sum = wire_digest_add(*sum, c->digest[i]);
+            total = wire_digest_add(total, c->digest[i]);
         }
     }
+    *sum = total;
     return true;
 }
 
@@ -376,26 +380,33 @@ static void body_again(struct replica *r, const struct replica_event_body *b, st
     }
 }
 
-static inline void body_put(struct replica *r, struct range *g, struct chunk *c,
-                            const struct replica_event_body *b) {
-    uint32_t offset = wire_tx_offset(b->id), i = offset & (CHUNK_BODIES - 1);
-    assert(c->slot[i] == REPLICA_SLOT_NONE); /* I13 */
-    c->slot[i] = b->slot;
-    c->digest[i] = b->digest;
-    c->parts[i] = b->parts_following;
-    c->alone = (c->alone & ~(1u << i)) | (uint32_t)b->alone << i;
-    c->used++;
-    r->slots_used++;
+/* Bodies with consecutive ids, all of this chunk. Returns whether one says that parts follow. */
+static inline bool bodies_put(struct replica *r, struct range *g, struct chunk *c,
+                              const struct replica_event_body *b, uint32_t count) {
+    const uint32_t offset = wire_tx_offset(b->id), first = offset & (CHUNK_BODIES - 1);
+    uint32_t alone = 0, parts = 0;
+    for (uint32_t i = count; i-- > 0;) {
+        assert(c->slot[first + i] == REPLICA_SLOT_NONE); /* I13 */
+        c->slot[first + i] = b[i].slot;
+        c->digest[first + i] = b[i].digest;
+        parts |= c->parts[first + i] = b[i].parts_following;
+        alone = 2 * alone + b[i].alone;
+    }
+    const uint32_t all = UINT32_MAX >> (32 - count);
+    c->alone = (c->alone & ~(all << first)) | alone << first;
+    c->used += count;
+    r->slots_used += count;
     assert(r->slots_used <= r->config.body_slots); /* I13 */
-    r->counts.stored++;
-    r->counts.changed += offset < g->named;
-    g->highest = max_u32(g->highest, offset + 1);
-    if (r->config.durable) {
+    r->counts.stored += count;
+    r->counts.changed += offset < g->named ? min_u32(count, g->named - offset) : 0;
+    g->highest = max_u32(g->highest, offset + count);
+    for (uint32_t i = 0; r->config.durable && i < count; i++) {
         struct replica_action *a = replica_action_new(r, REPLICA_ACTION_APPEND_BODY);
-        a->id = b->id;
-        a->slot = b->slot;
+        a->id = b[i].id;
+        a->slot = b[i].slot;
         a->position = r->append_position++;
     }
+    return parts != 0;
 }
 
 /* After a gateway's body was stored. Those behind it in its chunk find nothing in their way if it is the last of all
@@ -417,21 +428,29 @@ static void run_begin(struct replica *r, const struct range *g, const struct chu
     r->run.chunk = (uint32_t)(c - r->chunks);
 }
 
-static inline bool run_takes(struct replica *r, const struct replica_event_body *b) {
-    if (!r->run.left || b->id != r->run.id || b->owner != r->run.owner ||
-        b->gateway != r->run.gateway || b->peer != REPLICA_NODE_NONE ||
-        b->parts_following >= r->config.epoch_cap)
-        return false;
+/* Those with which the bodies begin, as far as they go on with the run. Returns their number. */
+static uint32_t run_takes(struct replica *r, const struct replica_event_body *b, uint32_t count) {
+    uint32_t taken = 0;
+    count = min_u32(count, r->run.left);
+    while (taken < count && b[taken].id == r->run.id + taken && b[taken].owner == r->run.owner &&
+           b[taken].gateway == r->run.gateway && b[taken].peer == REPLICA_NODE_NONE &&
+           b[taken].parts_following < r->config.epoch_cap)
+        taken++;
+    if (!taken)
+        return 0;
     struct range *g = &r->ranges[r->run.range];
-    r->run.left--;
-    r->run.id++;
+    r->run.left -= taken;
+    r->run.id += taken;
     if (g->hello_owner == b->owner)
         g->hello_ns = r->now_ns;
-    body_put(r, g, &r->chunks[r->run.chunk], b);
-    advance_over(g, b->parts_following);
+    if (bodies_put(r, g, &r->chunks[r->run.chunk], b, taken) || g->received != g->complete)
+        for (uint32_t i = 0; i < taken; i++)
+            advance_over(g, b[i].parts_following);
+    else /* each is a transaction */
+        g->tx_end = g->complete = g->received += taken;
     if (!g->waiting) /* else it stands in all queues since the first one */
         replica_range_mark(r, g);
-    return true;
+    return taken;
 }
 
 static void body_store(struct replica *r, struct range *g, const struct replica_event_body *b) {
@@ -441,7 +460,7 @@ static void body_store(struct replica *r, struct range *g, const struct replica_
         refuse(r, b, WIRE_DROP_BODY_POOL);
         return;
     }
-    body_put(r, g, c, b);
+    (void)bodies_put(r, g, c, b, 1);
     if (b->peer != REPLICA_NODE_NONE && !r->replaying)
         r->counts.fetched++;
     if (offset == g->received)
@@ -530,9 +549,9 @@ static void body_check(struct replica *r, const struct replica_event_body *b) {
     body_store(r, g, b);
 }
 
-void replica_body_event(struct replica *r, const struct replica_event_body *b) {
-    if (run_takes(r, b))
-        return;
-    r->run.left = 0;
-    body_check(r, b);
+void replica_bodies_event(struct replica *r, const struct replica_event_body *b, uint32_t count) {
+    for (uint32_t done = 0; (done += run_takes(r, b + done, count - done)) < count; done++) {
+        r->run.left = 0;
+        body_check(r, &b[done]);
+    }
 }

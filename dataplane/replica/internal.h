@@ -522,7 +522,8 @@ void replica_bodies_free(struct replica *r, struct range *g, uint32_t offset, ui
 /* Those of an interval that is held. */
 void replica_bodies_list(struct replica *r, const struct wire_interval *interval,
                          struct replica_delivered_body *ret_bodies);
-void replica_body_event(struct replica *r, const struct replica_event_body *body);
+void replica_bodies_event(struct replica *r, const struct replica_event_body *bodies,
+                          uint32_t count);
 void replica_range_advance(struct replica *r, struct range *g);
 void replica_range_mark(struct replica *r, struct range *g); /* its positions changed */
 bool replica_interval_digest(struct replica *r, const struct wire_interval *interval,

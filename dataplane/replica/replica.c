@@ -206,7 +206,7 @@ static void replay(struct replica *r, const struct replica_event *event) {
     r->config.durable = false;
     r->replaying = true;
     if (event->kind == REPLICA_EVENT_REPLAY_BODY)
-        replica_body_event(r, &event->replay_body);
+        replica_bodies_event(r, &event->replay_body, 1);
     else if (event->kind == REPLICA_EVENT_REPLAY_COMMIT)
         replica_log_replay_commit(r, event->replay_commit.commit_seq);
     else
@@ -239,11 +239,10 @@ void replica_step(struct replica *r, const struct replica_event *event,
         r->run.left = 0;
     switch (event->kind) {
     case REPLICA_EVENT_TICK: tick_event(r); break;
-    case REPLICA_EVENT_BODY: replica_body_event(r, &event->body); break;
+    case REPLICA_EVENT_BODY: replica_bodies_event(r, &event->body, 1); break;
     case REPLICA_EVENT_BODIES:
         assert(event->bodies.count <= REPLICA_BODIES_MAX);
-        for (uint32_t i = 0; i < event->bodies.count; i++)
-            replica_body_event(r, &event->bodies.each[i]);
+        replica_bodies_event(r, event->bodies.each, event->bodies.count);
         break;
     case REPLICA_EVENT_FRAME:
         if (!r->stopped)

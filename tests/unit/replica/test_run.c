@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "dataplane/replica/internal.h"
 #include "follower.h"
 
 #define TERM 100
@@ -127,6 +128,8 @@ static void play(struct world *batched, struct world *single) {
             follower_run(&single->node, 50 * US);
         }
         assert_int_equal(range_of(batched, range).received, range_of(single, range).received);
+        assert_int_equal(replica_range_find(batched->node.replica, range)->complete,
+                         replica_range_find(single->node.replica, range)->complete);
         assert_int_equal(batched->trace, single->trace);
     }
 }
