@@ -46,7 +46,7 @@ foreach room : [
   ['applications', ['common', 'schema', 'wasm']],
   ['dataplane/replica', ['proto', 'common']],
   ['dataplane/net', ['proto', 'common', 'config']],
-  ['dataplane/port', ['proto', 'dataplane/net']],
+  ['dataplane/port', ['proto', 'common', 'dataplane/net']],
   ['dataplane/journal', ['proto']],
   ['runtime', ['proto', 'common', 'schema', 'wasm']],
   ['dataplane/stages', ['proto', 'common', 'config', 'dataplane/replica', 'dataplane/net', 'dataplane/port', 'dataplane/journal', 'runtime', 'wasm']],

@@ -280,18 +280,6 @@ void wire_writer_begin(struct wire_writer *writer, void *bytes, uint32_t room_by
     *writer = (struct wire_writer){bytes, sizeof *header, room_bytes, sizeof *header};
 }
 
-void *wire_writer_frame(struct wire_writer *writer, enum wire_kind kind, uint8_t flags,
-                        uint32_t length_bytes) {
-    struct wire_frame_header header = {(uint8_t)kind, flags, (uint16_t)length_bytes};
-    if (length_bytes > UINT16_MAX ||
-        sizeof header + length_bytes > writer->room_bytes - writer->length_bytes)
-        return NULL;
-    uint8_t *at = writer->bytes + writer->length_bytes;
-    memcpy(at, &header, sizeof header);
-    writer->length_bytes += (uint32_t)sizeof header + length_bytes;
-    return at + sizeof header;
-}
-
 uint32_t wire_writer_end(struct wire_writer *writer, uint64_t packet_number, uint64_t seed) {
     struct wire_packet_header header;
     memcpy(&header, writer->bytes, sizeof header);

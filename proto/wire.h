@@ -28,6 +28,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "proto/wire_hash.h"
 
@@ -587,7 +588,43 @@ int wire_frame_next(struct wire_cursor *cursor, struct wire_frame *ret_frame,
 
 /* Checks a body's bytes: header, extension, total length. Returns WIRE_DROP_NONE, FRAME_LENGTH or
  * FRAME_VALUE. */
-enum wire_drop wire_body_check(const void *body, size_t length_bytes);
+static inline enum wire_drop wire_body_check(const void *body, size_t length_bytes) {
+    struct wire_body_header header;
+    if (length_bytes < sizeof header || length_bytes > WIRE_BODY_MAX_BYTES)
+        return WIRE_DROP_FRAME_LENGTH;
+    memcpy(&header, body, sizeof header);
+    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED) ||
+        header.low_water > WIRE_RANGE_OFFSETS)
+        return WIRE_DROP_FRAME_VALUE;
+    if (header.flags & WIRE_BODY_EXTENDED &&
+        length_bytes < sizeof header + sizeof(struct wire_body_extension))
+        return WIRE_DROP_FRAME_LENGTH;
+    return WIRE_DROP_NONE;
+}
+
+/* As wire_frame_next, in short for what most frames are: a TX of this range that is allowed. False: the
+ * next one is not, or there is none; the cursor stays. */
+static inline bool wire_frame_next_tx(struct wire_cursor *cursor, uint64_t range,
+                                      struct wire_frame *ret_frame) {
+    struct wire_frame_header header;
+    struct wire_tx tx;
+    size_t left = (size_t)(cursor->end - cursor->at);
+    if (left < sizeof header + sizeof tx)
+        return false;
+    const uint8_t *payload = cursor->at + sizeof header;
+    memcpy(&header, cursor->at, sizeof header);
+    memcpy(&tx, payload, sizeof tx);
+    if (header.kind != WIRE_TX || header.length_bytes > left - sizeof header ||
+        header.length_bytes < sizeof tx || wire_tx_range(tx.id) != range ||
+        wire_body_check(payload + sizeof tx, header.length_bytes - sizeof tx) != WIRE_DROP_NONE)
+        return false;
+    ret_frame->kind = header.kind;
+    ret_frame->flags = header.flags;
+    ret_frame->length_bytes = header.length_bytes;
+    ret_frame->payload = payload;
+    cursor->at = payload + header.length_bytes;
+    return true;
+}
 
 /* Checks canonical epoch bytes: exact length, counts, known controls, intervals sorted by id, at
  * most one per range, none empty or over its range's end, at most WIRE_EPOCH_BODIES_MAX bodies, seq
@@ -677,8 +714,17 @@ static inline void wire_writer_begin_4(struct wire_writer *writer, void *bytes, 
 /* Adds a frame with `length_bytes` of payload and returns where to write it (every byte of it), or
  * NULL when the packet has no room for it (then nothing changed: end this packet, begin another).
  */
-void *wire_writer_frame(struct wire_writer *writer, enum wire_kind kind, uint8_t flags,
-                        uint32_t length_bytes);
+static inline void *wire_writer_frame(struct wire_writer *writer, enum wire_kind kind,
+                                      uint8_t flags, uint32_t length_bytes) {
+    struct wire_frame_header header = {(uint8_t)kind, flags, (uint16_t)length_bytes};
+    if (length_bytes > UINT16_MAX ||
+        sizeof header + length_bytes > writer->room_bytes - writer->length_bytes)
+        return NULL;
+    uint8_t *at = writer->bytes + writer->length_bytes;
+    memcpy(at, &header, sizeof header);
+    writer->length_bytes += (uint32_t)sizeof header + length_bytes;
+    return at + sizeof header;
+}
 
 /* 1 when the packet holds no frame. */
 static inline int wire_writer_empty(const struct wire_writer *writer) {

@@ -122,8 +122,11 @@ void wire_digest_bodies(const struct wire_body_key *key, const struct wire_body_
                         uint32_t count, struct wire_digest *ret_digests) {
     struct fold rooms[WIRE_DIGEST_BODIES_MAX];
     struct wire_body_bytes each[WIRE_DIGEST_BODIES_MAX];
+    uint32_t plain = 0;
     assert(count <= WIRE_DIGEST_BODIES_MAX);
-    for (uint32_t i = 0; i < count; i++)
+    while (plain < count && !wire_body_is_folded(bodies[plain].bytes, bodies[plain].length_bytes))
+        plain++;
+    for (uint32_t i = 0; plain < count && i < count; i++)
         each[i] = hashed(key, bodies[i], &rooms[i]);
-    wire_hash_bodies(&key->key, each, count, ret_digests);
+    wire_hash_bodies(&key->key, plain < count ? each : bodies, count, ret_digests);
 }

@@ -32,7 +32,7 @@ struct wire_digest wire_digest_body(const struct wire_body_key *key, uint64_t id
                                     size_t length_bytes);
 
 /* The same of each of up to WIRE_DIGEST_BODIES_MAX bodies: faster than one by one. */
-#define WIRE_DIGEST_BODIES_MAX 8
+#define WIRE_DIGEST_BODIES_MAX 32
 void wire_digest_bodies(const struct wire_body_key *key, const struct wire_body_bytes *bodies,
                         uint32_t count, struct wire_digest *ret_digests);
 

@@ -4,20 +4,6 @@
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 
-enum wire_drop wire_body_check(const void *body, size_t length_bytes) {
-    struct wire_body_header header;
-    if (length_bytes < sizeof header || length_bytes > WIRE_BODY_MAX_BYTES)
-        return WIRE_DROP_FRAME_LENGTH;
-    memcpy(&header, body, sizeof header);
-    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED) ||
-        header.low_water > WIRE_RANGE_OFFSETS)
-        return WIRE_DROP_FRAME_VALUE;
-    if (header.flags & WIRE_BODY_EXTENDED &&
-        length_bytes < sizeof header + sizeof(struct wire_body_extension))
-        return WIRE_DROP_FRAME_LENGTH;
-    return WIRE_DROP_NONE;
-}
-
 /* A program that does not know the level, the setting or the order could not go on behind it. */
 static int of_cluster_allowed(const struct wire_epoch_head *head,
                               const struct wire_control *control) {

@@ -10,6 +10,7 @@ int outbox_open(struct outbox *o, struct net_endpoint *endpoint, struct net_sess
     memset(o, 0, sizeof *o);
     o->endpoint = endpoint;
     o->sessions = sessions;
+    o->peers = net_session_peer(sessions, 0);
     o->peer_max = net_session_peer_max(sessions);
     o->packets = calloc(o->peer_max, sizeof *o->packets);
     o->open = calloc(o->peer_max, sizeof *o->open);
@@ -47,30 +48,26 @@ static bool open_packet(struct outbox *o, struct outbox_packet *p, const struct 
     return true;
 }
 
-void outbox_frame(struct outbox *o, struct net_peer *peer, uint64_t now_us, enum wire_kind kind,
-                  uint8_t flags, const void *payload, uint32_t payload_bytes, const void *tail,
-                  uint32_t tail_bytes) {
+uint8_t *outbox_room(struct outbox *o, struct net_peer *peer, uint64_t now_us, enum wire_kind kind,
+                     uint8_t flags, uint32_t bytes) {
     if (!net_session_may_send(o->sessions, peer, now_us))
-        return;
-    uint32_t number = net_session_number(o->sessions, peer), bytes = payload_bytes + tail_bytes;
+        return NULL;
     uint32_t frame_bytes = (uint32_t)sizeof(struct wire_frame_header) + bytes;
-    struct outbox_packet *p = &o->packets[number];
+    struct outbox_packet *p = &o->packets[peer - o->peers];
     if (!p->open && !open_packet(o, p, peer, frame_bytes))
-        return;
+        return NULL;
     uint8_t *at = wire_writer_frame(&p->writer, kind, flags, bytes);
     if (!at) { /* full: the next packet */
         send_packet(o, p);
         if (!open_packet(o, p, peer, frame_bytes))
-            return;
+            return NULL;
         at = wire_writer_frame(&p->writer, kind, flags, bytes);
     }
     if (!p->listed)
-        o->open[o->open_count++] = number;
+        o->open[o->open_count++] = (uint32_t)(peer - o->peers);
     p->listed = true;
     assert(at);
-    memcpy(at, payload, payload_bytes);
-    if (tail_bytes)
-        memcpy(at + payload_bytes, tail, tail_bytes);
+    return at;
 }
 
 static void send_hellos(struct outbox *o, uint64_t now_us) {

@@ -40,7 +40,7 @@ static inline bool port_refused(const struct port *port) {
 bool port_refusal(struct port *port, uint64_t now_us, struct net_session_refusal *ret_refusal);
 
 /* Calls `take` for each frame of the packets that came; `drop` is counted. Returns how many packets
- * came. */
+ * came. `take` may take further frames of the packet itself, by the cursor. */
 typedef void (*port_take)(void *context, struct net_received *received,
                           const struct wire_frame *frame);
 uint32_t port_receive(struct port *port, uint64_t now_us, port_take take, void *context);

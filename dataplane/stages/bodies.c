@@ -5,7 +5,6 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "common/cache.h"
 #include <maroon/error.h>
 
 #define PAGE_BYTES 4096
@@ -63,27 +62,6 @@ void stage_bodies_close(struct bodies *b) {
     memset(b, 0, sizeof *b);
 }
 
-#define AHEAD 4 /* a slot is fetched so many bodies before it is filled */
-
-uint32_t stage_bodies_next(struct bodies *b, uint32_t length_bytes) {
-    assert(b->free_count);
-    uint32_t slot = b->free[--b->free_count];
-    b->is_free[slot] = 0;
-    if (b->free_count > AHEAD) /* bodies that follow each other are mostly alike */
-        cache_fetch(&b->slots[b->free[b->free_count - AHEAD]],
-                    offsetof(struct body, bytes) + length_bytes);
-    return slot;
-}
-
-void stage_bodies_fill(struct bodies *b, uint32_t slot, uint64_t id, const void *bytes,
-                       uint32_t length_bytes) {
-    struct body *body = &b->slots[slot];
-    assert(length_bytes <= WIRE_BODY_MAX_BYTES);
-    body->id = id;
-    body->length_bytes = length_bytes;
-    memcpy(body->bytes, bytes, length_bytes);
-}
-
 uint32_t stage_bodies_take(struct bodies *b, uint64_t id, const void *bytes,
                            uint32_t length_bytes) {
     if (!b->free_count)
@@ -93,9 +71,14 @@ uint32_t stage_bodies_take(struct bodies *b, uint64_t id, const void *bytes,
     return slot;
 }
 
-void stage_bodies_give(struct bodies *b, uint32_t slot) {
-    assert(slot < b->count && !b->is_free[slot]);
-    b->is_free[slot] = 1;
-    b->positions[slot] = BODIES_NO_POSITION;
-    b->free[b->free_count++] = slot;
+void stage_bodies_give(struct bodies *b, const uint32_t *slots, uint32_t count) {
+    struct bodies all = *b; /* or every store would make the compiler load it again */
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t slot = slots[i];
+        assert(slot < all.count && !all.is_free[slot]);
+        all.is_free[slot] = 1;
+        all.positions[slot] = BODIES_NO_POSITION;
+        all.free[all.free_count++] = slot;
+    }
+    b->free_count = all.free_count;
 }

@@ -13,10 +13,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/cache.h"
+#include "common/copy.h"
 #include "proto/wire.h"
 
 #define BODIES_SLOT_NONE UINT32_MAX
 #define BODIES_NO_POSITION UINT64_MAX
+#define BODIES_AHEAD 4 /* a slot is fetched so many bodies before it is filled */
 
 struct body {
     _Alignas(64) uint64_t id; /* a short one takes one line of the cache */
@@ -41,11 +44,26 @@ int stage_bodies_open(struct bodies *bodies, uint32_t count);
 void stage_bodies_close(struct bodies *bodies);
 
 /* A free slot, now the caller's, for a body of about this length (0: not known). There has to be one. */
-uint32_t stage_bodies_next(struct bodies *bodies, uint32_t length_bytes);
+static inline uint32_t stage_bodies_next(struct bodies *bodies, uint32_t length_bytes) {
+    assert(bodies->free_count);
+    uint32_t left = --bodies->free_count, slot = bodies->free[left];
+    if (left > BODIES_AHEAD) /* bodies that follow each other are mostly alike */
+        cache_fetch_lines(&bodies->slots[bodies->free[left - BODIES_AHEAD]],
+                          offsetof(struct body, bytes) + length_bytes);
+    bodies->is_free[slot] = 0;
+    return slot;
+}
 
-/* Copies a body into a slot that is the caller's already. */
-void stage_bodies_fill(struct bodies *bodies, uint32_t slot, uint64_t id, const void *bytes,
-                       uint32_t length_bytes);
+/* Copies a body into a slot that is the caller's already. Returns where its bytes lie. */
+static inline const uint8_t *stage_bodies_fill(struct bodies *bodies, uint32_t slot, uint64_t id,
+                                               const void *bytes, uint32_t length_bytes) {
+    struct body *body = &bodies->slots[slot];
+    assert(length_bytes <= WIRE_BODY_MAX_BYTES);
+    body->id = id;
+    body->length_bytes = length_bytes;
+    copy_bytes(body->bytes, bytes, length_bytes);
+    return body->bytes;
+}
 
 /* Copies a body into a free slot; BODIES_SLOT_NONE when there is none. */
 uint32_t stage_bodies_take(struct bodies *bodies, uint64_t id, const void *bytes,
@@ -57,7 +75,7 @@ static inline const struct body *stage_bodies_at(const struct bodies *bodies, ui
     assert(!bodies->is_free[slot] && body->id == id);
     return body;
 }
-/* Asserts that the slot is not free. */
-void stage_bodies_give(struct bodies *bodies, uint32_t slot);
+/* Asserts that the slots are not free. */
+void stage_bodies_give(struct bodies *bodies, const uint32_t *slots, uint32_t count);
 
 #endif

@@ -3,6 +3,7 @@
 
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
+#include <rte_cycles.h>
 
 #define EPOCHS_PER_PASS 8
 #define HASH_INTERVAL_NS UINT64_C(100000000)
@@ -11,8 +12,9 @@
 #define HASH_PAGES 32 /* in a pass: 40 us */
 #define HASH_LAST_PAGES 128
 #define SETTINGS_INTERVAL_NS 100000000u
-#define SHORT_CALLS_NS 10000 /* one, or four of them */
-#define USUAL_WAITS 64       /* a long one is forgotten within some of these */
+#define SHORT_CALLS_NS 10000   /* one, or those between two looks */
+#define SHORT_CALLS_TICKS 8192 /* of the time stamp counter: less than that from 1 GHz on */
+#define USUAL_WAITS 64         /* a long one is forgotten within some of these */
 
 static void tell_calls(struct stage *s) {
     _Static_assert(sizeof((struct runtime_calls_facts){0}.untaken) == MAILBOX_SERVICE_BYTES,
@@ -88,9 +90,8 @@ static bool take_piece(struct stage *s, uint8_t **ret_piece) {
     return false;
 }
 
-void stage_put_piece(struct stage *s, struct ingress *to, struct answer *answer,
-                     const uint8_t *bytes, uint32_t length) {
-    answer->length_bytes = (uint16_t)length;
+static void queue_piece(struct stage *s, struct ingress *to, struct answer *answer,
+                        const uint8_t *bytes, uint32_t length) {
     if (length <= RESULT_INLINE_BYTES) {
         if (length)
             memcpy(answer->result.bytes, bytes, length);
@@ -103,6 +104,15 @@ void stage_put_piece(struct stage *s, struct ingress *to, struct answer *answer,
     while (!queue_put(&to->results, answer))
         if (!wait_for_ingress(s))
             return;
+}
+
+void stage_put_piece(struct stage *s, struct ingress *to, struct answer *answer,
+                     const uint8_t *bytes, uint32_t length) {
+    answer->length_bytes = (uint16_t)length;
+    if (to->worker == s->execute.worker)
+        stage_ingress_piece(to, answer, bytes);
+    else
+        queue_piece(s, to, answer, bytes, length);
 }
 
 static void put_result(struct stage *s, uint32_t gateway, const struct runtime_result *result,
@@ -143,15 +153,22 @@ static void answer_first(struct stage *s, const struct runtime_result *result) {
     put_result(s, GATEWAY_NONE, result, result->bytes, 0, ahead);
 }
 
-/* Calls can take a millisecond, and an epoch has thousands: heartbeats and votes go on in between. While they are
- * short the clock is looked at behind every fourth: it takes as long as a part of one. */
+/* Calls can take a millisecond, and an epoch has thousands: heartbeats and votes go on in between. The clock takes
+ * as long as a part of a short call. While they are short the time stamp counter, which takes less, says behind every
+ * fourth whether a look is worth it. */
 static void perhaps_pause(struct execute *x) {
     if (x->unlooked) {
         x->unlooked--;
         return;
     }
+    uint64_t ticks = rte_rdtsc();
+    x->unlooked = 3;
+    if (ticks - x->looked_ticks < SHORT_CALLS_TICKS)
+        return;
     uint64_t now_ns = stage_clock_ns();
-    x->unlooked = now_ns - x->looked_ns < SHORT_CALLS_NS ? 3 : 0;
+    bool are_short = now_ns - x->looked_ns < SHORT_CALLS_NS;
+    x->unlooked = are_short ? 3 : 0;
+    x->looked_ticks = are_short ? ticks : 0;
     x->looked_ns = now_ns;
     x->ended = now_ns >= x->end_ns;
     if (x->ended)
@@ -168,6 +185,7 @@ static void begin_turn(struct stage *s) {
                                                                           : EXECUTE_TURNS_FOLLOWER;
     x->looked_ns = stage_clock_ns();
     x->end_ns = x->looked_ns + (turns < most ? turns : most) * EXECUTE_PASS_NS;
+    x->looked_ticks = 0;
     x->unlooked = 0;
 }
 
@@ -259,9 +277,11 @@ static void finish_epoch(struct stage *s) {
 }
 
 static void collect_bodies(struct stage *s, const struct delivery *d) {
-    for (uint32_t i = 0; i < d->count; i++) {
-        const struct body *body = stage_bodies_at(&s->bodies, d->bodies[i].slot, d->bodies[i].id);
-        s->execute.bodies[i] = (struct runtime_body){body->id, body->bytes, body->length_bytes};
+    const struct bodies all = {.slots = s->bodies.slots, .is_free = s->bodies.is_free};
+    const struct replica_delivered_body *from = d->bodies, *end = from + d->count;
+    for (struct runtime_body *to = s->execute.bodies; from < end; from++, to++) {
+        const struct body *body = stage_bodies_at(&all, from->slot, from->id);
+        *to = (struct runtime_body){body->id, body->bytes, body->length_bytes};
     }
 }
 

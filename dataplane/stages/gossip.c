@@ -154,10 +154,7 @@ static void act(struct stage *s, const struct replica_action *a) {
             stage_watch_committed(a->seq);
         deliver(s, a->seq, a->peer);
         break;
-    case REPLICA_ACTION_FREE_SLOTS:
-        for (uint32_t i = 0; i < a->slot_count; i++)
-            stage_bodies_give(&s->bodies, a->slots[i]);
-        break;
+    case REPLICA_ACTION_FREE_SLOTS: stage_bodies_give(&s->bodies, a->slots, a->slot_count); break;
     case REPLICA_ACTION_RESULT_WANTED: want_result(s, a); break;
     case REPLICA_ACTION_TX_STATE:
         put_frame(s, a->gateway, WIRE_TX_STATE, &state, sizeof state);
@@ -342,17 +339,21 @@ static void take_ask(struct stage *s, const struct ask *a) {
     stage_step(s, &event);
 }
 
+void stage_step_bodies(struct stage *s, const struct replica_event_body *bodies, uint32_t count) {
+    struct replica_event event; /* not cleared, as above */
+    event.kind = REPLICA_EVENT_BODIES;
+    event.bodies.each = bodies;
+    event.bodies.count = count;
+    stage_step(s, &event);
+}
+
 /* Those with which the asks begin. Returns their number. */
 static uint32_t take_bodies(struct stage *s, const struct ask *asks, uint32_t count) {
     struct replica_event_body bodies[REPLICA_BODIES_MAX];
-    struct replica_event event; /* not cleared, as above */
     uint32_t taken = 0;
     for (; taken < count && asks[taken].kind == ASK_BODY; taken++)
         bodies[taken] = asks[taken].body;
-    event.kind = REPLICA_EVENT_BODIES;
-    event.bodies.each = bodies;
-    event.bodies.count = taken;
-    stage_step(s, &event);
+    stage_step_bodies(s, bodies, taken);
     return taken;
 }
 

@@ -1,6 +1,7 @@
 /* Gateways: their frames become asks for gossip; answers and results become frames. */
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
+#include <rte_cycles.h>
 
 static void send(struct ingress *in, struct net_peer *peer, enum wire_kind kind,
                  const void *payload, uint32_t bytes, const void *tail, uint32_t tail_bytes) {
@@ -28,26 +29,45 @@ static void remember_gateway(struct stage *s, uint64_t range, uint32_t gateway) 
 }
 
 /* What does not fit is lost like a packet: gateways repeat all they ask. */
-static void put_bodies(struct ingress *in) {
-    const struct stage *s = in->stage;
-    struct wire_body_bytes bytes[INGRESS_BODIES];
-    struct wire_digest digests[INGRESS_BODIES];
-    if (!in->body_count)
-        return;
-    for (uint32_t i = 0; i < in->body_count; i++) {
-        const struct body *body = &s->bodies.slots[in->bodies[i].body.slot];
-        bytes[i] = (struct wire_body_bytes){body->id, body->bytes, body->length_bytes};
+static void queue_bodies(struct ingress *in, uint32_t count) {
+    struct ask asks[INGRESS_BODIES];
+    for (uint32_t i = 0; i < count; i++) {
+        asks[i].kind = ASK_BODY;
+        asks[i].gateway = in->bodies[i].gateway;
+        asks[i].body = in->bodies[i];
     }
-    wire_digest_bodies(&s->body_key, bytes, in->body_count, digests);
-    for (uint32_t i = 0; i < in->body_count; i++)
-        in->bodies[i].body.digest = digests[i];
-    for (uint32_t i = queue_put_some(&in->asks, in->bodies, in->body_count); i < in->body_count;
-         i++) {
+    for (uint32_t i = queue_put_some(&in->asks, asks, count); i < count; i++) {
         port_drop(&in->port, WIRE_DROP_RING_FULL);
-        stage_return_slot(in->stage, in->worker, in->slots, &in->slot_count,
-                          in->bodies[i].body.slot);
+        stage_return_slot(in->stage, in->worker, in->slots, &in->slot_count, in->bodies[i].slot);
     }
+}
+
+/* Its time counts as gossip's. */
+static void step_bodies(struct ingress *in, uint32_t count) {
+    uint64_t before = rte_rdtsc();
+    stage_step_bodies(in->stage, in->bodies, count);
+    uint64_t ticks = rte_rdtsc() - before;
+    in->worker->ticks.of[WIRE_STAGE_GOSSIP] += ticks;
+    in->worker->ticks.at += ticks;
+    in->stepped_count += count;
+}
+
+/* On gossip's thread they need no queue, whose ring would push the state out of the cache; but they overtake
+ * nothing that waits there. */
+static void put_bodies(struct ingress *in) {
+    struct stage *s = in->stage;
+    struct wire_digest digests[INGRESS_BODIES];
+    const uint32_t count = in->body_count;
+    if (!count)
+        return;
     in->body_count = 0;
+    wire_digest_bodies(&s->body_key, in->body_bytes, count, digests);
+    for (uint32_t i = 0; i < count; i++)
+        in->bodies[i].digest = digests[i];
+    if (in->worker == s->gossip.worker && !queue_count(&in->asks))
+        step_bodies(in, count);
+    else
+        queue_bodies(in, count);
 }
 
 static void put(struct ingress *in, const struct ask *ask) {
@@ -56,12 +76,44 @@ static void put(struct ingress *in, const struct ask *ask) {
         port_drop(&in->port, WIRE_DROP_RING_FULL);
 }
 
-static void take_tx(struct ingress *in, struct net_peer *peer, uint32_t number,
-                    const struct wire_frame *frame) {
+static inline void take_body(struct ingress *in, uint64_t owner, uint32_t number,
+                             const struct wire_frame *frame) {
+    struct stage *s = in->stage;
     struct wire_tx tx;
+    struct wire_body_header header;
+    const uint8_t *bytes = frame->payload + sizeof tx;
+    uint32_t length = frame->length_bytes - (uint32_t)sizeof tx;
     memcpy(&tx, frame->payload, sizeof tx);
+    memcpy(&header, bytes, sizeof header);
     stage_watch_received(tx.id);
-    uint64_t range = wire_tx_range(tx.id);
+    uint32_t slot =
+        stage_free_slot(s, in->worker, &in->free_slots, in->slots, &in->slot_count, length);
+    if (slot == BODIES_SLOT_NONE) {
+        port_drop(&in->port, WIRE_DROP_BODY_POOL);
+        return;
+    }
+    uint32_t nth = in->body_count++;
+    struct replica_event_body *body = &in->bodies[nth];
+    body->id = tx.id;
+    body->slot = slot;
+    body->gateway = number;
+    body->owner = owner;
+    body->parts_following = header.parts_following;
+    body->peer = REPLICA_NODE_NONE;
+    body->alone = frame->flags & WIRE_TX_ALONE;
+    in->body_bytes[nth] = (struct wire_body_bytes){
+        tx.id, stage_bodies_fill(&s->bodies, slot, tx.id, bytes, length), length};
+    if (nth + 1 == INGRESS_BODIES)
+        put_bodies(in);
+}
+
+/* With those of its range that follow it in the packet: what holds for one holds for them all. */
+static void take_txs(struct ingress *in, struct net_received *received, uint32_t number,
+                     struct wire_frame frame) {
+    struct net_peer *peer = received->peer;
+    struct wire_tx tx;
+    memcpy(&tx, frame.payload, sizeof tx);
+    const uint64_t range = wire_tx_range(tx.id), owner = peer->incarnation;
     if (!holds(peer, range)) { /* before memory is taken */
         struct wire_not_owner answer = {range, 0, 0};
         send(in, peer, WIRE_NOT_OWNER, &answer, sizeof answer, NULL, 0);
@@ -69,16 +121,15 @@ static void take_tx(struct ingress *in, struct net_peer *peer, uint32_t number,
         return;
     }
     remember_gateway(in->stage, range, number);
-    struct ask *ask = &in->bodies[in->body_count];
-    if (!stage_take_body(in->stage, in->worker, &in->port, &in->free_slots, in->slots,
-                         &in->slot_count, frame, &ask->body))
+    if (!stage_takes_bodies(in->stage, in->worker)) {
+        port_drop(&in->port, WIRE_DROP_BODY_POOL);
         return;
-    ask->kind = ASK_BODY;
-    ask->gateway = ask->body.gateway = number;
-    ask->body.owner = peer->incarnation;
-    ask->body.alone = frame->flags & WIRE_TX_ALONE;
-    if (++in->body_count == INGRESS_BODIES)
-        put_bodies(in);
+    }
+    struct wire_cursor cursor = received->cursor;
+    do
+        take_body(in, owner, number, &frame);
+    while (wire_frame_next_tx(&cursor, range, &frame));
+    received->cursor = cursor;
 }
 
 static void take_renew(struct ingress *in, const struct net_peer *peer, uint32_t number,
@@ -132,7 +183,7 @@ static void take_frame(void *context, struct net_received *received,
     if (peer->role != WIRE_ROLE_GATEWAY)
         port_drop(&in->port, WIRE_DROP_FRAME_ROLE);
     else if (frame->kind == WIRE_TX)
-        take_tx(in, peer, number, frame);
+        take_txs(in, received, number, *frame);
     else if (frame->kind == WIRE_RANGE_RENEW)
         take_renew(in, peer, number, frame);
     else if (frame->kind == WIRE_LIMITS)
@@ -148,10 +199,15 @@ static void take_frame(void *context, struct net_received *received,
 }
 
 /* Not more bursts than gossip's queue has room for: in the port's queue bodies wait, in a full queue
- * they are lost. */
+ * they are lost. Those that went past it count, too: the other stages wait for their turn. */
+static bool has_room(const struct ingress *in) {
+    return queue_room(&in->asks) >= in->stepped_count + ASKS_PER_BURST;
+}
+
 uint32_t stage_ingress_poll(struct ingress *in) {
     uint32_t total = 0;
-    for (uint32_t i = 0; i < BURSTS_PER_PASS && queue_room(&in->asks) >= ASKS_PER_BURST; i++) {
+    in->stepped_count = 0;
+    for (uint32_t i = 0; i < BURSTS_PER_PASS && has_room(in); i++) {
         uint32_t count = port_receive(&in->port, in->worker->now_us, take_frame, in);
         put_bodies(in);
         total += count;
@@ -198,20 +254,24 @@ static struct net_peer *result_peer(struct ingress *in, uint64_t range, uint64_t
     return NULL;
 }
 
-static void send_result(struct ingress *in, const struct answer *a) {
+static inline void send_piece(struct ingress *in, const struct answer *a, const uint8_t *bytes) {
     struct net_peer *peer =
         a->gateway != GATEWAY_NONE
             ? gateway_of(in, a->gateway)
             : result_peer(in, wire_tx_range(a->result.head.id), a->result.owner);
-    bool long_piece = a->length_bytes > RESULT_INLINE_BYTES;
-    const uint8_t *bytes = long_piece ? a->result.piece : a->result.bytes;
     if (peer && a->kind == ANSWER_READ)
         send(in, peer, WIRE_READ_RESULT, &a->result.read, sizeof a->result.read, bytes,
              a->length_bytes);
     else if (peer) {
-        send(in, peer, WIRE_RESULT, &a->result.head, sizeof a->result.head, bytes, a->length_bytes);
+        outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_RESULT, 0, &a->result.head,
+                     sizeof a->result.head, bytes, a->length_bytes);
         in->results_sent++;
     }
+}
+
+static void send_result(struct ingress *in, const struct answer *a) {
+    bool long_piece = a->length_bytes > RESULT_INLINE_BYTES;
+    send_piece(in, a, long_piece ? a->result.piece : a->result.bytes);
     if (long_piece) {
         bool given = queue_put(&in->free_pieces, &a->result.piece);
         assert(given); /* room for all there are */
@@ -249,8 +309,14 @@ static uint32_t drain(struct ingress *in, struct queue *queue) {
     return total;
 }
 
+void stage_ingress_piece(struct ingress *in, const struct answer *answer, const uint8_t *bytes) {
+    if (queue_count(&in->answers) || queue_count(&in->results)) /* it overtakes nothing */
+        in->worker->work += drain(in, &in->answers) + drain(in, &in->results);
+    send_piece(in, answer, bytes);
+}
+
 uint32_t stage_ingress_send(struct ingress *in) {
-    uint32_t count = drain(in, &in->answers) + drain(in, &in->results);
+    uint32_t count = drain(in, &in->answers) + drain(in, &in->results) + in->results_sent;
     outbox_flush(&in->port.outbox, in->worker->now_us);
     if (in->results_sent)
         atomic_fetch_add_explicit(&in->stage->status->results_sent, in->results_sent,

@@ -54,6 +54,7 @@
 #define STAGE_EXECUTE 3           /* after enum wire_stage's three: its bit in worker.stages */
 /* free slots that lie ready for a stage that takes bodies; power of two */
 #define SLOTS_AHEAD 1024
+#define SLOTS_AT_ONCE 32        /* of those that it takes */
 #define RESULT_PIECE_BYTES 1168 /* with its frame they fill WIRE_PACKET_SENT_BYTES */
 #define PIECES_COUNT 256
 #define RESULT_AHEAD_BYTES 65536 /* of a long result sent unasked */
@@ -207,15 +208,19 @@ struct worker { /* a thread */
 /* Of one receive queue. A gateway comes to the same one as long as it lives: the interface spreads
  * senders, not packets. All are one session of this node; each knows its own gateways. */
 #define INGRESS_BODIES WIRE_DIGEST_BODIES_MAX
+static_assert(INGRESS_BODIES <= REPLICA_BODIES_MAX, "one event");
 struct ingress {
     struct stage *stage;
     struct worker *worker;
     struct port port;
     uint32_t first_gateway; /* its gateways' numbers count from here: its place << GATEWAY_BITS */
-    uint32_t slots[64], slot_count;
-    uint32_t results_sent;             /* and not counted in the status yet */
-    struct ask bodies[INGRESS_BODIES]; /* taken, and not hashed yet: some at once take less */
+    uint32_t slots[SLOTS_AT_ONCE + INGRESS_BODIES], slot_count; /* ready, and given back */
+    uint32_t results_sent; /* and not counted in the status yet */
+    /* taken, and not hashed yet: some at once take less */
+    struct replica_event_body bodies[INGRESS_BODIES];
+    struct wire_body_bytes body_bytes[INGRESS_BODIES];
     uint32_t body_count;
+    uint32_t stepped_count; /* of bodies that went past the queue in this pass */
 #define WIRING_QUEUE_RING(name, type, room, from, to, wakes, carries) struct queue name;
 #include "dataplane/stages/wiring.def"
 };
@@ -223,7 +228,7 @@ struct ingress {
 struct fetch {
     struct worker *worker;
     struct port port;
-    uint32_t slots[64], slot_count;
+    uint32_t slots[SLOTS_AT_ONCE], slot_count;
 };
 
 /* Epochs of a peer's journal that are being taken, out of a mapped file. */
@@ -307,6 +312,7 @@ struct execute {
     uint64_t end_ns;       /* of this pass */
     bool ended;            /* it is */
     uint64_t looked_ns;    /* at the clock, */
+    uint64_t looked_ticks; /* by the time stamp counter, or 0 when calls were long, */
     uint32_t unlooked;     /* and behind so many more calls it is not */
     uint64_t transactions; /* executed of `waiting` so far */
     struct order waiting;
@@ -386,9 +392,25 @@ void stage_worker_begin(struct worker *worker);
 /* Any stage: the node ends, and says why. The first one counts. */
 void stage_fail(struct stage *s, int error, const char *text);
 
-/* A body of the net into a slot: *ret_body is filled but for gateway, owner and digest. False, counted at
- * `port`, when no slot is free or too much waits for the disk. `worker`: the caller's; the slot is
- * one of its `ready` ones, filled up from `slots`, unless gossip shares its thread. */
+/* Bodies have come to `worker`, the caller's. False: too much waits for the disk, and they are not taken. */
+bool stage_takes_bodies(struct stage *s, const struct worker *worker);
+
+/* A slot for one of them, or BODIES_SLOT_NONE. Slots come ready from gossip through `slots`, some at a
+ * time. A stage that shares its thread takes them where they lie: the last one given back, which is still
+ * in the cache. */
+static inline uint32_t stage_free_slot(struct stage *s, const struct worker *worker,
+                                       struct queue *slots, uint32_t *ready, uint32_t *ready_count,
+                                       uint32_t length_bytes) {
+    if (worker == s->gossip.worker)
+        return s->bodies.free_count ? stage_bodies_next(&s->bodies, length_bytes)
+                                    : BODIES_SLOT_NONE;
+    if (!*ready_count)
+        *ready_count = queue_take(slots, ready, SLOTS_AT_ONCE);
+    return *ready_count ? ready[--*ready_count] : BODIES_SLOT_NONE;
+}
+
+/* Both for the body of a BODY frame, which is copied into its slot: *ret_body is filled but for gateway and
+ * digest. False, counted at `port`: it is not taken. */
 bool stage_take_body(struct stage *s, const struct worker *worker, struct port *port,
                      struct queue *slots, uint32_t *ready, uint32_t *ready_count,
                      const struct wire_frame *frame, struct replica_event_body *ret_body);
@@ -411,6 +433,8 @@ void stage_return_slot(struct stage *s, const struct worker *worker, uint32_t *r
 
 uint32_t stage_ingress_poll(struct ingress *in);
 uint32_t stage_ingress_send(struct ingress *in); /* answers and results; flushes */
+/* A piece of a result or a read's answer, past the queue. Only on the thread of this ingress. */
+void stage_ingress_piece(struct ingress *in, const struct answer *answer, const uint8_t *bytes);
 
 uint32_t stage_fetch_poll(struct stage *s);
 uint32_t stage_fetch_send(struct stage *s);
@@ -418,6 +442,7 @@ uint32_t stage_fetch_send(struct stage *s);
 uint32_t stage_gossip_poll(struct stage *s);
 void stage_gossip_send(struct stage *s); /* what a poll left for after the results */
 void stage_step(struct stage *s, struct replica_event *event); /* and does what comes of it */
+void stage_step_bodies(struct stage *s, const struct replica_event_body *bodies, uint32_t count);
 uint32_t stage_control_poll(struct stage *s);
 void stage_refuse_range(struct stage *s, const struct wire_range_request *request); /* EXHAUSTED */
 uint32_t stage_done_poll(struct stage *s);    /* what execute has done */

@@ -83,45 +83,39 @@ static void tell_failed(struct stage *s) {
     mailbox_send_up(s->setup.mailbox, &up);
 }
 
-/* Slots come ready from gossip, some at a time; who shares its thread takes them where they lie:
- * the last one given back, which is still in the cache. */
-static uint32_t free_slot(struct stage *s, const struct worker *worker, struct queue *slots,
-                          uint32_t *ready, uint32_t *ready_count, uint32_t length_bytes) {
-    if (worker == s->gossip.worker)
-        return s->bodies.free_count ? stage_bodies_next(&s->bodies, length_bytes)
-                                    : BODIES_SLOT_NONE;
-    if (!*ready_count)
-        *ready_count = queue_take(slots, ready, 32);
-    return *ready_count ? ready[--*ready_count] : BODIES_SLOT_NONE;
-}
-
 void stage_return_slot(struct stage *s, const struct worker *worker, uint32_t *ready,
                        uint32_t *ready_count, uint32_t slot) {
     if (worker == s->gossip.worker)
-        stage_bodies_give(&s->bodies, slot);
+        stage_bodies_give(&s->bodies, &slot, 1);
     else
         ready[(*ready_count)++] = slot;
+}
+
+bool stage_takes_bodies(struct stage *s, const struct worker *worker) {
+    if (atomic_load_explicit(&s->pressed, memory_order_relaxed))
+        return false;
+    if (worker->now_ns - atomic_load_explicit(&s->body_ns, memory_order_relaxed) > BODY_NOTE_NS)
+        atomic_store_explicit(&s->body_ns, worker->now_ns, memory_order_relaxed);
+    return true;
 }
 
 bool stage_take_body(struct stage *s, const struct worker *worker, struct port *port,
                      struct queue *slots, uint32_t *ready, uint32_t *ready_count,
                      const struct wire_frame *frame, struct replica_event_body *ret_body) {
-    struct wire_body head = {0}; /* of BODY; TX has no owner, its session has */
+    struct wire_body head;
     struct wire_body_header header;
-    size_t head_bytes = frame->kind == WIRE_BODY ? sizeof head : sizeof(struct wire_tx);
-    memcpy(&head, frame->payload, head_bytes);
-    const uint8_t *bytes = frame->payload + head_bytes;
-    uint32_t length = frame->length_bytes - (uint32_t)head_bytes;
-    uint32_t slot = atomic_load_explicit(&s->pressed, memory_order_relaxed)
-                        ? BODIES_SLOT_NONE
-                        : free_slot(s, worker, slots, ready, ready_count, length);
+    assert(frame->kind == WIRE_BODY);
+    memcpy(&head, frame->payload, sizeof head);
+    const uint8_t *bytes = frame->payload + sizeof head;
+    uint32_t length = frame->length_bytes - (uint32_t)sizeof head;
+    uint32_t slot = stage_takes_bodies(s, worker)
+                        ? stage_free_slot(s, worker, slots, ready, ready_count, length)
+                        : BODIES_SLOT_NONE;
     if (slot == BODIES_SLOT_NONE) {
         port_drop(port, WIRE_DROP_BODY_POOL);
         return false;
     }
     stage_bodies_fill(&s->bodies, slot, head.id, bytes, length);
-    if (worker->now_ns - atomic_load_explicit(&s->body_ns, memory_order_relaxed) > BODY_NOTE_NS)
-        atomic_store_explicit(&s->body_ns, worker->now_ns, memory_order_relaxed);
     memcpy(&header, bytes, sizeof header);
     *ret_body = (struct replica_event_body){.id = head.id,
                                             .slot = slot,

@@ -95,13 +95,13 @@ static void every_bit_the_length_and_the_id_count(void **state) {
 
 static void many_at_once_are_as_one_by_one(void **state) {
     (void)state;
-    for (uint32_t folded = 0; folded < 1U << WIRE_DIGEST_BODIES_MAX; folded++) {
+    for (uint32_t folded = 0; folded < 256; folded++) {
         struct wire_body_bytes bodies[WIRE_DIGEST_BODIES_MAX];
         struct wire_digest digests[WIRE_DIGEST_BODIES_MAX];
         const uint32_t count = 1 + folded * 5 % WIRE_DIGEST_BODIES_MAX;
         for (uint32_t i = 0; i < count; i++) {
             size_t length = HEADER_BYTES + (folded + 1) * i * 37 % 1300;
-            bodies[i] = (struct wire_body_bytes){i, body_new(length, folded >> i & 1), length};
+            bodies[i] = (struct wire_body_bytes){i, body_new(length, folded >> i / 4 & 1), length};
         }
         wire_digest_bodies(&key, bodies, count, digests);
         for (uint32_t i = 0; i < count; i++) {

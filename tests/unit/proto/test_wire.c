@@ -346,7 +346,7 @@ static void siphash_of_many(void **state) {
             memset(many, 0xee, sizeof many);
             for (uint32_t i = 0; i < count; i++)
                 bodies[i] = (struct wire_body_bytes){length << 30 | i, bytes + (size_t)7 * i,
-                                                     length + i % 5 * steps[length % 4]};
+                                                     length + i % 5 * steps[(length + count) % 4]};
             wire_hash_bodies(&key, bodies, count, many);
             for (uint32_t i = 0; i < count; i++)
                 assert_true(wire_digest_equal(
@@ -356,9 +356,85 @@ static void siphash_of_many(void **state) {
         }
 }
 
+/* CRC32C as RFC 3720 defines it, bit by bit. */
+static uint32_t crc_plain(uint32_t crc, uint64_t word) {
+    for (int bit = 0; bit < 64; bit++, word >>= 1)
+        crc = crc >> 1 ^ ((crc ^ word) & 1 ? 0x82f63b78U : 0);
+    return crc;
+}
+
+static void packet_sums_are_those_of_the_format(void **state) {
+    (void)state;
+    static uint8_t bytes[WIRE_PACKET_LONGEST_BYTES + 1];
+    randombytes_buf_deterministic(bytes, sizeof bytes, (const uint8_t[randombytes_SEEDBYTES]){1});
+    for (size_t length = 0; length <= WIRE_PACKET_LONGEST_BYTES; length += length < 1600 ? 1 : 97) {
+        const uint64_t seed = length * UINT64_C(0x9e3779b97f4a7c15);
+        const uint8_t *packet = bytes + length % 2;
+        uint32_t lanes[2] = {crc_plain(UINT32_MAX, seed),
+                             crc_plain(UINT32_MAX, ~(seed << 32 | seed >> 32))};
+        for (size_t at = 0; at <= length; at += 16) { /* the last one is filled up with zeros */
+            uint64_t words[2] = {0};
+            memcpy(words, packet + at, length - at < 16 ? length - at : 16);
+            lanes[0] = crc_plain(lanes[0], words[0]);
+            lanes[1] = crc_plain(lanes[1], words[1]);
+        }
+        assert_int_equal(wire_hash_packet(seed, packet, length),
+                         (uint64_t)crc_plain(lanes[1], length) << 32 | crc_plain(lanes[0], length));
+    }
+}
+
+/* Whether the short way took it. */
+static bool next_both_ways(const uint8_t *bytes, size_t length_bytes, uint64_t range) {
+    uint8_t *exact =
+        malloc(length_bytes + !length_bytes); /* a sanitizer sees what is read behind it */
+    memcpy(exact, bytes, length_bytes);
+    struct wire_cursor quick = {exact, exact + length_bytes}, full = quick;
+    struct wire_frame taken = {0}, frame = {0};
+    struct wire_tx tx = {0};
+    enum wire_drop drop;
+    bool is_tx = wire_frame_next(&full, &frame, &drop) == 1 && frame.kind == WIRE_TX;
+    if (is_tx)
+        memcpy(&tx, frame.payload, sizeof tx);
+    bool wanted = is_tx && wire_tx_range(tx.id) == range;
+    assert_int_equal(wire_frame_next_tx(&quick, range, &taken), wanted);
+    assert_ptr_equal(quick.at, wanted ? full.at : exact);
+    assert_true(!wanted ||
+                (taken.kind == frame.kind && taken.flags == frame.flags &&
+                 taken.length_bytes == frame.length_bytes && taken.payload == frame.payload));
+    free(exact);
+    return wanted;
+}
+
+static void the_short_way_takes_the_same_txs(void **state) {
+    (void)state;
+    static struct {
+        struct wire_frame_header frame;
+        struct wire_tx tx;
+        struct wire_body_header body;
+        uint8_t payload[WIRE_BODY_MAX_BYTES];
+    } sent;
+    const size_t head_bytes = sizeof sent - sizeof sent.payload;
+    uint8_t *bytes = (uint8_t *)&sent;
+    uint32_t taken = 0;
+    sent.tx.id = wire_tx_id(5, 9);
+    for (size_t length = 0; length <= sizeof sent - sizeof sent.frame; length++) {
+        sent.frame = (struct wire_frame_header){WIRE_TX, length % 2, (uint16_t)length};
+        taken += next_both_ways(bytes, sizeof sent.frame + length, 5);
+        assert_false(next_both_ways(bytes, sizeof sent.frame + length - 1, 5));
+        for (size_t bit = 0; length < 64 && bit < 8 * head_bytes; bit++) {
+            bytes[bit / 8] ^= (uint8_t)(1U << bit % 8);
+            (void)next_both_ways(bytes, sizeof sent.frame + length, 5);
+            bytes[bit / 8] ^= (uint8_t)(1U << bit % 8);
+        }
+    }
+    assert_int_equal(taken, WIRE_BODY_MAX_BYTES - sizeof sent.body + 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(siphash_of_many),
+        cmocka_unit_test(packet_sums_are_those_of_the_format),
+        cmocka_unit_test(the_short_way_takes_the_same_txs),
         cmocka_unit_test(blake2b_of_many),
         cmocka_unit_test(blake2b_as_libsodium),
         cmocka_unit_test(siphash_is_libsodiums),

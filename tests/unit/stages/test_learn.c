@@ -50,7 +50,7 @@ void stage_step(struct stage *s, struct replica_event *event) {
         if (a->kind == REPLICA_ACTION_DELIVER)
             delivered_seq = a->seq;
         for (uint32_t n = 0; a->kind == REPLICA_ACTION_FREE_SLOTS && n < a->slot_count; n++)
-            stage_bodies_give(&s->bodies, a->slots[n]);
+            stage_bodies_give(&s->bodies, &a->slots[n], 1);
     }
     assert_null(replica_check(s->gossip.replica));
 }
