@@ -12,6 +12,8 @@ static const struct table_coding HALVES = {sizeof(uint32_t), 0, 0};
 #define CACHE_LINE_BYTES 64
 #define FETCH_BYTES 256 /* of an entry; the processor sees by itself how it goes on */
 
+#define NEAR_ROWS_MAX (UINT32_C(1) << (STATE_NEAR_SHIFT - 1))
+
 #define FOR_EACH_CODING static inline __attribute__((always_inline))
 
 void runtime_table_shape(struct table *table, uint32_t key_bytes, uint32_t value_bytes,
@@ -317,7 +319,7 @@ static uint64_t find_long(const struct table *table, const void *key) {
     return same ? entry + table->value_at : find_anew(table, key);
 }
 
-uint64_t runtime_table_find(const struct table *table, const void *key) {
+__attribute__((noinline)) static uint64_t find_far(const struct table *table, const void *key) {
     const struct table_head *head = table_head(table);
     const uint8_t *base = table->state->base;
     if (table->coding.key_mask != WORDS.key_mask)
@@ -334,6 +336,40 @@ uint64_t runtime_table_find(const struct table *table, const void *key) {
             return link + table->value_at;
     }
     return 0;
+}
+
+__attribute__((noinline)) static uint64_t find_near_anew(const struct table *table, const void *key,
+                                                         uint16_t *ret_place) {
+    uint64_t link = find_link(table, key);
+    if (link == 0)
+        return 0;
+    *ret_place = (uint16_t)(load_link(table, link) - 1);
+    return entry_offset(table, *ret_place) + table->value_at;
+}
+
+/* As find_long, where all rows may be found again: no chain is walked then, whose length a processor
+ * cannot guess. Numbers that follow each other get places of their own (Fibonacci hashing). */
+FOR_EACH_CODING uint64_t find_near(const struct table *table, struct table_coding coding,
+                                   const void *key) {
+    uint64_t number = coding.key_mask != 0 ? load_word(key) : load_packed(key);
+    uint64_t hash = table->seed + number * UINT64_C(0x9e3779b97f4a7c15);
+    uint16_t *place = &table->state->near[hash >> (64 - STATE_NEAR_SHIFT)];
+    if (*place >= table_head(table)->count)
+        return find_near_anew(table, key, place);
+    uint64_t entry = entry_offset(table, *place);
+    const uint8_t *bytes = runtime_state_at(table->state, entry);
+    if (table->entry_bytes > CACHE_LINE_BYTES)
+        fetch_rest(table, bytes);
+    return key_equal(coding, bytes, key) ? entry + table->value_at
+                                         : find_near_anew(table, key, place);
+}
+
+uint64_t runtime_table_find(const struct table *table, const void *key) {
+    if (table_head(table)->count > NEAR_ROWS_MAX)
+        return find_far(table, key);
+    if (table->coding.key_mask == WORDS.key_mask)
+        return find_near(table, WORDS, key);
+    return has_halves(table) ? find_near(table, HALVES, key) : find_long(table, key);
 }
 
 uint64_t runtime_table_find_hashed(const struct table *table, const void *key, uint64_t hash) {

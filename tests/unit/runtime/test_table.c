@@ -173,6 +173,24 @@ static void test_table_is_a_map(void **state) {
     run_model(PACKED, 0, 700);
 }
 
+/* Behind the last entry lie zeros, which look like the key 0. */
+static void test_what_is_gone_is_not_found_again(void **state) {
+    (void)state;
+    const uint64_t zero = 0;
+    for (uint32_t key_bytes = 4; key_bytes <= 8; key_bytes += 4) {
+        struct model *model = model_new(key_bytes, 0, KEYS);
+        assert_int_equal(runtime_table_find(&model->table, &zero), 0);
+        for (uint64_t key = 1; key < 10; key++) {
+            assert_int_not_equal(runtime_table_insert(&model->table, &key), 0);
+            uint64_t place = runtime_table_insert(&model->table, &zero);
+            assert_int_equal(runtime_table_find(&model->table, &zero), place);
+            assert_int_equal(runtime_table_erase(&model->table, &zero), 1);
+            assert_int_equal(runtime_table_find(&model->table, &zero), 0);
+        }
+        model_free(model);
+    }
+}
+
 static uint32_t link_of(const struct model *model, uint32_t place) {
     uint32_t link;
     memcpy(&link, runtime_table_at(&model->table, place) + model->table.link_at, sizeof link);
@@ -345,9 +363,11 @@ static void test_hash_is_of_content(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_table_is_a_map), cmocka_unit_test(test_damage_is_found),
-        cmocka_unit_test(test_greatest_link), cmocka_unit_test(test_undo_puts_every_byte_back),
-        cmocka_unit_test(test_hash_is_of_content)};
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_table_is_a_map),
+                                       cmocka_unit_test(test_what_is_gone_is_not_found_again),
+                                       cmocka_unit_test(test_damage_is_found),
+                                       cmocka_unit_test(test_greatest_link),
+                                       cmocka_unit_test(test_undo_puts_every_byte_back),
+                                       cmocka_unit_test(test_hash_is_of_content)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
