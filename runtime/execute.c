@@ -185,11 +185,28 @@ static const char *keys_full(const struct runtime *runtime) {
 }
 
 /* Internal methods, and those of maroon.v1.Tasks that change something, are not for clients. */
-static bool door_open(const struct method_entry *method, const struct request *request) {
+static bool door_open(const struct method_entry *method, uint16_t flags) {
     const struct schema_method *schema = method->schema;
     bool system = method->application->code == CATALOGUE_SYSTEM_CODE;
-    return (request->header.flags & WIRE_BODY_SYSTEM) ||
-           (!schema->internal && (!system || schema->reads));
+    return (flags & WIRE_BODY_SYSTEM) || (!schema->internal && (!system || schema->reads));
+}
+
+static inline void transaction_begin(struct execution *execution, const struct method_entry *method,
+                                     uint64_t id) {
+    struct runtime *runtime = execution->runtime;
+    runtime_state_transaction_begin(&runtime->state);
+    runtime_context_begin(&runtime->context, method, id, execution->epoch->logical_time_us,
+                          execution->seed);
+}
+
+/* What a call that failed has written is undone. */
+static inline void transaction_end(struct runtime *runtime, enum mrn_code code) {
+    if (code != MRN_CODE_OK && (uint32_t)code != WIRE_CODE_BEGUN) {
+        runtime_state_undo(&runtime->state);
+        runtime_index_undo(&runtime->rows);
+    }
+    runtime_index_keep(&runtime->rows);
+    runtime_state_transaction_end(&runtime->state);
 }
 
 static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
@@ -214,11 +231,9 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (method == NULL)
         return refuse(runtime, MRN_CODE_UNIMPLEMENTED, "no such service or method");
     bool tasks = method->schema != NULL && runtime->deployment != NULL;
-    if (tasks && !door_open(method, request))
+    if (tasks && !door_open(method, request->header.flags))
         return refuse(runtime, MRN_CODE_PERMISSION_DENIED, "the system alone calls this method");
-    runtime_state_transaction_begin(&runtime->state);
-    runtime_context_begin(&runtime->context, method, id, execution->epoch->logical_time_us,
-                          execution->seed);
+    transaction_begin(execution, method, id);
     if (tasks && method->schema->durable)
         tasks_step_begin(runtime, id, method, request->bytes, request->length_bytes,
                          request->keyed ? &request->extension : NULL);
@@ -230,12 +245,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (unremembered)
         code = refuse(runtime, MRN_CODE_RESOURCE_EXHAUSTED,
                       "the results remembered under idempotency keys fill idempotency-bytes");
-    if (code != MRN_CODE_OK && !waits) {
-        runtime_state_undo(&runtime->state);
-        runtime_index_undo(&runtime->rows);
-    }
-    runtime_index_keep(&runtime->rows);
-    runtime_state_transaction_end(&runtime->state);
+    transaction_end(runtime, code);
     if (request->keyed && !unremembered && !waits)
         runtime_keys_remember(runtime, &request->extension, tasks_key_time_us(runtime),
                               (uint32_t)code, runtime->context.response + sizeof(uint32_t),
@@ -258,73 +268,141 @@ static enum mrn_code execute_request(struct execution *execution, uint64_t id,
 
 /* ---- a code to a result ---- */
 
-static void finish(struct execution *execution, uint64_t id, uint64_t range_offset,
-                   const struct request *request, enum mrn_code code) {
+/* What the transactions of one range in one epoch have in common. */
+struct interval {
+    uint64_t range_offset;
+    struct range_record *range;
+    struct runtime_result result; /* of the last one */
+};
+
+/* `method_key`: 0 for what is no call, which is "rejected" where states are named. */
+static inline __attribute__((always_inline)) void finish(struct execution *execution,
+                                                         struct interval *interval, uint64_t id,
+                                                         uint32_t method_key, enum mrn_code code) {
     struct runtime *runtime = execution->runtime;
+    struct runtime_result *result = &interval->result;
     struct mrn_context *context = &runtime->context;
     uint32_t value = (uint32_t)code;
     memcpy(context->response, &value, sizeof value);
     runtime_digests_add(&runtime->digests, &runtime->digest_key, id, context->response,
                         (uint32_t)sizeof value + context->response_bytes,
                         &execution->progress.digest);
-    struct result_record record = {
-        .offset = wire_tx_offset(id),
-        .code = value,
-        .epoch_seq = execution->epoch->seq,
-        .logical_time_us = execution->epoch->logical_time_us,
-        .length_bytes = context->response_bytes,
-        .method_key = request->malformed
-                          ? 0 /* no call: "rejected" where states are named */
-                          : wire_method_key(request->header.service, request->header.method)};
-    const uint8_t *bytes = context->response + sizeof value;
-    runtime_results_keep(runtime, range_offset, &record, bytes);
+    result->id = id;
+    result->code = value;
+    result->method_key = method_key;
+    result->length_bytes = context->response_bytes;
+    result->bytes = context->response + sizeof value;
+    runtime_results_keep(runtime, interval->range_offset, interval->range,
+                         (struct result_record){.offset = wire_tx_offset(id),
+                                                .code = value,
+                                                .epoch_seq = result->epoch_seq,
+                                                .logical_time_us = result->logical_time_us,
+                                                .length_bytes = result->length_bytes,
+                                                .method_key = method_key},
+                         result->bytes);
     execution->progress.transaction_count++;
     runtime->counters.by_code[value < MRN_CODE_COUNT ? value : MRN_CODE_OK]++;
-    if (execution->callback != NULL) {
-        const struct range_record *range = runtime_state_at(&runtime->state, range_offset);
-        struct runtime_result result = {.id = id,
-                                        .owner = range->owner,
-                                        .epoch_seq = record.epoch_seq,
-                                        .logical_time_us = record.logical_time_us,
-                                        .code = value,
-                                        .method_key = record.method_key,
-                                        .length_bytes = record.length_bytes,
-                                        .bytes = bytes};
-        execution->callback(execution->user, &result);
+    if (execution->callback != NULL)
+        execution->callback(execution->user, result);
+}
+
+/* The transaction that begins at bodies[0]; `count`: bodies left in the epoch. Returns the number of its
+ * bodies; 0: the system refused memory. */
+static uint32_t execute_any(struct execution *execution, struct interval *interval,
+                            const struct runtime_body *bodies, uint32_t count) {
+    struct runtime *runtime = execution->runtime;
+    struct request request;
+    if (count > BODIES_AHEAD)
+        cache_fetch(bodies[BODIES_AHEAD].bytes, bodies[BODIES_AHEAD].length_bytes);
+    request_make(runtime, bodies, count, flags_known(runtime), &request);
+    if (request.malformed == NULL && request.header.low_water > interval->range->low_water)
+        runtime_results_low_water(runtime, interval->range_offset, request.header.low_water);
+    enum mrn_code code = execute_request(execution, bodies->id, &request);
+    if (runtime->state.failed)
+        return 0;
+    finish(execution, interval, bodies->id,
+           request.malformed ? 0 : wire_method_key(request.header.service, request.header.method),
+           code);
+    interval->range->executed += request.part_count;
+    return request.part_count;
+}
+
+/* Of the method, if bodies with this header pass all checks of execute_any but those of their length and
+ * low-water mark, and call it at once. Else NULL. */
+static const struct method_entry *plain_method(const struct runtime *runtime,
+                                               const struct wire_body_header *header) {
+    if (header->parts_following != 0 || header->flags & ~(flags_known(runtime) & WIRE_BODY_FOLDED))
+        return NULL;
+    const struct method_entry *method =
+        runtime_method_find(runtime, header->service, header->method);
+    if (method == NULL || method->schema == NULL || runtime->deployment == NULL)
+        return method;
+    return door_open(method, header->flags) && !method->schema->durable ? method : NULL;
+}
+
+/* As execute_any, in short for those with which the bodies begin that are plain calls of one method.
+ * Returns their number, also when the system refused memory. */
+static uint32_t execute_plain(struct execution *execution, struct interval *interval,
+                              const struct runtime_body *bodies, uint32_t count) {
+    struct runtime *runtime = execution->runtime;
+    struct wire_body_header first, header;
+    if (bodies->length_bytes < sizeof first)
+        return 0;
+    memcpy(&first, bodies->bytes, sizeof first);
+    const struct method_entry *method = plain_method(runtime, &first);
+    const uint32_t method_key = wire_method_key(first.service, first.method);
+    const struct runtime_body *body = bodies, *end = bodies + count;
+    for (uint64_t id = body->id; method != NULL && body < end && !runtime->pause; body++, id++) {
+        uint64_t length_bytes = (uint64_t)body->length_bytes - sizeof header;
+        if (body->id != id || length_bytes > runtime->rules.max_transaction_bytes)
+            break;
+        memcpy(&header, body->bytes, sizeof header);
+        if (memcmp(&header, &first, offsetof(struct wire_body_header, low_water)) != 0 ||
+            header.low_water > wire_tx_offset(id))
+            break;
+        if (end - body > BODIES_AHEAD)
+            cache_fetch(body[BODIES_AHEAD].bytes, body[BODIES_AHEAD].length_bytes);
+        if (header.low_water > interval->range->low_water)
+            runtime_results_low_water(runtime, interval->range_offset, header.low_water);
+        transaction_begin(execution, method, id);
+        enum mrn_code code = runtime_handle(
+            &runtime->context, (const uint8_t *)body->bytes + sizeof header, length_bytes);
+        transaction_end(runtime, code);
+        if (runtime->state.failed)
+            break;
+        finish(execution, interval, id, method_key, code);
+        interval->range->executed++;
     }
+    return (uint32_t)(body - bodies);
 }
 
 /* Executes the bodies of one range from bodies[0] on, until a pause is wanted. Returns their number, or
- * MISMATCH. */
+ * MISMATCH, or NO_MEMORY: other nodes had the memory, and give another answer. */
 static int64_t execute_interval(struct execution *execution, const struct runtime_body *bodies,
                                 uint32_t count) {
     struct runtime *runtime = execution->runtime;
     uint64_t range = wire_tx_range(bodies[0].id);
-    uint64_t range_offset = runtime_range_place(runtime, range);
-    if (range_offset == 0)
+    struct interval interval = {.range_offset = runtime_range_place(runtime, range)};
+    if (interval.range_offset == 0)
         return MRN_ERR_MISMATCH;
-    struct range_record *record =
-        runtime_state_change(&runtime->state, range_offset, sizeof *record);
-    const uint16_t known_flags = flags_known(runtime);
+    interval.range =
+        runtime_state_change(&runtime->state, interval.range_offset, sizeof *interval.range);
+    interval.result = (struct runtime_result){.owner = interval.range->owner,
+                                              .epoch_seq = execution->epoch->seq,
+                                              .logical_time_us = execution->epoch->logical_time_us};
     uint32_t done = 0;
     runtime->digests.count = 0; /* an error may have left some */
     while (done < count && wire_tx_range(bodies[done].id) == range && !runtime->pause) {
-        uint64_t id = bodies[done].id;
-        struct request request;
-        if (wire_tx_offset(id) != record->executed)
+        uint32_t offset = wire_tx_offset(bodies[done].id), left = count - done;
+        if (offset != interval.range->executed)
             return MRN_ERR_MISMATCH;
-        if (count - done > BODIES_AHEAD)
-            cache_fetch(bodies[done + BODIES_AHEAD].bytes,
-                        bodies[done + BODIES_AHEAD].length_bytes);
-        request_make(runtime, &bodies[done], count - done, known_flags, &request);
-        if (request.malformed == NULL && request.header.low_water > record->low_water)
-            runtime_results_low_water(runtime, range_offset, request.header.low_water);
-        enum mrn_code code = execute_request(execution, id, &request);
-        if (runtime->state.failed) /* other nodes had the memory, and give another answer */
+        uint32_t of_range = left < WIRE_RANGE_OFFSETS - offset ? left : WIRE_RANGE_OFFSETS - offset;
+        uint32_t took = execute_plain(execution, &interval, &bodies[done], of_range);
+        if (took == 0 && !runtime->state.failed)
+            took = execute_any(execution, &interval, &bodies[done], left);
+        if (runtime->state.failed)
             return MRN_ERR_NO_MEMORY;
-        finish(execution, id, range_offset, &request, code);
-        record->executed += request.part_count;
-        done += request.part_count;
+        done += took;
     }
     runtime_digests_finish(&runtime->digests, &runtime->digest_key, &execution->progress.digest);
     return done;

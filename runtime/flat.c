@@ -16,30 +16,65 @@ bool runtime_flat_descriptor(const ProtobufCMessageDescriptor *descriptor) {
     return true;
 }
 
+/* Of up to nine bytes, where that many are left. Returns what follows it; NULL: it is longer. */
+static inline const uint8_t *take_number(const uint8_t *at, uint64_t *ret_number) {
+    uint64_t word;
+    memcpy(&word, at, sizeof word);
+    uint64_t ends = ~word & UINT64_C(0x8080808080808080);
+    if (ends != 0) {
+        *ret_number = varint_squeeze(word & (ends ^ (ends - 1)));
+        return at + (uint32_t)__builtin_ctzll(ends) / 8 + 1;
+    }
+    *ret_number = varint_squeeze(word) | (uint64_t)at[sizeof word] << 7 * sizeof word;
+    return at[sizeof word] < 128 ? at + sizeof word + 1 : NULL;
+}
+
+/* The same near the end. */
+static inline const uint8_t *take_last(const uint8_t *at, const uint8_t *end,
+                                       uint64_t *ret_number) {
+    uint64_t number = 0;
+    for (uint32_t shift = 0; at < end; shift += 7) {
+        number |= (uint64_t)(*at & 127) << shift;
+        if (*at++ < 128) {
+            *ret_number = number;
+            return at;
+        }
+    }
+    return NULL;
+}
+
 bool runtime_flat_decode(const ProtobufCMessageDescriptor *descriptor, void *message,
                          const uint8_t *bytes, size_t length_bytes) {
-    struct bytes in = {bytes, bytes + length_bytes};
-    while (in.at < in.end) {
-        const uint8_t *tag = in.at++;
-        uint32_t number = *tag >> 3;
+    const ProtobufCFieldDescriptor *fields = descriptor->fields;
+    const uint32_t field_count = descriptor->n_fields;
+    for (const uint8_t *at = bytes, *end = bytes + length_bytes; at != end;) {
+        uint32_t tag = *at++, place = (tag >> 3 | tag << 29) - 1; /* of a varint; else too high */
         uint64_t value;
-        if ((*tag & 0x87) != 0 || number == 0 || number > descriptor->n_fields ||
-            !varint_take(&in, &value) || in.at - tag == FLAT_FIELD_MAX_BYTES)
+        if (place >= field_count)
             return false;
-        memcpy((uint8_t *)message + descriptor->fields[number - 1].offset, &value, sizeof value);
+        at = end - at >= FLAT_FIELD_MAX_BYTES - 2 ? take_number(at, &value)
+                                                  : take_last(at, end, &value);
+        if (at == NULL)
+            return false;
+        memcpy((uint8_t *)message + fields[place].offset, &value, sizeof value);
     }
     return true;
 }
 
 size_t runtime_flat_encode(const ProtobufCMessage *message, uint8_t *room) {
     const ProtobufCMessageDescriptor *descriptor = message->descriptor;
+    const ProtobufCFieldDescriptor *field = descriptor->fields, *end = field + descriptor->n_fields;
     uint8_t *at = room;
-    for (unsigned i = 0; i < descriptor->n_fields; i++) {
+    for (uint8_t tag = 1 << 3; field < end; field++, tag += 1 << 3) {
         uint64_t value;
-        memcpy(&value, (const uint8_t *)message + descriptor->fields[i].offset, sizeof value);
+        memcpy(&value, (const uint8_t *)message + field->offset, sizeof value);
         if (value == 0) /* proto3: not sent */
             continue;
-        *at++ = (uint8_t)((i + 1) << 3);
+        *at++ = tag;
+        for (; value >> 28 != 0; value >>= 28, at += sizeof(uint32_t)) {
+            uint32_t four = varint_spread((uint32_t)value) | UINT32_C(0x80808080);
+            memcpy(at, &four, sizeof four);
+        }
         for (; value >= 0x80; value >>= 7)
             *at++ = (uint8_t)(value | 0x80);
         *at++ = (uint8_t)value;

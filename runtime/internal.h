@@ -276,9 +276,11 @@ static inline uint32_t runtime_level_of(const struct region_header *header) {
 int runtime_level_raise(struct runtime *runtime, uint64_t level);
 
 /* ---- results.c ---- */
-/* Keeps a result under the offset; `range_offset`: of the range's record. Evicts as needed. */
+/* Keeps a result under the offset. `range`: the record at `range_offset`, which is touched. Evicts as
+ * needed. */
 void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
-                          const struct result_record *record, const void *bytes);
+                          struct range_record *range, struct result_record record,
+                          const void *bytes);
 /* Raises the low-water mark and drops what is below it. */
 void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, uint32_t low_water);
 void runtime_results_drop_all(struct runtime *runtime, uint64_t range_offset);

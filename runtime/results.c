@@ -5,7 +5,12 @@
 #include <string.h>
 
 #include "common/cache.h"
+#include "common/copy.h"
 #include "runtime/internal.h"
+
+struct __attribute__((packed, may_alias)) kept_record { /* at any place of a chunk */
+    struct result_record record;
+};
 
 static uint64_t chunk_offset(const struct runtime *runtime, uint32_t chunk) {
     return runtime->layout.chunks + (uint64_t)(chunk - 1) * RESULT_CHUNK_BYTES;
@@ -142,14 +147,13 @@ static void drop_within_chunk(struct runtime *runtime, struct range_record *rang
     const uint8_t *room = runtime_state_at(
         &runtime->state, chunk_offset(runtime, range->head_chunk) + sizeof(uint32_t));
     uint32_t at = range->head_at, kept = range->kept_count, from = range->results_from;
-    struct result_record record;
-    for (; kept > 1 && at + sizeof record <= RESULT_CHUNK_ROOM; kept--) {
-        memcpy(&record, room + at, sizeof record);
-        uint64_t end = at + sizeof record + record.length_bytes;
-        if (record.offset >= low_water || end > RESULT_CHUNK_ROOM)
+    for (; kept > 1 && at + sizeof(struct kept_record) <= RESULT_CHUNK_ROOM; kept--) {
+        const struct kept_record *next = (const void *)(room + at);
+        uint64_t end = at + sizeof *next + next->record.length_bytes;
+        if (next->record.offset >= low_water || end > RESULT_CHUNK_ROOM)
             break;
         at = (uint32_t)end;
-        from = record.offset + 1;
+        from = next->record.offset + 1;
     }
     region_change(runtime)->results_kept -= range->kept_count - kept;
     range->head_at = (uint16_t)at;
@@ -240,9 +244,11 @@ static void chain_append(struct runtime *runtime, struct range_record *range, co
     }
 }
 
-void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
-                          const struct result_record *record, const void *bytes) {
-    struct range_record *range = runtime_state_change(&runtime->state, range_offset, sizeof *range);
+/* Wherever it goes, and whatever has to go for it. */
+__attribute__((noinline)) static void keep_any(struct runtime *runtime, uint64_t range_offset,
+                                               struct range_record *range,
+                                               const struct result_record *record,
+                                               const void *bytes) {
     /* one is too many, or most are when fewer are kept since: they go by and by */
     for (int i = 0; i < 4 && range->kept_count >= runtime->rules.results_kept; i++) {
         struct result_record oldest;
@@ -254,15 +260,24 @@ void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
     uint32_t count = (uint32_t)((length_bytes + RESULT_CHUNK_ROOM - 1) / RESULT_CHUNK_ROOM) + 1;
     if (chunks_free(runtime) < count)
         make_room(runtime, range_offset, count);
-    uint64_t at = chunk_piece(runtime, range->tail_chunk, range->tail_at, length_bytes);
-    if (at != 0) {
-        uint8_t *to = runtime_state_change(&runtime->state, at, length_bytes);
-        memcpy(to, record, sizeof *record);
-        memcpy(to + sizeof *record, bytes, record->length_bytes);
+    chain_append(runtime, range, record, sizeof *record);
+    chain_append(runtime, range, bytes, record->length_bytes);
+}
+
+void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
+                          struct range_record *range, struct result_record record,
+                          const void *bytes) {
+    uint64_t length_bytes = sizeof record + record.length_bytes;
+    if (range->kept_count < runtime->rules.results_kept && chunks_free(runtime) >= 2 &&
+        range->tail_chunk != 0 && range->tail_at + length_bytes <= RESULT_CHUNK_ROOM) {
+        uint64_t at = chunk_offset(runtime, range->tail_chunk) + sizeof(uint32_t) + range->tail_at;
+        struct kept_record *to = runtime_state_change(&runtime->state, at, length_bytes);
         range->tail_at = (uint16_t)(range->tail_at + length_bytes);
+        to->record = record;
+        copy_bytes(to + 1, bytes, record.length_bytes);
     } else {
-        chain_append(runtime, range, record, sizeof *record);
-        chain_append(runtime, range, bytes, record->length_bytes);
+        const struct result_record whole = record; /* only here does it need a place in memory */
+        keep_any(runtime, range_offset, range, &whole, bytes);
     }
     range->kept_count++;
     region_change(runtime)->results_kept++;

@@ -12,9 +12,16 @@ struct bytes {
 
 /* The lower 7 bits of each byte, side by side. */
 static inline uint64_t varint_squeeze(uint64_t word) {
-    word = (word & UINT64_C(0x007f007f007f007f)) | (word & UINT64_C(0x7f007f007f007f00)) >> 1;
-    word = (word & UINT64_C(0x00003fff00003fff)) | (word & UINT64_C(0x3fff00003fff0000)) >> 2;
-    return (word & UINT64_C(0x0fffffff)) | (word & UINT64_C(0x0fffffff00000000)) >> 4;
+    word &= UINT64_C(0x7f7f7f7f7f7f7f7f);
+    word -= (word & UINT64_C(0xff00ff00ff00ff00)) >> 1;
+    word -= 3 * ((word & UINT64_C(0xffff0000ffff0000)) >> 2);
+    return (uint32_t)word + (word >> 32 << 28);
+}
+
+/* The lower 28 bits, 7 in each byte. */
+static inline uint32_t varint_spread(uint32_t number) {
+    number = (number & 0x3fff) | (number & 0x0fffc000) << 2;
+    return number + (number & 0x3f803f80);
 }
 
 /* False: the bytes end before it does, or it has more than ten. */

@@ -191,6 +191,59 @@ static void test_folded_bodies_need_their_level(void **state) {
     feed_free(feed);
 }
 
+/* Mostly a deposit as the one before it. An extension without a key changes nothing, but the body then takes the
+ * long way through the runtime. */
+static void feed_in_run(struct feed *feed, uint32_t drawn, bool extended) {
+    static uint8_t bytes[sizeof(struct wire_body_extension) + 1100];
+    size_t at = extended ? sizeof(struct wire_body_extension) : 0;
+    memset(bytes, 0, sizeof bytes);
+    size_t length_bytes = feed_put_number(bytes + at, 1, drawn % 5);
+    length_bytes += feed_put_number(bytes + at + length_bytes, 2, 1 + drawn % 100);
+    uint32_t odd = drawn >> 8 & 63, offset = wire_tx_offset(feed->next_id);
+    if (odd <= 1) /* as long as it may be, and longer */
+        length_bytes = 1000 + odd;
+    feed_body(feed, odd == 2 ? "no.Such" : "bank.v1.Bank", odd == 3 ? "Withdraw" : "Deposit",
+              odd == 4, bytes, at + length_bytes);
+    struct runtime_body *body = &feed->bodies[feed->body_count - 1];
+    struct wire_body_header *header = (struct wire_body_header *)body->bytes;
+    header->flags = (extended ? WIRE_BODY_EXTENDED : 0) | (odd == 5 ? WIRE_BODY_FOLDED : 0);
+    header->low_water = odd == 6 ? offset + 1 : odd == 7 ? offset : offset / 2;
+    if (odd == 8)
+        body->length_bytes = sizeof *header - 1;
+    if (odd == 4)
+        feed_body(feed, "bank.v1.Bank", "Deposit", 0, "", 0);
+}
+
+static void test_runs_of_plain_calls_are_as_any(void **state) {
+    (void)state;
+    struct runtime_config config = small_config();
+    config.max_transaction_bytes = 1000;
+    struct feed *feeds[2] = {feed_new(&config), feed_new(&config)};
+    uint32_t failures = 0;
+    for (uint32_t epoch = 0; epoch < 40; epoch++) {
+        for (uint32_t way = 0; way < 2; way++) {
+            if (epoch == 0)
+                feed_open(feeds[way], 0, 5);
+            feeds[way]->pauses = epoch % 2 * (7 + way);
+            for (uint32_t i = 0; i < 100; i++)
+                feed_in_run(feeds[way], (epoch * 100 + i) * 2654435761U >> 12, way);
+            feed_run(feeds[way]);
+        }
+        for (uint32_t i = 0; i < feeds[0]->result_count; i++)
+            failures += feed_code(feeds[0], i) != MRN_CODE_OK;
+        assert_same_hash(result_hash_of(feeds[0]->runtime), result_hash_of(feeds[1]->runtime));
+        assert_same_hash(runtime_state_hash(feeds[0]->runtime),
+                         runtime_state_hash(feeds[1]->runtime));
+    }
+    assert_in_range(failures, 200, 1000);
+    feed_deposit(feeds[0], 1, 1);
+    feeds[0]->next_id++; /* a gap within a run */
+    feed_deposit(feeds[0], 1, 1);
+    assert_int_equal(feed_try(feeds[0]), MRN_ERR_MISMATCH);
+    feed_free(feeds[0]);
+    feed_free(feeds[1]);
+}
+
 static void test_contradicting_parts(void **state) {
     (void)state;
     struct feed *feed = start();
@@ -521,6 +574,7 @@ int main(void) {
                                        cmocka_unit_test(test_parts),
                                        cmocka_unit_test(test_folded_bodies_need_their_level),
                                        cmocka_unit_test(test_contradicting_parts),
+                                       cmocka_unit_test(test_runs_of_plain_calls_are_as_any),
                                        cmocka_unit_test(test_too_many_bytes),
                                        cmocka_unit_test(test_context_facts),
                                        cmocka_unit_test(test_broken_order_stops),

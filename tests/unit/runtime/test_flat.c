@@ -66,8 +66,23 @@ static void test_edges(void **state) {
     assert_false(runtime_flat_descriptor(&echo__v1__echo_request__descriptor));
 }
 
+static void test_numbers_of_every_length(void **state) {
+    (void)state;
+    const uint64_t digits = UINT64_C(0xb5ad4eceda1ce2a9);
+    for (uint32_t pair = 0; pair < 63 * 63; pair++) {
+        Bank__V1__TransferRequest request = BANK__V1__TRANSFER_REQUEST__INIT;
+        request.from = digits >> (1 + pair / 63);
+        request.amount = digits >> (1 + pair % 63);
+        uint8_t bytes[64];
+        size_t length_bytes = protobuf_c_message_pack(&request.base, bytes);
+        assert_true(decode_both(bytes, length_bytes));
+        assert_false(decode_both(bytes, length_bytes - 1));
+    }
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_same_as_protobuf_c),
-                                       cmocka_unit_test(test_edges)};
+                                       cmocka_unit_test(test_edges),
+                                       cmocka_unit_test(test_numbers_of_every_length)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

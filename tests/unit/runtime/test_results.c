@@ -1,6 +1,8 @@
 /* Kept results and idempotency keys: what is kept how long, and what goes first. */
 #include "support.h"
 
+#include "runtime/internal.h"
+
 static struct feed *start(struct runtime_config config) {
     struct feed *feed = feed_new(&config);
     feed_open(feed, 0, 5);
@@ -88,6 +90,30 @@ static uint64_t big(struct feed *feed, uint32_t length_bytes) {
 }
 
 /* A range that fills the pool loses its own oldest; a modest range keeps all of its own. */
+/* When exactly results go is part of the state: two chunks are free before each, even one that needs none. */
+static void test_short_results_make_room_too(void **state) {
+    (void)state;
+    struct runtime_config config = small_config();
+    config.result_bytes = 4 << 20;
+    struct feed *feed = start(config);
+    const uint32_t chunk_count = feed->runtime->layout.chunk_count;
+    uint32_t before = chunk_count, scarce = 0;
+    while (chunk_count - region(feed->runtime)->chunk_used_count > 20) {
+        big(feed, 10000);
+        feed_run(feed);
+    }
+    for (uint32_t i = 0; i < 1500; i++) {
+        feed_deposit(feed, 1, 1);
+        feed_run(feed);
+        uint32_t left = chunk_count - region(feed->runtime)->chunk_used_count;
+        assert_true(left >= 2 || before >= 2);
+        scarce += left < 2;
+        before = left;
+    }
+    assert_true(scarce > 0);
+    feed_free(feed);
+}
+
 static void test_pool_is_shared_fairly(void **state) {
     (void)state;
     struct runtime_config config = small_config();
@@ -283,6 +309,7 @@ int main(void) {
                                        cmocka_unit_test(test_low_water_drops),
                                        cmocka_unit_test(test_results_kept_is_a_bound),
                                        cmocka_unit_test(test_pool_is_shared_fairly),
+                                       cmocka_unit_test(test_short_results_make_room_too),
                                        cmocka_unit_test(test_random_against_model),
                                        cmocka_unit_test(test_key_repeats_the_first_result),
                                        cmocka_unit_test(test_refusals_are_repeated),
