@@ -398,8 +398,7 @@ static uint64_t parts_doubt(struct gateway_core *c, uint64_t from, uint64_t to) 
         c->shell.done(c->shell.context, &done);
     }
     c->sent = c->sent < to ? to : c->sent;
-    while (c->low < c->sent && part_at(c, c->low)->answered)
-        c->low++;
+    parts_retire(c);
     return to;
 }
 

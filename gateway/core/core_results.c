@@ -67,8 +67,7 @@ static void finish(struct gateway_core *c, uint64_t now_us, struct part *p,
     uint64_t number = s->first_number + (wire_tx_offset(p->id) - s->first_offset);
     for (uint32_t i = 0; i <= p->parts_following; i++)
         part_at(c, number + i)->answered = true;
-    while (c->low < c->sent && part_at(c, c->low)->answered)
-        c->low++;
+    parts_retire(c);
     c->answered++;
     if (c->own.id == p->id)
         c->own.id = NO_ID;

@@ -439,7 +439,7 @@ void gateway_core_facts(const struct gateway_core *c, uint64_t now_us,
 
 const char *gateway_core_check(const struct gateway_core *c) {
     if (c->low > c->sent || c->sent > c->placed || c->placed > c->end ||
-        c->end - c->low > c->config.parts_max)
+        c->end - c->low > c->config.parts_max || c->warm > c->low + c->config.parts_max)
         return "I1 low <= sent <= placed <= end, bounded";
     for (uint64_t n = c->low; n < c->placed; n++) {
         const struct part *p = part_at(c, n);

@@ -24,6 +24,7 @@
      sizeof(struct wire_propose) - sizeof(struct wire_epoch_head) - sizeof(struct wire_interval))
 #define ALONE_PAUSE_US 50000  /* after a resend */
 #define FOLDED_FROM_BYTES 192 /* shorter bodies are hashed faster as they are */
+#define WARM_PARTS_MAX 512
 #define RANGE_ASK_US 200000
 #define RENEW_US 1000000
 #define CLOSE_AGAIN_US 20000
@@ -91,6 +92,7 @@ struct gateway_core {
     uint32_t outstanding_max;   /* of parts; more of one transaction, when it is alone */
     struct assembly own, asked; /* of a transaction outstanding; of gateway_core_query */
     uint64_t low, sent, placed, end;
+    uint64_t warm; /* the parts from `end` up to here have room for bytes that was used of late */
     struct segment segments[SEGMENTS_MAX];
     uint32_t segment_first, segment_count; /* the last one is handed out from */
     struct ended ended[ENDED_MAX]; /* the last ones, newest at (ended_count - 1) % ENDED_MAX */
@@ -123,6 +125,20 @@ struct gateway_core {
 
 static inline struct part *part_at(const struct gateway_core *c, uint64_t number) {
     return &c->parts[number & (c->config.parts_max - 1)];
+}
+
+/* Leaves behind what is answered. Its room for bytes goes to the parts that are filled next: it is still in
+ * the cache, and that of all parts would not fit there. */
+static inline void parts_retire(struct gateway_core *c) {
+    for (; c->low < c->sent && part_at(c, c->low)->answered; c->low++) {
+        c->warm = c->warm > c->end ? c->warm : c->end;
+        if (c->warm - c->end >= WARM_PARTS_MAX)
+            continue;
+        struct part *used = part_at(c, c->low), *next = part_at(c, c->warm++);
+        uint8_t *bytes = used->bytes;
+        used->bytes = next->bytes;
+        next->bytes = bytes;
+    }
 }
 
 static inline struct segment *segment_at(const struct gateway_core *c, uint32_t i) {

@@ -120,6 +120,27 @@ static void resends_back_off_go_where_it_lacks_and_repeat_the_same_bytes(void **
     assert_true(world_count(w, WIRE_TX) >= 1);
 }
 
+/* The room of what is answered is used again at once, with windows that are full, nearly so, and nearly empty. */
+static void what_is_unanswered_keeps_its_bytes(void **state) {
+    struct world *w = *state;
+    uint32_t submitted = 0, answered = 0;
+    world_grant(w, R, 0);
+    world_vector(w, 0, 1, R, 0, 0, 100000);
+    for (uint32_t round = 0; round < 100; round++) {
+        for (uint32_t i = 0; i < round * 7 % 70 && submitted - answered < 64; i++)
+            assert_int_equal(world_submit(w, 10, submitted++), 0);
+        world_tick(w, 1);
+        for (uint32_t i = 0; i < round * 11 % 67 && answered < submitted; i++)
+            world_result(w, wire_tx_id(R, answered++), 0);
+        w->sent_count = 0;
+        world_tick(w, 600000);
+        assert_true(world_count(w, WIRE_TX) >= submitted - answered);
+        for (uint32_t i = 0; i < w->sent_count; i++)
+            if (w->sent[i].kind == WIRE_TX)
+                assert_int_equal(w->sent[i].first_byte, (uint8_t)w->sent[i].id);
+    }
+}
+
 /* With answers that come late the timers are long; what all wait for does not wait for them. */
 static void a_body_that_no_node_holds_goes_again_soon(void **state) {
     struct world *w = *state;
@@ -859,6 +880,7 @@ int main(void) {
         TEST(a_state_of_sealed_makes_the_body_go_to_all_again),
         TEST(a_state_of_unknown_makes_the_body_go_to_that_node_again),
         TEST(a_core_that_moves_goes_on),
+        TEST(what_is_unanswered_keeps_its_bytes),
         TEST(as_many_are_without_an_answer_as_is_allowed),
         TEST(hostile_frames),
         TEST(configs_that_are_not_allowed),
