@@ -12,6 +12,8 @@
 #define TURN_BYTES 32768
 #define STEP_BYTES 1024 /* of a body take as long as a request without one */
 #define HANGUPS_US 100000
+#define ROUNDS_MAX 3
+#define LOADED_HELD 8
 
 struct added {
     struct added *next;
@@ -23,9 +25,9 @@ static struct {
     struct mrn_gateway *gateway;
     struct gateway_guest guest;
     _Atomic(struct added *) added;
-    uint64_t now_us; /* when packets last had their turn */
+    uint64_t now_us; /* of this round, or of the packets' turn within it */
     uint64_t hangups_us;
-    size_t turn_bytes; /* dealt with since then */
+    size_t turn_bytes; /* dealt with since packets last had their turn */
     uint32_t held;
     _Atomic bool woken, draining;
     _Atomic uint32_t left;       /* connections, while draining */
@@ -91,7 +93,6 @@ static void take_added(void) {
 
 static void run_round(void) {
     loop.now_us = gateway_clock_us();
-    loop.turn_bytes = 0;
     loop.moved = false;
     if (atomic_load(&loop.woken))
         (void)atomic_exchange(&loop.woken, false);
@@ -109,6 +110,16 @@ static void run_round(void) {
         atomic_store(&loop.left, connections_end_idle());
 }
 
+/* A packet to the nodes takes as long as a part of a call, whether it has one call or thirty. So under load the
+ * packets have their turn after some rounds, unless one brings nothing. */
+static void run_rounds(void) {
+    uint32_t left = ROUNDS_MAX;
+    loop.turn_bytes = 0;
+    do
+        run_round();
+    while (--left && loop.moved && loop.held >= LOADED_HELD);
+}
+
 /* To the library a held request is work that is left, so it cannot say then whether there is more. That waits for
  * the next pass, which comes within a millisecond while a call is under way. */
 static bool has_work(void) {
@@ -122,7 +133,7 @@ void loop_start(struct MHD_Daemon *daemon, struct mrn_gateway *gateway) {
     loop.gateway = gateway;
     loop.guest = (struct gateway_guest){
         .fd = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
-        .run = run_round,
+        .run = run_rounds,
         .has_work = has_work};
     gateway_host(gateway, &loop.guest);
 }
