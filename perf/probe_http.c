@@ -5,10 +5,11 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -59,13 +60,13 @@ int probe_http_floor(void) {
 /* ---- client ---- */
 
 struct connection {
+    int fd;
     uint64_t sent_ns;
     uint32_t got;
     char bytes[ANSWER_MAX + 1];
 };
 
 static struct run {
-    struct pollfd fds[CONNECTIONS_MAX];
     struct connection connections[CONNECTIONS_MAX];
     struct perf_histogram latency;
     char request[512];
@@ -76,23 +77,28 @@ static struct run {
 static void ask(uint32_t i) {
     run.connections[i].got = 0;
     run.connections[i].sent_ns = perf_clock_ns();
-    if (send(run.fds[i].fd, run.request, run.request_bytes, MSG_NOSIGNAL) !=
+    if (send(run.connections[i].fd, run.request, run.request_bytes, MSG_NOSIGNAL) !=
         (ssize_t)run.request_bytes)
         probe_die("send: %s", strerror(errno));
 }
 
 /* Bytes of the whole answer, 0 while its head is not complete. */
 static uint32_t answer_bytes(const struct connection *c) {
-    const char *end = strstr(c->bytes, "\r\n\r\n"),
-               *length = strcasestr(c->bytes, "content-length:");
-    if (!end || !length || length > end)
-        return 0;
-    return (uint32_t)(end + 4 - c->bytes) + (uint32_t)strtoul(length + 15, NULL, 10);
+    static const char name[] = "content-length:";
+    const char *length = NULL;
+    for (const char *line = c->bytes; (line = strchr(line, '\n')) != NULL;) {
+        line++;
+        if (line[0] == '\r' && line[1] == '\n' && length)
+            return (uint32_t)(line + 2 - c->bytes) + (uint32_t)strtoul(length, NULL, 10);
+        if (!length && (line[0] | 32) == name[0] && !strncasecmp(line, name, sizeof name - 1))
+            length = line + sizeof name - 1;
+    }
+    return 0;
 }
 
 static void take(uint32_t i) {
     struct connection *c = &run.connections[i];
-    ssize_t got = recv(run.fds[i].fd, c->bytes + c->got, ANSWER_MAX - c->got, 0);
+    ssize_t got = recv(c->fd, c->bytes + c->got, ANSWER_MAX - c->got, 0);
     if (got <= 0)
         probe_die("an answer ended early");
     c->got += (uint32_t)got;
@@ -112,7 +118,7 @@ int probe_http(void) {
     struct sockaddr_in to = {.sin_family = AF_INET};
     const char *path = probe_text("path", "/"), *body = probe_text("body", "{}");
     uint32_t flight = (uint32_t)probe_number("flight", 32);
-    uint64_t seconds = probe_number("seconds", 4);
+    uint64_t limit_ns = (uint64_t)(probe_real("seconds", 4) * 1e9);
     to.sin_port = htons((uint16_t)probe_number("port", 5900));
     if (inet_pton(AF_INET, probe_text("address", "127.0.0.1"), &to.sin_addr) != 1)
         probe_die("--address=A.B.C.D is wanted");
@@ -127,26 +133,32 @@ int probe_http(void) {
         path, strlen(body), body);
     if (run.request_bytes >= sizeof run.request)
         probe_die("path and body are too long");
+    int poller = epoll_create1(EPOLL_CLOEXEC);
+    struct epoll_event events[CONNECTIONS_MAX];
     for (uint32_t i = 0; i < flight; i++) {
-        run.fds[i] = (struct pollfd){.fd = probe_connect(to), .events = POLLIN};
+        struct epoll_event wanted = {.events = EPOLLIN, .data.u32 = i};
+        run.connections[i].fd = probe_connect(to);
+        if (epoll_ctl(poller, EPOLL_CTL_ADD, run.connections[i].fd, &wanted))
+            probe_die("epoll: %s", strerror(errno));
         ask(i);
     }
     uint64_t start_ns = 0, end_ns = UINT64_MAX, now_ns = 0;
     for (; now_ns < end_ns; now_ns = perf_clock_ns()) {
         if (!start_ns && run.answered >= run.warm_up) {
             start_ns = perf_clock_ns();
-            end_ns = start_ns + seconds * 1000000000;
+            end_ns = start_ns + limit_ns;
         }
-        if (poll(run.fds, flight, PATIENCE_S * 1000) <= 0)
+        int count = epoll_wait(poller, events, (int)flight, PATIENCE_S * 1000);
+        if (count <= 0)
             probe_die("no answer in %d s", PATIENCE_S);
-        for (uint32_t i = 0; i < flight; i++)
-            if (run.fds[i].revents)
-                take(i);
+        for (int i = 0; i < count; i++)
+            take(events[i].data.u32);
     }
     probe_print(json_pack("{si sf sI so}", "flight", (int)flight, "per_s",
                           (double)run.latency.count * 1e9 / (double)(now_ns - start_ns), "refused",
                           (json_int_t)run.refused, "latency", probe_latency(&run.latency)));
     for (uint32_t i = 0; i < flight; i++)
-        close(run.fds[i].fd);
+        close(run.connections[i].fd);
+    close(poller);
     return 0;
 }

@@ -443,7 +443,7 @@ def pinned(cpu, command):
 
 def http(options):
     """One node and a gateway over kernel sockets; gateway, or the library alone, on core 0, the rest on core 1."""
-    seconds, rows = 1, {}
+    seconds, rows = 0.2, {}
     floor_port, port, node_port, admin = 5900 + os.getpid() % 50, 5950 + os.getpid() % 50, 13000 + os.getpid() % 500, 9900
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as home:
         environment = {**os.environ, "XDG_RUNTIME_DIR": home}
@@ -469,7 +469,7 @@ def http(options):
                     break
             call = {"path": "/bank.v1.Bank/Deposit", "body": '{"account":"1","amount":"1"}'}
             os.sched_setaffinity(0, {1} if os.cpu_count() > 1 else {0})
-            for _ in range(3 * repeated):  # short turns: the machine's speed changes
+            for _ in range(12 * repeated):  # short turns: the machine's speed changes
                 for flight in (1, 64):
                     rows.setdefault(f"floor {flight}", []).append(client(floor_port, flight))
                     rows.setdefault(f"epoll {flight}", []).append(client(floor_port - 50, flight))
@@ -483,14 +483,17 @@ def http(options):
                     process.wait(5)
                 except subprocess.TimeoutExpired:
                     process.kill()
-    rows = {name: [run for run in found if run] for name, found in rows.items()}
+    whole = [all(turn) for turn in zip(*rows.values())]
+    rows = {name: [run for run, counts in zip(found, whole) if counts] for name, found in rows.items()}
     if not all(rows.get(f"{name} {flight}") for name in ("floor", "epoll", "gateway") for flight in (1, 64)):
         return [Row("B4", ">= 80 %", "-")], rows
-    rate, own = max(median(rows[f"{name} 64"], "per_s") for name in ("floor", "epoll")), median(rows["gateway 64"], "per_s")
+    floor = max((rows[f"{name} 64"] for name in ("floor", "epoll")), key=lambda found: median(found, "per_s"))
+    rate = median(floor, "per_s")
+    share = statistics.median(own["per_s"] / library["per_s"] for own, library in zip(rows["gateway 64"], floor))
     added = (median(rows["gateway 1"], "latency.p50") - median(rows["floor 1"], "latency.p50")) / 1000
     return [
         Row("B4 rate", ">= 80 % of the library's", spread(values(rows["gateway 64"], "per_s"), "k/s"), f"{rate / 1000:.1f} k/s",
-            own / rate, 0.8 * rate / own, "64 connections; one node, kernel sockets, memory"),
+            share, 0.8 / share, "the ratio is the median of those of the turns; 64 connections; one node, kernel sockets, memory"),
         Row("B4 latency", "adds <= 60 us", f"{added:.0f} us", f"library {median(rows['floor 1'], 'latency.p50') / 1000:.0f} us", None, added / 60,
             "with the transaction itself"),
     ], rows
