@@ -20,7 +20,7 @@ import peer_systems
 import plot
 
 ALONE = "one in flight"
-FLIGHTS = {64: (512, 1024), 1024: (128, 256, 512)}  # of maroon at saturation, by the body's size
+FLIGHTS = {64: (512, 1024), 1024: (256, 512)}  # of maroon at saturation, by the body's size
 NETWORK, LOCAL = "network", "one machine"  # between members: a bridge with a host for each, or the shortest way that the system has
 BATCH = 16
 CONNECTIONS = (16, 64)  # of Redis, with batches
@@ -219,11 +219,12 @@ def maroon(between: str, durability: str, seconds: int) -> Results:
         for name, plan in places().items():
             with placed(nodes, plan):
                 found[f"{own}, {ALONE}{name}"] = running.client(host, flight=1, seconds=seconds)
-        with placed(nodes, None):
-            for size, flights in FLIGHTS.items():
-                for flight in flights:
-                    found[f"{own}, {size} B, {flight} in flight"] = running.client(
-                        host, app="store", size=size, flight=flight, warm_up=10000, seconds=seconds)
+        for name, plan in places().items():
+            with placed(nodes, plan):
+                for size, flights in FLIGHTS.items():
+                    for flight in flights:
+                        found[f"{own}, {size} B, {flight} in flight{name}"] = running.client(
+                            host, app="store", size=size, flight=flight, warm_up=10000, seconds=seconds)
     return found
 
 
@@ -237,10 +238,11 @@ def redis(between: str, durability: str, seconds: int) -> Results:
         for name, plan in places().items():
             with placed(servers, plan):
                 found |= {f"{own}, {ALONE}, client {'polls' if spin else 'sleeps'}{name}": measure(spin=spin) for spin in (0, 1)}
+        for name, plan in places().items():
+            with placed(servers, plan):
+                found |= {f"{own}, {size} B, {count} connections, batches of {BATCH}{name}": measure(size=size, batch=BATCH, connections=count)
+                          for size in FLIGHTS for count in CONNECTIONS}
         with placed(servers, None):
-            for size in FLIGHTS:
-                for count in CONNECTIONS:
-                    found[f"{own}, {size} B, {count} connections, batches of {BATCH}"] = measure(size=size, batch=BATCH, connections=count)
             found[f"{own}, 64 B, {CONNECTIONS_MAX} connections"] = measure(size=64, connections=CONNECTIONS_MAX)
     return found
 
