@@ -240,8 +240,8 @@ def redis(between: str, durability: str, seconds: int) -> Results:
                 found |= {f"{own}, {ALONE}, client {'polls' if spin else 'sleeps'}{name}": measure(spin=spin) for spin in (0, 1)}
         for name, plan in places().items():
             with placed(servers, plan):
-                found |= {f"{own}, {size} B, {count} connections, batches of {BATCH}{name}": measure(size=size, batch=BATCH, connections=count)
-                          for size in FLIGHTS for count in CONNECTIONS}
+                found |= {f"{own}, {size} B, {count} connections, batches of {BATCH}{name}": measure(
+                    size=size, batch=BATCH, connections=count) for size in FLIGHTS for count in CONNECTIONS}
         with placed(servers, None):
             found[f"{own}, 64 B, {CONNECTIONS_MAX} connections"] = measure(size=64, connections=CONNECTIONS_MAX)
     return found
