@@ -16,33 +16,6 @@ bool runtime_flat_descriptor(const ProtobufCMessageDescriptor *descriptor) {
     return true;
 }
 
-/* Of up to nine bytes, where that many are left. Returns what follows it; NULL: it is longer. */
-static inline const uint8_t *take_number(const uint8_t *at, uint64_t *ret_number) {
-    uint64_t word;
-    memcpy(&word, at, sizeof word);
-    uint64_t ends = ~word & UINT64_C(0x8080808080808080);
-    if (ends != 0) {
-        *ret_number = varint_squeeze(word & (ends ^ (ends - 1)));
-        return at + (uint32_t)__builtin_ctzll(ends) / 8 + 1;
-    }
-    *ret_number = varint_squeeze(word) | (uint64_t)at[sizeof word] << 7 * sizeof word;
-    return at[sizeof word] < 128 ? at + sizeof word + 1 : NULL;
-}
-
-/* The same near the end. */
-static inline const uint8_t *take_last(const uint8_t *at, const uint8_t *end,
-                                       uint64_t *ret_number) {
-    uint64_t number = 0;
-    for (uint32_t shift = 0; at < end; shift += 7) {
-        number |= (uint64_t)(*at & 127) << shift;
-        if (*at++ < 128) {
-            *ret_number = number;
-            return at;
-        }
-    }
-    return NULL;
-}
-
 bool runtime_flat_decode(const ProtobufCMessageDescriptor *descriptor, void *message,
                          const uint8_t *bytes, size_t length_bytes) {
     const ProtobufCFieldDescriptor *fields = descriptor->fields;
@@ -52,8 +25,8 @@ bool runtime_flat_decode(const ProtobufCMessageDescriptor *descriptor, void *mes
         uint64_t value;
         if (place >= field_count)
             return false;
-        at = end - at >= FLAT_FIELD_MAX_BYTES - 2 ? take_number(at, &value)
-                                                  : take_last(at, end, &value);
+        at = end - at >= VARINT_QUICK_BYTES ? varint_quickly(at, &value)
+                                            : varint_slowly(at, end, &value);
         if (at == NULL)
             return false;
         memcpy((uint8_t *)message + fields[place].offset, &value, sizeof value);

@@ -24,39 +24,48 @@ static inline uint32_t varint_spread(uint32_t number) {
     return number + (number & 0x3f803f80);
 }
 
+#define VARINT_QUICK_BYTES 9
+
+/* Of up to VARINT_QUICK_BYTES, where that many are left. Returns what follows it; NULL: it is longer. */
+static inline const uint8_t *varint_quickly(const uint8_t *at, uint64_t *ret_number) {
+    uint64_t word;
+    memcpy(&word, at, sizeof word);
+    uint64_t ends = ~word & UINT64_C(0x8080808080808080);
+    if (ends != 0) { /* the lowest bit is that of the last byte */
+        *ret_number = varint_squeeze(word & (ends ^ (ends - 1)));
+        return at + (uint32_t)__builtin_ctzll(ends) / 8 + 1;
+    }
+    *ret_number = varint_squeeze(word) | (uint64_t)at[sizeof word] << 7 * sizeof word;
+    return at[sizeof word] < 128 ? at + VARINT_QUICK_BYTES : NULL;
+}
+
+/* Byte by byte. NULL: the bytes end before it does, or it has more than ten. */
+static inline const uint8_t *varint_slowly(const uint8_t *at, const uint8_t *end,
+                                           uint64_t *ret_number) {
+    uint64_t number = 0;
+    for (uint32_t shift = 0; at < end && shift < 64; shift += 7) {
+        number |= (uint64_t)(*at & 127) << shift;
+        if (*at++ < 128) {
+            *ret_number = number;
+            return at;
+        }
+    }
+    return NULL;
+}
+
 /* False: the bytes end before it does, or it has more than ten. */
 static inline bool varint_take(struct bytes *in, uint64_t *ret_number) {
-    uint64_t number = 0, word;
-    uint32_t shift = 0;
     if (in->at < in->end && *in->at < 128) {
         *ret_number = *in->at++;
         return true;
     }
-    if ((size_t)(in->end - in->at) >= sizeof word) {
-        memcpy(&word, in->at, sizeof word);
-        uint64_t ends = ~word & UINT64_C(0x8080808080808080);
-        if (ends != 0) { /* the lowest bit is that of the last byte */
-            *ret_number = varint_squeeze(word & (ends ^ (ends - 1)));
-            in->at += (uint32_t)__builtin_ctzll(ends) / 8 + 1;
-            return true;
-        }
-        number = varint_squeeze(word);
-        in->at += sizeof word;
-        if (in->at < in->end && *in->at < 128) {
-            *ret_number = number | (uint64_t)*in->at++ << 7 * sizeof word;
-            return true;
-        }
-        shift = 7 * sizeof word;
-    }
-    for (; in->at < in->end && shift < 64; shift += 7) {
-        uint8_t byte = *in->at++;
-        number |= (uint64_t)(byte & 127) << shift;
-        if (byte < 128) {
-            *ret_number = number;
-            return true;
-        }
-    }
-    return false;
+    const uint8_t *next =
+        in->end - in->at >= VARINT_QUICK_BYTES ? varint_quickly(in->at, ret_number) : NULL;
+    if (next == NULL)
+        next = varint_slowly(in->at, in->end, ret_number);
+    if (next != NULL)
+        in->at = next;
+    return next != NULL;
 }
 
 #endif

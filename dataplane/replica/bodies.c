@@ -1,7 +1,5 @@
 #include "dataplane/replica/internal.h"
 
-#define CHUNKS_AHEAD 8 /* the place of a chunk in the index is fetched so many before it is made */
-
 /* ---- chunks: open addressing as in ranges.c ---- */
 
 static uint32_t chunk_home(const struct replica *r, uint64_t key) {
@@ -46,7 +44,7 @@ static struct chunk *chunk_get(struct replica *r, struct range *g, uint32_t offs
         c->slot[i] = REPLICA_SLOT_NONE;
     r->chunk_index[chunk_probe(r, c->key)] = place;
     g->hot_chunk = place;
-    __builtin_prefetch(&r->chunk_index[chunk_home(r, c->key + CHUNKS_AHEAD)]);
+    __builtin_prefetch(&r->chunk_index[chunk_home(r, c->key + 1)]);
     return c;
 }
 
