@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <ucontext.h>
 
+#include "schema/spans.h"
 #include "wasm/imports.h"
 #include "wasm/wasm.h"
 
@@ -80,17 +81,25 @@ static uint32_t go_on(struct stacks *stacks, void *response) {
     return held->code;
 }
 
-static uint32_t call(void *machine, uint32_t method, const void *request, void *response) {
+static void begin(void *machine, uint32_t method) {
     struct stacks *stacks = machine;
     struct held *held = stacks->held;
     const struct schema_method *called = &stacks->schema->methods[method];
     running = NULL; /* a call before may have been stopped */
     if (!called->durable)
-        return called->call(request, response);
+        return;
     ASAN_UNPOISON_MEMORY_REGION(stacks->stack, STACK_BYTES);
     *held = (struct held){.method = called, .request = aligned((uint8_t *)(held + 1))};
     held->response = aligned(held->request + called->request->bytes);
     held->free = aligned(held->response + called->response->bytes);
+}
+
+static uint32_t start(void *machine, uint32_t method, const void *request, void *response) {
+    struct stacks *stacks = machine;
+    struct held *held = stacks->held;
+    const struct schema_method *called = &stacks->schema->methods[method];
+    if (!called->durable)
+        return called->call(request, response);
     memcpy(held->request, request, called->request->bytes);
     memset(held->response, 0, called->response->bytes);
     getcontext(&held->context);
@@ -98,6 +107,11 @@ static uint32_t call(void *machine, uint32_t method, const void *request, void *
     held->context.uc_stack.ss_size = STACK_BYTES;
     makecontext(&held->context, run_method, 0);
     return go_on(stacks, response);
+}
+
+static uint32_t call(void *machine, uint32_t method, const void *request, void *response) {
+    begin(machine, method);
+    return start(machine, method, request, response);
 }
 
 static void *allocate(void *machine, uint64_t length_bytes) {
@@ -152,6 +166,7 @@ static uint32_t resume(void *machine, uint32_t method, const void *saved, uint32
 }
 
 bool stacks_open(struct schema *schema) {
+    static const struct schema_span_calls SPAN_CALLS = {begin, start, NULL};
     struct stacks *stacks = calloc(1, sizeof *stacks);
     uint8_t *memory = mmap(NULL, GUARD_BYTES + STACK_BYTES + MEMORY_BYTES, PROT_READ | PROT_WRITE,
                            MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
@@ -167,6 +182,7 @@ bool stacks_open(struct schema *schema) {
     schema->save = save;
     schema->resume = resume;
     schema->alloc = allocate;
+    schema->span_calls = &SPAN_CALLS;
     return true;
 }
 

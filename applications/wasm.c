@@ -32,7 +32,8 @@ const struct mrn_application *applications_of_wasm(const char *path, const void 
         return NULL;
     }
     *ret_schema = wasm_schema(file, file_bytes, ret_schema_bytes, ret_error);
-    struct schema *schema = schema_open(*ret_schema, *ret_schema_bytes, &error);
+    struct schema *schema =
+        schema_open_abi(*ret_schema, *ret_schema_bytes, wasm_abi(file, file_bytes), &error);
     const struct mrn_application *application = schema ? schema_application(schema) : NULL;
     if (!application) {
         snprintf(ret_error, SCHEMA_ERROR_BYTES, "%s", schema ? "no memory" : error.text);
@@ -61,6 +62,7 @@ static bool prepare(const char *directory, char ret_error[APPLICATIONS_ERROR_BYT
         schema->resume = wasm_resume;
         schema->spent = wasm_spent;
         schema->trap_location = wasm_trap_location;
+        schema->span_calls = &wasm_span_calls;
     }
     return true;
 }

@@ -18,6 +18,7 @@
 #include "proto/wire_orders.h"
 
 struct runtime;
+struct schema_span_calls;
 
 #define RUNTIME_CALL_WAITS UINT32_MAX /* in place of a code: the method waits */
 
@@ -50,6 +51,8 @@ struct runtime_machine {
     /* Allocates memory that a durable method keeps while it waits; returns NULL if there is none left.
      * If the member is NULL, mrn_call_alloc uses the call's arena. */
     void *(*alloc)(void *machine, uint64_t length_bytes);
+    /* How a request with spans reaches a method (schema/spans.h). NULL: `call` takes pointers. */
+    const struct schema_span_calls *span_calls;
     void *user;
 };
 

@@ -98,6 +98,8 @@ struct method_entry {
     const struct row_application *application;
 };
 
+#define CONTEXT_SCRATCH_BYTES (UINT64_C(128) << 20) /* of address space */
+
 /* One transaction's context; the arena and the response are reused. */
 struct mrn_context {
     struct runtime *runtime;
@@ -113,6 +115,8 @@ struct mrn_context {
     ProtobufCAllocator allocator;
     uint8_t *arena;
     uint64_t arena_used_bytes, arena_bytes;
+    uint8_t *scratch; /* module_scratch; NULL until its first use */
+    uint64_t scratch_used_bytes;
     uint8_t *response; /* 4 bytes of code, hashed with the bytes, then the bytes */
     uint32_t response_bytes, response_max_bytes;
     uint32_t transaction_max_bytes; /* as the buffers are made for */

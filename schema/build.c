@@ -73,6 +73,16 @@ void build_count(struct build *build, size_t more) {
                      "it uses more than %d fields and values of enums", SCHEMA_FIELDS_MAX);
 }
 
+const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t number,
+                                                 ProtobufCWireType wire) {
+    const ProtobufCMessage *message = options;
+    for (unsigned i = message != NULL ? message->n_unknown_fields : 0; i-- > 0;)
+        if (message->unknown_fields[i].tag == number &&
+            message->unknown_fields[i].wire_type == wire)
+            return &message->unknown_fields[i];
+    return NULL;
+}
+
 /* ---- what is declared ---- */
 
 char *build_name_in(struct build *build, const char *scope, const char *name) {
@@ -245,6 +255,14 @@ static void build_all(struct build *build, const Schema__FileSet *set) {
     build_tables(build);
     if (!build->stored)
         build_methods(build, set);
+    build_elements(build);
+}
+
+/* SCHEMA_ABI_2_MARK */
+static uint32_t marked_abi(const Schema__FileSet *set) {
+    const ProtobufCMessageUnknownField *mark =
+        build_option(set, 50701, PROTOBUF_C_WIRE_TYPE_VARINT);
+    return mark != NULL && mark->len == 1 && mark->data[0] == 2 ? 2 : 1;
 }
 
 struct schema *schema_open(const void *set, size_t set_bytes, struct schema_error *ret_error) {
@@ -262,7 +280,8 @@ static void release(void *no_memory, void *memory) {
     free(memory);
 }
 
-static struct schema *run_build(const void *set, size_t set_bytes, bool stored,
+/* `abi`: 0 for the one that the set names. */
+static struct schema *run_build(const void *set, size_t set_bytes, bool stored, uint32_t abi,
                                 const struct schema_reporter *reporter,
                                 struct schema_error *ret_error) {
     *ret_error = (struct schema_error){.text = "no memory for the schema", .no_memory = true};
@@ -273,6 +292,7 @@ static struct schema *run_build(const void *set, size_t set_bytes, bool stored,
     ProtobufCAllocator allocator = {allocate, release, &ret_error->no_memory};
     Schema__FileSet *read = schema__file_set__unpack(&allocator, set_bytes, set);
     schema->set = read;
+    schema->abi = abi != 0 ? abi : marked_abi(read);
     struct build build = {
         .schema = schema, .error = ret_error, .stored = stored, .reporter = reporter};
     if (read != NULL && read->n_file > 0)
@@ -290,13 +310,18 @@ static struct schema *run_build(const void *set, size_t set_bytes, bool stored,
 
 struct schema *build_open(const void *set, size_t set_bytes, bool stored,
                           struct schema_error *ret_error) {
-    return run_build(set, set_bytes, stored, NULL, ret_error);
+    return run_build(set, set_bytes, stored, 0, NULL, ret_error);
+}
+
+struct schema *schema_open_abi(const void *set, size_t set_bytes, uint32_t abi,
+                               struct schema_error *ret_error) {
+    return run_build(set, set_bytes, false, abi, NULL, ret_error);
 }
 
 struct schema *schema_check(const void *set, size_t set_bytes,
                             const struct schema_reporter *reporter) {
     struct schema_error error;
-    return run_build(set, set_bytes, false, reporter, &error);
+    return run_build(set, set_bytes, false, 0, reporter, &error);
 }
 
 void schema_close(struct schema *schema) {

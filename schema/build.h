@@ -26,7 +26,9 @@ struct build_message {
     char *name;
     struct schema_message *made; /* NULL: not yet */
     bool under_way;              /* one that holds itself comes here again */
-    bool unusable;               /* one of Google's types in which schema_check found an error */
+    /* ABI 2: messages that would contain one another have the same `cycle`; 0: not yet known. */
+    uint32_t cycle, visit;
+    bool unusable; /* one of Google's types in which schema_check found an error */
 };
 
 struct build_enum {
@@ -35,6 +37,8 @@ struct build_enum {
     struct schema_enum made; /* its name: NULL until it is used */
     char *name;
 };
+
+struct build_element; /* layout.c */
 
 struct build {
     struct schema *schema;
@@ -50,6 +54,9 @@ struct build {
     bool stored;        /* tables alone: stored.h */
     const struct schema_reporter *reporter; /* NULL: stop at the first error */
     uint32_t library_errors;                /* not reported, because they are in Google's files */
+    struct build_element *elements;         /* whose messages are not laid out yet */
+    struct build_message **visited;         /* cycles.c: a stack */
+    uint32_t visited_count, visit_count;
 };
 
 /* Zeros that live as long as the schema. */
@@ -84,6 +91,14 @@ char *build_name_in(struct build *build, const char *scope, const char *name);
 /* The message and all that it holds, laid out. `depth`: of messages around it. */
 const struct schema_message *build_message(struct build *build, struct build_message *from,
                                            uint32_t depth);
+/* Lays out the messages that spans refer to. Until then, their elements have no message. */
+void build_elements(struct build *build);
+/* Whether two messages would contain each other if no message were a span (cycles.c). */
+bool build_in_cycle(struct build *build, struct build_message *outer, struct build_message *inner);
+/* An option that descriptor.proto leaves unknown, so that released levels ignore it whatever it holds.
+ * Returns the last one with this number and wire type, or NULL. `options` may be NULL. */
+const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t number,
+                                                 ProtobufCWireType wire);
 struct build_message *build_find_message(struct build *build, const char *type_name);
 struct build_message *build_lookup_message(struct build *build,
                                            const char *type_name);              /* or NULL */

@@ -17,7 +17,7 @@ static const struct schema_field *find_field(struct build *build, const struct b
             continue;
         bool has = field->has_offset != SCHEMA_NOWHERE; /* of other versions, in a stored schema */
         if (field->max_count > 0 || field->kind == SCHEMA_MESSAGE || field->kind == SCHEMA_BYTES ||
-            (has && !build->stored)) {
+            field->kind >= SCHEMA_FLOAT || (has && !build->stored)) {
             build_report(build, &from->place, 0, -1, "use a plain number, enum, bool or string",
                          "%s: %s has the field %s, which is repeated, optional, a message or bytes",
                          from->name, whose, name);

@@ -20,6 +20,16 @@ static inline uint32_t wire_of(const struct schema_field *field) {
 /* Whether it is UTF-8 without U+0000: where C's text ends. */
 bool bytes_are_text(const uint8_t *at, size_t length_bytes);
 
+/* The same, and U+0000 is allowed. */
+bool bytes_are_utf8(const uint8_t *at, size_t length_bytes);
+
+/* The bits of a float or double, with every NaN replaced by the positive quiet one. */
+static inline uint64_t bytes_one_nan(enum schema_kind kind, uint64_t bits) {
+    if (kind == SCHEMA_FLOAT)
+        return (bits & 0x7fffffff) > 0x7f800000 ? 0x7fc00000 : bits & UINT32_MAX;
+    return (bits & INT64_MAX) > UINT64_C(0x7ff0000000000000) ? UINT64_C(0x7ff8000000000000) : bits;
+}
+
 /* Of C's text in so many bytes; zeros are put behind it. */
 struct bytes_text {
     uint32_t length_bytes;

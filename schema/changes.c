@@ -99,6 +99,12 @@ static const char *kind_text(const struct schema_field *field) {
     case SCHEMA_BYTES: return "bytes";
     case SCHEMA_ENUM: return changes_short_name(field->values->name);
     case SCHEMA_MESSAGE: return changes_short_name(field->message->name);
+    case SCHEMA_FLOAT: return "float";
+    case SCHEMA_DOUBLE: return "double";
+    case SCHEMA_SPAN:
+        if (field->element != NULL)
+            return kind_text(field->element); /* NOLINT(misc-no-recursion): once */
+        return field->span == SCHEMA_SPAN_TEXT ? "string" : "bytes";
     case SCHEMA_INT32:
     case SCHEMA_UINT32:
     case SCHEMA_INT64:

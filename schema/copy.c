@@ -38,6 +38,26 @@ bool bytes_are_text(const uint8_t *at, size_t length_bytes) {
     return true;
 }
 
+bool bytes_are_utf8(const uint8_t *at, size_t length_bytes) {
+    const uint8_t *end = at + length_bytes;
+    while (at < end) {
+        uint64_t word;
+        for (; (size_t)(end - at) >= sizeof word; at += sizeof word) {
+            memcpy(&word, at, sizeof word);
+            if (word & UINT64_C(0x8080808080808080))
+                break;
+        }
+        while (at < end && *at < 0x80)
+            at++;
+        const uint8_t *first = at;
+        while (at < end && *at >= 0x80)
+            at++;
+        if (!bytes_are_text(first, (size_t)(at - first)))
+            return false;
+    }
+    return true;
+}
+
 /* Less than a word of them. */
 struct bytes_text bytes_text_rest(uint8_t *to, const uint8_t *from, uint32_t at, uint32_t end,
                                   uint64_t seen) {
@@ -57,6 +77,13 @@ static bool copy_text(const struct schema_field *field, uint8_t *to, const uint8
     return text.ascii || bytes_are_text(to, text.length_bytes);
 }
 
+static void copy_real(const struct schema_field *field, uint8_t *to, const uint8_t *from) {
+    uint64_t bits = 0;
+    memcpy(&bits, from, field->value_bytes);
+    bits = bytes_one_nan(field->kind, bits);
+    memcpy(to, &bits, field->value_bytes);
+}
+
 static const struct schema_field *copy_one(const struct schema_field *field, uint8_t *to,
                                            const uint8_t *from, uint32_t length) {
     switch (field->kind) {
@@ -70,6 +97,9 @@ static const struct schema_field *copy_one(const struct schema_field *field, uin
     case SCHEMA_ENUM: memcpy(to, from, sizeof(uint32_t)); return NULL;
     case SCHEMA_INT64:
     case SCHEMA_UINT64: memcpy(to, from, sizeof(uint64_t)); return NULL;
+    case SCHEMA_FLOAT:
+    case SCHEMA_DOUBLE: copy_real(field, to, from); return NULL;
+    case SCHEMA_SPAN: memcpy(to, from, field->value_bytes); return NULL;
     }
     return field;
 }
@@ -112,6 +142,8 @@ static const struct schema_field *copy_plain(const struct schema_message *messag
         const struct schema_field *field = message->checked[i];
         if (field->kind == SCHEMA_BOOL)
             to[field->offset] = from[field->offset] != 0;
+        else if (field->kind >= SCHEMA_FLOAT) /* a plain message has no spans */
+            copy_real(field, to + field->offset, from + field->offset);
         else if (field->kind == SCHEMA_BYTES
                      ? !clear_behind(field, to)
                      : !copy_text(field, to + field->offset, from + field->offset))

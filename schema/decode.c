@@ -2,7 +2,14 @@
 #include <string.h>
 
 #include "schema/bytes.h"
+#include "schema/spans.h"
 #include "schema/varint.h"
+
+struct decoding {
+    char *error;
+    const struct schema_memory *memory; /* NULL: the message has no spans */
+    uint32_t depth;                     /* of spans */
+};
 
 static bool take_fixed(struct bytes *in, uint32_t length_bytes, uint64_t *ret_number) {
     if ((size_t)(in->end - in->at) < length_bytes)
@@ -54,27 +61,92 @@ static bool take_scalar(const struct schema_field *field, struct bytes *in, uint
     return true;
 }
 
-static bool decode(const struct schema_message *message, struct bytes in, uint8_t *to, char *error);
+static bool decode(const struct schema_message *message, struct bytes in, uint8_t *to,
+                   struct decoding *d);
 
-static bool malformed(const struct schema_message *message, char *error) {
-    return bytes_say(error, "the request is no %s", message->name);
+static bool malformed(const struct schema_message *message, struct decoding *d) {
+    return bytes_say(d->error, "the request is no %s", message->name);
 }
 
+/* ---- spans that are one value ---- */
+
+static void *allocate(const struct schema_message *message, const struct schema_field *field,
+                      uint64_t length_bytes, uint64_t *ret_address, struct decoding *d) {
+    void *memory =
+        d->memory != NULL ? d->memory->alloc(d->memory->user, length_bytes, ret_address) : NULL;
+    if (memory == NULL)
+        (void)bytes_say(d->error, "%s.%s needs too much memory", message->name, field->name);
+    return memory;
+}
+
+static bool descend(const struct schema_message *message, const struct schema_field *field,
+                    struct decoding *d) {
+    return ++d->depth <= SCHEMA_SPAN_DEPTH_MAX ||
+           bytes_say(d->error, "%s.%s is nested more than %d deep", message->name, field->name,
+                     SCHEMA_SPAN_DEPTH_MAX);
+}
+
+/* A message that comes twice is merged. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+static bool take_boxed(const struct schema_message *message, const struct schema_field *field,
+                       struct bytes bytes, uint8_t *to, struct decoding *d) {
+    const struct schema_message *held = field->element->message;
+    struct schema_span span;
+    memcpy(&span, to, sizeof span);
+    if (!descend(message, field, d))
+        return false;
+    uint8_t *value = span.count == 0 ? allocate(message, field, held->bytes, &span.address, d)
+                                     : d->memory->at(d->memory->user, span.address, held->bytes);
+    if (value == NULL || !decode(held, bytes, value, d))
+        return false;
+    d->depth--;
+    span.count = 1;
+    memcpy(to, &span, sizeof span);
+    return true;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+static bool take_span(const struct schema_message *message, const struct schema_field *field,
+                      struct bytes bytes, uint8_t *to, struct decoding *d) {
+    if (field->span == SCHEMA_SPAN_MESSAGE)
+        return take_boxed(message, field, bytes, to, d);
+    bool text = field->span == SCHEMA_SPAN_TEXT;
+    size_t length_bytes = (size_t)(bytes.end - bytes.at);
+    struct schema_span span = {0, length_bytes};
+    if (field->limit != 0 && length_bytes > field->limit)
+        return bytes_say(d->error, "%s.%s has %zu bytes, more than %u", message->name, field->name,
+                         length_bytes, field->limit);
+    if (length_bytes > 0) {
+        uint8_t *value = allocate(message, field, length_bytes + text, &span.address, d);
+        if (value == NULL)
+            return false;
+        if (text && !bytes_are_utf8(bytes.at, length_bytes))
+            return bytes_say(d->error, "%s.%s is not UTF-8", message->name, field->name);
+        memcpy(value, bytes.at, length_bytes);
+    }
+    memcpy(to, &span, sizeof span);
+    return true;
+}
+
+/* ---- fields ---- */
+
 static bool take_one(const struct schema_message *message, const struct schema_field *field,
-                     struct bytes *in, uint8_t *whole, uint8_t *to, char *error) {
+                     struct bytes *in, uint8_t *whole, uint8_t *to, struct decoding *d) {
     if (field->coding != SCHEMA_DELIMITED)
-        return take_scalar(field, in, to) || malformed(message, error);
+        return take_scalar(field, in, to) || malformed(message, d);
     struct bytes bytes;
     if (!take_delimited(in, &bytes))
-        return malformed(message, error);
+        return malformed(message, d);
+    if (field->kind == SCHEMA_SPAN) /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+        return take_span(message, field, bytes, to, d);
     if (field->kind == SCHEMA_MESSAGE) /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
-        return decode(field->message, bytes, to, error);
+        return decode(field->message, bytes, to, d);
     size_t length_bytes = (size_t)(bytes.end - bytes.at);
     if (length_bytes > field->max_bytes)
-        return bytes_say(error, "%s.%s has %zu bytes, more than %u", message->name, field->name,
+        return bytes_say(d->error, "%s.%s has %zu bytes, more than %u", message->name, field->name,
                          length_bytes, field->max_bytes);
     if (field->kind == SCHEMA_TEXT && !bytes_are_text(bytes.at, length_bytes))
-        return bytes_say(error, "%s.%s is not UTF-8, or has a zero in it", message->name,
+        return bytes_say(d->error, "%s.%s is not UTF-8, or has a zero in it", message->name,
                          field->name);
     memcpy(to, bytes.at, length_bytes);
     memset(to + length_bytes, 0, field->value_bytes - length_bytes);
@@ -86,19 +158,142 @@ static bool take_one(const struct schema_message *message, const struct schema_f
 
 /* One more of a repeated field. */
 static bool take_next(const struct schema_message *message, const struct schema_field *field,
-                      struct bytes *in, uint8_t *whole, char *error) {
+                      struct bytes *in, uint8_t *whole, struct decoding *d) {
     uint32_t count;
     memcpy(&count, whole + field->count_offset, sizeof count);
     if (count == field->max_count)
-        return bytes_say(error, "%s.%s has more than %u", message->name, field->name,
+        return bytes_say(d->error, "%s.%s has more than %u", message->name, field->name,
                          field->max_count);
     uint8_t *to = whole + field->offset + (size_t)count * field->value_bytes;
-    if (!take_one(message, field, in, whole, to, error)) /* NOLINT(misc-no-recursion) */
+    if (!take_one(message, field, in, whole, to, d)) /* NOLINT(misc-no-recursion) */
         return false;
     count++;
     memcpy(whole + field->count_offset, &count, sizeof count);
     return true;
 }
+
+/* ---- lists and maps ---- */
+
+#define RECORD_FUEL 2 /* to look at one field of the input */
+
+/* A span while its list is filled. The array is allocated once, at the list's first element. */
+struct filling {
+    uint64_t address;
+    uint32_t count, free_count;
+};
+static_assert(sizeof(struct filling) == sizeof(struct schema_span), "a full list is its span");
+
+static bool is_packed(const struct schema_field *element, uint32_t wire) {
+    return wire == WIRE_DELIMITED && element->coding != SCHEMA_DELIMITED;
+}
+
+/* Skips one record of a list, and returns the number of its elements. */
+static uint64_t count_record(const struct schema_field *element, uint32_t wire, struct bytes *in) {
+    struct bytes packed;
+    if (!is_packed(element, wire)) {
+        if (!skip(in, wire))
+            in->at = in->end; /* decoding reports it */
+        return wire == wire_of(element);
+    }
+    if (!take_delimited(in, &packed)) {
+        in->at = in->end;
+        return 0;
+    }
+    if (element->coding == SCHEMA_FIXED)
+        return (uint64_t)(packed.end - packed.at) / element->value_bytes;
+    uint64_t count = 0;
+    for (; packed.at < packed.end; packed.at++)
+        count += *packed.at < 0x80;
+    return count;
+}
+
+/* The elements of a list from the current record to the end of its message. */
+static uint64_t count_elements(const struct schema_field *field, uint32_t wire, struct bytes in,
+                               const struct schema_memory *memory) {
+    uint64_t count = count_record(field->element, wire, &in), records = 1, tag;
+    for (; in.at < in.end && varint_take(&in, &tag); records++)
+        if (tag >> 3 == field->number)
+            count += count_record(field->element, tag & 7, &in);
+        else if (!skip(&in, tag & 7))
+            break;
+    if (memory != NULL && memory->charge != NULL)
+        memory->charge(memory->user, RECORD_FUEL * (records + count));
+    return count;
+}
+
+/* The list has elements already if its message comes twice. */
+static bool reserve(const struct schema_message *message, const struct schema_field *field,
+                    uint64_t more, struct filling *list, struct decoding *d) {
+    uint64_t stride_bytes = field->element->value_bytes, before = list->address;
+    uint32_t limit = field->limit != 0 ? field->limit : UINT32_MAX;
+    if (more == 0)
+        return malformed(message, d);
+    if (list->count + more > limit)
+        return bytes_say(d->error, "%s.%s has more than %u", message->name, field->name, limit);
+    uint8_t *array =
+        allocate(message, field, (list->count + more) * stride_bytes, &list->address, d);
+    if (array != NULL && list->count > 0)
+        memcpy(array, d->memory->at(d->memory->user, before, list->count * stride_bytes),
+               list->count * stride_bytes);
+    list->free_count = (uint32_t)more;
+    return array != NULL;
+}
+
+/* Sorts a full map. An entry's message is always present, as in protobuf. */
+static bool finish_map(const struct schema_message *message, const struct schema_field *field,
+                       struct filling *list, struct decoding *d) {
+    const struct schema_message *entry = field->element->message;
+    const struct schema_field *value = &entry->fields[entry->by_number[1]];
+    const uint32_t *order;
+    size_t stride_bytes = entry->bytes;
+    uint8_t *entries = d->memory->at(d->memory->user, list->address, list->count * stride_bytes);
+    for (uint32_t i = 0; value->kind == SCHEMA_MESSAGE && i < list->count; i++)
+        entries[i * stride_bytes + value->has_offset] = 1;
+    list->count = schema_map_order(field, entries, list->count, d->memory, &order, d->error);
+    if (list->count == UINT32_MAX || order == NULL)
+        return list->count != UINT32_MAX;
+    uint8_t *sorted = allocate(message, field, list->count * stride_bytes, &list->address, d);
+    for (uint32_t i = 0; sorted != NULL && i < list->count; i++)
+        memcpy(sorted + i * stride_bytes, entries + order[i] * stride_bytes, stride_bytes);
+    return sorted != NULL;
+}
+
+/* One record of a list or map: an element, or several that are packed. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+static bool take_elements(const struct schema_message *message, const struct schema_field *field,
+                          uint32_t wire, struct bytes *in, uint8_t *to, struct decoding *d) {
+    const struct schema_field *element = field->element;
+    const struct bytes rest = *in;
+    struct bytes packed = {0}, *from = is_packed(element, wire) ? &packed : in;
+    struct filling list;
+    if (from == in && wire != wire_of(element))
+        return skip(in, wire) || malformed(message, d);
+    if (from == &packed && !take_delimited(in, &packed))
+        return malformed(message, d);
+    if (from == &packed && packed.at == packed.end)
+        return true;
+    memcpy(&list, to, sizeof list);
+    if (!descend(message, field, d) ||
+        (list.free_count == 0 &&
+         !reserve(message, field, count_elements(field, wire, rest, d->memory), &list, d)))
+        return false;
+    do {
+        if (list.free_count-- == 0)
+            return malformed(message, d);
+        uint64_t address = list.address + (uint64_t)list.count++ * element->value_bytes;
+        uint8_t *value = d->memory->at(d->memory->user, address, element->value_bytes);
+        if (!take_one(message, element, from, value, value, d))
+            return false;
+    } while (packed.at < packed.end);
+    d->depth--;
+    if (field->span == SCHEMA_SPAN_MAP && list.free_count == 0 &&
+        !finish_map(message, field, &list, d))
+        return false;
+    memcpy(to, &list, sizeof list);
+    return true;
+}
+
+/* ---- messages ---- */
 
 /* Of a oneof the last one counts. */
 static void clear_others(const struct schema_message *message, const struct schema_field *field,
@@ -115,26 +310,28 @@ static void clear_others(const struct schema_message *message, const struct sche
 }
 
 static bool take_field(const struct schema_message *message, const struct schema_field *field,
-                       uint32_t wire, struct bytes *in, uint8_t *whole, char *error) {
+                       uint32_t wire, struct bytes *in, uint8_t *whole, struct decoding *d) {
     struct bytes packed;
+    if (field->span == SCHEMA_SPAN_LIST || field->span == SCHEMA_SPAN_MAP)
+        return take_elements(message, field, wire, in, whole + field->offset, d); /* NOLINT */
     if (field->max_count > 0 && wire == WIRE_DELIMITED && field->coding != SCHEMA_DELIMITED) {
         if (!take_delimited(in, &packed))
-            return malformed(message, error);
+            return malformed(message, d);
         while (packed.at < packed.end)
-            if (!take_next(message, field, &packed, whole, error))
+            if (!take_next(message, field, &packed, whole, d))
                 return false;
         return true;
     }
     if (wire != wire_of(field))
-        return skip(in, wire) || malformed(message, error);
+        return skip(in, wire) || malformed(message, d);
     if (field->max_count > 0)
-        return take_next(message, field, in, whole, error); /* NOLINT(misc-no-recursion) */
+        return take_next(message, field, in, whole, d); /* NOLINT(misc-no-recursion) */
     if (field->has_offset != SCHEMA_NOWHERE)
         whole[field->has_offset] = 1;
     if (field->choice != 0)
         clear_others(message, field, whole);
     /* NOLINTNEXTLINE(misc-no-recursion) */
-    return take_one(message, field, in, whole, whole + field->offset, error);
+    return take_one(message, field, in, whole, whole + field->offset, d);
 }
 
 static const struct schema_field *find_field(const struct schema_message *message, uint64_t number,
@@ -218,17 +415,18 @@ static inline struct bytes take_shorts(const struct schema_message *message, str
 }
 
 __attribute__((noinline)) static bool decode_rest(const struct schema_message *message,
-                                                  struct bytes in, uint8_t *to, char *error) {
+                                                  struct bytes in, uint8_t *to,
+                                                  struct decoding *d) {
     for (uint32_t hint = 0; in.at < in.end; hint++) { /* mostly they come by their numbers */
         uint64_t tag;
         if (!varint_take(&in, &tag) || tag >> 3 == 0 || tag >> 3 > UINT32_MAX >> 3)
-            return malformed(message, error);
+            return malformed(message, d);
         const struct schema_field *field = find_field(message, tag >> 3, hint);
         uint32_t wire = tag & 7;
         if (field == NULL) {
             if (!skip(&in, wire))
-                return malformed(message, error);
-        } else if (!take_field(message, field, wire, &in, to, error)) { /* NOLINT */
+                return malformed(message, d);
+        } else if (!take_field(message, field, wire, &in, to, d)) { /* NOLINT */
             return false;
         }
     }
@@ -236,12 +434,38 @@ __attribute__((noinline)) static bool decode_rest(const struct schema_message *m
 }
 
 static bool decode(const struct schema_message *message, struct bytes in, uint8_t *to,
-                   char *error) {
+                   struct decoding *d) {
     in = take_shorts(message, in, to);
-    return in.at == in.end || decode_rest(message, in, to, error); /* NOLINT(misc-no-recursion) */
+    return in.at == in.end || decode_rest(message, in, to, d); /* NOLINT(misc-no-recursion) */
 }
 
 bool schema_decode(const struct schema_message *message, const uint8_t *bytes, size_t length_bytes,
                    void *ret_struct, char ret_error[SCHEMA_ERROR_BYTES]) {
-    return decode(message, (struct bytes){bytes, bytes + length_bytes}, ret_struct, ret_error);
+    struct bytes in = take_shorts(message, (struct bytes){bytes, bytes + length_bytes}, ret_struct);
+    return in.at == in.end ||
+           decode_rest(message, in, ret_struct, &(struct decoding){ret_error, NULL, 0});
+}
+
+bool schema_decode_spans(const struct schema_message *message, const uint8_t *bytes,
+                         size_t length_bytes, void *ret_struct, const struct schema_memory *memory,
+                         char ret_error[SCHEMA_ERROR_BYTES]) {
+    return decode(message, (struct bytes){bytes, bytes + length_bytes}, ret_struct,
+                  &(struct decoding){ret_error, memory, 0});
+}
+
+bool schema_decode_value(const struct schema_message *message, const struct schema_field *field,
+                         const uint8_t *bytes, size_t length_bytes, struct schema_span *ret_span,
+                         const struct schema_memory *memory, char ret_error[SCHEMA_ERROR_BYTES]) {
+    struct decoding d = {ret_error, memory, 0};
+    struct bytes in = {bytes, bytes + length_bytes};
+    *ret_span = (struct schema_span){0};
+    if (field->span != SCHEMA_SPAN_LIST && field->span != SCHEMA_SPAN_MAP)
+        return take_span(message, field, in, (uint8_t *)ret_span, &d);
+    for (uint64_t tag; in.at < in.end;) {
+        if (!varint_take(&in, &tag) || tag >> 3 != field->number)
+            return malformed(message, &d);
+        if (!take_elements(message, field, tag & 7, &in, (uint8_t *)ret_span, &d))
+            return false;
+    }
+    return true;
 }

@@ -55,7 +55,11 @@ static ProtobufCType type_of(const struct schema_field *field) {
         [SCHEMA_ENUM] = {PROTOBUF_C_TYPE_ENUM},
         [SCHEMA_INT64] = {PROTOBUF_C_TYPE_INT64, PROTOBUF_C_TYPE_SINT64, PROTOBUF_C_TYPE_SFIXED64},
         [SCHEMA_UINT64] = {PROTOBUF_C_TYPE_UINT64, 0, PROTOBUF_C_TYPE_FIXED64},
+        [SCHEMA_FLOAT] = {0, 0, PROTOBUF_C_TYPE_FLOAT},
+        [SCHEMA_DOUBLE] = {0, 0, PROTOBUF_C_TYPE_DOUBLE},
     };
+    if (field->kind == SCHEMA_SPAN)
+        return field->span == SCHEMA_SPAN_TEXT ? PROTOBUF_C_TYPE_STRING : PROTOBUF_C_TYPE_BYTES;
     if (field->coding != SCHEMA_DELIMITED)
         return TYPES[field->kind][field->coding];
     return field->kind == SCHEMA_TEXT    ? PROTOBUF_C_TYPE_STRING
@@ -76,7 +80,7 @@ static const void *held_by(const struct describing *d, const struct schema_field
 
 /* What it takes in a message of protobuf-c: a number, or a pointer, or bytes. */
 static size_t room_of(const struct schema_field *field) {
-    if (field->max_count == 0 && field->kind == SCHEMA_BYTES)
+    if ((field->max_count == 0 && field->kind == SCHEMA_BYTES) || field->span == SCHEMA_SPAN_BYTES)
         return sizeof(ProtobufCBinaryData);
     return sizeof(uint64_t);
 }
@@ -108,17 +112,20 @@ static void describe_message(struct describing *d, const struct schema_message *
         return;
     for (uint32_t i = 0; i < from->field_count; i++) {
         const struct schema_field *field = &from->fields[from->by_number[i]];
-        bool has = field->has_offset != SCHEMA_NOWHERE && field->kind != SCHEMA_MESSAGE &&
+        const struct schema_field *value = field->element != NULL ? field->element : field;
+        bool repeated = field->max_count > 0 || field->span == SCHEMA_SPAN_LIST ||
+                        field->span == SCHEMA_SPAN_MAP;
+        bool has = field->has_offset != SCHEMA_NOWHERE && value->kind != SCHEMA_MESSAGE &&
                    field->choice == 0;
         ProtobufCFieldDescriptor *made = &fields[i];
         made->name = field->name;
         made->id = field->number;
-        made->label = field->max_count > 0 ? PROTOBUF_C_LABEL_REPEATED
-                      : has                ? PROTOBUF_C_LABEL_OPTIONAL
-                                           : PROTOBUF_C_LABEL_NONE;
-        made->type = type_of(field);
-        made->descriptor = held_by(d, field);
-        if (field->max_count > 0 && field->coding != SCHEMA_DELIMITED)
+        made->label = repeated ? PROTOBUF_C_LABEL_REPEATED
+                      : has    ? PROTOBUF_C_LABEL_OPTIONAL
+                               : PROTOBUF_C_LABEL_NONE;
+        made->type = type_of(value);
+        made->descriptor = held_by(d, value);
+        if (repeated && value->coding != SCHEMA_DELIMITED)
             made->flags = PROTOBUF_C_FIELD_FLAG_PACKED;
         if (field->choice != 0)
             made->flags = PROTOBUF_C_FIELD_FLAG_ONEOF;

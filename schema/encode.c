@@ -3,11 +3,14 @@
 #include <string.h>
 
 #include "schema/bytes.h"
+#include "schema/spans.h"
 
 struct out {
     uint8_t *begin, *at;
     bool full;
     char *error;
+    const struct schema_memory *memory; /* NULL: the message has no spans */
+    uint32_t depth;                     /* of spans */
 };
 
 static void put_bytes(struct out *out, const void *bytes, size_t length_bytes) {
@@ -55,9 +58,15 @@ static inline uint64_t load(const struct schema_field *field, const uint8_t *at)
     return (uint64_t)(int64_t)(int32_t)half;
 }
 
+static void put_fixed(struct out *out, const struct schema_field *field, uint64_t value) {
+    if (field->kind == SCHEMA_FLOAT || field->kind == SCHEMA_DOUBLE)
+        value = bytes_one_nan(field->kind, value);
+    put_bytes(out, &value, field->value_bytes);
+}
+
 static inline void put_scalar(struct out *out, const struct schema_field *field, uint64_t value) {
     if (field->coding == SCHEMA_FIXED)
-        put_bytes(out, &value, field->value_bytes);
+        put_fixed(out, field, value);
     else if (field->coding == SCHEMA_ZIGZAG)
         put_number(out, value << 1 ^ (0 - (value >> 63)));
     else
@@ -72,6 +81,9 @@ static inline void put_field_number(struct out *out, const struct schema_field *
 
 static bool encode(const struct schema_message *message, const uint8_t *from, struct out *out);
 
+static bool put_span_field(struct out *out, const struct schema_message *message,
+                           const struct schema_field *field, const uint8_t *at, bool always);
+
 /* With its tag, unless it is nothing and need not be said. */
 static bool put_one(struct out *out, const struct schema_message *message,
                     const struct schema_field *field, const uint8_t *whole, const uint8_t *at,
@@ -84,6 +96,8 @@ static bool put_one(struct out *out, const struct schema_message *message,
         put_field_number(out, field, value);
         return true;
     }
+    if (field->kind == SCHEMA_SPAN) /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+        return put_span_field(out, message, field, at, always);
     if (field->kind == SCHEMA_MESSAGE) {
         const uint8_t *end = out->at;
         if (!encode(field->message, at, out)) /* NOLINT(misc-no-recursion): SCHEMA_DEPTH_MAX */
@@ -130,6 +144,86 @@ static bool put_repeated(struct out *out, const struct schema_message *message,
     return true;
 }
 
+/* ---- spans ---- */
+
+#define ELEMENT_FUEL 4
+
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+static bool put_elements(struct out *out, const struct schema_message *message,
+                         const struct schema_field *field, const uint8_t *first, uint32_t count) {
+    const struct schema_field *element = field->element;
+    const uint8_t *end = out->at;
+    const uint32_t *order = NULL;
+    if (out->memory->charge != NULL)
+        out->memory->charge(out->memory->user, (uint64_t)ELEMENT_FUEL * count);
+    if (field->span == SCHEMA_SPAN_MAP)
+        count = schema_map_order(field, first, count, out->memory, &order, out->error);
+    if (field->span == SCHEMA_SPAN_MAP && count == UINT32_MAX)
+        return false;
+    for (uint32_t i = count; i-- > 0 && !out->full;) {
+        const uint8_t *at = first + (size_t)(order != NULL ? order[i] : i) * element->value_bytes;
+        if (element->coding != SCHEMA_DELIMITED)
+            put_scalar(out, element, load(element, at));
+        else if (!put_one(out, message, element, at, at, true))
+            return false;
+    }
+    if (element->coding != SCHEMA_DELIMITED) {
+        put_number(out, (uint64_t)(end - out->at));
+        put_number(out, (uint64_t)field->number << 3 | WIRE_DELIMITED);
+    }
+    return true;
+}
+
+/* As schema_encode_value. Only the low half of a count is read, as a module's size_t has 32 bits. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+static bool put_span(struct out *out, const struct schema_message *message,
+                     const struct schema_field *field, struct schema_span span) {
+    const struct schema_field *element = field->element;
+    uint32_t count = field->span == SCHEMA_SPAN_MESSAGE ? 1 : (uint32_t)span.count;
+    uint64_t length_bytes = (uint64_t)count * (element != NULL ? element->value_bytes : 1);
+    if (count == 0)
+        return true;
+    if (field->limit != 0 && count > field->limit)
+        return bytes_say(out->error, "%s.%s has %u %s, more than %u", message->name, field->name,
+                         count, element != NULL ? "elements" : "bytes", field->limit);
+    const uint8_t *at =
+        out->memory != NULL ? out->memory->at(out->memory->user, span.address, length_bytes) : NULL;
+    if (at == NULL)
+        return bytes_say(out->error, "%s.%s has an invalid pointer or length", message->name,
+                         field->name);
+    if (element == NULL) {
+        if (field->span == SCHEMA_SPAN_TEXT && !bytes_are_utf8(at, count))
+            return bytes_say(out->error, "%s.%s is not UTF-8", message->name, field->name);
+        put_bytes(out, at, count);
+        return true;
+    }
+    if (++out->depth > SCHEMA_SPAN_DEPTH_MAX)
+        return bytes_say(out->error, "%s.%s is nested more than %d deep", message->name,
+                         field->name, SCHEMA_SPAN_DEPTH_MAX);
+    bool done = field->span == SCHEMA_SPAN_MESSAGE ? encode(element->message, at, out)
+                                                   : put_elements(out, message, field, at, count);
+    out->depth--;
+    return done;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_SPAN_DEPTH_MAX */
+static bool put_span_field(struct out *out, const struct schema_message *message,
+                           const struct schema_field *field, const uint8_t *at, bool always) {
+    const uint8_t *end = out->at;
+    struct schema_span span;
+    memcpy(&span, at, sizeof span);
+    if (!put_span(out, message, field, span))
+        return false;
+    if (field->span == SCHEMA_SPAN_LIST || field->span == SCHEMA_SPAN_MAP ||
+        (out->at == end && !always))
+        return true;
+    put_number(out, (uint64_t)(end - out->at));
+    put_number(out, (uint64_t)field->number << 3 | WIRE_DELIMITED);
+    return true;
+}
+
+/* ---- messages ---- */
+
 /* Whether no field before this one is set in the same oneof. */
 static bool check_choice(const struct schema_message *message, const struct schema_field *field,
                          const uint8_t *from, struct out *out) {
@@ -164,9 +258,25 @@ static bool encode(const struct schema_message *message, const uint8_t *from, st
 
 size_t schema_encode(const struct schema_message *message, const void *from, uint8_t *buffer,
                      size_t room_bytes, char ret_error[SCHEMA_ERROR_BYTES]) {
-    struct out out = {buffer, buffer + room_bytes, false, ret_error};
+    return schema_encode_spans(message, from, NULL, buffer, room_bytes, ret_error);
+}
+
+size_t schema_encode_spans(const struct schema_message *message, const void *from,
+                           const struct schema_memory *memory, uint8_t *buffer, size_t room_bytes,
+                           char ret_error[SCHEMA_ERROR_BYTES]) {
+    struct out out = {buffer, buffer + room_bytes, false, ret_error, memory, 0};
     *ret_error = '\0';
     if (!encode(message, from, &out) || out.full)
+        return SIZE_MAX;
+    return (size_t)(buffer + room_bytes - out.at);
+}
+
+size_t schema_encode_value(const struct schema_message *message, const struct schema_field *field,
+                           struct schema_span span, const struct schema_memory *memory,
+                           uint8_t *buffer, size_t room_bytes, char ret_error[SCHEMA_ERROR_BYTES]) {
+    struct out out = {buffer, buffer + room_bytes, false, ret_error, memory, 0};
+    *ret_error = '\0';
+    if (!put_span(&out, message, field, span) || out.full)
         return SIZE_MAX;
     return (size_t)(buffer + room_bytes - out.at);
 }

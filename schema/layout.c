@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "schema/build.h"
+#include "schema/spans.h"
 
 /* Numbers of types in protobuf's descriptors. */
 enum {
@@ -34,6 +35,8 @@ static const struct {
     enum schema_kind kind;
     enum schema_coding coding;
 } TYPES[TYPE_COUNT] = {
+    [TYPE_DOUBLE] = {true, 8, SCHEMA_DOUBLE, SCHEMA_FIXED},
+    [TYPE_FLOAT] = {true, 4, SCHEMA_FLOAT, SCHEMA_FIXED},
     [TYPE_INT64] = {true, 8, SCHEMA_INT64, SCHEMA_VARINT},
     [TYPE_UINT64] = {true, 8, SCHEMA_UINT64, SCHEMA_VARINT},
     [TYPE_INT32] = {true, 4, SCHEMA_INT32, SCHEMA_VARINT},
@@ -131,12 +134,15 @@ static bool check_type(struct reading *r) {
     const Schema__FieldOptions *options = declared->options;
     uint32_t type = (uint32_t)declared->type;
     bool usable = type < TYPE_COUNT && TYPES[type].taken;
-    if (type == TYPE_DOUBLE || type == TYPE_FLOAT)
+    bool first_abi = r->build->schema->abi == 1;
+    if (first_abi && (type == TYPE_DOUBLE || type == TYPE_FLOAT)) {
+        usable = false;
         REPORT(r, NULL,
                "no float or double: nodes could round differently. Use a whole number of small "
                "units, such as cents");
-    else if (!usable)
+    } else if (!usable) {
         REPORT(r, "use a message instead of a group", "its type is not supported");
+    }
     if (declared->label != LABEL_REPEATED && options != NULL && options->has_max_count)
         REPORT(r, "remove the option", "(maroon.max_count) is for repeated fields");
     if (type != TYPE_STRING && type != TYPE_BYTES && options != NULL && options->has_max_bytes)
@@ -145,10 +151,111 @@ static bool check_type(struct reading *r) {
         REPORT(r, NULL, "its type has no name");
         usable = false;
     }
-    if (type == TYPE_BYTES && declared->label == LABEL_REPEATED)
+    if (first_abi && type == TYPE_BYTES && declared->label == LABEL_REPEATED)
         REPORT(r, NULL, "repeated bytes are not supported: repeat a message that has them");
     return usable;
 }
+
+/* ---- spans (ABI 2) ---- */
+
+/* An element that is a message, which may be one that is being laid out. */
+struct build_element {
+    struct build_element *next;
+    struct reading reading;
+    struct schema_field *element;
+    bool entry; /* of a map */
+};
+
+static void make_span(struct schema_field *field, enum schema_span_kind span, uint32_t limit,
+                      const struct schema_field *element) {
+    *field = (struct schema_field){.name = field->name,
+                                   .number = field->number,
+                                   .choice = field->choice,
+                                   .kind = SCHEMA_SPAN,
+                                   .coding = SCHEMA_DELIMITED,
+                                   .value_bytes = sizeof(struct schema_span),
+                                   .has_offset = SCHEMA_NOWHERE,
+                                   .count_offset = SCHEMA_NOWHERE,
+                                   .length_offset = SCHEMA_NOWHERE,
+                                   .span = span,
+                                   .limit = limit,
+                                   .element = element};
+}
+
+static enum schema_span_kind span_kind(const struct reading *r, const struct schema_field *field) {
+    const Schema__FieldOptions *options = r->declared->options;
+    bool sized = options != NULL && options->max_bytes != 0;
+    bool counted = options != NULL && options->max_count != 0;
+    struct build_message *held = field->kind == SCHEMA_MESSAGE
+                                     ? build_lookup_message(r->build, r->declared->type_name)
+                                     : NULL;
+    bool recursive = held != NULL && build_in_cycle(r->build, r->from, held);
+    if (r->declared->label == LABEL_REPEATED) {
+        if (held != NULL && held->declared->options != NULL && held->declared->options->map_entry)
+            return SCHEMA_SPAN_MAP;
+        bool fixed = counted && !recursive && field->kind != SCHEMA_BYTES &&
+                     (field->kind != SCHEMA_TEXT || sized);
+        return fixed ? SCHEMA_SPAN_NONE : SCHEMA_SPAN_LIST;
+    }
+    if (recursive)
+        return SCHEMA_SPAN_MESSAGE;
+    if (sized || (field->kind != SCHEMA_TEXT && field->kind != SCHEMA_BYTES))
+        return SCHEMA_SPAN_NONE;
+    return field->kind == SCHEMA_TEXT ? SCHEMA_SPAN_TEXT : SCHEMA_SPAN_BYTES;
+}
+
+/* Returns false if the field has a fixed size. */
+static bool read_span(struct reading *r, struct schema_field *field) {
+    const Schema__FieldOptions *options = r->declared->options;
+    enum schema_span_kind span = span_kind(r, field);
+    struct schema_field *element = NULL;
+    if (span == SCHEMA_SPAN_NONE)
+        return false;
+    if (span != SCHEMA_SPAN_TEXT && span != SCHEMA_SPAN_BYTES) {
+        element = build_keep(r->build, 1, sizeof *element);
+        *element = *field;
+        element->choice = 0;
+        element->has_offset = element->count_offset = element->length_offset = SCHEMA_NOWHERE;
+    }
+    if (element != NULL && element->kind == SCHEMA_MESSAGE) {
+        struct build_element *later = build_keep(r->build, 1, sizeof *later);
+        *later = (struct build_element){r->build->elements, *r, element, span == SCHEMA_SPAN_MAP};
+        r->build->elements = later;
+    } else if (element != NULL && element->coding == SCHEMA_DELIMITED) {
+        make_span(element, element->kind == SCHEMA_TEXT ? SCHEMA_SPAN_TEXT : SCHEMA_SPAN_BYTES,
+                  options != NULL ? options->max_bytes : 0, NULL);
+    }
+    make_span(field, span, options != NULL && element != NULL ? options->max_count : 0, element);
+    if (r->build->stored)
+        field->value_bytes = SCHEMA_SLOT_BYTES;
+    return true;
+}
+
+/* protoc writes only such entries, but a set may come from anywhere. */
+static bool is_entry(const struct schema_message *message) {
+    if (message->field_count != 2)
+        return false;
+    const struct schema_field *key = &message->fields[message->by_number[0]];
+    const struct schema_field *value = &message->fields[message->by_number[1]];
+    return (key->kind <= SCHEMA_UINT64 || key->span == SCHEMA_SPAN_TEXT) && key->max_count == 0 &&
+           key->has_offset == SCHEMA_NOWHERE && value->max_count == 0 && value->choice == 0 &&
+           value->element == NULL;
+}
+
+void build_elements(struct build *build) {
+    for (struct build_element *next; (next = build->elements) != NULL;) {
+        struct reading *r = &next->reading;
+        const struct build_use use = {&r->from->place, PLACE_MESSAGE_FIELD, r->at, r->from->name,
+                                      r->declared->name};
+        build->elements = next->next;
+        next->element->message = build_used_message(build, &use, r->declared->type_name, 0);
+        next->element->value_bytes = next->element->message->bytes;
+        if (next->entry && !is_entry(next->element->message))
+            REPORT(r, "declare it as map<K, V>", "its entries are not a key and a value");
+    }
+}
+
+/* ---- fields ---- */
 
 static void read_field(struct reading *r, struct schema_field *field) {
     const Schema__Field *declared = r->declared;
@@ -168,6 +275,8 @@ static void read_field(struct reading *r, struct schema_field *field) {
     }
     if (field->kind == SCHEMA_ENUM)
         use_enum(r, field);
+    if (r->build->schema->abi == 2 && read_span(r, field))
+        return;
     if (field->kind == SCHEMA_TEXT)
         field->max_bytes = read_max(r, max_bytes, "max_bytes", "a string");
     if (field->kind == SCHEMA_BYTES)
@@ -195,6 +304,8 @@ static uint32_t put(struct schema_message *message, uint64_t *at, uint64_t bytes
 static uint32_t align_of(const struct schema_field *field) {
     if (field->kind == SCHEMA_MESSAGE)
         return field->message->align;
+    if (field->kind == SCHEMA_SPAN)
+        return sizeof(uint64_t);
     return field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES ? 1 : field->value_bytes;
 }
 
@@ -203,7 +314,9 @@ static void put_field(struct schema_message *message, struct schema_field *field
     field->has_offset = field->count_offset = field->length_offset = SCHEMA_NOWHERE;
     if (field->max_count > 0)
         field->count_offset = put(message, at, sizeof(uint32_t), sizeof(uint32_t));
-    else if (optional || field->kind == SCHEMA_MESSAGE)
+    else if (field->span == SCHEMA_SPAN_LIST || field->span == SCHEMA_SPAN_MAP)
+        ; /* an empty one is absent */
+    else if (optional || field->kind == SCHEMA_MESSAGE || field->span == SCHEMA_SPAN_MESSAGE)
         field->has_offset = put(message, at, sizeof(bool), sizeof(bool));
     if (field->kind == SCHEMA_BYTES)
         field->length_offset = put(message, at, sizeof(uint32_t), sizeof(uint32_t));
@@ -268,6 +381,8 @@ static void lay_out(struct build *build, struct build_message *from, struct sche
                   field->proto3_optional || message->fields[i].choice != 0, &at);
         const struct schema_field *made = &message->fields[i];
         message->chooses |= made->choice != 0 || (made->message != NULL && made->message->chooses);
+        message->spans |=
+            made->kind == SCHEMA_SPAN || (made->message != NULL && made->message->spans);
         if (at > SCHEMA_MESSAGE_MAX_BYTES) {
             REPORT(&r, SHRINK, "with it the message takes %llu bytes, more than %u",
                    (unsigned long long)at, SCHEMA_MESSAGE_MAX_BYTES);
@@ -363,10 +478,11 @@ static void find_holes(struct build *build, struct schema_message *message) {
             next = field->kind == SCHEMA_BYTES ? field->length_offset : field->offset;
             bytes = field->offset - next + field->value_bytes;
             if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BOOL ||
-                field->kind == SCHEMA_BYTES)
+                field->kind == SCHEMA_BYTES || field->kind == SCHEMA_FLOAT ||
+                field->kind == SCHEMA_DOUBLE)
                 message->checked[message->checked_count++] = field;
             message->plain &= field->max_count == 0 && field->has_offset == SCHEMA_NOWHERE &&
-                              field->kind != SCHEMA_MESSAGE;
+                              field->kind != SCHEMA_MESSAGE && field->kind != SCHEMA_SPAN;
         } else if (i == message->field_count && message->change_offset != SCHEMA_NOWHERE) {
             next = message->change_offset;
             bytes = sizeof(uint64_t);

@@ -13,6 +13,8 @@
  *   optional T, and each message:  bool has_x; T x
  *   in a oneof: as optional; at most one of them is there
  *
+ * ABI 2 adds float, double, and spans for what has no bound (spans.h, docs/internals/abi.md).
+ *
  * Purity: memory only.
  * Threads: one makes it; then any, as it does not change.
  * Ownership: the schema's, until schema_close.
@@ -48,7 +50,20 @@ enum schema_kind { /* what a value is in C */
                    SCHEMA_UINT64,
                    SCHEMA_TEXT,
                    SCHEMA_BYTES,
-                   SCHEMA_MESSAGE
+                   SCHEMA_MESSAGE,
+                   SCHEMA_FLOAT, /* these three are of ABI 2 */
+                   SCHEMA_DOUBLE,
+                   SCHEMA_SPAN
+};
+
+/* What a field of kind SCHEMA_SPAN refers to. */
+enum schema_span_kind {
+    SCHEMA_SPAN_NONE,
+    SCHEMA_SPAN_TEXT,
+    SCHEMA_SPAN_BYTES,
+    SCHEMA_SPAN_LIST,
+    SCHEMA_SPAN_MAP,    /* a list of entries, which are messages with a key and a value */
+    SCHEMA_SPAN_MESSAGE /* one message, which would otherwise contain itself */
 };
 
 enum schema_coding { /* what it is in protobuf's bytes */
@@ -62,6 +77,7 @@ enum schema_coding { /* what it is in protobuf's bytes */
 
 struct schema_message;
 struct schema_enum;
+struct schema_span_calls;
 
 struct schema_field {
     const char *name;
@@ -76,6 +92,11 @@ struct schema_field {
     uint32_t offset;                      /* of the value, or of the first */
     uint32_t value_bytes;
     uint32_t has_offset, count_offset, length_offset; /* SCHEMA_NOWHERE: it has none */
+    /* Of kind SCHEMA_SPAN. Its max_bytes and max_count are 0, and its `message` is NULL. */
+    enum schema_span_kind span;
+    uint32_t limit; /* the declared bound on its count; 0: none */
+    /* Of a LIST, MAP or MESSAGE: one element, at offset 0. Its value_bytes is the stride. */
+    const struct schema_field *element;
 };
 
 /* A field that most messages have only such ones of: it has a short way through decode.c and encode.c. */
@@ -110,6 +131,7 @@ struct schema_message {
     uint32_t bytes, align;
     uint32_t change_offset;      /* SCHEMA_NOWHERE: no table */
     bool chooses;                /* it has a oneof, or holds a message that does */
+    bool spans;                  /* it has a span, or holds a message that does */
     bool plain;                  /* each field is there once, and is no message */
     struct schema_short *shorts; /* in the order of by_number */
     bool numbers;                /* each field is one */
@@ -191,7 +213,9 @@ struct schema {
     const char *file, *package; /* that the set is of: the last one in it */
     char name[64];              /* of the application: the package without its version */
     uint32_t version;
-    const struct schema_message **messages; /* those in use; what one holds is before it */
+    uint32_t abi; /* 1 or 2 */
+    /* Those in use. What one holds is before it, but what its spans refer to need not be. */
+    const struct schema_message **messages;
     uint32_t message_count;
     const struct schema_enum **enums;
     uint32_t enum_count;
@@ -212,6 +236,7 @@ struct schema {
     const char *(*trap_location)(void *machine); /* may be NULL */
     /* Memory of a durable method, which lasts while it waits; NULL: there is no more. */
     void *(*alloc)(void *machine, uint64_t length_bytes);
+    const struct schema_span_calls *span_calls; /* spans.h; NULL: `call` needs no help with spans */
     void *machine;
     void *memory; /* everything above, in a chain */
     void *set;    /* the set, for the names */
@@ -240,9 +265,19 @@ struct schema_error {
 /* Of a FileDescriptorSet in which each file comes after those it imports. NULL: ret_error says why.
  */
 struct schema *schema_open(const void *set, size_t set_bytes, struct schema_error *ret_error);
+/* The same by the rules of this ABI, whichever the set names. Nodes take a module's ABI from its
+ * exports (wasm_abi), because released levels ignore the mark in the set. */
+struct schema *schema_open_abi(const void *set, size_t set_bytes, uint32_t abi,
+                               struct schema_error *ret_error);
 void schema_close(struct schema *schema);
 
+/* Appended to a descriptor set, these bytes mark it as ABI 2: field 50701 with the value 2. */
+#define SCHEMA_ABI_2_MARK "\xe8\xe0\x18\x02"
+#define SCHEMA_ABI_2_MARK_BYTES 4
+
 /* ---- structs ---- */
+
+/* These functions take messages without spans; spans.h has those for all messages. */
 
 /* Protobuf's bytes into a struct that is all zeros. Of what comes twice the last counts, what is
  * unknown is skipped. False, with a sentence for the client: they are no such message, or have more
@@ -262,7 +297,7 @@ size_t schema_encode_front(const struct schema_message *message, const void *fro
 
 /* Copies what the fields say, and zeros for all the rest: holes, what lies behind a text's end, what
  * is not there. So equal rows have equal bytes. `to` does not overlap. NULL, or the first field
- * whose value is none. */
+ * whose value is none. Every NaN becomes the same one. A span is copied as it is. */
 const struct schema_field *schema_copy(const struct schema_message *message, void *to,
                                        const void *from);
 

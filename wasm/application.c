@@ -23,7 +23,8 @@ static bool find_call(struct application *application) {
                                             .parameter_count = 3,
                                             .result = MODULE_I32};
     struct module *module = &application->module;
-    const struct module_export *call = module_export(module, "call", 0);
+    const struct module_export *call =
+        module_export(module, module->abi == 2 ? "call_v2" : "call", 0);
     const struct module_export *heap = module_export(module, "__heap_base", 3);
     if (call == NULL ||
         !module_same_type(&module->types[module->functions[call->place].type], &CALL))
@@ -44,7 +45,7 @@ static bool find_schema(struct application *application, const void *file, size_
     const void *set = wasm_schema(file, file_bytes, &schema_bytes, module->error);
     if (set == NULL)
         return false;
-    application->schema = schema_open(set, schema_bytes, &error);
+    application->schema = schema_open_abi(set, schema_bytes, module->abi, &error);
     if (application->schema == NULL && error.no_memory)
         return module_no_memory(module);
     if (application->schema == NULL)

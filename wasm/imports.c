@@ -1,6 +1,5 @@
 #include "wasm/imports.h"
 
-#include <inttypes.h>
 #include <string.h>
 
 #include <maroon/log.h>
@@ -8,6 +7,7 @@
 
 #include "proto/reasons.h"
 #include "schema/schema.h"
+#include "wasm/heap.h"
 #include "wasm/saved.h"
 
 static const struct {
@@ -18,12 +18,12 @@ static const struct {
 #undef IMPORT
 };
 
-uint32_t import_find(const uint8_t *name, uint32_t name_bytes) {
+uint32_t import_find(const uint8_t *name, uint32_t name_bytes, uint32_t abi) {
     uint32_t i = 0;
     while (i < IMPORT_COUNT && (strlen(IMPORTS[i].name) != name_bytes ||
                                 memcmp(IMPORTS[i].name, name, name_bytes) != 0))
         i++;
-    return i;
+    return abi == 1 && i >= IMPORT_mrn_call_release ? IMPORT_COUNT : i;
 }
 
 static bool is_type(char letter, uint8_t type) {
@@ -62,17 +62,25 @@ static uint64_t call_random(RUN) {
 
 /* What it gives is as each call finds it: zeros. */
 static uint32_t call_alloc(RUN, uint64_t length_bytes) {
-    struct wasm_machine *machine = run->machine;
     (void)room;
     machine_pay(run, WASM_FACT_FUEL);
-    uint32_t at = machine->free_at;
-    if (at > machine->memory_bytes || length_bytes > machine->memory_bytes - at)
-        module_stop_reason(REASON_MODULE_MEMORY_LIMIT, "the call takes too much memory",
-                           "%" PRIu64 "|%u|%u|%s", length_bytes,
-                           at < machine->memory_bytes ? machine->memory_bytes - at : 0,
-                           machine->memory_bytes, machine_note_trap(run));
-    machine->free_at = (at + (uint32_t)length_bytes + 15) & ~15U;
-    return at;
+    return machine_alloc(run, length_bytes);
+}
+
+static void call_release(RUN, uint32_t at) {
+    (void)room;
+    machine_pay(run, WASM_FACT_FUEL);
+    machine_release(run, at);
+}
+
+static uint32_t call_error(RUN, uint32_t ret_text, uint32_t room_bytes) {
+    char text[REASON_STORED_BYTES];
+    (void)room;
+    machine_pay(run, WASM_READ_FUEL);
+    uint32_t length_bytes =
+        mrn_call_error(text, room_bytes < sizeof text ? room_bytes : (uint32_t)sizeof text);
+    memcpy(machine_write(run, ret_text, length_bytes), text, length_bytes);
+    return length_bytes;
 }
 
 /* Of a text that ends with a zero, or with the memory, as much as counts. */
@@ -285,6 +293,8 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_call_fail] = (function)call_fail,
     [IMPORT_mrn_call_stop] = (function)call_stop,
     [IMPORT_mrn_call_log] = (function)call_log,
+    [IMPORT_mrn_call_release] = (function)call_release,
+    [IMPORT_mrn_call_error] = (function)call_error,
     [IMPORT_mrn_row_get] = (function)row_get,
     [IMPORT_mrn_row_save] = (function)row_save,
     [IMPORT_mrn_row_insert] = (function)row_insert,

@@ -14,8 +14,8 @@ enum import {
     IMPORT_COUNT
 };
 
-/* By its name: its place in imports.def, or IMPORT_COUNT. */
-uint32_t import_find(const uint8_t *name, uint32_t name_bytes);
+/* By its name: its place in imports.def, or IMPORT_COUNT if this ABI does not have it. */
+uint32_t import_find(const uint8_t *name, uint32_t name_bytes, uint32_t abi);
 bool import_is(uint32_t import, const struct module_type *type);
 
 /* What the node has for engines (runtime/exec/module.h). */

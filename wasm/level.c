@@ -1,4 +1,4 @@
-/* The cluster level that a module needs because of its imports. */
+/* The cluster level that a module needs because of its ABI and its imports. */
 #include <string.h>
 
 #include "proto/levels.h"
@@ -7,7 +7,8 @@
 #include "wasm/wasm.h"
 
 #define IMPORT_SECTION 2
-#define IMPORT_KIND_FUNCTION 0
+#define EXPORT_SECTION 7
+#define IMPORT_KIND_FUNCTION 0 /* and of an export */
 
 static bool is_named(const uint8_t *name, uint32_t name_bytes, const char *wanted) {
     return name != NULL && name_bytes == strlen(wanted) && memcmp(name, wanted, name_bytes) == 0;
@@ -29,7 +30,33 @@ static bool imports_log(struct reader *imports) {
     return false;
 }
 
+static uint32_t exported_abi(struct reader *exports) {
+    uint32_t count = reader_u32(exports), abi = 1;
+    for (uint32_t i = 0; i < count && i < WASM_EXPORTS_MAX && exports->wrong == NULL; i++) {
+        uint32_t name_bytes;
+        const uint8_t *name = reader_name(exports, &name_bytes);
+        bool function = reader_byte(exports) == IMPORT_KIND_FUNCTION;
+        (void)reader_u32(exports); /* its index */
+        if (function && is_named(name, name_bytes, "call"))
+            return 1;
+        if (function && is_named(name, name_bytes, "call_v2"))
+            abi = 2;
+    }
+    return abi;
+}
+
+uint32_t wasm_abi(const void *file, size_t file_bytes) {
+    struct reader reader = reader_open(file, file_bytes);
+    struct reader_section section;
+    for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++)
+        if (section.id == EXPORT_SECTION)
+            return exported_abi(&section.body);
+    return 1;
+}
+
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
+    if (!level_has(level, FEATURE_ABI_2) && wasm_abi(file, file_bytes) == 2)
+        return true;
     if (level_has(level, FEATURE_LOGGING))
         return false;
     struct reader reader = reader_open(file, file_bytes);

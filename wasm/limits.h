@@ -23,6 +23,7 @@
 #define WASM_WRITE_FUEL 1000
 #define WASM_FACT_FUEL 20
 #define WASM_LOG_FUEL 200   /* a log line, plus one unit for each byte that fits in it */
+#define WASM_SPAN_FUEL 10   /* to allocate a span; its bytes cost as in memory.copy */
 #define WASM_MESSAGE_FUEL 1 /* a byte of a struct that is sent to another call, or comes from one */
 #define WASM_SAVED_MAX_BYTES 16384 /* of a call that waits: saved.h */
 

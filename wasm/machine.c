@@ -11,6 +11,7 @@
 #include "proto/reasons.h"
 #include "schema/struct_copy.h"
 #include "wasm/application.h"
+#include "wasm/heap.h"
 #include "wasm/imports.h"
 #include "wasm/saved.h"
 #include "wasm/trap_names.h"
@@ -181,6 +182,7 @@ static uint32_t aligned(uint32_t bytes) {
 /* Until it ends or waits. */
 static uint32_t run(struct wasm_machine *machine, uint32_t method, void *response) {
     const struct machine_method *called = &machine->methods[method];
+    machine->method = method;
     uint32_t code = stack_run(&machine->stack, machine->call, machine->run, method,
                               machine->heap_at, called->response_at);
     if (machine->run->move == CODE_LEAVES) {
@@ -208,6 +210,25 @@ uint32_t wasm_call(void *opened, uint32_t method, const void *request, void *res
     struct_copy(begin_request(machine, called->request_bytes), request, called->request_bytes);
     return run(machine, method, response);
 }
+
+static void begin_call(void *opened, uint32_t method) {
+    struct wasm_machine *machine = opened;
+    begin_anew(machine);
+    machine->free_at = machine->methods[method].free_at;
+}
+
+static uint32_t start_call(void *opened, uint32_t method, const void *request, void *response) {
+    struct wasm_machine *machine = opened;
+    uint32_t request_bytes = machine->methods[method].request_bytes;
+    memcpy(machine_write(machine->run, machine->heap_at, request_bytes), request, request_bytes);
+    return run(machine, method, response);
+}
+
+static const struct schema_memory *span_memory(void *opened) {
+    return &((const struct wasm_machine *)opened)->spans;
+}
+
+const struct schema_span_calls wasm_span_calls = {begin_call, start_call, span_memory};
 
 uint32_t wasm_resume(void *opened, uint32_t method, const void *saved, uint32_t saved_bytes,
                      uint32_t woken, void *response) {
@@ -268,6 +289,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
                                       .take = saved_take,
                                       .imports = import_functions,
                                       .machine = machine};
+    machine->spans = machine_span_memory(machine->run);
     stack_route_callbacks(machine->run);
     return true;
 }

@@ -2,6 +2,7 @@
 #ifndef MAROON_WASM_MACHINE_H
 #define MAROON_WASM_MACHINE_H
 
+#include "schema/spans.h"
 #include "wasm/code.h"
 #include "wasm/compile.h"
 #include "wasm/stack.h"
@@ -36,6 +37,8 @@ struct wasm_machine {
     uint32_t global_count;
     uint32_t heap_at;
     uint32_t free_at; /* the next mrn_call_alloc is from here */
+    uint32_t method;  /* of the call under way */
+    struct schema_memory spans;
     struct schema *schema;
     struct machine_table *tables;
     uint32_t table_count;

@@ -122,7 +122,7 @@ static void read_imports(struct module *module, struct reader *reader) {
         if (reader->wrong)
             return;
         bool ours = room_bytes == 6 && memcmp(room, "maroon", 6) == 0;
-        function->import = ours ? import_find(name, name_bytes) : IMPORT_COUNT;
+        function->import = ours ? import_find(name, name_bytes, module->abi) : IMPORT_COUNT;
         if (kind != 0 || function->import == IMPORT_COUNT) {
             module_fail(module,
                         "it needs %.*s of %.*s, which a node does not have: see maroon/app.h for "
@@ -351,7 +351,8 @@ static void read_section(struct module *module, struct reader_section *section) 
 
 bool module_open(struct module *module, const void *file, size_t file_bytes) {
     static const uint8_t ORDER[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 10};
-    *module = (struct module){.names = {.at = file, .end = file}};
+    *module =
+        (struct module){.names = {.at = file, .end = file}, .abi = wasm_abi(file, file_bytes)};
     if (file_bytes > WASM_FILE_MAX_BYTES)
         return module_fail(module, "it is longer than %u bytes", WASM_FILE_MAX_BYTES);
     struct reader reader = reader_open(file, file_bytes);

@@ -53,6 +53,7 @@ struct module {
     uint32_t *table; /* functions' places and 1; 0: nothing there */
     uint32_t type_count, function_count, import_count, global_count, export_count, data_count;
     uint32_t table_size, pages;
+    uint32_t abi; /* wasm_abi */
     bool has_table, has_memory, has_data_count;
     struct reader names; /* of functions */
     bool *waits;         /* reach.h; NULL: nothing does */

@@ -1,7 +1,9 @@
 /* The section that makes a WebAssembly file an application. */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "schema/schema.h"
 #include "wasm/limits.h"
 #include "wasm/reader.h"
 #include "wasm/wasm.h"
@@ -32,4 +34,23 @@ const void *wasm_schema(const void *file, size_t file_bytes, size_t *ret_schema_
         return schema;
     snprintf(ret_error, WASM_ERROR_BYTES, "%s", reader.wrong);
     return NULL;
+}
+
+struct schema *wasm_schema_open(const void *file, size_t file_bytes,
+                                struct schema_error *ret_error) {
+    static_assert(WASM_ERROR_BYTES <= SCHEMA_ERROR_BYTES, "the text fits");
+    size_t set_bytes;
+    *ret_error = (struct schema_error){.text = ""};
+    const void *set = wasm_schema(file, file_bytes, &set_bytes, ret_error->text);
+    if (set == NULL)
+        return NULL;
+    uint32_t abi = wasm_abi(file, file_bytes);
+    struct schema *schema = schema_open_abi(set, set_bytes, abi, ret_error);
+    if (schema != NULL || abi == 1 || ret_error->no_memory)
+        return schema;
+    /* A released level may have stored the file, which no level can activate. */
+    struct schema_error first;
+    schema = schema_open_abi(set, set_bytes, 1, &first);
+    ret_error->no_memory = first.no_memory;
+    return schema;
 }

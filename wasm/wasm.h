@@ -26,12 +26,23 @@
 
 #define WASM_ERROR_BYTES 512
 
+struct schema;
+struct schema_error;
+struct schema_span_calls;
 struct wasm_machine;
 
 /* The descriptor set, which lies in the file; for schema_open. NULL: no such file, or it has none.
  * Looks at nothing else. */
 const void *wasm_schema(const void *file, size_t file_bytes, size_t *ret_schema_bytes,
                         char ret_error[WASM_ERROR_BYTES]);
+
+/* 2 if the file exports the function call_v2 and no function call, otherwise 1. Reads only the export
+ * section. */
+uint32_t wasm_abi(const void *file, size_t file_bytes);
+
+/* The file's schema, by the rules of its ABI; the caller closes it. NULL: ret_error says why. */
+struct schema *wasm_schema_open(const void *file, size_t file_bytes,
+                                struct schema_error *ret_error);
 
 enum wasm_verdict {
     WASM_RIGHT,
@@ -43,13 +54,13 @@ enum wasm_verdict {
  * thread that others wait for. */
 enum wasm_verdict wasm_check(const void *file, size_t file_bytes, char ret_error[WASM_ERROR_BYTES]);
 
-/* Whether the file imports a function that a cluster at `level` does not have yet. Such a cluster must
- * refuse the file, whatever wasm_check says. Reads only the import section; any thread. */
+/* Whether the file has an ABI or imports a function that a cluster at `level` does not have yet. Such a cluster must
+ * refuse the file, whatever wasm_check says. Reads only imports and exports; any thread. */
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
-#define WASM_UPGRADE_ADVICE                                                                \
-    "the application calls mrn_log, which needs cluster level 8: once all nodes run this " \
-    "release, "                                                                            \
-    "run `maroonctl upgrade`"
+#define WASM_UPGRADE_ADVICE                                                                       \
+    "the application needs cluster level 8, because it uses ABI 2, child calls or mrn_log: once " \
+    "all "                                                                                        \
+    "nodes run this release, run `maroonctl upgrade`"
 
 /* Makes machine code, or takes it from the directory, where it stays for the next time; makes the
  * directory if there is none. Several processes may share it. NULL: the file is none, there is no C
@@ -66,6 +77,9 @@ void wasm_clean(const char *directory);
  * response, the response all zeros. For runtime_machine.call. What stops a call (mrn_call_stop and
  * what else is in maroon/module.h) leaves by a jump: the next call works. */
 uint32_t wasm_call(void *machine, uint32_t method, const void *request, void *response);
+
+/* wasm_call in two steps, for a request with spans. For runtime_machine.span_calls. */
+extern const struct schema_span_calls wasm_span_calls;
 
 /* The function in which the machine's last wasm_call or wasm_resume trapped, or NULL if it did not.
  * A trap is a stop by the machine itself: a limit, an invalid memory access or division, `unreachable`,

@@ -73,6 +73,7 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
                                               .resume = wasm_resume,
                                               .spent = wasm_spent,
                                               .trap_location = wasm_trap_location,
+                                              .span_calls = &wasm_span_calls,
                                               .user = code};
     int error = runtime_open(&config, ret_runtime);
     if (error) {

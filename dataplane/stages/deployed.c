@@ -84,6 +84,7 @@ void stage_deployed_machine(struct stage *s, struct runtime_machine *ret_machine
                                             .resume = wasm_resume,
                                             .spent = wasm_spent,
                                             .trap_location = wasm_trap_location,
+                                            .span_calls = &wasm_span_calls,
                                             .user = s->execute.deployed->machines};
 }
 

@@ -44,6 +44,18 @@ _Noreturn void MRN_NODE(mrn_call_stop)(uint32_t code, const char *message);
 /* `level`: enum mrn_log_level. A module that imports this needs cluster level 8. */
 void MRN_NODE(mrn_call_log)(uint32_t level, const char *text, uint32_t text_bytes);
 
+/* ---- ABI 2 only (docs/internals/abi.md) ---- */
+
+/* Copies the message of the latest failure, such as that of mrn_task_answer, without a zero. Returns the
+ * number of bytes copied; a message has at most 1,024. */
+uint32_t MRN_NODE(mrn_call_error)(char *ret_text, uint32_t room_bytes);
+#ifdef __wasm__
+/* Zeroes and frees what the node allocated from this address on; NULL: all of it. */
+void MRN_NODE(mrn_call_release)(const void *from);
+#endif
+
+/* ---- rows ---- */
+
 /* `table`, `index`: places in the schema. `key`: a row, of which the fields of the key count. */
 uint32_t MRN_NODE(mrn_row_get)(uint32_t table, const void *key, void *ret_row);
 void MRN_NODE(mrn_row_save)(uint32_t table, void *row);

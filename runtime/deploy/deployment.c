@@ -148,14 +148,10 @@ static int codes_open(struct runtime *runtime) {
     for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
         const struct code_record *code = &catalogue->codes[i];
         struct schema_error error = {.text = ""};
-        char text[WASM_ERROR_BYTES];
-        size_t schema_bytes = 0;
         if (code->file.page == 0 || code->status == RUNTIME_CODE_OFFERED)
             continue;
-        const void *schema = wasm_schema(runtime_blob_at(runtime, &code->file),
-                                         code->file.length_bytes, &schema_bytes, text);
-        if (schema != NULL)
-            runtime->deployment->codes[i] = schema_open(schema, schema_bytes, &error);
+        runtime->deployment->codes[i] = wasm_schema_open(runtime_blob_at(runtime, &code->file),
+                                                         code->file.length_bytes, &error);
         if (runtime->deployment->codes[i] == NULL)
             return error.no_memory ? MRN_ERR_NO_MEMORY : MRN_ERR_CORRUPT;
     }

@@ -165,7 +165,14 @@ static int complete(struct runtime *runtime, uint32_t code, uint64_t logical_tim
     const void *schema = wasm_schema(file, record->file.length_bytes, &schema_bytes, text);
     if (schema_bytes > WASM_SCHEMA_MAX_BYTES && !runtime_has(runtime, FEATURE_LARGE_SCHEMAS))
         schema = NULL;
-    struct schema *made = schema != NULL ? schema_open(schema, schema_bytes, &error) : NULL;
+    /* Below level 8, the rules of ABI 1 decide which files are stored. */
+    struct schema *made = NULL;
+    if (schema != NULL && !runtime_has(runtime, FEATURE_ABI_2)) {
+        made = schema_open_abi(schema, schema_bytes, 1, &error);
+        schema = made != NULL ? schema : NULL;
+        schema_close(made);
+    }
+    made = schema != NULL ? wasm_schema_open(file, record->file.length_bytes, &error) : NULL;
     if (made == NULL && error.no_memory)
         return MRN_ERR_NO_MEMORY;
     if (made == NULL) {

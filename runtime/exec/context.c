@@ -67,6 +67,7 @@ int runtime_context_fit(struct runtime *runtime) {
 void runtime_context_close(struct runtime *runtime) {
     struct mrn_context *context = &runtime->context;
     runtime_state_release(context->arena, context->arena_bytes);
+    runtime_state_release(context->scratch, CONTEXT_SCRATCH_BYTES);
     runtime_state_release(context->response, response_room(context));
     runtime_state_release(runtime->parts, context->transaction_max_bytes);
 }
@@ -83,7 +84,7 @@ void runtime_context_begin(struct mrn_context *context, const struct method_entr
     context->id = id;
     context->logical_time_us = logical_time_us;
     context->random = seed + id * UINT64_C(0x9e3779b97f4a7c15);
-    context->arena_used_bytes = 0;
+    context->arena_used_bytes = context->scratch_used_bytes = 0;
     context->response_bytes = 0;
 }
 

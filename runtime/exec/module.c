@@ -8,40 +8,12 @@
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
-#include "wasm/limits.h"
 
 _Thread_local struct module_call *module_current __attribute__((tls_model("initial-exec")));
 #define current module_current
 
 /* Of what the runtime does by itself, which knows how much it changes. */
 static const struct schema_method SYSTEM;
-
-#define ROW_NAME_BYTES 512
-
-/* Writes the table's name and the row's key: "Order id 17". */
-static void row_name(const struct schema_table *table, const void *row,
-                     char ret_name[ROW_NAME_BYTES]) {
-    char key[160];
-    const char *name = strrchr(table->message->name, '.');
-    schema_key_text(table, row, key, sizeof key);
-    snprintf(ret_name, ROW_NAME_BYTES, "%s %s", name != NULL ? name + 1 : table->message->name,
-             key);
-}
-
-/* "Order id 17 was changed": the table's name, the row's key, and what is the matter. */
-static void row_text(const struct schema_table *table, const void *row, const char *matter,
-                     char ret_text[ROW_NAME_BYTES]) {
-    row_name(table, row, ret_text);
-    size_t at = strlen(ret_text);
-    snprintf(ret_text + at, ROW_NAME_BYTES - at, " %s", matter);
-}
-
-_Noreturn static void stop_row(enum mrn_code code, const struct schema_table *table,
-                               const void *row, const char *matter) {
-    char text[ROW_NAME_BYTES];
-    row_text(table, row, matter, text);
-    module_stop(code, text);
-}
 
 /* ---- the call ---- */
 
@@ -52,15 +24,17 @@ static void *zeros(struct mrn_context *context, uint64_t length_bytes) {
     return memory;
 }
 
-static enum mrn_code respond(struct mrn_context *context, const struct schema_message *type,
-                             const void *response) {
-    char error[SCHEMA_ERROR_BYTES];
-    uint8_t *buffer = context->response + sizeof(uint32_t);
+static uint64_t response_room_bytes(const struct mrn_context *context) {
     uint64_t room_bytes = context->runtime->config.max_result_bytes;
     if (room_bytes != context->response_max_bytes && /* max-transaction-bytes has been raised */
         runtime_has(context->runtime, FEATURE_RAISED_RESPONSE_LIMIT))
         room_bytes = context->response_max_bytes;
-    size_t length_bytes = schema_encode_front(type, response, buffer, room_bytes, error);
+    return room_bytes;
+}
+
+/* The response has been encoded, or not if `length_bytes` is SIZE_MAX. */
+static enum mrn_code responded(struct mrn_context *context, size_t length_bytes,
+                               uint64_t room_bytes, const char *error) {
     if (length_bytes == SIZE_MAX && *error != '\0')
         return mrn_fail(context, MRN_CODE_INTERNAL, error);
     if (length_bytes == SIZE_MAX)
@@ -70,17 +44,68 @@ static enum mrn_code respond(struct mrn_context *context, const struct schema_me
     return MRN_CODE_OK;
 }
 
-/* Where a call goes on. */
+static enum mrn_code respond(struct mrn_context *context, const struct schema_message *type,
+                             const void *response) {
+    char error[SCHEMA_ERROR_BYTES];
+    uint64_t room_bytes = response_room_bytes(context);
+    size_t length_bytes = schema_encode_front(type, response, context->response + sizeof(uint32_t),
+                                              room_bytes, error);
+    return responded(context, length_bytes, room_bytes, error);
+}
+
+/* Within the call, because reading its memory costs fuel. */
+static enum mrn_code respond_spans(struct mrn_context *context, const struct schema_message *type,
+                                   const void *response) {
+    char error[SCHEMA_ERROR_BYTES];
+    uint8_t *buffer = context->response + sizeof(uint32_t);
+    uint64_t room_bytes = response_room_bytes(context);
+    size_t length_bytes =
+        schema_encode_spans(type, response, module_memory(), buffer, room_bytes, error);
+    if (length_bytes != SIZE_MAX)
+        memmove(buffer, buffer + room_bytes - length_bytes, length_bytes);
+    return responded(context, length_bytes, room_bytes, error);
+}
+
+/* A request that was stored for later was valid then, so a deployment has narrowed its type. */
+__attribute__((noinline, cold)) static enum mrn_code fail_request(struct mrn_context *context,
+                                                                  const char *error) {
+    if (context->step != NULL && tasks_step_is_stored(context->step) &&
+        runtime_has(context->runtime, FEATURE_BLOCKED_CALLS))
+        return runtime_fail_reason(context, REASON_REQUEST_TOO_WIDE, NULL, "%.300s",
+                                   context->method->schema->request->name);
+    return mrn_fail(context, MRN_CODE_INVALID_ARGUMENT, error);
+}
+
+/* Where a call goes on; or, if `encoded`, the request with which it begins. */
 struct going_on {
     const void *saved;
     uint32_t saved_bytes, woken;
+    bool encoded;
 };
 
+/* A request with spans is decoded within the call, into the memory of its method. */
+__attribute__((noinline)) static uint32_t enter_encoded(const struct module_call *call,
+                                                        const struct going_on *on, uint32_t method,
+                                                        void *request, void *response) {
+    char error[SCHEMA_ERROR_BYTES];
+    const struct row_application *application = call->application;
+    const struct schema_span_calls *calls = application->machine.span_calls;
+    if (calls != NULL)
+        calls->begin(application->instance, method);
+    if (!schema_decode_spans(call->method->request, on->saved, on->saved_bytes, request,
+                             module_memory(), error))
+        return fail_request(call->context, error);
+    return (calls != NULL ? calls->start : application->machine.call)(application->instance, method,
+                                                                      request, response);
+}
+
 /* Calls the method, or resumes it if `on` is not NULL. */
-static uint32_t enter(const struct module_call *call, const struct going_on *on,
-                      const void *request, void *response) {
+static uint32_t enter(const struct module_call *call, const struct going_on *on, void *request,
+                      void *response) {
     const struct row_application *application = call->application;
     uint32_t method = (uint32_t)(call->method - application->schema->methods);
+    if (on != NULL && on->encoded)
+        return enter_encoded(call, on, method, request, response);
     if (on != NULL)
         return application->machine.resume(application->instance, method, on->saved,
                                            on->saved_bytes, on->woken, response);
@@ -90,6 +115,8 @@ static uint32_t enter(const struct module_call *call, const struct going_on *on,
 const uint8_t *module_encode(const struct schema_message *type, const void *from,
                              uint32_t *ret_length_bytes) {
     char error[SCHEMA_ERROR_BYTES] = "";
+    if (type->spans)
+        return module_encode_spans(type, from, module_memory(), ret_length_bytes);
     size_t room_bytes = 6 * (size_t)type->bytes + 64; /* a bool may take six */
     uint8_t *buffer = mrn_alloc(current->context, room_bytes);
     if (buffer == NULL)
@@ -103,7 +130,7 @@ const uint8_t *module_encode(const struct schema_message *type, const void *from
 
 /* By itself: what a compiler keeps in registers here is lost by the jump. */
 __attribute__((noinline)) static enum mrn_code
-run(struct module_call *call, const struct going_on *on, const void *request, void *response) {
+run(struct module_call *call, const struct going_on *on, void *request, void *response) {
     struct module_seen seen[MODULE_SEEN_MAX];
     void *out[MODULE_OUT_WORDS];
     enum mrn_code code;
@@ -112,6 +139,8 @@ run(struct module_call *call, const struct going_on *on, const void *request, vo
     call->out = out;
     if (__builtin_setjmp(out) == 0) { /* NOLINT(cert-err52-cpp) */
         code = (enum mrn_code)enter(call, on, request, response);
+        if (call->method->response->spans && code == MRN_CODE_OK)
+            code = respond_spans(call->context, call->method->response, response);
     } else {
         code = call->stopped;
         report_stop(call->context, code);
@@ -132,8 +161,8 @@ uint64_t module_spent(void) {
     return spent(current);
 }
 
-static enum mrn_code call_method(struct module_call *call, const struct going_on *on,
-                                 const void *request, void *response) {
+static enum mrn_code call_method(struct module_call *call, const struct going_on *on, void *request,
+                                 void *response) {
     struct state *state = &call->context->runtime->state;
     const struct row_application *application = call->application;
     current = call;
@@ -150,8 +179,9 @@ static enum mrn_code call_method(struct module_call *call, const struct going_on
         return tasks_suspend(call->context, call->application);
     if (code == MRN_CODE_OK && call->step != NULL)
         code = (uint32_t)tasks_deferred_commit(call->context);
-    return code == MRN_CODE_OK ? respond(call->context, call->method->response, response)
-                               : (enum mrn_code)code;
+    if (code != MRN_CODE_OK || call->method->response->spans)
+        return (enum mrn_code)code;
+    return respond(call->context, call->method->response, response);
 }
 
 /* Of the context's method. Where a jump would go is not set yet, nor cleared. */
@@ -164,16 +194,6 @@ static void call_begin(struct module_call *call, struct mrn_context *context) {
     call->step = call->method->durable ? context->step : NULL; /* also when it begins by itself */
     call->stopped = MRN_CODE_OK;
     call->changes = NULL;
-}
-
-/* A request that was stored for later was valid then, so a deployment has narrowed its type. */
-__attribute__((noinline, cold)) static enum mrn_code fail_request(struct mrn_context *context,
-                                                                  const char *error) {
-    if (context->step != NULL && tasks_step_is_stored(context->step) &&
-        runtime_has(context->runtime, FEATURE_BLOCKED_CALLS))
-        return runtime_fail_reason(context, REASON_REQUEST_TOO_WIDE, NULL, "%.300s",
-                                   context->method->schema->request->name);
-    return mrn_fail(context, MRN_CODE_INVALID_ARGUMENT, error);
 }
 
 enum mrn_code runtime_module_call(struct mrn_context *context, const void *bytes,
@@ -191,6 +211,9 @@ enum mrn_code runtime_module_call(struct mrn_context *context, const void *bytes
     uint8_t *response = request + response_at;
     struct_clear(request, request_bytes);
     struct_clear(response, response_bytes);
+    if (call.method->request->spans)
+        return call_method(&call, &(struct going_on){bytes, (uint32_t)length_bytes, 0, true},
+                           request, response);
     if (!schema_decode(call.method->request, bytes, length_bytes, request, error))
         return fail_request(context, error);
     return call_method(&call, NULL, request, response);
@@ -198,7 +221,7 @@ enum mrn_code runtime_module_call(struct mrn_context *context, const void *bytes
 
 enum mrn_code runtime_module_resume(struct mrn_context *context, const void *saved,
                                     uint32_t saved_bytes, uint32_t woken) {
-    const struct going_on on = {saved, saved_bytes, woken};
+    const struct going_on on = {saved, saved_bytes, woken, false};
     struct module_call call;
     call_begin(&call, context);
     void *response = zeros(context, call.method->response->bytes);
@@ -286,517 +309,16 @@ void mrn_call_stop(uint32_t code, const char *message) {
     __builtin_longjmp(current->out, 1);
 }
 
-/* ---- rows ---- */
-
-static inline bool key_same(const void *a, const void *b, uint32_t key_bytes) {
-    if (key_bytes >= sizeof(uint64_t))
-        return struct_same(a, b, key_bytes);
-    return key_bytes == sizeof(uint32_t) ? memcmp(a, b, sizeof(uint32_t)) == 0
-                                         : memcmp(a, b, key_bytes) == 0;
-}
-
-/* A row of this key that the call has read, or NULL. Nothing moves but by an erase. */
-static inline const struct module_seen *seen_row(const struct table *rows, const void *key,
-                                                 uint32_t key_bytes) {
-    struct module_call *call = current;
-    uint32_t count = call->seen_count < MODULE_SEEN_MAX ? call->seen_count : MODULE_SEEN_MAX;
-    uint32_t place =
-        call->seen_next; /* mostly they are written in the order in which they were read */
-    for (uint32_t left = count; left > 0; left--, place++) {
-        place = place < count ? place : 0;
-        const struct module_seen *seen = &call->seen[place];
-        if (seen->rows == rows && seen->erased_count == rows->erased_count &&
-            key_same(runtime_state_at(rows->state, seen->place - rows->value_at), key, key_bytes)) {
-            call->seen_next = place + 1;
-            return seen;
-        }
+uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
+    const uint32_t quote_bytes = sizeof REASON_QUOTE - 1;
+    const char *text = (const char *)current->context->response + sizeof(uint32_t);
+    uint32_t length_bytes = current->context->response_bytes;
+    if (length_bytes >= quote_bytes && memcmp(text, REASON_QUOTE, quote_bytes) == 0) {
+        text += quote_bytes;
+        length_bytes -= quote_bytes;
     }
-    return NULL;
-}
-
-/* Where it lies, or 0. */
-static inline uint64_t seen_at(const struct table *rows, const void *key, uint32_t key_bytes) {
-    const struct module_seen *seen = seen_row(rows, key, key_bytes);
-    return seen != NULL ? seen->place : 0;
-}
-
-/* As runtime_generations_look, in short for what was read before. */
-static bool look(const struct row_table *table, const void *key, void *ret_row,
-                 uint64_t *ret_place) {
-    const struct table *rows = table->rows.list[0].rows;
-    uint32_t key_bytes = table->schema->key_bytes;
-    *ret_place = seen_at(rows, key, key_bytes);
-    if (*ret_place == 0)
-        return runtime_generations_look(&table->rows, key, ret_row, ret_place);
-    struct_copy(ret_row, key, key_bytes);
-    struct_copy((uint8_t *)ret_row + key_bytes, runtime_state_at(rows->state, *ret_place),
-                rows->value_bytes);
-    return true;
-}
-
-/* The costliest write moves the largest row out of an older layout. It logs four entries (the hole,
- * the entry that fills it, the new entry and its value), some links, and a wake-up. */
-#define WRITE_UNDO_MAX_BYTES (4 * (ROW_WORDS * sizeof(uint64_t) + 32) + 2048)
-static_assert(WASM_CALL_FUEL / WASM_WRITE_FUEL <= ROWS_LATE_WRITES_MAX, "fuel runs out first");
-static_assert(WRITE_UNDO_MAX_BYTES * ROWS_LATE_WRITES_MAX <= STATE_UNDO_LATE_BYTES, "they fit");
-
-/* Rows that the runtime writes for the method, such as wake-ups, are not counted. */
-static bool allows_late_write(struct runtime *runtime) {
-    struct state *state = &runtime->state;
-    return runtime_has(runtime, FEATURE_LARGE_CHANGES) &&
-           state->undo_used_bytes < state->undo_limit_bytes + STATE_UNDO_LATE_BYTES &&
-           (current->application == tasks_application(runtime) ||
-            ++state->late_writes <= ROWS_LATE_WRITES_MAX);
-}
-
-__attribute__((noinline, cold)) static void check_late_write(void) {
-    if (current->method->reads)
-        module_stop(MRN_CODE_INTERNAL, "a method with NO_SIDE_EFFECTS may not write");
-    if (!allows_late_write(current->runtime))
-        module_stop_reason(REASON_CHANGES_LIMIT, "the call changes too much at once",
-                           "%" PRIu64 "|%d", current->writes_below, ROWS_LATE_WRITES_MAX);
-}
-
-static inline void may_write(void) {
-    if (__builtin_expect(current->runtime->state.undo_used_bytes >= current->writes_below, 0))
-        check_late_write();
-}
-
-void module_may_write(void) {
-    may_write();
-}
-
-/* Of code's row, as the row lies. */
-static void stored_key(const struct row_table *table, const void *from, uint64_t *ret_key) {
-    uint64_t key[KEY_WORDS];
-    if (table->to_rows == NULL) {
-        schema_copy_key(table->code, ret_key, from);
-        return;
-    }
-    schema_copy_key(table->code, key, from);
-    (void)schema_convert_key(table->to_rows, key, ret_key); /* is as wide or wider */
-}
-
-bool module_read_stored(const struct row_table *table, const void *row, uint64_t *ret_stored) {
-    uint64_t key[KEY_WORDS];
-    stored_key(table, row, key);
-    return runtime_generations_read(&table->rows, key, ret_stored);
-}
-
-void module_give_row(const struct row_table *table, const void *stored, void *ret_row) {
-    const struct schema_field *narrow = schema_convert(table->to_code, stored, ret_row);
-    if (narrow == NULL)
-        return;
-    char matter[160], name[ROW_NAME_BYTES], legacy[ROW_NAME_BYTES];
-    snprintf(matter, sizeof matter, "has more in %.60s than this version of the application takes",
-             narrow->name);
-    row_name(table->schema, stored, name);
-    row_text(table->schema, stored, matter, legacy);
-    int field_bytes =
-        (int)strcspn(narrow->name, "#"); /* a hidden field's name ends with "#number" */
-    module_stop_reason(REASON_VALUE_TOO_WIDE, legacy, "%.*s|%s",
-                       field_bytes < 100 ? field_bytes : 100, narrow->name, name);
-}
-
-__attribute__((noinline)) static bool get_any(const struct row_table *table, const void *key,
-                                              void *ret_row) {
-    uint64_t copy[KEY_WORDS], row[ROW_WORDS], place;
-    stored_key(table, key, copy);
-    bool there = runtime_generations_look(&table->rows, copy,
-                                          table->to_code == NULL ? ret_row : row, &place);
-    module_see(table, place, NULL, NULL);
-    if (table->to_code != NULL)
-        module_give_row(table, row, ret_row);
-    return there;
-}
-
-/* Of a table whose key is one number, and whose rows lie as the code has them. */
-static inline __attribute__((always_inline)) bool get_by_number(const struct row_table *table,
-                                                                const void *key, uint32_t key_bytes,
-                                                                uint8_t *ret_row) {
-    const struct table *rows = table->rows.list[0].rows;
-    uint64_t number = 0;
-    memcpy(&number, key, key_bytes);
-    uint64_t place = runtime_table_find(rows, &number);
-    memcpy(ret_row, &number, key_bytes);
-    if (place == 0) {
-        memset(ret_row + key_bytes, 0, rows->value_bytes);
-        return false;
-    }
-    struct_copy(ret_row + key_bytes, runtime_state_at(rows->state, place), rows->value_bytes);
-    module_see(table, place, NULL, NULL);
-    return true;
-}
-
-uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
-    const struct row_table *t = module_table(table);
-    bool as_they_lie = t->to_code == NULL && t->to_rows == NULL && t->rows.count <= 1;
-    if (as_they_lie && t->schema->word_key)
-        return get_by_number(t, key, sizeof(uint64_t), ret_row);
-    if (as_they_lie && t->schema->half_key)
-        return get_by_number(t, key, sizeof(uint32_t), ret_row);
-    return get_any(t, key, ret_row);
-}
-
-uint64_t mrn_row_count(uint32_t table) {
-    return runtime_generations_count(&module_table(table)->rows);
-}
-
-/* One higher with each row that is stored, in all tables of the application. */
-static inline uint64_t next_change(void) {
-    static const uint64_t KEY;
-    struct module_call *call = current;
-    struct table *changes = call->application->changes;
-    if (call->changes != changes) {
-        uint64_t place = runtime_segments_at(&changes->entries, 0) + changes->value_at;
-        if (__builtin_expect(runtime_table_count(changes) == 0, 0))
-            place = runtime_table_insert(changes, &KEY);
-        if (place == 0)
-            module_stop_full();
-        call->changes = changes;
-        call->change_place = place;
-    }
-    uint64_t *last = runtime_state_write(changes->state, call->change_place, sizeof *last);
-    return ++*last;
-}
-
-/* ---- indexes ---- */
-
-static void check_memory(void) {
-    if (module_rows()->state->failed) /* the node ends: others had the memory */
-        module_stop(MRN_CODE_INTERNAL, "no memory");
-}
-
-static void check_unique(const struct row_table *table, uint32_t place, const void *row) {
-    const struct schema_index *index = &table->schema->indexes[place];
-    struct btree *btree = &module_rows()->btrees[table->first_index + place];
-    uint64_t key[BTREE_KEY_WORDS_MAX];
-    schema_index_key(index, row, index->named_count, 0, key);
-    const uint64_t *found = runtime_btree_above(btree, key, true);
-    if (found == NULL || !schema_index_same(found, key, index->named_bytes))
-        return;
-    uint64_t other[ROW_WORDS] = {0};
-    char name[160], matter[320];
-    schema_index_row(index, found, other);
-    schema_key_text(table->schema, other, name, sizeof name);
-    snprintf(matter, sizeof matter, "has the same values as %s, and %s is unique", name,
-             index->name);
-    stop_row(MRN_CODE_ALREADY_EXISTS, table->schema, row, matter);
-}
-
-/* Of a row as it lies, as the next version will have it. */
-static void change_staged_row(const struct row_table *table, const void *row, bool in) {
-    uint64_t converted[ROW_WORDS], key[BTREE_KEY_WORDS_MAX];
-    if (table->to_rows != NULL) {
-        (void)schema_convert(table->to_rows, row, converted); /* which is as wide or wider */
-        row = converted;
-    }
-    for (uint32_t i = 0; i < table->schema->index_count; i++) {
-        const struct schema_index *index = &table->schema->indexes[i];
-        if (module_rows()->btrees[table->first_index + i].key_words == 0)
-            continue; /* there is one like it */
-        schema_index_key(index, row, index->part_count, 0, key);
-        runtime_index_change(module_rows(), table->first_index + i, key, in);
-        check_memory();
-    }
-}
-
-/* From one row to another; NULL: there is none. */
-static void change_indexes(const struct row_table *table, const void *before, const void *after) {
-    struct rows *rows = module_rows();
-    for (uint32_t i = 0; i < table->schema->index_count; i++) {
-        const struct schema_index *index = &table->schema->indexes[i];
-        uint64_t old[BTREE_KEY_WORDS_MAX], fresh[BTREE_KEY_WORDS_MAX];
-        if (before != NULL && after != NULL &&
-            schema_index_stays(table->schema, index, before, after))
-            continue;
-        if (before != NULL)
-            schema_index_key(index, before, index->part_count, 0, old);
-        if (after != NULL)
-            schema_index_key(index, after, index->part_count, 0, fresh);
-        if (before != NULL && after != NULL &&
-            schema_index_same(old, fresh, index->words * (uint32_t)sizeof old[0]))
-            continue;
-        if (before != NULL)
-            runtime_index_change(rows, table->first_index + i, old, false);
-        if (after != NULL && index->unique)
-            check_unique(table, i, after);
-        if (after != NULL)
-            runtime_index_change(rows, table->first_index + i, fresh, true);
-        check_memory();
-    }
-    if (table->staged != NULL && before != NULL)
-        change_staged_row(table->staged, before, false);
-    if (table->staged != NULL && after != NULL)
-        change_staged_row(table->staged, after, true);
-}
-
-/* ---- writing ---- */
-
-uint64_t module_change_of(const struct schema_table *table, const void *row) {
-    uint64_t change;
-    memcpy(&change, (const uint8_t *)row + table->message->change_offset, sizeof change);
-    return change;
-}
-
-/* Calls wait for rows to change: mostly there are none. */
-static inline void wake(const struct row_table *table, const void *row) {
-    const struct table *watches = module_rows()->watches;
-    if (watches != NULL && runtime_table_count(watches) > 0)
-        tasks_wake(current->runtime, table, row);
-}
-
-/* Somebody who executes epochs again looks on. */
-static inline void tell_row(const struct row_table *table, const void *row, bool deleted) {
-    const struct runtime *runtime = current->runtime;
-    if (runtime->row_written != NULL)
-        runtime->row_written(
-            runtime->row_written_user,
-            &(struct runtime_row){current->application->schema, table->code, row, deleted});
-}
-
-void runtime_on_row(struct runtime *runtime, runtime_row_callback callback, void *user) {
-    runtime->row_written = callback;
-    runtime->row_written_user = user;
-}
-
-static uint64_t *change_of(const struct schema_table *table, void *row) {
-    return (uint64_t *)(void *)((uint8_t *)row + table->message->change_offset);
-}
-
-/* Code's row: the fields, and zeros elsewhere. */
-static void copy_row(const struct row_table *table, const void *row, uint64_t *ret_row) {
-    const struct schema_field *wrong = schema_copy(table->code->message, ret_row, row);
-    if (wrong == NULL)
-        return;
-    char text[SCHEMA_ERROR_BYTES];
-    snprintf(text, sizeof text, "%s.%s is longer than the schema allows, or no UTF-8",
-             table->code->message->name, wrong->name);
-    module_stop(MRN_CODE_INTERNAL, text);
-}
-
-/* Of a row that is written. */
-struct written {
-    uint64_t before[ROW_WORDS], row[ROW_WORDS]; /* as they lie */
-    uint64_t place;                             /* from runtime_generations_look */
-};
-
-/* Code's row as it is to lie, and the one that lies there; false: there is none. What this version
- * of the code does not know stays as it is. */
-static bool take_row(const struct row_table *table, const void *from, struct written *ret) {
-    uint64_t fresh[ROW_WORDS], key[KEY_WORDS];
-    if (table->to_rows == NULL) {
-        copy_row(table, from, ret->row);
-        return look(table, ret->row, ret->before, &ret->place);
-    }
-    copy_row(table, from, fresh);
-    stored_key(table, fresh, key);
-    bool there = runtime_generations_look(&table->rows, key, ret->before, &ret->place);
-    memcpy(ret->row, ret->before, table->schema->message->bytes);
-    (void)schema_convert_over(table->to_rows, fresh, ret->row); /* which is as wide or wider */
-    return there;
-}
-
-_Noreturn static void stop_full(const struct row_table *table, const void *row, bool is_new) {
-    char name[ROW_NAME_BYTES], legacy[ROW_NAME_BYTES];
-    uint32_t max_rows = table->rows.list[0].rows->entries_max;
-    current->runtime->full_count++;
-    row_name(table->schema, row, name);
-    row_text(table->schema, row, "has no room: the table is full", legacy);
-    if (is_new && runtime_generations_count(&table->rows) >= max_rows)
-        module_stop_reason(REASON_TABLE_FULL, legacy, "%u|%s", max_rows, name);
-    module_stop_reason(REASON_ROW_STATE_FULL, legacy, "%" PRIu64 "|%s",
-                       current->runtime->rules.state_bytes, name);
-}
-
-/* Stores the row, which gets a change number of its own. */
-static void write_row(const struct row_table *table, struct written *w, bool there, void *ret_row) {
-    const struct table *rows = table->rows.list[0].rows;
-    if (w->place == 0)
-        w->place = there && runtime_has(current->runtime, FEATURE_FULL_STATE_RECOVERY)
-                       ? runtime_generations_move_row(&table->rows, w->row)
-                       : runtime_generations_add_row(&table->rows, w->row);
-    if (w->place == 0)
-        stop_full(table, w->row, !there);
-    uint64_t change = next_change();
-    *change_of(table->schema, w->row) = change;
-    memcpy(runtime_state_write(rows->state, w->place, rows->value_bytes),
-           (const uint8_t *)w->row + table->schema->key_bytes, rows->value_bytes);
-    change_indexes(table, there ? w->before : NULL, w->row);
-    memcpy((uint8_t *)ret_row + table->code->message->change_offset, &change, sizeof change);
-    wake(table, w->row);
-}
-
-/* Whether the row, which has been read, keeps its places in all indexes. */
-static inline bool indexes_stay(const struct schema_table *table, const void *value,
-                                const void *row) {
-    const void *before =
-        (const uint8_t *)value - table->key_bytes; /* where fields of the key are not read */
-    for (uint32_t i = 0; i < table->index_count; i++)
-        if (!table->indexes[i].lasting &&
-            !schema_index_stays(table, &table->indexes[i], before, row))
-            return false;
-    return true;
-}
-
-/* The short way for a row that this call has read. False: it is another, or was changed, or moves in an
- * index; nothing was done. `simple`: what the schema says. */
-static inline __attribute__((always_inline)) bool save_seen(const struct row_table *table,
-                                                            void *row, bool simple) {
-    const struct schema_table *schema = table->schema;
-    const struct table *rows = table->rows.list[0].rows;
-    const uint32_t key_bytes = simple ? (uint32_t)sizeof(uint64_t) : schema->key_bytes;
-    uint64_t copy[ROW_WORDS];
-    uint8_t *clean = row;
-    if (table->to_rows != NULL || table->staged != NULL)
-        return false;
-    uint64_t place = seen_at(rows, row, key_bytes);
-    if (place == 0)
-        return false;
-    if (!simple && !schema->exact_value) { /* its key is as it is stored */
-        clean = (uint8_t *)copy;
-        if (schema_copy(schema->message, copy, row) != NULL)
-            return false;
-    }
-    uint8_t *value = clean + key_bytes;
-    uint32_t change_at = rows->value_bytes - (uint32_t)sizeof(uint64_t); /* the last field */
-    const uint8_t *stored = runtime_state_at(rows->state, place);
-    if (memcmp(stored + change_at, value + change_at, sizeof(uint64_t)) != 0 ||
-        (!simple && !indexes_stay(schema, stored, clean)))
-        return false;
-    uint64_t change = next_change();
-    memcpy(value + change_at, &change, sizeof change);
-    if (!simple)
-        memcpy((uint8_t *)row + key_bytes + change_at, &change, sizeof change);
-    struct_copy(runtime_state_write(rows->state, place, rows->value_bytes), value,
-                rows->value_bytes);
-    wake(table, clean);
-    return true;
-}
-
-__attribute__((noinline)) static void save_any(const struct row_table *t, void *row) {
-    struct written w;
-    bool there = take_row(t, row, &w);
-    uint64_t seen = *change_of(t->schema, w.row), now = *change_of(t->schema, w.before);
-    if (seen != now)
-        stop_row(MRN_CODE_ABORTED, t->schema, w.row,
-                 !there      ? "was deleted after it was read, and is saved"
-                 : seen == 0 ? "exists, and is saved without being read"
-                             : "was changed after it was read, and is saved");
-    write_row(t, &w, there, row);
-}
-
-__attribute__((noinline)) static void insert_any(const struct row_table *t, void *row) {
-    struct written w;
-    if (take_row(t, row, &w))
-        stop_row(MRN_CODE_ALREADY_EXISTS, t->schema, w.row, "exists already");
-    write_row(t, &w, false, row);
-}
-
-/* Whether rows lie as the code has them, and nowhere else. */
-static inline bool is_plain(const struct row_table *table) {
-    return table->to_rows == NULL && table->staged == NULL && table->rows.count == 1;
-}
-
-/* The short way for them. When there is such a row it ends the call with `code`. To know that there is no such row takes two accesses
- * to memory that was not read for long; meanwhile it is found where its keys go. */
-static void insert_plain(const struct row_table *table, void *row, enum mrn_code code,
-                         const char *matter) {
-    const struct schema_table *schema = table->schema;
-    struct table *rows = table->rows.list[0].rows;
-    struct btree *btrees = &module_rows()->btrees[table->first_index];
-    struct table_finding finding;
-    uint64_t copy[ROW_WORDS], keys[SCHEMA_INDEXES_MAX][BTREE_KEY_WORDS_MAX];
-    copy_row(table, row, copy);
-    runtime_table_find_bucket(rows, copy, &finding);
-    for (uint32_t i = 0; i < schema->index_count; i++)
-        schema_index_key(&schema->indexes[i], copy, schema->indexes[i].part_count, 0, keys[i]);
-    runtime_table_find_first(rows, &finding);
-    for (uint32_t i = 0; i < schema->index_count; i++)
-        runtime_btree_seek(&btrees[i], keys[i]);
-    if (runtime_table_find_hashed(rows, copy, finding.hash) != 0)
-        stop_row(code, schema, copy, matter);
-    uint64_t place = runtime_table_add_hashed(rows, copy, finding.hash);
-    if (place == 0)
-        stop_full(table, copy, true);
-    uint64_t change = next_change();
-    *change_of(schema, copy) = change;
-    struct_copy(runtime_state_write(rows->state, place, rows->value_bytes),
-                (const uint8_t *)copy + schema->key_bytes, rows->value_bytes);
-    for (uint32_t i = 0; i < schema->index_count; i++) {
-        if (schema->indexes[i].unique)
-            check_unique(table, i, copy);
-        runtime_index_change(module_rows(), table->first_index + i, keys[i], true);
-        check_memory();
-    }
-    memcpy((uint8_t *)row + schema->message->change_offset, &change, sizeof change);
-    wake(table, copy);
-}
-
-__attribute__((noinline)) static void save_other(const struct row_table *table, void *row) {
-    if (save_seen(table, row, false))
-        return;
-    if (is_plain(table) && module_change_of(table->code, row) == 0)
-        insert_plain(table, row, MRN_CODE_ABORTED, "exists, and is saved without being read");
-    else
-        save_any(table, row);
-}
-
-void mrn_row_save(uint32_t table, void *row) {
-    const struct row_table *t = module_table(table);
-    may_write();
-    if (!t->schema->simple || !save_seen(t, row, true))
-        save_other(t, row);
-    tell_row(t, row, false);
-}
-
-void mrn_row_insert(uint32_t table, void *row) {
-    const struct row_table *t = module_table(table);
-    may_write();
-    if (is_plain(t))
-        insert_plain(t, row, MRN_CODE_ALREADY_EXISTS, "exists already");
-    else
-        insert_any(t, row);
-    tell_row(t, row, false);
-}
-
-/* The short way for a row that was read by the only index of its table. False: it was not; nothing was done. */
-static bool delete_seen(const struct row_table *table, const void *key) {
-    struct table *rows = table->rows.list[0].rows;
-    const struct btree *btree = &module_rows()->btrees[table->first_index];
-    uint64_t index_key[BTREE_KEY_WORDS_MAX];
-    if (!is_plain(table) || table->schema->index_count != 1)
-        return false;
-    const struct module_seen *seen = seen_row(rows, key, table->schema->key_bytes);
-    if (seen == NULL || seen->key == NULL || seen->changes != btree->changes)
-        return false;
-    struct_copy(index_key, seen->key,
-                btree->key_words * sizeof index_key[0]); /* others come there */
-    int erased = runtime_table_erase(rows, key);
-    assert(erased == 1);
-    (void)erased;
-    runtime_index_change(module_rows(), table->first_index, index_key, false);
-    check_memory();
-    wake(table, key);
-    return true;
-}
-
-uint32_t mrn_row_delete(uint32_t table, const void *key) {
-    const struct row_table *t = module_table(table);
-    uint64_t copy[KEY_WORDS], before[ROW_WORDS], place;
-    may_write();
-    stored_key(t, key, copy);
-    if (delete_seen(t, copy)) {
-        tell_row(t, key, true);
-        return 1;
-    }
-    if (!look(t, copy, before, &place))
-        return 0;
-    int erased = runtime_generations_erase(&t->rows, copy);
-    assert(erased == 1);
-    (void)erased;
-    change_indexes(t, before, NULL);
-    wake(t, before);
-    tell_row(t, key, true);
-    return 1;
+    if (length_bytes > room_bytes)
+        length_bytes = room_bytes;
+    memcpy(ret_text, text, length_bytes);
+    return length_bytes;
 }

@@ -4,6 +4,7 @@
 #define MAROON_RUNTIME_MODULE_H
 
 #include "runtime/internal.h"
+#include "schema/spans.h"
 
 /* Where a row lay when the call read it: mostly it is written next. */
 struct module_seen {
@@ -59,6 +60,34 @@ uint64_t module_change_of(const struct schema_table *table, const void *row);
 /* A message as protobuf's bytes, in the memory of the call. */
 const uint8_t *module_encode(const struct schema_message *type, const void *from,
                              uint32_t *ret_length_bytes);
+
+/* ---- spans.c ---- */
+
+/* The memory of the method under way. Its functions charge fuel, and may end the call. */
+const struct schema_memory *module_memory(void);
+
+/* Memory that the method cannot reach, and that lasts until it is released or the transaction ends. It
+ * is not zeroed. Ends the call if there is no more. */
+void *module_scratch(uint64_t length_bytes);
+static inline uint64_t module_scratch_mark(void) {
+    return module_current->context->scratch_used_bytes;
+}
+/* Frees all that was allocated since the mark. */
+static inline void module_scratch_release(uint64_t mark) {
+    module_current->context->scratch_used_bytes = mark;
+}
+/* For spans that only the runtime reads. */
+extern const struct schema_memory module_scratch_memory;
+
+/* As module_encode, for a message whose spans lie in `memory`. The result is in scratch memory, and
+ * takes at most SCHEMA_VALUE_MAX_BYTES. */
+const uint8_t *module_encode_spans(const struct schema_message *type, const void *from,
+                                   const struct schema_memory *memory, uint32_t *ret_length_bytes);
+/* Decodes any message for the method under way. The struct need not be zeroed. */
+bool module_decode(const struct schema_message *type, const uint8_t *bytes, uint32_t length_bytes,
+                   void *ret_struct, char ret_error[SCHEMA_ERROR_BYTES]);
+
+/* ---- failures ---- */
 
 /* Ends the call: nothing of it stays. */
 _Noreturn void module_stop(enum mrn_code code, const char *message);

@@ -24,7 +24,8 @@ void runtime_rows_bind_schema(struct row_application *application) {
                                                     .resume = schema->resume,
                                                     .spent = schema->spent,
                                                     .trap_location = schema->trap_location,
-                                                    .alloc = schema->alloc};
+                                                    .alloc = schema->alloc,
+                                                    .span_calls = schema->span_calls};
     application->instance = schema->machine;
 }
 

@@ -270,9 +270,13 @@ static bool fit(const struct schema_method *method, struct answer *answer,
     if (response == NULL)
         module_stop_memory();
     memset(response, 0, method->response->bytes);
-    if (!schema_decode(method->response, answer->bytes, answer->length_bytes, response, ret_error))
+    if (!schema_decode_spans(method->response, answer->bytes, answer->length_bytes, response,
+                             &module_scratch_memory, ret_error))
         return false;
-    answer->bytes = module_encode(method->response, response, &answer->length_bytes);
+    answer->bytes = method->response->spans
+                        ? module_encode_spans(method->response, response, &module_scratch_memory,
+                                              &answer->length_bytes)
+                        : module_encode(method->response, response, &answer->length_bytes);
     return true;
 }
 

@@ -179,7 +179,7 @@ uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
     memset(ret_response, 0, response->bytes);
     if (ask.code != MRN_CODE_OK)
         return mrn_fail(context, (enum mrn_code)ask.code, (const char *)bytes);
-    if (!schema_decode(response, bytes, ask.answer_bytes, ret_response, error))
+    if (!module_decode(response, bytes, ask.answer_bytes, ret_response, error))
         module_stop(MRN_CODE_INTERNAL, error); /* validated when it arrived */
     return MRN_CODE_OK;
 }

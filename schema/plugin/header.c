@@ -38,6 +38,9 @@ static const char *type_of(struct plugin_text *text, const struct schema_field *
     case SCHEMA_UINT64: return "uint64_t";
     case SCHEMA_TEXT: return "char";
     case SCHEMA_BYTES: return "uint8_t";
+    case SCHEMA_FLOAT: return "float";
+    case SCHEMA_DOUBLE: return "double";
+    case SCHEMA_SPAN: return "struct mrn_span";
     case SCHEMA_ENUM:
     case SCHEMA_MESSAGE: break;
     }

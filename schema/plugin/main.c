@@ -2,11 +2,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "schema/check.h"
+#include "schema/build.h"
 #include "schema/plugin/plugin.h"
 
 #define READ_BYTES 65536
 #define SMALL_SCHEMA_MAX_BYTES 131072 /* WASM_SCHEMA_MAX_BYTES */
+#define ABI_OPTION 50702              /* (maroon.abi) */
 #define OPTIONAL_FIELDS 1             /* FEATURE_PROTO3_OPTIONAL */
 
 static uint8_t *read_all(size_t *ret_bytes) {
@@ -31,7 +32,7 @@ static bool is_ours(const char *file) {
 }
 
 /* The files as a descriptor set, without comments and source locations. The caller frees it. */
-static uint8_t *pack_set(const struct plugin_report *report, size_t *ret_bytes) {
+static uint8_t *pack_set(const struct plugin_report *report, uint32_t abi, size_t *ret_bytes) {
     Schema__FileSet set = SCHEMA__FILE_SET__INIT;
     set.file = report->files;
     set.n_file = report->file_count;
@@ -41,58 +42,78 @@ static uint8_t *pack_set(const struct plugin_report *report, size_t *ret_bytes) 
         set.file[i]->source_code_info = NULL;
     }
     *ret_bytes = schema__file_set__get_packed_size(&set);
-    uint8_t *bytes = plugin_must(malloc(*ret_bytes + 1));
+    uint8_t *bytes = plugin_must(malloc(*ret_bytes + sizeof SCHEMA_ABI_2_MARK));
     schema__file_set__pack(&set, bytes);
+    memcpy(bytes + *ret_bytes, SCHEMA_ABI_2_MARK, sizeof SCHEMA_ABI_2_MARK);
+    *ret_bytes += abi == 2 ? SCHEMA_ABI_2_MARK_BYTES : 0;
     for (size_t i = 0; i < set.n_file; i++)
         set.file[i]->source_code_info = comments[i];
     free(comments);
     return bytes;
 }
 
-/* ---- the two files ---- */
+/* ---- languages ---- */
 
-struct answer {
-    Schema__PluginAnswer message;
-    Schema__PluginFile files[2], *file_pointers[2];
-    char names[2][PLUGIN_NAME_BYTES];
+static const struct language {
+    const char *parameter; /* --maroon_opt= */
+    bool has_abi_1;
+    void (*write)(struct plugin_output *output);
+} LANGUAGES[] = {
+    {"lang=c", true, plugin_write_c},
 };
 
-static void add_file(struct answer *answer, const char *base, const char *ending, char *content) {
-    size_t i = answer->message.n_file++;
-    snprintf(answer->names[i], sizeof answer->names[i], "%.480s%s", base, ending);
-    schema__plugin_file__init(&answer->files[i]);
-    answer->files[i].name = answer->names[i];
-    answer->files[i].content = content;
-    answer->file_pointers[i] = &answer->files[i];
-    answer->message.file = answer->file_pointers;
+static const struct language *find_language(const char *parameter) {
+    if (parameter == NULL || strncmp(parameter, "lang=", 5) != 0)
+        return &LANGUAGES[0];
+    for (size_t i = 0; i < sizeof LANGUAGES / sizeof LANGUAGES[0]; i++)
+        if (strcmp(parameter, LANGUAGES[i].parameter) == 0)
+            return &LANGUAGES[i];
+    return NULL;
 }
 
-/* Also checks every name that it writes. */
-static void write_files(struct answer *answer, struct plugin_report *report,
-                        const struct schema *schema, const uint8_t *set, size_t set_bytes) {
-    char base[PLUGIN_NAME_BYTES], *header = NULL, *source = NULL;
-    size_t header_bytes, source_bytes;
-    snprintf(base, sizeof base, "%s", schema->file);
-    char *slash = strrchr(base, '/'), *last = slash != NULL ? slash + 1 : base;
-    char *extension = strrchr(last, '.');
-    if (extension != NULL)
-        *extension = '\0';
-    if (strpbrk(last, "\"\n") != NULL || strstr(base, "*/") != NULL)
-        plugin_diagnose(report, PLUGIN_ERROR, "",
-                        "C code cannot refer to a file whose path contains a double quote, a "
-                        "newline or `*/`; rename the file");
-    struct plugin_text text = {.schema = schema,
-                               .out = plugin_must(open_memstream(&header, &header_bytes)),
-                               .functions = {.scope = PLUGIN_SCOPE_FILE, .report = report},
-                               .report = report};
-    plugin_header(&text, last);
-    (void)plugin_must(fclose(text.out) == 0 ? header : NULL);
-    text.out = plugin_must(open_memstream(&source, &source_bytes));
-    plugin_main_source(&text, last, set, set_bytes);
-    (void)plugin_must(fclose(text.out) == 0 ? source : NULL);
-    plugin_names_end(&text.functions);
-    add_file(answer, base, ".h", header);
-    add_file(answer, base, "_main.c", source);
+void plugin_add_file(struct plugin_output *output, const char *name, char *content) {
+    Schema__PluginAnswer *answer = output->answer;
+    Schema__PluginFile *file = plugin_must(malloc(sizeof *file));
+    schema__plugin_file__init(file);
+    file->name = plugin_must(strdup(name));
+    file->content = content;
+    answer->file = plugin_must(realloc(answer->file, (answer->n_file + 1) * sizeof(void *)));
+    answer->file[answer->n_file++] = file;
+}
+
+static void remove_files(Schema__PluginAnswer *answer) {
+    for (size_t i = 0; i < answer->n_file; i++) {
+        free(answer->file[i]->name);
+        free(answer->file[i]->content);
+        free(answer->file[i]);
+    }
+    free(answer->file);
+    answer->file = NULL;
+    answer->n_file = 0;
+}
+
+/* ---- the schema ---- */
+
+/* C stays on ABI 1 for as long as it can, so that it deploys to clusters below level 8. */
+static uint32_t choose_abi(struct plugin_report *report, const struct language *language) {
+    const Schema__File *file = report->files[report->file_count - 1];
+    const ProtobufCMessageUnknownField *option =
+        build_option(file->options, ABI_OPTION, PROTOBUF_C_WIRE_TYPE_VARINT);
+    uint32_t declared = option != NULL ? option->data[0] : 0;
+    if (declared > 2)
+        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
+    if (!language->has_abi_1 || declared >= 2)
+        return 2;
+    if (declared == 1)
+        return 1;
+    struct schema_error error;
+    size_t set_bytes;
+    uint8_t *set = pack_set(report, 1, &set_bytes);
+    struct schema *schema = schema_open(set, set_bytes, &error);
+    uint32_t abi = schema != NULL ? 1 : 2;
+    schema_close(schema);
+    free(set);
+    return abi;
 }
 
 /* Returns the schema as nodes will see it; after errors, as much of it as there is, or NULL. */
@@ -109,21 +130,27 @@ static struct schema *open_schema(struct plugin_report *report, const uint8_t *s
     return schema;
 }
 
-static void generate(struct answer *answer, const Schema__PluginRequest *request) {
+static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *request) {
     struct plugin_report report = {
         .files = plugin_must(calloc(request->n_proto_file + 1, sizeof(void *)))};
     for (size_t i = 0; i < request->n_proto_file; i++)
         if (!is_ours(request->proto_file[i]->name))
             report.files[report.file_count++] = request->proto_file[i];
     if (request->n_file_to_generate != 1 || report.file_count == 0) {
-        answer->message.error = plugin_must(
+        answer->error = plugin_must(
             strdup("an application is one .proto file, with those that it imports: name one"));
+        free(report.files);
+        return;
+    }
+    const struct language *language = find_language(request->parameter);
+    if (language == NULL) {
+        answer->error = plugin_must(strdup("unknown language: use lang=c, lang=rust or lang=ts"));
         free(report.files);
         return;
     }
     plugin_translate_schedules(&report, report.files[report.file_count - 1]);
     size_t set_bytes;
-    uint8_t *set = pack_set(&report, &set_bytes);
+    uint8_t *set = pack_set(&report, choose_abi(&report, language), &set_bytes);
     if (set_bytes > SMALL_SCHEMA_MAX_BYTES)
         plugin_diagnose(&report, PLUGIN_WARNING, "",
                         "the schema takes %zu bytes with its imports; a cluster below level 8 "
@@ -132,13 +159,13 @@ static void generate(struct answer *answer, const Schema__PluginRequest *request
     struct schema *schema = open_schema(&report, set, set_bytes);
     if (schema != NULL) {
         plugin_check_proto2(&report, schema);
-        write_files(answer, &report, schema, set, set_bytes);
+        language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
     }
     /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */
     char *diagnostics = plugin_report_finish(&report);
     if (report.failed) {
-        answer->message.error = diagnostics;
-        answer->message.n_file = 0;
+        answer->error = diagnostics;
+        remove_files(answer);
     } else {
         if (*diagnostics != '\0')
             fprintf(stderr, "%s\n", diagnostics + 1);
@@ -170,20 +197,19 @@ int main(int argument_count, char **arguments) {
         fputs(HELP, stderr);
         return 1;
     }
-    struct answer answer = {.message = SCHEMA__PLUGIN_ANSWER__INIT};
+    Schema__PluginAnswer answer = SCHEMA__PLUGIN_ANSWER__INIT;
     generate(&answer, request);
     schema__plugin_request__free_unpacked(request, NULL);
-    answer.message.has_supported_features = true;
-    answer.message.supported_features = OPTIONAL_FIELDS;
-    size_t answer_bytes = schema__plugin_answer__get_packed_size(&answer.message);
+    answer.has_supported_features = true;
+    answer.supported_features = OPTIONAL_FIELDS;
+    size_t answer_bytes = schema__plugin_answer__get_packed_size(&answer);
     uint8_t *packed = malloc(answer_bytes + 1);
     if (packed == NULL)
         abort();
-    schema__plugin_answer__pack(&answer.message, packed);
+    schema__plugin_answer__pack(&answer, packed);
     bool written = fwrite(packed, 1, answer_bytes, stdout) == answer_bytes && fflush(stdout) == 0;
     free(packed);
-    free(answer.message.error);
-    free(answer.files[0].content);
-    free(answer.files[1].content);
+    free(answer.error);
+    remove_files(&answer);
     return written ? 0 : 1;
 }

@@ -31,9 +31,9 @@ static void write_switch(struct plugin_text *text, uint32_t group) {
     uint32_t end = (group + 1) * CASES_MAX;
     if (group == 0)
         fprintf(out,
-                "__attribute__((export_name(\"call\"))) uint32_t mrn_call_method%s;\n"
+                "__attribute__((export_name(\"%s\"))) uint32_t mrn_call_method%s;\n"
                 "uint32_t mrn_call_method%s {\n",
-                PARAMETERS, PARAMETERS);
+                schema->abi == 2 ? "call_v2" : "call", PARAMETERS, PARAMETERS);
     else
         fprintf(out, "__attribute__((noinline)) static uint32_t mrn_call_group_%u%s {\n", group,
                 PARAMETERS);

@@ -41,6 +41,23 @@ const Schema__File *plugin_file_of(const struct plugin_report *report, const cha
 /* Returns `memory`; exits if it is NULL. */
 void *plugin_must(void *memory) __attribute__((returns_nonnull));
 
+/* ---- main.c: what the writer of a language gets ---- */
+
+struct plugin_output {
+    /* If report->failed, its layout means nothing and the files are dropped. The writer still runs, so
+     * that it can report its own errors. */
+    const struct schema *schema;
+    const uint8_t *set; /* the content of the module's section "maroon.schema" */
+    size_t set_bytes;
+    struct plugin_report *report;
+    Schema__PluginAnswer *answer;
+};
+/* `name` is relative to the output directory. Takes `content`, which is from malloc. */
+void plugin_add_file(struct plugin_output *output, const char *name, char *content);
+
+/* Each writer also checks every name that it writes. */
+void plugin_write_c(struct plugin_output *output);
+
 /* ---- cron.c, proto2.c: checks ---- */
 
 /* Checks each (maroon.every) in the file, and replaces it if nodes need another spelling. */
