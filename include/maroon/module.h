@@ -87,6 +87,11 @@ uint32_t MRN_NODE(mrn_task_watch)(uint32_t table, const void *row);
  * answer. Returns its place, as mrn_task_watch. */
 uint32_t MRN_NODE(mrn_task_ask)(uint32_t method, const void *request);
 
+/* Starts a child call of a method of this application when the step commits; `method`: its position in the
+ * schema. Returns a place, which works like that of mrn_task_ask. A module that imports this needs cluster
+ * level 8. */
+uint32_t MRN_NODE(mrn_task_call)(uint32_t method, const void *request);
+
 /* What the method wrote until here stays. Returns the place of what ended the wait. With a limit of 0 it
  * only says what is over already, and the step goes on; a sleep of 0 ends the step, and the next one begins. */
 #define MRN_WAIT_OVER UINT32_MAX /* the time is over */
