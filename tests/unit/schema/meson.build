@@ -20,3 +20,11 @@ test('schema_plan', executable('test_plan', 'test_plan.c', dependencies: [schema
 test('schema_plan_rules', find_program('python3'), args: [files('test_plan_rules.py'),
   executable('print_plan', 'print_plan.c', dependencies: schema_dep), meson.project_source_root() / 'include'], suite: 'unit', timeout: 300)
 test('schema_stored', executable('test_stored', 'test_stored.c', dependencies: [schema_dep, cmocka_dep]), suite: 'unit')
+
+spans_protoc = [protoc, '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@CURRENT_SOURCE_DIR@/spans.proto']
+spans_depends = files('spans.proto', '../../../include/maroon/options.proto')
+test('schema_spans', executable('test_spans', 'test_spans.c', dependencies: [schema_dep, cmocka_dep]), suite: 'unit', args: [
+  custom_target('spans_set', output: 'spans.set', depend_files: spans_depends,
+    command: spans_protoc + ['--include_imports', '--descriptor_set_out=@OUTPUT@']),
+  custom_target('spans_sample', input: 'spans.txtpb', output: 'spans.bin', feed: true, capture: true, depend_files: spans_depends,
+    command: spans_protoc + ['--encode=test.spans.v1.All', '--deterministic_output'])])
