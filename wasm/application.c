@@ -54,6 +54,9 @@ static bool find_schema(struct application *application, const void *file, size_
         const struct schema_method *method = &application->schema->methods[i];
         uint64_t end =
             application->heap_at + method->request->bytes + method->response->bytes + ALIGN_BYTES;
+        if (module->abi == 2) /* ABI 1 adds in 32 bits */
+            end = (uint64_t)application->heap_at + method->request->bytes +
+                  method->response->bytes + ALIGN_BYTES;
         if (end > (uint64_t)module->pages * WASM_PAGE_BYTES)
             return module_fail(module, "its memory has no room for a call of %.200s", method->name);
     }
@@ -72,7 +75,7 @@ bool application_open(struct application *application, const void *file, size_t 
             "#ifndef __TINYC__\n__attribute__((visibility(\"default\")))\n#endif\n"
             "u32 maroon_call(M *m, u32 method, u32 request, u32 response) {\n"
             "return f%u(m, %u, method, request, response);\n}\n",
-            application->call, WASM_CALL_ROOM);
+            application->call, application->module.limits.room);
     return true;
 }
 

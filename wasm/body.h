@@ -12,6 +12,7 @@ struct frame { /* a block, loop, if, or the function */
     bool dead;        /* what comes is never reached, and not written */
     bool dead_around; /* and neither is the block */
     bool gives;       /* behind a jump: all values that are asked for */
+    bool targeted;    /* a reachable branch leads to its label */
     uint32_t height;  /* of the values in work when it began */
     uint32_t label;
     uint32_t cost; /* for whom pays: place in costs */
@@ -23,18 +24,20 @@ struct body {
     FILE *out; /* NULL: it is only checked */
     uint32_t place, opcode;
     const struct module_type *type;
-    uint8_t variables[WASM_VARIABLES_MAX];
     uint32_t variable_count;
-    uint8_t stack[WASM_STACK_MAX];
     uint32_t height, highest[2]; /* of those of 32 and 64 bits: how many variables of C */
     uint32_t most;
-    struct frame frames[WASM_NESTING_MAX];
     uint32_t depth, labels;
     bool waits;     /* the function can be left, and come back into */
     FILE *coming;   /* of such a one: C that leads back behind each call */
     uint32_t calls; /* read until here */
     uint32_t *costs;
     uint32_t cost_count, cost_room;
+    bool in_block; /* ABI 2: the last cost belongs to the current basic block */
+    /* The arrays come last, and are not cleared. */
+    uint8_t variables[WASM_V2_VARIABLES_MAX];
+    uint8_t stack[WASM_STACK_MAX];
+    struct frame frames[WASM_V2_NESTING_MAX];
 };
 
 /* Keeps the first mistake, with the function's name. */
@@ -52,11 +55,16 @@ void body_push(struct body *body, uint8_t type);
 uint8_t body_pop(struct body *body, uint8_t expected);
 
 static inline char body_letter(uint8_t type) {
-    return type == MODULE_I64 ? 'l' : 'i';
+    return module_is_wide(type) ? 'l' : 'i';
 }
 
-/* A new sum for body_frame's instructions. */
-uint32_t body_cost(struct body *body);
+/* Fuel (fuel.c). fuel_count precedes each instruction. fuel_open follows the start of every frame, and
+ * fuel_label every jump and every label that a forward branch leads to. fuel_return precedes the
+ * function's return. */
+void fuel_count(struct body *body);
+void fuel_open(struct body *body);
+void fuel_label(struct body *body);
+void fuel_return(struct body *body);
 
 /* What comes is never reached: after a jump. */
 void body_unreachable(struct body *body);
@@ -74,5 +82,15 @@ void suspend_begin(FILE *out);
 void suspend_end(const struct body *body, uint32_t room, const char *coming, FILE *out);
 /* Everything else. */
 void instruction_write(struct body *body);
+
+/* Writes an instruction with `operands` values of type `from` and a result of type `to`. In `form`, A
+ * and B stand for the operands, W for their width in bits, and U and S for the unsigned and signed
+ * integer types of that width. */
+void instruction_write_number(struct body *body, const char *form, int operands, uint8_t from,
+                              uint8_t to);
+
+/* Constants, arithmetic and conversions of floats (floats.c). False: the opcode is none of these. */
+bool floats_write(struct body *body);
+void floats_write_saturating(struct body *body, uint32_t opcode); /* 0 to 7, after the prefix */
 
 #endif

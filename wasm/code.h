@@ -23,7 +23,8 @@ enum code_stop {
     CODE_STOP_TABLE,
     CODE_STOP_INDEX,
     CODE_STOP_METHOD,
-    CODE_STOP_ALIGNMENT
+    CODE_STOP_ALIGNMENT,
+    CODE_STOP_CONVERSION /* of a float to an integer */
 };
 
 /* A call that waits leaves all its functions, and later comes back into them: suspend.c. */
@@ -44,6 +45,7 @@ struct code_run {
     /* While it comes: so many of them, until the next call. The last one is first. */
     const unsigned long long *(*take)(struct code_run *run, unsigned count);
     unsigned long long globals[64];
+    double (*square_root)(double value); /* tcc cannot emit the processor's instruction */
 };
 
 #define CODE_MARKS_AT 4096

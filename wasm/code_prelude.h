@@ -77,6 +77,7 @@ static COLD void stop_in(M *m, u32 function, u32 why) {
         if (rarely((m->fuel -= (units)) < 0)) \
             stop_fuel(m);                     \
     while (0)
+#define spend(units) m->fuel -= (units)
 #define enter(units)                       \
     do                                     \
         if (rarely((room -= (units)) < 0)) \

@@ -33,12 +33,13 @@ static const char CACHE_FORMAT[] = "maroon machine code 3";
 #define CPU_LIMIT_S 300
 /* A failure that took this fraction of the CPU limit is recorded, so that a restart does not repeat it. */
 #define COSTLY_FRACTION 30
-/* Ordinary modules need less than 1 MiB. Above this, the remaining compilers are tried too. */
-#define FRAMES_PREFERRED_BYTES ((size_t)64 << 20)
+/* Ordinary modules need less than 1 MiB. Above this (64 MiB in ABI 1), the remaining compilers are tried
+ * too. */
+#define FRAMES_PREFERRED_BYTES(module) ((size_t)2048 * (module)->limits.room)
 
 #define SAME                                                                                      \
     "-fwrapv", "-fno-strict-aliasing", "-ffreestanding", "-fno-stack-protector", "-fstack-usage", \
-        "-w", "-fPIC", "-shared", "-nostdlib", "-x", "c"
+        "-ffp-contract=off", "-w", "-fPIC", "-shared", "-nostdlib", "-x", "c"
 static const char *const GCC[] = {"gcc", "-O1", SAME, NULL};
 static const char *const CLANG[] = {"clang", "-O1", SAME, NULL};
 static const char *const TCC[] = {"tcc", "-w", "-shared", "-nostdlib", NULL};
@@ -341,7 +342,8 @@ void *compile(const struct compile_source *source, const struct compiler *compil
         fail(&job, strerror(errno));
         return NULL;
     }
-    for (uint32_t i = 0; compilers[i].name && best.frames_bytes > FRAMES_PREFERRED_BYTES; i++) {
+    for (uint32_t i = 0;
+         compilers[i].name && best.frames_bytes > FRAMES_PREFERRED_BYTES(source->module); i++) {
         choose(&job, &compilers[i]);
         if (access(job.failure, F_OK) == 0)
             postponed |= UINT64_C(1) << i;

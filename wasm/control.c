@@ -22,8 +22,8 @@ enum {
 };
 
 void control_open(struct body *body, uint8_t opcode, uint8_t result) {
-    assert(body->depth <= WASM_NESTING_MAX);
-    if (body->depth == WASM_NESTING_MAX) {
+    assert(body->depth <= body->module->limits.nesting);
+    if (body->depth == body->module->limits.nesting) {
         body_fail(body, "its blocks are nested too deep");
         return;
     }
@@ -35,17 +35,16 @@ void control_open(struct body *body, uint8_t opcode, uint8_t result) {
                             .dead_around = around != NULL && around->dead,
                             .height = body->height,
                             .label = body->labels++};
-    bool pays = around == NULL || opcode == LOOP;
-    frame->cost = pays ? body_cost(body) : around->cost;
     body->depth++;
     if (opcode == LOOP)
-        body_say(body, "L%u: pay(c%u);\n", frame->label, frame->cost);
+        body_say(body, "L%u: ", frame->label);
+    fuel_open(body);
 }
 
 static uint8_t block_type(struct body *body) {
     uint8_t type = reader_byte(&body->reader);
-    if (type != MODULE_NOTHING && type != MODULE_I32 && type != MODULE_I64)
-        body_fail(body, type == 0x7d || type == 0x7c
+    if (type != MODULE_NOTHING && !module_has_type(body->module, type))
+        body_fail(body, module_is_float(type)
                             ? "it uses floating point, which is not the same on all machines"
                             : "a block has parameters or several results");
     return type;
@@ -73,6 +72,7 @@ static void write_else(struct body *body) {
     frame->gives = false;
     frame->opcode = ELSE;
     body_say(body, "E%u:;\n", frame->label);
+    fuel_label(body);
 }
 
 static void write_end(struct body *body) {
@@ -85,6 +85,10 @@ static void write_end(struct body *body) {
         body_say(body, "E%u:;\n", frame.label);
     if (frame.opcode != LOOP)
         body_say(body, "L%u:;\n", frame.label);
+    if (frame.opcode == IF || frame.opcode == ELSE || (frame.opcode != LOOP && frame.targeted))
+        fuel_label(body);
+    if (body->depth == 1)
+        fuel_return(body);
     body->height = frame.height;
     if (frame.result != MODULE_NOTHING)
         body_push(body, frame.result);
@@ -96,19 +100,20 @@ static void write_end(struct body *body) {
 /* ---- jumps ---- */
 
 /* The frame that a jump leads to, and the type of what it takes along. */
-static const struct frame *target(struct body *body, uint32_t depth, uint8_t *ret_type) {
+static struct frame *target(struct body *body, uint32_t depth, uint8_t *ret_type) {
     if (depth >= body->depth) {
         body_fail(body, "a jump leads to no block");
         depth = 0;
     }
-    const struct frame *frame = &body->frames[body->depth - 1 - depth];
+    struct frame *frame = &body->frames[body->depth - 1 - depth];
     *ret_type = frame->opcode == LOOP ? MODULE_NOTHING : frame->result;
     return frame;
 }
 
 /* With the value on top. */
-static void jump(struct body *body, const struct frame *to, uint8_t type) {
+static void jump(struct body *body, struct frame *to, uint8_t type) {
     char letter = body_letter(type);
+    to->targeted = true;
     if (type != MODULE_NOTHING && to->height != body->height - 1)
         body_say(body, "%c%u = %c%u; ", letter, to->height, letter, body->height - 1);
     body_say(body, "goto L%u;\n", to->label);
@@ -117,7 +122,7 @@ static void jump(struct body *body, const struct frame *to, uint8_t type) {
 /* The value that is taken along stays in work. */
 static uint8_t write_branch(struct body *body, uint32_t depth) {
     uint8_t type;
-    const struct frame *to = target(body, depth, &type);
+    struct frame *to = target(body, depth, &type);
     uint32_t height = body->height;
     if (type != MODULE_NOTHING)
         body_pop(body, type);

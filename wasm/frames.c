@@ -13,7 +13,7 @@
 /* Per unit of the callee's room: its arguments, which the caller may push outside of its own frame. */
 #define ARGUMENT_BYTES 16
 /* Holds any single frame of tcc: no instruction takes more than a few slots. */
-#define PROBE_STACK_BYTES ((size_t)128 * WASM_FUNCTION_MAX_BYTES)
+#define PROBE_STACK_BYTES(module) ((size_t)128 * (module)->limits.function_bytes)
 
 /* frame_bytes has an entry for each function, and a last one for all code that belongs to none.
  *
@@ -31,7 +31,7 @@ static size_t bound(const struct module *module, const size_t *frame_bytes) {
         unit_bytes = per_unit_bytes > unit_bytes ? per_unit_bytes : unit_bytes;
         largest_bytes = frame_bytes[i] > largest_bytes ? frame_bytes[i] : largest_bytes;
     }
-    return (unit_bytes + ARGUMENT_BYTES) * WASM_CALL_ROOM + largest_bytes + unpaid_bytes;
+    return (unit_bytes + ARGUMENT_BYTES) * module->limits.room + largest_bytes + unpaid_bytes;
 }
 
 /* ---- gcc and clang ---- */
@@ -129,7 +129,7 @@ size_t frames_by_probing(const struct module *module, void *object) {
     struct probe probe = {.run.stop = probe_stop};
     struct stack stack = {0};
     size_t *frame_bytes = calloc(module->function_count + 1, sizeof *frame_bytes), bytes = 0;
-    if (functions != NULL && frame_bytes != NULL && stack_open(&stack, PROBE_STACK_BYTES)) {
+    if (functions != NULL && frame_bytes != NULL && stack_open(&stack, PROBE_STACK_BYTES(module))) {
         uint8_t *top = stack.top - WASM_PARAMETERS_MAX * ARGUMENT_BYTES; /* of absent arguments */
         for (uint32_t i = module->import_count; i < module->function_count; i++) {
             probe.function = functions[i];

@@ -7,22 +7,26 @@
 
 #include "wasm/body.h"
 
+static const char *c_type(uint8_t type) {
+    return module_is_wide(type) ? "u64" : "u32";
+}
+
 const char *function_result(const struct module_type *type) {
-    return type->result == MODULE_I32 ? "u32" : type->result == MODULE_I64 ? "u64" : "void";
+    return type->result == MODULE_NOTHING ? "void" : c_type(type->result);
 }
 
 void function_head(const struct module *module, uint32_t place, FILE *out) {
     const struct module_type *type = &module->types[module->functions[place].type];
     fprintf(out, "static %s f%u(M *m, s32 room", function_result(type), place);
     for (uint32_t i = 0; i < type->parameter_count; i++)
-        fprintf(out, ", %s v%u", type->parameters[i] == MODULE_I32 ? "u32" : "u64", i);
+        fprintf(out, ", %s v%u", c_type(type->parameters[i]), i);
     fputc(')', out);
 }
 
 void function_pointer(const struct module_type *type, FILE *out) {
     fprintf(out, "%s (*)(M *, s32", function_result(type));
     for (uint32_t i = 0; i < type->parameter_count; i++)
-        fputs(type->parameters[i] == MODULE_I32 ? ", u32" : ", u64", out);
+        fprintf(out, ", %s", c_type(type->parameters[i]));
     fputc(')', out);
 }
 
@@ -51,7 +55,7 @@ void body_push(struct body *body, uint8_t type) {
         body_fail(body, "it has too many values in work");
         return;
     }
-    uint32_t *highest = &body->highest[type == MODULE_I64];
+    uint32_t *highest = &body->highest[module_is_wide(type)];
     body->stack[body->height++] = type;
     if (body->height > *highest)
         *highest = body->height;
@@ -72,26 +76,11 @@ uint8_t body_pop(struct body *body, uint8_t expected) {
     return type == ANY ? expected : type;
 }
 
-uint32_t body_cost(struct body *body) {
-    if (body->cost_count == body->cost_room) {
-        uint32_t room = 2 * body->cost_room + 16;
-        uint32_t *costs = realloc(body->costs, room * sizeof *costs);
-        if (costs == NULL) {
-            module_no_memory(body->module);
-            reader_fail(&body->reader, "no memory");
-            return 0;
-        }
-        body->costs = costs;
-        body->cost_room = room;
-    }
-    body->costs[body->cost_count] = 0;
-    return body->cost_count++;
-}
-
 void body_unreachable(struct body *body) {
     body->height = body_frame(body)->height;
     body_frame(body)->dead = true;
     body_frame(body)->gives = true;
+    fuel_label(body);
 }
 
 /* ---- a function ---- */
@@ -102,11 +91,14 @@ static void read_variables(struct body *body) {
     for (uint32_t groups = reader_u32(&body->reader); groups > 0 && !body->reader.wrong; groups--) {
         uint32_t count = reader_u32(&body->reader);
         uint8_t type = reader_byte(&body->reader);
-        if (type == 0x7d || type == 0x7c)
+        bool known = module_has_type(body->module, type);
+        if (!known && body->module->abi == 2)
+            body_fail(body, MODULE_UNSUPPORTED_TYPE);
+        else if (!known && module_is_float(type))
             body_fail(body, "it uses floating point, which is not the same on all machines");
-        else if (type != MODULE_I32 && type != MODULE_I64)
+        else if (!known)
             body_fail(body, "a variable is no integer");
-        else if (count > WASM_VARIABLES_MAX - body->variable_count)
+        else if (count > body->module->limits.variables - body->variable_count)
             body_fail(body, "it has too many variables");
         else
             memset(body->variables + body->variable_count, type, count);
@@ -125,7 +117,7 @@ static void write_declarations(const struct body *body, FILE *out) {
     for (uint32_t i = 0; i < body->cost_count; i++)
         fprintf(out, "enum { c%u = %u };\n", i, body->costs[i]);
     for (uint32_t i = body->type->parameter_count; i < body->variable_count; i++)
-        fprintf(out, "%s v%u = 0;\n", body->variables[i] == MODULE_I32 ? "u32" : "u64", i);
+        fprintf(out, "%s v%u = 0;\n", c_type(body->variables[i]), i);
     for (uint32_t i = 0; i < body->highest[0]; i++)
         fprintf(out, "u32 i%u%s;\n", i, begins);
     for (uint32_t i = 0; i < body->highest[1]; i++)
@@ -139,7 +131,7 @@ static void write_instructions(struct body *body) {
     control_open(body, 0, body->type->result);
     while (body->depth > 0 && !body->reader.wrong) {
         body->opcode = reader_byte(&body->reader);
-        body->costs[body_frame(body)->cost]++;
+        fuel_count(body);
         if (!body->reader.wrong && !control_write(body))
             instruction_write(body);
     }
@@ -150,7 +142,7 @@ static void write_instructions(struct body *body) {
 }
 
 static void check_body(struct body *body) {
-    if (body->reader.end - body->reader.at > WASM_FUNCTION_MAX_BYTES)
+    if (body->reader.end - body->reader.at > body->module->limits.function_bytes)
         body_fail(body, "it is too long: divide it");
     read_variables(body);
     write_instructions(body);
@@ -191,9 +183,10 @@ static void write_body(struct body *body, FILE *out) {
 
 bool function_write(struct module *module, uint32_t place, FILE *out) {
     const struct module_function *function = &module->functions[place];
-    struct body *body = calloc(1, sizeof *body);
+    struct body *body = malloc(sizeof *body);
     if (body == NULL)
         return module_no_memory(module);
+    memset(body, 0, offsetof(struct body, variables));
     body->module = module;
     body->place = place;
     body->reader = function->body;

@@ -1,4 +1,6 @@
 /* Instructions that take values and leave one. */
+#include <string.h>
+
 #include "wasm/body.h"
 
 /* ---- variables ---- */
@@ -52,14 +54,16 @@ struct access {
 
 #define I32 MODULE_I32
 #define I64 MODULE_I64
+#define F32 MODULE_F32
+#define F64 MODULE_F64
 
 static const struct access LOADS[] = {
-    {"u32", I32, 2}, {"u64", I64, 3}, {"", 0, 0},      {"", 0, 0},      {"s8", I32, 0},
+    {"u32", I32, 2}, {"u64", I64, 3}, {"u32", F32, 2}, {"u64", F64, 3}, {"s8", I32, 0},
     {"u8", I32, 0},  {"s16", I32, 1}, {"u16", I32, 1}, {"s8", I64, 0},  {"u8", I64, 0},
     {"s16", I64, 1}, {"u16", I64, 1}, {"s32", I64, 2}, {"u32", I64, 2}, /* from 0x28 on */
 };
 static const struct access STORES[] = {
-    {"u32", I32, 2}, {"u64", I64, 3}, {"", 0, 0},      {"", 0, 0},      {"u8", I32, 0},
+    {"u32", I32, 2}, {"u64", I64, 3}, {"u32", F32, 2}, {"u64", F64, 3}, {"u8", I32, 0},
     {"u16", I32, 1}, {"u8", I64, 0},  {"u16", I64, 1}, {"u32", I64, 2}, /* from 0x36 on */
 };
 
@@ -110,6 +114,10 @@ static void write_size(struct body *body) {
 static void write_bulk(struct body *body) {
     enum { MEMORY_COPY = 10, MEMORY_FILL };
     uint32_t opcode = reader_u32(&body->reader);
+    if (opcode < 8 && body->module->abi == 2) {
+        floats_write_saturating(body, opcode);
+        return;
+    }
     if (opcode != MEMORY_COPY && opcode != MEMORY_FILL) {
         body_fail(body, opcode < 8 ? "it uses floating point, which is not the same on all machines"
                                    : "it uses an instruction that is not supported");
@@ -156,7 +164,7 @@ static const char *const BINARY[] = {"A + B",
 
 static void write_form(struct body *body, const char *form, uint8_t type) {
     char letter = body_letter(type);
-    bool wide = type == MODULE_I64;
+    bool wide = module_is_wide(type);
     for (; *form != '\0'; form++) {
         switch (*form) {
         case 'A': body_say(body, "%c%u", letter, body->height); break;
@@ -164,13 +172,17 @@ static void write_form(struct body *body, const char *form, uint8_t type) {
         case 'U': body_say(body, wide ? "u64" : "u32"); break;
         case 'S': body_say(body, wide ? "s64" : "s32"); break;
         case 'W': body_say(body, wide ? "64" : "32"); break;
-        default: body_say(body, "%c", *form); /* C as it is */
+        default: { /* C as it is */
+            int length = (int)strcspn(form, "ABUSW");
+            body_say(body, "%.*s", length, form);
+            form += length - 1;
+        }
         }
     }
 }
 
-static void write_number(struct body *body, const char *form, int operands, uint8_t from,
-                         uint8_t to) {
+void instruction_write_number(struct body *body, const char *form, int operands, uint8_t from,
+                              uint8_t to) {
     for (int i = 0; i < operands; i++)
         body_pop(body, from);
     body_say(body, "%c%u = ", body_letter(to), body->height);
@@ -188,9 +200,20 @@ static void write_constant(struct body *body) {
     body_push(body, body->opcode == 0x41 ? MODULE_I32 : MODULE_I64);
 }
 
-static void write_select(struct body *body) {
+/* The type that follows the opcode of a typed `select`. */
+static uint8_t select_type(struct body *body) {
+    uint32_t count = reader_u32(&body->reader);
+    uint8_t type = reader_byte(&body->reader);
+    if (count != 1)
+        body_fail(body, "a select must have exactly one type");
+    else if (!module_has_type(body->module, type))
+        body_fail(body, MODULE_UNSUPPORTED_TYPE);
+    return type;
+}
+
+static void write_select(struct body *body, uint8_t expected) {
     body_pop(body, MODULE_I32);
-    uint8_t type = body_pop(body, ANY);
+    uint8_t type = body_pop(body, expected);
     type = body_pop(body, type);
     char letter = body_letter(type);
     uint32_t height = body->height;
@@ -201,14 +224,14 @@ static void write_select(struct body *body) {
 /* Of one operand: another size. */
 static bool write_conversion(struct body *body) {
     switch (body->opcode) {
-    case 0xa7: write_number(body, "(u32)A", 1, I64, I32); return true;
-    case 0xac: write_number(body, "(u64)(s64)(s32)A", 1, I32, I64); return true;
-    case 0xad: write_number(body, "A", 1, I32, I64); return true;
-    case 0xc0: write_number(body, "(u32)(s8)A", 1, I32, I32); return true;
-    case 0xc1: write_number(body, "(u32)(s16)A", 1, I32, I32); return true;
-    case 0xc2: write_number(body, "(u64)(s8)A", 1, I64, I64); return true;
-    case 0xc3: write_number(body, "(u64)(s16)A", 1, I64, I64); return true;
-    case 0xc4: write_number(body, "(u64)(s32)A", 1, I64, I64); return true;
+    case 0xa7: instruction_write_number(body, "(u32)A", 1, I64, I32); return true;
+    case 0xac: instruction_write_number(body, "(u64)(s64)(s32)A", 1, I32, I64); return true;
+    case 0xad: instruction_write_number(body, "A", 1, I32, I64); return true;
+    case 0xc0: instruction_write_number(body, "(u32)(s8)A", 1, I32, I32); return true;
+    case 0xc1: instruction_write_number(body, "(u32)(s16)A", 1, I32, I32); return true;
+    case 0xc2: instruction_write_number(body, "(u64)(s8)A", 1, I64, I64); return true;
+    case 0xc3: instruction_write_number(body, "(u64)(s16)A", 1, I64, I64); return true;
+    case 0xc4: instruction_write_number(body, "(u64)(s32)A", 1, I64, I64); return true;
     default: return false; /* opcodes are numbers */
     }
 }
@@ -219,33 +242,38 @@ static bool within(uint32_t opcode, uint32_t first, uint32_t last) {
 
 void instruction_write(struct body *body) {
     uint32_t opcode = body->opcode;
+    bool abi_2 = body->module->abi == 2;
+    if (abi_2 && floats_write(body))
+        return;
     if (opcode == 0x1a)
         body_pop(body, ANY);
     else if (opcode == 0x1b)
-        write_select(body);
+        write_select(body, ANY);
+    else if (opcode == 0x1c && abi_2)
+        write_select(body, select_type(body));
     else if (within(opcode, 0x20, 0x22))
         write_variable(body);
     else if (within(opcode, 0x23, 0x24))
         write_global(body);
-    else if (within(opcode, 0x28, 0x3e) && !within(opcode, 0x2a, 0x2b) &&
-             !within(opcode, 0x38, 0x39))
+    else if (within(opcode, 0x28, 0x3e) &&
+             (abi_2 || (!within(opcode, 0x2a, 0x2b) && !within(opcode, 0x38, 0x39))))
         write_access(body);
     else if (within(opcode, 0x3f, 0x40))
         write_size(body);
     else if (within(opcode, 0x41, 0x42))
         write_constant(body);
     else if (opcode == 0x45 || opcode == 0x50)
-        write_number(body, "!A", 1, opcode == 0x45 ? I32 : I64, I32);
+        instruction_write_number(body, "!A", 1, opcode == 0x45 ? I32 : I64, I32);
     else if (within(opcode, 0x46, 0x4f))
-        write_number(body, COMPARISONS[opcode - 0x46], 2, I32, I32);
+        instruction_write_number(body, COMPARISONS[opcode - 0x46], 2, I32, I32);
     else if (within(opcode, 0x51, 0x5a))
-        write_number(body, COMPARISONS[opcode - 0x51], 2, I64, I32);
+        instruction_write_number(body, COMPARISONS[opcode - 0x51], 2, I64, I32);
     else if (within(opcode, 0x67, 0x69) || within(opcode, 0x79, 0x7b))
-        write_number(body, UNARY[(opcode - 0x67) % 18], 1, opcode < 0x79 ? I32 : I64,
-                     opcode < 0x79 ? I32 : I64);
+        instruction_write_number(body, UNARY[(opcode - 0x67) % 18], 1, opcode < 0x79 ? I32 : I64,
+                                 opcode < 0x79 ? I32 : I64);
     else if (within(opcode, 0x6a, 0x78) || within(opcode, 0x7c, 0x8a))
-        write_number(body, BINARY[(opcode - 0x6a) % 18], 2, opcode < 0x79 ? I32 : I64,
-                     opcode < 0x79 ? I32 : I64);
+        instruction_write_number(body, BINARY[(opcode - 0x6a) % 18], 2, opcode < 0x79 ? I32 : I64,
+                                 opcode < 0x79 ? I32 : I64);
     else if (opcode == 0xfc)
         write_bulk(body);
     else if (within(opcode, 0x2a, 0xbf) && opcode != 0xa7 && opcode != 0xac && opcode != 0xad)

@@ -2,10 +2,13 @@
  * the same numbers: they belong to its level (docs/internals/protocol.md), and
  * tests/unit/runtime/test_accepted.c has them as level 5 does.
  *
- * Fuel: each call of a function costs as many units as it has instructions outside of loops, each
+ * Fuel in ABI 1: each call of a function costs as many units as it has instructions outside of loops, each
  * pass of a loop as many as it has outside of loops in it; whether they run or not. The first store
  * into 256 bytes and what an import does cost more. So nodes stop a call at the same place, whatever
  * compiler they have.
+ *
+ * Fuel in ABI 2: a basic block costs one unit for each instruction other than `block`, `end` and `nop`,
+ * and is charged when it starts (fuel.c). Stores and imports cost the same as in ABI 1.
  *
  * Room: a function takes one unit for each of its parameters, variables and greatest number of
  * values in work, and CALL_ROOM, while it runs. */
@@ -45,5 +48,33 @@
 #define WASM_VARIABLES_MAX 4000U
 #define WASM_STACK_MAX 1000U /* values in work */
 #define WASM_NESTING_MAX 1000U
+
+/* ---- ABI 2 replaces these limits ---- */
+#define WASM_V2_CALL_FUEL 10000000 /* about 5 ms */
+#define WASM_V2_CALL_ROOM 131072
+#define WASM_V2_SAVED_MAX_BYTES (1U << 20)
+#define WASM_V2_PAGES_MAX 1024U
+#define WASM_V2_FUNCTIONS_MAX 100000U /* also the limit on data segments */
+#define WASM_V2_FUNCTION_MAX_BYTES (1U << 20)
+#define WASM_V2_TABLE_MAX 100000U
+#define WASM_V2_VARIABLES_MAX 16000U
+#define WASM_V2_NESTING_MAX 10000U
+
+/* The limits that depend on a module's ABI. */
+struct wasm_limits {
+    unsigned fuel, room, saved_bytes;
+    unsigned pages, functions, function_bytes, table, variables, nesting;
+};
+
+static inline struct wasm_limits wasm_limits_of(unsigned abi) {
+    if (abi == 2)
+        return (struct wasm_limits){
+            WASM_V2_CALL_FUEL, WASM_V2_CALL_ROOM,     WASM_V2_SAVED_MAX_BYTES,
+            WASM_V2_PAGES_MAX, WASM_V2_FUNCTIONS_MAX, WASM_V2_FUNCTION_MAX_BYTES,
+            WASM_V2_TABLE_MAX, WASM_V2_VARIABLES_MAX, WASM_V2_NESTING_MAX};
+    return (struct wasm_limits){WASM_CALL_FUEL, WASM_CALL_ROOM,     WASM_SAVED_MAX_BYTES,
+                                WASM_PAGES_MAX, WASM_FUNCTIONS_MAX, WASM_FUNCTION_MAX_BYTES,
+                                WASM_TABLE_MAX, WASM_VARIABLES_MAX, WASM_NESTING_MAX};
+}
 
 #endif

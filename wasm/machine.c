@@ -36,42 +36,40 @@ _Noreturn void machine_stop(struct code_run *run, unsigned why) {
     static const struct {
         enum reason reason;
         const char *legacy;
-        int limit; /* the reason's first argument, if not 0 */
     } STOPS[] = {
-        [CODE_STOP_FUEL] = {REASON_WORK_LIMIT, "the call takes too long", WASM_CALL_FUEL},
-        [CODE_STOP_ROOM] = {REASON_DEPTH_LIMIT, "functions call each other too deep",
-                            WASM_CALL_ROOM},
-        [CODE_STOP_MEMORY] = {REASON_TRAP_MEMORY, "the method uses memory that it does not have",
-                              0},
-        [CODE_STOP_ZERO] = {REASON_TRAP_DIVISION_BY_ZERO, "the method divides by zero", 0},
-        [CODE_STOP_OVERFLOW] = {REASON_TRAP_DIVISION_OVERFLOW, "a division overflows", 0},
+        [CODE_STOP_FUEL] = {REASON_WORK_LIMIT, "the call takes too long"},
+        [CODE_STOP_ROOM] = {REASON_DEPTH_LIMIT, "functions call each other too deep"},
+        [CODE_STOP_MEMORY] = {REASON_TRAP_MEMORY, "the method uses memory that it does not have"},
+        [CODE_STOP_ZERO] = {REASON_TRAP_DIVISION_BY_ZERO, "the method divides by zero"},
+        [CODE_STOP_OVERFLOW] = {REASON_TRAP_DIVISION_OVERFLOW, "a division overflows"},
         [CODE_STOP_POINTER] = {REASON_TRAP_FUNCTION_POINTER,
-                               "the method calls a wrong function pointer", 0},
-        [CODE_STOP_UNREACHABLE] = {REASON_TRAP_UNREACHABLE, "the method gets where it never should",
-                                   0},
+                               "the method calls a wrong function pointer"},
+        [CODE_STOP_UNREACHABLE] = {REASON_TRAP_UNREACHABLE,
+                                   "the method gets where it never should"},
         [CODE_STOP_SAVED] = {REASON_TRAP_SAVED_STATE,
-                             "what was stored of the waiting call is damaged", 0},
-        [CODE_STOP_TABLE] = {REASON_TRAP_UNKNOWN_TABLE, "a table that the schema does not have", 0},
-        [CODE_STOP_INDEX] = {REASON_TRAP_UNKNOWN_INDEX, "an index that the schema does not have",
-                             0},
-        [CODE_STOP_METHOD] = {REASON_TRAP_UNKNOWN_METHOD, "a method that the schema does not have",
-                              0},
+                             "what was stored of the waiting call is damaged"},
+        [CODE_STOP_TABLE] = {REASON_TRAP_UNKNOWN_TABLE, "a table that the schema does not have"},
+        [CODE_STOP_INDEX] = {REASON_TRAP_UNKNOWN_INDEX, "an index that the schema does not have"},
+        [CODE_STOP_METHOD] = {REASON_TRAP_UNKNOWN_METHOD, "a method that the schema does not have"},
         [CODE_STOP_ALIGNMENT] = {REASON_TRAP_ALIGNMENT,
-                                 "the method gives a row or scan that is not aligned", 0},
+                                 "the method gives a row or scan that is not aligned"},
+        [CODE_STOP_CONVERSION] = {REASON_TRAP_FLOAT_CONVERSION,
+                                  "a float does not fit in an integer"},
     };
     assert(why < sizeof STOPS / sizeof STOPS[0] && STOPS[why].legacy != NULL);
     const char *function = machine_note_trap(run);
-    if (STOPS[why].limit != 0)
-        module_stop_reason(STOPS[why].reason, STOPS[why].legacy, "%d|%s", STOPS[why].limit,
-                           function);
+    const struct wasm_limits *limits = &((const struct wasm_machine *)run->machine)->limits;
+    if (why == CODE_STOP_FUEL || why == CODE_STOP_ROOM)
+        module_stop_reason(STOPS[why].reason, STOPS[why].legacy, "%u|%s",
+                           why == CODE_STOP_FUEL ? limits->fuel : limits->room, function);
     module_stop_reason(STOPS[why].reason, STOPS[why].legacy, "%s", function);
 }
 
 void machine_refuel(struct code_run *run) {
     struct wasm_machine *machine = run->machine;
-    assert(run->fuel <= WASM_CALL_FUEL);
-    machine->spent += (uint64_t)(WASM_CALL_FUEL - run->fuel);
-    run->fuel = WASM_CALL_FUEL;
+    assert(run->fuel <= machine->fuel);
+    machine->spent += (uint64_t)(machine->fuel - run->fuel);
+    run->fuel = machine->fuel;
 }
 
 static void mark(struct code_run *run, unsigned line) {
@@ -104,6 +102,16 @@ static void fill(struct code_run *run, unsigned to, unsigned value, unsigned len
     (void)machine_read(run, to, length_bytes);
     machine_pay(run, length_bytes / WASM_BULK_BYTES);
     memset(machine_write(run, to, length_bytes), (int)value, length_bytes);
+}
+
+/* The instruction is correctly rounded on every processor. The builtin may call libm to set errno. */
+STACK_UNSANITIZED static double square_root(double value) {
+#ifdef __x86_64__
+    __asm__("sqrtsd %0, %0" : "+x"(value));
+#else
+    __asm__("fsqrt %d0, %d0" : "+w"(value));
+#endif
+    return value;
 }
 
 /* ---- calls ---- */
@@ -153,12 +161,12 @@ static void begin_anew(struct wasm_machine *machine) {
         put_back_any(machine);
     struct_copy(machine->run->globals, machine->globals,
                 machine->global_count * sizeof *machine->globals);
-    machine->run->fuel = WASM_CALL_FUEL;
+    machine->run->fuel = machine->fuel;
     machine->spent = 0;
     machine->trapped = false;
     machine->run->move = CODE_STAYS;
     machine->run->function = machine->entry_function;
-    machine->run->kept = machine->words + SAVED_WORDS_KEPT;
+    machine->run->kept = machine->kept_end;
 }
 
 /* The first lines that a call writes: none is marked yet. */
@@ -199,7 +207,7 @@ static uint32_t run(struct wasm_machine *machine, uint32_t method, void *respons
 
 uint64_t wasm_spent(void *opened) {
     const struct wasm_machine *machine = opened;
-    return machine->spent + (uint64_t)(WASM_CALL_FUEL - machine->run->fuel);
+    return machine->spent + (uint64_t)(machine->fuel - machine->run->fuel);
 }
 
 uint32_t wasm_call(void *opened, uint32_t method, const void *request, void *response) {
@@ -262,31 +270,37 @@ static bool make_image(struct wasm_machine *machine, const struct module *module
 }
 
 static bool make_memory(struct wasm_machine *machine, const struct module *module) {
-    assert(module->pages <= WASM_PAGES_MAX && module->global_count <= WASM_GLOBALS_MAX);
+    assert(module->pages <= module->limits.pages && module->global_count <= WASM_GLOBALS_MAX);
     machine->memory_bytes = module->pages * WASM_PAGE_BYTES;
     uint32_t line_count = machine->memory_bytes / CODE_LINE_BYTES;
     machine->run_bytes = CODE_MARKS_AT + line_count + machine->memory_bytes + READ_BYTES;
     machine->lines = calloc(line_count + 1, sizeof *machine->lines);
     machine->globals = calloc(module->global_count + 1, sizeof *machine->globals);
-    machine->words = calloc(SAVED_WORDS, sizeof *machine->words);
-    machine->saved = calloc(1, WASM_SAVED_MAX_BYTES + SAVED_SPARE_BYTES);
+    machine->words = calloc(SAVED_WORDS(module->limits.room), sizeof *machine->words);
+    machine->saved = calloc(1, module->limits.saved_bytes + SAVED_SPARE_BYTES);
     void *memory = mmap(NULL, machine->run_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     machine->run = memory != MAP_FAILED ? memory : NULL;
     if (machine->run == NULL || machine->lines == NULL || machine->globals == NULL ||
         machine->words == NULL || machine->saved == NULL || !make_image(machine, module))
         return false;
+    machine->limits = module->limits;
+    machine->fuel = module->limits.fuel;
+    machine->kept_end = machine->words + SAVED_WORDS_KEPT(module->limits.room);
     machine->global_count = module->global_count;
     for (uint32_t i = 0; i < module->global_count; i++)
         machine->globals[i] = module->globals[i].value;
     machine->marks = (uint8_t *)machine->run + CODE_MARKS_AT;
     machine->memory = machine->marks + line_count;
-    memcpy(machine->memory, machine->image, machine->image_bytes);
+    for (uint32_t i = 0; i < module->data_count; i++) /* the gaps stay untouched pages */
+        memcpy(machine->memory + module->data[i].at, module->data[i].bytes,
+               module->data[i].length_bytes);
     *machine->run = (struct code_run){.mark = mark,
                                       .stop = machine_stop,
                                       .copy = copy,
                                       .fill = fill,
                                       .take = saved_take,
+                                      .square_root = square_root,
                                       .imports = import_functions,
                                       .machine = machine};
     machine->spans = machine_span_memory(machine->run);

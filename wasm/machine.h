@@ -58,7 +58,10 @@ struct wasm_machine {
     uint32_t saved_bytes;
     const uint8_t *taken_at, *taken_end;
     uint32_t woken; /* what mrn_task_wait returns then */
-    uint64_t spent; /* before the fuel that there is now */
+    struct wasm_limits limits;
+    long long fuel;               /* limits.fuel, in the type of run->fuel */
+    unsigned long long *kept_end; /* in `words`: the frames of a waiting call end here */
+    uint64_t spent;               /* before the fuel that there is now */
 };
 
 /* wasm_open with other compilers. */

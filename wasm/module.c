@@ -65,9 +65,13 @@ static void *many(struct module *module, struct reader *reader, const char *what
 
 static uint8_t value_type(struct module *module, struct reader *reader) {
     uint8_t type = reader_byte(reader);
-    if (type == 0x7d || type == 0x7c)
+    if (module_has_type(module, type))
+        return type;
+    if (module->abi == 2)
+        module_fail(module, MODULE_UNSUPPORTED_TYPE);
+    else if (module_is_float(type))
         module_fail(module, "it uses floating point, which is not the same on all machines");
-    else if (type != MODULE_I32 && type != MODULE_I64)
+    else
         module_fail(module, "it has values that are no integers");
     return type;
 }
@@ -141,8 +145,8 @@ static void read_imports(struct module *module, struct reader *reader) {
 
 static void read_functions(struct module *module, struct reader *reader) {
     uint32_t count;
-    struct module_function *all =
-        many(module, reader, "functions", WASM_FUNCTIONS_MAX, sizeof *module->functions, &count);
+    struct module_function *all = many(module, reader, "functions", module->limits.functions,
+                                       sizeof *module->functions, &count);
     if (all == NULL)
         return;
     struct module_function *larger =
@@ -184,7 +188,7 @@ static void read_table(struct module *module, struct reader *reader) {
     if (reader_byte(reader) != 0x70)
         reader_fail(reader, "its table is not of functions");
     module->has_table = true;
-    uint32_t size = read_limits(module, reader, "table", WASM_TABLE_MAX, UINT32_MAX);
+    uint32_t size = read_limits(module, reader, "table", module->limits.table, UINT32_MAX);
     module->table = module->error[0] == '\0' ? calloc(size + 1, sizeof *module->table) : NULL;
     if (module->table == NULL)
         module_no_memory(module);
@@ -200,7 +204,7 @@ static void read_memory(struct module *module, struct reader *reader) {
         return;
     module->has_memory = true;
     module->pages =
-        read_limits(module, reader, "memory (in pages of 64 KiB)", WASM_PAGES_MAX, 65536);
+        read_limits(module, reader, "memory (in pages of 64 KiB)", module->limits.pages, 65536);
 }
 
 /* A constant expression. */
@@ -211,6 +215,8 @@ static uint64_t read_constant(struct module *module, struct reader *reader, uint
         value = (uint32_t)reader_s32(reader);
     else if (opcode == 0x42 && type == MODULE_I64)
         value = (uint64_t)reader_s64(reader);
+    else if ((opcode == 0x43 && type == MODULE_F32) || (opcode == 0x44 && type == MODULE_F64))
+        value = reader_fixed(reader, type == MODULE_F64 ? 8 : 4);
     else
         module_fail(module, "a first value is no constant of its type");
     if (reader_byte(reader) != 0x0b)
@@ -291,8 +297,8 @@ static void read_bodies(struct module *module, struct reader *reader) {
 
 static void read_data(struct module *module, struct reader *reader) {
     uint32_t told = module->data_count;
-    module->data = many(module, reader, "pieces of data", WASM_FUNCTIONS_MAX, sizeof *module->data,
-                        &module->data_count);
+    module->data = many(module, reader, "pieces of data", module->limits.functions,
+                        sizeof *module->data, &module->data_count);
     if (module->has_data_count && told != module->data_count)
         reader_fail(reader, "it has not as many pieces of data as it says");
     for (uint32_t i = 0; i < module->data_count && !reader->wrong; i++) {
@@ -353,6 +359,7 @@ bool module_open(struct module *module, const void *file, size_t file_bytes) {
     static const uint8_t ORDER[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 10};
     *module =
         (struct module){.names = {.at = file, .end = file}, .abi = wasm_abi(file, file_bytes)};
+    module->limits = wasm_limits_of(module->abi);
     if (file_bytes > WASM_FILE_MAX_BYTES)
         return module_fail(module, "it is longer than %u bytes", WASM_FILE_MAX_BYTES);
     struct reader reader = reader_open(file, file_bytes);

@@ -9,7 +9,22 @@
 #include "wasm/reader.h"
 #include "wasm/wasm.h"
 
-enum { MODULE_I32 = 0x7f, MODULE_I64 = 0x7e, MODULE_NOTHING = 0x40 };
+enum {
+    MODULE_I32 = 0x7f,
+    MODULE_I64 = 0x7e,
+    MODULE_F32 = 0x7d, /* floats need ABI 2 */
+    MODULE_F64 = 0x7c,
+    MODULE_NOTHING = 0x40
+};
+
+/* Whether values of the type have 64 bits. Generated code holds a float as an integer of its size. */
+static inline bool module_is_wide(uint8_t type) {
+    return type == MODULE_I64 || type == MODULE_F64;
+}
+
+static inline bool module_is_float(uint8_t type) {
+    return type == MODULE_F32 || type == MODULE_F64;
+}
 
 struct module_type {
     uint8_t parameters[WASM_PARAMETERS_MAX];
@@ -54,6 +69,7 @@ struct module {
     uint32_t type_count, function_count, import_count, global_count, export_count, data_count;
     uint32_t table_size, pages;
     uint32_t abi; /* wasm_abi */
+    struct wasm_limits limits;
     bool has_table, has_memory, has_data_count;
     struct reader names; /* of functions */
     bool *waits;         /* reach.h; NULL: nothing does */
@@ -61,6 +77,14 @@ struct module {
     char error[WASM_ERROR_BYTES];
     bool no_memory; /* the error says nothing of the file */
 };
+
+/* Whether the module's ABI has values of this type. */
+static inline bool module_has_type(const struct module *module, uint8_t type) {
+    return type == MODULE_I32 || type == MODULE_I64 || (module->abi == 2 && module_is_float(type));
+}
+
+#define MODULE_UNSUPPORTED_TYPE \
+    "it uses a vector or reference type: compile it without SIMD and externref"
 
 /* False with the module's error. Close it in any case. */
 bool module_open(struct module *module, const void *file, size_t file_bytes);

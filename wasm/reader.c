@@ -48,7 +48,16 @@ static uint64_t leb128(struct reader *reader, uint32_t bits, bool is_signed) {
     }
 }
 
+uint64_t reader_fixed(struct reader *reader, uint32_t length_bytes) {
+    uint64_t value = 0;
+    for (uint32_t i = 0; i < length_bytes; i++)
+        value |= (uint64_t)reader_byte(reader) << 8 * i;
+    return value;
+}
+
 uint32_t reader_u32(struct reader *reader) {
+    if (reader->at < reader->end && *reader->at < 0x80)
+        return *reader->at++;
     return (uint32_t)leb128(reader, 32, false);
 }
 

@@ -27,6 +27,7 @@ uint8_t reader_byte(struct reader *reader);
 uint32_t reader_u32(struct reader *reader); /* LEB128 */
 int32_t reader_s32(struct reader *reader);
 int64_t reader_s64(struct reader *reader);
+uint64_t reader_fixed(struct reader *reader, uint32_t length_bytes); /* little-endian, up to 8 */
 /* `length_bytes` of them; NULL: there are fewer. */
 const uint8_t *reader_bytes(struct reader *reader, uint32_t length_bytes);
 /* A name: UTF-8, its length before it. */

@@ -22,7 +22,7 @@
 #define TOKEN_MOST_BYTES (6 + 1 + WORD_BYTES) /* zeros, and the word behind them */
 
 static_assert(SAVED_SPARE_BYTES >= BLOCK_WORDS * TOKEN_MOST_BYTES + WORD_BYTES, "");
-static_assert(SAVED_WORDS >= SAVED_WORDS_KEPT + WASM_GLOBALS_MAX + 1 + BLOCK_WORDS,
+static_assert(SAVED_WORDS(0) >= SAVED_WORDS_KEPT(0) + WASM_GLOBALS_MAX + 1 + BLOCK_WORDS,
               "the globals, free_at and one block of overread fit behind the frames");
 
 /* ---- words to bytes ---- */
@@ -137,7 +137,7 @@ static void put_words(struct writer *writer, const void *words, uint32_t count) 
 
 /* What functions kept, the last one first, with what stands before and behind it. */
 static void put_kept(const struct wasm_machine *machine, struct writer *w) {
-    unsigned long long *first = machine->run->kept, *behind = machine->words + SAVED_WORDS_KEPT;
+    unsigned long long *first = machine->run->kept, *behind = machine->kept_end;
     assert(first > machine->words); /* a frame keeps no more words than the room that it took */
     *--first = FORMAT;
     for (uint32_t i = 0; i < machine->global_count; i++)
@@ -226,19 +226,19 @@ static void put_memory(struct wasm_machine *machine, struct writer *w) {
 
 void saved_make(struct wasm_machine *machine) {
     assert(machine->run->move == CODE_LEAVES);
-    struct writer w = {.to = machine->saved, .end = machine->saved + WASM_SAVED_MAX_BYTES};
+    struct writer w = {.to = machine->saved, .end = machine->saved + machine->limits.saved_bytes};
     put_kept(machine, &w);
     put_memory(machine, &w);
     assert(w.to <= w.end + SAVED_SPARE_BYTES);
     machine->saved_bytes = (uint32_t)(w.to - machine->saved) + w.beyond_bytes;
-    if (machine->saved_bytes <= WASM_SAVED_MAX_BYTES)
+    if (machine->saved_bytes <= machine->limits.saved_bytes)
         return;
     char text[160];
     snprintf(text, sizeof text,
              "the method has %u bytes in variables and memory while it waits, and %u are allowed",
-             machine->saved_bytes, WASM_SAVED_MAX_BYTES);
+             machine->saved_bytes, machine->limits.saved_bytes);
     module_stop_reason(REASON_SAVED_LIMIT, text, "%u|%u", machine->saved_bytes,
-                       WASM_SAVED_MAX_BYTES);
+                       machine->limits.saved_bytes);
 }
 
 uint32_t wasm_save(void *opened, void *buffer, uint32_t room_bytes) {
@@ -299,7 +299,10 @@ const unsigned long long *saved_take(struct code_run *run, uint32_t count) {
     const uint8_t *at = machine->taken_at, *end = machine->taken_end;
     unsigned long long *words = machine->words;
     uint32_t zeros = machine->zeros;
-    assert(count <= SAVED_WORDS); /* a constant of the generated code, not of the saved bytes */
+    assert(
+        count <=
+        SAVED_WORDS(
+            machine->limits.room)); /* a constant of the generated code, not of the saved bytes */
     for (uint32_t i = 0; i < count; i++) {
         if (zeros == 0) {
             if (at >= end)
@@ -322,7 +325,7 @@ const unsigned long long *saved_take(struct code_run *run, uint32_t count) {
 void saved_begin(struct wasm_machine *machine, const void *saved, uint32_t saved_bytes) {
     assert(machine->line_count == 0); /* the saved memory is a difference from the image */
     machine->run->move = CODE_COMES;
-    if (saved_bytes > WASM_SAVED_MAX_BYTES)
+    if (saved_bytes > machine->limits.saved_bytes)
         damaged(machine);
     memcpy(machine->saved, saved, saved_bytes);
     if (saved_bytes < 2 || machine->saved[0] != 1 || machine->saved[1] != FORMAT)

@@ -20,9 +20,9 @@
 #define SAVED_SPARE_BYTES 128 /* read and written behind what is saved, and not used */
 
 /* What functions keep stands in `words` as it is saved, so the last one first: it ends here. */
-#define SAVED_WORDS_KEPT (1 + WASM_CALL_ROOM)
-#define SAVED_WORDS \
-    (SAVED_WORDS_KEPT + 64 + 1 + 4) /* then globals, the place, and what is read behind it */
+#define SAVED_WORDS_KEPT(room) (1 + (room))
+#define SAVED_WORDS(room) \
+    (SAVED_WORDS_KEPT(room) + 64 + 1 + 4) /* then globals, the place, and what is read behind it */
 
 /* When the functions were left: fills machine->saved, or stops the call if that is too much. */
 void saved_make(struct wasm_machine *machine);

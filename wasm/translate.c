@@ -5,6 +5,7 @@
 #include "wasm/reach.h"
 
 extern const unsigned char wasm_code[], wasm_code_prelude[]; /* code.h, code_prelude.h */
+extern const unsigned char wasm_code_floats[];
 
 /* So that one is called as the module's own ones are. */
 static void write_import(const struct module *module, uint32_t place, FILE *out) {
@@ -38,6 +39,8 @@ static void write_table(const struct module *module, FILE *out) {
 static void write_head(const struct module *module, FILE *out) {
     fprintf(out, "%s\nenum { MEMORY_BYTES = %u };\n%s\n", (const char *)wasm_code,
             module->pages * WASM_PAGE_BYTES, (const char *)wasm_code_prelude);
+    if (module->abi == 2)
+        fputs((const char *)wasm_code_floats, out);
     for (uint32_t i = 0; i < module->function_count; i++) {
         function_head(module, i, out);
         fputs(";\n", out);
