@@ -7,33 +7,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ctl/ctl_app.h"
+#include "ctl/app_examples.h"
+#include "ctl/app_language.h"
+#include "ctl/ctl.h"
 
 #define NAME_MAX_BYTES 32
-#define SMALLEST "counter"
-
-/* examples/NAME: meson.build embeds them. */
-struct example {
-    const char *name, *shows;
-    const unsigned char *proto, *source, *tests;
-};
-
-#define EXAMPLES(EXAMPLE)                                                                   \
-    EXAMPLE(counter, "the smallest: one table, one method")                                 \
-    EXAMPLE(shop, "several tables, paginated lists, a checkout that waits and pays")        \
-    EXAMPLE(orderbook,                                                                      \
-            "buyers and sellers matched by price and time: scans in both directions, sums") \
-    EXAMPLE(bank, "the built-in `bank`, written with a schema")                             \
-    EXAMPLE(reminder, "a scheduled method that sends letters every night at three")         \
-    EXAMPLE(jobs, "a job queue that runs three jobs at a time")                             \
-    EXAMPLE(messenger, "rooms whose members wait for the next message")                     \
-    EXAMPLE(transfer, "a transfer between two clusters, with a refund on failure")
-
-#define DECLARE(name, shows) extern const unsigned char name##_proto[], name##_c[], name##_test[];
-#define ENTRY(name, shows) {#name, shows, name##_proto, name##_c, name##_test},
-EXAMPLES(DECLARE)
-static const struct example ALL[] = {EXAMPLES(ENTRY)};
-extern const unsigned char app_makefile[], app_guide[]; /* of the smallest */
+#define TEMPLATE "counter"
 
 /* A word in one of its spellings, and what stands instead in the same. */
 struct spelling {
@@ -63,29 +42,63 @@ static bool put(FILE *file, const char *text, const struct spelling spellings[3]
     return true;
 }
 
-/* NAME/file, where `file` may have a %s for the name. `from`: the word of the text that is to be the
- * name. */
-static bool write_file(const char *name, const char *file_form, const unsigned char *text,
-                       const char *from) {
-    char file_name[NAME_MAX_BYTES + 16], path[2 * NAME_MAX_BYTES + 16];
+/* NAME/PATH with the application's name in place of the example's. The caller frees it. */
+static char *path_of(const struct app_example_file *file, const char *name) {
     struct spelling spellings[3];
-    spell(spellings, from, name);
-    /* NOLINTNEXTLINE(clang-diagnostic-format-nonliteral): one of those in write_all */
-    snprintf(file_name, sizeof file_name, file_form, name);
-    snprintf(path, sizeof path, "%s/%s", name, file_name);
+    char *path = NULL;
+    size_t length_bytes;
+    spell(spellings, file->origin, name);
+    FILE *text = ctl_must(open_memstream(&path, &length_bytes));
+    fprintf(text, "%s/", name);
+    (void)put(text, file->path, spellings);
+    (void)fclose(text);
+    return ctl_must(path);
+}
+
+static bool write_file(const struct app_example_file *from, const char *name) {
+    struct spelling spellings[3];
+    char *path = path_of(from, name);
+    spell(spellings, from->origin, name);
+    for (char *slash = path; (slash = strchr(slash, '/')); *slash++ = '/') {
+        *slash = '\0';
+        (void)mkdir(path, 0777); /* fopen reports a failure */
+    }
     FILE *file = fopen(path, "wx");
-    bool written = file && put(file, (const char *)text, spellings);
+    bool written = file && put(file, from->text, spellings);
     if (file && fclose(file))
         written = false;
     if (!written)
         fprintf(stderr, "maroonctl: %s: %s\n", path, strerror(errno));
+    free(path);
     return written;
 }
 
-/* By the Makefile. */
-static const unsigned char MADE[] = "/counter.h\n/counter_main.c\n*.so\n*.so.new\n*.wasm\n";
+enum role { ROLE_SCHEMA, ROLE_SOURCE, ROLE_TESTS, ROLE_OTHER };
 
-static int write_all(const struct example *example, const char *name) {
+static enum role role_of(const char *path) {
+    const char *extension = strrchr(path, '.');
+    if (extension && !strcmp(extension, ".proto"))
+        return ROLE_SCHEMA;
+    if (!extension || !strcmp(path, "build.rs") ||
+        (strcmp(extension, ".c") && strcmp(extension, ".ts") && strcmp(extension, ".rs")))
+        return ROLE_OTHER;
+    return strstr(path, "test") ? ROLE_TESTS : ROLE_SOURCE;
+}
+
+static void print_files(const struct app_example *example, const char *name) {
+    static const char *const PURPOSES[] = {"its tables and methods", "a function for each method",
+                                           "tests: maroonctl app test "};
+    for (enum role role = ROLE_SCHEMA; role < ROLE_OTHER; role++)
+        for (const struct app_example_file *file = example->files; file->path; file++) {
+            char *path = path_of(file, name);
+            if (role_of(file->path) == role)
+                printf("%s  %s%s\n", path, PURPOSES[role], role == ROLE_TESTS ? name : "");
+            free(path);
+        }
+    printf("\nNext: maroonctl app dev %s\n", name);
+}
+
+static int write_all(const struct app_example *example, const char *name) {
     if (mkdir(name, 0777)) {
         if (errno == EEXIST)
             fprintf(stderr, "maroonctl: %s already exists; nothing was changed\n", name);
@@ -93,27 +106,33 @@ static int write_all(const struct example *example, const char *name) {
             fprintf(stderr, "maroonctl: %s: %s\n", name, strerror(errno));
         return 1;
     }
-    if (!write_file(name, "%s.proto", example->proto, example->name) ||
-        !write_file(name, "%s.c", example->source, example->name) ||
-        !write_file(name, "%s_test.c", example->tests, example->name) ||
-        !write_file(name, "Makefile", app_makefile, SMALLEST) ||
-        !write_file(name, "AGENTS.md", app_guide, SMALLEST) ||
-        !write_file(name, ".gitignore", MADE, SMALLEST))
-        return 1;
-    printf("%s/%s.proto  its tables and methods\n%s/%s.c  a function for each method\n"
-           "%s/%s_test.c  tests: maroonctl app test %s\n\nNext: maroonctl app dev %s\n",
-           name, name, name, name, name, name, name, name);
+    for (const struct app_example_file *file = example->files; file->path; file++)
+        if (!write_file(file, name))
+            return 1;
+    print_files(example, name);
     return 0;
 }
 
-static const struct example *find(const char *name) {
-    for (size_t i = 0; i < sizeof ALL / sizeof ALL[0]; i++)
-        if (!strcmp(ALL[i].name, name))
-            return &ALL[i];
+/* A NULL language finds the first example with the name. */
+static const struct app_example *find(const struct app_language *language, const char *name) {
+    for (const struct app_example *example = app_examples; example->language; example++)
+        if (!strcmp(example->name, name) &&
+            (!language || !strcmp(example->language, language->name)))
+            return example;
     return NULL;
 }
 
-int app_new(const char *name) {
+static bool is_reserved(const struct app_language *language, const char *name) {
+    for (const char *word = language->reserved_names; word && *word;) {
+        size_t length = strcspn(word, " ");
+        if (length == strlen(name) && !strncmp(word, name, length))
+            return true;
+        word += length + strspn(word + length, " ");
+    }
+    return false;
+}
+
+int app_new(const char *name, const struct app_language *language) {
     size_t length = strlen(name);
     if (!islower((unsigned char)*name) || length > NAME_MAX_BYTES ||
         strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789") != length) {
@@ -123,23 +142,36 @@ int app_new(const char *name) {
                 name, NAME_MAX_BYTES);
         return 2;
     }
-    /* The template has a message Number and a service with the application's name. */
-    if (!strcmp(name, "number") || !strcmp(name, "mrn")) {
+    if (is_reserved(language, name)) {
         fprintf(stderr,
                 "maroonctl: app new: the generated code already uses `%s`; choose another name\n",
                 name);
         return 2;
     }
-    return write_all(find(SMALLEST), name);
+    return write_all(ctl_must((void *)(uintptr_t)find(language, TEMPLATE)), name);
 }
 
-int app_example(const char *name) {
-    const struct example *example = name ? find(name) : NULL;
+/* Without a language, each name appears once, with the languages that have it. */
+static void list_examples(const struct app_language *language, FILE *to) {
+    for (const struct app_example *example = app_examples; example->language; example++) {
+        if (find(language, example->name) != example)
+            continue;
+        char languages[32] = "";
+        for (const struct app_example *other = example; other->language; other++)
+            if (!strcmp(other->name, example->name))
+                snprintf(languages + strlen(languages), sizeof languages - strlen(languages),
+                         "%s%s", *languages ? ", " : "", other->language);
+        fprintf(to, "  %-10s  %-11s  %s\n", example->name, languages, example->description);
+    }
+}
+
+int app_example(const char *name, const struct app_language *language) {
+    const struct app_example *example = name ? find(language, name) : NULL;
     if (example)
         return write_all(example, name);
     if (name)
-        fprintf(stderr, "maroonctl: there is no example `%s`; the examples are:\n", name);
-    for (size_t i = 0; i < sizeof ALL / sizeof ALL[0]; i++)
-        fprintf(name ? stderr : stdout, "  %-10s  %s\n", ALL[i].name, ALL[i].shows);
+        fprintf(stderr, "maroonctl: there is no example `%s`%s%s; the examples are:\n", name,
+                language ? " in " : "", language ? language->title : "");
+    list_examples(name ? NULL : language, name ? stderr : stdout);
     return name ? 2 : 0;
 }

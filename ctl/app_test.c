@@ -167,11 +167,8 @@ static int open_and_run(const char *pattern) {
 int app_test(const char *directory, const char *pattern, enum app_test_code code) {
     char object[APP_PATH_BYTES], error[APPLICATIONS_ERROR_BYTES];
     if (!has_tests(directory)) {
-        bool there = access(directory, F_OK) == 0;
-        fprintf(stderr, "maroonctl: %s %s\n", directory,
-                there ? "has no tests; add a *_test.c file that uses maroon/test.h"
-                      : "does not exist; to run one test of the current directory, use `app test . "
-                        "NAME`");
+        fprintf(stderr, "maroonctl: %s has no tests; add a *_test.c file that uses maroon/test.h\n",
+                directory);
         return 1;
     }
     if (!app_build(directory, ".so", object))

@@ -26,6 +26,7 @@ struct ctl_options {
     uint64_t grace_s;
     uint32_t allow;                       /* SCHEMA_NEEDS_ bits (schema/plan.h) */
     const char *key, *response, *refused; /* task resolve; NULL: not given */
+    const char *lang;                     /* app new, app example; NULL: not given */
     const char *stage, *older;            /* NULL: not said */
 };
 

@@ -10,6 +10,7 @@
 
 #include <dlfcn.h>
 
+#include "ctl/app_language.h"
 #include "ctl/app_logs.h"
 #include "ctl/app_make.h"
 #include "ctl/ctl.h"
@@ -21,8 +22,7 @@
 /* Those that are safe in a command without quotes. */
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._+-"
 
-/* The directory of this program; "" when the system does not say. */
-static void own_directory(char *ret_path, size_t room_bytes) {
+void app_own_directory(char *ret_path, size_t room_bytes) {
     ssize_t length = readlink("/proc/self/exe", ret_path, room_bytes - 1);
     ret_path[length > 0 ? length : 0] = '\0';
     char *slash = strrchr(ret_path, '/');
@@ -41,7 +41,7 @@ static void make_alias(const char *directory, char ret_alias[ALIAS_BYTES]) {
 static const char *own_directory_alias(void) {
     static char alias[ALIAS_BYTES];
     char directory[APP_PATH_BYTES];
-    own_directory(directory, sizeof directory);
+    app_own_directory(directory, sizeof directory);
     if (!*alias)
         make_alias(directory, alias);
     return alias;
@@ -59,7 +59,7 @@ const char *app_listable(const char *directory, const char *file, char room[APP_
 
 void app_program(const char *name, char ret_path[APP_PATH_BYTES]) {
     char directory[APP_PATH_BYTES];
-    own_directory(directory, sizeof directory);
+    app_own_directory(directory, sizeof directory);
     if ((size_t)snprintf(ret_path, APP_PATH_BYTES, "%s/%s", directory, name) >= APP_PATH_BYTES ||
         access(ret_path, X_OK))
         snprintf(ret_path, APP_PATH_BYTES, "%s", name);
@@ -74,7 +74,7 @@ static void plain_program(const char *name, char ret_path[APP_PATH_BYTES]) {
 
 void app_headers(char ret_path[APP_PATH_BYTES]) {
     char directory[APP_PATH_BYTES - 16];
-    own_directory(directory, sizeof directory);
+    app_own_directory(directory, sizeof directory);
     snprintf(ret_path, APP_PATH_BYTES, "%s/../include",
              strpbrk(directory, UNQUOTABLE) ? own_directory_alias() : directory);
 }
@@ -210,15 +210,7 @@ static bool find_object(const char *directory, char ret_object[APP_PATH_BYTES]) 
 }
 
 bool app_build(const char *directory, const char *ending, char ret_object[APP_PATH_BYTES]) {
-    char path[APP_PATH_BYTES], target[APP_TARGET_BYTES];
-    snprintf(path, sizeof path, "%s/Makefile", directory);
-    if (access(path, F_OK)) {
-        fprintf(stderr, "maroonctl: %s is not an application directory: %s\n", directory,
-                access(directory, F_OK)
-                    ? "it does not exist"
-                    : "it has no Makefile (`maroonctl app new NAME` creates one)");
-        return false;
-    }
+    char target[APP_TARGET_BYTES];
     app_target(directory, ending, target);
     if (!app_make(directory, target))
         return false;
@@ -228,11 +220,13 @@ bool app_build(const char *directory, const char *ending, char ret_object[APP_PA
     return (*target && strcmp(ending, ".so")) || is_whole(directory, ret_object);
 }
 
-/* Both: scripts may know the shared object alone. */
+/* For C it builds the shared object too, because scripts may use only that. */
 static int build(const char *directory) {
     char object[APP_PATH_BYTES];
-    if (!app_build(directory, ".so", object) ||
-        (app_wasm_compiles() && !app_build(directory, ".wasm", object)))
+    const struct app_language *language = app_language_of(directory);
+    bool native = language == &app_language_c;
+    if (!language || (native && !app_build(directory, ".so", object)) ||
+        ((!native || app_wasm_compiles()) && !language->build(directory, object)))
         return 1;
     puts(object);
     return 0;
@@ -245,11 +239,13 @@ static const char *argument(const struct ctl_options *options, uint32_t index,
 }
 
 int ctl_app_new(const struct ctl_options *options) {
-    return app_new(options->words[2]);
+    const struct app_language *language = app_language_named(options->lang ? options->lang : "c");
+    return language ? app_new(options->words[2], language) : 2;
 }
 
 int ctl_app_example(const struct ctl_options *options) {
-    return app_example(argument(options, 0, NULL));
+    const struct app_language *language = options->lang ? app_language_named(options->lang) : NULL;
+    return options->lang && !language ? 2 : app_example(argument(options, 0, NULL), language);
 }
 
 int ctl_app_dev(const struct ctl_options *options) {
@@ -262,11 +258,26 @@ int ctl_app_test(const struct ctl_options *options) {
         fputs("maroonctl: app test takes --wasm or --native, not both\n", stderr);
         return 2;
     }
+    const char *directory = argument(options, 0, "."), *pattern = argument(options, 1, "*");
+    if (access(directory, F_OK)) {
+        fprintf(stderr,
+                "maroonctl: %s does not exist; to run one test of the current directory, use `app "
+                "test . NAME`\n",
+                directory);
+        return 1;
+    }
+    const struct app_language *language = app_language_of(directory);
+    if (!language)
+        return 1;
     app_export_paths();
-    return app_test(argument(options, 0, "."), argument(options, 1, "*"),
-                    options->native ? APP_TEST_NATIVE
-                    : options->wasm ? APP_TEST_WASM
-                                    : APP_TEST_DEFAULT);
+    if (language == &app_language_c && (options->native || options->wasm))
+        return app_test(directory, pattern, options->native ? APP_TEST_NATIVE : APP_TEST_WASM);
+    if (options->native) {
+        fprintf(stderr, "maroonctl: --native is only for C, and %s is in %s; omit the flag\n",
+                directory, language->title);
+        return 2;
+    }
+    return language->test(directory, pattern);
 }
 
 int ctl_app_build(const struct ctl_options *options) {

@@ -7,6 +7,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct app_language;
 struct ctl_options;
 
 /* Entry points for the command table. */
@@ -26,10 +27,14 @@ int ctl_app_rows(const struct ctl_options *options);
 #define APP_PATH_BYTES 1024
 
 /* Writes a first application `name` into a directory of that name. */
-int app_new(const char *name);
+int app_new(const char *name, const struct app_language *language);
 
-/* Writes an example into a directory of its name. NULL: prints what there is. */
-int app_example(const char *name);
+/* Writes an example into a directory of its name. Without a name, lists the examples. Without a language,
+ * takes the first one that has the example. */
+int app_example(const char *name, const struct app_language *language);
+
+/* The directory of this program; "" if it is unknown. */
+void app_own_directory(char *ret_path, size_t room_bytes);
 
 /* Runs `make` in the directory for what its Makefile has of this ending, ".so" or ".wasm"; ret_object:
  * its path. Without such a rule it is the shared object that `make` makes. */

@@ -27,17 +27,20 @@ const struct ctl_command ctl_commands[] = {
      .name = "app new",
      ARGUMENTS("NAME", 1, 1),
      .summary = "Create an application",
-     .description =
-         "Creates the directory NAME with a schema, a C source file, a test and a "
-         "Makefile. NAME has up to 32 lowercase letters and digits, and starts with a letter.",
-     .examples = {"app new counter"},
+     .description = "Creates the directory NAME with a schema, a source file, a test and the "
+                    "project files of its language. NAME has up to 32 lowercase letters and "
+                    "digits, and starts with a letter.",
+     .examples = {"app new counter --lang ts", "app new counter"},
+     .flags = {{"--lang", "`ts` (TypeScript), `rust` or `c`. The default is `c`."}},
      .run = ctl_app_new},
     {.name = "app example",
      ARGUMENTS("[NAME]", 0, 1),
      .summary = "Copy an example application, or list the examples",
      .description = "Writes the example NAME into a new directory of that name. Without NAME, "
                     "lists the examples.",
-     .examples = {"app example", "app example shop"},
+     .examples = {"app example", "app example shop --lang rust"},
+     .flags = {{"--lang",
+                "`ts` (TypeScript), `rust` or `c`. The default is C if the example exists in C."}},
      .choices = "counter shop orderbook bank reminder jobs messenger transfer",
      .run = ctl_app_example},
     {.name = "app dev",

@@ -13,7 +13,7 @@
 
 #include "common/text.h"
 #include "controlplane/dump/dump_object.h"
-#include "ctl/ctl_app.h"
+#include "ctl/app_language.h"
 #include "ctl/ctl_progress.h"
 #include "proto/wire_orders.h"
 #include "schema/plan.h"
@@ -398,7 +398,8 @@ bool ctl_deploy_file(const struct ctl_options *options, const char *path) {
 int ctl_deploy(const struct ctl_options *options, const char *path) {
     char built[APP_PATH_BYTES];
     if (is_folder(path)) {
-        if (!app_build(path, ".wasm", built))
+        const struct app_language *language = app_language_of(path);
+        if (!language || !language->build(path, built))
             return 1;
         path = built;
     }

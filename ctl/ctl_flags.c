@@ -27,6 +27,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--history", history, SWITCH)},
     {OWN("--keep", keep, DECIMAL), .value = "N"},
     {OWN("--key", key, TEXT), .value = "KEY"},
+    {OWN("--lang", lang, TEXT), .value = "LANGUAGE", .choices = "ts rust c"},
     {OWN("--markdown", markdown, SWITCH)},
     {OWN("--native", native, SWITCH)},
     {OWN("--older", older, TEXT), .value = "AGE",

@@ -3,13 +3,7 @@ ctl_sources = files('maroonctl.c', 'ctl_cat.c', 'ctl_rows.c', 'ctl_dump.c', 'ctl
 ctl_sources += files('app_make.c', 'app_watch.c', 'ctl_terminal.c')
 ctl_sources += files('ctl_task_change.c', 'ctl_task_held.c')
 ctl_sources += files('ctl_commands.c', 'ctl_flags.c', 'ctl_lookup.c', 'ctl_help.c', 'ctl_completion.c', 'ctl_progress.c')
-# What `app new` and `app example` write: ctl/app_new.c lists the examples.
-templates = {'app_makefile': '../examples/counter/Makefile', 'app_guide': 'app/AGENTS.md'}
-foreach example : ['counter', 'shop', 'orderbook', 'bank', 'reminder', 'jobs', 'messenger', 'transfer']
-  foreach part, ending : {'proto': '.proto', 'c': '.c', 'test': '_test.c'}
-    templates += {example + '_' + part: '../examples' / example / example + ending}
-  endforeach
-endforeach
-foreach name, template : templates
-  ctl_sources += custom_target(name, input: template, output: name + '.c', capture: true, command: [embed_py, name, '@INPUT@'])
-endforeach
+ctl_sources += files('app_language.c', 'app_c.c')
+# What `app new` and `app example` write.
+ctl_sources += custom_target('app_examples', input: '../examples/index.txt', output: 'app_examples.c', depfile: 'app_examples.d',
+  command: [import('python').find_installation('python3'), files('embed_examples.py'), '@INPUT@', '@OUTPUT@', '@DEPFILE@'])

@@ -407,8 +407,8 @@ def examples(work):
     def example(*words):
         return subprocess.run([CTL, "app", "example", *words], cwd=work, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
                               check=False)
-    names = [line.split()[0] for line in example().stdout.splitlines()]
-    assert set(names) == {path.name for path in (ROOT / "examples").iterdir() if path.is_dir()}, names
+    names = [line.split()[0] for line in example("--lang", "c").stdout.splitlines()]
+    assert set(names) == {path.parent.name for path in (ROOT / "examples").glob("*/Makefile")}, names
     for name in names:
         assert example(name).returncode == 0
         written = {path.name: path.read_text() for path in (work / name).iterdir()}

@@ -1,0 +1,81 @@
+/* app_language: what `maroonctl app` needs to know about a language, and helpers for its implementations.
+ *
+ * `app build`, `app deploy` and `app dev` call `build`; `app test` calls `test`. Before either, they set
+ * $MAROONCTL to this program (app_export_paths), so that a project's own scripts can call it.
+ *
+ * Threads: one. Errors: printed on stderr, in the form "maroonctl: what failed; the fix". */
+#ifndef MAROON_CTL_APP_LANGUAGE_H
+#define MAROON_CTL_APP_LANGUAGE_H
+
+#include <stdbool.h>
+
+#include "ctl/ctl_app.h"
+
+struct app_language {
+    const char *name;     /* for --lang, the plug-in's `lang` option and examples/index.txt */
+    const char *title;    /* for messages: "TypeScript" */
+    const char *manifest; /* the file that marks a project: "package.json" */
+    /* Names that `app new` refuses because the template would not build, separated by spaces. */
+    const char *reserved_names;
+
+    /* `app dev` rebuilds when a file in or below the project changes that matches `watched` and not
+     * `ignored`. Both are NULL-terminated lists of fnmatch patterns for the path relative to the project,
+     * in which `*` also matches a slash. `ignored` must cover all that a build writes, and also applies to
+     * directories ("target"). Hidden files and node_modules are always ignored. */
+    const char *const *watched, *const *ignored;
+
+    /* Generates code and builds the module. Returns its path, which starts with `directory`. Must notice
+     * every change, and must not print on stdout. */
+    bool (*build)(const char *directory, char ret_module[APP_PATH_BYTES]);
+
+    /* Builds the application and runs the tests whose names match a shell pattern; "*" selects all.
+     * Returns the exit status, which is 1 if a test fails or none matches. */
+    int (*test)(const char *directory, const char *pattern);
+};
+
+extern const struct app_language app_language_c;          /* app_c.c */
+extern const struct app_language app_language_rust;       /* app_rust.c */
+extern const struct app_language app_language_typescript; /* app_typescript.c */
+
+/* The language with this name; "typescript" is accepted for "ts". NULL after an error. */
+const struct app_language *app_language_named(const char *name);
+
+/* The language of the project in `directory`. NULL after an error. */
+const struct app_language *app_language_of(const char *directory);
+
+/* ---- for implementations ---- */
+
+/* Finds the project's schema: the .proto file in `directory` that no other one there imports. Returns its
+ * name without ".proto", which is also the name of the module. */
+bool app_find_schema(const char *directory, char ret_name[APP_TARGET_BYTES]);
+
+/* Runs protoc with protoc-gen-maroon on NAME.proto, and writes the generated code into `output`, a path
+ * relative to `directory`, which it creates. A file whose content is the same keeps its modification time,
+ * so that incremental compilers skip it. */
+bool app_generate(const struct app_language *language, const char *directory, const char *name,
+                  const char *output);
+
+/* Whether $PATH has the program. If not, prints "maroonctl: cannot find PROGRAM; ADVICE". */
+bool app_require(const char *program, const char *advice);
+
+/* Finds an installed file, such as "typescript/engine.wasm", and returns its absolute path. It looks in
+ * $APP_SUPPORT_DIR, beside this program (a build directory), in ../build (from another build directory),
+ * in ../share/maroon and in /usr/share/maroon. If there is none, prints "maroonctl: cannot find NAME;
+ * ADVICE". */
+bool app_support_file(const char *name, const char *advice, char ret_path[APP_PATH_BYTES]);
+
+/* Runs a program in a directory and waits for it. Returns true if its exit status is 0. */
+bool app_run_in(const char *directory, char *const arguments[]);
+
+/* The same for a step of a build: the program's standard output goes to stderr. */
+bool app_build_step(const char *directory, char *const arguments[]);
+
+/* Checks that a node would accept the file `built`, and copies it to DIRECTORY/NAME.wasm atomically.
+ * Returns that path. */
+bool app_install_module(const char *built, const char *directory, const char *name,
+                        char ret_module[APP_PATH_BYTES]);
+
+/* Sets $APP_MODULE to the module's absolute path, for a test library (docs/internals/sandbox.md). */
+void app_export_module(const char *module);
+
+#endif
