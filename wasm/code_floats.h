@@ -18,22 +18,22 @@
 #define TWO_TO_52 4503599627370496.0 /* every double of this size is an integer */
 #define TWO_TO_63 9223372036854775808.0
 
-#define FLOAT_FUNCTIONS(width, real, nan)                                  \
+#define FLOAT_FUNCTIONS(width, type, nan)                                  \
     union cast##width {                                                    \
         u##width bits;                                                     \
-        real value;                                                        \
+        type value;                                                        \
     };                                                                     \
-    ALWAYS_INLINE real real##width(u##width a) {                           \
+    ALWAYS_INLINE type real##width(u##width a) {                           \
         union cast##width cast;                                            \
         cast.bits = a;                                                     \
         return cast.value;                                                 \
     }                                                                      \
-    ALWAYS_INLINE u##width raw##width(real a) {                            \
+    ALWAYS_INLINE u##width raw##width(type a) {                            \
         union cast##width cast;                                            \
         cast.value = a;                                                    \
         return cast.bits;                                                  \
     }                                                                      \
-    ALWAYS_INLINE u##width bits##width(real a) {                           \
+    ALWAYS_INLINE u##width bits##width(type a) {                           \
         union cast##width cast;                                            \
         cast.value = a;                                                    \
         if (rarely(a != a))                                                \
@@ -42,18 +42,18 @@
     }                                                                      \
     /* Equal operands may be zeros with different signs. */                \
     static inline u##width minimum##width(u##width a, u##width b) {        \
-        real x = real##width(a), y = real##width(b);                       \
+        type x = real##width(a), y = real##width(b);                       \
         return x < y ? a : y < x ? b : x == y ? a | b : nan;               \
     }                                                                      \
     static inline u##width maximum##width(u##width a, u##width b) {        \
-        real x = real##width(a), y = real##width(b);                       \
+        type x = real##width(a), y = real##width(b);                       \
         return x > y ? a : y > x ? b : x == y ? a & b : nan;               \
     }                                                                      \
     /* Halving keeps the lowest bit, so the value is rounded only once. */ \
-    ALWAYS_INLINE real unsigned_to_real##width(u64 a) {                    \
+    ALWAYS_INLINE type unsigned_to_real##width(u64 a) {                    \
         if ((s64)a >= 0)                                                   \
-            return (real)(s64)a;                                           \
-        real half = (real)(s64)(a >> 1 | (a & 1));                         \
+            return (type)(s64)a;                                           \
+        type half = (type)(s64)(a >> 1 | (a & 1));                         \
         return half + half;                                                \
     }
 FLOAT_FUNCTIONS(32, float, 0x7fc00000U)
