@@ -16,7 +16,7 @@
 #include "schema/stored.h"
 
 #define ENCODED_BYTES 65536 /* protobuf may take some times what the struct does */
-#define ROW_WORDS ((MRN_TABLE_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES) / sizeof(uint64_t))
+#define ROW_WORDS ((SCHEMA_LONG_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES) / sizeof(uint64_t))
 #define KEY_TEXT_BYTES 4096
 
 /* ---- JSON ---- */

@@ -205,7 +205,7 @@ int runtime_execute_epoch(struct runtime *runtime, const struct runtime_epoch *e
                           runtime_result_callback callback, void *user);
 
 /* Logical time at which an epoch would have something to do by itself: durable calls whose wait is over,
- * calls that begin by the clock. UINT64_MAX: never; at or below the state's time: at once. O(services
+ * calls that begin by the clock, rows that expire. UINT64_MAX: never; at or below the state's time: at once. O(services
  * that are asked). */
 uint64_t runtime_due_us(const struct runtime *runtime);
 
@@ -286,6 +286,7 @@ struct runtime_facts {
     uint64_t transactions, transactions_failed, malformed, results_evicted, idempotent_repeats,
         controls_ignored, late_answers;
     uint64_t runs_left_out; /* of methods that run by the clock */
+    uint64_t rows_expired;
     uint64_t by_code[MRN_CODE_COUNT];
 };
 /* O(1). */

@@ -122,6 +122,13 @@ bool build_is_library(const struct build *build, uint32_t file);
 /* build_tables.c */
 const Schema__Table *build_table_of(const Schema__Message *declared);
 void build_tables(struct build *build);
+/* Options of a Table, and of an Index in a stored schema: a byte for each field, 1 if the part is
+ * optional. Only ABI 2 reads them. */
+enum { OPTION_ORDERED = 5, OPTION_EXPIRES = 6, OPTION_OPTIONAL_PARTS = 50701 };
+#define BUILD_BY_KEY "by_key" /* the index that `ordered` stands for */
+bool build_is_ordered(const Schema__Table *declared);
+/* The field name in `expires`, which is not terminated; NULL without the option. */
+const char *build_expires(const Schema__Table *declared, size_t *ret_bytes);
 
 /* build_methods.c */
 void build_methods(struct build *build, const Schema__FileSet *set);

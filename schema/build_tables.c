@@ -2,19 +2,88 @@
 #include <string.h>
 
 #include "schema/build.h"
+#include "schema/index_extended.h"
+#include "schema/join.h"
 
 const Schema__Table *build_table_of(const Schema__Message *declared) {
     return declared->options != NULL ? declared->options->table : NULL;
 }
 
+bool build_is_ordered(const Schema__Table *declared) {
+    const ProtobufCMessageUnknownField *option =
+        build_option(declared, OPTION_ORDERED, PROTOBUF_C_WIRE_TYPE_VARINT);
+    return option != NULL && option->data[0] != 0;
+}
+
+/* The content of a length-delimited option; NULL if it is absent or empty. */
+static const uint8_t *delimited_option(const void *options, uint32_t number, size_t *ret_bytes) {
+    const ProtobufCMessageUnknownField *option =
+        build_option(options, number, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    size_t prefix_bytes = 1;
+    *ret_bytes = 0;
+    if (option == NULL)
+        return NULL;
+    while (prefix_bytes < option->len && option->data[prefix_bytes - 1] >= 0x80)
+        prefix_bytes++;
+    *ret_bytes = option->len - prefix_bytes;
+    return *ret_bytes > 0 ? option->data + prefix_bytes : NULL;
+}
+
+const char *build_expires(const Schema__Table *declared, size_t *ret_bytes) {
+    return (const char *)delimited_option(declared, OPTION_EXPIRES, ret_bytes);
+}
+
+static bool is_single(const struct schema_field *field, enum schema_kind kind) {
+    return field != NULL && field->kind == kind && field->max_count == 0;
+}
+
+/* Whether the field is a Timestamp or a Duration. A stored schema does not keep the names of types. */
+static bool is_time(const struct build *build, const struct schema_field *field) {
+    return is_single(field, SCHEMA_MESSAGE) &&
+           (build->stored || strcmp(field->message->name, "google.protobuf.Timestamp") == 0 ||
+            strcmp(field->message->name, "google.protobuf.Duration") == 0) &&
+           is_single(join_find(field->message, 1), SCHEMA_INT64) &&
+           is_single(join_find(field->message, 2), SCHEMA_INT32);
+}
+
+/* ABI 2: reports a field that cannot be part of a key, or of an index. */
+static bool check_comparable(struct build *build, const struct build_message *from,
+                             const char *whose, const struct schema_field *field, bool in_key) {
+    const char *is = NULL, *advice = NULL;
+    if (field->max_count > 0 || field->span == SCHEMA_SPAN_LIST || field->span == SCHEMA_SPAN_MAP) {
+        is = "a list or a map";
+        advice = "store the elements as rows of another table";
+    } else if (field->span == SCHEMA_SPAN_TEXT || field->span == SCHEMA_SPAN_BYTES) {
+        is = "unbounded";
+        advice = "add (maroon.max_bytes)";
+    } else if (field->kind == SCHEMA_SPAN || field->kind == SCHEMA_MESSAGE) {
+        is = in_key                  ? "a message"
+             : is_time(build, field) ? NULL
+                                     : "a message other than Timestamp and Duration";
+        advice = "copy the value into a number or a string field of the table";
+    } else if (in_key && field->kind >= SCHEMA_FLOAT) {
+        is = "a floating-point number";
+        advice = "use an integer, or put the field in an index";
+    } else if (in_key && field->has_offset != SCHEMA_NOWHERE) {
+        is = "optional or in a oneof";
+        advice = "make it a plain field, or put it in an index";
+    }
+    if (is != NULL)
+        build_report(build, &from->place, 0, -1, advice, "%s: %s has the field %s, which is %s",
+                     from->name, whose, field->name, is);
+    return is == NULL;
+}
+
 /* The field of this name, which must be one that compares. `whose`: who asks for it. NULL after an error. */
 static const struct schema_field *find_field(struct build *build, const struct build_message *from,
-                                             const char *whose, const char *name) {
+                                             const char *whose, const char *name, bool in_key) {
     const struct schema_message *message = from->made;
     for (uint32_t i = 0; i < message->field_count; i++) {
         const struct schema_field *field = &message->fields[i];
         if (strcmp(field->name, name) != 0)
             continue;
+        if (build->schema->abi == 2)
+            return check_comparable(build, from, whose, field, in_key) ? field : NULL;
         bool has = field->has_offset != SCHEMA_NOWHERE; /* of other versions, in a stored schema */
         if (field->max_count > 0 || field->kind == SCHEMA_MESSAGE || field->kind == SCHEMA_BYTES ||
             field->kind >= SCHEMA_FLOAT || (has && !build->stored)) {
@@ -48,7 +117,8 @@ static void build_key(struct build *build, const struct build_message *from,
                      from->name);
     table->key = build_keep(build, declared->n_key, sizeof(void *));
     for (size_t i = 0; i < declared->n_key; i++) {
-        const struct schema_field *field = find_field(build, from, "its key", declared->key[i]);
+        const struct schema_field *field =
+            find_field(build, from, "its key", declared->key[i], true);
         for (uint32_t k = 0; field != NULL && k < table->key_count; k++)
             if (table->key[k] == field) {
                 build_report(build, &from->place, 0, -1, "name it once",
@@ -65,11 +135,13 @@ static void build_key(struct build *build, const struct build_message *from,
                       (table->key[0]->kind == SCHEMA_UINT64 || table->key[0]->kind == SCHEMA_INT64);
     table->half_key = table->key_count == 1 &&
                       (table->key[0]->kind == SCHEMA_UINT32 || table->key[0]->kind == SCHEMA_INT32);
-    if (table->key_bytes > MRN_TABLE_KEY_MAX_BYTES)
+    uint32_t max_bytes =
+        build->schema->abi == 2 ? SCHEMA_LONG_KEY_MAX_BYTES : MRN_TABLE_KEY_MAX_BYTES;
+    if (table->key_bytes > max_bytes)
         build_report(build, &from->place, 0, -1,
                      "lower (maroon.max_bytes), or use a numeric key and a unique index",
                      "%s: its key takes %u bytes, more than %u (a text takes max_bytes + 1)",
-                     from->name, table->key_bytes, MRN_TABLE_KEY_MAX_BYTES);
+                     from->name, table->key_bytes, max_bytes);
     uint32_t row_bytes = table->message->bytes - table->key_bytes;
     if (table->message->bytes > table->key_bytes && row_bytes > MRN_TABLE_VALUE_MAX_BYTES)
         build_report(
@@ -81,7 +153,7 @@ static void build_key(struct build *build, const struct build_message *from,
 
 /* ---- indexes ---- */
 
-static void add_part(struct schema_index *index, const struct schema_field *field) {
+static void add_part(struct schema_index *index, const struct schema_field *field, bool optional) {
     struct schema_part *part = &index->parts[index->part_count++];
     part->field = field;
     part->offset = field->offset;
@@ -89,6 +161,17 @@ static void add_part(struct schema_index *index, const struct schema_field *fiel
     part->bytes = part->text ? field->max_bytes : field->value_bytes;
     if (field->kind == SCHEMA_INT32 || field->kind == SCHEMA_INT64 || field->kind == SCHEMA_ENUM)
         part->sign = UINT64_C(1) << (8 * part->bytes - 1);
+    if (field->kind == SCHEMA_MESSAGE) {
+        part->seconds = join_find(field->message, 1);
+        part->nanos = join_find(field->message, 2);
+        part->bytes = INDEX_TIME_BYTES;
+    }
+    part->optional = optional || field->kind == SCHEMA_MESSAGE;
+    if (part->optional)
+        part->bytes++;
+    if (field->kind == SCHEMA_BYTES)
+        part->bytes += INDEX_LENGTH_BYTES;
+    index->extended |= part->optional || field->kind >= SCHEMA_BYTES;
     if (index->part_count > 1)
         part->at_bytes = part[-1].at_bytes + part[-1].bytes;
 }
@@ -132,13 +215,26 @@ static void cut_parts(struct build *build, const struct schema_table *table,
     index->pieces =
         build_keep(build, index->words + 2 * (size_t)index->part_count, sizeof index->pieces[0]);
     for (uint32_t i = 0; i < index->part_count; i++) {
-        cut_part(index, &index->parts[i], &count);
+        if (!index->extended)
+            cut_part(index, &index->parts[i], &count);
         index->lasting &= index->parts[i].offset < table->key_bytes;
     }
     index->key_pieces = build_keep(build, count, sizeof index->pieces[0]);
     for (uint32_t i = 0; i < count; i++)
         if (index->pieces[i].offset < table->key_bytes)
             index->key_pieces[index->key_piece_count++] = index->pieces[i];
+}
+
+/* Whether the index sorts by the `has` flag of its field number `nth`. */
+static bool sorts_by_flag(const struct build *build, const Schema__Index *declared, size_t nth,
+                          const struct schema_field *field) {
+    if (field->has_offset == SCHEMA_NOWHERE || build->schema->abi == 1)
+        return false;
+    if (!build->stored)
+        return true;
+    size_t count;
+    const uint8_t *flags = delimited_option(declared, OPTION_OPTIONAL_PARTS, &count);
+    return nth < count && flags[nth] != 0;
 }
 
 /* Returns false after an error that leaves the index without a name or fields. */
@@ -153,15 +249,16 @@ static bool build_index(struct build *build, const struct build_message *from,
     }
     index->name = declared->name;
     index->unique = declared->unique;
+    index->key_bytes = table->key_bytes;
     index->parts = build_keep(build, declared->n_fields + table->key_count, sizeof index->parts[0]);
     for (size_t i = 0; i < declared->n_fields; i++) {
         const struct schema_field *field =
-            find_field(build, from, declared->name, declared->fields[i]);
+            find_field(build, from, declared->name, declared->fields[i], false);
         if (field != NULL && find_part(index, field) != NULL)
             build_report(build, &from->place, 0, -1, "name it once",
                          "%s: %s has the field %s twice", from->name, declared->name, field->name);
         else if (field != NULL)
-            add_part(index, field);
+            add_part(index, field, sorts_by_flag(build, declared, i, field));
     }
     if (index->part_count == 0)
         return false;
@@ -169,15 +266,17 @@ static bool build_index(struct build *build, const struct build_message *from,
     index->named_bytes = schema_index_bytes(index, index->part_count);
     for (uint32_t i = 0; i < table->key_count; i++)
         if (find_part(index, table->key[i]) == NULL)
-            add_part(index, table->key[i]);
+            add_part(index, table->key[i], false);
     uint32_t bytes = schema_index_bytes(index, index->part_count);
-    if (bytes > SCHEMA_INDEX_KEY_MAX_BYTES)
+    uint32_t max_bytes =
+        build->schema->abi == 2 ? SCHEMA_LONG_INDEX_KEY_MAX_BYTES : SCHEMA_INDEX_KEY_MAX_BYTES;
+    if (bytes > max_bytes)
         build_report(build, &from->place, 0, -1, "lower (maroon.max_bytes), or index fewer fields",
                      "%s: the fields of %s and the table's key take %u bytes, more than %u",
-                     from->name, declared->name, bytes, SCHEMA_INDEX_KEY_MAX_BYTES);
+                     from->name, declared->name, bytes, max_bytes);
     index->words = (bytes + 7) / 8;
     index->last_mask = UINT64_MAX << 8 * (8 * index->words - bytes);
-    if (bytes <= SCHEMA_INDEX_KEY_MAX_BYTES)
+    if (bytes <= max_bytes)
         cut_parts(build, table, index);
     return true;
 }
@@ -194,6 +293,54 @@ static void check_choices(struct build *build, const struct build_message *from,
         if (field->kind == SCHEMA_MESSAGE) /* NOLINTNEXTLINE(misc-no-recursion) */
             check_choices(build, from, field->message);
     }
+}
+
+/* The plug-in has added the index. */
+static void find_by_key(struct schema_table *table) {
+    for (uint32_t i = 0; i < table->index_count; i++) {
+        const struct schema_index *index = &table->indexes[i];
+        bool same =
+            strcmp(index->name, BUILD_BY_KEY) == 0 && index->named_count == table->key_count;
+        for (uint32_t k = 0; same && k < table->key_count; k++)
+            same = index->parts[k].field == table->key[k];
+        if (same)
+            table->by_key = index;
+    }
+}
+
+static void find_expiry(struct build *build, const struct build_message *from,
+                        struct schema_table *table, const char *name, size_t name_bytes) {
+    const struct schema_field *field = NULL;
+    for (uint32_t i = 0; i < table->message->field_count; i++)
+        if (strlen(table->message->fields[i].name) == name_bytes &&
+            memcmp(table->message->fields[i].name, name, name_bytes) == 0)
+            field = &table->message->fields[i];
+    if (!is_time(build, field) || strcmp(field->message->name, "google.protobuf.Timestamp") != 0) {
+        build_report(build, &from->place, 0, -1,
+                     "name a field of the type google.protobuf.Timestamp",
+                     "%s: `expires` names the field %.*s, which %s", from->name,
+                     (int)(name_bytes < 100 ? name_bytes : 100), name,
+                     field == NULL ? "it does not have" : "is not a Timestamp");
+        return;
+    }
+    for (uint32_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].named_count == 1 && table->indexes[i].parts[0].field == field) {
+            table->expiry = &table->indexes[i];
+            table->expires = field;
+            return;
+        }
+    build_report(build, &from->place, 0, -1, "generate the schema with protoc-gen-maroon",
+                 "%s: `expires` needs an index on the field %s", from->name, field->name);
+}
+
+static void read_table_options(struct build *build, const struct build_message *from,
+                               const Schema__Table *declared, struct schema_table *table) {
+    size_t name_bytes;
+    const char *expires = build_expires(declared, &name_bytes);
+    if (build_is_ordered(declared))
+        find_by_key(table);
+    if (expires != NULL)
+        find_expiry(build, from, table, expires, name_bytes);
 }
 
 static void build_table(struct build *build, struct build_message *from) {
@@ -214,6 +361,8 @@ static void build_table(struct build *build, struct build_message *from) {
         if (build_index(build, from, declared->index[i], table,
                         &table->indexes[table->index_count]))
             table->index_count++;
+    if (build->schema->abi == 2)
+        read_table_options(build, from, declared, table);
     table->simple = table->word_key && table->message->exact && table->index_count == 0;
 }
 

@@ -67,4 +67,11 @@ static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are read from th
 bool bytes_say(char error[SCHEMA_ERROR_BYTES], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
+/* The length of a bounded bytes field in `row`, cut to the bound. */
+static inline uint32_t bytes_length(const struct schema_field *field, const uint8_t *row) {
+    uint32_t length;
+    memcpy(&length, row + field->length_offset, sizeof length);
+    return length < field->max_bytes ? length : field->max_bytes;
+}
+
 #endif

@@ -6,7 +6,7 @@
 #include "schema/join.h"
 #include "schema/stored.h"
 
-#define ELEMENT_MAX_BYTES (MRN_TABLE_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES)
+#define ELEMENT_MAX_BYTES (SCHEMA_LONG_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES)
 
 enum step_kind {
     STEP_COPY,

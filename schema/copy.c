@@ -104,6 +104,12 @@ static const struct schema_field *copy_one(const struct schema_field *field, uin
     return field;
 }
 
+static void copy_key_bytes(const struct schema_field *field, uint8_t *to, const uint8_t *from) {
+    uint32_t length = bytes_length(field, from);
+    memcpy(to + field->length_offset, &length, sizeof length);
+    memcpy(to + field->offset, from + field->offset, length);
+}
+
 void schema_copy_key(const struct schema_table *table, void *to, const void *from) {
     if (table->word_key) {
         memcpy(to, from, sizeof(uint64_t));
@@ -116,6 +122,8 @@ void schema_copy_key(const struct schema_table *table, void *to, const void *fro
         const uint8_t *at = (const uint8_t *)from + field->offset;
         if (field->kind == SCHEMA_TEXT)
             (void)bytes_text(into, at, field->max_bytes);
+        else if (field->kind == SCHEMA_BYTES)
+            copy_key_bytes(field, to, from);
         else if (field->value_bytes == sizeof(uint64_t))
             memcpy(into, at, sizeof(uint64_t));
         else if (field->value_bytes == sizeof(uint32_t))

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "schema/bytes.h"
+#include "schema/index_extended.h"
 #include "schema/stored.h"
 
 static bool is_signed(const struct schema_field *field) {
@@ -121,6 +122,10 @@ static inline uint64_t text_piece(const struct schema_piece *piece, uint64_t val
 
 void schema_index_key(const struct schema_index *index, const void *row, uint32_t count,
                       uint8_t rest, uint64_t *ret_key) {
+    if (index->extended) {
+        index_extended_key(index, row, count, rest, ret_key);
+        return;
+    }
     const struct schema_piece *piece = index->pieces,
                               *end = piece + (count > 0 ? index->parts[count - 1].piece_end : 0);
     uint64_t word = 0, open = 0; /* 0: the text ended in a piece before */
@@ -159,6 +164,10 @@ static void part_put(const struct schema_part *part, const uint8_t *row, uint64_
 
 void schema_index_key_over(const struct schema_index *index, const void *row, uint32_t count,
                            uint8_t rest, uint64_t *ret_key) {
+    if (index->extended) {
+        index_extended_key(index, row, count, rest, ret_key);
+        return;
+    }
     for (uint32_t i = 0; i < index->words; i++)
         ret_key[i] = 0;
     for (uint32_t i = 0; i < count; i++)
@@ -172,6 +181,8 @@ bool schema_index_stays(const struct schema_table *table, const struct schema_in
                         const void *before, const void *after) {
     if (index->lasting)
         return true;
+    if (index->extended)
+        return index_extended_stays(index, before, after);
     for (uint32_t i = 0; i < index->named_count; i++) {
         const struct schema_part *part = &index->parts[i];
         const uint8_t *one = (const uint8_t *)before + part->offset;
@@ -187,6 +198,10 @@ bool schema_index_stays(const struct schema_table *table, const struct schema_in
 }
 
 void schema_index_row(const struct schema_index *index, const uint64_t *key, void *row) {
+    if (index->extended) {
+        index_extended_row(index, key, row);
+        return;
+    }
     const struct schema_piece *piece = index->key_pieces, *end = piece + index->key_piece_count;
     for (; piece < end; piece++) {
         uint64_t value = key[piece->word] >> piece->left;
@@ -207,15 +222,20 @@ void schema_index_row(const struct schema_index *index, const uint64_t *key, voi
 
 void schema_index_convert(const struct schema_index *from, const uint64_t *key, uint32_t given,
                           uint8_t rest, const struct schema_index *to, uint64_t *ret_key) {
+    if (to->extended) {
+        index_extended_convert(from, key, given, rest, to, ret_key);
+        return;
+    }
     memset(ret_key, 0, to->words * sizeof ret_key[0]);
     for (uint32_t i = 0; i < to->part_count; i++) {
         const struct schema_part *f = &from->parts[i], *t = &to->parts[i];
-        uint8_t text[SCHEMA_INDEX_KEY_MAX_BYTES + 1] = {0};
+        uint8_t text[SCHEMA_LONG_INDEX_KEY_MAX_BYTES + 1];
         if (i >= given) {
             fill(ret_key, t->at_bytes, t->at_bytes + t->bytes, rest);
         } else if (t->text) {
             for (uint32_t n = 0; n < f->bytes; n++)
                 text[n] = (uint8_t)take(key, f->at_bytes + n, 1);
+            memset(text + f->bytes, 0, t->bytes > f->bytes ? t->bytes - f->bytes : 0);
             text_put(t, text, ret_key);
         } else {
             uint64_t value = take(key, f->at_bytes, f->bytes) ^ f->sign;
@@ -226,6 +246,27 @@ void schema_index_convert(const struct schema_index *from, const uint64_t *key, 
     }
 }
 
+static const char *hex_text(const struct schema_field *field, const uint8_t *row,
+                            char ret_text[2 * SCHEMA_LONG_KEY_MAX_BYTES + 1]) {
+    static const char DIGITS[] = "0123456789abcdef";
+    char *to = ret_text;
+    for (uint32_t i = 0, length = bytes_length(field, row); i < length; i++) {
+        *to++ = DIGITS[row[field->offset + i] >> 4];
+        *to++ = DIGITS[row[field->offset + i] & 15];
+    }
+    *to = '\0';
+    return ret_text;
+}
+
+/* Removes a character that the end of the text cuts in two. */
+static void trim_character(char *text, size_t length_bytes) {
+    size_t start = length_bytes;
+    while (start > 0 && (text[start - 1] & 0xc0) == 0x80)
+        start--;
+    if (start > 0 && !bytes_are_text((const uint8_t *)text + start - 1, length_bytes - start + 1))
+        text[start - 1] = '\0';
+}
+
 void schema_key_text(const struct schema_table *table, const void *row, char *text,
                      size_t room_bytes) {
     size_t at = 0;
@@ -233,10 +274,14 @@ void schema_key_text(const struct schema_table *table, const void *row, char *te
     for (uint32_t i = 0; i < table->key_count && at < room_bytes; i++) {
         const struct schema_field *field = table->key[i];
         const char *between = i > 0 ? ", " : "";
+        char hex[2 * SCHEMA_LONG_KEY_MAX_BYTES + 1];
         int more;
         if (field->kind == SCHEMA_TEXT)
             more = snprintf(text + at, room_bytes - at, "%s%s %s", between, field->name,
                             (const char *)row + field->offset);
+        else if (field->kind == SCHEMA_BYTES)
+            more = snprintf(text + at, room_bytes - at, "%s%s 0x%s", between, field->name,
+                            hex_text(field, row, hex));
         else if (field->kind == SCHEMA_INT64)
             more = snprintf(text + at, room_bytes - at, "%s%s %" PRId64, between, field->name,
                             (int64_t)load(field, row));
@@ -248,4 +293,6 @@ void schema_key_text(const struct schema_table *table, const void *row, char *te
                             load(field, row));
         at += (size_t)more;
     }
+    if (at >= room_bytes && table->key_bytes > MRN_TABLE_KEY_MAX_BYTES) /* ABI 1 texts are frozen */
+        trim_character(text, room_bytes - 1);
 }

@@ -40,6 +40,9 @@
 #define SCHEMA_FIELDS_MAX 10000        /* in use, and values of enums */
 #define SCHEMA_INDEXES_MAX 16          /* of a table */
 #define SCHEMA_INDEX_KEY_MAX_BYTES 256 /* all its fields, and the key of the table */
+/* ABI 2 has these limits instead of MRN_TABLE_KEY_MAX_BYTES and SCHEMA_INDEX_KEY_MAX_BYTES. */
+#define SCHEMA_LONG_KEY_MAX_BYTES 160
+#define SCHEMA_LONG_INDEX_KEY_MAX_BYTES 512
 
 enum schema_kind { /* what a value is in C */
                    SCHEMA_BOOL,
@@ -168,6 +171,10 @@ struct schema_part { /* a field in the key of an index */
     uint32_t offset;    /* the field's */
     bool text;          /* it is one */
     uint32_t piece_end; /* its pieces, and those of all parts before it */
+    /* ABI 2: the part starts with the field's `has` flag. In a stored schema, a field can have a flag
+     * that an index ignores, because only another version declares it optional. */
+    bool optional;
+    const struct schema_field *seconds, *nanos; /* of a Timestamp or Duration; otherwise NULL */
 };
 
 struct schema_index {
@@ -183,6 +190,9 @@ struct schema_index {
     uint64_t last_mask; /* of the last one: bits that parts have */
     struct schema_piece *key_pieces; /* of the table's key */
     uint32_t key_piece_count;
+    /* ABI 2: a part is optional, bytes or a float. Such an index has no pieces (index_extended.c). */
+    bool extended;
+    uint32_t key_bytes; /* of its table */
 };
 
 struct schema_table {
@@ -198,6 +208,10 @@ struct schema_table {
     uint32_t index_count;
     char *const *was; /* names that it had */
     uint32_t was_count;
+    /* ABI 2. Both point into `indexes`, and are NULL without the option and in a stored schema. */
+    const struct schema_index *by_key;  /* `ordered`: its fields are those of the key */
+    const struct schema_index *expiry;  /* `expires`: its only named field is that Timestamp */
+    const struct schema_field *expires; /* that field, or NULL */
 };
 
 struct schema_method {
@@ -332,7 +346,8 @@ static inline bool schema_index_same(const uint64_t *a, const uint64_t *b, uint3
     return bytes == 0 || (*a ^ *b) >> (64 - 8 * bytes) == 0;
 }
 
-/* "id 17, sku tea", for messages. */
+/* "id 17, sku tea", for messages. Bytes are written in hexadecimal. A text that does not fit is cut. */
+#define SCHEMA_KEY_TEXT_BYTES 400 /* enough for the longest value */
 void schema_key_text(const struct schema_table *table, const void *row, char *text,
                      size_t room_bytes);
 

@@ -33,7 +33,8 @@ struct index_list {
 bool schema_index_same_fields(const struct schema_index *a, const struct schema_index *b) {
     bool same = a->part_count == b->part_count;
     for (uint32_t i = 0; same && i < a->part_count; i++)
-        same = a->parts[i].field->number == b->parts[i].field->number;
+        same = a->parts[i].field->number == b->parts[i].field->number &&
+               a->parts[i].optional == b->parts[i].optional;
     return same;
 }
 
@@ -51,6 +52,8 @@ static bool has_fields(const struct schema_table *stored, const struct schema_in
         const struct schema_field *field = join_find(stored->message, wanted->number);
         enum schema_kind kind;
         if (field == NULL || field->max_count > 0 || !join_kinds(field->kind, wanted->kind, &kind))
+            return false;
+        if (index->parts[i].optional && field->has_offset == SCHEMA_NOWHERE)
             return false;
     }
     return true;
@@ -74,6 +77,26 @@ static bool keep_indexes(const struct joining *j, const struct schema_table *sto
     return true;
 }
 
+/* Adds OPTION_OPTIONAL_PARTS if the index needs it. */
+static void mark_optional_parts(struct joining *j, const struct schema_index *from,
+                                Schema__Index *to) {
+    uint8_t *data = build_keep(&j->build, 2 + (size_t)from->named_count, 1);
+    bool any = false;
+    data[0] = (uint8_t)(from->named_count | 0x80); /* the length, as a varint of two bytes */
+    data[1] = (uint8_t)(from->named_count >> 7);
+    for (uint32_t p = 0; p < from->named_count; p++) {
+        data[2 + p] = from->parts[p].optional;
+        any |= from->parts[p].optional;
+    }
+    if (!any)
+        return;
+    to->base.n_unknown_fields = 1;
+    to->base.unknown_fields = build_keep(&j->build, 1, sizeof to->base.unknown_fields[0]);
+    to->base.unknown_fields[0] =
+        (ProtobufCMessageUnknownField){OPTION_OPTIONAL_PARTS, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
+                                       2 + (size_t)from->named_count, data};
+}
+
 static Schema__Index *join_index(struct joining *j, const struct schema_index *from,
                                  const Schema__Message *message) {
     Schema__Index *to = build_keep(&j->build, 1, sizeof *to);
@@ -83,6 +106,7 @@ static Schema__Index *join_index(struct joining *j, const struct schema_index *f
     to->fields = build_keep(&j->build, from->named_count, sizeof(void *));
     for (uint32_t p = 0; p < from->named_count; p++)
         to->fields[p] = join_field_name(message, from->parts[p].field);
+    mark_optional_parts(j, from, to);
     return to;
 }
 

@@ -57,6 +57,7 @@ struct deployment {
     bool ready;             /* all that is active has machine code */
     bool settled;           /* all rows lie by the newest layouts */
     uint32_t awaited;       /* code for whose activation the next epoch waits: place + 1; 0: none */
+    uint64_t expiring;      /* a bit for each application whose active version has `expires` */
     struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy.c) */
     struct schema *codes[RUNTIME_CODES_MAX + 1]; /* of complete code; the last is the system's */
     struct deployed_application applications[RUNTIME_APPLICATIONS_MAX];

@@ -18,7 +18,7 @@
 
 #include "runtime/state/span.h"
 
-#define BTREE_KEY_WORDS_MAX 32
+#define BTREE_KEY_WORDS_MAX 64
 #define BTREE_LEVELS_MAX 16
 
 /* From the root (at level_count - 1) to a leaf (at 0). */

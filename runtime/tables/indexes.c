@@ -51,7 +51,7 @@ bool runtime_index_same(const struct schema_index *a, const struct schema_index 
         const struct schema_part *one = &a->parts[i], *other = &b->parts[i];
         same = one->field->number == other->field->number &&
                one->field->kind == other->field->kind && one->at_bytes == other->at_bytes &&
-               one->bytes == other->bytes;
+               one->bytes == other->bytes && one->optional == other->optional;
     }
     return same;
 }
@@ -212,14 +212,14 @@ static bool settle(const struct sorting *s) {
 /* By bytes in which keys differ, the last one first. Mostly the first of them tell keys apart. */
 static void keys_sort(struct sorting *s) {
     uint64_t differ[BTREE_KEY_WORDS_MAX] = {0};
-    uint8_t bytes[BTREE_KEY_WORDS_MAX * 8];
+    uint16_t bytes[BTREE_KEY_WORDS_MAX * 8];
     uint32_t count = 0, some = 1;
     for (uint64_t i = 0; i < s->count; i++)
         for (uint32_t w = 0; w < s->words; w++)
             differ[w] |= s->keys[i * s->words + w] ^ s->keys[w];
     for (uint32_t byte = s->words * 8; byte-- > 0;)
         if ((differ[s->words - 1 - byte / 8] >> byte % 8 * 8 & 0xff) != 0)
-            bytes[count++] = (uint8_t)byte;
+            bytes[count++] = (uint16_t)byte;
     for (uint64_t apart = 256; apart < 8 * s->count; apart *= 256)
         some++;
     for (uint32_t i = some < count ? some : count; i-- > 0;)

@@ -42,7 +42,9 @@ const struct prefetch_row *runtime_prefetch(struct prefetch *prefetch,
         if (key == NULL || !schema_index_same(key, found, fixed_bytes))
             break;
         struct prefetch_row *row = row_at(prefetch, prefetch->buckets);
-        memset(row->key, 0, sizeof row->key);
+        memset(row->key, 0, MRN_TABLE_KEY_MAX_BYTES);
+        if (index->key_bytes > MRN_TABLE_KEY_MAX_BYTES)
+            memset(row->key, 0, sizeof row->key);
         schema_index_row(index, key, row->key);
         row->from = key;
         runtime_table_find_bucket(rows, row->key, &row->finding);

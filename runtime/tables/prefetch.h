@@ -17,7 +17,7 @@
 
 struct prefetch_row {
     const uint64_t *from; /* the index key */
-    uint64_t key[MRN_TABLE_KEY_MAX_BYTES / sizeof(uint64_t)];
+    uint64_t key[SCHEMA_LONG_KEY_MAX_BYTES / sizeof(uint64_t)];
     struct table_finding finding;
 };
 

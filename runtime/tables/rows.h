@@ -29,7 +29,7 @@
 /* From level 8 on, a call whose undo log has reached undo_bytes may still write this many rows. Fuel
  * stops a WebAssembly method sooner, however large the stored rows are; native code has no fuel. */
 #define ROWS_LATE_WRITES_MAX 2000
-#define KEY_WORDS (MRN_TABLE_KEY_MAX_BYTES / sizeof(uint64_t))
+#define KEY_WORDS (SCHEMA_LONG_KEY_MAX_BYTES / sizeof(uint64_t))
 #define ROW_WORDS (KEY_WORDS + MRN_TABLE_VALUE_MAX_BYTES / sizeof(uint64_t) + 1)
 
 struct row_table {

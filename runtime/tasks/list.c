@@ -54,7 +54,10 @@ static void watch_text(const struct maroon_task *task, const struct maroon_watch
         watch->table >= method.application->schema->table_count)
         return;
     const struct schema_table *table = &method.application->schema->tables[watch->table];
-    schema_key_text(table, key, name, sizeof name);
+    if (table->key_bytes <= sizeof watch->key)
+        schema_key_text(table, key, name, sizeof name);
+    else /* a longer key is stored as text */
+        (void)tasks_copy_message(name, sizeof name, watch->key, watch->key_bytes);
     snprintf(text, room_bytes, "%.50s %s", schema_table_name(method.application->schema, table),
              name);
 }

@@ -34,6 +34,7 @@ struct task_watch {
     struct maroon_watch row; /* as it will be stored */
     const struct row_table *table;
     uint64_t seen; /* change of the method's copy */
+    uint64_t key[KEY_WORDS];
 };
 
 /* An external call or a compensation that is stored when its step commits. It is allocated in

@@ -19,6 +19,25 @@ struct task_step *tasks_waiting_step(void) {
 
 /* ---- rows ---- */
 
+/* A watch finds its row by a hash, and stores the key only for display. So a key that does not fit
+ * is stored as text. */
+static void describe_key(const struct schema_table *table, const void *stored,
+                         struct maroon_watch *watch) {
+    static const char CUT[] = "...";
+    char text[SCHEMA_KEY_TEXT_BYTES];
+    schema_key_text(table, stored, text, sizeof text);
+    size_t length_bytes = strlen(text);
+    if (length_bytes > sizeof watch->key) {
+        length_bytes = sizeof watch->key - strlen(CUT);
+        while (length_bytes > 0 && (text[length_bytes] & 0xc0) == 0x80)
+            length_bytes--;
+        memcpy(text + length_bytes, CUT, sizeof CUT);
+        length_bytes += strlen(CUT);
+    }
+    memcpy(watch->key, text, length_bytes);
+    watch->key_bytes = (uint32_t)length_bytes;
+}
+
 uint32_t mrn_task_watch(uint32_t table, const void *row) {
     struct task_step *step = tasks_waiting_step();
     const struct row_table *t = module_table(table);
@@ -34,7 +53,11 @@ uint32_t mrn_task_watch(uint32_t table, const void *row) {
                                        .place = step->task.places++,
                                        .table = table,
                                        .key_bytes = t->code->key_bytes};
-    memcpy(watch->row.key, row, t->code->key_bytes);
+    memcpy(watch->key, row, t->code->key_bytes);
+    if (t->code->key_bytes <= sizeof watch->row.key)
+        memcpy(watch->row.key, row, t->code->key_bytes);
+    else
+        describe_key(t->schema, stored, &watch->row);
     return watch->row.place;
 }
 
@@ -48,9 +71,8 @@ bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *re
         const struct task_watch *watch = &step->watches[i];
         if (!tasks_waits_for(flags, watch->row.place))
             continue;
-        uint64_t key[KEY_WORDS], stored[ROW_WORDS];
-        memcpy(key, watch->row.key, sizeof watch->row.key);
-        (void)module_read_stored(watch->table, key, stored);
+        uint64_t stored[ROW_WORDS];
+        (void)module_read_stored(watch->table, watch->key, stored);
         *ret_place = watch->row.place;
         if (module_change_of(watch->table->schema, stored) != watch->seen)
             return true;

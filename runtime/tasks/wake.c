@@ -16,13 +16,17 @@ static uint64_t mix(uint64_t hash, uint64_t word) {
 /* A field may become wider from version to version, and its value stays. */
 static uint64_t field_hash(const struct schema_field *field, const uint8_t *at, uint64_t hash) {
     uint64_t word = 0;
-    if (field->kind != SCHEMA_TEXT) {
+    if (field->kind != SCHEMA_TEXT && field->kind != SCHEMA_BYTES) {
         memcpy(&word, at, field->value_bytes < sizeof word ? field->value_bytes : sizeof word);
         if (field->kind == SCHEMA_INT32)
             word = (uint64_t)(int64_t)(int32_t)word;
         return mix(hash, word);
     }
-    size_t length_bytes = strnlen((const char *)at, field->max_bytes);
+    uint32_t length_bytes;
+    if (field->kind == SCHEMA_TEXT)
+        length_bytes = (uint32_t)strnlen((const char *)at, field->max_bytes);
+    else
+        memcpy(&length_bytes, at - field->offset + field->length_offset, sizeof length_bytes);
     for (size_t i = 0; i < length_bytes; i += sizeof word) {
         word = 0;
         memcpy(&word, at + i, length_bytes - i < sizeof word ? length_bytes - i : sizeof word);

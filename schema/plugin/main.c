@@ -106,6 +106,8 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
         return 2;
     if (declared == 1)
         return 1;
+    if (plugin_has_table_options(report))
+        return 2;
     struct schema_error error;
     size_t set_bytes;
     uint8_t *set = pack_set(report, 1, &set_bytes);
@@ -150,7 +152,9 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     }
     plugin_translate_schedules(&report, report.files[report.file_count - 1]);
     size_t set_bytes;
-    uint8_t *set = pack_set(&report, choose_abi(&report, language), &set_bytes);
+    uint32_t abi = choose_abi(&report, language);
+    plugin_expand_tables(&report, abi);
+    uint8_t *set = pack_set(&report, abi, &set_bytes);
     if (set_bytes > SMALL_SCHEMA_MAX_BYTES)
         plugin_diagnose(&report, PLUGIN_WARNING, "",
                         "the schema takes %zu bytes with its imports; a cluster below level 8 "

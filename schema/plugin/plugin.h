@@ -64,6 +64,14 @@ void plugin_write_c(struct plugin_output *output);
 void plugin_translate_schedules(struct plugin_report *report, Schema__File *file);
 void plugin_check_proto2(struct plugin_report *report, const struct schema *schema);
 
+/* ---- expand.c: table options that stand for something else ---- */
+
+/* Whether a table has `ordered` or `expires`, which need ABI 2. */
+bool plugin_has_table_options(const struct plugin_report *report);
+/* For ABI 2, adds the indexes of these options, and default bounds for keys and indexed fields. For
+ * ABI 1, reports the options. */
+void plugin_expand_tables(struct plugin_report *report, uint32_t abi);
+
 /* ---- reserved.c: what C allows ---- */
 
 enum plugin_scope {

@@ -1,0 +1,177 @@
+#include "schema/index_extended.h"
+
+#include <string.h>
+
+#include "schema/bytes.h"
+
+#define SIGN_32 (UINT64_C(1) << 31)
+#define SIGN_64 (UINT64_C(1) << 63)
+
+static void put_number(uint8_t *to, uint64_t value, uint32_t bytes) {
+    value = __builtin_bswap64(value << (64 - 8 * bytes));
+    memcpy(to, &value, bytes);
+}
+
+static uint64_t take_number(const uint8_t *from, uint32_t bytes) {
+    uint64_t value = 0;
+    memcpy(&value, from, bytes);
+    return __builtin_bswap64(value) >> (64 - 8 * bytes);
+}
+
+static uint64_t load(const struct schema_field *field, const uint8_t *row) {
+    uint64_t value = 0;
+    memcpy(&value, row + field->offset, field->value_bytes);
+    return value;
+}
+
+static void to_bytes(const uint64_t *key, uint32_t words, uint8_t *ret_bytes) {
+    for (size_t i = 0; i < words; i++)
+        put_number(ret_bytes + 8 * i, key[i], 8);
+}
+
+/* Fills the parts from `count` on with `rest`, and converts the bytes to words. */
+static void to_words(const struct schema_index *index, uint8_t *bytes, uint32_t count, uint8_t rest,
+                     uint64_t *ret_key) {
+    uint32_t given_bytes = schema_index_bytes(index, count);
+    memset(bytes + given_bytes, rest, schema_index_bytes(index, index->part_count) - given_bytes);
+    for (size_t i = 0; i < index->words; i++)
+        ret_key[i] = take_number(bytes + 8 * i, 8);
+}
+
+static uint64_t real_order(enum schema_kind kind, uint64_t bits) {
+    const uint64_t sign = kind == SCHEMA_FLOAT ? SIGN_32 : SIGN_64;
+    const uint64_t infinity =
+        kind == SCHEMA_FLOAT ? UINT64_C(0x7f800000) : UINT64_C(0x7ff0000000000000);
+    const uint64_t magnitude = bits & (sign - 1);
+    if (magnitude > infinity)
+        return UINT64_MAX;
+    return (bits & sign) != 0 && magnitude != 0 ? ~bits : magnitude | sign;
+}
+
+/* `to` is all zeros. */
+static void put_part(const struct schema_part *part, const uint8_t *row, uint8_t *to) {
+    const struct schema_field *field = part->field;
+    const uint8_t *value = row + field->offset;
+    if (part->optional) {
+        if (row[field->has_offset] == 0)
+            return;
+        *to++ = 1;
+    }
+    switch (field->kind) {
+    case SCHEMA_BOOL: *to = *value != 0; break;
+    case SCHEMA_TEXT: memcpy(to, value, strnlen((const char *)value, field->max_bytes)); break;
+    case SCHEMA_BYTES:
+        memcpy(to, value, bytes_length(field, row));
+        put_number(to + field->max_bytes, bytes_length(field, row), INDEX_LENGTH_BYTES);
+        break;
+    case SCHEMA_MESSAGE:
+        put_number(to, load(part->seconds, value) ^ SIGN_64, 8);
+        put_number(to + 8, load(part->nanos, value) ^ SIGN_32, 4);
+        break;
+    case SCHEMA_FLOAT:
+    case SCHEMA_DOUBLE:
+        put_number(to, real_order(field->kind, load(field, row)), field->value_bytes);
+        break;
+    case SCHEMA_INT32:
+    case SCHEMA_UINT32:
+    case SCHEMA_ENUM:
+    case SCHEMA_INT64:
+    case SCHEMA_UINT64: put_number(to, load(field, row) ^ part->sign, field->value_bytes); break;
+    case SCHEMA_SPAN: break; /* never indexed */
+    }
+}
+
+void index_extended_key(const struct schema_index *index, const void *row, uint32_t count,
+                        uint8_t rest, uint64_t *ret_key) {
+    uint8_t bytes[SCHEMA_LONG_INDEX_KEY_MAX_BYTES];
+    memset(bytes, 0, index->words * sizeof ret_key[0]);
+    for (uint32_t i = 0; i < count; i++)
+        put_part(&index->parts[i], row, bytes + index->parts[i].at_bytes);
+    to_words(index, bytes, count, rest, ret_key);
+}
+
+bool index_extended_stays(const struct schema_index *index, const void *before, const void *after) {
+    for (uint32_t i = 0; i < index->named_count; i++) {
+        const struct schema_field *field = index->parts[i].field;
+        uint32_t start = field->has_offset != SCHEMA_NOWHERE      ? field->has_offset
+                         : field->length_offset != SCHEMA_NOWHERE ? field->length_offset
+                                                                  : field->offset;
+        if (field->offset >= index->key_bytes &&
+            memcmp((const uint8_t *)before + start, (const uint8_t *)after + start,
+                   field->offset + field->value_bytes - start) != 0)
+            return false;
+    }
+    return true;
+}
+
+void index_extended_row(const struct schema_index *index, const uint64_t *key, void *row) {
+    uint8_t bytes[SCHEMA_LONG_INDEX_KEY_MAX_BYTES], *to = row;
+    to_bytes(key, index->words, bytes);
+    for (uint32_t i = 0; i < index->part_count; i++) {
+        const struct schema_part *part = &index->parts[i];
+        const struct schema_field *field = part->field;
+        const uint8_t *from = bytes + part->at_bytes;
+        if (field->offset >= index->key_bytes)
+            continue;
+        if (field->kind == SCHEMA_BYTES) {
+            uint32_t length = (uint32_t)take_number(from + field->max_bytes, INDEX_LENGTH_BYTES);
+            memcpy(to + field->length_offset, &length, sizeof length);
+        }
+        if (field->max_bytes > 0) {
+            memcpy(to + field->offset, from, field->max_bytes);
+        } else {
+            uint64_t value = take_number(from, field->value_bytes) ^ part->sign;
+            memcpy(to + field->offset, &value, field->value_bytes);
+        }
+    }
+}
+
+/* The position of a float as that of the same value as a double. */
+static uint64_t widen_real(uint32_t order) {
+    uint32_t bits = (order & SIGN_32) != 0 ? order ^ (uint32_t)SIGN_32 : ~order;
+    float narrow;
+    uint64_t wide_bits;
+    memcpy(&narrow, &bits, sizeof narrow);
+    double wide = narrow;
+    memcpy(&wide_bits, &wide, sizeof wide_bits);
+    return real_order(SCHEMA_DOUBLE, wide_bits);
+}
+
+/* `to` is all zeros, and the part `t` is at least as wide as `f`. */
+static void convert_part(const struct schema_part *f, const uint8_t *from,
+                         const struct schema_part *t, uint8_t *to) {
+    const struct schema_field *narrow = f->field, *wide = t->field;
+    if (f->optional && *from++ == 0)
+        return;
+    if (t->optional)
+        *to++ = 1;
+    if (wide->kind == SCHEMA_MESSAGE) {
+        memcpy(to, from, INDEX_TIME_BYTES);
+    } else if (wide->max_bytes > 0) {
+        memcpy(to, from, narrow->max_bytes);
+        if (wide->kind == SCHEMA_BYTES)
+            memcpy(to + wide->max_bytes, from + narrow->max_bytes, INDEX_LENGTH_BYTES);
+    } else if (narrow->kind == SCHEMA_FLOAT && wide->kind == SCHEMA_DOUBLE) {
+        put_number(to, widen_real((uint32_t)take_number(from, 4)), 8);
+    } else {
+        uint64_t value = take_number(from, narrow->value_bytes) ^ f->sign;
+        if (f->sign == SIGN_32)
+            value = (uint64_t)(int64_t)(int32_t)value;
+        put_number(to, value ^ t->sign, wide->value_bytes);
+    }
+}
+
+void index_extended_convert(const struct schema_index *from, const uint64_t *key, uint32_t given,
+                            uint8_t rest, const struct schema_index *to, uint64_t *ret_key) {
+    uint8_t narrow[SCHEMA_LONG_INDEX_KEY_MAX_BYTES], wide[SCHEMA_LONG_INDEX_KEY_MAX_BYTES] = {0};
+    to_bytes(key, from->words, narrow);
+    for (uint32_t i = 0; i < given; i++)
+        convert_part(&from->parts[i], narrow + from->parts[i].at_bytes, &to->parts[i],
+                     wide + to->parts[i].at_bytes);
+    to_words(to, wide, given, rest, ret_key);
+}
+
+void index_extended_time(const uint64_t *key, int64_t *ret_seconds, int32_t *ret_nanos) {
+    *ret_seconds = (int64_t)((key[0] << 8 | key[1] >> 56) ^ SIGN_64);
+    *ret_nanos = (int32_t)(uint32_t)(key[1] >> 24 ^ SIGN_32);
+}
