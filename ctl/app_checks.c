@@ -105,12 +105,40 @@ void mrn_test_check(const char *place, const char *condition, int holds) {
 }
 
 void mrn_test_texts(const char *place, const char *what, const char *actual, const char *expected) {
+    mrn_test_strings(place, what, mrn_view_text(actual), mrn_view_text(expected));
+}
+
+void mrn_test_strings(const char *place, const char *what, struct mrn_string actual,
+                      struct mrn_string expected) {
+    char shown[2][TEXT_BYTES];
+    uint32_t at = 0;
     last_place = place;
-    if (!strcmp(actual, expected))
+    if (mrn_equal(actual, expected))
+        return;
+    snprintf(shown[0], TEXT_BYTES, "%.*s", (int)actual.length_bytes, mrn_text(actual));
+    snprintf(shown[1], TEXT_BYTES, "%.*s", (int)expected.length_bytes, mrn_text(expected));
+    tell(place, what);
+    tell_text(" is ", shown[0]);
+    tell_text(", expected ", shown[1]);
+    while (at < actual.length_bytes && at < expected.length_bytes &&
+           actual.data[at] == expected.data[at])
+        at++;
+    if (strlen(shown[0]) < actual.length_bytes || strlen(shown[1]) < expected.length_bytes)
+        printf(" (%u and %u bytes, which first differ at offset %u)", actual.length_bytes,
+               expected.length_bytes, at);
+    end();
+}
+
+void mrn_test_near(const char *place, const char *what, double actual, double expected,
+                   double tolerance) {
+    last_place = place;
+    if (actual == expected || (__builtin_isnan(actual) && __builtin_isnan(expected)) ||
+        (actual - expected <= tolerance && expected - actual <= tolerance))
         return;
     tell(place, what);
-    tell_text(" is ", actual);
-    tell_text(", expected ", expected);
+    printf(" is %.17g, expected %.17g", actual, expected);
+    if (tolerance > 0)
+        printf(" within %g", tolerance);
     end();
 }
 

@@ -15,7 +15,7 @@
  * else is installed; without what names places of this machine. -mcpu=mvp turns off the features that
  * newer versions of clang use by default. The stack lies below everything else, so that what overflows
  * it is outside of the memory. The support library is compiled only for a module that does not link
- * without it. */
+ * without it. A module of ABI 2, recognized by the name of its entry point, gets 64 MiB. */
 static char COMPILE[] =
     "set -e; output=$1; shift; objects=$(mktemp -d); trap 'rm -rf \"$objects\"' EXIT; "
     "number=10000\n"
@@ -26,10 +26,12 @@ static char COMPILE[] =
     "        -fvisibility=hidden -idirafter \"$0\" -c -o \"$objects/$number.o\" \"$source\"'\n"
     "}\n"
     "link() {\n"
-    "    wasm-ld --no-entry --stack-first -z stack-size=1048576 --initial-memory=8388608 \\\n"
+    "    wasm-ld --no-entry --stack-first -z stack-size=1048576 --initial-memory=$memory \\\n"
     "        --export=__heap_base --export=__stack_pointer -o \"$output\" \"$objects\"/*.o\n"
     "}\n"
     "for source; do compile \"${CFLAGS:--O2 -Wall -Wextra}\" \"$source\"; done\n"
+    "memory=8388608\n"
+    "if grep -qF mrn_call_method_v2 \"$objects\"/*.o; then memory=67108864; fi\n"
     "if link 2>\"$objects/messages\"; then cat \"$objects/messages\" >&2; exit; fi\n"
     "for source in \"$0\"/maroon/wasm/lib/*.c; do compile -O2 \"$source\"; done\n"
     "link\n";

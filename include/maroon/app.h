@@ -6,8 +6,7 @@
  * A stopped method does not return.
  *
  * Determinism: a method is a function of its request, the tables and what is here, and of nothing
- * else: no clock, file, thread, address, uninitialised memory, static variable that was written, or
- * floating point.
+ * else: no clock, file, thread, address, uninitialised memory, or static variable that was written.
  *
  * Threads: that of the call.
  * Ownership: memory from mrn_alloc is valid until the call ends. */
@@ -27,6 +26,7 @@
 #include <maroon/format.h>
 #include <maroon/log.h>
 #include <maroon/module.h>
+#include <maroon/values.h>
 
 /* ---- for authors ---- */
 
@@ -67,7 +67,7 @@ _Noreturn static inline void mrn_stop(enum mrn_code code, const char *message) {
 }
 
 /* mrn_log(MRN_LOG_INFO, "order %" PRIu64 " is paid", order.id) adds a line to the log that `maroonctl app
- * logs` shows, even if the call then fails. The format is printf's without floating point
+ * logs` shows, even if the call then fails. The format is printf's
  * (maroon/format.h); text is truncated at MRN_LOG_MAX_BYTES. Deploying a module that calls this needs
  * cluster level 8. */
 __attribute__((format(printf, 2, 3))) static inline void mrn_log(enum mrn_log_level level,
@@ -130,9 +130,12 @@ static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
         mrn_count;                                                                        \
     })
 
-/* mrn_copy(order.sku, request->sku): copies a string into an array. A string that does not fit stops
- * the call; it is never truncated. */
-#define mrn_copy(to, from) mrn_copy_text((to), sizeof(to), (from))
+/* mrn_copy(order.sku, request->sku): copies a C string or a struct mrn_string into an array. A string
+ * that does not fit stops the call; it is never truncated. */
+/* clang-format off */
+#define mrn_copy(to, from) \
+    _Generic((from), struct mrn_string: mrn_copy_string, default: mrn_copy_text)((to), sizeof(to), (from))
+/* clang-format on */
 
 static inline void mrn_copy_text(char *to, size_t room_bytes, const char *from) {
     size_t length_bytes = strlen(from);
@@ -140,6 +143,15 @@ static inline void mrn_copy_text(char *to, size_t room_bytes, const char *from) 
         mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a text is longer than the field it is for");
     memmove(to, from, length_bytes + 1);
     memset(to + length_bytes, 0, room_bytes - length_bytes);
+}
+
+static inline void mrn_copy_string(char *to, size_t room_bytes, struct mrn_string from) {
+    if (from.length_bytes >= room_bytes)
+        mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a string is longer than its field allows");
+    if (memchr(mrn_text(from), '\0', from.length_bytes) != NULL)
+        mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a string with a bound cannot contain U+0000");
+    memmove(to, mrn_text(from), from.length_bytes);
+    memset(to + from.length_bytes, 0, room_bytes - from.length_bytes);
 }
 
 #endif

@@ -12,13 +12,14 @@
  * A failed check prints its location and values, and ends the test.
  *
  * Threads: one. The functions of app.h and of tables work only inside methods; a test uses only
- * this header. */
+ * this header and the macros of maroon/values.h, such as mrn_append and mrn_format. */
 #ifndef MAROON_TEST_H
 #define MAROON_TEST_H
 
 #include <stdint.h>
 
 #include <maroon/code.h>
+#include <maroon/values.h>
 
 #define MRN_TEST(name_)                                                                      \
     static void test_##name_(void);                                                          \
@@ -83,12 +84,19 @@
 
 #define mrn_check(condition) mrn_test_check(MRN_TEST_PLACE, #condition, (condition) ? 1 : 0)
 
-/* Compares integers or strings. */
+/* Compares integers, floating-point numbers, strings or bytes. A struct mrn_string or mrn_bytes may be
+ * compared with a C string. A NaN equals a NaN here. */
+/* clang-format off */
 #define mrn_check_equal(actual, expected) \
-    _Generic((actual),                                                       \
-        char *: mrn_test_texts,                                              \
-        const char *: mrn_test_texts,                                        \
-        default: mrn_test_numbers)(MRN_TEST_PLACE, #actual, actual, expected)
+    _Generic((actual), char *: mrn_test_strings, const char *: mrn_test_strings, \
+             struct mrn_string: mrn_test_strings, struct mrn_bytes: mrn_test_strings, \
+             float: mrn_test_floats, double: mrn_test_doubles, default: mrn_test_numbers)( \
+        MRN_TEST_PLACE, #actual, MRN_TEST_VALUE(actual, actual), MRN_TEST_VALUE(actual, expected))
+/* clang-format on */
+
+/* Checks that two floating-point numbers differ by at most `tolerance`. */
+#define mrn_check_near(actual, expected, tolerance) \
+    mrn_test_near(MRN_TEST_PLACE, #actual, actual, expected, tolerance)
 
 /* Compares result codes. A failure shows their names and the message of the last call. */
 #define mrn_check_code(actual, expected) mrn_test_code(MRN_TEST_PLACE, #actual, actual, expected)
@@ -126,5 +134,45 @@ void mrn_test_texts(const char *place, const char *what, const char *actual, con
 void mrn_test_numbers(const char *place, const char *what, mrn_test_number actual,
                       mrn_test_number expected);
 void mrn_test_code(const char *place, const char *what, uint32_t actual, uint32_t expected);
+void mrn_test_strings(const char *place, const char *what, struct mrn_string actual,
+                      struct mrn_string expected);
+void mrn_test_near(const char *place, const char *what, double actual, double expected,
+                   double tolerance);
+
+static inline void mrn_test_doubles(const char *place, const char *what, double actual,
+                                    double expected) {
+    mrn_test_near(place, what, actual, expected, 0);
+}
+
+static inline void mrn_test_floats(const char *place, const char *what, double actual,
+                                   double expected) {
+    mrn_test_near(place, what, actual, (float)expected, 0);
+}
+
+static inline mrn_test_number mrn_test_integer(mrn_test_number number) {
+    return number;
+}
+
+static inline double mrn_test_double(double number) {
+    return number;
+}
+
+/* clang-format off */
+#define MRN_TEST_VALUE(actual, value) \
+    _Generic((actual), float: mrn_test_double, double: mrn_test_double, default: \
+        _Generic((value), char *: mrn_view_text, const char *: mrn_view_text, \
+                 struct mrn_string: mrn_view_string, struct mrn_bytes: mrn_view_bytes, \
+                 default: mrn_test_integer))(value)
+/* clang-format on */
+
+/* A test's memory lasts until its process exits. */
+static inline void *mrn_test_alloc(uint64_t length_bytes) {
+    void *memory = __builtin_calloc(length_bytes + 1, 1);
+    if (memory == NULL)
+        __builtin_abort();
+    return memory;
+}
+#undef MRN_ALLOCATOR
+#define MRN_ALLOCATOR mrn_test_alloc
 
 #endif

@@ -26,6 +26,37 @@ static void write_enum(struct plugin_text *text, const struct schema_enum *from)
     fputs("};\n\n", text->out);
 }
 
+/* The last part of the name of a list or map: "int64" in struct mrn_list_int64. */
+static const char *element_name(struct plugin_text *text, const struct schema_field *element,
+                                char room[PLUGIN_NAME_BYTES]) {
+    static const char *const NUMBERS[] = {
+        [SCHEMA_BOOL] = "bool",    [SCHEMA_INT32] = "int32",   [SCHEMA_UINT32] = "uint32",
+        [SCHEMA_INT64] = "int64",  [SCHEMA_UINT64] = "uint64", [SCHEMA_FLOAT] = "float",
+        [SCHEMA_DOUBLE] = "double"};
+    if (element->kind == SCHEMA_SPAN)
+        return element->span == SCHEMA_SPAN_TEXT ? "string" : "bytes";
+    if (element->kind != SCHEMA_ENUM && element->kind != SCHEMA_MESSAGE)
+        return NUMBERS[element->kind];
+    plugin_type_name(text->schema,
+                     element->kind == SCHEMA_ENUM ? element->values->name : element->message->name,
+                     room);
+    return room;
+}
+
+/* For a recursive message, the type that the member points to. */
+static const char *span_type(struct plugin_text *text, const struct schema_field *field,
+                             char room[PLUGIN_NAME_BYTES]) {
+    char name[PLUGIN_NAME_BYTES];
+    if (field->element == NULL)
+        return field->span == SCHEMA_SPAN_TEXT ? "struct mrn_string" : "struct mrn_bytes";
+    const char *prefix = field->span == SCHEMA_SPAN_LIST  ? "mrn_list_"
+                         : field->span == SCHEMA_SPAN_MAP ? "mrn_map_"
+                                                          : "";
+    snprintf(room, PLUGIN_NAME_BYTES, "struct %s%.480s", prefix,
+             element_name(text, field->element, name));
+    return room;
+}
+
 static const char *type_of(struct plugin_text *text, const struct schema_field *field,
                            char room[PLUGIN_NAME_BYTES]) {
     char name[PLUGIN_NAME_BYTES - 8];
@@ -40,7 +71,7 @@ static const char *type_of(struct plugin_text *text, const struct schema_field *
     case SCHEMA_BYTES: return "uint8_t";
     case SCHEMA_FLOAT: return "float";
     case SCHEMA_DOUBLE: return "double";
-    case SCHEMA_SPAN: return "struct mrn_span";
+    case SCHEMA_SPAN: return span_type(text, field, room);
     case SCHEMA_ENUM:
     case SCHEMA_MESSAGE: break;
     }
@@ -86,6 +117,12 @@ static void write_field(struct plugin_text *text, struct plugin_names *names,
         member(text, names, "uint32_t", "", field, "_bytes", by);
         fputs(";\n", text->out);
     }
+    if (field->span == SCHEMA_SPAN_MESSAGE) {
+        plugin_take(names, field->name, by);
+        fprintf(text->out, "    _Alignas(8) %s *%s;\n    uint64_t mrn_unused_%u;\n",
+                type_of(text, field, room), field->name, field->number);
+        return;
+    }
     member(text, names, type_of(text, field, room), "", field, "", by);
     if (field->max_count > 0)
         fprintf(text->out, "[%u]", field->max_count);
@@ -107,12 +144,36 @@ static void write_message(struct plugin_text *text, const struct schema_message 
     else if (message->field_count == 0)
         fputs("    uint8_t mrn_nothing;\n", text->out);
     fprintf(text->out, "};\n_Static_assert(sizeof(struct %s) == %u", name, message->bytes);
-    if (message->field_count > 0) {
-        const struct schema_field *last = &message->fields[message->field_count - 1];
-        fprintf(text->out, " && offsetof(struct %s, %s) == %u", name, last->name, last->offset);
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *field = &message->fields[i];
+        if (field->kind == SCHEMA_SPAN || i + 1 == message->field_count)
+            fprintf(text->out, " &&%soffsetof(struct %s, %s) == %u",
+                    message->spans ? "\n               " : " ", name, field->name, field->offset);
     }
     fputs(", \"laid out as the node has it\");\n\n", text->out);
     plugin_names_end(&names);
+}
+
+/* Declares each list of messages or enums, and each map, once. maroon/values.h has the other lists. */
+static void write_span_types(struct plugin_text *text) {
+    const struct schema *schema = text->schema;
+    struct plugin_names written = {.scope = PLUGIN_SCOPE_PARAMETERS, .report = text->report};
+    for (uint32_t m = 0; m < schema->message_count; m++)
+        for (uint32_t f = 0; f < schema->messages[m]->field_count; f++) {
+            const struct schema_field *field = &schema->messages[m]->fields[f];
+            char type[PLUGIN_NAME_BYTES], element[PLUGIN_NAME_BYTES];
+            if (field->element == NULL || field->span == SCHEMA_SPAN_MESSAGE ||
+                (field->element->kind != SCHEMA_MESSAGE && field->element->kind != SCHEMA_ENUM) ||
+                plugin_is_taken(&written, span_type(text, field, type)))
+                continue;
+            plugin_take(&written, type, schema->messages[m]->name);
+            fprintf(text->out, "%s %s(%s);\n", type,
+                    field->span == SCHEMA_SPAN_MAP ? "MRN_MAP_OF" : "MRN_LIST_OF",
+                    type_of(text, field->element, element));
+        }
+    if (written.count > 0)
+        fputc('\n', text->out);
+    plugin_names_end(&written);
 }
 
 static void take_types(struct plugin_text *text) {
@@ -164,6 +225,7 @@ void plugin_header(struct plugin_text *text, const char *base) {
             schema->file, guard, guard);
     for (uint32_t i = 0; i < schema->enum_count; i++)
         write_enum(text, schema->enums[i]);
+    write_span_types(text);
     for (uint32_t i = 0; i < schema->message_count; i++)
         write_message(text, schema->messages[i]);
     for (uint32_t i = 0; i < schema->table_count; i++)

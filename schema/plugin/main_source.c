@@ -29,11 +29,12 @@ static void write_switch(struct plugin_text *text, uint32_t group) {
     FILE *out = text->out;
     char name[PLUGIN_NAME_BYTES];
     uint32_t end = (group + 1) * CASES_MAX;
+    const char *suffix = schema->abi == 2 ? "_v2" : ""; /* ctl/app_wasm.c looks for this name */
     if (group == 0)
         fprintf(out,
-                "__attribute__((export_name(\"%s\"))) uint32_t mrn_call_method%s;\n"
-                "uint32_t mrn_call_method%s {\n",
-                schema->abi == 2 ? "call_v2" : "call", PARAMETERS, PARAMETERS);
+                "__attribute__((export_name(\"call%s\"))) uint32_t mrn_call_method%s%s;\n"
+                "uint32_t mrn_call_method%s%s {\n",
+                suffix, suffix, PARAMETERS, suffix, PARAMETERS);
     else
         fprintf(out, "__attribute__((noinline)) static uint32_t mrn_call_group_%u%s {\n", group,
                 PARAMETERS);

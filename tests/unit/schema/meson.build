@@ -28,3 +28,7 @@ test('schema_spans', executable('test_spans', 'test_spans.c', dependencies: [sch
     command: spans_protoc + ['--include_imports', '--descriptor_set_out=@OUTPUT@']),
   custom_target('spans_sample', input: 'spans.txtpb', output: 'spans.bin', feed: true, capture: true, depend_files: spans_depends,
     command: spans_protoc + ['--encode=test.spans.v1.All', '--deterministic_output'])])
+
+values = custom_target('values_maroon', input: 'values.proto', output: ['values.h', 'values_main.c'], depends: protoc_gen_maroon,
+  command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+test('schema_values', executable('test_values', 'test_values.c', 'values_node.c', values, dependencies: [schema_dep, cmocka_dep]), suite: 'unit')
