@@ -159,3 +159,30 @@ bool applications_choose(const char *words, char ret_error[APPLICATIONS_ERROR_BY
     }
     return true;
 }
+
+bool applications_choose_served(const char *words, char ret_error[APPLICATIONS_ERROR_BYTES]) {
+    if (!applications_choose(words, ret_error))
+        return false;
+    for (uint32_t i = 0; i < chosen_count; i++)
+        if (chosen[i]->schema && chosen[i]->schema->abi > 1) {
+            snprintf(ret_error, APPLICATIONS_ERROR_BYTES,
+                     "applications: %.64s uses ABI 2, which this key does not support; remove it "
+                     "from the key and deploy its module with `maroonctl app deploy`",
+                     chosen[i]->name);
+            return false;
+        }
+    return true;
+}
+
+const struct mrn_application *applications_choose_module(const char *path,
+                                                         char ret_error[APPLICATIONS_ERROR_BYTES]) {
+    chosen_count = schema_count = 0;
+    const char *why = take_wasm(path, &chosen[0]);
+    if (why) {
+        snprintf(ret_error, APPLICATIONS_ERROR_BYTES, "%.200s: %.300s", path, why);
+        text_clean_string(ret_error);
+        return NULL;
+    }
+    chosen_count = 1;
+    return chosen[0];
+}

@@ -1,25 +1,31 @@
 #include "ctl/app_calls.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "ctl/app_epochs.h"
-#include "ctl/app_outside.h"
 #include "proto/reasons.h"
 #include "runtime/runtime.h"
-#include "schema/schema.h"
 
-#define MESSAGE_BYTES REASON_TEXT_BYTES
 #define AWAIT_MAX_US (40 * UINT64_C(86400000000)) /* 40 days, for a call that waits for others */
+#define ENCODED_MAX_BYTES SCHEMA_VALUE_MAX_BYTES  /* also the default max-transaction-bytes */
+#define EPOCHS_PER_CPU_CHECK 256
 
 struct app_calls {
     struct app_epochs *epochs;
     struct app_outside *outside;
     const struct schema *schema;
-    uint8_t *buffer; /* a request; what is used of it is at its end */
-    size_t buffer_bytes;
-    char message[MESSAGE_BYTES];
+    uint8_t *buffer; /* for app_calls_encode */
+    /* The method of each call. Their ids are consecutive. */
+    uint32_t *methods;
+    uint64_t first_id, call_count, call_capacity;
+    clock_t cpu_deadline; /* 0: none */
+    uint32_t serve_count;
+    bool cpu_exceeded;
+    char message[REASON_TEXT_BYTES];
     char error[SCHEMA_ERROR_BYTES + 64];
 };
 
@@ -30,8 +36,7 @@ int app_calls_open(const struct mrn_application *application, struct app_calls *
     calls->schema = application->schema;
     int error = app_epochs_open(application, &calls->epochs);
     if (!error) {
-        calls->buffer_bytes = app_epochs_request_max_bytes(calls->epochs);
-        calls->buffer = malloc(calls->buffer_bytes);
+        calls->buffer = malloc(ENCODED_MAX_BYTES);
         calls->outside = app_outside_open(calls->schema, calls->epochs);
         error = calls->buffer && calls->outside ? 0 : MRN_ERR_NO_MEMORY;
     }
@@ -48,12 +53,63 @@ void app_calls_close(struct app_calls *calls) {
         return;
     app_outside_close(calls->outside);
     app_epochs_close(calls->epochs);
+    free(calls->methods);
     free(calls->buffer);
     free(calls);
 }
 
+const struct schema *app_calls_schema(const struct app_calls *calls) {
+    return calls->schema;
+}
+
+struct app_outside *app_calls_outside(struct app_calls *calls) {
+    return calls->outside;
+}
+
 void app_calls_crash(struct app_calls *calls) {
     app_epochs_crash(calls->epochs);
+}
+
+void app_calls_limit_cpu(struct app_calls *calls, uint32_t limit_s) {
+    calls->cpu_deadline = clock() + (clock_t)limit_s * CLOCKS_PER_SEC;
+    calls->cpu_exceeded = false;
+}
+
+/* ---- methods and messages ---- */
+
+const char *app_calls_find(const struct app_calls *calls, bool external, const char *name,
+                           uint32_t *ret_method) {
+    const struct schema *schema = calls->schema;
+    const struct schema_method *methods = external ? schema->outside : schema->methods;
+    char own[SCHEMA_NAME_BYTES];
+    for (*ret_method = 0; *ret_method < (external ? schema->outside_count : schema->method_count);
+         ++*ret_method) {
+        const struct schema_method *method = &methods[*ret_method];
+        if (strchr(name, '/'))
+            snprintf(own, sizeof own, "%s/%s", method->service, method->name);
+        else
+            schema_method_name(method, own);
+        if (!strcmp(own, name))
+            return NULL;
+    }
+    return external ? "it is not a method of an external service" : "the schema has no such method";
+}
+
+const char *app_calls_encode(struct app_calls *calls, const struct schema_message *type,
+                             const void *from, const struct schema_memory *memory,
+                             struct app_bytes *ret_bytes) {
+    size_t length_bytes =
+        schema_encode_spans(type, from, memory, calls->buffer, ENCODED_MAX_BYTES, calls->error);
+    if (length_bytes != SIZE_MAX) {
+        *ret_bytes =
+            (struct app_bytes){calls->buffer + ENCODED_MAX_BYTES - length_bytes, length_bytes};
+        return NULL;
+    }
+    if (!*calls->error)
+        snprintf(calls->error, sizeof calls->error,
+                 "%.200s is longer than max-transaction-bytes (%u) when encoded", type->name,
+                 ENCODED_MAX_BYTES);
+    return calls->error;
 }
 
 /* ---- time ---- */
@@ -61,91 +117,68 @@ void app_calls_crash(struct app_calls *calls) {
 static const char *explain(struct app_calls *calls, int error) {
     if (!error)
         return NULL;
+    if (calls->cpu_exceeded)
+        return "advancing the time took too much CPU time; skip less time, or look for a call or "
+               "a scheduled method that never stops";
     snprintf(calls->error, sizeof calls->error, "a node would stop: %s", mrn_error_text(error));
     return calls->error;
 }
 
+static int serve(void *user) {
+    struct app_calls *calls = user;
+    if (calls->cpu_deadline && ++calls->serve_count % EPOCHS_PER_CPU_CHECK == 0)
+        calls->cpu_exceeded = clock() > calls->cpu_deadline;
+    return calls->cpu_exceeded ? MRN_ERR_TIMEOUT : app_outside_serve(calls->outside);
+}
+
 static const char *pass(struct app_calls *calls, uint64_t until_us) {
-    return explain(calls,
-                   app_epochs_pass(calls->epochs, until_us, app_outside_serve, calls->outside));
+    return explain(calls, app_epochs_pass(calls->epochs, until_us, serve, calls));
+}
+
+uint64_t app_calls_now_us(const struct app_calls *calls) {
+    return app_epochs_now_us(calls->epochs);
 }
 
 const char *app_calls_skip(struct app_calls *calls, uint64_t time_us) {
-    return pass(calls, app_epochs_now_us(calls->epochs) + time_us);
+    uint64_t until_us;
+    if (__builtin_add_overflow(app_calls_now_us(calls), time_us, &until_us) || until_us > INT64_MAX)
+        return "the time would overflow; skip less time";
+    return pass(calls, until_us);
 }
 
 /* ---- calls ---- */
 
-static const struct schema_method *find_method(const struct schema_method *methods, uint32_t count,
-                                               const char *name) {
-    char own[SCHEMA_NAME_BYTES];
-    for (uint32_t i = 0; i < count; i++) {
-        schema_method_name(&methods[i], own);
-        if (!strcmp(own, name))
-            return &methods[i];
+static void record_call(struct app_calls *calls, uint64_t id, uint32_t method) {
+    if (calls->call_count == calls->call_capacity) {
+        calls->call_capacity = 2 * calls->call_capacity + 64;
+        calls->methods = realloc(calls->methods, calls->call_capacity * sizeof *calls->methods);
+        if (!calls->methods)
+            abort();
     }
-    return NULL;
+    if (calls->call_count == 0)
+        calls->first_id = id;
+    calls->methods[calls->call_count++] = method;
 }
 
-/* One transaction, and all that it sets going at once. */
-static const char *transact(struct app_calls *calls, const char *name, const void *request,
+uint32_t app_calls_method_of(const struct app_calls *calls, uint64_t id) {
+    return id - calls->first_id < calls->call_count ? calls->methods[id - calls->first_id]
+                                                    : SCHEMA_NOWHERE;
+}
+
+const char *app_calls_begin(struct app_calls *calls, uint32_t method, struct app_bytes request,
                             uint64_t *ret_id) {
-    const struct schema_method *method =
-        find_method(calls->schema->methods, calls->schema->method_count, name);
-    *calls->message = *calls->error = '\0';
-    if (!method)
-        return "the schema has no such method";
-    size_t length_bytes =
-        schema_encode(method->request, request, calls->buffer, calls->buffer_bytes, calls->error);
-    if (length_bytes == SIZE_MAX) {
-        if (!*calls->error)
-            snprintf(calls->error, sizeof calls->error,
-                     "the request is longer than max-transaction-bytes (%zu)", calls->buffer_bytes);
-        return calls->error;
-    }
+    const struct schema_method *called = &calls->schema->methods[method];
     struct app_transaction transaction = {
-        .caller = method->internal ? APP_INSIDER : APP_CLIENT, /* a test may try each method */
-        .service = method->service,
-        .method = method->name,
-        .bytes = calls->buffer + calls->buffer_bytes - length_bytes,
-        .length_bytes = (uint32_t)length_bytes};
+        .caller = called->internal ? APP_INSIDER : APP_CLIENT, /* a test may try each method */
+        .service = called->service,
+        .method = called->name,
+        .bytes = request.bytes,
+        .length_bytes = (uint32_t)request.length_bytes};
     const char *error = explain(calls, app_epochs_call(calls->epochs, &transaction, ret_id));
-    return error ? error : pass(calls, app_epochs_now_us(calls->epochs));
-}
-
-/* The response is zeros unless the code is OK. */
-static const char *give(struct app_calls *calls, const struct schema_method *method,
-                        const struct app_result *result, void *response, enum mrn_code *ret_code) {
-    memset(response, 0, method->response->bytes);
-    *calls->message = '\0';
-    *ret_code = (enum mrn_code)result->code;
-    if (result->code == MRN_CODE_OK)
-        return schema_decode(method->response, result->bytes, result->length_bytes, response,
-                             calls->error)
-                   ? NULL
-                   : calls->error;
-    struct reason_message reason;
-    snprintf(calls->message, sizeof calls->message, "%s",
-             reason_text(result->code, (const char *)result->bytes, &reason));
-    return NULL;
-}
-
-const char *app_calls_call(struct app_calls *calls, const char *name, const void *request,
-                           void *response, enum mrn_code *ret_code) {
-    uint64_t id;
-    const char *error = transact(calls, name, request, &id);
-    return error ? error : app_calls_await(calls, name, id, response, ret_code);
-}
-
-const char *app_calls_message(const struct app_calls *calls) {
-    return calls->message;
-}
-
-/* ---- durable calls ---- */
-
-const char *app_calls_begin(struct app_calls *calls, const char *name, const void *request,
-                            uint64_t *ret_id) {
-    return transact(calls, name, request, ret_id);
+    if (error)
+        return error;
+    record_call(calls, *ret_id, method);
+    return app_calls_skip(calls, 0);
 }
 
 bool app_calls_ended(const struct app_calls *calls, uint64_t id) {
@@ -160,57 +193,37 @@ static bool waits_until(struct app_calls *calls, uint64_t id) {
     return waits;
 }
 
-const char *app_calls_await(struct app_calls *calls, const char *name, uint64_t id, void *response,
-                            enum mrn_code *ret_code) {
-    const struct schema_method *method =
-        find_method(calls->schema->methods, calls->schema->method_count, name);
-    uint64_t end_us = app_epochs_now_us(calls->epochs) + AWAIT_MAX_US;
+const char *app_calls_await(struct app_calls *calls, uint64_t id, struct app_outcome *ret_outcome) {
+    uint64_t end_us = app_calls_now_us(calls) + AWAIT_MAX_US;
     const struct app_result *result;
-    const char *error = method ? NULL : "the schema has no such method";
-    while (!error && !(result = app_epochs_result(calls->epochs, id))) {
+    while (!(result = app_epochs_result(calls->epochs, id))) {
         uint64_t due_us = runtime_due_us(app_epochs_runtime(calls->epochs));
-        if (due_us > end_us && !waits_until(calls, id))
+        if (due_us > end_us && (!waits_until(calls, id) || due_us > INT64_MAX))
             return calls->error;
         if (due_us > end_us)
             end_us = due_us + AWAIT_MAX_US;
-        error = pass(calls, due_us);
+        const char *error = pass(calls, due_us);
+        if (error)
+            return error;
     }
-    return error ? error : give(calls, method, result, response, ret_code);
+    struct reason_message reason;
+    *ret_outcome = (struct app_outcome){.code = (enum mrn_code)result->code, .message = ""};
+    if (result->code == MRN_CODE_OK) {
+        ret_outcome->response = (struct app_bytes){result->bytes, result->length_bytes};
+        return NULL;
+    }
+    snprintf(calls->message, sizeof calls->message, "%s",
+             reason_text(result->code, (const char *)result->bytes, &reason));
+    ret_outcome->message = calls->message;
+    return NULL;
 }
 
-/* ---- services outside ---- */
-
-static const char *find_outside(const struct app_calls *calls, const char *name,
-                                uint32_t *ret_place) {
-    const struct schema *schema = calls->schema;
-    const struct schema_method *method = find_method(schema->outside, schema->outside_count, name);
-    *ret_place = method ? (uint32_t)(method - schema->outside) : 0;
-    return method ? NULL : "it is not a method of an external service";
-}
-
-const char *app_calls_answer(struct app_calls *calls, const char *name, enum mrn_code code,
-                             const char *message, const void *response) {
-    uint32_t place;
-    const char *error = find_outside(calls, name, &place);
-    if (error)
-        return error;
-    app_outside_answer(calls->outside, place, code, message, response);
-    return pass(calls, app_epochs_now_us(calls->epochs));
-}
-
-const char *app_calls_asked(struct app_calls *calls, const char *name, uint32_t *ret_count) {
-    uint32_t place;
-    const char *error = find_outside(calls, name, &place);
-    *ret_count = error ? 0 : app_outside_count(calls->outside, place);
-    return error;
-}
-
-const char *app_calls_request(struct app_calls *calls, const char *name, uint32_t number,
-                              void *ret_request) {
-    uint32_t place;
-    const char *error = find_outside(calls, name, &place);
-    const void *request = error ? NULL : app_outside_request(calls->outside, place, number);
-    if (request)
-        memcpy(ret_request, request, calls->schema->outside[place].request->bytes);
-    return error || request ? error : "it was not called that many times";
+const char *app_calls_cancel(struct app_calls *calls, uint64_t id) {
+    bool cancelled = false;
+    const char *error = explain(calls, id ? app_outside_cancel(calls->outside, id, &cancelled) : 0);
+    if (error || cancelled)
+        return error ? error : app_calls_skip(calls, 0);
+    snprintf(calls->error, sizeof calls->error,
+             "cannot cancel call %" PRIu64 ": it has ended, has failed or does not exist", id);
+    return calls->error;
 }

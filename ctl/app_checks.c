@@ -10,14 +10,18 @@
 #include <unistd.h>
 
 #include "common/text.h"
+#include "proto/reasons.h"
 
 #define PROCESSOR_MAX_S 60 /* of a test: a year may pass in 10, more is a loop without end */
 #define TEXT_BYTES 1100
+#define HEAP_MAX_BYTES (UINT64_C(4) << 30)
 
 static struct mrn_test *first;
 
 /* The process of a test. */
 static struct app_calls *all_calls;
+static struct schema_heap heap; /* the spans of responses, which last until the test ends */
+static char last_message[REASON_TEXT_BYTES];
 static const char *volatile last_place = "", *volatile method_running;
 
 /* ---- tests ---- */
@@ -71,6 +75,7 @@ _Noreturn void app_checks_run(const struct mrn_test *test, struct app_calls *cal
     snprintf(begin, sizeof begin, "%s:%u", test->file, test->line);
     last_place = begin;
     all_calls = calls;
+    schema_heap_open(&heap, HEAP_MAX_BYTES);
     test->run();
     fflush(stdout);
     _exit(APP_CHECKS_PASSED);
@@ -175,7 +180,6 @@ void mrn_test_code(const char *place, const char *what, uint32_t actual, uint32_
 
 /* A call that cannot be made, or whose time does not come, ends the test. */
 static void check_made(const char *place, const char *method, const char *error) {
-    method_running = NULL;
     if (!error)
         return;
     tell(place, method);
@@ -183,41 +187,70 @@ static void check_made(const char *place, const char *method, const char *error)
     end();
 }
 
+/* Until finish_call, a crash is attributed to the method. */
 static void begin_call(const char *place, const char *method) {
     last_place = place;
     method_running = method;
 }
 
+static void finish_call(const char *place, const char *method, const char *error) {
+    method_running = NULL;
+    check_made(place, method, error);
+}
+
+static const struct schema_method *find(const char *place, const char *method, bool external,
+                                        uint32_t *ret_position) {
+    const struct schema *schema = app_calls_schema(all_calls);
+    check_made(place, method, app_calls_find(all_calls, external, method, ret_position));
+    return &(external ? schema->outside : schema->methods)[*ret_position];
+}
+
+static void decode(const char *place, const char *method, const struct schema_message *type,
+                   struct app_bytes bytes, void *ret_struct) {
+    char error[SCHEMA_ERROR_BYTES];
+    memset(ret_struct, 0, type->bytes);
+    if (bytes.length_bytes > 0 && !schema_decode_spans(type, bytes.bytes, bytes.length_bytes,
+                                                       ret_struct, &heap.memory, error))
+        check_made(place, method, error);
+}
+
 enum mrn_code mrn_test_call(const char *place, const char *method, const void *request,
                             void *response) {
-    enum mrn_code code = MRN_CODE_OK;
-    begin_call(place, method);
-    check_made(place, method, app_calls_call(all_calls, method, request, response, &code));
-    return code;
+    return mrn_test_await(place, method, mrn_test_begin(place, method, request), response);
 }
 
 const char *mrn_test_message(void) {
-    return app_calls_message(all_calls);
+    return last_message;
 }
 
 void mrn_test_skip(uint64_t time_us) {
     begin_call(last_place, "running the calls that are due");
-    check_made(last_place, "mrn_time_skip", app_calls_skip(all_calls, time_us));
+    finish_call(last_place, "mrn_time_skip", app_calls_skip(all_calls, time_us));
 }
 
 uint64_t mrn_test_begin(const char *place, const char *method, const void *request) {
     uint64_t id = 0;
+    uint32_t position;
+    struct app_bytes bytes;
+    const struct schema_message *type = find(place, method, false, &position)->request;
     begin_call(place, method);
-    check_made(place, method, app_calls_begin(all_calls, method, request, &id));
+    *last_message = '\0';
+    check_made(place, method, app_calls_encode(all_calls, type, request, &heap.memory, &bytes));
+    finish_call(place, method, app_calls_begin(all_calls, position, bytes, &id));
     return id;
 }
 
 enum mrn_code mrn_test_await(const char *place, const char *method, uint64_t task,
                              void *ret_response) {
-    enum mrn_code code = MRN_CODE_OK;
+    uint32_t position;
+    struct app_outcome outcome;
+    const struct schema_message *type = find(place, method, false, &position)->response;
     begin_call(place, method);
-    check_made(place, method, app_calls_await(all_calls, method, task, ret_response, &code));
-    return code;
+    check_made(place, method, app_calls_await(all_calls, task, &outcome));
+    decode(place, method, type, outcome.response, ret_response);
+    snprintf(last_message, sizeof last_message, "%s", outcome.message);
+    finish_call(place, method, NULL);
+    return outcome.code;
 }
 
 int mrn_test_ended(uint64_t task) {
@@ -226,16 +259,28 @@ int mrn_test_ended(uint64_t task) {
 
 void mrn_test_answer(const char *place, const char *method, enum mrn_code code, const char *message,
                      const void *response) {
+    uint32_t position;
+    struct app_outcome answer = {.code = code, .message = message};
+    const struct schema_message *type = find(place, method, true, &position)->response;
     begin_call(place, method);
-    check_made(place, method, app_calls_answer(all_calls, method, code, message, response));
+    if (response)
+        check_made(place, method,
+                   app_calls_encode(all_calls, type, response, &heap.memory, &answer.response));
+    app_outside_answer(app_calls_outside(all_calls), position, &answer);
+    finish_call(place, method, app_calls_skip(all_calls, 0));
 }
 
 uint32_t mrn_test_asked(const char *place, const char *method) {
-    uint32_t count;
-    check_made(place, method, app_calls_asked(all_calls, method, &count));
-    return count;
+    uint32_t position;
+    (void)find(place, method, true, &position);
+    return app_outside_count(app_calls_outside(all_calls), position);
 }
 
 void mrn_test_request(const char *place, const char *method, uint32_t number, void *ret_request) {
-    check_made(place, method, app_calls_request(all_calls, method, number, ret_request));
+    uint32_t position;
+    const struct app_outside *outside = app_calls_outside(all_calls);
+    const struct schema_message *type = find(place, method, true, &position)->request;
+    if (number >= app_outside_count(outside, position))
+        check_made(place, method, "it was not called that many times");
+    decode(place, method, type, app_outside_request(outside, position, number), ret_request);
 }

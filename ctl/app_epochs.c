@@ -190,10 +190,12 @@ int app_epochs_call(struct app_epochs *epochs, const struct app_transaction *tra
 int app_epochs_pass(struct app_epochs *epochs, uint64_t until_us, app_epochs_serve serve,
                     void *user) {
     int error = 0;
-    if (until_us > epochs->now_us)
-        epochs->now_us = until_us;
     while (!error && !(error = serve(user))) {
         uint64_t due_us = runtime_due_us(epochs->runtime);
+        /* The time advances step by step, because `serve` may call the application. */
+        uint64_t reached_us = due_us < until_us ? due_us : until_us;
+        if (reached_us > epochs->now_us)
+            epochs->now_us = reached_us;
         if (due_us > until_us && due_us > epochs->epoch_us)
             break; /* what is due at once may have any time before */
         error = execute(epochs, due_us, NULL, NULL);
@@ -215,8 +217,4 @@ const struct app_result *app_epochs_result(const struct app_epochs *epochs, uint
 
 struct runtime *app_epochs_runtime(struct app_epochs *epochs) {
     return epochs->runtime;
-}
-
-size_t app_epochs_request_max_bytes(const struct app_epochs *epochs) {
-    return epochs->request_max_bytes;
 }

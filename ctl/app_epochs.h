@@ -49,7 +49,7 @@ int app_epochs_call(struct app_epochs *epochs, const struct app_transaction *tra
                     uint64_t *ret_id);
 
 /* Time in which nothing comes from outside: executes what is due by itself until then. `serve` is
- * called before each time, and may call app_epochs_call as a gateway. */
+ * called before each time, and may call app_epochs_call and this function. */
 typedef int (*app_epochs_serve)(void *user);
 int app_epochs_pass(struct app_epochs *epochs, uint64_t until_us, app_epochs_serve serve,
                     void *user);
@@ -62,7 +62,5 @@ const struct app_result *app_epochs_result(const struct app_epochs *epochs, uint
 
 /* For reads, between epochs. */
 struct runtime *app_epochs_runtime(struct app_epochs *epochs);
-
-size_t app_epochs_request_max_bytes(const struct app_epochs *epochs);
 
 #endif

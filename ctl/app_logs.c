@@ -21,31 +21,31 @@
 
 /* ---- one line ---- */
 
-static void print_escaped(const char *bytes, size_t length_bytes) {
+static void print_escaped(FILE *to, const char *bytes, size_t length_bytes) {
     char shown[TEXT_VISIBLE_MAX(MRN_LOG_MAX_BYTES)];
     (void)text_visible(shown, bytes,
                        length_bytes < MRN_LOG_MAX_BYTES ? length_bytes : MRN_LOG_MAX_BYTES);
-    fputs(shown, stdout);
+    fputs(shown, to);
 }
 
-static void print_line(const struct app_log_line *line) {
+static void print_line(FILE *to, const struct app_log_line *line) {
     time_t seconds = (time_t)(line->time_us / 1000000);
     size_t text_bytes = line->text_bytes;
     char date[32] = "";
     struct tm parts;
     if (gmtime_r(&seconds, &parts) != NULL)
         (void)strftime(date, sizeof date, "%FT%T", &parts);
-    printf("%s.%06" PRIu64 "Z %-7s ", date, line->time_us % 1000000,
-           app_log_level_name(line->level));
-    print_escaped(line->method, strlen(line->method));
+    fprintf(to, "%s.%06" PRIu64 "Z %-7s ", date, line->time_us % 1000000,
+            app_log_level_name(line->level));
+    print_escaped(to, line->method, strlen(line->method));
     if (line->read)
-        printf(" epoch=%" PRIu64 " read: ", line->epoch);
+        fprintf(to, " epoch=%" PRIu64 " read: ", line->epoch);
     else
-        printf(" epoch=%" PRIu64 " call=%" PRIu64 ": ", line->epoch, line->call_id);
+        fprintf(to, " epoch=%" PRIu64 " call=%" PRIu64 ": ", line->epoch, line->call_id);
     if (text_bytes > 0 && line->text[text_bytes - 1] == '\n' && !line->truncated)
         text_bytes--; /* a habit from printf */
-    print_escaped(line->text, text_bytes);
-    puts(line->truncated ? " [truncated]" : "");
+    print_escaped(to, line->text, text_bytes);
+    fputs(line->truncated ? " [truncated]\n" : "\n", to);
 }
 
 static bool is_read(const json_t *line) {
@@ -73,7 +73,7 @@ static void print_json_as_text(const json_t *object) {
         for (line.text_bytes = 0; line.text_bytes < sizeof bytes && hex[0] && hex[1]; hex += 2)
             bytes[line.text_bytes++] = (char)strtoul((char[]){hex[0], hex[1], '\0'}, NULL, 16);
     }
-    print_line(&line);
+    print_line(stdout, &line);
 }
 
 /* ---- app logs ---- */
@@ -284,6 +284,8 @@ int app_logs(const struct ctl_options *options, const char *name) {
 
 /* ---- app test ---- */
 
+static uint64_t seen; /* the sequence number of the last line that was printed or discarded */
+
 struct app_log *app_logs_of_tests(void) {
     static struct app_log *log;
     if (log == NULL)
@@ -294,7 +296,7 @@ struct app_log *app_logs_of_tests(void) {
 static void print_test_line(void *user, const struct app_log_line *line) {
     (void)user;
     fputs("  ", stdout);
-    print_line(line);
+    print_line(stdout, line);
 }
 
 static void find_failure(void *user, const struct app_log_line *line) {
@@ -304,7 +306,6 @@ static void find_failure(void *user, const struct app_log_line *line) {
 
 bool app_logs_end_test(bool print) {
     bool failed = false;
-    static uint64_t seen;
     const struct app_log *log = app_logs_of_tests();
     uint64_t newest = log != NULL ? app_log_newest(log) : 0;
     struct app_log_cursor cursor = {.sequence = seen};
@@ -316,4 +317,26 @@ bool app_logs_end_test(bool print) {
         (void)app_log_read(log, &cursor, print ? print_test_line : find_failure, &failed);
     seen = newest;
     return failed;
+}
+
+struct taking {
+    FILE *to;
+    bool failed;
+};
+
+static void take_line(void *user, const struct app_log_line *line) {
+    struct taking *taking = user;
+    find_failure(&taking->failed, line);
+    if (taking->to != NULL)
+        print_line(taking->to, line);
+}
+
+bool app_logs_take(FILE *to) {
+    struct taking taking = {to, false};
+    struct app_log_cursor cursor = {.sequence = seen};
+    const struct app_log *log = app_logs_of_tests();
+    if (log != NULL && app_log_newest(log) > seen)
+        (void)app_log_read(log, &cursor, take_line, &taking);
+    seen = cursor.sequence;
+    return taking.failed;
 }

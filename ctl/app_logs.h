@@ -19,4 +19,8 @@ struct app_log *app_logs_of_tests(void);
  * discarded the failure of a scheduled or background call. */
 bool app_logs_end_test(bool print);
 
+/* Prints the lines since the last call, or discards them if `to` is NULL. Returns whether a scheduled or
+ * background call failed in them. */
+bool app_logs_take(FILE *to);
+
 #endif

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/ctl.h"
 #include "proto/reasons.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
@@ -13,26 +14,39 @@
 #define CLAIM_MAX 100
 #define RESPONSE_MAX_BYTES (UINT32_C(1) << 20)
 
+#define MESSAGE_MAX_BYTES 1024 /* AnswerRequest.message */
+
+/* A copy of an app_outcome. */
+struct answer {
+    enum mrn_code code;
+    char *message;
+    size_t response_bytes;
+    uint8_t response[];
+};
+
 struct request {
-    struct request *next; /* of the same method, as they came */
     uint64_t ask;
+    uint8_t *bytes;
+    size_t length_bytes;
+    struct answer *answer; /* its own, until it is delivered */
+    bool offered;          /* to the listener */
     bool answered;
-    void *bytes; /* its struct */
 };
 
 struct method {
-    bool known; /* what it answers */
-    enum mrn_code code;
-    char *message;
-    uint8_t *response;
-    size_t response_bytes;
+    struct answer *answer; /* to all requests; NULL: none */
+    bool intercepted;
     struct request *requests;
+    uint32_t request_count, request_capacity;
+    uint32_t first_open; /* all requests before it are answered */
 };
 
 struct app_outside {
     const struct schema *schema;
     struct app_epochs *epochs;
     struct method *methods;
+    app_outside_listener listener;
+    void *user;
 };
 
 struct app_outside *app_outside_open(const struct schema *schema, struct app_epochs *epochs) {
@@ -53,13 +67,12 @@ void app_outside_close(struct app_outside *outside) {
         return;
     for (uint32_t i = 0; i < outside->schema->outside_count; i++) {
         struct method *method = &outside->methods[i];
-        for (struct request *request = method->requests, *next; request; request = next) {
-            next = request->next;
-            free(request->bytes);
-            free(request);
+        for (uint32_t number = 0; number < method->request_count; number++) {
+            free(method->requests[number].bytes);
+            free(method->requests[number].answer);
         }
-        free(method->message);
-        free(method->response);
+        free(method->requests);
+        free(method->answer);
     }
     free(outside->methods);
     free(outside);
@@ -67,38 +80,59 @@ void app_outside_close(struct app_outside *outside) {
 
 /* ---- what a test says and sees ---- */
 
-void app_outside_answer(struct app_outside *outside, uint32_t method, enum mrn_code code,
-                        const char *message, const void *response) {
+/* Cuts a long message at a character boundary, as a gateway does. */
+static struct answer *copy_answer(const struct app_outcome *from) {
+    size_t response_bytes = from->response.length_bytes;
+    size_t message_bytes = strnlen(from->message, MESSAGE_MAX_BYTES);
+    while (message_bytes > 0 && (from->message[message_bytes] & 0xc0) == 0x80)
+        message_bytes--;
+    struct answer *answer =
+        ctl_must(calloc(1, sizeof *answer + response_bytes + message_bytes + 1));
+    answer->code = from->code;
+    answer->response_bytes = response_bytes;
+    answer->message = memcpy(answer->response + response_bytes, from->message, message_bytes);
+    if (response_bytes > 0)
+        memcpy(answer->response, from->response.bytes, response_bytes);
+    return answer;
+}
+
+void app_outside_answer(struct app_outside *outside, uint32_t method,
+                        const struct app_outcome *answer) {
     struct method *to = &outside->methods[method];
-    char error[SCHEMA_ERROR_BYTES];
-    free(to->message);
-    free(to->response);
-    *to = (struct method){true, code, strdup(message), NULL, 0, to->requests};
-    uint8_t *bytes = malloc(RESPONSE_MAX_BYTES);
-    if (!bytes || !to->message)
-        abort();
-    to->response = bytes;
-    if (!response)
-        return;
-    size_t length_bytes = schema_encode(outside->schema->outside[method].response, response, bytes,
-                                        RESPONSE_MAX_BYTES, error);
-    to->response_bytes = length_bytes == SIZE_MAX ? 0 : length_bytes;
-    memmove(bytes, bytes + RESPONSE_MAX_BYTES - to->response_bytes, to->response_bytes);
+    free(to->answer);
+    to->answer = copy_answer(answer);
+    to->intercepted = false;
+}
+
+void app_outside_listen(struct app_outside *outside, app_outside_listener listener, void *user) {
+    outside->listener = listener;
+    outside->user = user;
+}
+
+void app_outside_intercept(struct app_outside *outside, uint32_t method) {
+    struct method *to = &outside->methods[method];
+    free(to->answer);
+    to->answer = NULL;
+    to->intercepted = true;
 }
 
 uint32_t app_outside_count(const struct app_outside *outside, uint32_t method) {
-    uint32_t count = 0;
-    for (const struct request *at = outside->methods[method].requests; at; at = at->next)
-        count++;
-    return count;
+    return outside->methods[method].request_count;
 }
 
-const void *app_outside_request(const struct app_outside *outside, uint32_t method,
-                                uint32_t number) {
-    const struct request *request = outside->methods[method].requests;
-    for (; request && number > 0; number--)
-        request = request->next;
-    return request ? request->bytes : NULL;
+struct app_bytes app_outside_request(const struct app_outside *outside, uint32_t method,
+                                     uint32_t number) {
+    const struct request *request = &outside->methods[method].requests[number];
+    return (struct app_bytes){request->bytes, request->length_bytes};
+}
+
+bool app_outside_respond(struct app_outside *outside, uint32_t method, uint32_t number,
+                         const struct app_outcome *answer) {
+    struct request *request = &outside->methods[method].requests[number];
+    if (request->answered || request->answer)
+        return false;
+    request->answer = copy_answer(answer);
+    return true;
 }
 
 /* ---- as a gateway ---- */
@@ -146,11 +180,16 @@ static void add_advice(const struct app_outside *outside, char text[APP_OUTSIDE_
     for (uint32_t i = 0; i < outside->schema->outside_count; i++) {
         const struct schema_method *method = &outside->schema->outside[i];
         snprintf(name, sizeof name, "%.100s/%.50s", method->service, method->name);
-        if (outside->methods[i].known || strcmp(name, text) != 0)
+        if (outside->methods[i].answer || strcmp(name, text) != 0)
             continue;
         schema_method_name(method, name);
-        snprintf(text + strlen(text), APP_OUTSIDE_TEXT_BYTES - strlen(text),
-                 ", which has no mock response: set one with mrn_answer(%.100s, ...)", name);
+        char *end = text + strlen(text);
+        size_t room_bytes = APP_OUTSIDE_TEXT_BYTES - strlen(text);
+        if (outside->listener) /* the test is not in C */
+            snprintf(end, room_bytes, ", which has no mock response: set one in the test");
+        else
+            snprintf(end, room_bytes,
+                     ", which has no mock response: set one with mrn_answer(%.100s, ...)", name);
         return;
     }
 }
@@ -177,35 +216,47 @@ bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
     return !undoes && strstr(ret_text, "until ") != NULL;
 }
 
-static struct method *find_method(struct app_outside *outside, const Maroon__V1__Ask *ask,
-                                  uint32_t *ret_place) {
+int app_outside_cancel(struct app_outside *outside, uint64_t task, bool *ret_cancelled) {
+    Maroon__V1__ChangeRequest request = MAROON__V1__CHANGE_REQUEST__INIT;
+    Maroon__V1__ChangeResponse *response;
+    request.change = MAROON__V1__CHANGE__CHANGE_CANCEL;
+    request.id = task;
+    int error = change(outside, "Change", &request.base, &maroon__v1__change_response__descriptor,
+                       (void **)&response);
+    *ret_cancelled = response && response->count > 0;
+    if (response)
+        maroon__v1__change_response__free_unpacked(response, NULL);
+    return error;
+}
+
+static struct method *find_method(struct app_outside *outside, const Maroon__V1__Ask *ask) {
     const struct schema *schema = outside->schema;
     for (uint32_t i = 0; i < schema->outside_count; i++)
         if (!strcmp(schema->outside[i].service, ask->service) &&
-            !strcmp(schema->outside[i].name, ask->method)) {
-            *ret_place = i;
+            !strcmp(schema->outside[i].name, ask->method))
             return &outside->methods[i];
-        }
     return NULL;
 }
 
-/* Notes what is asked; once, also when it was claimed again. False: that is so. */
+/* Records a request. Returns false if it is known, because it was claimed before. */
 static bool take(struct app_outside *outside, const Maroon__V1__Ask *ask) {
-    uint32_t place;
-    char error[SCHEMA_ERROR_BYTES];
-    struct method *method = find_method(outside, ask, &place);
-    struct request **at = method ? &method->requests : NULL;
-    while (at && *at && (*at)->ask != ask->id)
-        at = &(*at)->next;
-    if (!at || *at)
+    struct method *method = find_method(outside, ask);
+    if (!method)
         return false;
-    const struct schema_message *type = outside->schema->outside[place].request;
-    struct request *request = calloc(1, sizeof *request);
-    if (!request || !(request->bytes = calloc(1, type->bytes)))
-        abort();
-    request->ask = ask->id;
-    (void)schema_decode(type, ask->request.data, ask->request.len, request->bytes, error);
-    *at = request;
+    for (uint32_t number = method->request_count; number-- > 0;)
+        if (method->requests[number].ask == ask->id)
+            return false;
+    if (method->request_count == method->request_capacity) {
+        method->request_capacity = 2 * method->request_capacity + 16;
+        method->requests = ctl_must(
+            realloc(method->requests, method->request_capacity * sizeof *method->requests));
+    }
+    struct request *request = &method->requests[method->request_count++];
+    *request = (struct request){.ask = ask->id,
+                                .bytes = ctl_must(malloc(ask->request.len + 1)),
+                                .length_bytes = ask->request.len};
+    if (ask->request.len > 0)
+        memcpy(request->bytes, ask->request.data, ask->request.len);
     return true;
 }
 
@@ -259,17 +310,15 @@ static int claim(struct app_outside *outside) {
     return error;
 }
 
-static int answer(struct app_outside *outside, const struct method *method,
-                  struct request *request) {
+static int deliver(struct app_outside *outside, uint64_t ask, struct answer *answer) {
     Maroon__V1__AnswerRequest said = MAROON__V1__ANSWER_REQUEST__INIT;
     Maroon__V1__AnswerResponse *response;
-    said.ask = request->ask;
+    said.ask = ask;
     said.gateway = GATEWAY;
     said.outcome = MAROON__V1__OUTCOME__OUTCOME_ANSWERED;
-    said.code = method->code;
-    said.message = method->message;
-    said.response = (ProtobufCBinaryData){method->response_bytes, method->response};
-    request->answered = true;
+    said.code = answer->code;
+    said.message = answer->message;
+    said.response = (ProtobufCBinaryData){answer->response_bytes, answer->response};
     int error = change(outside, "Answer", &said.base, &maroon__v1__answer_response__descriptor,
                        (void **)&response);
     if (response)
@@ -290,27 +339,43 @@ static bool is_asked(struct app_outside *outside) {
     return asked;
 }
 
-/* The next request that can be answered; NULL: there is none. */
-static struct request *next_request(const struct app_outside *outside,
-                                    const struct method **ret_method) {
-    for (uint32_t i = 0; i < outside->schema->outside_count; i++) {
-        *ret_method = &outside->methods[i];
-        for (struct request *at = (*ret_method)->requests; at && (*ret_method)->known;
-             at = at->next)
-            if (!at->answered)
-                return at;
+/* Finds a request that has an answer to deliver, or that the listener has not seen. */
+static bool find_ready(struct app_outside *outside, uint32_t *ret_method, uint32_t *ret_number) {
+    for (*ret_method = 0; *ret_method < outside->schema->outside_count; ++*ret_method) {
+        struct method *method = &outside->methods[*ret_method];
+        while (method->first_open < method->request_count &&
+               method->requests[method->first_open].answered)
+            method->first_open++;
+        for (*ret_number = method->first_open; *ret_number < method->request_count; ++*ret_number) {
+            const struct request *request = &method->requests[*ret_number];
+            if (!request->answered &&
+                (request->answer || method->answer || (method->intercepted && !request->offered)))
+                return true;
+        }
     }
-    return NULL;
+    return false;
 }
 
-int app_outside_serve(void *user) {
-    struct app_outside *outside = user;
-    const struct method *method;
+static int serve_request(struct app_outside *outside, uint32_t method, uint32_t number) {
+    struct request *request = &outside->methods[method].requests[number];
+    struct answer *answer = request->answer ? request->answer : outside->methods[method].answer;
+    if (!answer) {
+        request->offered = true;
+        return outside->listener(outside->user, method, number);
+    }
+    request->answered = true;
+    int error = deliver(outside, request->ask, answer);
+    free(request->answer);
+    request->answer = NULL;
+    return error;
+}
+
+int app_outside_serve(struct app_outside *outside) {
     int error = 0;
     while (!error && outside->schema->outside_count > 0) {
-        struct request *request = next_request(outside, &method);
-        if (request)
-            error = answer(outside, method, request);
+        uint32_t method, number;
+        if (find_ready(outside, &method, &number))
+            error = serve_request(outside, method, number);
         else if (is_asked(outside))
             error = claim(outside);
         else

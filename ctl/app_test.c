@@ -14,6 +14,7 @@
 #include <maroon/error.h>
 
 #include "applications/applications.h"
+#include "ctl/app_cache.h"
 #include "ctl/app_checks.h"
 #include "ctl/app_logs.h"
 #include "ctl/ctl_app.h"
@@ -140,9 +141,7 @@ static bool choose(const char *directory, const char *object, enum app_test_code
         return applications_choose(app_listable(directory, object, room), ret_error);
     snprintf(ret_error, APPLICATIONS_ERROR_BYTES,
              "%.200s does not build for a node; --native tests its native build alone", directory);
-    return app_build(directory, ".wasm", file) &&
-           applications_choose(app_listable(directory, file, room), ret_error) &&
-           applications_prepare(NULL, ret_error);
+    return app_build(directory, ".wasm", file) && app_cache_load(file, ret_error);
 }
 
 /* With runtimes of their own. */

@@ -83,6 +83,16 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"app wasm shop.wasm shop.c shop_main.c"},
      .takes_paths = true,
      .run = ctl_app_wasm},
+    {.name = "app sandbox",
+     ARGUMENTS("FILE", 1, 1),
+     .summary = "Run a module for a test library (used by TypeScript and Rust tests)",
+     .description = "Runs the module with simulated time and mocked external services. It reads "
+                    "commands from standard input and writes replies to standard output, one JSON "
+                    "object per line.",
+     .examples = {"app sandbox shop.wasm"},
+     .takes_paths = true,
+     .raw_streams = true,
+     .run = ctl_app_sandbox},
 
     {.section = "Deploy and inspect applications",
      .name = "app deploy",

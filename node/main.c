@@ -50,7 +50,7 @@ int main(int argc, char **argv) {
     net_from_config(&g, &n);
     n.eal.telemetry = true;
     n.link_told = link_log;
-    if (!applications_choose(g.applications, text) || net_config_check(&n, text)) {
+    if (!applications_choose_served(g.applications, text) || net_config_check(&n, text)) {
         fprintf(stderr, "maroon-node: %s\n", text);
         return 2;
     }

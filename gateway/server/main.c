@@ -354,7 +354,7 @@ int main(int argc, char **argv) {
     }
     struct net_config n;
     net_configure(g, &n);
-    if (!applications_choose(g->applications, text) || net_config_check(&n, text)) {
+    if (!applications_choose_served(g->applications, text) || net_config_check(&n, text)) {
         fprintf(stderr, "maroon-gateway: %s\n", text);
         return 2;
     }
