@@ -15,3 +15,6 @@ test('ctl_progress', find_program('python3'), suite: 'unit', timeout: 120, args:
 # Run `make docs` when this fails.
 test('maroonctl-md', find_program('sh'), suite: 'unit',
   args: ['-c', '"$1" help --markdown | diff -u "$2" -', 'sh', maroonctl_exe, meson.project_source_root() / 'docs/reference/maroonctl.md'])
+
+test('ctl_app_sandbox', find_program('python3'), suite: 'unit', timeout: 300, depends: protoc_gen_maroon,
+  args: [files('test_app_sandbox.py'), maroonctl_exe])

@@ -1,0 +1,209 @@
+"""`maroonctl app sandbox` keeps to docs/internals/sandbox.md: test_app_sandbox.py MAROONCTL"""
+import json
+import os
+import pathlib
+import random
+import struct
+import subprocess
+import sys
+import tempfile
+
+CTL = str(pathlib.Path(sys.argv[1]).resolve())
+START_US, SECOND_US = 1767225600 * 10**6, 10**6
+LARGE = "é" * ((1 << 19) - 50)  # just under 1 MiB
+
+PROTO = """syntax = "proto3";
+package relay.v1;
+import "maroon/options.proto";
+
+message Note { uint64 number = 1; string text = 2; }
+message Total { option (maroon.table) = {key: "id"}; uint64 id = 1; uint64 sum = 2; }
+
+service Relay {
+  rpc Add(Note) returns (Note);
+  rpc Forward(Note) returns (Note) { option (maroon.durable) = true; }
+}
+service Peer {
+  option (maroon.external) = true;
+  rpc Send(Note) returns (Note);
+}
+"""
+
+SOURCE = """#include "relay.h"
+
+enum mrn_code relay_add(const struct relay_note *request, struct relay_note *response) {
+    struct relay_total total = {0};
+    relay_total_get(1, &total);
+    total.id = 1;
+    total.sum += request->number;
+    relay_total_save(&total);
+    if (request->number == 13)
+        mrn_log(MRN_LOG_INFO, "thirteen");
+    *response = (struct relay_note){.number = total.sum, .text = request->text};
+    return request->number == 13 ? mrn_fail(MRN_CODE_ABORTED, "not \\"13\\"") : MRN_CODE_OK;
+}
+
+/* Sleeps for `number` seconds first. */
+enum mrn_code relay_forward(struct mrn_task *task, const struct relay_note *request, struct relay_note *response) {
+    mrn_sleep(task, request->number * MRN_SECOND);
+    return peer_send(task, request, response);
+}
+"""
+
+
+def image(number, text=""):
+    data = text.encode()
+    return (struct.pack("<QQQ", number, 24, len(data)) + data).hex()
+
+
+def note(digits):
+    data = bytes.fromhex(digits)
+    number, address, count = struct.unpack_from("<QQQ", data)
+    return number, data[address:address + count].decode()
+
+
+class Sandbox:
+    def __init__(self, module):
+        self.process = subprocess.Popen([CTL, "app", "sandbox", module], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self.greeting = json.loads(self.process.stdout.readline())
+
+    def line(self, data):
+        self.process.stdin.write(data + b"\n")
+        self.process.stdin.flush()
+        return json.loads(self.process.stdout.readline())
+
+    def __call__(self, op, **members):
+        return self.line(json.dumps({"op": op, **members}).encode())
+
+    def add(self, number, text=""):
+        return note(self("call", method=0, request=image(number, text))["response"])
+
+    def forward(self, seconds, text=""):
+        return self("begin", method="relay_forward", request=image(seconds, text))["call"]
+
+    def outcome(self, call):
+        reply = self("await", method=1, call=call)
+        return note(reply["response"]) if reply.get("code") == 0 else reply
+
+    def close(self):
+        self.process.communicate()
+        return self.process.returncode
+
+
+def test_calls_and_log(box):
+    assert box.add(2, "a\0b") == (2, "a\0b")
+    assert box.add(3, LARGE) == (5, LARGE)
+    assert "longer than max-transaction-bytes" in box("call", method=0, request=image(1, LARGE + "x" * 200))["error"]
+    assert box("call", method="relay.v1.Relay/Add", request=image(13)) == {"code": 10, "message": 'not "13"', "response": ""}
+    assert note(box("call", method="relay_add", request="")["response"]) == (5, "")
+    assert box("log")["text"].endswith(": thirteen\n")
+    assert box("log") == {"text": "", "failed": False}
+
+
+def test_fixed_mocks_and_time(box):
+    call = box.forward(60, "hello")
+    assert box("skip", us=59 * SECOND_US) == {} and box("asked", method=0) == {"count": 0}
+    assert box("skip", us=2 * SECOND_US) == {} and box("asked", method="peer_send") == {"count": 1}
+    assert (box("time")["time_us"] - START_US) // SECOND_US == 61
+    assert note(box("request", method=0, number=0)["request"]) == (60, "hello")
+    assert "relay.v1.Peer/Send, which has no mock response" in box.outcome(call)["error"]
+    assert box("waits", call=call) == {"waits": True}
+    assert box("mock", method=0, response=image(7, "done")) == {}
+    assert box("waits", call=call) == {"waits": False} and box.outcome(call) == (7, "done")
+    box("mock", method=0, code=9, message="é" * 2000)
+    refused = box.outcome(box.forward(1))
+    assert refused["code"] == 9 and "ééé" in refused["message"], refused
+
+
+def test_large_external_call(box):
+    box("mock", method=0, response=image(1, LARGE))
+    assert box.outcome(box.forward(0, LARGE[:200000])) == (1, LARGE)
+    assert note(box("request", method=0, number=0)["request"]) == (0, LARGE[:200000])
+
+
+def test_mock_functions(box):
+    box("intercept", method=0)
+    first, second = box.forward(10, "first"), box.forward(20, "second")
+    event = box("skip", us=3600 * SECOND_US)
+    assert (event["event"], event["name"], event["number"], note(event["request"])) == ("request", "relay.v1.Peer/Send", 0, (10, "first"))
+    assert box.add(4) == (4, "") and (box("time")["time_us"] - START_US) // SECOND_US == 10, "a mock calls back at the request's time"
+    assert "during an event" in box("reset")["error"]
+    assert box("hold")["number"] == 1
+    assert box("return", response=image(2, "two")) == {}, "the reply to skip"
+    assert box.outcome(second) == (2, "two") and box("waits", call=first) == {"waits": True}
+    assert box("respond", method=0, number=0, response=image(1, "one")) == {} and box.outcome(first) == (1, "one")
+    assert "already has an answer" in box("respond", method=0, number=0, response="")["error"]
+    third = box.forward(1)
+    assert box("await", method=1, call=third)["number"] == 2
+    assert "hexadecimal" in box("return", response="xy")["error"]
+    assert box("respond", method=0, number=2, code=5, message="gone") == {} and box.outcome(third)["code"] == 5
+
+
+def test_nesting_is_bounded(box):
+    box("intercept", method=0)
+    for depth in range(32):
+        assert box("call", method=1, request="")["number"] == depth
+    assert "more than 32 deep" in box("call", method=1, request="")["error"]
+    for depth in reversed(range(32)):
+        assert note(box("return", response=image(depth))["response"]) == (depth, "")
+
+
+def test_cancel(box):
+    call = box.forward(100)
+    assert box("cancel", call=call) == {} and box.outcome(call)["code"] == 1
+    assert "cannot cancel" in box("cancel", call=call)["error"] and box("asked", method=0) == {"count": 0}
+
+
+def test_bad_input(box):
+    call = box("begin", method=0, request="")["call"]
+    for line in (b"", b"[]", b"{", b"\xff", b"{}", b'{"op":1}', b'{"op":"hold"}', b"[" * 100000):
+        assert list(box.line(line)) == ["error"], line
+    for op, members in (
+            ("call", {"method": 2}), ("call", {"method": -1}), ("call", {"method": "peer_send"}), ("call", {"method": 0, "request": 1}),
+            ("call", {"method": 0, "request": "00"}), ("call", {"method": 0, "request": struct.pack("<QQQ", 1, 24, 1).hex()}),
+            ("call", {"method": 0, "request": struct.pack("<QQQ", 1, 2**64 - 1, 2).hex()}),
+            ("call", {"method": 0, "request": struct.pack("<QQQB", 1, 24, 1, 255).hex()}),
+            ("await", {"method": 1, "call": call}), ("await", {"method": 1, "call": "7"}), ("waits", {"call": "9" * 30}),
+            ("cancel", {"call": 0}), ("skip", {"us": 2**63 - 1}), ("skip", {"us": 1.5}), ("mock", {"method": 1}),
+            ("mock", {"method": 0, "code": 17}), ("request", {"method": 0, "number": 0}), ("respond", {"method": 0, "number": 2**32}),
+            ("reset", {"crash": 1})):
+        assert list(box(op, **members)) == ["error"], (op, members)
+    assert box.add(1) == (1, "")
+    chance = random.Random(1)
+    for _ in range(300):
+        damaged = bytearray.fromhex(image(0, "some text"))
+        damaged[chance.randrange(8, len(damaged))] = chance.randrange(256)
+        assert {"error", "code"} & set(box("call", method=0, request=damaged.hex()))
+
+
+def main():
+    with tempfile.TemporaryDirectory() as name:
+        work = pathlib.Path(name)
+        os.environ["XDG_CACHE_HOME"] = str(work / "cache")
+        subprocess.run([CTL, "app", "new", "relay"], cwd=work, check=True, stdout=subprocess.DEVNULL)
+        (work / "relay/relay.proto").write_text(PROTO)
+        (work / "relay/relay.c").write_text(SOURCE)
+        module = subprocess.check_output([CTL, "app", "build", work / "relay"], text=True).strip()
+        box = Sandbox(module)
+        assert box.greeting == {"protocol": 1, "application": "relay", "durable": True}, box.greeting
+        for test in (test_calls_and_log, test_fixed_mocks_and_time, test_mock_functions, test_cancel, test_nesting_is_bounded,
+                     test_bad_input):
+            for crash in (False, True):
+                assert box("reset", crash=crash) == {}
+                test(box)
+        assert box.close() == 0
+
+        cached = {path: path.stat().st_mtime_ns for path in (work / "cache/maroon/code").glob("*.so")}
+        box = Sandbox(module)
+        box("intercept", method=0)
+        assert "event" in box("call", method=1) and box.close() == 0, "the input may end during an event"
+        assert cached and cached == {path: path.stat().st_mtime_ns for path in (work / "cache/maroon/code").glob("*.so")}
+        os.environ["XDG_CACHE_HOME"] = module  # not a directory
+        box = Sandbox(module)
+        assert box.add(1) == (1, "") and box.close() == 0
+        box = Sandbox(work / "relay/relay.c")
+        assert "relay.c" in box.greeting["error"] and box.close() == 1
+
+
+if __name__ == "__main__":
+    main()
