@@ -78,6 +78,11 @@ uint32_t reason_number(const void *message, size_t length_bytes) {
     return reason != NULL ? (uint32_t)(reason - REASONS) : 0;
 }
 
+bool reason_is_stored(const char *message) {
+    struct slice slice = {message, strlen(message)};
+    return !take_prefix(&slice, REASON_QUOTE) && take_prefix(&slice, REASON_PREFIX);
+}
+
 /* Appends as many whole UTF-8 characters as fit. */
 static void append(struct reason_message *to, struct slice slice) {
     size_t count = sizeof to->text - 1 - to->length_bytes;
@@ -116,6 +121,21 @@ static void expand(struct reason_message *to, const char *text, struct slice res
         append(to, placeholder(at) < 0 ? (struct slice){at, 1} : arguments[placeholder(at)]);
 }
 
+/* Formats the first reason in the message, and keeps the text before it. */
+static void expand_relayed(struct reason_message *to, struct slice slice) {
+    for (size_t at = 0; at < slice.length_bytes; at++) {
+        struct slice rest = {slice.at + at, slice.length_bytes - at};
+        const struct reason_entry *reason = take_tag(&rest);
+        if (reason == NULL)
+            continue;
+        append(to, (struct slice){slice.at, at});
+        to->permanent = reason->permanent;
+        expand(to, reason->text, rest);
+        return;
+    }
+    append(to, slice);
+}
+
 bool reason_format(uint32_t code, const void *message, size_t length_bytes,
                    struct reason_message *ret_message) {
     struct slice slice = {message, length_bytes};
@@ -125,6 +145,10 @@ bool reason_format(uint32_t code, const void *message, size_t length_bytes,
         return false;
     if (take_prefix(&slice, REASON_QUOTE)) {
         append(ret_message, slice);
+        return true;
+    }
+    if (take_prefix(&slice, REASON_RELAY)) {
+        expand_relayed(ret_message, slice);
         return true;
     }
     const struct reason_entry *reason = take_tag(&slice);

@@ -24,6 +24,8 @@
 
 #define REASON_PREFIX "[maroon:"
 #define REASON_QUOTE REASON_PREFIX "0 QUOTE] "
+/* Precedes a method's message that contains the stored reason of a child call, which is formatted. */
+#define REASON_RELAY REASON_PREFIX "0 RELAY] "
 #define REASON_STORED_BYTES 1025 /* the longest message and its NUL */
 #define REASON_TEXT_BYTES 1536
 
@@ -44,6 +46,10 @@ void reason_print(char ret_stored[REASON_STORED_BYTES], enum reason reason, cons
 
 /* Returns the enum reason of a stored message, or 0 if it is not one. */
 uint32_t reason_number(const void *message, size_t length_bytes);
+
+/* Whether a stored message is a reason or relays one. This does not depend on which reasons a build
+ * knows. */
+bool reason_is_stored(const char *message);
 
 struct reason_message {
     bool permanent; /* a retry cannot succeed */

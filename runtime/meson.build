@@ -24,16 +24,18 @@ runtime_lib = static_library('runtime',
   'state/expired_ranges.c', 'state/growth.c', 'state/keys.c', 'state/layout.c', 'state/pages.c', 'state/ranges.c', 'state/results.c',
   'state/rings.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c',
   'tables/btree.c', 'tables/generations.c', 'tables/indexes.c', 'tables/prefetch.c', 'tables/rows.c',
-  'tasks/blocked.c', 'tasks/change.c', 'tasks/check.c', 'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c',
+  'tasks/blocked.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
+  'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
-  'tasks/pieces.c', 'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
+  'tasks/parts.c', 'tasks/pieces.c',
+  'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
   'tasks/wait.c', 'tasks/wake.c',
   task_legacy,
   task_schema[0], objects: task_schema_lib.extract_all_objects(recursive: false),
   include_directories: root_inc,
   dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, wasm_dep, dependency('threads')])
 # With planted bugs (common/mutant.h) they are compiled anew, for the simulator.
-tasks_sources = files('tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+tasks_sources = files('tasks/children.c', 'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,
   dependencies: [proto_dep, protobuf_c_dep, schema_dep, applications_proto_dep])

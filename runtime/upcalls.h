@@ -25,6 +25,9 @@ bool tasks_read(const struct runtime *runtime, uint64_t id, struct maroon_task *
 const struct schema_method *tasks_method_of(const struct runtime *runtime, uint32_t code,
                                             uint32_t service, uint32_t method);
 
+/* Returns the parent that still waits for this child call, or 0. */
+uint64_t tasks_awaiting_parent(const struct runtime *runtime, uint64_t id);
+
 /* ---- executing an epoch ---- */
 
 /* Advances logical time. A large jump does not count as service time. */
@@ -48,6 +51,8 @@ const struct maroon_joined *tasks_joined(const struct runtime *runtime, const ui
 struct task_step *tasks_step_new(void);
 /* Whether the step belongs to a call that already has a row. */
 bool tasks_step_is_stored(const struct task_step *step);
+/* Whether the step's call has collected a child's error that is stored as a reason. */
+bool tasks_step_relays(const struct task_step *step);
 /* Precedes the call of a durable method for a transaction. */
 void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_entry *method,
                       const void *request, uint32_t request_bytes,

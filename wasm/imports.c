@@ -244,6 +244,14 @@ static uint32_t task_ask(RUN, uint32_t method, uint32_t request) {
     return mrn_task_ask(method, request_at(run, method | MRN_OUTSIDE, request));
 }
 
+static uint32_t task_call(RUN, uint32_t method, uint32_t request) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    if ((method & MRN_OUTSIDE) != 0)
+        machine_stop(run, CODE_STOP_METHOD);
+    return mrn_task_call(method, request_at(run, method, request));
+}
+
 static uint32_t task_wait(RUN, uint64_t limit_us, uint32_t flags) {
     struct wasm_machine *machine = run->machine;
     uint32_t place = 0;
@@ -304,6 +312,7 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_scan_next] = (function)scan_next,
     [IMPORT_mrn_task_watch] = (function)task_watch,
     [IMPORT_mrn_task_ask] = (function)task_ask,
+    [IMPORT_mrn_task_call] = (function)task_call,
     [IMPORT_mrn_task_wait] = (function)task_wait,
     [IMPORT_mrn_task_answer] = (function)task_answer,
     [IMPORT_mrn_task_begin] = (function)task_begin,

@@ -15,7 +15,8 @@ static bool is_named(const uint8_t *name, uint32_t name_bytes, const char *wante
 }
 
 /* Stops at the first entry that makes the module invalid at every level. */
-static bool imports_log(struct reader *imports) {
+static bool imports_function(struct reader imports_section, const char *wanted) {
+    struct reader *imports = &imports_section;
     uint32_t count = reader_u32(imports);
     for (uint32_t i = 0; i < count && i < WASM_IMPORTS_MAX && imports->wrong == NULL; i++) {
         uint32_t module_bytes, name_bytes;
@@ -23,7 +24,7 @@ static bool imports_log(struct reader *imports) {
         const uint8_t *name = reader_name(imports, &name_bytes);
         if (reader_byte(imports) != IMPORT_KIND_FUNCTION)
             return false;
-        if (is_named(module, module_bytes, "maroon") && is_named(name, name_bytes, "mrn_call_log"))
+        if (is_named(module, module_bytes, "maroon") && is_named(name, name_bytes, wanted))
             return true;
         (void)reader_u32(imports); /* its type */
     }
@@ -57,12 +58,14 @@ uint32_t wasm_abi(const void *file, size_t file_bytes) {
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
     if (!level_has(level, FEATURE_ABI_2) && wasm_abi(file, file_bytes) == 2)
         return true;
-    if (level_has(level, FEATURE_LOGGING))
+    bool logs = level_has(level, FEATURE_LOGGING), calls = level_has(level, FEATURE_CHILD_CALLS);
+    if (logs && calls)
         return false;
     struct reader reader = reader_open(file, file_bytes);
     struct reader_section section;
     for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++)
         if (section.id == IMPORT_SECTION)
-            return imports_log(&section.body);
+            return (!logs && imports_function(section.body, "mrn_call_log")) ||
+                   (!calls && imports_function(section.body, "mrn_task_call"));
     return false;
 }

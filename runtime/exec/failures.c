@@ -22,19 +22,34 @@ static bool needs_quote(enum mrn_code code, const char *message, size_t length_b
            reason_legacy_detail(message, length_bytes) != NULL;
 }
 
-uint32_t runtime_quote(const struct runtime *runtime, enum mrn_code code, char *message,
-                       uint32_t length_bytes, uint32_t max_bytes) {
-    const uint32_t quote_bytes = sizeof REASON_QUOTE - 1;
-    if (!needs_quote(code, message, length_bytes) || !runtime_has(runtime, FEATURE_REASONS))
-        return length_bytes;
-    if (length_bytes > max_bytes - quote_bytes) {
-        length_bytes = max_bytes - quote_bytes;
+static uint32_t prepend(const char *tag, uint32_t tag_bytes, char *message, uint32_t length_bytes,
+                        uint32_t max_bytes) {
+    if (length_bytes > max_bytes - tag_bytes) {
+        length_bytes = max_bytes - tag_bytes;
         while (length_bytes > 0 && (message[length_bytes] & 0xc0) == 0x80)
             length_bytes--; /* cut between UTF-8 characters */
     }
-    memmove(message + quote_bytes, message, length_bytes);
-    memcpy(message, REASON_QUOTE, quote_bytes);
-    return quote_bytes + length_bytes;
+    memmove(message + tag_bytes, message, length_bytes);
+    memcpy(message, tag, tag_bytes);
+    return tag_bytes + length_bytes;
+}
+
+uint32_t runtime_quote(const struct runtime *runtime, enum mrn_code code, char *message,
+                       uint32_t length_bytes, uint32_t max_bytes) {
+    if (!needs_quote(code, message, length_bytes) || !runtime_has(runtime, FEATURE_REASONS))
+        return length_bytes;
+    return prepend(REASON_QUOTE, sizeof REASON_QUOTE - 1, message, length_bytes, max_bytes);
+}
+
+enum mrn_code runtime_fail_relayed(struct mrn_context *context, enum mrn_code code,
+                                   const char *message) {
+    const uint32_t tag_bytes = sizeof REASON_RELAY - 1;
+    (void)runtime_fail(context, code, message);
+    if (strncmp(message, REASON_RELAY, tag_bytes) != 0)
+        context->response_bytes =
+            prepend(REASON_RELAY, tag_bytes, (char *)context->response + sizeof(uint32_t),
+                    context->response_bytes, REASON_STORED_BYTES - 1);
+    return code;
 }
 
 enum mrn_code mrn_fail(struct mrn_context *context, enum mrn_code code, const char *message) {

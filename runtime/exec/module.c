@@ -300,7 +300,11 @@ void *mrn_call_alloc(uint64_t length_bytes) {
 void mrn_call_fail(uint32_t code, const char *message) {
     if (code == MRN_CODE_OK || code >= MRN_CODE_COUNT)
         module_stop(MRN_CODE_INTERNAL, "mrn_fail was given no code of a failure");
-    mrn_fail(current->context, (enum mrn_code)code, message);
+    if (current->step != NULL && tasks_step_relays(current->step) &&
+        strstr(message, REASON_PREFIX) != NULL)
+        runtime_fail_relayed(current->context, (enum mrn_code)code, message);
+    else
+        mrn_fail(current->context, (enum mrn_code)code, message);
 }
 
 void mrn_call_stop(uint32_t code, const char *message) {
@@ -313,7 +317,9 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     const uint32_t quote_bytes = sizeof REASON_QUOTE - 1;
     const char *text = (const char *)current->context->response + sizeof(uint32_t);
     uint32_t length_bytes = current->context->response_bytes;
-    if (length_bytes >= quote_bytes && memcmp(text, REASON_QUOTE, quote_bytes) == 0) {
+    static_assert(sizeof REASON_RELAY == sizeof REASON_QUOTE, "either tag is removed");
+    if (length_bytes >= quote_bytes && (memcmp(text, REASON_QUOTE, quote_bytes) == 0 ||
+                                        memcmp(text, REASON_RELAY, quote_bytes) == 0)) {
         text += quote_bytes;
         length_bytes -= quote_bytes;
     }

@@ -89,6 +89,10 @@ bool module_decode(const struct schema_message *type, const uint8_t *bytes, uint
 
 /* ---- failures ---- */
 
+/* Like runtime_fail, for a message that contains the stored reason of a child call. */
+enum mrn_code runtime_fail_relayed(struct mrn_context *context, enum mrn_code code,
+                                   const char *message);
+
 /* Ends the call: nothing of it stays. */
 _Noreturn void module_stop(enum mrn_code code, const char *message);
 /* The same when the call's arena is exhausted, and when the state is full. For other errors that

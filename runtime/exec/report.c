@@ -256,9 +256,11 @@ void report_task_failed(struct runtime *runtime, const struct maroon_task *task,
                         const void *message, size_t message_bytes) {
     if (code >= MRN_CODE_COUNT) /* TASKS_MOVED: the call restarts in another version */
         return;
-    enum app_log_kind kind = wire_tx_range(task->id) < WIRE_TASK_RANGE_FIRST ? APP_LOG_DURABLE
-                             : is_scheduled_run(runtime, task)               ? APP_LOG_SCHEDULED
-                                                                             : APP_LOG_BACKGROUND;
+    bool awaited =
+        wire_tx_range(task->id) < WIRE_TASK_RANGE_FIRST || tasks_awaiting_parent(runtime, task->id);
+    enum app_log_kind kind = awaited                           ? APP_LOG_DURABLE
+                             : is_scheduled_run(runtime, task) ? APP_LOG_SCHEDULED
+                                                               : APP_LOG_BACKGROUND;
     struct failure failure = task_failure(runtime, task, kind, code);
     snprintf(failure.prefix, sizeof failure.prefix, "%s call failed", app_log_kind_name(kind));
     log_stored(runtime, failure, message, message_bytes);

@@ -1,5 +1,6 @@
 /* What operators do with durable calls. */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -95,6 +96,25 @@ static void end_with(struct runtime *runtime, struct maroon_task *task, uint32_t
     tasks_wake_up(runtime, task, 0);
 }
 
+/* A child that an operator paused stays paused, and fails when it is resumed. */
+bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task) {
+    if (task->result != MRN_CODE_OK)
+        return false;
+    if (task->turn == TURN_BLOCKED)
+        resume(runtime, task);
+    task->result = MRN_CODE_CANCELED;
+    tasks_wake_up(runtime, task, 0);
+    return true;
+}
+
+/* A child that its parent waits for must stay in the parent's version. Moving the parent cancels it. */
+static bool may_move(const struct runtime *runtime, const struct maroon_task *task, bool named) {
+    uint64_t parent = tasks_awaiting_parent(runtime, task->id);
+    if (parent != 0 && named)
+        module_stop_reason(REASON_MOVE_CHILD, NULL, "%" PRIu64 "|%" PRIu64, task->id, parent);
+    return parent == 0;
+}
+
 static bool retry(struct runtime *runtime, struct maroon_task *task) {
     bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id);
     if (task->stage != MAROON_STAGE_UNDOING)
@@ -115,7 +135,7 @@ static bool change(struct runtime *runtime, struct maroon_task *task,
     case MAROON_CHANGE_RESOLVE: return false;
     case MAROON_CHANGE_CANCEL:
     case MAROON_CHANGE_MOVE:
-        if (ends)
+        if (ends || (what == MAROON_CHANGE_MOVE && !may_move(runtime, task, request->id != 0)))
             return false;
         end_with(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
         return true;

@@ -1,5 +1,6 @@
 /* What must hold of the rows of durable calls. */
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
 struct sums {
@@ -134,6 +135,7 @@ const char *tasks_check(const struct runtime *runtime) {
         return "tasks: blocked calls and their reasons do not match";
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
-    broken = check_holds(runtime);
+    broken = tasks_children_check(runtime);
+    broken = broken != NULL ? broken : check_holds(runtime);
     return broken != NULL ? broken : check_later(runtime, sums.undos);
 }

@@ -16,6 +16,9 @@
 #define COUNTED_MAX 1000
 #define UNTAKEN_US (3 * UINT64_C(1000000)) /* gateways look ten times a second, and more often */
 #define UNTAKEN_LOOKED_AT 100
+/* A longer request is deleted when its response arrives, so that collecting many responses in one step
+ * stays cheap. */
+#define KEPT_REQUEST_MAX_BYTES 1024
 #define RETRY_AFTER_MAX_US (86400 * UINT64_C(1000000))
 
 static struct runtime *runtime_here(void) {
@@ -134,16 +137,31 @@ static void renew(const struct maroon_claim_request *request, uint64_t now_us,
     }
 }
 
+/* Older gateways would fail a long request, and misread the types of ABI 2. */
+static bool needs_long_messages(const struct runtime *runtime, const struct maroon_outside *ask) {
+    struct maroon_task task;
+    if (!tasks_has_large_calls(runtime))
+        return false;
+    if (ask->request_bytes > tasks_part_bytes(runtime))
+        return true;
+    const struct schema *schema = tasks_read(runtime, ask->task, &task) && task.code != 0
+                                      ? runtime->deployment->codes[task.code - 1]
+                                      : NULL;
+    return schema != NULL && schema->abi == 2;
+}
+
 static void take(const struct maroon_claim_request *request, uint64_t service, uint64_t now_us,
                  uint32_t *looked_at, struct maroon_claim_response *response) {
     struct runtime *runtime = runtime_here();
     const uint32_t room = sizeof response->asks / sizeof response->asks[0];
+    struct maroon_outside_scan scan = maroon_outside_by_service(service);
     while (response->asks_count < request->max && response->asks_count < room &&
            (*looked_at)++ < LOOKED_AT_MAX) {
-        struct maroon_outside_scan scan = maroon_outside_by_service(service);
         struct maroon_outside ask;
         if (!maroon_outside_next(&scan, &ask) || ask.free_us > now_us)
             return;
+        if (!request->long_messages && needs_long_messages(runtime, &ask))
+            continue;
         if (ask.gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
             tasks_claim_ended(&ask, 0, true);
         if (is_paused(runtime, &ask)) {
@@ -205,7 +223,11 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     struct maroon_outside ask;
     if (!maroon_outside_get(request->id, &ask) || ask.answered)
         return mrn_fail(context, MRN_CODE_NOT_FOUND, "nobody needs this outside call any more");
-    uint32_t text_bytes = ask.names_bytes + ask.request_bytes;
+    if (ask.request_bytes > tasks_part_bytes(context->runtime))
+        response->long_request_bytes = ask.request_bytes;
+    else
+        response->request_bytes = ask.request_bytes;
+    uint32_t text_bytes = ask.names_bytes + response->request_bytes;
     char *text = mrn_alloc(context, text_bytes + 1);
     if (text == NULL)
         return runtime_fail_memory(context, "the call takes too much memory");
@@ -225,8 +247,7 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     snprintf(response->message, sizeof response->message, "%s", ask.message);
     key_of(&ask, response->key);
     tasks_hold_show(&ask, response);
-    response->request_bytes = ask.request_bytes;
-    memcpy(response->request, text + ask.names_bytes, ask.request_bytes);
+    memcpy(response->request, text + ask.names_bytes, response->request_bytes);
     return MRN_CODE_OK;
 }
 
@@ -328,6 +349,10 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
                   task->reserved_bytes > ask->room_bytes ? task->reserved_bytes - ask->room_bytes
                                                          : 0);
     pieces_write(ask->id, PIECE_ANSWER, 0, answer.bytes, answer.length_bytes);
+    if (ask->request_bytes > KEPT_REQUEST_MAX_BYTES && tasks_has_large_calls(runtime)) {
+        pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, ask->names_bytes);
+        ask->request_bytes = 0;
+    }
     ask->answered = 1;
     ask->code = answer.code;
     ask->answer_bytes = answer.length_bytes;
@@ -349,6 +374,7 @@ void tasks_external_settled(struct maroon_task *task, const struct maroon_outsid
 
 static void settle(struct maroon_outside *ask, struct answer answer) {
     struct maroon_task task;
+    tasks_parts_drop(ask);
     bool there = maroon_task_get(ask->task, &task),
          ended = !there || task.stage == MAROON_STAGE_ENDED;
     if (ended || ask->undoes || tasks_is_compensating(&task)) /* no method receives this result */
@@ -401,6 +427,7 @@ static void give_back(struct maroon_outside *ask, const struct maroon_answer_req
     bool legacy = tasks_is_legacy(runtime_here());
     if (ask->gateway != request->gateway || (ask->gateway == 0 && !legacy))
         return; /* another one has it, or none does */
+    tasks_parts_drop(ask);
     ask->gateway = 0;
     ask->free_us = due_us(request, tasks_pause_us(ask->unknown++));
     keep_message(ask, request->message);
@@ -430,6 +457,30 @@ static bool is_sole_claim(const struct maroon_outside *ask,
                : ask->gateway != 0 && !tasks_in_doubt(runtime_here(), ask);
 }
 
+static bool is_valid_part(const struct maroon_answer_request *request) {
+    return request->outcome == MAROON_OUTCOME_ANSWERED && request->code == MRN_CODE_OK &&
+           request->total_bytes <= PARTS_MESSAGE_BYTES && request->response_bytes > 0 &&
+           (uint64_t)request->offset_bytes + request->response_bytes <= request->total_bytes;
+}
+
+/* If no method will read the response, its first part settles the call. */
+static void take_part(struct maroon_outside *ask, const struct maroon_answer_request *request,
+                      struct maroon_answer_response *response) {
+    struct maroon_task task;
+    if (ask->undoes || !maroon_task_get(ask->task, &task) || task.stage == MAROON_STAGE_ENDED ||
+        tasks_is_compensating(&task)) {
+        settle(ask, answer_of(MRN_CODE_OK, ""));
+        return;
+    }
+    if (ask->gateway != request->gateway) { /* the call is made again under the current claim */
+        response->late = true;
+        return;
+    }
+    const uint8_t *whole = tasks_parts_add(ask, request, response);
+    if (whole != NULL)
+        settle(ask, (struct answer){MRN_CODE_OK, whole, request->total_bytes});
+}
+
 enum mrn_code tasks_answer(const struct maroon_answer_request *request,
                            struct maroon_answer_response *response) {
     struct maroon_outside ask;
@@ -437,6 +488,9 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
         (request->outcome == MAROON_OUTCOME_NOT_DONE && request->code == MRN_CODE_OK))
         return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
                         "the outcome or its code is none");
+    if (request->total_bytes != 0 && !is_valid_part(request))
+        return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
+                        "the part does not belong to a successful response of at most 1 MiB");
     if (!maroon_outside_get(request->ask, &ask) || ask.answered) {
         response->late = request->outcome != MAROON_OUTCOME_LEFT && !request->again;
         runtime_here()->counters.late_answers += response->late;
@@ -451,6 +505,8 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
         leave(&ask, request);
     else if (!known)
         give_back(&ask, request);
+    else if (request->total_bytes != 0)
+        take_part(&ask, request, response);
     else if (request->code == MRN_CODE_OK)
         settle(&ask, (struct answer){MRN_CODE_OK, request->response, request->response_bytes});
     else

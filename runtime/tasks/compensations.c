@@ -8,11 +8,13 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
 /* Limits per call, because one transaction deletes all of its compensations. */
 #define COMPENSATIONS_MAX 1000
-#define COMPENSATIONS_MAX_BYTES (UINT32_C(1) << 20)
+#define COMPENSATIONS_MAX_BYTES (UINT32_C(4) << 20)
+#define COMPENSATIONS_LEGACY_MAX_BYTES (UINT32_C(1) << 20) /* below level 8 */
 #define PAUSE_MIN_US UINT64_C(1000000)
 #define PAUSE_MAX_US (UINT64_C(3600) * 1000000)
 
@@ -41,7 +43,11 @@ void mrn_task_on_failure(uint32_t method, const void *request) {
     deferred->outside_place = outside ? place : 0;
     step->compensation_count++;
     step->compensation_bytes += deferred->names_bytes + deferred->request_bytes;
-    if (step->task.undo_bytes + step->compensation_bytes > COMPENSATIONS_MAX_BYTES)
+    uint32_t total_bytes = step->task.undo_bytes + step->compensation_bytes;
+    if (total_bytes > COMPENSATIONS_MAX_BYTES)
+        module_stop_reason(REASON_COMPENSATION_BYTES_LIMIT, NULL, "%u", COMPENSATIONS_MAX_BYTES);
+    if (total_bytes > COMPENSATIONS_LEGACY_MAX_BYTES &&
+        !tasks_has_large_calls(module_current->runtime))
         module_stop(MRN_CODE_RESOURCE_EXHAUSTED,
                     "the requests of the call's undo steps have more than 1 MiB");
 }
@@ -140,7 +146,7 @@ static void failed(void *user) {
 }
 
 /* External calls in flight may have taken effect, so they are retried until their outcome is
- * known. */
+ * known. Canceled children wake the call when the last one has ended. */
 static void wait_for_answers(void *user) {
     struct compensating *u = user;
     (void)tasks_externals_retry(&u->task);
@@ -273,7 +279,7 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
     struct compensating u = {.runtime = runtime, .task = *task};
     assert(task->stage == MAROON_STAGE_UNDOING);
     (void)module_system(&runtime->context, read_newest, &u);
-    if (u.asked)
+    if (u.asked || tasks_open_children(task) > 0)
         tasks_transact_turn(runtime, wait_for_answers, &u);
     else if (task->undos == 0)
         tasks_transact_turn(runtime, end, &u);

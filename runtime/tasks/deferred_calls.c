@@ -1,18 +1,23 @@
-/* External calls that a step requests, and compensations that it registers. They are stored when
- * the step commits, and discarded if it fails. */
+/* External and child calls that a step requests, and compensations that it registers. They are stored
+ * when the step commits, and discarded if it fails. */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
-#define REQUEST_MAX_BYTES sizeof(((struct maroon_ask *)0)->request)
+#define REQUEST_MAX_BYTES sizeof(((struct maroon_ask *)0)->request) /* below level 8 */
+#define STEP_REQUESTS_MAX_BYTES (UINT32_C(8) << 20)
 
 void tasks_deferred_reset(struct task_step *step) {
     step->first_deferred = NULL;
     step->last_deferred = &step->first_deferred;
-    step->compensation_count = step->compensation_bytes = 0;
+    step->compensation_count = step->compensation_bytes = step->deferred_bytes = 0;
+    step->quiet_below = 0;
+    step->ready = MRN_WAIT_OVER;
 }
 
 /* Returns the size of the names that a gateway needs, such as "payments.v1.Payments" and "Pay",
@@ -25,10 +30,35 @@ static uint32_t names_bytes(const struct schema_method *method) {
     return (uint32_t)(service_bytes + method_bytes);
 }
 
-struct deferred_call *tasks_defer(struct task_step *step, const struct schema_method *method,
-                                  bool outside, const void *request) {
+/* Each of these two allocates a deferred call, and encodes the request behind `before_bytes`. */
+
+static struct deferred_call *encode_in_scratch(struct task_step *step,
+                                               const struct schema_method *method,
+                                               const void *request, uint32_t before_bytes,
+                                               uint32_t *ret_request_bytes) {
     struct mrn_context *context = module_current->context;
-    uint32_t request_bytes, before_bytes = outside ? names_bytes(method) : 0;
+    uint64_t arena_mark = context->arena_used_bytes, mark = module_scratch_mark();
+    (void)module_scratch(sizeof(struct deferred_call) + before_bytes);
+    const uint8_t *bytes = module_encode(method->request, request, ret_request_bytes);
+    if (*ret_request_bytes > PARTS_MESSAGE_BYTES)
+        module_stop_reason(REASON_MESSAGE_LIMIT, NULL, "%" PRIu32 "|%.300s", PARTS_MESSAGE_BYTES,
+                           method->request->name);
+    step->deferred_bytes += *ret_request_bytes;
+    if (step->deferred_bytes > STEP_REQUESTS_MAX_BYTES)
+        module_stop_reason(REASON_STEP_REQUESTS_LIMIT, NULL, "%" PRIu32, STEP_REQUESTS_MAX_BYTES);
+    module_scratch_release(mark);
+    struct deferred_call *deferred =
+        module_scratch(sizeof *deferred + before_bytes + *ret_request_bytes);
+    memmove(deferred->bytes + before_bytes, bytes, *ret_request_bytes);
+    context->arena_used_bytes = arena_mark;
+    return deferred;
+}
+
+static struct deferred_call *encode_in_arena(const struct schema_method *method,
+                                             const void *request, uint32_t before_bytes,
+                                             uint32_t *ret_request_bytes) {
+    struct mrn_context *context = module_current->context;
+    uint32_t request_bytes;
     const uint8_t *bytes = module_encode(method->request, request, &request_bytes);
     if (request_bytes > REQUEST_MAX_BYTES) {
         char text[400];
@@ -40,16 +70,28 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
         mrn_alloc(context, sizeof *deferred + before_bytes + request_bytes);
     if (deferred == NULL)
         module_stop_memory();
-    *deferred = (struct deferred_call){.method = method,
+    memcpy(deferred->bytes + before_bytes, bytes, request_bytes);
+    *ret_request_bytes = request_bytes;
+    return deferred;
+}
+
+struct deferred_call *tasks_defer(struct task_step *step, const struct schema_method *method,
+                                  bool outside, const void *request) {
+    uint32_t request_bytes, before_bytes = outside ? names_bytes(method) : 0;
+    struct deferred_call *deferred =
+        tasks_has_large_calls(module_current->runtime)
+            ? encode_in_scratch(step, method, request, before_bytes, &request_bytes)
+            : encode_in_arena(method, request, before_bytes, &request_bytes);
+    const struct deferred_call head = {.method = method,
                                        .outside = outside,
                                        .names_bytes = before_bytes,
                                        .request_bytes = request_bytes};
+    memcpy(deferred, &head, offsetof(struct deferred_call, bytes)); /* without its padding */
     if (outside) {
         size_t service_bytes = strlen(method->service) + 1;
         memcpy(deferred->bytes, method->service, service_bytes);
         memcpy(deferred->bytes + service_bytes, method->name, before_bytes - service_bytes);
     }
-    memcpy(deferred->bytes + before_bytes, bytes, request_bytes);
     assert(*step->last_deferred == NULL);
     *step->last_deferred = deferred;
     step->last_deferred = &deferred->next;
@@ -61,6 +103,10 @@ void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool 
          deferred = deferred->next) {
         if (deferred->undoes && succeeded)
             continue;
+        if (deferred->child) {
+            tasks_child_start(runtime, &step->task, deferred, succeeded);
+            continue;
+        }
         uint64_t text = tasks_queue(runtime);
         pieces_write(text, PIECE_ASK, 0, deferred->bytes,
                      deferred->names_bytes + deferred->request_bytes);

@@ -11,9 +11,19 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
-#define EXTERNAL_CALLS_MAX 50 /* per call, counting those whose response is unread */
+/* Per call, counting those whose response is unread; below level 8, and from then on. */
+#define EXTERNAL_CALLS_LEGACY_MAX 50
+#define EXTERNAL_CALLS_MAX 1000
+#define RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
+
+/* The undo log limits what one transaction can delete. A call that ends hands the rest of its external
+ * calls to this owner, and later epochs delete them. */
+#define DELETED_MAX_BYTES (UINT32_C(1) << 20)
+#define DISCARDED_OWNER UINT64_MAX
+#define SWEPT_MAX_BYTES (UINT32_C(4) << 20) /* per epoch */
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -22,8 +32,11 @@ static struct runtime *runtime_here(void) {
 /* ---- rows: within module_system or module_enter ---- */
 
 /* An encoded value can be slightly larger than its struct. */
-static uint32_t answer_most_bytes(const struct schema_message *response) {
-    return response->bytes + response->bytes / 4 + 256;
+static uint32_t answer_most_bytes(const struct runtime *runtime,
+                                  const struct schema_message *response) {
+    uint32_t bytes = response->bytes + response->bytes / 4 + 256;
+    bool capped = response->spans || (bytes > RESERVED_MAX_BYTES && tasks_has_large_calls(runtime));
+    return capped ? RESERVED_MAX_BYTES : bytes;
 }
 
 void tasks_external_store(const struct runtime *runtime, const struct maroon_task *task,
@@ -40,7 +53,7 @@ void tasks_external_store(const struct runtime *runtime, const struct maroon_tas
         .method = deferred->outside_place,
         .names_bytes = deferred->names_bytes,
         .request_bytes = deferred->request_bytes,
-        .room_bytes = pieces_room(answer_most_bytes(deferred->method->response)),
+        .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)),
         .cluster = task->cluster};
     maroon_outside_insert(&ask);
 }
@@ -64,18 +77,54 @@ uint32_t tasks_externals_room(const struct maroon_task *task) {
     return bytes;
 }
 
+static void discard(struct maroon_outside *ask) {
+    tasks_hold_forget(ask);
+    ask->task = DISCARDED_OWNER;
+    ask->answered = 3;
+    ask->free_us = UINT64_MAX;
+    maroon_outside_save(ask);
+}
+
+bool tasks_externals_discarded(const struct runtime *runtime) {
+    const struct row_table *table = tasks_table(runtime, TASKS_TABLE_OUTSIDE);
+    const uint64_t from[3] = {DISCARDED_OWNER, 0, 0};
+    return runtime_generations_count(&table->rows) > 0 &&
+           runtime_btree_above(&runtime->rows.btrees[table->first_index + 1], from, true) != NULL;
+}
+
+static void sweep(void *user) {
+    struct maroon_outside_scan scan = maroon_outside_by_task(DISCARDED_OWNER);
+    struct maroon_outside ask;
+    (void)user;
+    for (uint32_t bytes = 0; bytes < SWEPT_MAX_BYTES && maroon_outside_next(&scan, &ask);) {
+        bytes += (uint32_t)sizeof ask + ask.request_bytes + ask.answer_bytes;
+        tasks_external_delete(&ask);
+    }
+}
+
+void tasks_externals_sweep(struct runtime *runtime) {
+    if (tasks_externals_discarded(runtime))
+        tasks_transact(runtime, sweep, NULL);
+}
+
 void tasks_externals_end(struct maroon_task *task, enum task_end how) {
     if (task->asks == 0)
         return;
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
-    uint32_t left = 0;
+    uint32_t left = 0, deleted_bytes = 0;
+    bool bounded = tasks_has_large_calls(runtime_here());
     while (maroon_outside_next(&scan, &ask)) {
         bool in_flight = !ask.answered && ask.taken > 0;
-        if ((how == TASK_SUCCEEDS && !ask.answered) || (how == TASK_UNDOES && in_flight))
+        uint32_t bytes = ask.request_bytes + ask.answer_bytes;
+        if ((how == TASK_SUCCEEDS && !ask.answered) || (how == TASK_UNDOES && in_flight)) {
             left++;
-        else
+        } else if (bounded && deleted_bytes + bytes > DELETED_MAX_BYTES) {
+            discard(&ask);
+        } else {
+            deleted_bytes += bytes;
             tasks_external_delete(&ask);
+        }
     }
     task->asks = left;
 }
@@ -120,10 +169,13 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
 void tasks_externals_show(const struct maroon_task *task, struct maroon_task_facts *facts) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
-    while (facts->asks_count < sizeof facts->asks / sizeof facts->asks[0] &&
-           maroon_outside_next(&scan, &ask))
-        if (!ask.answered)
+    while (!facts->more_asks && maroon_outside_next(&scan, &ask)) {
+        if (ask.answered)
+            continue;
+        facts->more_asks = facts->asks_count == sizeof facts->asks / sizeof facts->asks[0];
+        if (!facts->more_asks)
             facts->asks[facts->asks_count++].id = ask.id;
+    }
 }
 
 /* ---- functions that methods call ---- */
@@ -134,6 +186,8 @@ uint32_t mrn_task_ask(uint32_t method, const void *request) {
     if (method >= schema->outside_count)
         module_stop(MRN_CODE_INTERNAL, "a service outside that the schema does not have");
     if (step->task.asks == EXTERNAL_CALLS_MAX)
+        module_stop_reason(REASON_EXTERNAL_CALLS_LIMIT, NULL, "%d", EXTERNAL_CALLS_MAX);
+    if (step->task.asks == EXTERNAL_CALLS_LEGACY_MAX && !tasks_has_large_calls(runtime_here()))
         module_stop(MRN_CODE_RESOURCE_EXHAUSTED,
                     "the call has asked for 50 answers and not taken one of them");
     struct deferred_call *deferred = tasks_defer(step, &schema->outside[method], true, request);
@@ -157,18 +211,23 @@ static const struct row_application *enter_answered(uint32_t place,
 
 const struct schema_message *module_task_response(uint32_t place) {
     struct maroon_outside ask;
+    const struct schema_message *of_child = tasks_child_response(place);
+    if (of_child != NULL)
+        return of_child;
     const struct row_application *application = enter_answered(place, &ask);
     (void)module_enter(application);
     return application->schema->outside[ask.method].response;
 }
 
-uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
+static uint32_t collect(uint32_t place, void *ret_response) {
     struct maroon_outside ask;
     char error[SCHEMA_ERROR_BYTES];
     struct mrn_context *context = module_current->context;
     const struct row_application *application = enter_answered(place, &ask);
     const struct schema_message *response = application->schema->outside[ask.method].response;
-    uint8_t *bytes = mrn_alloc(context, ask.answer_bytes + 1);
+    uint8_t *bytes = tasks_has_large_calls(context->runtime)
+                         ? module_scratch(ask.answer_bytes + 1)
+                         : mrn_alloc(context, ask.answer_bytes + 1);
     if (bytes == NULL)
         module_stop_memory();
     pieces_read(context->runtime, ask.id, PIECE_ANSWER, 0, bytes, ask.answer_bytes);
@@ -184,6 +243,15 @@ uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
     return MRN_CODE_OK;
 }
 
+uint32_t mrn_task_answer(uint32_t place, void *ret_response) {
+    uint64_t mark = module_scratch_mark();
+    uint32_t code;
+    if (!tasks_child_collect(place, ret_response, &code))
+        code = collect(place, ret_response);
+    module_scratch_release(mark);
+    return code;
+}
+
 /* After this, the response ends only a wait that names it. Otherwise it would end every later
  * wait for any event. */
 static void mark_notified(struct maroon_outside *ask) {
@@ -191,20 +259,44 @@ static void mark_notified(struct maroon_outside *ask) {
     maroon_outside_save(ask);
 }
 
-bool tasks_external_ends_wait(const struct task_step *step, uint32_t flags, uint32_t *ret_place) {
+/* For a call with many external calls. No response arrives during a step, so its waits together scan
+ * them only once. */
+static bool find_among_many(struct task_step *step, uint32_t flags, struct maroon_outside *ret_ask) {
+    if (tasks_waits_for_any(flags)) {
+        struct maroon_outside_scan scan =
+            maroon_outside_by_task_from(step->task.id, step->quiet_below);
+        bool found = false;
+        while (!found && maroon_outside_next(&scan, ret_ask)) {
+            step->quiet_below = ret_ask->place + 1;
+            found = ret_ask->answered == 1;
+        }
+        return found;
+    }
+    for (uint64_t place = flags >> 8; place < step->task.places; place += TASKS_WAIT_PLACES) {
+        struct maroon_outside_scan scan =
+            maroon_outside_by_task_from(step->task.id, (uint32_t)place);
+        if (maroon_outside_next(&scan, ret_ask) && ret_ask->place == place && ret_ask->answered)
+            return true;
+    }
+    return false;
+}
+
+bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place) {
     if (step->task.asks == 0)
         return false;
     const struct row_application *before = module_enter(tasks_application(runtime_here()));
     struct maroon_outside_scan scan = maroon_outside_by_task(step->task.id);
     struct maroon_outside ask;
-    bool over = false, any = (flags & MRN_WAIT_FOR(0)) == 0;
-    while (!over && maroon_outside_next(&scan, &ask))
+    bool many = step->task.asks > EXTERNAL_CALLS_LEGACY_MAX, any = tasks_waits_for_any(flags);
+    bool over = many && find_among_many(step, flags, &ask);
+    while (!many && !over && maroon_outside_next(&scan, &ask))
         over =
             (ask.answered == 1 || (ask.answered == 2 && !any)) && tasks_waits_for(flags, ask.place);
     if (over)
         mark_notified(&ask);
     (void)module_enter(before);
-    *ret_place = ask.place;
+    if (over)
+        *ret_place = ask.place;
     return over;
 }
 

@@ -5,6 +5,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
@@ -78,6 +79,8 @@ static void waits_text(const struct runtime *runtime, const struct maroon_task *
         watch_text(task, &watch, text, 160);
     else if (task->asks > 0 || tasks_is_compensating(task))
         tasks_externals_text(runtime, task, text);
+    if (*text == '\0' && tasks_open_children(task) > 0)
+        tasks_children_text(runtime, task, text);
     if (task->watches > 1)
         snprintf(text + strlen(text), 40, " and %u more", task->watches - 1);
     if (*until != '\0')
@@ -141,8 +144,12 @@ enum mrn_code tasks_look(const struct maroon_task_key *request,
         read_message(runtime, &task, response->message, sizeof response->message);
         return MRN_CODE_OK;
     }
-    uint32_t room_bytes = sizeof response->response;
-    response->response_bytes = task.saved_bytes < room_bytes ? task.saved_bytes : room_bytes;
+    if (task.saved_bytes > tasks_part_bytes(runtime)) {
+        response->stage = MAROON_STAGE_WAITING; /* for gateways that cannot read it */
+        response->long_response_bytes = task.saved_bytes;
+        return MRN_CODE_OK;
+    }
+    response->response_bytes = task.saved_bytes;
     pieces_read(runtime, task.id, PIECE_TASK, 0, response->response, response->response_bytes);
     return MRN_CODE_OK;
 }
@@ -177,6 +184,7 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
     tasks_blocked_reason(runtime_here(), &task, response->message);
     tasks_compensations_show(&task, response);
     tasks_externals_show(&task, response);
+    tasks_children_show(runtime_here(), &task, response);
     return MRN_CODE_OK;
 }
 

@@ -1,5 +1,6 @@
 /* Bytes of any length as rows of one size. They are written in place: no index has them, and nobody
  * waits for them to change. */
+#include <inttypes.h>
 #include <string.h>
 
 #include "runtime/exec/module.h"
@@ -21,6 +22,19 @@ uint32_t pieces_room(uint32_t length_bytes) {
     return (length_bytes + (uint32_t)PIECE_BYTES - 1) / (uint32_t)PIECE_BYTES * entry_bytes;
 }
 
+#define UNDO_MAX_BYTES (UINT64_C(40) << 20)
+
+/* The undo log is finite, and must keep room for deleting all that the call has when it ends. Writing
+ * or deleting pieces logs less than three times their length. */
+static void check_undo_room(const struct runtime *runtime, uint32_t length_bytes) {
+    static_assert(UNDO_MAX_BYTES + (UINT64_C(24) << 20) <= STATE_UNDO_SLACK_BYTES, "room to end");
+    const struct state *state = &runtime->state;
+    if (state->undo_used_bytes + UINT64_C(3) * length_bytes >
+            state->undo_limit_bytes + UNDO_MAX_BYTES &&
+        tasks_has_large_calls(runtime))
+        module_stop_reason(REASON_STEP_CHANGES_LIMIT, NULL, "%" PRIu64, UNDO_MAX_BYTES);
+}
+
 void pieces_write(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const void *bytes,
                   uint32_t length_bytes) {
     struct runtime *runtime = module_current->context->runtime;
@@ -29,6 +43,7 @@ void pieces_write(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const 
                    key_bytes = rows->schema->key_bytes;
     const uint8_t *from = bytes;
     module_may_write();
+    check_undo_room(runtime, length_bytes);
     while (length_bytes > 0) {
         uint32_t nth = from_bytes / (uint32_t)PIECE_BYTES, at = from_bytes % (uint32_t)PIECE_BYTES;
         uint32_t piece =
@@ -50,6 +65,22 @@ void pieces_write(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const 
         from_bytes += piece;
         length_bytes -= piece;
     }
+}
+
+/* A write ends its last piece, so runs of changes cover whole pieces. */
+void pieces_update(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const uint8_t *before,
+                   uint32_t before_bytes, const uint8_t *bytes, uint32_t length_bytes) {
+    const uint32_t piece_bytes = PIECE_BYTES;
+    uint32_t changed = 0; /* the start of what is still to be written */
+    uint32_t at = (piece_bytes - from_bytes % piece_bytes) % piece_bytes;
+    for (; at + piece_bytes <= before_bytes && at + piece_bytes <= length_bytes; at += piece_bytes) {
+        if (memcmp(before + at, bytes + at, piece_bytes) != 0)
+            continue;
+        if (changed < at)
+            pieces_write(of, kind, from_bytes + changed, bytes + changed, at - changed);
+        changed = at + piece_bytes;
+    }
+    pieces_write(of, kind, from_bytes + changed, bytes + changed, length_bytes - changed);
 }
 
 void pieces_read(const struct runtime *runtime, uint64_t of, enum piece_kind kind,

@@ -5,6 +5,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
 /* An epoch runs at most this many steps for timers, and as many again for woken calls, including
@@ -206,6 +207,8 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     bool paused = tasks_head(runtime)->paused != 0;
     if (!paused && (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn)))
         return now_us;
+    if (tasks_externals_discarded(runtime))
+        return now_us;
     if (!paused && first_due(runtime, &turn))
         due_us = turn.at;
     uint64_t free_us = paused ? UINT64_MAX : tasks_externals_free_us(runtime);
@@ -265,6 +268,7 @@ static void forget(void *user) {
     pieces_cut(task.id, PIECE_TASK, task.saved_bytes, 0);
     if (task.key_low != 0 || task.key_high != 0)
         (void)maroon_joined_delete(task.key_low, task.key_high);
+    tasks_child_unlink(module_current->runtime, task.id);
     (void)maroon_task_delete(task.id);
 }
 
@@ -284,7 +288,9 @@ static void forget_some(struct runtime *runtime) {
                         turn.at <= TURN_KEYED + now_us))
             return;
         (void)tasks_read(runtime, turn.id, &task);
-        work += 1 + task.saved_bytes / 1024;
+        /* An epoch must also keep up with the large results that its fuel can produce. */
+        work += 1 + (task.saved_bytes < TASKS_SAVED_MAX_BYTES ? task.saved_bytes
+                                                              : TASKS_SAVED_MAX_BYTES) / 1024;
         tasks_transact(runtime, forget, &turn.id);
     }
 }
@@ -308,6 +314,7 @@ int tasks_run_due(struct execution *execution) {
             return error;
     }
     forget_some(runtime);
+    tasks_externals_sweep(runtime);
     return 0;
 }
 

@@ -7,10 +7,11 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
-#define ANSWER_MAX_BYTES (UINT32_C(60) << 10) /* as maroon.v1.TaskState has it */
 #define MESSAGE_MAX_BYTES 1024
+#define COMPARED_MIN_BYTES 1024 /* a smaller saved call is written as a whole */
 
 /* ---- what a call counts ---- */
 
@@ -71,6 +72,7 @@ void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_
     step->stored = false;
     step->place = 0;
     step->request = request;
+    step->loaded = NULL;
     step->key = key;
     step->watch_count = 0;
     runtime->context.step = step;
@@ -134,8 +136,8 @@ struct suspension {
 /* What the call has counts: its memory goes when it ends. */
 static uint32_t to_end(const struct suspension *s, const struct maroon_task *task) {
     uint32_t bytes = s->method->response->bytes, has;
-    if (bytes > ANSWER_MAX_BYTES)
-        bytes = ANSWER_MAX_BYTES;
+    if (bytes > PARTS_PART_BYTES)
+        bytes = PARTS_PART_BYTES;
     if (bytes < MESSAGE_MAX_BYTES)
         bytes = MESSAGE_MAX_BYTES;
     has = pieces_room(task->request_bytes + task->saved_bytes);
@@ -151,32 +153,47 @@ void tasks_check_room(const struct runtime *runtime) {
                            "%" PRIu64, runtime->rules.state_bytes);
 }
 
+/* Returns the memory of the waiting method, in memory of the call. */
+static const uint8_t *save(const struct suspension *s, uint32_t *ret_saved_bytes) {
+    struct runtime *runtime = s->runtime;
+    bool large = s->application->schema->abi == 2 && tasks_has_large_calls(runtime);
+    uint32_t room_bytes = large ? PARTS_MESSAGE_BYTES : TASKS_SAVED_MAX_BYTES;
+    void *buffer = large ? module_scratch(room_bytes) : mrn_alloc(&runtime->context, room_bytes);
+    const char *legacy = "the call waits, and has more than 64 KiB of memory in use";
+    if (buffer == NULL)
+        module_stop_reason(REASON_CALL_MEMORY_LIMIT, legacy, "%" PRIu64,
+                           runtime->context.arena_bytes);
+    *ret_saved_bytes = s->application->machine.save(s->application->instance, buffer, room_bytes);
+    if (*ret_saved_bytes > room_bytes)
+        module_stop_reason(REASON_SAVED_LIMIT, legacy, "%u|%u", *ret_saved_bytes, room_bytes);
+    if (large && runtime->context.counts_work) /* bounds the bytes that an epoch saves */
+        runtime->context.spent += *ret_saved_bytes;
+    return buffer;
+}
+
 static void suspend(void *user) {
     const struct suspension *s = user;
     struct runtime *runtime = s->runtime;
     struct task_step *step = runtime->deployment->step;
     struct maroon_task *task = &step->task;
-    void *buffer = mrn_alloc(&runtime->context, TASKS_SAVED_MAX_BYTES);
-    const char *legacy = "the call waits, and has more than 64 KiB of memory in use";
-    if (buffer == NULL)
-        module_stop_reason(REASON_CALL_MEMORY_LIMIT, legacy, "%" PRIu64,
-                           runtime->context.arena_bytes);
-    uint32_t saved_bytes =
-        s->application->machine.save(s->application->instance, buffer, TASKS_SAVED_MAX_BYTES);
-    if (saved_bytes > TASKS_SAVED_MAX_BYTES)
-        module_stop_reason(REASON_SAVED_LIMIT, legacy, "%u|%u", saved_bytes, TASKS_SAVED_MAX_BYTES);
+    uint32_t saved_bytes;
+    const uint8_t *buffer = save(s, &saved_bytes);
     if (!step->stored)
         store_first(runtime, step);
     else if (s->application->code != task->code) /* it has begun */
         change_code(runtime, task, s->application->code);
-    pieces_write(task->id, PIECE_TASK, task->request_bytes, buffer, saved_bytes);
+    if (step->loaded != NULL)
+        pieces_update(task->id, PIECE_TASK, task->request_bytes, step->loaded, task->saved_bytes,
+                      buffer, saved_bytes);
+    else
+        pieces_write(task->id, PIECE_TASK, task->request_bytes, buffer, saved_bytes);
     pieces_cut(task->id, PIECE_TASK, task->request_bytes + task->saved_bytes,
                task->request_bytes + saved_bytes);
     task->saved_bytes = saved_bytes;
     task->steps += task->steps < UINT32_MAX; /* 0: it has not begun */
     task->changed_us = region(runtime)->logical_time_us;
     task->turn = turn_of(runtime, step);
-    task->woken = MRN_WAIT_OVER;
+    task->woken = step->ready;
     task->waits_for = step->flags;
     store_watches(runtime, step);
     tasks_deferred_store(runtime, step, false);
@@ -232,6 +249,7 @@ static void begin_anew(struct runtime *runtime, struct maroon_task *task) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
     if (active != NULL && active->application->code != task->code)
         change_code(runtime, task, active->application->code);
+    tasks_child_unlink(runtime, task->id);
     task->stage = MAROON_STAGE_WAITING;
     task->result = MRN_CODE_OK;
     task->steps = 0;
@@ -241,11 +259,19 @@ static void begin_anew(struct runtime *runtime, struct maroon_task *task) {
     tasks_store(runtime, task);
 }
 
+uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_task *task) {
+    bool keyed = task->key_low != 0 || task->key_high != 0;
+    return turn_make(TURN_FORGET,
+                     (keyed ? TURN_KEYED : 0) + tasks_service_us(runtime) + runtime->span_us);
+}
+
 void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
     if (task->stage == MAROON_STAGE_UNDOING)
         tasks_head_write(runtime)->undoing--;
     tasks_unwatch(task);
     tasks_externals_end(task, code == MRN_CODE_OK ? TASK_SUCCEEDS : TASK_FAILS);
+    if (tasks_open_children(task) > 0)
+        tasks_children_release(runtime, task);
     if (code == TASKS_MOVED) {
         begin_anew(runtime, task);
         return;
@@ -253,9 +279,8 @@ void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code)
     task->stage = MAROON_STAGE_ENDED;
     task->result = code;
     task->changed_us = region(runtime)->logical_time_us;
-    bool keyed = task->key_low != 0 || task->key_high != 0;
-    task->turn = turn_make(TURN_FORGET,
-                           (keyed ? TURN_KEYED : 0) + tasks_service_us(runtime) + runtime->span_us);
+    task->turn = tasks_forget_turn(runtime, task);
+    tasks_child_ended(runtime, task);
     count_living(runtime, task, -1);
     tasks_reserve(runtime, task, 0);
     tasks_store(runtime, task);
@@ -291,6 +316,9 @@ static void succeed(void *user) {
     tasks_compensations_delete(e->task);
     keep_answer(e);
     tasks_end(e->runtime, e->task, MRN_CODE_OK);
+    const struct schema_message *response = e->runtime->context.method->schema->response;
+    if (e->length_bytes > (response->spans ? MESSAGE_MAX_BYTES : PARTS_PART_BYTES))
+        tasks_check_room(e->runtime); /* no room was reserved for so much */
 }
 
 static void fail(void *user) {
@@ -298,12 +326,14 @@ static void fail(void *user) {
     struct maroon_task *task = e->task;
     tasks_reserve(e->runtime, task, 0);
     keep_answer(e);
-    if (task->undos == 0) {
+    if (tasks_open_children(task) > 0)
+        tasks_children_cancel(e->runtime, task);
+    if (task->undos == 0 && tasks_open_children(task) == 0) {
         tasks_end(e->runtime, task, e->code);
         return;
     }
     tasks_unwatch(task);
-    tasks_externals_end(task, TASK_UNDOES);
+    tasks_externals_end(task, task->undos > 0 ? TASK_UNDOES : TASK_FAILS);
     tasks_head_write(e->runtime)->undoing++;
     task->stage = MAROON_STAGE_UNDOING;
     task->result = e->code;
@@ -351,6 +381,28 @@ static void end_wait(void *user) {
     struct task_step *step = user;
     tasks_unwatch(&step->task);
     tasks_external_notified(&step->task, step->woken);
+    tasks_child_notified(&step->task, step->woken);
+}
+
+struct loading {
+    uint32_t length_bytes;
+    uint8_t *bytes;
+};
+
+static void allocate_large(void *user) {
+    struct loading *loading = user;
+    loading->bytes = module_scratch(loading->length_bytes);
+}
+
+/* Returns memory for a stored request or a saved call, or NULL. Large ones stay out of the arena,
+ * whose size depends on max-transaction-bytes. */
+static uint8_t *allocate(struct mrn_context *context, uint32_t length_bytes) {
+    struct loading loading = {length_bytes, NULL};
+    if (length_bytes <= TASKS_SAVED_MAX_BYTES || length_bytes > PARTS_MESSAGE_BYTES ||
+        !tasks_has_large_calls(context->runtime))
+        return mrn_alloc(context, length_bytes + 1);
+    (void)module_system(context, allocate_large, &loading);
+    return loading.bytes;
 }
 
 /* As a handler: the method goes on where it waited, or begins. */
@@ -360,7 +412,7 @@ static enum mrn_code go_on(struct mrn_context *context, const void *request, siz
     struct maroon_task *task = &step->task;
     uint32_t length_bytes = task->steps > 0 ? task->saved_bytes : task->request_bytes;
     uint32_t from_bytes = task->steps > 0 ? task->request_bytes : 0;
-    uint8_t *bytes = mrn_alloc(context, length_bytes + 1);
+    uint8_t *bytes = allocate(context, length_bytes);
     (void)request, (void)request_bytes;
     if (bytes == NULL)
         return runtime_fail_memory(context, "the call takes too much memory");
@@ -369,7 +421,9 @@ static enum mrn_code go_on(struct mrn_context *context, const void *request, siz
     if (task->steps == 0)
         return runtime_module_call(context, bytes, length_bytes);
     enum mrn_code code = MRN_CODE_OK;
-    if (task->watches > 0 || task->asks > 0)
+    if (length_bytes >= COMPARED_MIN_BYTES)
+        step->loaded = bytes;
+    if (task->watches > 0 || task->asks > 0 || tasks_open_children(task) > 0)
         code = module_system(context, end_wait, step);
     return code != MRN_CODE_OK ? code
                                : runtime_module_resume(context, bytes, length_bytes, step->woken);
@@ -435,10 +489,25 @@ static bool step_other(struct execution *execution, struct maroon_task *task, ui
     if (task->result == MRN_CODE_OK)
         return false;
     uint64_t id = task->id;
-    (void)mrn_fail(&runtime->context, MRN_CODE_CANCELED, "an operator canceled it");
+    struct maroon_child link;
+    if (tasks_child_link(runtime, id, &link) && link.canceled)
+        (void)runtime_fail_reason(&runtime->context, REASON_PARENT_FAILED, NULL, "%" PRIu64,
+                                  link.parent);
+    else
+        (void)mrn_fail(&runtime->context, MRN_CODE_CANCELED, "an operator canceled it");
     failed(execution, (enum mrn_code)task->result);
     tasks_tell(execution, id);
     return true;
+}
+
+static enum mrn_code check_long_response(struct mrn_context *context) {
+    uint32_t most_bytes =
+        tasks_has_large_calls(context->runtime) ? PARTS_MESSAGE_BYTES : PARTS_PART_BYTES;
+    if (context->response_bytes <= most_bytes)
+        return MRN_CODE_OK;
+    return runtime_fail_reason(context, REASON_DURABLE_RESPONSE_LIMIT,
+                               "the response is larger than 60 KiB, which a durable call may give",
+                               "%u|%u", context->response_bytes, most_bytes);
 }
 
 void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
@@ -470,21 +539,20 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         context->counts_work = true;
         step->stored = true;
         step->plain = step->task.watches == 0 && step->task.asks == 0 &&
+                      tasks_open_children(&step->task) == 0 &&
                       !tasks_may_block(runtime, method.application);
         step->in_turn = 0;
         step->made = ret_step;
         step->woken = woken;
+        step->loaded = NULL;
         step->watch_count = 0;
         tasks_deferred_reset(step);
         code = runtime_handle(context, NULL, 0);
     } else {
         (void)mrn_fail(context, code, "its method is gone");
     }
-    if (code == MRN_CODE_OK && context->response_bytes > ANSWER_MAX_BYTES)
-        code =
-            runtime_fail_reason(context, REASON_DURABLE_RESPONSE_LIMIT,
-                                "the response is larger than 60 KiB, which a durable call may give",
-                                "%u|%u", context->response_bytes, ANSWER_MAX_BYTES);
+    if (code == MRN_CODE_OK && context->response_bytes > PARTS_PART_BYTES)
+        code = check_long_response(context);
     if (code == MRN_CODE_OK) {
         struct ending ending = {runtime, &step->task, context->response + sizeof(uint32_t),
                                 context->response_bytes, MRN_CODE_OK};

@@ -27,7 +27,8 @@ enum {
     TASKS_TABLE_SCHEDULE = 6,
     TASKS_TABLE_OUTSIDE = 7,
     TASKS_TABLE_ON_FAILURE = 8,
-    TASKS_TABLE_DELIVERY = 9 /* level 8 */
+    TASKS_TABLE_DELIVERY = 9, /* level 8 */
+    TASKS_TABLE_CHILD = 10
 };
 
 #endif

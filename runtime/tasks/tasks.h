@@ -20,12 +20,14 @@
 #ifndef MAROON_RUNTIME_TASKS_H
 #define MAROON_RUNTIME_TASKS_H
 
+#include "proto/parts.h"
 #include "runtime/internal.h"
 #include "runtime/tasks/scheduler.h"
 #include "runtime/tasks/tables.h"
 #include "runtime/upcalls.h"
 
-#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* memory of a call that waits */
+#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* memory of a call that waits; ABI 1 */
+#define TASKS_WAIT_PLACES (UINT32_C(1) << 24) /* MRN_WAIT_FOR keeps a place modulo this */
 #define TASKS_WATCHES_MAX 100                      /* rows for which one wait waits */
 #define TASKS_SCHEDULE \
     100 /* in place of a stage: the row stands for a method that runs by the clock */
@@ -37,14 +39,14 @@ struct task_watch {
     uint64_t key[KEY_WORDS];
 };
 
-/* An external call or a compensation that is stored when its step commits. It is allocated in
- * the call's arena. */
+/* An external call, child call or compensation that is stored when its step commits. It is
+ * allocated in the call's arena, or from level 8 on in its scratch memory. */
 struct deferred_call {
     struct deferred_call *next;
     const struct schema_method *method;
-    bool outside, undoes;
+    bool outside, undoes, child;
     uint32_t outside_place; /* in the schema */
-    uint32_t place;         /* of an external call: the value that a wait returns */
+    uint32_t place;         /* of an external or child call: the value that a wait returns */
     uint32_t names_bytes, request_bytes;
     uint8_t
         bytes[]; /* if external, the service and method names with their NULs; then the request */
@@ -63,11 +65,20 @@ struct task_step {
     const struct wire_body_extension *key; /* of its transaction; NULL: none */
     uint64_t limit_us;                     /* of the wait that suspends it */
     uint32_t flags;
+    uint32_t ready;       /* what that wait returns if it is over already; else MRN_WAIT_OVER */
+    uint32_t quiet_below; /* no external call at a lower place can end a wait for any event */
+    const uint8_t *loaded; /* a large saved call as the step found it; otherwise NULL */
+    uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;
     uint32_t compensation_count, compensation_bytes;
     uint32_t watch_count;
     struct task_watch watches[TASKS_WATCHES_MAX];
 };
+
+/* Whether the limits of level 8 apply to saved calls, requests and responses. */
+static inline bool tasks_has_large_calls(const struct runtime *runtime) {
+    return !tasks_is_legacy(runtime) && runtime_has(runtime, FEATURE_LARGE_CALLS);
+}
 
 /* ---- system.c ---- */
 
@@ -124,12 +135,27 @@ enum piece_kind {
 /* `of` is a number that nobody else has with this kind. Stops the call when the state is full. */
 void pieces_write(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const void *bytes,
                   uint32_t length_bytes);
+/* Like pieces_write, where `before` is stored from the same offset on: skips what is unchanged. */
+void pieces_update(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const uint8_t *before,
+                   uint32_t before_bytes, const uint8_t *bytes, uint32_t length_bytes);
 void pieces_read(const struct runtime *runtime, uint64_t of, enum piece_kind kind,
                  uint32_t from_bytes, void *ret_bytes, uint32_t length_bytes);
 /* What was `length_bytes` long is `left_bytes` long. */
 void pieces_cut(uint64_t of, enum piece_kind kind, uint32_t length_bytes, uint32_t left_bytes);
 /* Of the state, that so many bytes take. */
 uint32_t pieces_room(uint32_t length_bytes);
+
+/* ---- parts.c: within a method of maroon.v1.Tasks, except tasks_part_bytes ---- */
+
+/* Returns the length above which a message is read in parts. */
+uint32_t tasks_part_bytes(const struct runtime *runtime);
+/* Stores a part of a long response, and fills in `response`. Returns the whole response, in scratch
+ * memory, once it is complete; otherwise NULL. */
+const uint8_t *tasks_parts_add(struct maroon_outside *ask,
+                               const struct maroon_answer_request *request,
+                               struct maroon_answer_response *response);
+/* Deletes the parts that an unanswered call has received. */
+void tasks_parts_drop(struct maroon_outside *ask);
 
 /* ---- steps.c ---- */
 
@@ -142,6 +168,8 @@ bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
 /* Within module_system, after the undo steps: the call ends with the code and the bytes that are in its
  * pieces from request_bytes on, `saved_bytes` of them. */
 void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code);
+/* Returns the turn at which a call that ends now is deleted. */
+uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_task *task);
 /* A transaction of the runtime's own: `function` within module_system. False: nothing has happened. */
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user);
 /* One that cannot fail, as it only removes. */
@@ -186,6 +214,9 @@ bool tasks_step_inline(struct task_step *step);
 struct task_step *tasks_waiting_step(void);
 /* Whether this place ends a wait with these flags (MRN_WAIT_FOR). */
 bool tasks_waits_for(uint32_t flags, uint32_t place);
+static inline bool tasks_waits_for_any(uint32_t flags) {
+    return (flags & MRN_WAIT_FOR(0)) == 0;
+}
 /* What of the wait is over already. */
 bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Hash of table and key of a row as it lies. */
@@ -240,7 +271,7 @@ uint64_t tasks_pause_us(uint32_t attempts);
 /* ---- external_calls.c: within module_system, except tasks_external_ends_wait ---- */
 
 /* Whether a response has arrived that ends a wait with these flags. */
-bool tasks_external_ends_wait(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
+bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Records that the response at `place`, if there is one, has ended a wait. */
 void tasks_external_notified(const struct maroon_task *task, uint32_t place);
 void tasks_external_store(const struct runtime *runtime, const struct maroon_task *task,
@@ -256,6 +287,10 @@ enum task_end {
 };
 /* Deletes the external calls that are no longer needed, and sets task->asks to the number left. */
 void tasks_externals_end(struct maroon_task *task, enum task_end how);
+/* Whether external calls await deletion; anywhere. */
+bool tasks_externals_discarded(const struct runtime *runtime);
+/* Deletes an epoch's share of them, in transactions of its own. */
+void tasks_externals_sweep(struct runtime *runtime);
 void tasks_externals_text(const struct runtime *runtime, const struct maroon_task *task,
                           char text[160]);
 void tasks_externals_show(const struct maroon_task *task, struct maroon_task_facts *facts);
@@ -330,6 +365,9 @@ bool tasks_woken(const struct maroon_task *task);
 bool tasks_is_compensating(const struct maroon_task *task);
 /* What ends its wait is there: it goes on, or does so once it is resumed. */
 void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken);
+
+/* Cancels a child of a failed call. False: it has failed or was canceled already. */
+bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task);
 
 /* ---- the check ---- */
 

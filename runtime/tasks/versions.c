@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/legacy.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
 /* ---- older code ---- */
@@ -126,7 +127,9 @@ const struct schema_method *tasks_method_of(const struct runtime *runtime, uint3
 bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
                   struct method_entry *ret_method) {
     const struct method_entry *active = runtime_method_find(runtime, task->service, task->method);
-    if (active != NULL && (task->steps == 0 || active->application->code == task->code)) {
+    struct maroon_child link; /* a child starts in its parent's version */
+    if (active != NULL && (active->application->code == task->code ||
+                           (task->steps == 0 && !tasks_child_link(runtime, task->id, &link)))) {
         *ret_method = *active;
         return true;
     }

@@ -2,7 +2,9 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
+#include "wasm/limits.h"
 
 static void check_level(void) {
     if (module_current->context->runtime->deployment == NULL)
@@ -62,8 +64,7 @@ uint32_t mrn_task_watch(uint32_t table, const void *row) {
 }
 
 bool tasks_waits_for(uint32_t flags, uint32_t place) {
-    bool all = (flags & MRN_WAIT_FOR(0)) == 0;
-    return all || (flags & MRN_WAIT_FOR(UINT32_MAX)) == MRN_WAIT_FOR(place);
+    return tasks_waits_for_any(flags) || (flags & MRN_WAIT_FOR(UINT32_MAX)) == MRN_WAIT_FOR(place);
 }
 
 bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *ret_place) {
@@ -82,6 +83,13 @@ bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *re
 
 /* ---- the wait ---- */
 
+/* Whether the step has used a quarter of its fuel. A wait for a response that has arrived then ends
+ * the step anyway, so a method can collect any number of them in a loop. */
+static bool should_yield(void) {
+    uint64_t fuel = module_current->application->schema->abi == 2 ? WASM_V2_CALL_FUEL : WASM_CALL_FUEL;
+    return tasks_has_large_calls(module_current->runtime) && module_spent() > fuel / 4;
+}
+
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     struct task_step *step = tasks_waiting_step();
     step->limit_us = limit_us;
@@ -90,8 +98,16 @@ bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
         *ret_place = MRN_WAIT_OVER;
         return tasks_step_inline(step);
     }
-    bool over = tasks_external_ends_wait(step, flags, ret_place) ||
-                tasks_watch_over(step, flags, ret_place);
+    bool over =
+        tasks_external_ends_wait(step, flags, ret_place) ||
+        (tasks_open_children(&step->task) > 0 && tasks_child_ends_wait(step, flags, ret_place));
+    if (over && limit_us != 0 && should_yield()) {
+        step->limit_us = 0;
+        step->ready = *ret_place;
+        step->watch_count = 0;
+        return false;
+    }
+    over = over || tasks_watch_over(step, flags, ret_place);
     if (!over && limit_us == 0) {
         *ret_place = MRN_WAIT_OVER;
         over = true;
@@ -113,6 +129,7 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
         module_stop(MRN_CODE_INTERNAL, "a method that the schema does not have");
     const struct schema_method *called = &application->schema->methods[method];
     uint32_t length_bytes;
+    uint64_t mark = module_scratch_mark();
     const uint8_t *bytes = module_encode(called->request, request, &length_bytes);
     uint64_t most_us = TURN_AT_MAX - context->logical_time_us;
     uint64_t turn =
@@ -125,5 +142,6 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
                               wire_name_id(called->name, strlen(called->name)), code, bytes,
                               length_bytes, turn);
     (void)module_enter(application);
+    module_scratch_release(mark);
     return id;
 }

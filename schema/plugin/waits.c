@@ -2,6 +2,8 @@
  * table that older headers did not have give way where a name is taken. */
 #include "schema/plugin/plugin.h"
 
+#include <string.h>
+
 struct called {
     char name[PLUGIN_NAME_BYTES - 16]; /* payments_pay */
     char by[PLUGIN_NAME_BYTES];
@@ -129,6 +131,59 @@ static void write_outside(struct plugin_text *text, uint32_t place) {
             called.name, called.request, place);
 }
 
+/* ---- child calls ---- */
+
+/* Like `begin`, without a warning: most applications that have such a name do not use child calls. */
+static bool begin_child(struct plugin_text *text, const char *type, const struct called *called,
+                        const char *word) {
+    char full[PLUGIN_NAME_BYTES];
+    snprintf(full, sizeof full, "%.490s%s", called->name, word);
+    if (strlen(full) < PLUGIN_NAME_LIMIT && !plugin_is_reserved(full, text->functions.scope) &&
+        !plugin_is_taken(&text->functions, full))
+        return begin(text, type, called->name, word, called->by);
+    fprintf(text->out, "/* %s is left out, because the name is not available. */\n", full);
+    return false;
+}
+
+static void write_child(struct plugin_text *text, uint32_t place) {
+    FILE *out = text->out;
+    struct called called;
+    describe(text, &text->schema->methods[place], &called);
+    if (begin_child(text, "uint32_t ", &called, "_ask"))
+        fprintf(out,
+                "struct mrn_task *task, const struct %s *request) {\n"
+                "    (void)task;\n    return mrn_task_call(%u, request);\n}\n",
+                called.request, place);
+    if (begin_child(text, "enum mrn_code ", &called, "_answer"))
+        fprintf(out,
+                "struct mrn_task *task, uint32_t place, struct %s *ret_response) {\n"
+                "    (void)task;\n    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
+                "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
+                called.response);
+    if (begin_child(text, "enum mrn_code ", &called, "_call"))
+        fprintf(out,
+                "struct mrn_task *task, const struct %s *request, struct %s *ret_response) {\n"
+                "    (void)task;\n    uint32_t place = mrn_task_call(%u, request);\n"
+                "    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
+                "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
+                called.request, called.response, place);
+    fputc('\n', out);
+}
+
+/* Sources of ABI 1 may already use these names for functions of their own, so they have to opt in. */
+static void write_children(struct plugin_text *text) {
+    bool optional = text->schema->abi == 1;
+    fputs("/* ---- child calls: _call starts one and waits for its result. _ask and _answer do the "
+          "same in two steps,\n * so that several run at once ---- */\n\n",
+          text->out);
+    if (optional)
+        fputs("#ifdef MRN_CHILD_CALLS /* define it before including this file */\n\n", text->out);
+    for (uint32_t i = 0; i < text->schema->method_count; i++)
+        write_child(text, i);
+    if (optional)
+        fputs("#endif\n\n", text->out);
+}
+
 /* ---- all of it ---- */
 
 void plugin_write_waits(struct plugin_text *text) {
@@ -158,4 +213,5 @@ void plugin_write_waits(struct plugin_text *text) {
             out);
     for (uint32_t i = 0; i < schema->outside_count; i++)
         write_outside(text, i);
+    write_children(text);
 }

@@ -112,6 +112,10 @@ uint32_t mrn_task_ask(uint32_t method, const void *request) {
     return method + *(const uint8_t *)request % 2;
 }
 
+uint32_t mrn_task_call(uint32_t method, const void *request) {
+    return mrn_task_ask(method, request);
+}
+
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     (void)flags;
     node_waits++;

@@ -1,0 +1,293 @@
+#include "runtime/tasks/children.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/mutant.h"
+#include "runtime/exec/module.h"
+
+static struct runtime *runtime_here(void) {
+    return module_current->context->runtime;
+}
+
+/* ---- links ---- */
+
+bool tasks_child_link(const struct runtime *runtime, uint64_t id, struct maroon_child *ret_link) {
+    if (wire_tx_range(id) < WIRE_TASK_RANGE_FIRST || tasks_is_legacy(runtime))
+        return false;
+    const struct generations *links = &tasks_table(runtime, TASKS_TABLE_CHILD)->rows;
+    return runtime_generations_count(links) > 0 && runtime_generations_read(links, &id, ret_link);
+}
+
+uint64_t tasks_awaiting_parent(const struct runtime *runtime, uint64_t id) {
+    struct maroon_child link;
+    return tasks_child_link(runtime, id, &link) && link.state != CHILD_RELEASED ? link.parent : 0;
+}
+
+static bool find_at(uint64_t parent, enum child_state state, uint32_t place,
+                    struct maroon_child *ret_link) {
+    struct maroon_child_scan scan = maroon_child_by_parent_from(parent, state, place);
+    return maroon_child_next(&scan, ret_link) && ret_link->place == place;
+}
+
+/* Finds the first child in this state that a wait with these flags is for. */
+static bool find_awaited(const struct maroon_task *parent, enum child_state state, uint32_t flags,
+                         struct maroon_child *ret_link) {
+    if (tasks_waits_for_any(flags)) {
+        struct maroon_child_scan scan = maroon_child_by_parent(parent->id, state);
+        return maroon_child_next(&scan, ret_link);
+    }
+    for (uint64_t place = flags >> 8; place < parent->places; place += TASKS_WAIT_PLACES)
+        if (find_at(parent->id, state, (uint32_t)place, ret_link))
+            return true;
+    return false;
+}
+
+static void set_state(struct maroon_child *link, enum child_state state) {
+    link->state = state;
+    maroon_child_save(link);
+}
+
+static struct maroon_task read_call(const struct runtime *runtime, uint64_t id) {
+    struct maroon_task task;
+    bool there = tasks_read(runtime, id, &task);
+    assert(there);
+    (void)there;
+    return task;
+}
+
+/* The caller stores the parent. A child that has ended can be forgotten from now on. */
+static void release(struct runtime *runtime, struct maroon_task *parent,
+                    struct maroon_child *link) {
+    assert(link->state != CHILD_RELEASED && tasks_open_children(parent) > 0);
+    if (link->state != CHILD_RUNNING) {
+        struct maroon_task child = read_call(runtime, link->id);
+        child.turn = tasks_forget_turn(runtime, &child);
+        tasks_store(runtime, &child);
+    }
+    set_state(link, CHILD_RELEASED);
+    parent->children--;
+}
+
+static void release_all(struct runtime *runtime, struct maroon_task *parent,
+                        enum child_state state) {
+    struct maroon_child_scan scan = maroon_child_by_parent(parent->id, state);
+    struct maroon_child link;
+    while (maroon_child_next(&scan, &link))
+        release(runtime, parent, &link);
+}
+
+/* ---- within the parent's method ---- */
+
+uint32_t mrn_task_call(uint32_t method, const void *request) {
+    struct task_step *step = tasks_waiting_step();
+    const struct schema *schema = module_current->application->schema;
+    if (!runtime_has(runtime_here(), FEATURE_CHILD_CALLS)) /* only native code gets here */
+        module_stop(MRN_CODE_UNIMPLEMENTED,
+                    "child calls need cluster level 8: run `maroonctl upgrade`");
+    if (tasks_is_legacy(runtime_here()))
+        module_stop_reason(REASON_CHILD_TABLES, NULL, "%s", "");
+    if (method >= schema->method_count)
+        module_stop(MRN_CODE_INTERNAL, "a method that the schema does not have");
+    if (tasks_open_children(&step->task) == TASKS_CHILDREN_MAX)
+        module_stop_reason(REASON_CHILDREN_LIMIT, NULL, "%d", TASKS_CHILDREN_MAX);
+    struct deferred_call *deferred = tasks_defer(step, &schema->methods[method], false, request);
+    deferred->child = true;
+    deferred->outside_place = method;
+    deferred->place = step->task.places++;
+    step->task.children++;
+    return deferred->place;
+}
+
+bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_t *ret_place) {
+    const struct row_application *before = module_enter(tasks_application(runtime_here()));
+    struct maroon_child link;
+    bool over = find_awaited(&step->task, CHILD_ENDED, flags, &link);
+    if (over)
+        set_state(&link, CHILD_NOTIFIED);
+    else if (!tasks_waits_for_any(flags))
+        over = find_awaited(&step->task, CHILD_NOTIFIED, flags, &link);
+    (void)module_enter(before);
+    if (over)
+        *ret_place = link.place;
+    return over;
+}
+
+/* Returns the response type of the ended child at `place`, or NULL. */
+static const struct schema_message *find_ended(uint32_t place, struct maroon_child *ret_link) {
+    const struct maroon_task *parent = &tasks_waiting_step()->task;
+    if (tasks_open_children(parent) == 0)
+        return NULL;
+    const struct row_application *application = module_enter(tasks_application(runtime_here()));
+    bool found = find_at(parent->id, CHILD_NOTIFIED, place, ret_link) ||
+                 find_at(parent->id, CHILD_ENDED, place, ret_link);
+    (void)module_enter(application);
+    if (!found || ret_link->method >= application->schema->method_count)
+        return NULL;
+    return application->schema->methods[ret_link->method].response;
+}
+
+const struct schema_message *tasks_child_response(uint32_t place) {
+    struct maroon_child link;
+    return find_ended(place, &link);
+}
+
+/* The child's message is in its stored form. A reason is marked as relayed, so that it is not taken
+ * for a failure of the parent's own step (blocked.h). */
+static uint32_t fail_as_child(struct maroon_task *parent, uint32_t code, const char *stored) {
+    struct mrn_context *context = module_current->context;
+    if (!reason_is_stored(stored))
+        return runtime_fail(context, (enum mrn_code)code, stored);
+    parent->children |= TASKS_RELAYS;
+    return runtime_fail_relayed(context, (enum mrn_code)code, stored);
+}
+
+bool tasks_step_relays(const struct task_step *step) {
+    return (step->task.children & TASKS_RELAYS) != 0;
+}
+
+bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code) {
+    struct runtime *runtime = runtime_here();
+    struct maroon_child link;
+    char error[SCHEMA_ERROR_BYTES];
+    const struct schema_message *response = find_ended(place, &link);
+    if (response == NULL)
+        return false;
+    struct maroon_task *parent = &module_current->step->task, child = read_call(runtime, link.id);
+    uint64_t mark = module_scratch_mark();
+    uint8_t *bytes = module_scratch(child.saved_bytes + 1);
+    pieces_read(runtime, child.id, PIECE_TASK, 0, bytes, child.saved_bytes);
+    bytes[child.saved_bytes] = '\0';
+    const struct row_application *application = module_enter(tasks_application(runtime));
+    release(runtime, parent, &link);
+    (void)module_enter(application);
+    *ret_code = MRN_CODE_OK;
+    if (child.result != MRN_CODE_OK) {
+        memset(ret_response, 0, response->bytes);
+        *ret_code = fail_as_child(parent, child.result, (const char *)bytes);
+    } else if (!module_decode(response, bytes, child.saved_bytes, ret_response, error)) {
+        module_stop(MRN_CODE_INTERNAL, error);
+    }
+    module_scratch_release(mark);
+    return true;
+}
+
+/* ---- the parent ---- */
+
+void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
+                       const struct deferred_call *deferred, bool succeeded) {
+    const struct schema_method *method = deferred->method;
+    uint32_t code = runtime->context.method->application->code;
+    struct maroon_child link = {.parent = parent->id,
+                                .state = succeeded ? CHILD_RELEASED : CHILD_RUNNING,
+                                .place = deferred->place,
+                                .method = deferred->outside_place};
+    link.id = tasks_begin(runtime, wire_name_id(method->service, strlen(method->service)),
+                          wire_name_id(method->name, strlen(method->name)), code, deferred->bytes,
+                          deferred->request_bytes, turn_make(TURN_WOKEN, tasks_queue(runtime)));
+    maroon_child_insert(&link);
+    parent->children -= succeeded;
+}
+
+void tasks_child_notified(const struct maroon_task *parent, uint32_t place) {
+    struct maroon_child link;
+    if (tasks_open_children(parent) > 0 && find_at(parent->id, CHILD_ENDED, place, &link))
+        set_state(&link, MUTANT(child_reported_twice) ? CHILD_ENDED : CHILD_NOTIFIED);
+}
+
+void tasks_children_release(struct runtime *runtime, struct maroon_task *parent) {
+    for (enum child_state state = CHILD_RUNNING; state < CHILD_RELEASED; state++)
+        release_all(runtime, parent, state);
+    assert(tasks_open_children(parent) == 0);
+}
+
+void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) {
+    release_all(runtime, parent, CHILD_ENDED);
+    release_all(runtime, parent, CHILD_NOTIFIED);
+    if (MUTANT(child_outlives_failure))
+        release_all(runtime, parent, CHILD_RUNNING);
+    struct maroon_child_scan scan = maroon_child_by_parent(parent->id, CHILD_RUNNING);
+    struct maroon_child link;
+    while (maroon_child_next(&scan, &link)) {
+        struct maroon_task child = read_call(runtime, link.id);
+        if (!tasks_cancel_child(runtime, &child))
+            continue;
+        link.canceled = 1;
+        maroon_child_save(&link);
+    }
+}
+
+/* ---- the child ---- */
+
+void tasks_child_ended(struct runtime *runtime, struct maroon_task *task) {
+    struct maroon_child link;
+    if (!tasks_child_link(runtime, task->id, &link) || link.state == CHILD_RELEASED)
+        return;
+    assert(link.state == CHILD_RUNNING);
+    struct maroon_task parent = read_call(runtime, link.parent);
+    if (tasks_is_compensating(&parent)) {
+        release(runtime, &parent, &link);
+        if (tasks_open_children(&parent) == 0)
+            tasks_wake_up(runtime, &parent, 0);
+        else
+            tasks_store(runtime, &parent);
+        return;
+    }
+    task->turn = TURN_NEVER;
+    set_state(&link, CHILD_ENDED);
+    if (tasks_waits_for(parent.waits_for, link.place) && !tasks_woken(&parent) &&
+        !MUTANT(child_end_lost))
+        tasks_wake_up(runtime, &parent, link.place);
+}
+
+void tasks_child_unlink(const struct runtime *runtime, uint64_t id) {
+    struct maroon_child link;
+    if (!tasks_child_link(runtime, id, &link))
+        return;
+    assert(link.state == CHILD_RELEASED);
+    (void)maroon_child_delete(id);
+}
+
+/* ---- for operators ---- */
+
+void tasks_children_text(const struct runtime *runtime, const struct maroon_task *task,
+                         char text[160]) {
+    struct maroon_child link;
+    char name[200];
+    uint32_t flags = tasks_is_compensating(task) ? 0 : task->waits_for;
+    if (!find_awaited(task, CHILD_RUNNING, flags, &link))
+        return;
+    struct maroon_task child = read_call(runtime, link.id);
+    tasks_method_name(runtime, child.code, child.service, child.method, name);
+    snprintf(text, 160, "child call %" PRIu64 " %.100s%s", child.id, name,
+             child.stage == MAROON_STAGE_PAUSED ? " (paused)" : "");
+}
+
+void tasks_children_show(const struct runtime *runtime, const struct maroon_task *task,
+                         struct maroon_task_facts *facts) {
+    const uint32_t room = sizeof facts->children / sizeof facts->children[0];
+    struct maroon_child link;
+    if (tasks_is_legacy(runtime))
+        return;
+    if (tasks_child_link(runtime, task->id, &link)) {
+        facts->parent = link.parent;
+        facts->parent_waits = link.state != CHILD_RELEASED;
+    }
+    facts->open_children = tasks_open_children(task);
+    for (enum child_state state = CHILD_RUNNING; state <= CHILD_RELEASED; state++) {
+        struct maroon_child_scan scan = maroon_child_by_parent(task->id, state);
+        while (!facts->more_children && maroon_child_next(&scan, &link)) {
+            facts->more_children = facts->children_count == room;
+            if (facts->more_children)
+                break;
+            struct maroon_task child = read_call(runtime, link.id);
+            struct maroon_child_line *line = &facts->children[facts->children_count++];
+            line->id = child.id;
+            line->stage = (enum maroon_stage)child.stage;
+            line->code = child.stage == MAROON_STAGE_ENDED ? child.result : MRN_CODE_OK;
+            tasks_method_name(runtime, child.code, child.service, child.method, line->method);
+        }
+    }
+}

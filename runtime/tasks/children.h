@@ -1,0 +1,75 @@
+/* Child calls: calls of the same application that a durable call starts and can wait for.
+ *
+ * A child is an ordinary stored call with a row of Child, which names its parent and lasts as long as
+ * the child's own row. Its state says what the parent still expects:
+ *
+ *   running --child ends--> ended --a wait returns it--> notified --parent collects--> released
+ *      '------------------------'-- parent succeeds or fails --'----------------------^
+ *
+ * A failing parent cancels its running children, and releases each one when it has ended. Each child
+ * cancels its own children in its own step, so no transaction depends on the depth of the tree.
+ *
+ * The outcome is not copied: the child keeps it, and is not forgotten before it is released. A child
+ * runs in its parent's version, so both use the same types.
+ *
+ * Threads, determinism: as the runtime. Functions run within module_system, unless stated otherwise. */
+#ifndef MAROON_RUNTIME_TASKS_CHILDREN_H
+#define MAROON_RUNTIME_TASKS_CHILDREN_H
+
+#include "runtime/tasks/tasks.h"
+
+#define TASKS_CHILDREN_MAX 1000 /* open at once, per call */
+
+enum child_state { CHILD_RUNNING, CHILD_ENDED, CHILD_NOTIFIED, CHILD_RELEASED };
+
+/* In Task.children: the call has collected a child's error that is stored as a reason. */
+#define TASKS_RELAYS (UINT64_C(1) << 32)
+
+/* Returns the number of children that are not released. */
+static inline uint32_t tasks_open_children(const struct maroon_task *task) {
+    return (uint32_t)task->children;
+}
+
+/* Reads the link of a child call, anywhere. Returns false for any other call. */
+bool tasks_child_link(const struct runtime *runtime, uint64_t id, struct maroon_child *ret_link);
+
+/* ---- within the parent's method ---- */
+
+/* Whether a child's end completes a wait with these flags. */
+bool tasks_child_ends_wait(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
+/* Returns the response type of the ended child at `place`, or NULL if there is none. */
+const struct schema_message *tasks_child_response(uint32_t place);
+/* mrn_task_answer for a child. Returns false if no ended child is at `place`. */
+bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code);
+
+/* ---- the parent ---- */
+
+/* `succeeded`: the parent has, so the child starts released. */
+void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
+                       const struct deferred_call *deferred, bool succeeded);
+/* Records that the child at `place`, if there is one, has ended a wait. */
+void tasks_child_notified(const struct maroon_task *parent, uint32_t place);
+/* The parent has succeeded: its children continue without it. */
+void tasks_children_release(struct runtime *runtime, struct maroon_task *parent);
+/* The parent has failed. Only the children that it must wait for stay open. */
+void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent);
+
+/* ---- any call; these do nothing if it is not a child ---- */
+
+/* The call has ended, and is about to be stored. Wakes its parent. */
+void tasks_child_ended(struct runtime *runtime, struct maroon_task *task);
+/* The call is deleted, or restarts in the active version. */
+void tasks_child_unlink(const struct runtime *runtime, uint64_t id);
+
+/* ---- for operators ---- */
+
+/* Writes the child that the call waits for. Writes nothing if there is none. */
+void tasks_children_text(const struct runtime *runtime, const struct maroon_task *task,
+                         char text[160]);
+void tasks_children_show(const struct runtime *runtime, const struct maroon_task *task,
+                         struct maroon_task_facts *facts);
+
+/* Returns NULL, or what is broken. Anywhere; O(calls). */
+const char *tasks_children_check(const struct runtime *runtime);
+
+#endif

@@ -1,0 +1,88 @@
+/* The state check for the links between parents and children (children.h). */
+#include <stdlib.h>
+
+#include "runtime/tasks/children.h"
+
+static uint32_t stage_of(const struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_held held = {.stage = task->stage};
+    if (task->stage == MAROON_STAGE_PAUSED)
+        (void)runtime_generations_read(&tasks_table(runtime, TASKS_TABLE_HELD)->rows, &task->id,
+                                       &held);
+    return held.stage;
+}
+
+static const char *check_link(const struct runtime *runtime, const struct maroon_child *link) {
+    struct maroon_task child, parent;
+    if (link->state > CHILD_RELEASED || !tasks_read(runtime, link->id, &child) ||
+        child.stage == TASKS_SCHEDULE)
+        return "tasks: a link has no child call";
+    bool ended = child.stage == MAROON_STAGE_ENDED;
+    if (link->state == CHILD_RELEASED)
+        return NULL;
+    if (!tasks_read(runtime, link->parent, &parent) || parent.stage == MAROON_STAGE_ENDED ||
+        parent.stage == TASKS_SCHEDULE || link->place >= parent.places)
+        return "tasks: an open child call has no parent";
+    if (ended != (link->state != CHILD_RUNNING) || (ended && child.turn != TURN_NEVER))
+        return "tasks: a child call and its link disagree about its end";
+    if (child.code != parent.code)
+        return "tasks: a child call does not run in its parent's version";
+    if (stage_of(runtime, &parent) == MAROON_STAGE_UNDOING &&
+        (ended || child.result == MRN_CODE_OK))
+        return "tasks: a failed call has a child call that is not canceled";
+    return NULL;
+}
+
+static int compare_ids(const void *a, const void *b) {
+    uint64_t left = *(const uint64_t *)a, right = *(const uint64_t *)b;
+    return (left > right) - (left < right);
+}
+
+/* `parents` has the parent of each open link. */
+static const char *check_counts(const struct runtime *runtime, uint64_t *parents, uint64_t count) {
+    qsort(parents, count, sizeof *parents, compare_ids);
+    for (uint64_t first = 0, end = 0; first < count; first = end) {
+        struct maroon_task parent;
+        while (end < count && parents[end] == parents[first])
+            end++;
+        (void)tasks_read(runtime, parents[first], &parent);
+        if (tasks_open_children(&parent) != end - first)
+            return "tasks: a call's count of child calls is wrong";
+    }
+    return NULL;
+}
+
+static const char *check_calls(const struct runtime *runtime, uint64_t open_links) {
+    const struct generations *tasks = &tasks_table(runtime, TASKS_TABLE_TASK)->rows;
+    uint64_t counted = 0;
+    for (uint64_t i = 0; i < runtime_generations_count(tasks); i++) {
+        struct maroon_task task;
+        struct maroon_child link;
+        runtime_generations_at(tasks, i, &task);
+        counted += tasks_open_children(&task);
+        if (task.stage == MAROON_STAGE_ENDED && task.turn == TURN_NEVER &&
+            (!tasks_child_link(runtime, task.id, &link) || link.state == CHILD_RELEASED))
+            return "tasks: a result is kept for a parent that does not need it";
+    }
+    return counted == open_links ? NULL : "tasks: a call counts child calls that it does not have";
+}
+
+const char *tasks_children_check(const struct runtime *runtime) {
+    if (tasks_is_legacy(runtime))
+        return check_calls(runtime, 0);
+    const struct generations *links = &tasks_table(runtime, TASKS_TABLE_CHILD)->rows;
+    uint64_t count = runtime_generations_count(links), open_links = 0;
+    uint64_t *parents = calloc(count + 1, sizeof *parents);
+    const char *broken = NULL;
+    for (uint64_t i = 0; i < count && broken == NULL; i++) {
+        struct maroon_child link;
+        runtime_generations_at(links, i, &link);
+        broken = check_link(runtime, &link);
+        if (link.state != CHILD_RELEASED && parents != NULL)
+            parents[open_links] = link.parent;
+        open_links += link.state != CHILD_RELEASED;
+    }
+    if (broken == NULL && parents != NULL) /* without memory, only the sum is compared */
+        broken = check_counts(runtime, parents, open_links);
+    free(parents);
+    return broken != NULL ? broken : check_calls(runtime, open_links);
+}

@@ -1,0 +1,110 @@
+/* Messages that are too long for one read or one transaction travel between gateways and nodes in
+ * parts (proto/tasks.proto). */
+#include <inttypes.h>
+#include <string.h>
+
+#include "proto/parts.h"
+#include "runtime/exec/module.h"
+#include "runtime/tasks/tasks.h"
+
+#define BESIDE_BYTES 1024 /* the other fields of a response that carries a part */
+
+static struct runtime *runtime_here(void) {
+    return module_current->context->runtime;
+}
+
+uint32_t tasks_part_bytes(const struct runtime *runtime) {
+    uint32_t room_bytes = runtime->config.max_result_bytes;
+    if (!tasks_has_large_calls(runtime) || room_bytes >= PARTS_PART_BYTES + BESIDE_BYTES)
+        return PARTS_PART_BYTES;
+    return room_bytes > 2 * BESIDE_BYTES ? room_bytes - BESIDE_BYTES : room_bytes / 2;
+}
+
+/* ---- to a gateway ---- */
+
+static enum mrn_code read_part(uint64_t of, enum piece_kind kind, uint32_t start_bytes,
+                               uint32_t total_bytes, uint32_t offset_bytes,
+                               struct maroon_part_response *response) {
+    if (offset_bytes > total_bytes)
+        return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
+                        "offset_bytes is beyond the end of the message");
+    uint32_t left_bytes = total_bytes - offset_bytes, most_bytes = tasks_part_bytes(runtime_here());
+    response->data_bytes = left_bytes < most_bytes ? left_bytes : most_bytes;
+    pieces_read(runtime_here(), of, kind, start_bytes + offset_bytes, response->data,
+                response->data_bytes);
+    return MRN_CODE_OK;
+}
+
+enum mrn_code tasks_part(const struct maroon_part_request *request,
+                         struct maroon_part_response *response) {
+    struct maroon_outside ask;
+    struct maroon_task task;
+    if (request->ask != 0 && maroon_outside_get(request->ask, &ask) && !ask.answered)
+        return read_part(ask.text, PIECE_ASK, ask.names_bytes, ask.request_bytes,
+                         request->offset_bytes, response);
+    if (request->ask == 0 && maroon_task_get(request->task, &task) &&
+        task.stage == MAROON_STAGE_ENDED && task.result == MRN_CODE_OK)
+        return read_part(task.id, PIECE_TASK, 0, task.saved_bytes, request->offset_bytes, response);
+    return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND, "the message is no longer stored");
+}
+
+/* ---- from a gateway ---- */
+
+void tasks_parts_drop(struct maroon_outside *ask) {
+    if (ask->answer_bytes == 0)
+        return;
+    pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
+    ask->answer_bytes = 0;
+    maroon_outside_save(ask);
+}
+
+/* The reservation counts, because it is released when the last part arrives. */
+static bool has_room(const struct runtime *runtime, const struct maroon_outside *ask,
+                     uint32_t total_bytes) {
+    uint32_t needed_bytes = pieces_room(total_bytes);
+    return needed_bytes <= ask->room_bytes ||
+           runtime->state.budget_left_bytes + pieces_room(ask->answer_bytes) + ask->room_bytes >=
+               needed_bytes;
+}
+
+static void refuse_for_room(struct maroon_outside *ask, uint32_t total_bytes) {
+    char stored[REASON_STORED_BYTES];
+    tasks_parts_drop(ask);
+    reason_print(stored, REASON_NO_ROOM_FOR_RESPONSE, "%" PRIu32 "|%" PRIu64, total_bytes,
+                 runtime_here()->rules.state_bytes);
+    memset(ask->message, 0, sizeof ask->message);
+    (void)tasks_copy_message(ask->message, sizeof ask->message, stored, strlen(stored));
+    maroon_outside_save(ask);
+}
+
+const uint8_t *tasks_parts_add(struct maroon_outside *ask,
+                               const struct maroon_answer_request *request,
+                               struct maroon_answer_response *response) {
+    struct runtime *runtime = runtime_here();
+    uint32_t total_bytes = request->total_bytes;
+    response->incomplete = true;
+    if (request->offset_bytes == 0)
+        tasks_parts_drop(ask);
+    response->stored_bytes = ask->answer_bytes;
+    if (request->offset_bytes != ask->answer_bytes)
+        return NULL;
+    if (!has_room(runtime, ask, total_bytes)) {
+        refuse_for_room(ask, total_bytes);
+        response->stored_bytes = 0;
+        response->no_room = true;
+        return NULL;
+    }
+    pieces_write(ask->id, PIECE_ANSWER, ask->answer_bytes, request->response,
+                 request->response_bytes);
+    response->stored_bytes = ask->answer_bytes += request->response_bytes;
+    maroon_outside_save(ask);
+    if (ask->answer_bytes < total_bytes)
+        return NULL;
+    uint8_t *whole = module_scratch(total_bytes);
+    pieces_read(runtime, ask->id, PIECE_ANSWER, 0, whole, total_bytes);
+    tasks_parts_drop(ask);
+    response->stored_bytes = 0;
+    /* A delayed part of an earlier attempt's response may have been stored. */
+    response->incomplete = parts_checksum(whole, total_bytes) != request->checksum;
+    return response->incomplete ? NULL : whole;
+}
