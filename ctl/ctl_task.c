@@ -364,6 +364,22 @@ static void print_undo(const json_t *answer) {
         printf("%-11s and %" PRIu64 " more\n", "", ctl_number(answer, "undoCount") - shown);
 }
 
+static void print_family(const json_t *answer) {
+    const json_t *child;
+    size_t place;
+    if (ctl_number(answer, "parent"))
+        printf("parent      %s%s\n", ctl_text(answer, "parent"),
+               json_is_true(json_object_get(answer, "parentWaits")) ? ""
+                                                                    : ", which no longer waits for it");
+    json_array_foreach(json_object_get(answer, "children"), place, child) {
+        const char *code = ctl_said(child, "code");
+        printf("%-11s %s %s, %s%s%s\n", place ? "" : "children", ctl_text(child, "id"),
+               ctl_said(child, "method"), ctl_said(child, "stage"), *code ? ": " : "", code);
+    }
+    if (json_is_true(json_object_get(answer, "moreChildren")))
+        printf("%-11s and more; %" PRIu64 " are open\n", "", ctl_number(answer, "openChildren"));
+}
+
 static void print_choice(bool *first, const char *command, const char *id, const char *effect) {
     printf("%-11s maroonctl task %s %s%s%s\n", *first ? "you can" : "", command, id,
            *effect ? "   " : "", effect);
@@ -376,7 +392,8 @@ static void print_choices(const json_t *answer, const json_t *externals) {
     const char *stage = ctl_said(answer, "stage");
     bool first = true, undoing = !strcmp(stage, "undoing"), paused = !strcmp(stage, "paused");
     bool lives = undoing || paused || !strcmp(stage, "waiting");
-    bool retries = undoing && !json_array_size(externals);
+    bool awaits_children = ctl_number(answer, "openChildren") && !json_array_size(externals);
+    bool retries = undoing && !awaits_children && !json_array_size(externals);
     const json_t *external;
     size_t place;
     snprintf(id, sizeof id, "%s", ctl_text(answer, "id"));
@@ -392,13 +409,13 @@ static void print_choices(const json_t *answer, const json_t *externals) {
     }
     if (retries && !paused)
         print_choice(&first, "retry", id, "the next attempt is made now");
-    if (undoing)
+    if (undoing && !awaits_children)
         print_choice(&first, "skip", id, "gives up on the current compensation");
-    if (lives && !undoing) {
+    if (lives && !undoing)
         print_choice(&first, "cancel", id, "it fails, and its compensations run");
+    if (lives && !undoing && !json_is_true(json_object_get(answer, "parentWaits")))
         print_choice(&first, "move", id,
                      "its compensations run, then it restarts in the active version with new keys");
-    }
     if (lives && !paused)
         print_choice(&first, "pause", id, "");
 }
@@ -442,6 +459,9 @@ static void print_call(const json_t *answer, const json_t *externals) {
     json_array_foreach(externals, place, external) {
         ctl_task_external_print(external, place ? "" : "calls");
     }
+    if (json_is_true(json_object_get(answer, "moreOutside")))
+        printf("%-11s and more\n", "");
+    print_family(answer);
     print_undo(answer);
     print_choices(answer, externals);
 }

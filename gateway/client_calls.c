@@ -39,6 +39,7 @@ void gateway_call_free(struct call *call) {
     free(call->answer_memory);
     free(call->task);
     free(call->looks);
+    free(call->parts);
     free(call);
 }
 

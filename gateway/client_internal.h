@@ -44,6 +44,7 @@ struct call {
     void *answer_memory;       /* of a long one */
     struct gateway_task *task; /* of `lasting` */
     struct looked *looks;      /* a query that asks whether its id is a durable call's */
+    struct parts *parts;       /* of a durable call's long response */
     uint8_t bytes[];
 };
 
@@ -182,5 +183,12 @@ void gateway_limits_take(struct mrn_gateway *g, uint8_t node, const struct wire_
 void gateway_limits_say(struct mrn_gateway *g, uint8_t node);
 /* Tells all when it has become less; `outstanding`: bodies without an answer. */
 void gateway_limits_tick(struct mrn_gateway *g, uint32_t outstanding);
+
+/* ---- client_parts.c ---- */
+
+/* Takes the answer to a read about a durable call. Returns true if it has started to read the next part
+ * of a long response. Otherwise *done is to be handled as the answer to Look; it may have been replaced. */
+bool gateway_calls_read_parts(struct mrn_gateway *g, struct call *call,
+                              struct gateway_reads_done *done);
 
 #endif

@@ -174,10 +174,13 @@ static void answer_query(struct mrn_gateway *g, struct call *call,
 
 void gateway_calls_looked(struct mrn_gateway *g, struct call *call,
                           const struct gateway_reads_done *d) {
+    struct gateway_reads_done whole = *d;
+    if (gateway_calls_read_parts(g, call, &whole))
+        return;
     if (call->task)
-        gateway_tasks_looked(&g->tasks, g->now_us, call->task, d);
+        gateway_tasks_looked(&g->tasks, g->now_us, call->task, &whole);
     else
-        answer_query(g, call, d);
+        answer_query(g, call, &whole);
 }
 
 /* ---- from the gateway's own server ---- */

@@ -172,6 +172,25 @@ static json_t *ask_keys_json(Maroon__V1__AskKey *const *keys, size_t count) {
     return array;
 }
 
+static void set_family(json_t *root, const Maroon__V1__TaskFacts *facts) {
+    json_t *children = json_array();
+    for (size_t i = 0; i < facts->n_children; i++) {
+        const Maroon__V1__ChildLine *line = facts->children[i];
+        json_t *child = json_object();
+        admin_number(child, "id", line->id);
+        set_text(child, "method", line->method);
+        set_text(child, "stage", stage_name((uint32_t)line->stage));
+        if (line->stage == MAROON__V1__STAGE__STAGE_ENDED)
+            set_text(child, "code", mrn_code_text(line->code));
+        (void)json_array_append_new(children, child);
+    }
+    admin_number(root, "parent", facts->parent);
+    (void)json_object_set_new(root, "parentWaits", json_boolean(facts->parent_waits));
+    (void)json_object_set_new(root, "children", children);
+    (void)json_object_set_new(root, "moreChildren", json_boolean(facts->more_children));
+    admin_number(root, "openChildren", facts->open_children);
+}
+
 static json_t *show_json(const struct mailbox_status *status, const struct question *answer) {
     Maroon__V1__TaskFacts *facts =
         maroon__v1__task_facts__unpack(NULL, answer->answer_bytes, answer->answer);
@@ -190,6 +209,8 @@ static json_t *show_json(const struct mailbox_status *status, const struct quest
     admin_number(root, "undoCount", facts->undo_total);
     (void)json_object_set_new(root, "undo", undo);
     (void)json_object_set_new(root, "outside", ask_keys_json(facts->asks, facts->n_asks));
+    (void)json_object_set_new(root, "moreOutside", json_boolean(facts->more_asks));
+    set_family(root, facts);
     maroon__v1__task_facts__free_unpacked(facts, NULL);
     return root;
 }
@@ -211,9 +232,12 @@ static json_t *asked_json(const struct mailbox_status *status, const struct ques
     admin_number(root, "unknown", ask->unknown);
     (void)json_object_set_new(root, "untaken", json_boolean(ask->untaken));
     (void)json_object_set_new(root, "undoes", json_boolean(ask->undoes));
-    struct reason_message reason; /* only the nodes' own holds are stored as reasons */
+    struct reason_message reason; /* only the nodes' own messages are stored as reasons */
+    bool own = ask->held ||
+               reason_number(ask->message, strlen(ask->message)) == REASON_NO_ROOM_FOR_RESPONSE;
     set_text(root, "message",
-             ask->held ? reason_text(MRN_CODE_UNKNOWN, ask->message, &reason) : ask->message);
+             own ? reason_text(MRN_CODE_UNKNOWN, ask->message, &reason) : ask->message);
+    admin_number(root, "requestBytes", ask->long_request_bytes + ask->request.len);
     (void)json_object_set_new(root, "held", json_boolean(ask->held));
     (void)json_object_set_new(root, "inDoubt", json_boolean(ask->in_doubt));
     (void)json_object_set_new(root, "resolvable", json_boolean(ask->level != 0));

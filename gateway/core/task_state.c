@@ -37,19 +37,25 @@ static void take_number(struct task_state *s, uint32_t field, uint64_t value) {
     case 6: s->method_key = (uint32_t)value; break;
     case 7: s->begun_us = value; break;
     case 8: s->changed_us = value; break;
+    case 9: s->long_response_bytes = (uint32_t)value; break;
     default: break; /* of a later build */
     }
 }
 
-uint32_t task_key_write(uint64_t id, uint8_t ret_bytes[TASK_KEY_MAX_BYTES]) {
+/* Writes a tag and a number or length. Returns the number of bytes. */
+static uint32_t write_field(uint8_t tag, uint64_t value, uint8_t *ret_bytes) {
     uint32_t length = 0;
-    if (!id) /* as protobuf leaves it out */
+    if (!value) /* as protobuf leaves it out */
         return 0;
-    ret_bytes[length++] = 1 << 3 | VARINT;
-    for (; id > 127; id >>= 7)
-        ret_bytes[length++] = (uint8_t)(id | 128);
-    ret_bytes[length++] = (uint8_t)id;
+    ret_bytes[length++] = tag;
+    for (; value > 127; value >>= 7)
+        ret_bytes[length++] = (uint8_t)(value | 128);
+    ret_bytes[length++] = (uint8_t)value;
     return length;
+}
+
+uint32_t task_key_write(uint64_t id, uint8_t ret_bytes[TASK_KEY_MAX_BYTES]) {
+    return write_field(1 << 3 | VARINT, id, ret_bytes);
 }
 
 bool task_state_read(const uint8_t *bytes, uint32_t length_bytes, struct task_state *s) {
@@ -78,4 +84,31 @@ bool task_state_read(const uint8_t *bytes, uint32_t length_bytes, struct task_st
     s->bytes = texts[s->code ? MESSAGE : RESPONSE];
     s->length_bytes = lengths[s->code ? MESSAGE : RESPONSE];
     return !r.bad;
+}
+
+/* ---- long responses ---- */
+
+uint32_t task_part_request_write(uint64_t id, uint32_t offset_bytes,
+                                 uint8_t ret_bytes[TASK_PART_REQUEST_MAX_BYTES]) {
+    uint32_t length = write_field(1 << 3 | VARINT, id, ret_bytes);
+    return length + write_field(3 << 3 | VARINT, offset_bytes, ret_bytes + length);
+}
+
+bool task_part_read(const uint8_t *bytes, uint32_t length_bytes, const uint8_t **ret_data,
+                    uint32_t *ret_data_bytes) {
+    struct reader r = {bytes, bytes + length_bytes, false};
+    if (read_varint(&r) != (1 << 3 | DELIMITED))
+        return false;
+    uint64_t data_bytes = read_varint(&r);
+    *ret_data = read_bytes(&r, data_bytes);
+    *ret_data_bytes = (uint32_t)data_bytes;
+    return !r.bad && data_bytes > 0;
+}
+
+uint32_t task_state_head_write(const struct task_state *s,
+                               uint8_t ret_bytes[TASK_STATE_HEAD_MAX_BYTES]) {
+    uint32_t length = write_field(1 << 3 | VARINT, s->id, ret_bytes);
+    length += write_field(2 << 3 | VARINT, TASK_ENDED, ret_bytes + length);
+    length += write_field(6 << 3 | VARINT, s->method_key, ret_bytes + length);
+    return length + write_field(5 << 3 | DELIMITED, s->long_response_bytes, ret_bytes + length);
 }

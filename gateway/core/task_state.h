@@ -12,7 +12,10 @@
 
 #define TASK_SERVICE "maroon.v1.Tasks"
 #define TASK_LOOK "Look"
+#define TASK_PART "Part"
 #define TASK_KEY_MAX_BYTES 11
+#define TASK_PART_REQUEST_MAX_BYTES 17
+#define TASK_STATE_HEAD_MAX_BYTES 25
 
 enum task_stage { /* enum Stage of the .proto */
                   TASK_UNKNOWN = 0,
@@ -27,6 +30,7 @@ struct task_state {
     uint32_t stage, code, method_key;
     const uint8_t *bytes; /* of an ended one: response, or message */
     uint32_t length_bytes;
+    uint32_t long_response_bytes; /* if not 0, the call has succeeded, whatever `stage` says */
 };
 
 /* Returns its length. */
@@ -34,5 +38,20 @@ uint32_t task_key_write(uint64_t id, uint8_t ret_bytes[TASK_KEY_MAX_BYTES]);
 
 /* false: it is no such message. Fields that are not known here are skipped. */
 bool task_state_read(const uint8_t *bytes, uint32_t length_bytes, struct task_state *ret_state);
+
+/* ---- long responses ---- */
+
+/* Writes a PartRequest, and returns its length. */
+uint32_t task_part_request_write(uint64_t id, uint32_t offset_bytes,
+                                 uint8_t ret_bytes[TASK_PART_REQUEST_MAX_BYTES]);
+
+/* Reads a PartResponse. Returns false if it is invalid or empty. */
+bool task_part_read(const uint8_t *bytes, uint32_t length_bytes, const uint8_t **ret_data,
+                    uint32_t *ret_data_bytes);
+
+/* Writes the TaskState of a call that has succeeded, up to the first byte of its long response.
+ * Returns its length. */
+uint32_t task_state_head_write(const struct task_state *state,
+                               uint8_t ret_bytes[TASK_STATE_HEAD_MAX_BYTES]);
 
 #endif

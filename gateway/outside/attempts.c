@@ -8,6 +8,7 @@
 #include <time.h>
 
 #include "common/log.h"
+#include "proto/parts.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
@@ -16,7 +17,7 @@
 #define PAUSE_KEPT_MAX_MS 3000        /* a longer pause is spent at the nodes, if they support it */
 #define HEADER_BYTES 1024
 /* Escapes, names and indentation make JSON many times longer than the message that it encodes. */
-#define BODY_MAX_BYTES (UINT32_C(2) << 20)
+#define BODY_MAX_BYTES (UINT32_C(16) << 20)
 
 static void attempt(void *context);
 
@@ -119,7 +120,7 @@ static void on_reply(void *context, const struct http_answer *a) {
     if (v.class == JUDGE_SUCCESS)
         call->response =
             messages_response(&call->messages, a->body, a->body_bytes, call->proto,
-                              nodes_limits(call->of->nodes), &call->response_bytes, &v);
+                              nodes_limits(call->of->nodes, call->ask->level), &call->response_bytes, &v);
     conclude(call, &v);
 }
 
@@ -257,15 +258,71 @@ static void fetch_task(void *context) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_task, call);
 }
 
+/* ---- fetching a long request ---- */
+
+static void fetch_part(void *context);
+
+static void on_part(void *context, const struct mrn_gateway_answer *a) {
+    struct outside_call *call = context;
+    ProtobufCBinaryData *request = &call->ask->request;
+    call->question = NULL;
+    if (!a->error && a->code == MRN_CODE_NOT_FOUND) { /* nobody needs it any more */
+        outside_call_end(call);
+        return;
+    }
+    Maroon__V1__PartResponse *part =
+        a->error || a->code ? NULL
+                            : maroon__v1__part_response__unpack(NULL, a->length_bytes, a->bytes);
+    bool usable = part && part->data.len > 0 &&
+                  part->data.len <= call->ask->long_request_bytes - request->len;
+    if (usable) {
+        memcpy(request->data + request->len, part->data.data, part->data.len);
+        request->len += part->data.len;
+    }
+    if (part)
+        maroon__v1__part_response__free_unpacked(part, NULL);
+    if (!usable)
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_part, call);
+    else if (request->len < call->ask->long_request_bytes)
+        fetch_part(call);
+    else
+        fetch_task(call);
+}
+
+static void fetch_part(void *context) {
+    struct outside_call *call = context;
+    Maroon__V1__PartRequest request = MAROON__V1__PART_REQUEST__INIT;
+    request.ask = call->id;
+    request.offset_bytes = (uint32_t)call->ask->request.len;
+    call->question = nodes_read(call->of->nodes, "Part", &request, on_part, call);
+    if (!call->question)
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_part, call);
+}
+
+/* The request is freed with the Ask. */
+static void fetch_long_request(struct outside_call *call) {
+    Maroon__V1__Ask *ask = call->ask;
+    free(ask->request.data);
+    ask->request = (ProtobufCBinaryData){0, NULL};
+    if (ask->long_request_bytes <= PARTS_MESSAGE_BYTES)
+        ask->request.data = malloc(ask->long_request_bytes);
+    if (ask->request.data)
+        fetch_part(call);
+    else
+        outside_call_give_back(call);
+}
+
+/* ---- fetching the Ask ---- */
+
 static void fetch_ask(void *context);
 
-/* With a low max-transaction-bytes, a method can make a request that no node can return. */
+/* Below level 8, with a low max-transaction-bytes, a method can make a request that no node can return. */
 static void fail_unfetched(struct outside_call *call) {
     struct judge_verdict v = {.code = MRN_CODE_RESOURCE_EXHAUSTED};
     snprintf(
         v.message, sizeof v.message,
         "the external request is too large for a max-transaction-bytes of %u: raise it to 65536",
-        nodes_limits(call->of->nodes).transaction_bytes);
+        nodes_limits(call->of->nodes, 0).transaction_bytes);
     mrn_log_warning("outside_request_too_large", "why=%s", mrn_log_quote(v.message));
     call->ask = maroon__v1__ask__unpack(NULL, 0, NULL);
     if (call->ask)
@@ -298,7 +355,10 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
                                       .forced = ask->released,
                                       .attempts = ask->attempts};
     snprintf(call->last_failure, sizeof call->last_failure, "%s", ask->message);
-    fetch_task(call);
+    if (ask->long_request_bytes)
+        fetch_long_request(call);
+    else
+        fetch_task(call);
 }
 
 static void fetch_ask(void *context) {

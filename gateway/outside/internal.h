@@ -49,6 +49,9 @@ struct outside_call {
     struct outside_report report;
     uint8_t *response;
     size_t response_bytes;
+    uint32_t stored_bytes; /* of a long response: the nodes have so much */
+    uint64_t checksum;     /* of it; 0: not computed yet */
+    bool waits_for_room;   /* in the state, for it */
 };
 
 struct outside {

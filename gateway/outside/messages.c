@@ -6,9 +6,11 @@
 
 #include "common/text.h"
 #include "gateway/transcode/transcode.h"
-#include "schema/schema.h"
+#include "schema/spans.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
+
+#define DECODED_MAX_BYTES (UINT64_C(62) << 20) /* spans of a response; nodes allow a little more */
 
 /* ---- finding the types ---- */
 
@@ -115,7 +117,11 @@ static bool fits(const struct schema_message *bounds, const uint8_t *bytes, size
     }
     void *response = calloc(1, bounds->bytes + 1);
     snprintf(ret_error, SCHEMA_ERROR_BYTES, "the gateway is out of memory");
-    bool fit = response && schema_decode(bounds, bytes, length_bytes, response, ret_error);
+    struct schema_heap heap;
+    schema_heap_open(&heap, DECODED_MAX_BYTES);
+    bool fit = response &&
+               schema_decode_spans(bounds, bytes, length_bytes, response, &heap.memory, ret_error);
+    schema_heap_close(&heap);
     free(response);
     return fit;
 }

@@ -29,7 +29,8 @@ char *messages_request(const struct messages *messages, const Maroon__V1__Ask *a
                        size_t *ret_bytes);
 
 struct messages_limits {
-    uint32_t response_bytes;    /* the most that Tasks/Answer can carry */
+    uint32_t response_bytes;    /* the most that the nodes accept */
+    uint32_t part_bytes;        /* the most that one Tasks/Answer can carry */
     uint32_t transaction_bytes; /* the cluster's max-transaction-bytes */
 };
 

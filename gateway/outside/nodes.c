@@ -10,14 +10,14 @@
 #include <unistd.h>
 
 #include "gateway/client_system.h"
+#include "proto/parts.h"
 #include <maroon/error.h>
 
 #define READ_US 1000000
 #define CALL_US 5000000
 #define ANSWER_US 60000000 /* it is sent on until it arrives */
 #define SERVICE "maroon.v1.Tasks"
-#define MESSAGE_BYTES 61440 /* AnswerRequest.response in proto/tasks.proto */
-#define BESIDE_BYTES 100    /* what else an Answer has, when it has a response */
+#define BESIDE_BYTES 100 /* what else an Answer has, when it has a response */
 
 struct nodes_question {
     struct nodes *nodes;
@@ -131,12 +131,14 @@ void nodes_free(struct nodes *n) {
     free(n);
 }
 
-struct messages_limits nodes_limits(struct nodes *n) {
+struct messages_limits nodes_limits(struct nodes *n, uint32_t level) {
     struct mrn_gateway_limits limits;
     mrn_gateway_limits(n->gateway, &limits);
     uint32_t most =
         limits.transaction_bytes > BESIDE_BYTES ? limits.transaction_bytes - BESIDE_BYTES : 0;
-    return (struct messages_limits){.response_bytes = most < MESSAGE_BYTES ? most : MESSAGE_BYTES,
+    uint32_t part_bytes = most < PARTS_PART_BYTES ? most : PARTS_PART_BYTES;
+    return (struct messages_limits){.response_bytes = level && part_bytes ? PARTS_MESSAGE_BYTES : part_bytes,
+                                    .part_bytes = part_bytes,
                                     .transaction_bytes = limits.transaction_bytes};
 }
 

@@ -25,8 +25,8 @@ struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
 /* Another thread wants the loop's to look up. */
 void nodes_wake(struct nodes *nodes);
 
-/* Returns the limits that this cluster puts on responses. */
-struct messages_limits nodes_limits(struct nodes *nodes);
+/* Returns the limits that this cluster puts on responses. `level` is Ask.level. */
+struct messages_limits nodes_limits(struct nodes *nodes, uint32_t level);
 
 /* After mrn_gateway_stop: no answer comes any more, and none is told. */
 void nodes_free(struct nodes *nodes);

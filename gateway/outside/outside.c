@@ -170,6 +170,7 @@ static bool claim(struct outside *o, bool more) {
     request.gateway = o->number;
     request.max = o->asked_for = more ? room : 0;
     request.held = held;
+    request.long_messages = o->nodes_track_doubt;
     request.services = wanted;
     request.n_services = more ? wanted_count : 0;
     o->asked_ns = loop_now_ns(o->loop);

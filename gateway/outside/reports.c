@@ -8,6 +8,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "proto/parts.h"
 #include <maroon/code.h>
 
 /* The nodes store these prefixes, and gateways of other releases read them. */
@@ -15,6 +16,7 @@
 #define HELD_IN_DOUBT HELD "outcome unknown"
 
 #define RETURN_PAUSE_MIN_MS 1000
+#define NO_ROOM_PAUSE_MS 1000
 
 static void send_report(void *context);
 
@@ -103,6 +105,23 @@ static void on_refused(struct outside_call *call, const char *why) {
     send_report(call);
 }
 
+/* The gateway keeps the response and the claim until the state has room, so that the service is not
+ * called again. */
+static void send_next_part(struct outside_call *call, const Maroon__V1__AnswerResponse *response) {
+    call->stored_bytes = response->stored_bytes < call->response_bytes ? response->stored_bytes : 0;
+    if (response->no_room && !call->waits_for_room)
+        mrn_log_warning("outside_no_room",
+                        "service=%s method=%s call=%" PRIu64
+                        " bytes=%zu do=\"delete rows, or raise state-bytes\"",
+                        call->ask->service, call->ask->method, call->ask->task,
+                        call->response_bytes);
+    call->waits_for_room |= response->no_room;
+    if (response->no_room)
+        loop_timer_set(call->of->loop, &call->timer, NO_ROOM_PAUSE_MS, send_report, call);
+    else
+        send_report(call);
+}
+
 static void on_reported(void *context, const struct mrn_gateway_answer *a) {
     struct outside_call *call = context;
     call->question = NULL;
@@ -119,13 +138,33 @@ static void on_reported(void *context, const struct mrn_gateway_answer *a) {
     }
     Maroon__V1__AnswerResponse *response =
         maroon__v1__answer_response__unpack(NULL, a->length_bytes, a->bytes);
-    if (response && response->late)
+    bool incomplete = response && response->incomplete;
+    if (incomplete)
+        send_next_part(call, response);
+    else if (response && response->late)
         count_late(call);
     else
         count_end(call);
     if (response)
         maroon__v1__answer_response__free_unpacked(response, NULL);
-    outside_call_end(call);
+    if (!incomplete)
+        outside_call_end(call);
+}
+
+static struct messages_limits limits_of(const struct outside_call *call) {
+    return nodes_limits(call->of->nodes, call->ask ? call->ask->level : 0);
+}
+
+static void select_part(struct outside_call *call, uint32_t part_bytes,
+                        Maroon__V1__AnswerRequest *request) {
+    size_t left_bytes = call->response_bytes - call->stored_bytes;
+    if (!call->checksum)
+        call->checksum = parts_checksum(call->response, call->response_bytes);
+    request->total_bytes = (uint32_t)call->response_bytes;
+    request->offset_bytes = call->stored_bytes;
+    request->checksum = call->checksum;
+    request->response.data = call->response + call->stored_bytes;
+    request->response.len = left_bytes < part_bytes ? left_bytes : part_bytes;
 }
 
 static struct nodes_question *submit(struct outside_call *call) {
@@ -138,6 +177,9 @@ static struct nodes_question *submit(struct outside_call *call) {
     request.message = report->message;
     request.response.data = call->response;
     request.response.len = call->response_bytes;
+    uint32_t part_bytes = limits_of(call).part_bytes;
+    if (call->response_bytes > part_bytes)
+        select_part(call, part_bytes, &request);
     request.task = call->ask ? call->ask->task : 0;
     request.again = report->again;
     if (call->ask && call->ask->level) {
@@ -150,7 +192,7 @@ static struct nodes_question *submit(struct outside_call *call) {
 static void send_report(void *context) {
     struct outside_call *call = context;
     call->decided = true;
-    if (call->response_bytes > nodes_limits(call->of->nodes).response_bytes) {
+    if (call->response_bytes > limits_of(call).response_bytes) {
         on_refused(call, "max-transaction-bytes was lowered");
         return;
     }

@@ -4,6 +4,8 @@
 
 #include <string.h>
 
+#define CHILD_NAME_MAX_BYTES 390 /* with a suffix, plugin_take would refuse a longer name */
+
 struct called {
     char name[PLUGIN_NAME_BYTES - 16]; /* payments_pay */
     char by[PLUGIN_NAME_BYTES];
@@ -138,7 +140,7 @@ static bool begin_child(struct plugin_text *text, const char *type, const struct
                         const char *word) {
     char full[PLUGIN_NAME_BYTES];
     snprintf(full, sizeof full, "%.490s%s", called->name, word);
-    if (strlen(full) < PLUGIN_NAME_LIMIT && !plugin_is_reserved(full, text->functions.scope) &&
+    if (strlen(called->name) < CHILD_NAME_MAX_BYTES && !plugin_is_reserved(full, text->functions.scope) &&
         !plugin_is_taken(&text->functions, full))
         return begin(text, type, called->name, word, called->by);
     fprintf(text->out, "/* %s is left out, because the name is not available. */\n", full);
