@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "ctl/ctl.h"
+#include "proto/parts.h"
 #include "proto/reasons.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
@@ -238,6 +239,23 @@ static struct method *find_method(struct app_outside *outside, const Maroon__V1_
     return NULL;
 }
 
+/* Returns a copy of the request, which is read in parts if it is long. */
+static uint8_t *copy_request(struct app_outside *outside, const Maroon__V1__Ask *ask) {
+    uint8_t *bytes = ctl_must(malloc(ask->request.len + ask->long_request_bytes + 1));
+    Maroon__V1__PartRequest request = MAROON__V1__PART_REQUEST__INIT;
+    if (ask->request.len > 0)
+        memcpy(bytes, ask->request.data, ask->request.len);
+    request.ask = ask->id;
+    while (request.offset_bytes < ask->long_request_bytes) {
+        Maroon__V1__PartResponse *part =
+            ctl_must(look(outside, "Part", &request.base, &maroon__v1__part_response__descriptor));
+        memcpy(bytes + request.offset_bytes, part->data.data, part->data.len);
+        request.offset_bytes += (uint32_t)part->data.len;
+        maroon__v1__part_response__free_unpacked(part, NULL);
+    }
+    return bytes;
+}
+
 /* Records a request. Returns false if it is known, because it was claimed before. */
 static bool take(struct app_outside *outside, const Maroon__V1__Ask *ask) {
     struct method *method = find_method(outside, ask);
@@ -253,10 +271,8 @@ static bool take(struct app_outside *outside, const Maroon__V1__Ask *ask) {
     }
     struct request *request = &method->requests[method->request_count++];
     *request = (struct request){.ask = ask->id,
-                                .bytes = ctl_must(malloc(ask->request.len + 1)),
-                                .length_bytes = ask->request.len};
-    if (ask->request.len > 0)
-        memcpy(request->bytes, ask->request.data, ask->request.len);
+                                .bytes = copy_request(outside, ask),
+                                .length_bytes = ask->request.len + ask->long_request_bytes};
     return true;
 }
 
@@ -293,6 +309,7 @@ static int claim(struct app_outside *outside) {
     Maroon__V1__ClaimResponse *response;
     request.gateway = GATEWAY;
     request.max = CLAIM_MAX;
+    request.long_messages = true;
     request.services = services;
     request.n_services = name_services(outside, services);
     int error = change(outside, "Claim", &request.base, &maroon__v1__claim_response__descriptor,
@@ -318,12 +335,24 @@ static int deliver(struct app_outside *outside, uint64_t ask, struct answer *ans
     said.outcome = MAROON__V1__OUTCOME__OUTCOME_ANSWERED;
     said.code = answer->code;
     said.message = answer->message;
-    said.response = (ProtobufCBinaryData){answer->response_bytes, answer->response};
-    int error = change(outside, "Answer", &said.base, &maroon__v1__answer_response__descriptor,
-                       (void **)&response);
-    if (response)
+    if (answer->response_bytes > PARTS_PART_BYTES) {
+        said.total_bytes = (uint32_t)answer->response_bytes;
+        said.checksum = parts_checksum(answer->response, answer->response_bytes);
+    }
+    for (;;) {
+        size_t left_bytes = answer->response_bytes - said.offset_bytes;
+        said.response.data = answer->response + said.offset_bytes;
+        said.response.len = left_bytes < PARTS_PART_BYTES ? left_bytes : PARTS_PART_BYTES;
+        int error = change(outside, "Answer", &said.base, &maroon__v1__answer_response__descriptor,
+                           (void **)&response);
+        if (!response)
+            return error;
+        bool continues = response->incomplete && response->stored_bytes > said.offset_bytes;
+        said.offset_bytes = response->stored_bytes;
         maroon__v1__answer_response__free_unpacked(response, NULL);
-    return error;
+        if (!continues)
+            return error;
+    }
 }
 
 static bool is_asked(struct app_outside *outside) {

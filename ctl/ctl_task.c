@@ -369,8 +369,9 @@ static void print_family(const json_t *answer) {
     size_t place;
     if (ctl_number(answer, "parent"))
         printf("parent      %s%s\n", ctl_text(answer, "parent"),
-               json_is_true(json_object_get(answer, "parentWaits")) ? ""
-                                                                    : ", which no longer waits for it");
+               json_is_true(json_object_get(answer, "parentWaits"))
+                   ? ""
+                   : ", which no longer waits for it");
     json_array_foreach(json_object_get(answer, "children"), place, child) {
         const char *code = ctl_said(child, "code");
         printf("%-11s %s %s, %s%s%s\n", place ? "" : "children", ctl_text(child, "id"),

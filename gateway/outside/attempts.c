@@ -118,9 +118,9 @@ static void on_reply(void *context, const struct http_answer *a) {
     struct judge_verdict v;
     judge_reply(&reply, &call->policy, &v);
     if (v.class == JUDGE_SUCCESS)
-        call->response =
-            messages_response(&call->messages, a->body, a->body_bytes, call->proto,
-                              nodes_limits(call->of->nodes, call->ask->level), &call->response_bytes, &v);
+        call->response = messages_response(&call->messages, a->body, a->body_bytes, call->proto,
+                                           nodes_limits(call->of->nodes, call->ask->level),
+                                           &call->response_bytes, &v);
     conclude(call, &v);
 }
 

@@ -137,7 +137,8 @@ struct messages_limits nodes_limits(struct nodes *n, uint32_t level) {
     uint32_t most =
         limits.transaction_bytes > BESIDE_BYTES ? limits.transaction_bytes - BESIDE_BYTES : 0;
     uint32_t part_bytes = most < PARTS_PART_BYTES ? most : PARTS_PART_BYTES;
-    return (struct messages_limits){.response_bytes = level && part_bytes ? PARTS_MESSAGE_BYTES : part_bytes,
+    return (struct messages_limits){.response_bytes =
+                                        level && part_bytes ? PARTS_MESSAGE_BYTES : part_bytes,
                                     .part_bytes = part_bytes,
                                     .transaction_bytes = limits.transaction_bytes};
 }

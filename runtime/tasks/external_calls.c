@@ -261,7 +261,8 @@ static void mark_notified(struct maroon_outside *ask) {
 
 /* For a call with many external calls. No response arrives during a step, so its waits together scan
  * them only once. */
-static bool find_among_many(struct task_step *step, uint32_t flags, struct maroon_outside *ret_ask) {
+static bool find_among_many(struct task_step *step, uint32_t flags,
+                            struct maroon_outside *ret_ask) {
     if (tasks_waits_for_any(flags)) {
         struct maroon_outside_scan scan =
             maroon_outside_by_task_from(step->task.id, step->quiet_below);

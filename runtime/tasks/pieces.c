@@ -73,7 +73,8 @@ void pieces_update(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const
     const uint32_t piece_bytes = PIECE_BYTES;
     uint32_t changed = 0; /* the start of what is still to be written */
     uint32_t at = (piece_bytes - from_bytes % piece_bytes) % piece_bytes;
-    for (; at + piece_bytes <= before_bytes && at + piece_bytes <= length_bytes; at += piece_bytes) {
+    for (; at + piece_bytes <= before_bytes && at + piece_bytes <= length_bytes;
+         at += piece_bytes) {
         if (memcmp(before + at, bytes + at, piece_bytes) != 0)
             continue;
         if (changed < at)

@@ -290,7 +290,8 @@ static void forget_some(struct runtime *runtime) {
         (void)tasks_read(runtime, turn.id, &task);
         /* An epoch must also keep up with the large results that its fuel can produce. */
         work += 1 + (task.saved_bytes < TASKS_SAVED_MAX_BYTES ? task.saved_bytes
-                                                              : TASKS_SAVED_MAX_BYTES) / 1024;
+                                                              : TASKS_SAVED_MAX_BYTES) /
+                        1024;
         tasks_transact(runtime, forget, &turn.id);
     }
 }

@@ -27,7 +27,7 @@
 #include "runtime/upcalls.h"
 
 #define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* memory of a call that waits; ABI 1 */
-#define TASKS_WAIT_PLACES (UINT32_C(1) << 24) /* MRN_WAIT_FOR keeps a place modulo this */
+#define TASKS_WAIT_PLACES (UINT32_C(1) << 24)      /* MRN_WAIT_FOR keeps a place modulo this */
 #define TASKS_WATCHES_MAX 100                      /* rows for which one wait waits */
 #define TASKS_SCHEDULE \
     100 /* in place of a stage: the row stands for a method that runs by the clock */
@@ -65,8 +65,8 @@ struct task_step {
     const struct wire_body_extension *key; /* of its transaction; NULL: none */
     uint64_t limit_us;                     /* of the wait that suspends it */
     uint32_t flags;
-    uint32_t ready;       /* what that wait returns if it is over already; else MRN_WAIT_OVER */
-    uint32_t quiet_below; /* no external call at a lower place can end a wait for any event */
+    uint32_t ready;        /* what that wait returns if it is over already; else MRN_WAIT_OVER */
+    uint32_t quiet_below;  /* no external call at a lower place can end a wait for any event */
     const uint8_t *loaded; /* a large saved call as the step found it; otherwise NULL */
     uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;

@@ -140,7 +140,8 @@ static bool begin_child(struct plugin_text *text, const char *type, const struct
                         const char *word) {
     char full[PLUGIN_NAME_BYTES];
     snprintf(full, sizeof full, "%.490s%s", called->name, word);
-    if (strlen(called->name) < CHILD_NAME_MAX_BYTES && !plugin_is_reserved(full, text->functions.scope) &&
+    if (strlen(called->name) < CHILD_NAME_MAX_BYTES &&
+        !plugin_is_reserved(full, text->functions.scope) &&
         !plugin_is_taken(&text->functions, full))
         return begin(text, type, called->name, word, called->by);
     fprintf(text->out, "/* %s is left out, because the name is not available. */\n", full);
