@@ -10,10 +10,13 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "ctl/app_cache.h"
+#include "ctl/app_language.h"
 #include "ctl/app_watch.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
@@ -25,9 +28,11 @@
 #define WAIT_US 5000
 #define OUTSIDE_FILE "outside.conf" /* in the application's directory: where services outside are */
 #define OUTSIDE_BYTES (APP_PATH_BYTES + 16)
+#define INACTIVE_MAX_BYTES (UINT64_C(8) << 20) /* about ten versions in TypeScript */
 
 struct dev {
     const char *directory;
+    const struct app_language *language;
     char store[APP_PATH_BYTES]; /* what the node writes goes here */
     char node_port[8], http_port[8], admin[32];
     pid_t node, gateway, logs;
@@ -148,6 +153,15 @@ static void follow_logs(struct dev *dev) {
         start(dev, (char *[]){self, "--admin", dev->admin, "app", "logs", "--follow", NULL});
 }
 
+/* The node keeps its machine code in the user's cache, so that the next run and the tests find it. */
+static void share_code_cache(const struct dev *dev) {
+    char cache[APP_PATH_BYTES], link[APP_PATH_BYTES + 8];
+    snprintf(link, sizeof link, "%s/code", dev->store);
+    (void)mkdir(dev->store, 0700);
+    if (app_cache_directory(cache))
+        (void)!symlink(cache, link);
+}
+
 /* With these for the key `applications` of each. */
 static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     char node[APP_PATH_BYTES], gateway[APP_PATH_BYTES], outside[OUTSIDE_BYTES], url[64], http[32];
@@ -157,6 +171,7 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     snprintf(http, sizeof http, "127.0.0.1:%s", dev->http_port);
     if (!is_free(dev->admin) || !is_free(http))
         return false;
+    share_code_cache(dev);
     dev->node = start(dev, (char *[]){node, "--applications", of_node, "--port", dev->node_port,
                                       "--admin", dev->admin, "--data-dir", dev->store,
                                       "--log-level", "error", "--address", "127.0.0.1", NULL});
@@ -254,15 +269,21 @@ static bool is_over(const struct dev *dev) {
            ended(dev->gateway);
 }
 
-/* In a process of its own, which a signal ends at any time. */
-static bool deploy(const struct dev *dev, const char *object) {
+static bool prune_old_versions(const struct ctl_options *options, const char *name) {
+    return ctl_prune_above(options, name, INACTIVE_MAX_BYTES);
+}
+
+/* Runs an admin command in a process of its own, which a signal ends at any time. */
+static bool administer(const struct dev *dev,
+                       bool (*command)(const struct ctl_options *, const char *),
+                       const char *argument) {
     int status = -1;
     pid_t pid = fork();
     if (pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         sigprocmask(SIG_SETMASK, &dev->before, NULL);
         struct ctl_options options = options_of(dev);
-        _exit(!ctl_deploy_file(&options, object));
+        _exit(!command(&options, argument));
     }
     while (pid > 0 && !ended(pid) && !is_over(dev))
         usleep(WAIT_US);
@@ -296,10 +317,12 @@ static bool change(struct dev *dev, const char *object, const struct schema *sch
     if (!dev->node && !serve(dev, strcmp(name, "echo") ? "echo" : "bank", ""))
         return false;
     dev->deploys = true;
-    if (deploy(dev, object)) {
+    if (administer(dev, ctl_deploy_file, object)) {
         dev->served = dev->active = true;
         wait_learned(dev, name, code);
         tell(dev, object, schema, begin_ms, code);
+        if (administer(dev, prune_old_versions, name))
+            printf("pruned the old versions of %s, and the fields that only they had\n", name);
     } else if (!is_over(dev)) {
         fprintf(stderr, "%s\n",
                 dev->active ? "the previous version keeps running. To start with empty tables, "
@@ -329,6 +352,9 @@ static bool replace(struct dev *dev, char *object, const struct schema *schema, 
 /* ret_object: NAME.wasm if there can be one, which takes a rule in the Makefile. */
 static bool build(const struct dev *dev, char ret_object[APP_PATH_BYTES],
                   struct schema **ret_schema) {
+    if (dev->language != &app_language_c)
+        return dev->language->build(dev->directory, ret_object) &&
+               (*ret_schema = app_module_schema(ret_object)) != NULL;
     if (!app_build(dev->directory, ".so", ret_object))
         return false;
     *ret_schema = app_schema(ret_object);
@@ -408,7 +434,9 @@ static void port_from(const char *name, const char *usual, char ret_port[8]) {
 
 int app_dev(const char *directory) {
     const char *room = getenv("TMPDIR");
-    struct dev dev = {.directory = directory};
+    struct dev dev = {.directory = directory, .language = app_language_of(directory)};
+    if (!dev.language)
+        return 1;
     ctl_progress_enable(false); /* other processes write to the terminal too */
     snprintf(dev.store, sizeof dev.store, "%s/maroon-dev.XXXXXX", room && *room ? room : "/tmp");
     port_from("PORT", "3000", dev.node_port);
@@ -426,10 +454,10 @@ int app_dev(const char *directory) {
         fprintf(stderr, "maroonctl: %s: %s\n", directory, strerror(errno));
         return 1;
     }
-    dev.compiles = app_wasm_compiles();
+    dev.compiles = dev.language != &app_language_c || app_wasm_compiles();
     if (!dev.compiles)
         fputs("maroonctl: without a module, the tables are emptied after each change\n", stderr);
-    dev.sources = app_watch_open(directory);
+    dev.sources = app_watch_open(directory, dev.language);
     bool well = renew(&dev) && watch(&dev);
     stop(&dev);
     app_watch_close(dev.sources);

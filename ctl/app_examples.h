@@ -16,5 +16,6 @@ struct app_example {
 };
 
 extern const struct app_example app_examples[];
+extern const char app_example_names[]; /* separated by spaces */
 
 #endif

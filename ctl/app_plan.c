@@ -5,8 +5,10 @@
 
 #include <dlfcn.h>
 
+#include "common/io.h"
 #include "ctl/ctl_app.h"
 #include "schema/plan.h"
+#include "wasm/wasm.h"
 #include <maroon/module.h>
 
 struct schema *app_schema(const char *object) {
@@ -20,6 +22,17 @@ struct schema *app_schema(const char *object) {
     free(path);
     if (loaded)
         (void)dlclose(loaded);
+    return schema;
+}
+
+struct schema *app_module_schema(const char *module) {
+    struct schema_error error = {.text = "it cannot be read"};
+    size_t length_bytes;
+    void *bytes = io_load_file(module, &length_bytes);
+    struct schema *schema = bytes ? wasm_schema_open(bytes, length_bytes, &error) : NULL;
+    if (!schema)
+        fprintf(stderr, "maroonctl: %s: %s\n", module, error.text);
+    free(bytes);
     return schema;
 }
 

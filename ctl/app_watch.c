@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <dirent.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "ctl/app_language.h"
 #include "ctl/app_make.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
@@ -20,6 +22,7 @@
 /* Sets and maps are JSON objects whose keys are paths, absolute or relative to `directory`. */
 struct app_watch {
     const char *directory;
+    const struct app_language *language;
     json_t *inputs;    /* named by the Makefile, included or imported */
     json_t *outputs;   /* written by a recipe, so not watched */
     json_t *built;     /* the status of each file when the last build started */
@@ -33,10 +36,9 @@ static bool ends_with(const char *name, const char *end) {
     return length >= wanted && strcmp(name + length - wanted, end) == 0;
 }
 
-static bool is_source(const char *name) {
-    static const char *const ENDINGS[] = {".c", ".h", ".proto", ".inc", ".def", ".mk", "Makefile"};
-    for (size_t i = 0; i < sizeof ENDINGS / sizeof *ENDINGS; i++)
-        if (ends_with(name, ENDINGS[i]))
+static bool matches(const char *const *patterns, const char *name) {
+    for (; *patterns; patterns++)
+        if (fnmatch(*patterns, name, 0) == 0)
             return true;
     return false;
 }
@@ -98,7 +100,7 @@ static void read_commands(char *commands, json_t *inputs, json_t *search_path) {
                 list = word + strlen(OPTIONS[i]);
         if (list && !*list)
             list = next_word(&commands);
-        if (!list && is_source(word))
+        if (!list && matches(app_language_c.watched, word))
             add(inputs, ".", word);
         for (const char *directory; (directory = strsep(&list, ":"));)
             add(search_path, ".", *directory ? directory : ".");
@@ -199,12 +201,14 @@ static void scan_tree(const struct app_watch *watch, const char *folder, json_t 
         if (*entry->d_name == '.' || !strcmp(entry->d_name, "node_modules"))
             continue;
         char *name = join(folder, entry->d_name);
-        if (entry->d_type == DT_DIR ||
-            (entry->d_type == DT_UNKNOWN &&
-             !fstatat(dirfd(entries), entry->d_name, &file, AT_SYMLINK_NOFOLLOW) &&
-             S_ISDIR(file.st_mode)))
+        bool ignored = matches(watch->language->ignored, name);
+        bool is_directory = entry->d_type == DT_DIR ||
+                            (entry->d_type == DT_UNKNOWN &&
+                             !fstatat(dirfd(entries), entry->d_name, &file, AT_SYMLINK_NOFOLLOW) &&
+                             S_ISDIR(file.st_mode));
+        if (!ignored && is_directory)
             scan_tree(watch, name, statuses);
-        else if (is_source(name) && !ends_with(name, "_test.c"))
+        else if (!ignored && matches(watch->language->watched, name))
             record_status(watch, name, statuses);
         free(name);
     }
@@ -239,9 +243,10 @@ static json_t *content_hash(const struct app_watch *watch, const char *name) {
 
 /* ---- the interface ---- */
 
-struct app_watch *app_watch_open(const char *directory) {
+struct app_watch *app_watch_open(const char *directory, const struct app_language *language) {
     struct app_watch *watch = ctl_must(calloc(1, sizeof *watch));
     watch->directory = directory;
+    watch->language = language;
     watch->inputs = ctl_must(json_object());
     watch->outputs = ctl_must(json_object());
     watch->rewritten = ctl_must(json_object());
@@ -262,7 +267,8 @@ void app_watch_before_build(struct app_watch *watch) {
      * status counts for files that were already known, and such a save causes another build. */
     json_t *earlier = scan(watch), *status;
     const char *name;
-    find_inputs(watch);
+    if (watch->language == &app_language_c)
+        find_inputs(watch);
     json_decref(watch->built);
     watch->built = scan(watch);
     json_object_foreach(earlier, name, status) {

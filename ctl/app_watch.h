@@ -1,8 +1,8 @@
 /* app_watch: detects changes to the files that an application is built from.
  *
- * It watches the source files in and below the application's directory, the files that the Makefile
- * names, and everything that those include or import, wherever it is. A file that does not exist yet
- * is watched too. It polls file status, so it works with editors that save by renaming, with symbolic
+ * It watches the source files in and below the application's directory. For C it also watches the files
+ * that the Makefile names, and everything that those include or import, wherever it is, even if it does
+ * not exist yet. It polls file status, so it works with editors that save by renaming, with symbolic
  * links, on shared file systems, and when a file is replaced by an older one.
  *
  * Threads: one. Ownership: the caller's, until app_watch_close. Errors: exits when out of memory. */
@@ -11,10 +11,11 @@
 
 #include <stdbool.h>
 
+struct app_language;
 struct app_watch;
 
 /* `directory` must outlive the watch. */
-struct app_watch *app_watch_open(const char *directory);
+struct app_watch *app_watch_open(const char *directory, const struct app_language *language);
 void app_watch_close(struct app_watch *watch);
 
 /* Call before each build: finds the inputs and records their status. */

@@ -94,6 +94,9 @@ struct schema;
 /* Schema of a shared object; NULL: it has none. schema_close ends it. */
 struct schema *app_schema(const char *object);
 
+/* The same for a WebAssembly file. Prints why if there is none. */
+struct schema *app_module_schema(const char *module);
+
 /* Prints what `next` changes for rows and clients of `active`, if anything. Either may be NULL. */
 void app_plan_print(const struct schema *active, const struct schema *next);
 

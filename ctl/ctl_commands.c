@@ -1,5 +1,6 @@
 #include "ctl/ctl_commands.h"
 
+#include "ctl/app_examples.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
@@ -41,7 +42,7 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"app example", "app example shop --lang rust"},
      .flags = {{"--lang",
                 "`ts` (TypeScript), `rust` or `c`. The default is C if the example exists in C."}},
-     .choices = "counter shop orderbook bank reminder jobs messenger transfer",
+     .choices = app_example_names,
      .run = ctl_app_example},
     {.name = "app dev",
      ARGUMENTS("[DIR]", 0, 1),
@@ -58,20 +59,23 @@ const struct ctl_command ctl_commands[] = {
     {.name = "app test",
      ARGUMENTS("[DIR [TEST]]", 0, 2),
      .summary = "Run an application's tests",
-     .description = "Builds the application in DIR (default: the current directory) and runs the "
-                    "tests in its `*_test.c` files against the WebAssembly module, without a node "
-                    "or a gateway. TEST is a shell pattern that selects tests by name.",
+     .description = "Builds the application in DIR (default: the current directory) and runs its "
+                    "tests against the WebAssembly module, without a node or a gateway: with `node "
+                    "--test` for TypeScript, with `cargo test` for Rust, and from the `*_test.c` "
+                    "files for C. TEST is a shell pattern that selects tests by name.",
      .examples = {"app test shop", "app test shop 'cancel*' --native"},
-     .flags = {{"--native", "Test the native build, for example to use a debugger."},
-               {"--wasm", "Fail instead of testing the native build if clang is missing."}},
+     .flags = {{"--native", "C only: test the native build, for example to use a debugger."},
+               {"--wasm", "C only: fail instead of testing the native build if clang is missing."}},
      .takes_paths = true,
      .raw_streams = true,
      .run = ctl_app_test},
     {.name = "app build",
      ARGUMENTS("[DIR]", 0, 1),
      .summary = "Build an application's module",
-     .description = "Builds `NAME.wasm` and the native `NAME.so` in DIR (default: the current "
-                    "directory), and prints the path of the module.",
+     .description =
+         "Builds `NAME.wasm` in DIR (default: the current directory), and prints its path. "
+         "A `package.json` selects TypeScript, a `Cargo.toml` Rust, and a `Makefile` C. "
+         "For C, the command also builds the native `NAME.so`.",
      .examples = {"app build shop"},
      .takes_paths = true,
      .run = ctl_app_build},

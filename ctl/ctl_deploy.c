@@ -19,13 +19,13 @@
 #include "schema/plan.h"
 #include "wasm/wasm.h"
 
-#define PAUSE_US 50000
+#define PAUSE_US 20000
 #define READY_PAUSE_US 20000
 #define PREPARE_EVERY 50
 #define READY_TRIES 15000 /* five minutes: machine code, rows that move, indexes */
 #define SERVED_TRIES 500  /* ten seconds: an epoch */
 #define PLAN_TRIES 1500
-#define UPLOAD_TRIES 1200
+#define UPLOAD_TRIES 3000
 #define SHORT_DIGITS 12 /* of a hash, for people */
 
 /* ---- upload ---- */
@@ -44,8 +44,9 @@ static bool read_file(const char *path, struct file *ret_file) {
     if (got < 0)
         fprintf(stderr, "maroonctl: %s: %s\n", path, strerror(errno));
     else if (!good)
-        fprintf(stderr, "maroonctl: %s: a module must be a readable file of 1 byte to %u MiB\n",
-                path, WIRE_CODE_MAX_BYTES >> 20);
+        fprintf(stderr, "maroonctl: %s: a module must be a readable file of 1 byte to %u MiB%s\n",
+                path, WIRE_CODE_MAX_BYTES >> 20,
+                got > 0 ? "; use fewer libraries, or keep large constant data in tables" : "");
     if (good) {
         ret_file->count = (size_t)got;
         struct wire_hash hash = wire_hash_blake2b(ret_file->bytes, ret_file->count);
@@ -530,4 +531,25 @@ int ctl_prune(const struct ctl_options *options, const char *name) {
         return 1;
     print_pruned(options, name, nonce);
     return 0;
+}
+
+bool ctl_prune_above(const struct ctl_options *options, const char *name, uint64_t limit_bytes) {
+    struct ctl_listed listed;
+    const json_t *version;
+    size_t place;
+    uint64_t inactive_bytes = 0, nonce = ctl_nonce();
+    char path[256];
+    ctl_list(options, &listed);
+    json_array_foreach(json_object_get(listed.nodes[0], "applications"), place, version) {
+        if (!strcmp(ctl_said(version, "name"), name) &&
+            strcmp(ctl_said(version, "status"), "active") != 0)
+            inactive_bytes += ctl_number(version, "bytes");
+    }
+    ctl_list_free(&listed);
+    if (inactive_bytes <= limit_bytes)
+        return false;
+    /* A refusal is no error here: while old versions have waiting calls, the prune is postponed. */
+    (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+    snprintf(path, sizeof path, "/v1/applications/prune?name=%s&nonce=%" PRIu64, name, nonce);
+    return ctl_order(options, path, nonce) == CTL_DONE;
 }

@@ -14,6 +14,9 @@ int ctl_versions(const struct ctl_options *options);
 /* `code`: the first digits of a version's hash. */
 int ctl_activate(const struct ctl_options *options, const char *name, const char *code);
 int ctl_prune(const struct ctl_options *options, const char *name);
+/* For `app dev`: prunes if the inactive versions together are larger than `limit_bytes`. Returns whether
+ * it did. Prints nothing, and replaces stderr with /dev/null. */
+bool ctl_prune_above(const struct ctl_options *options, const char *name, uint64_t limit_bytes);
 
 /* ---- between the files here ---- */
 

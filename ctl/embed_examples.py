@@ -54,11 +54,12 @@ def main() -> None:
     index, output, depfile = (Path(argument) for argument in sys.argv[1:])
     inputs = {index}
     texts: dict[bytes, str] = {}
-    tables, entries = [], []
+    tables, entries, names = [], [], []
     for line in index.read_text().splitlines():
         if not line.strip() or line.startswith("#"):
             continue
         language, name, description = line.split(None, 2)
+        names.append(name)
         folder = index.parent / FOLDERS[language]
         origins = {path: TEMPLATE for path in list_files(folder / TEMPLATE, inputs) if len(path.parts) == 1 and TEMPLATE not in path.name}
         origins |= {path: name for path in list_files(folder / name, inputs)}
@@ -70,7 +71,8 @@ def main() -> None:
         entries.append(f'    {{"{language}", "{name}", {literal(description.encode())}, files_{len(entries)}}},')
     output.write_text("\n".join(['#include "ctl/app_examples.h"',
                                  *(f"static const char {text}[] =\n    {literal(data)};" for data, text in texts.items()),
-                                 *tables, "const struct app_example app_examples[] = {", *entries, "    {0}};\n"]))
+                                 *tables, "const struct app_example app_examples[] = {", *entries, "    {0}};",
+                                 f'const char app_example_names[] = "{" ".join(dict.fromkeys(names))}";\n']))
     depfile.write_text(f"{output}: " + " ".join(str(path).replace(" ", "\\ ") for path in sorted(inputs)) + "\n")
 
 

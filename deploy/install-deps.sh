@@ -3,6 +3,7 @@
 #   install-deps.sh run    to build and run a node and a gateway
 #   install-deps.sh develop  the same, and the compiler for applications
 #   install-deps.sh test   the same, and what the tests need (default)
+#   install-deps.sh typescript  what builds the TypeScript engine, and Node.js
 #   install-deps.sh package  what builds run, and what makes and tries the Debian package
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
 #   install-deps.sh peers  the databases that `make bench-peers` measures beside maroon; their services stay off, also after a reboot
@@ -11,12 +12,12 @@
 # Silent, fast and offline when nothing is missing. Uses sudo only when something is. Starts no service.
 set -eu
 
-run_packages="gcc libc6-dev make meson ninja-build pkg-config python3 curl
+run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl
   libdpdk-dev libnuma-dev libbsd-dev libsodium-dev liburing-dev
   libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libprotobuf-dev
   libcurl4-openssl-dev libjansson-dev libmicrohttpd-dev libwslay-dev libmimalloc-dev libexpat1-dev libmd-dev libzstd-dev"
 develop_packages="clang lld"
-test_packages="$develop_packages tcc wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
+test_packages="$develop_packages wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 nftables ethtool openssl systemd dbus
   debootstrap flake8 mypy kmod"
 kernel_package= kernel=/var/cache/maroon/kernel
@@ -24,8 +25,11 @@ if [ "$(uname -m)" = x86_64 ]; then
     test_packages="$test_packages qemu-system-x86"
     ! grep -qx ID=debian /etc/os-release || kernel_package=linux-image-cloud-amd64
 fi
-# For the S3 server of the tests; a node that came another way serves as well.
-command -v node >/dev/null && command -v npm >/dev/null || test_packages="$test_packages nodejs npm"
+# For TypeScript and the S3 server of the tests; a node that came another way serves as well.
+node_packages=
+command -v node >/dev/null && command -v npm >/dev/null || node_packages="nodejs npm"
+test_packages="$test_packages $node_packages"
+typescript_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 xz-utils util-linux ca-certificates $node_packages"
 compose_packages="docker.io docker-compose debootstrap iptables python3 curl jq iproute2 nftables util-linux procps"
 
 peer_packages="redis-server postgresql"
@@ -37,6 +41,7 @@ run) packages=$run_packages ;;
 develop) packages="$run_packages $develop_packages" ;;
 package) packages="$run_packages $package_packages" ;;
 test) packages="$run_packages $test_packages" ;;
+typescript) packages=$typescript_packages ;;
 peers) packages=$peer_packages ;;
 compose)
     packages=$compose_packages
@@ -45,7 +50,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|package|compose|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|typescript|package|compose|peers" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 

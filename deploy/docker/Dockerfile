@@ -19,10 +19,10 @@ RUN for library in $(ldd /out/usr/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | s
 
 FROM ${BASE_IMAGE} AS maroon
 COPY --from=build /out/packages /tmp/packages
-# gcc: nodes make machine code of the applications that are deployed.
+# gcc: nodes make machine code of the applications that are deployed. tcc: large modules start with it.
 # File capabilities: Docker gives the capabilities of cap_add to root only, and this image's user is not root. They are on
 # copies, so that the plain programs start where these capabilities are not given (fabric udp needs none).
-RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q curl gcc $(cat /tmp/packages) \
+RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q curl gcc tcc $(cat /tmp/packages) \
     && rm -rf /var/lib/apt/lists/* /tmp/packages \
     && useradd --system --uid 990 --home-dir /var/lib/maroon --shell /usr/sbin/nologin maroon \
     && install -d -o maroon -g maroon -m 0700 /var/lib/maroon /run/maroon

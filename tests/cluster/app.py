@@ -3,6 +3,7 @@ its own, from what `meson install` installs."""
 import os
 import pathlib
 import shutil
+import re
 import signal
 import subprocess
 import threading
@@ -55,8 +56,8 @@ def developed(cluster, ctl, port):
     assert add(address, "a", 2) == 45, "the version before goes on"
     schema = work / "tally" / "tally.proto"
     proto = schema.read_text()
-    schema.write_text(proto.replace("[(maroon.max_bytes) = 32]", ""))
-    wait_until(lambda: "tally.proto:8:3: tally.v1.Number.name: a string needs (maroon.max_bytes)" in dev.tail(1000), 60,
+    schema.write_text(proto.replace('{key: "name"}', '{key: "nome"}'))
+    wait_until(lambda: re.search(r"tally.proto:\d+:\d+: .*nome", dev.tail(1000)), 60,
                "a mistake in the schema is told", alive=[dev])
     assert add(address, "a", 2) == 65
     source.write_text(first.replace("get(request->name,", "get(request->value,"))
