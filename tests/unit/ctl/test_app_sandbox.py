@@ -187,7 +187,7 @@ def main():
         box = Sandbox(module)
         assert box.greeting == {"protocol": 1, "application": "relay", "durable": True}, box.greeting
         for test in (test_calls_and_log, test_fixed_mocks_and_time, test_mock_functions, test_cancel, test_nesting_is_bounded,
-                     test_bad_input):
+                     test_bad_input, test_large_external_call):
             for crash in (False, True):
                 assert box("reset", crash=crash) == {}
                 test(box)
