@@ -17,13 +17,13 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
 runtime_lib = static_library('runtime',
   'derive.c', 'legacy.c', 'level.c', 'runtime.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
-  'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c',
+  'deploy/pruned_values.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c',
   'exec/context.c', 'exec/digests.c', 'exec/execute.c', 'exec/failures.c', 'exec/flat.c', 'exec/methods.c', 'exec/module.c',
-  'exec/read.c', 'exec/report.c', 'exec/row_access.c', 'exec/scan.c', 'exec/spans.c',
+  'exec/read.c', 'exec/report.c', 'exec/row_access.c', 'exec/row_slots.c', 'exec/scan.c', 'exec/spans.c',
   'snapshot/found.c', 'snapshot/restore.c', 'snapshot/restore_file.c', 'snapshot/snapshot.c',
   'state/expired_ranges.c', 'state/growth.c', 'state/keys.c', 'state/layout.c', 'state/pages.c', 'state/ranges.c', 'state/results.c',
   'state/rings.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c',
-  'tables/btree.c', 'tables/generations.c', 'tables/indexes.c', 'tables/prefetch.c', 'tables/rows.c',
+  'tables/btree.c', 'tables/generations.c', 'tables/indexes.c', 'tables/prefetch.c', 'tables/row_blobs.c', 'tables/row_values.c', 'tables/rows.c',
   'tasks/blocked.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
   'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
@@ -36,6 +36,7 @@ runtime_lib = static_library('runtime',
   dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, wasm_dep, dependency('threads')])
 # With planted bugs (common/mutant.h) they are compiled anew, for the simulator.
 tasks_sources = files('tasks/children.c', 'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,
   dependencies: [proto_dep, protobuf_c_dep, schema_dep, applications_proto_dep])

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/tables/row_values.h"
 #include "runtime/tasks/tasks.h"
 
 static int open_parts(struct runtime *runtime) {
@@ -226,6 +227,8 @@ const char *runtime_check_by(const struct runtime *runtime, const struct runtime
             return broken;
     }
     const char *broken = runtime_growth_check(runtime);
+    if (broken == NULL)
+        broken = runtime_row_values_check(runtime);
     if (broken == NULL)
         broken = tasks_check_head(runtime);
     if (broken == NULL)

@@ -226,7 +226,7 @@ struct schema_table;
 struct runtime_row { /* of a table with a schema, written by the call under way */
     const struct schema *schema;
     const struct schema_table *table;
-    const void *row; /* as the schema's struct; of a row that is deleted the key */
+    const void *row; /* as the schema's struct, with pointers in spans; if deleted, the key */
     bool deleted;
 };
 typedef void (*runtime_row_callback)(void *user, const struct runtime_row *row);
@@ -332,6 +332,13 @@ typedef void (*runtime_entry_callback)(void *user, const struct mrn_application 
                                        const struct mrn_table_spec *table, const void *key,
                                        const void *value);
 void runtime_entries(const struct runtime *runtime, runtime_entry_callback callback, void *user);
+
+/* As schema_convert, for such an entry with slots (schema/slots.h): reads their values into `memory`.
+ * False: a value does not fit, or the memory is exhausted. */
+struct schema_conversion;
+struct schema_memory;
+bool runtime_row_convert(const struct runtime *runtime, const struct schema_conversion *conversion,
+                         const void *stored, void *ret_row, const struct schema_memory *memory);
 
 /* O(1). */
 void runtime_setting_fact(const struct runtime *runtime, enum wire_setting setting,

@@ -79,6 +79,9 @@ void build_report(struct build *build, const struct build_place *place, int32_t 
  * them takes the square of their number. */
 void build_count(struct build *build, size_t more);
 
+/* An option of the fields of a stored schema that have a slot: its size, as a fixed32. */
+enum { OPTION_SLOT_BYTES = 50790 };
+
 /* Numbers of lists in descriptors. */
 enum { PLACE_MESSAGE_FIELD = 2, PLACE_SERVICE = 6, PLACE_SERVICE_METHOD = 2 };
 

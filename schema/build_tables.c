@@ -4,6 +4,7 @@
 #include "schema/build.h"
 #include "schema/index_extended.h"
 #include "schema/join.h"
+#include "schema/slots.h"
 
 const Schema__Table *build_table_of(const Schema__Message *declared) {
     return declared->options != NULL ? declared->options->table : NULL;
@@ -142,11 +143,14 @@ static void build_key(struct build *build, const struct build_message *from,
                      "lower (maroon.max_bytes), or use a numeric key and a unique index",
                      "%s: its key takes %u bytes, more than %u (a text takes max_bytes + 1)",
                      from->name, table->key_bytes, max_bytes);
-    uint32_t row_bytes = table->message->bytes - table->key_bytes;
+    uint32_t row_bytes = schema_stored_bytes(table->message) - table->key_bytes;
     if (table->message->bytes > table->key_bytes && row_bytes > MRN_TABLE_VALUE_MAX_BYTES)
         build_report(
             build, &from->place, 0, -1,
-            "lower (maroon.max_bytes) or (maroon.max_count), or move fields to another table",
+            build->schema->abi == 2
+                ? "remove a bound, as an unbounded field takes 32 bytes, or move fields to another "
+                  "table"
+                : "lower (maroon.max_bytes) or (maroon.max_count), or move fields to another table",
             "%s: a row takes %u bytes without its key, more than %u", from->name, row_bytes,
             MRN_TABLE_VALUE_MAX_BYTES);
 }
@@ -347,7 +351,8 @@ static void build_table(struct build *build, struct build_message *from) {
     const Schema__Table *declared = build_table_of(from->declared);
     struct schema_table *table = &build->schema->tables[build->schema->table_count++];
     table->message = build_message(build, from, 0);
-    check_choices(build, from, table->message);
+    if (build->schema->abi == 1)
+        check_choices(build, from, table->message);
     table->max_rows = declared->max_rows;
     table->was = declared->was;
     table->was_count = (uint32_t)declared->n_was;

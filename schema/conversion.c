@@ -3,8 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/bytes.h"
 #include "schema/join.h"
-#include "schema/stored.h"
+#include "schema/slots.h"
 
 #define ELEMENT_MAX_BYTES (SCHEMA_LONG_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES)
 
@@ -15,6 +16,9 @@ enum step_kind {
     STEP_LIST,    /* bytes, or elements that lie alike, of another count */
     STEP_EACH,    /* a list whose elements need steps themselves */
     STEP_MESSAGE, /* one that needs steps itself */
+    STEP_SLOT,    /* to a slot of another size */
+    STEP_GIVE,    /* from a slot to a span, or to a bounded string or bytes */
+    STEP_TAKE,    /* the reverse */
     STEP_SAID     /* a value becomes optional: it is there if it is not zero, or was there */
 };
 
@@ -28,6 +32,7 @@ struct step {
     uint32_t inner;                /* so many steps behind it are for what it holds */
     bool knows_less;               /* `to` has what `from` cannot say */
     const struct schema_field *from_field, *to_field;
+    struct schema_value value; /* of STEP_GIVE and STEP_TAKE */
 };
 
 struct schema_conversion {
@@ -110,6 +115,8 @@ static bool knows_less(const struct schema_message *from, const struct schema_me
         const struct schema_field *f = join_find(from, to->fields[i].number);
         if (f == NULL ||
             (f->has_offset == SCHEMA_NOWHERE && to->fields[i].has_offset != SCHEMA_NOWHERE) ||
+            (f->element != NULL &&
+             (schema_value_traits(f, &to->fields[i]) & SCHEMA_VALUE_PARTIAL)) ||
             /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
             (f->kind == SCHEMA_MESSAGE && knows_less(f->message, to->fields[i].message)))
             return true;
@@ -174,10 +181,22 @@ static void add_list(struct schema_conversion *c, const struct schema_field *f,
         c->steps[place].inner = c->count - place - 1;
 }
 
+/* At least one of the fields is a slot. */
+static void add_slot(struct schema_conversion *c, const struct versions *v,
+                     const struct schema_field *f, const struct schema_field *t) {
+    bool gives = schema_is_slot(f);
+    struct step *step = add(c, !gives ? STEP_TAKE : schema_is_slot(t) ? STEP_SLOT : STEP_GIVE);
+    if (step == NULL)
+        return;
+    step->from_field = f;
+    step->to_field = t;
+    step->value = gives ? (struct schema_value){v->to, t, f, schema_value_traits(t, f)}
+                        : (struct schema_value){v->from, f, t, schema_value_traits(f, t)};
+}
+
 static void add_field(struct schema_conversion *c, const struct versions *v,
                       const struct schema_field *f, const struct schema_field *t) {
-    enum schema_kind kind;
-    if (!join_kinds(f->kind, t->kind, &kind) || !f->max_count != !t->max_count)
+    if (!join_compatible(f, t))
         return; /* the number was pruned, and is another field now */
     bool alike = join_alike(f, t) && f->max_count == t->max_count;
     bool from_has = f->has_offset != SCHEMA_NOWHERE, has = t->has_offset != SCHEMA_NOWHERE;
@@ -190,6 +209,8 @@ static void add_field(struct schema_conversion *c, const struct versions *v,
     if (alike)
         add_copy(c, v, f->offset, t->offset,
                  (t->max_count > 0 ? t->max_count : 1) * t->value_bytes);
+    else if (schema_is_slot(f) || schema_is_slot(t))
+        add_slot(c, v, f, t);
     else if (t->max_count > 0)
         add_list(c, f, t); /* NOLINT(misc-no-recursion): SCHEMA_DEPTH_MAX */
     else
@@ -200,6 +221,10 @@ static void add_field(struct schema_conversion *c, const struct versions *v,
     said->from = f->kind == SCHEMA_BYTES ? f->length_offset : f->offset;
     said->bytes = f->kind == SCHEMA_BYTES ? sizeof(uint32_t) : f->value_bytes;
     said->to_mark = t->has_offset;
+    if (f->kind == SCHEMA_SPAN) { /* its length */
+        said->from += schema_is_slot(f) ? 0 : (uint32_t)offsetof(struct schema_span, count);
+        said->bytes = sizeof(uint32_t);
+    }
 }
 
 static void add_message(struct schema_conversion *c, const struct schema_message *from,
@@ -265,6 +290,11 @@ void schema_conversion_close(struct schema_conversion *conversion) {
 bool schema_conversion_resizes(const struct schema_conversion *conversion) {
     for (uint32_t i = 0; i < conversion->count; i++) {
         enum step_kind kind = conversion->steps[i].kind;
+        const struct schema_value *value = &conversion->steps[i].value;
+        if ((kind == STEP_GIVE || kind == STEP_TAKE) &&
+            value->stored->value_bytes == SCHEMA_SLOT_BYTES &&
+            (value->traits & (SCHEMA_VALUE_NARROW | SCHEMA_VALUE_BOUNDED)) == 0)
+            continue;
         if (kind != STEP_COPY && kind != STEP_MESSAGE && kind != STEP_SAID)
             return true;
     }
@@ -312,33 +342,106 @@ static bool put_count(const struct step *step, const uint8_t *from, uint8_t *to,
     return *ret_count <= step->most;
 }
 
+/* ---- slots ---- */
+
+static bool put_slot(const struct schema_field *field, uint8_t *to, struct schema_slot slot) {
+    if (slot.flags == 0 && slot.length_bytes > schema_slot_room_bytes(field))
+        return false;
+    schema_slot_write(field, to + field->offset, slot);
+    return true;
+}
+
+static bool is_absent(const struct schema_field *field, const uint8_t *whole) {
+    return field->has_offset != SCHEMA_NOWHERE && whole[field->has_offset] == 0;
+}
+
+/* A bounded string ends at its first zero, so it cannot hold one. */
+static bool give_bounded(const struct schema_field *field, struct schema_slot slot, uint8_t *to,
+                         const struct schema_values *values) {
+    uint8_t *at = to + field->offset;
+    if (slot.length_bytes > field->max_bytes ||
+        (slot.bytes == NULL && (values == NULL || values->read == NULL)))
+        return false;
+    memset(at, 0, field->value_bytes);
+    if (slot.bytes != NULL)
+        memcpy(at, slot.bytes, slot.length_bytes);
+    else
+        values->read(values->user, slot, at);
+    if (field->kind == SCHEMA_TEXT)
+        return memchr(at, 0, slot.length_bytes) == NULL;
+    memcpy(to + field->length_offset, &slot.length_bytes, sizeof slot.length_bytes);
+    return true;
+}
+
+static bool give_value(const struct schema_value *value, const uint8_t *from, uint8_t *to,
+                       const struct schema_values *values) {
+    const struct schema_slot slot = schema_slot_read(from + value->stored->offset);
+    struct schema_span span = {0};
+    if (value->code->kind != SCHEMA_SPAN)
+        return give_bounded(value->code, slot, to, values);
+    if (!is_absent(value->stored, from) &&
+        (values == NULL || !values->give(values->user, value, slot, &span)))
+        return false;
+    memcpy(to + value->code->offset, &span, sizeof span);
+    return true;
+}
+
+static bool take_value(const struct schema_value *value, const uint8_t *from, uint8_t *to,
+                       const struct schema_values *values) {
+    const struct schema_field *field = value->code;
+    struct schema_slot slot = {.bytes = from + field->offset};
+    if (is_absent(field, from))
+        return put_slot(value->stored, to, slot);
+    if (values != NULL) {
+        values->take(values->user, value, from, to + value->stored->offset);
+        return true;
+    }
+    if (field->kind == SCHEMA_SPAN)
+        return false;
+    slot.length_bytes = field->kind == SCHEMA_TEXT
+                            ? (uint32_t)strnlen((const char *)slot.bytes, field->max_bytes)
+                            : bytes_length(field, from);
+    return put_slot(value->stored, to, slot);
+}
+
+__attribute__((noinline)) static bool put_value(const struct step *step, const uint8_t *from,
+                                                uint8_t *to, const struct schema_values *values) {
+    if (step->kind == STEP_SLOT)
+        return put_slot(step->to_field, to, schema_slot_read(from + step->from_field->offset));
+    return (step->kind == STEP_GIVE ? give_value : take_value)(&step->value, from, to, values);
+}
+
+/* ---- messages and lists ---- */
+
 static const struct schema_field *run(const struct step *step, uint32_t count, const uint8_t *from,
-                                      uint8_t *to, bool over);
+                                      uint8_t *to, bool over, const struct schema_values *values);
 
 /* An element that is as `from` knows it keeps the rest; one that is not gets defaults. */
 static const struct schema_field *put_element(const struct step *step, const uint8_t *from,
-                                              uint8_t *to, bool over) {
+                                              uint8_t *to, bool over,
+                                              const struct schema_values *values) {
     uint8_t before[ELEMENT_MAX_BYTES];
     over = over && step->knows_less;
     if (over)
         memcpy(before, to, step->to_bytes);
     /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
-    const struct schema_field *wrong = run(step + 1, step->inner, from, to, over);
+    const struct schema_field *wrong = run(step + 1, step->inner, from, to, over, values);
     if (!over || wrong != NULL || memcmp(before, to, step->to_bytes) == 0)
         return wrong;
     memset(to, 0, step->to_bytes);
-    return run(step + 1, step->inner, from, to, false); /* NOLINT(misc-no-recursion) */
+    return run(step + 1, step->inner, from, to, false, values); /* NOLINT(misc-no-recursion) */
 }
 
 static const struct schema_field *put_each(const struct step *step, const uint8_t *from,
-                                           uint8_t *to, bool over) {
+                                           uint8_t *to, bool over,
+                                           const struct schema_values *values) {
     uint32_t count;
     if (!put_count(step, from, to, &count))
         return step->to_field;
     for (uint32_t i = 0; i < count; i++) {
         const struct schema_field *wrong = /* NOLINTNEXTLINE(misc-no-recursion) */
             put_element(step, from + step->from + (size_t)i * step->from_bytes,
-                        to + step->to + (size_t)i * step->to_bytes, over);
+                        to + step->to + (size_t)i * step->to_bytes, over, values);
         if (wrong != NULL)
             return wrong;
     }
@@ -348,7 +451,8 @@ static const struct schema_field *put_each(const struct step *step, const uint8_
 }
 
 static const struct schema_field *put_message(const struct step *step, const uint8_t *from,
-                                              uint8_t *to, bool over) {
+                                              uint8_t *to, bool over,
+                                              const struct schema_values *values) {
     if (step->from_mark != SCHEMA_NOWHERE) { /* not in a list */
         to[step->to_mark] = from[step->from_mark];
         if (from[step->from_mark] == 0) {
@@ -357,7 +461,7 @@ static const struct schema_field *put_message(const struct step *step, const uin
         }
     }
     /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
-    return run(step + 1, step->inner, from + step->from, to + step->to, over);
+    return run(step + 1, step->inner, from + step->from, to + step->to, over, values);
 }
 
 static void put_said(const struct step *step, const uint8_t *from, uint8_t *to) {
@@ -367,7 +471,7 @@ static void put_said(const struct step *step, const uint8_t *from, uint8_t *to) 
 }
 
 static const struct schema_field *run(const struct step *step, uint32_t count, const uint8_t *from,
-                                      uint8_t *to, bool over) {
+                                      uint8_t *to, bool over, const struct schema_values *values) {
     const struct schema_field *wrong = NULL;
     uint32_t length;
     for (const struct step *end = step + count; step < end; step += 1 + step->inner) {
@@ -388,8 +492,14 @@ static const struct schema_field *run(const struct step *step, uint32_t count, c
             memcpy(to + step->to, from + step->from, step->bytes);
             memset(to + step->to + step->bytes, 0, step->rest_bytes);
             break;
-        case STEP_EACH: wrong = put_each(step, from, to, over); break;       /* NOLINT */
-        case STEP_MESSAGE: wrong = put_message(step, from, to, over); break; /* NOLINT */
+        case STEP_EACH: wrong = put_each(step, from, to, over, values); break;       /* NOLINT */
+        case STEP_MESSAGE: wrong = put_message(step, from, to, over, values); break; /* NOLINT */
+        case STEP_SLOT:
+        case STEP_GIVE:
+        case STEP_TAKE:
+            if (!put_value(step, from, to, values))
+                wrong = step->to_field;
+            break;
         case STEP_SAID: put_said(step, from, to); break;
         }
         if (wrong != NULL)
@@ -401,16 +511,29 @@ static const struct schema_field *run(const struct step *step, uint32_t count, c
 const struct schema_field *schema_convert(const struct schema_conversion *conversion,
                                           const void *from, void *ret_to) {
     memset(ret_to, 0, conversion->to_bytes);
-    return run(conversion->steps, conversion->count, from, ret_to, false);
+    return run(conversion->steps, conversion->count, from, ret_to, false, NULL);
 }
 
 const struct schema_field *schema_convert_over(const struct schema_conversion *conversion,
                                                const void *from, void *to) {
-    return run(conversion->steps, conversion->count, from, to, true);
+    return run(conversion->steps, conversion->count, from, to, true, NULL);
 }
 
 const struct schema_field *schema_convert_key(const struct schema_conversion *conversion,
                                               const void *from, void *ret_to) {
     memset(ret_to, 0, conversion->to_key_bytes);
-    return run(conversion->steps, conversion->key_count, from, ret_to, false);
+    return run(conversion->steps, conversion->key_count, from, ret_to, false, NULL);
+}
+
+const struct schema_field *schema_convert_values(const struct schema_conversion *conversion,
+                                                 const void *from, void *ret_to,
+                                                 const struct schema_values *values) {
+    memset(ret_to, 0, conversion->to_bytes);
+    return run(conversion->steps, conversion->count, from, ret_to, false, values);
+}
+
+const struct schema_field *schema_convert_values_over(const struct schema_conversion *conversion,
+                                                      const void *from, void *to,
+                                                      const struct schema_values *values) {
+    return run(conversion->steps, conversion->count, from, to, true, values);
 }

@@ -6,6 +6,7 @@
 #include "schema/descriptor.pb-c.h"
 #include "schema/places.h"
 #include "schema/schema.h"
+#include "schema/slots.h"
 
 /* Of one schema. `memory` ends with it; NULL once there was none. */
 struct describing {
@@ -206,7 +207,8 @@ static void describe_tables(struct describing *d, struct mrn_application *applic
         const struct schema_table *table = &schema->tables[i];
         tables[i] = (struct mrn_table_spec){.name = short_name(table->message->name),
                                             .key_bytes = table->key_bytes,
-                                            .value_bytes = table->message->bytes - table->key_bytes,
+                                            .value_bytes = schema_stored_bytes(table->message) -
+                                                           table->key_bytes,
                                             .entries_max = table->max_rows,
                                             .share = 1};
     }

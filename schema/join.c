@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "schema/stored.h"
+#include "schema/slots.h"
 
 /* ---- kinds ---- */
 
@@ -35,15 +35,38 @@ const char *join_kind_name(const struct schema_field *field) {
     static const char *const NAMES[] = {
         [SCHEMA_BOOL] = "a bool",   [SCHEMA_INT32] = "an int32", [SCHEMA_UINT32] = "a uint32",
         [SCHEMA_ENUM] = "an enum",  [SCHEMA_INT64] = "an int64", [SCHEMA_UINT64] = "a uint64",
-        [SCHEMA_TEXT] = "a string", [SCHEMA_BYTES] = "bytes",    [SCHEMA_MESSAGE] = "a message"};
-    return field->max_count > 0 ? "a list" : NAMES[field->kind];
+        [SCHEMA_TEXT] = "a string", [SCHEMA_BYTES] = "bytes",    [SCHEMA_MESSAGE] = "a message",
+        [SCHEMA_FLOAT] = "a float", [SCHEMA_DOUBLE] = "a double"};
+    if (field->span == SCHEMA_SPAN_MAP)
+        return "a map";
+    return join_is_repeated(field) ? "a list" : NAMES[join_value_kind(field)];
 }
 
-/* Numbers of types in protobuf's descriptors. */
-static int32_t type_of(enum schema_kind kind) {
-    static const int32_t TYPES[] = {[SCHEMA_BOOL] = 8, [SCHEMA_INT32] = 5,  [SCHEMA_UINT32] = 13,
-                                    [SCHEMA_ENUM] = 5, [SCHEMA_INT64] = 3,  [SCHEMA_UINT64] = 4,
-                                    [SCHEMA_TEXT] = 9, [SCHEMA_BYTES] = 12, [SCHEMA_MESSAGE] = 11};
+enum schema_kind join_value_kind(const struct schema_field *field) {
+    switch (field->span) {
+    case SCHEMA_SPAN_TEXT: return SCHEMA_TEXT;
+    case SCHEMA_SPAN_BYTES: return SCHEMA_BYTES;
+    case SCHEMA_SPAN_MESSAGE: return SCHEMA_MESSAGE;
+    case SCHEMA_SPAN_NONE:
+    case SCHEMA_SPAN_LIST:
+    case SCHEMA_SPAN_MAP: break;
+    }
+    return field->kind;
+}
+
+bool join_compatible(const struct schema_field *a, const struct schema_field *b) {
+    enum schema_kind kind;
+    if (a->element != NULL || b->element != NULL)
+        return a->span == b->span;
+    return join_kinds(join_value_kind(a), join_value_kind(b), &kind) &&
+           !a->max_count == !b->max_count;
+}
+
+int32_t join_type_number(enum schema_kind kind) {
+    static const int32_t TYPES[] = {
+        [SCHEMA_BOOL] = 8,     [SCHEMA_INT32] = 5,  [SCHEMA_UINT32] = 13, [SCHEMA_ENUM] = 5,
+        [SCHEMA_INT64] = 3,    [SCHEMA_UINT64] = 4, [SCHEMA_TEXT] = 9,    [SCHEMA_BYTES] = 12,
+        [SCHEMA_MESSAGE] = 11, [SCHEMA_FLOAT] = 2,  [SCHEMA_DOUBLE] = 1};
     return TYPES[kind];
 }
 
@@ -72,7 +95,7 @@ const struct schema_field *join_find(const struct schema_message *message, uint3
 }
 
 static bool is_optional(const struct schema_field *field) {
-    return field->has_offset != SCHEMA_NOWHERE && field->kind != SCHEMA_MESSAGE;
+    return field->has_offset != SCHEMA_NOWHERE && join_value_kind(field) != SCHEMA_MESSAGE;
 }
 
 /* Whether each value of `next` lies in the stored message as that is. */
@@ -80,6 +103,8 @@ static bool covers(const struct schema_message *stored, const struct schema_mess
     for (uint32_t i = 0; i < next->field_count; i++) {
         const struct schema_field *n = &next->fields[i], *s = join_find(stored, n->number);
         enum schema_kind kind;
+        if (s != NULL && s->kind == SCHEMA_SPAN && is_optional(n) <= is_optional(s))
+            continue;
         if (s == NULL || !join_kinds(s->kind, n->kind, &kind) || kind != plain(s->kind) ||
             n->max_bytes > s->max_bytes || n->max_count > s->max_count ||
             is_optional(n) > is_optional(s))
@@ -110,24 +135,123 @@ static void set_options(struct joining *j, Schema__Field *to, uint32_t max_bytes
     to->options->max_count = max_count;
 }
 
-/* `s` or `n` may be NULL. Messages in it are declared in `outer`. */
-static Schema__Field *join_fields(struct joining *j, const struct join_pair *pair,
-                                  const struct schema_field *s, const struct schema_field *n) {
+/* ---- oneofs ---- */
+
+/* Whether two fields are members of one oneof. */
+static bool are_members(const struct schema_field *a, const struct schema_field *b) {
+    return a->choice != 0 && a->choice == b->choice;
+}
+
+/* Rows may hold any combination of stored fields that are not in one oneof, so those cannot become one.
+ * The reverse is refused as well, or the version before could not come back. */
+static void check_oneof(struct joining *j, const struct join_pair *pair,
+                        const struct schema_field *s, const struct schema_field *n) {
+    bool same = !s->choice == !n->choice;
+    for (uint32_t i = 0; same && n->choice != 0 && i < pair->next->field_count; i++) {
+        const struct schema_field *other = &pair->next->fields[i];
+        const struct schema_field *stored = join_find(pair->stored, other->number);
+        same = stored == NULL || are_members(n, other) == are_members(s, stored);
+    }
+    if (!same)
+        JOIN_REFUSE_FIELD(j, ONEOF, pair->table, n,
+                          "is stored already, so it cannot join or leave a oneof: give it a number "
+                          "that was not used");
+}
+
+/* Returns the stored oneof of a field that only the next version has: that of another member, or else
+ * a new one. */
+static uint32_t oneof_of_new(const struct join_pair *pair, const struct schema_field *n) {
+    uint32_t last = 0, first_member = UINT32_MAX;
+    for (uint32_t i = 0; i < pair->next->field_count; i++) {
+        const struct schema_field *other = &pair->next->fields[i];
+        if (!are_members(n, other))
+            continue;
+        const struct schema_field *stored = join_find(pair->stored, other->number);
+        if (stored != NULL && stored->choice != 0)
+            return stored->choice;
+        first_member = first_member < i ? first_member : i;
+    }
+    for (uint32_t i = 0; pair->stored != NULL && i < pair->stored->field_count; i++)
+        last = larger(last, pair->stored->fields[i].choice);
+    return last + 1 + first_member;
+}
+
+/* ---- one field ---- */
+
+Schema__Field *join_new_field(struct joining *j, const struct join_pair *pair,
+                              const struct schema_field *s, const struct schema_field *n) {
     const struct schema_field *one = n != NULL ? n : s, *other = s != NULL ? s : n;
-    enum schema_kind kind;
     assert(one != NULL && other != NULL);
-    if (!join_kinds(one->kind, other->kind, &kind) || !one->max_count != !other->max_count)
-        JOIN_REFUSE(
-            j, NUMBER, "%s.%s is %s, and its number %u was %s: give it a number that was not used",
-            pair->table, one->name, join_kind_name(one), one->number, join_kind_name(other));
     Schema__Field *to = build_keep(&j->build, 1, sizeof *to);
     schema__field__init(to);
     to->name = (char *)one->name;
     if (n == NULL && strchr(s->name, '#') == NULL) /* no author's field is called so */
         to->name = numbered(j, s->name, "#", s->number);
     to->number = (int32_t)one->number;
-    to->type = type_of(kind);
-    to->has_proto3_optional = to->proto3_optional = is_optional(one) || is_optional(other);
+    if (s != NULL && n != NULL)
+        check_oneof(j, pair, s, n);
+    to->has_oneof_index = one->choice != 0;
+    if (to->has_oneof_index)
+        to->oneof_index = (int32_t)((s != NULL ? s->choice : oneof_of_new(pair, n)) - 1);
+    else
+        to->has_proto3_optional = to->proto3_optional = is_optional(one) || is_optional(other);
+    return to;
+}
+
+/* A field that is unbounded in some version. If its rows were stored with a bound, the slot has room for
+ * their values. */
+static void set_slot(struct joining *j, const struct join_pair *pair, const struct schema_field *s,
+                     const struct schema_field *n, Schema__Field *to) {
+    uint32_t *bytes = build_keep(&j->build, 1, sizeof *bytes);
+    *bytes = SCHEMA_SLOT_BYTES;
+    if (s != NULL && s->kind == SCHEMA_SPAN)
+        *bytes = s->value_bytes;
+    else if (s != NULL)
+        *bytes = larger(*bytes, (SCHEMA_SLOT_HEAD_BYTES + s->max_bytes + 7) / 8 * 8);
+    join_value_type(j, pair->table, join_find(pair->history, (uint32_t)to->number), n, to);
+    to->options = build_keep(&j->build, 1, sizeof *to->options);
+    schema__field_options__init(to->options);
+    to->options->base.n_unknown_fields = 1;
+    to->options->base.unknown_fields =
+        build_keep(&j->build, 1, sizeof(ProtobufCMessageUnknownField));
+    to->options->base.unknown_fields[0] = (ProtobufCMessageUnknownField){
+        OPTION_SLOT_BYTES, PROTOBUF_C_WIRE_TYPE_32BIT, sizeof *bytes, (uint8_t *)bytes};
+}
+
+/* A bounded list or a message lies in the row, and no move encodes it for a slot. */
+static void check_same_place(struct joining *j, const char *table, const struct schema_field *one,
+                             const struct schema_field *other) {
+    if ((one->element == NULL) == (other->element == NULL))
+        return;
+    if (join_is_repeated(one) && join_is_repeated(other))
+        JOIN_REFUSE_FIELD(j, LIST_BOUND, table, one,
+                          "is a list with a bound in one version and without one in another: keep "
+                          "its bounds as they are stored, or give it a number that was not used");
+    if (!join_is_repeated(one) && !join_is_repeated(other) &&
+        join_value_kind(one) == join_value_kind(other))
+        JOIN_REFUSE_FIELD(j, LIST_BOUND, table, one,
+                          "is a recursive message in one version and has a fixed size in another: "
+                          "give it a number that was not used");
+}
+
+/* `s` or `n` may be NULL. Messages in it are declared in `outer`. */
+static Schema__Field *join_fields(struct joining *j, const struct join_pair *pair,
+                                  const struct schema_field *s, const struct schema_field *n) {
+    const struct schema_field *one = n != NULL ? n : s, *other = s != NULL ? s : n;
+    enum schema_kind kind;
+    assert(one != NULL && other != NULL);
+    check_same_place(j, pair->table, one, other);
+    if (!join_compatible(one, other))
+        JOIN_REFUSE(
+            j, NUMBER, "%s.%s is %s, and its number %u was %s: give it a number that was not used",
+            pair->table, one->name, join_kind_name(one), one->number, join_kind_name(other));
+    Schema__Field *to = join_new_field(j, pair, s, n);
+    if (one->kind == SCHEMA_SPAN || other->kind == SCHEMA_SPAN) {
+        set_slot(j, pair, s, n, to);
+        return to;
+    }
+    (void)join_kinds(one->kind, other->kind, &kind);
+    to->type = join_type_number(kind);
     set_options(j, to, larger(one->max_bytes, other->max_bytes),
                 larger(one->max_count, other->max_count));
     return to;
@@ -138,8 +262,9 @@ static void join_held(struct joining *j, const struct join_pair *pair, Schema__F
                       Schema__Message *outer, const char *outer_name) {
     const struct schema_field *s = join_find(pair->stored, (uint32_t)to->number);
     const struct schema_field *n = join_find(pair->next, (uint32_t)to->number);
+    const struct schema_field *h = join_find(pair->history, (uint32_t)to->number);
     struct join_pair held = {s != NULL ? s->message : NULL, n != NULL ? n->message : NULL,
-                             pair->table};
+                             pair->table, h != NULL ? h->message : NULL};
     to->type_name = numbered(j, outer_name, ".#", (uint32_t)to->number);
     Schema__Message *message = /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
         join_messages(j, held, to->type_name);
@@ -170,7 +295,7 @@ Schema__Message *join_messages(struct joining *j, struct join_pair pair, char *n
             if ((from == behind && join_find(first, number) != NULL) || (n == NULL && j->prune))
                 continue;
             Schema__Field *field = to->field[to->n_field++] = join_fields(j, &pair, s, n);
-            if (field->type == type_of(SCHEMA_MESSAGE))
+            if (field->type == join_type_number(SCHEMA_MESSAGE) && field->type_name == NULL)
                 join_held(j, &pair, field, to, name); /* NOLINT(misc-no-recursion) */
         }
     return to;
@@ -185,6 +310,7 @@ char *join_field_name(const Schema__Message *message, const struct schema_field 
 
 bool join_alike(const struct schema_field *a, const struct schema_field *b) {
     return plain(a->kind) == plain(b->kind) && a->value_bytes == b->value_bytes &&
+           a->span == b->span &&
            (a->kind != SCHEMA_MESSAGE || /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
             schema_message_same(a->message, b->message));
 }

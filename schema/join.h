@@ -4,6 +4,8 @@
 
 #include "schema/build.h"
 
+struct join_type; /* join_types.c */
+
 struct joining {
     struct build build; /* its memory, and the way out */
     const struct schema *stored, *next;
@@ -12,6 +14,9 @@ struct joining {
     const struct schema *const *keeping; /* older versions whose indexes stay */
     uint32_t keeping_count;
     const char *crowded_table; /* set before a refusal for too many indexes */
+    char *refused_field;       /* schema_stored.refused_field */
+    struct join_type *types;
+    uint32_t type_count;
 };
 
 #define JOIN_REFUSE(j, why, format, ...)               \
@@ -22,7 +27,15 @@ struct joining {
 struct join_pair {
     const struct schema_message *stored, *next;
     const char *table; /* that it is in, for people */
+    /* The stored message also if `stored` is NULL because a prune narrows the table. */
+    const struct schema_message *history;
 };
+
+/* As JOIN_REFUSE, and records the field. */
+#define JOIN_REFUSE_FIELD(j, why, table, field, format, ...)                                    \
+    (snprintf((j)->refused_field, sizeof(struct schema_stored){0}.refused_field, "%.70s.%.70s", \
+              table, (field)->name),                                                            \
+     JOIN_REFUSE(j, why, "%s " format, (j)->refused_field, ##__VA_ARGS__))
 
 /* `name`: in full, with a dot before it. */
 Schema__Message *join_messages(struct joining *j, struct join_pair pair, char *name);
@@ -41,5 +54,32 @@ bool join_alike(const struct schema_field *a, const struct schema_field *b);
 
 /* "a string", "a list" */
 const char *join_kind_name(const struct schema_field *field);
+
+/* The field's kind, with that of a bounded string, bytes or message in place of SCHEMA_SPAN. */
+enum schema_kind join_value_kind(const struct schema_field *field);
+
+static inline bool join_is_repeated(const struct schema_field *field) {
+    return field->max_count > 0 || field->span == SCHEMA_SPAN_LIST ||
+           field->span == SCHEMA_SPAN_MAP;
+}
+
+/* Whether one field of a row can hold the values of both. */
+bool join_compatible(const struct schema_field *a, const struct schema_field *b);
+
+/* The number of a type in protobuf's descriptors. */
+int32_t join_type_number(enum schema_kind kind);
+
+/* A field with its name, number, presence and oneof, but no type yet. `s` or `n` may be NULL. */
+Schema__Field *join_new_field(struct joining *j, const struct join_pair *pair,
+                              const struct schema_field *s, const struct schema_field *n);
+
+/* ---- join_types.c ---- */
+
+/* Sets the label and type of a slot's field, or of a field within its value. Either may be NULL. */
+void join_value_type(struct joining *j, const char *table, const struct schema_field *stored,
+                     const struct schema_field *next, Schema__Field *to);
+
+/* After the tables: appends the message types that their slots refer to. */
+void join_types(struct joining *j, Schema__File *file);
 
 #endif

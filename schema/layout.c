@@ -182,6 +182,16 @@ static void make_span(struct schema_field *field, enum schema_span_kind span, ui
                                    .element = element};
 }
 
+/* Returns the size that a stored schema gives the field's slot, or 0. */
+static uint32_t slot_bytes(const struct reading *r) {
+    const ProtobufCMessageUnknownField *option =
+        build_option(r->declared->options, OPTION_SLOT_BYTES, PROTOBUF_C_WIRE_TYPE_32BIT);
+    uint32_t bytes = 0;
+    if (r->build->stored && option != NULL)
+        memcpy(&bytes, option->data, sizeof bytes);
+    return bytes;
+}
+
 static enum schema_span_kind span_kind(const struct reading *r, const struct schema_field *field) {
     const Schema__FieldOptions *options = r->declared->options;
     bool sized = options != NULL && options->max_bytes != 0;
@@ -189,7 +199,8 @@ static enum schema_span_kind span_kind(const struct reading *r, const struct sch
     struct build_message *held = field->kind == SCHEMA_MESSAGE
                                      ? build_lookup_message(r->build, r->declared->type_name)
                                      : NULL;
-    bool recursive = held != NULL && build_in_cycle(r->build, r->from, held);
+    bool recursive =
+        held != NULL && (build_in_cycle(r->build, r->from, held) || slot_bytes(r) != 0);
     if (r->declared->label == LABEL_REPEATED) {
         if (held != NULL && held->declared->options != NULL && held->declared->options->map_entry)
             return SCHEMA_SPAN_MAP;
@@ -227,7 +238,7 @@ static bool read_span(struct reading *r, struct schema_field *field) {
     }
     make_span(field, span, options != NULL && element != NULL ? options->max_count : 0, element);
     if (r->build->stored)
-        field->value_bytes = SCHEMA_SLOT_BYTES;
+        field->value_bytes = slot_bytes(r) > SCHEMA_SLOT_BYTES ? slot_bytes(r) : SCHEMA_SLOT_BYTES;
     return true;
 }
 

@@ -259,12 +259,15 @@ struct schema {
 /* Why a version cannot follow the stored schema (stored.h). */
 enum schema_refusal {
     SCHEMA_REFUSAL_NONE,
-    SCHEMA_REFUSAL_KEY,    /* a table has another key */
-    SCHEMA_REFUSAL_NUMBER, /* of a field: it was that of another kind */
-    SCHEMA_REFUSAL_NAME,   /* of a table: it is that of two */
-    SCHEMA_REFUSAL_TABLES, /* there would be too many */
-    SCHEMA_REFUSAL_ROWS,   /* or indexes, which would be too large */
-    SCHEMA_REFUSAL_INDEXES /* too many, with those that older versions keep */
+    SCHEMA_REFUSAL_KEY,             /* a table has another key */
+    SCHEMA_REFUSAL_NUMBER,          /* of a field: it was that of another kind */
+    SCHEMA_REFUSAL_NAME,            /* of a table: it is that of two */
+    SCHEMA_REFUSAL_TABLES,          /* there would be too many */
+    SCHEMA_REFUSAL_ROWS,            /* or indexes, which would be too large */
+    SCHEMA_REFUSAL_INDEXES,         /* too many, with those that older versions keep */
+    SCHEMA_REFUSAL_UNBOUNDED_INDEX, /* an indexed field is unbounded in some version */
+    SCHEMA_REFUSAL_LIST_BOUND, /* a list loses or gains its bound, or a message its fixed size */
+    SCHEMA_REFUSAL_ONEOF       /* a stored field joins or leaves a oneof */
 };
 
 struct schema_error {

@@ -23,6 +23,25 @@ static void check_keys(struct joining *j, const struct schema_table *stored,
             name);
 }
 
+static void check_field_bounded(struct joining *j, const struct schema_field *field,
+                                const struct schema_message *other, const char *name) {
+    const struct schema_field *same = join_find(other, field->number);
+    if (same != NULL && same->kind == SCHEMA_SPAN && join_compatible(field, same))
+        JOIN_REFUSE_FIELD(j, UNBOUNDED_INDEX, name, field,
+                          "is in the key or in an index, and is unbounded in some version: keep "
+                          "(maroon.max_bytes) on it, or index a new field that has a bound");
+}
+
+/* Refuses if the `other` version has no bound on a field of the key or of an index. */
+static void check_bounded(struct joining *j, const struct schema_table *table,
+                          const struct schema_message *other, const char *name) {
+    for (uint32_t i = 0; i < table->key_count; i++)
+        check_field_bounded(j, table->key[i], other, name);
+    for (uint32_t i = 0; i < table->index_count; i++)
+        for (uint32_t p = 0; p < table->indexes[i].named_count; p++)
+            check_field_bounded(j, table->indexes[i].parts[p].field, other, name);
+}
+
 /* ---- indexes ---- */
 
 struct index_list {
@@ -159,7 +178,12 @@ static Schema__Message *join_tables(struct joining *j, const struct schema_table
         check_keys(j, stored, next, name);
     bool narrows = next != NULL && j->narrowing != NULL && j->narrowing[next - j->next->tables];
     struct join_pair pair = {stored != NULL && !narrows ? stored->message : NULL,
-                             next != NULL ? next->message : NULL, name};
+                             next != NULL ? next->message : NULL, name,
+                             stored != NULL ? stored->message : NULL};
+    if (pair.stored != NULL && next != NULL) {
+        check_bounded(j, stored, next->message, name);
+        check_bounded(j, next, stored->message, name);
+    }
     size_t room_bytes = strlen(j->next->name) + strlen(name) + 3;
     char *full = build_keep(&j->build, 1, room_bytes);
     snprintf(full, room_bytes, ".%s.%s", j->next->name, name);
@@ -267,13 +291,17 @@ static void join_all(struct joining *j, struct schema_stored *ret_stored) {
         file.message_type[file.n_message_type++] = join_tables(j, s, n);
     }
     ret_stored->table_count = (uint32_t)file.n_message_type;
+    join_types(j, &file);
     set.n_file = 1;
     set.file = &files;
-    ret_stored->length_bytes = schema__file_set__get_packed_size(&set);
+    size_t set_bytes = schema__file_set__get_packed_size(&set);
+    bool abi_2 = j->next->abi == 2 || (j->stored != NULL && j->stored->abi == 2);
+    ret_stored->length_bytes = set_bytes + (abi_2 ? SCHEMA_ABI_2_MARK_BYTES : 0);
     ret_stored->bytes = malloc(ret_stored->length_bytes);
     if (ret_stored->bytes == NULL)
         build_no_memory(&j->build);
     schema__file_set__pack(&set, ret_stored->bytes);
+    memcpy(ret_stored->bytes + set_bytes, SCHEMA_ABI_2_MARK, ret_stored->length_bytes - set_bytes);
 }
 
 /* Whether rows and indexes of the joined tables keep to the limits. */
@@ -298,6 +326,7 @@ static bool make_stored(struct joining *j, struct schema_stored *ret_stored,
         return false;
     ret_error->no_memory = false;
     j->build = (struct build){.schema = arena, .error = ret_error};
+    j->refused_field = ret_stored->refused_field;
     if (setjmp(j->build.out) == 0) /* NOLINT(cert-err52-cpp) */
         join_all(j, ret_stored);
     ret_stored->crowded_table = j->crowded_table;

@@ -12,6 +12,9 @@
  * order; a table that this version does not have is hidden. Indexes that are kept for older versions
  * follow, and are never unique.
  *
+ * A field that is unbounded in any version has a slot (slots.h). From the first version of ABI 2 on,
+ * the stored schema is of ABI 2.
+ *
  * Purity, threads, ownership: as schema.h. All functions give the same bytes on every node. */
 #ifndef MAROON_SCHEMA_STORED_H
 #define MAROON_SCHEMA_STORED_H
@@ -27,6 +30,7 @@ struct schema_stored {
     uint32_t before[SCHEMA_TABLES_MAX];
     uint32_t table_count;
     const char *crowded_table; /* SCHEMA_REFUSAL_INDEXES: its name, owned by `stored` */
+    char refused_field[160];   /* "Table.field", for the refusals that follow that one */
 };
 
 /* What the next version makes of the stored schema; `stored` is NULL before the first version. With
@@ -74,7 +78,8 @@ struct schema_conversion *schema_conversion_open_message(const struct schema_mes
                                                          const struct schema_message *to);
 void schema_conversion_close(struct schema_conversion *conversion);
 
-/* Whether any field has another width in `to`. If not, schema_convert never fails. */
+/* Whether any field has another width in `to`, or a bound that a slot's value may exceed. If not, every
+ * row fits. */
 bool schema_conversion_resizes(const struct schema_conversion *conversion);
 
 /* Into zeros: fields that are new have their defaults. `from` must be as schema_copy leaves rows; so

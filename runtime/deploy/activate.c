@@ -1,5 +1,6 @@
 /* An application becomes another version, and what its active version does not have goes. */
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -114,6 +115,8 @@ static int come(struct runtime *runtime, uint32_t application,
                              "the state has no room for its schema: raise state-bytes");
         return 0;
     }
+    if (runtime->deployment->applications[application].staged.prune)
+        runtime_prune_discard_values(runtime, application);
     uint32_t layout = layout_add(runtime, application, made, &blob);
     tables_last(runtime, application, made, lasting);
     for (uint32_t i = 0; i < REGION_TABLES_MAX; i++)
@@ -316,6 +319,23 @@ static bool calls_go_on(const struct runtime *runtime, uint32_t application,
     return false;
 }
 
+/* Values leave their slots first, because new indexes read the rows in the next layout. */
+static int stage_prune(struct runtime *runtime, uint32_t application, uint32_t code,
+                       struct runtime_order_outcome *outcome) {
+    int error = runtime_staged_open(runtime, code, true);
+    if (error == 0 && !runtime_prune_spill_values(runtime, application)) {
+        char reason[REASON_STORED_BYTES];
+        reason_print(reason, REASON_STATE_FULL, "%" PRIu64, runtime->rules.state_bytes);
+        runtime_order_refuse(outcome, MRN_CODE_RESOURCE_EXHAUSTED, "%s", reason);
+        return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
+    }
+    if (error == 0)
+        error = runtime_staged_ready(runtime, code, true, UINT32_MAX);
+    if (error == 0)
+        runtime_staged_check(runtime, code, outcome);
+    return error;
+}
+
 int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
                   struct runtime_order_outcome *outcome) {
     const struct catalogue *catalogue = runtime_catalogue(runtime);
@@ -332,9 +352,7 @@ int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
     if (calls_go_on(runtime, place, outcome))
         return 0;
     uint64_t offered = active != 0 ? catalogue->codes[active - 1].offered : UINT64_MAX;
-    int error = active != 0 ? runtime_staged_ready(runtime, active - 1, true, UINT32_MAX) : 0;
-    if (error == 0 && active != 0)
-        runtime_staged_check(runtime, active - 1, outcome);
+    int error = active != 0 ? stage_prune(runtime, place, active - 1, outcome) : 0;
     if (error == 0 && active != 0 && outcome->code == MRN_CODE_OK)
         error = come(runtime, place, outcome);
     if (error != 0 || outcome->code != MRN_CODE_OK) {

@@ -103,11 +103,7 @@ static int row_table_open(struct runtime *runtime, uint32_t place, uint32_t stor
         return MRN_ERR_CORRUPT;
     for (uint32_t i = 0; i < schema->index_count; i++)
         runtime_index_declare(&runtime->rows, table->first_index + i, &schema->indexes[i], table);
-    if (code == NULL || schema_message_same(schema->message, code->message))
-        return 0;
-    table->to_code = schema_conversion_open(schema, code);
-    table->to_rows = schema_conversion_open(code, schema);
-    return table->to_code != NULL && table->to_rows != NULL ? 0 : MRN_ERR_NO_MEMORY;
+    return code == NULL || runtime_row_table_convert(table) ? 0 : MRN_ERR_NO_MEMORY;
 }
 
 static int rows_open(struct runtime *runtime, uint32_t place, const struct schema *active) {
@@ -138,6 +134,10 @@ static int rows_open(struct runtime *runtime, uint32_t place, const struct schem
         if (!shown[stored])
             error = row_table_open(runtime, place, stored, NULL, &rows->tables[hidden++]);
     rows->narrow = error == 0 && runtime_rows_narrow(rows);
+    if (error == 0 && place == CATALOGUE_SYSTEM && active->table_count > TASKS_TABLE_SMALL_CHUNK)
+        runtime->rows.blobs =
+            (struct row_blobs){rows->tables[TASKS_TABLE_LARGE_CHUNK].rows.list[0].rows,
+                               rows->tables[TASKS_TABLE_SMALL_CHUNK].rows.list[0].rows};
     return error;
 }
 

@@ -91,6 +91,20 @@ void runtime_deployment_move(struct runtime *runtime, uint32_t rows_max);
 /* Drops the layouts that no row uses. */
 void runtime_layouts_trim(struct runtime *runtime, uint32_t application);
 
+/* ---- pruned_values.c ---- */
+
+/* Whether a prune should give the table the active version's widths: some field is stored wider, every
+ * row fits, and values that leave their slots take less room than the slots return. O(rows) if there is
+ * such a field. */
+bool runtime_prune_can_narrow(const struct rows *rows, const struct row_table *table);
+
+/* With the prune staged: moves values into blobs where slots become narrower. Rows read the same
+ * afterwards, also if it returns false because the region has no room. */
+bool runtime_prune_spill_values(struct runtime *runtime, uint32_t application);
+
+/* Once the staged prune cannot fail: discards the blobs of the tables and fields that it removes. */
+void runtime_prune_discard_values(struct runtime *runtime, uint32_t application);
+
 /* ---- staged_version.c ---- */
 
 /* Stages this module or, with `prune`, the active one without the leftovers of older versions.

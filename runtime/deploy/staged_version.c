@@ -85,8 +85,14 @@ static void refuse(struct staged_version *staged, enum schema_refusal why) {
     if (why == SCHEMA_REFUSAL_INDEXES)
         reason_print(reason, REASON_KEPT_INDEXES_LIMIT, "%d|%.200s", SCHEMA_INDEXES_MAX,
                      staged->made.crowded_table);
+    else if (why > SCHEMA_REFUSAL_INDEXES)
+        reason_print(reason,
+                     why == SCHEMA_REFUSAL_UNBOUNDED_INDEX ? REASON_INDEX_UNBOUNDED
+                     : why == SCHEMA_REFUSAL_LIST_BOUND    ? REASON_LIST_BOUND_CHANGED
+                                                           : REASON_ONEOF_CHANGED,
+                     "%s", staged->made.refused_field);
     snprintf(staged->refused, sizeof staged->refused, "%.*s", (int)sizeof staged->refused - 1,
-             why == SCHEMA_REFUSAL_INDEXES ? reason : TEXTS[why]);
+             why >= SCHEMA_REFUSAL_INDEXES ? reason : TEXTS[why]);
 }
 
 static bool has_durable_method(const struct schema *schema) {
@@ -111,25 +117,12 @@ static uint64_t versions_keeping(const struct runtime *runtime, uint32_t code) {
     return keeping;
 }
 
-/* Whether some field is stored wider than the active version has it, and no row needs the extra
- * width. O(rows) if there is such a field. */
-static bool can_narrow(const struct row_table *table) {
-    uint64_t stored[ROW_WORDS], narrow[ROW_WORDS];
-    if (table->to_code == NULL || !schema_conversion_resizes(table->to_code))
-        return false;
-    for (uint64_t i = runtime_generations_count(&table->rows); i-- > 0;)
-        if (schema_convert(table->to_code, runtime_generations_row(&table->rows, i, stored),
-                           narrow) != NULL)
-            return false;
-    return true;
-}
-
 static bool make_pruned(const struct runtime *runtime, struct deployed_application *application,
                         const struct schema *active, struct schema_error *ret_error) {
     bool narrowing[SCHEMA_TABLES_MAX] = {false};
     if (runtime_has(runtime, FEATURE_FULL_STATE_RECOVERY))
         for (uint32_t i = 0; i < active->table_count; i++)
-            narrowing[i] = can_narrow(&application->rows.tables[i]);
+            narrowing[i] = runtime_prune_can_narrow(&runtime->rows, &application->rows.tables[i]);
     return schema_stored_prune(application->stored, active, narrowing, &application->staged.made,
                                ret_error);
 }

@@ -10,6 +10,9 @@
 /* Rows that move to another layout after an epoch, and after one without transactions. */
 enum { ROWS_MOVED = 64, ROWS_MOVED_IDLE = 1000 };
 
+/* Chunks of garbage that are freed after such epochs, beyond as many as they wrote. */
+enum { CHUNKS_FREED = 64, CHUNKS_FREED_IDLE = 1000 };
+
 enum { BODIES_AHEAD = 2 }; /* a body is fetched into the cache so many before its turn */
 
 /* One transaction's bodies put together. */
@@ -542,6 +545,11 @@ static int epoch_end(struct execution *execution) {
     if (runtime->deployment != NULL && !runtime->deployment->settled)
         runtime_deployment_move(runtime,
                                 execution->epoch->body_count > 0 ? ROWS_MOVED : ROWS_MOVED_IDLE);
+    const struct row_blobs_head *blobs = runtime_row_blobs_head(&runtime->state);
+    if ((blobs->garbage.id | blobs->written_chunks) != 0)
+        runtime_row_blobs_collect(&runtime->rows.blobs, execution->epoch->body_count > 0
+                                                            ? CHUNKS_FREED
+                                                            : CHUNKS_FREED_IDLE);
     if (runtime->state.failed)
         return MRN_ERR_NO_MEMORY;
     runtime_growth_trim(runtime);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/exec/row_slots.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
 #include "wasm/limits.h"
@@ -136,7 +137,9 @@ bool module_read_stored(const struct row_table *table, const void *row, uint64_t
 }
 
 void module_give_row(const struct row_table *table, const void *stored, void *ret_row) {
-    const struct schema_field *narrow = schema_convert(table->to_code, stored, ret_row);
+    const struct schema_field *narrow = table->schema->message->spans
+                                            ? module_slots_give(table, stored, ret_row)
+                                            : schema_convert(table->to_code, stored, ret_row);
     if (narrow == NULL)
         return;
     char matter[160], name[ROW_NAME_BYTES], legacy[ROW_NAME_BYTES];
@@ -301,7 +304,11 @@ static inline void wake(const struct row_table *table, const void *row) {
 /* Somebody who executes epochs again looks on. */
 static inline void tell_row(const struct row_table *table, const void *row, bool deleted) {
     const struct runtime *runtime = current->runtime;
-    if (runtime->row_written != NULL)
+    if (runtime->row_written == NULL)
+        return;
+    if (!deleted && (table->code->message->spans || table->code->message->chooses))
+        module_slots_report(table, row);
+    else
         runtime->row_written(
             runtime->row_written_user,
             &(struct runtime_row){current->application->schema, table->code, row, deleted});
@@ -331,6 +338,7 @@ static void copy_row(const struct row_table *table, const void *row, uint64_t *r
 struct written {
     uint64_t before[ROW_WORDS], row[ROW_WORDS]; /* as they lie */
     uint64_t place;                             /* from runtime_generations_look */
+    uint64_t scratch_mark; /* if the row has slots: before its pending values */
 };
 
 /* Code's row as it is to lie, and the one that lies there; false: there is none. What this version
@@ -345,7 +353,11 @@ static bool take_row(const struct row_table *table, const void *from, struct wri
     stored_key(table, fresh, key);
     bool there = runtime_generations_look(&table->rows, key, ret->before, &ret->place);
     memcpy(ret->row, ret->before, table->schema->message->bytes);
-    (void)schema_convert_over(table->to_rows, fresh, ret->row); /* which is as wide or wider */
+    ret->scratch_mark = module_scratch_mark();
+    if (table->schema->message->spans || table->schema->message->chooses)
+        module_slots_take(table, fresh, ret->before, ret->row);
+    else
+        (void)schema_convert_over(table->to_rows, fresh, ret->row); /* which is as wide or wider */
     return there;
 }
 
@@ -370,6 +382,11 @@ static void write_row(const struct row_table *table, struct written *w, bool the
                        : runtime_generations_add_row(&table->rows, w->row);
     if (w->place == 0)
         stop_full(table, w->row, !there);
+    if (table->schema->message->spans) {
+        if (!module_slots_commit(table, w->before, w->row))
+            stop_full(table, w->row, false);
+        module_scratch_release(w->scratch_mark);
+    }
     uint64_t change = next_change();
     *change_of(table->schema, w->row) = change;
     memcpy(runtime_state_write(rows->state, w->place, rows->value_bytes),
@@ -547,6 +564,8 @@ uint32_t mrn_row_delete(uint32_t table, const void *key) {
     int erased = runtime_generations_erase(&t->rows, copy);
     assert(erased == 1);
     (void)erased;
+    if (t->schema->message->spans)
+        module_slots_discard(t, before);
     change_indexes(t, before, NULL);
     wake(t, before);
     tell_row(t, key, true);

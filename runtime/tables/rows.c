@@ -29,24 +29,49 @@ void runtime_rows_bind_schema(struct row_application *application) {
     application->instance = schema->machine;
 }
 
-static void application_open(struct runtime *runtime, struct row_application *to,
-                             const struct schema *schema, struct table *tables) {
+bool runtime_row_table_convert(struct row_table *table) {
+    const struct schema_message *stored = table->schema->message;
+    if (!stored->chooses && schema_message_same(stored, table->code->message))
+        return true;
+    table->to_code = schema_conversion_open(table->schema, table->code);
+    table->to_rows = schema_conversion_open(table->code, table->schema);
+    return table->to_code != NULL && table->to_rows != NULL;
+}
+
+/* Rows of ABI 2 are stored as a first deployment would store them. */
+static int stored_open(struct row_application *application) {
+    struct schema_stored made;
+    struct schema_error error;
+    if (!schema_stored_next(NULL, application->schema, false, &made, &error))
+        return error.no_memory ? MRN_ERR_NO_MEMORY : MRN_ERR_INVALID;
+    application->stored = schema_stored_open(made.bytes, made.length_bytes, NULL);
+    free(made.bytes);
+    return application->stored != NULL ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+static int application_open(struct runtime *runtime, struct row_application *to,
+                            const struct schema *schema, struct table *tables) {
     *to = (struct row_application){.schema = schema,
                                    .changes = &tables[schema->table_count],
                                    .table_count = schema->table_count};
     runtime_rows_bind_schema(to);
     to->tables = &runtime->rows.tables[tables - runtime->tables];
-    for (uint32_t t = 0; t < schema->table_count; t++) {
+    int error = schema->abi == 2 ? stored_open(to) : 0;
+    for (uint32_t t = 0; t < schema->table_count && error == 0; t++) {
         uint32_t number = (uint32_t)(&tables[t] - runtime->tables);
-        to->tables[t] = (struct row_table){.schema = &schema->tables[t],
+        const struct schema_table *stored = &(to->stored != NULL ? to->stored : schema)->tables[t];
+        to->tables[t] = (struct row_table){.schema = stored,
                                            .code = &schema->tables[t],
                                            .lasting = number + 1,
                                            .first_index = number * SCHEMA_INDEXES_MAX};
-        (void)runtime_generations_add(&to->tables[t].rows, &tables[t], &schema->tables[t]);
+        (void)runtime_generations_add(&to->tables[t].rows, &tables[t], stored);
         for (uint32_t i = 0; i < schema->tables[t].index_count; i++)
             runtime_index_declare(&runtime->rows, to->tables[t].first_index + i,
-                                  &schema->tables[t].indexes[i], &to->tables[t]);
+                                  &stored->indexes[i], &to->tables[t]);
+        if (!runtime_row_table_convert(&to->tables[t]))
+            error = MRN_ERR_NO_MEMORY;
     }
+    return error;
 }
 
 int runtime_rows_open(struct runtime *runtime) {
@@ -63,14 +88,15 @@ int runtime_rows_open(struct runtime *runtime) {
         rows->btrees == NULL || rows->doubles == NULL)
         return MRN_ERR_NO_MEMORY;
     struct table *tables = runtime->tables;
-    for (uint32_t a = 0; a < config->application_count; a++) {
+    int error = 0;
+    for (uint32_t a = 0; a < config->application_count && error == 0; a++) {
         const struct mrn_application *application = config->applications[a];
         if (application->schema != NULL)
-            application_open(runtime, &rows->applications[rows->application_count++],
-                             application->schema, tables);
+            error = application_open(runtime, &rows->applications[rows->application_count++],
+                                     application->schema, tables);
         tables += application->table_count;
     }
-    return 0;
+    return error;
 }
 
 bool runtime_rows_narrow(const struct row_application *application) {
@@ -100,6 +126,8 @@ void runtime_rows_close(struct rows *rows) {
         ;
     for (uint32_t i = 0; rows->tables != NULL && i < ROWS_TABLES_MAX; i++)
         runtime_row_table_close(&rows->tables[i]);
+    for (uint32_t i = 0; i < rows->application_count; i++)
+        schema_close(rows->applications[i].stored);
     runtime_state_release(rows->undo, rows->undo_room_bytes);
     free(rows->applications);
     free(rows->tables);

@@ -22,6 +22,7 @@
 #include "runtime/tables/btree.h"
 #include "runtime/tables/generations.h"
 #include "runtime/tables/prefetch.h"
+#include "runtime/tables/row_blobs.h"
 
 #define ROWS_TABLES_MAX 144
 #define ROWS_STAGED (ROWS_TABLES_MAX * SCHEMA_INDEXES_MAX)
@@ -52,6 +53,7 @@ struct row_application {
     uint32_t code;            /* place in the catalogue + 1; 0: it is of the config */
     void *instance; /* the first argument of the functions of `machine`; NULL: not compiled yet */
     struct runtime_machine machine; /* runs its methods */
+    struct schema *stored;          /* of an application of the config with ABI 2; otherwise NULL */
 };
 
 struct row_index {
@@ -72,6 +74,7 @@ struct rows {
     uint8_t *undo;       /* changes of btrees in this transaction */
     uint64_t undo_used_bytes, undo_room_bytes;
     struct prefetch prefetch; /* of the scan under way */
+    struct row_blobs blobs;
 };
 
 struct runtime;
@@ -95,6 +98,9 @@ uint64_t runtime_rows_memory(const struct runtime_config *config);
 
 /* Whether its code can meet a stored value that is too wide for it, or an index that is gone. */
 bool runtime_rows_narrow(const struct row_application *application);
+
+/* Opens the conversions between `schema` and `code`, if they are needed. False: no memory. */
+bool runtime_row_table_convert(struct row_table *table);
 
 /* Conversions, and which generations there are. */
 void runtime_row_table_close(struct row_table *table);

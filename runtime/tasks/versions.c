@@ -28,11 +28,7 @@ static bool table_open(const struct runtime *runtime, struct row_table *table,
         return false;
     for (uint32_t i = 0; i < code->index_count; i++)
         table->index_places[i] = index_place(runtime, today->schema, &code->indexes[i]);
-    if (schema_message_same(today->schema->message, code->message))
-        return true;
-    table->to_code = schema_conversion_open(today->schema, code);
-    table->to_rows = schema_conversion_open(code, today->schema);
-    return table->to_code != NULL && table->to_rows != NULL;
+    return runtime_row_table_convert(table);
 }
 
 static void view_close(struct row_application *view) {

@@ -1,0 +1,30 @@
+/* row_values: reads the values without a bound that stored rows hold, and checks their blobs.
+ *
+ * Threads: as the runtime. Nothing here changes the state. */
+#ifndef MAROON_RUNTIME_ROW_VALUES_H
+#define MAROON_RUNTIME_ROW_VALUES_H
+
+#include "runtime/tables/row_blobs.h"
+
+struct row_reader {
+    const struct row_blobs *blobs;
+    const struct schema_memory *memory;    /* receives the spans, and is charged for the work */
+    const struct schema_memory *temporary; /* for the bytes of a blob while it is decoded */
+};
+
+/* Converts a stored row to a version's struct, which must not lie where `memory` allocates. Returns
+ * NULL, or the first field that is too narrow for its value, or for which there is no memory. */
+const struct schema_field *runtime_row_values_read(const struct row_reader *reader,
+                                                   const struct schema_conversion *to_code,
+                                                   const void *stored, void *ret_row);
+
+/* Returns the bytes of a slot's value, in the row or in temporary memory; NULL if there is none. */
+const uint8_t *runtime_row_value_bytes(const struct row_reader *reader, struct schema_slot slot);
+
+struct runtime;
+
+/* Returns NULL if every slot is valid and every chunk has one owner or is garbage, or else what is
+ * wrong. O(rows with slots + chunks). */
+const char *runtime_row_values_check(const struct runtime *runtime);
+
+#endif
