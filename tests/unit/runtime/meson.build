@@ -26,6 +26,21 @@ shelf_set = custom_target('shelf_set', input: 'shelf.proto', output: 'shelf.set'
   command: [protoc, '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 test('runtime_safe_deployments', executable('test_runtime_safe_deployments', 'test_safe_deployments.c', 'shelf.c', task_schema[0],
   dependencies: runtime_test_dep, link_with: deployed_test_lib), args: shelf_set, suite: 'unit', timeout: 120)
+# Values without a bound. Each version is [name, the version of documents.proto that it changes, the change].
+documents_sets = []
+foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new', ''],
+    ['indexed', 'new', 's/text = 2;/text = 2 [(maroon.max_bytes) = 20];/; s/fields: ..id/&", "text/'],
+    ['list_bound', 'new', 's/items = 4/& [(maroon.max_count) = 4]/'],
+    ['oneof_added', 'new', '/double score/d; s/uint32 cash = 7;/& double score = 9;/'],
+    ['number_used', 'new', 's/bytes note/uint32 note/'], ['zigzag', 'new', 's/int64 count/sint64 count/']]
+  documents_proto = custom_target('documents_proto_' + version[0], input: 'documents.proto', output: 'documents_' + version[0] + '.proto',
+    capture: true, command: ['sed', '-e', '/ in:/{/ in:.* ' + version[1] + '/!d}', '-e', version[2] + ';', '@INPUT@'])
+  documents_sets += custom_target('documents_set_' + version[0], input: documents_proto, output: 'documents_' + version[0] + '.set',
+    depend_files: '../../../include/maroon/options.proto',
+    command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@OUTDIR@', '@INPUT@'])
+endforeach
+test('runtime_blobs', executable('test_runtime_blobs', 'test_blobs.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
+  args: documents_sets, suite: 'unit', timeout: 300)
 # Outside calls and undo steps, by an application in WebAssembly.
 trips = custom_target('trips_maroon', input: 'trips.proto', output: ['trips.h', 'trips_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
