@@ -51,7 +51,8 @@ static bool prepare(const char *directory, char ret_error[APPLICATIONS_ERROR_BYT
     for (uint32_t i = 0; i < file_count; i++) {
         struct schema *schema = files[i].schema;
         if (!schema->machine)
-            schema->machine = wasm_open(files[i].file, files[i].file_bytes, directory, error);
+            schema->machine = wasm_open_as(files[i].file, files[i].file_bytes, directory,
+                                           WASM_START_QUICK, error);
         if (!schema->machine) {
             snprintf(ret_error, APPLICATIONS_ERROR_BYTES, "applications: %.200s: %.250s",
                      files[i].path, error);

@@ -61,8 +61,10 @@ static bool is_known(const char *entry, size_t length) {
             strlen(name) == length && strncmp(name, entry, length) == 0)
             return true;
     }
-    /* The last two are of our scripts, and whoever uses these may have exported them. */
-    static const char *const others[] = {"MAROON_CONFIG", "MAROON_CACHE", "MAROON_IMAGE"};
+    /* The last two are of our scripts, and whoever uses these may have exported them.
+     * MAROON_COMPILERS is read by wasm/. */
+    static const char *const others[] = {"MAROON_CONFIG", "MAROON_COMPILERS", "MAROON_CACHE",
+                                         "MAROON_IMAGE"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (strlen(others[i]) == length && strncmp(others[i], entry, length) == 0)
             return true;

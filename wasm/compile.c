@@ -4,6 +4,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <spawn.h>
 #include <stdio.h>
@@ -31,6 +32,8 @@
 static const char CACHE_FORMAT[] = "maroon machine code 3";
 
 #define CPU_LIMIT_S 300
+#define BACKGROUND_CPU_FACTOR 4 /* nothing waits for a background compilation */
+#define BACKGROUND_NICE 19
 /* A failure that took this fraction of the CPU limit is recorded, so that a restart does not repeat it. */
 #define COSTLY_FRACTION 30
 /* Ordinary modules need less than 1 MiB. Above this (64 MiB in ABI 1), the remaining compilers are tried
@@ -45,20 +48,34 @@ static const char *const CLANG[] = {"clang", "-O1", SAME, NULL};
 static const char *const TCC[] = {"tcc", "-w", "-shared", "-nostdlib", NULL};
 static const char *const GCC_PLAIN[] = {"gcc", "-O0", SAME, NULL};
 static const char *const CLANG_PLAIN[] = {"clang", "-O0", SAME, NULL};
-const struct compiler COMPILERS[] = {{"gcc", GCC, CPU_LIMIT_S},
-                                     {"clang", CLANG, CPU_LIMIT_S},
-                                     {"tcc", TCC, CPU_LIMIT_S},
-                                     {"gcc-O0", GCC_PLAIN, CPU_LIMIT_S},
-                                     {"clang-O0", CLANG_PLAIN, CPU_LIMIT_S},
-                                     {NULL, NULL, 0}};
+#define COMPILER(name, arguments) \
+    { name, arguments, CPU_LIMIT_S }
+#define OPTIMIZING COMPILER("gcc", GCC), COMPILER("clang", CLANG)
+const struct compiler COMPILERS[COMPILERS_COUNT + 1] = {OPTIMIZING, COMPILER("tcc", TCC),
+                                                        COMPILER("gcc-O0", GCC_PLAIN),
+                                                        COMPILER("clang-O0", CLANG_PLAIN)};
+const struct compiler QUICK_COMPILERS[COMPILERS_COUNT + 1] = {
+    COMPILER("tcc", TCC), COMPILER("clang-O0", CLANG_PLAIN), COMPILER("gcc-O0", GCC_PLAIN),
+    OPTIMIZING};
+static const struct compiler OPTIMIZING_COMPILERS[] = {OPTIMIZING, {NULL, NULL, 0}};
 
 /* sh -c RUN DIRECTORY CPU_SECONDS COMPILER...: with 4 GiB of memory, and 64 MiB of stack whatever the
  * node's own limit is, as far as the hard limit allows. The compiler's temporary files go where ours do,
  * and when memory is short it is killed before the node, whose score it would inherit. */
-static const char RUN[] = "{ ulimit -c 0; ulimit -t $1; ulimit -v 4194304;"
-                          "  ulimit -S -s 65536 || ulimit -s 65536 || ulimit -S -s $(ulimit -H -s);"
-                          "  echo 900 >/proc/self/oom_score_adj; } 2>/dev/null; "
-                          "TMPDIR=$0; export TMPDIR; shift; exec \"$@\"";
+#define SET_UP                                                                 \
+    "{ ulimit -c 0; ulimit -t $1; ulimit -v 4194304;"                          \
+    "  ulimit -S -s 65536 || ulimit -s 65536 || ulimit -S -s $(ulimit -H -s);" \
+    "  echo 900 >/proc/self/oom_score_adj; } 2>/dev/null; "                    \
+    "TMPDIR=$0; export TMPDIR; shift; "
+static const char RUN[] = SET_UP "exec \"$@\"";
+
+/* The same in a process group of its own, with the lifeline as descriptor 3. When the lifeline closes,
+ * also because the node was killed, a subshell deletes the source (the last argument) and kills the
+ * group. With -pipe the compiler leaves no other large file behind. */
+static const char RUN_IN_BACKGROUND[] =
+    SET_UP "for source; do :; done; "
+           "(read -r line <&3; command -p rm -f -- \"$source\"; kill -s KILL 0) & "
+           "\"$@\" -pipe; status=$?; kill -s KILL $!; wait 2>/dev/null; exit $status";
 
 /* Ends a cached object. The hash covers the key, the object and frames_bytes. */
 struct trailer {
@@ -76,6 +93,7 @@ struct job {
     struct wire_hash key;
     size_t frames_bytes; /* of `object` */
     char *error;
+    int lifeline_fd;    /* -1: the job does not run in the background */
     bool failed_slowly; /* the chosen compiler did */
     bool told;          /* `error` has a compiler's message */
 };
@@ -189,8 +207,11 @@ static bool wait_for_compiler(struct job *job, pid_t pid) {
 static bool run(struct job *job) {
     enum { ARGUMENTS_MAX = 32 };
     char cpu_limit_s[16];
-    snprintf(cpu_limit_s, sizeof cpu_limit_s, "%u", job->compiler->cpu_limit_s);
-    const char *arguments[ARGUMENTS_MAX] = {"sh", "-c", RUN, job->directory, cpu_limit_s};
+    bool background = job->lifeline_fd >= 0;
+    snprintf(cpu_limit_s, sizeof cpu_limit_s, "%u",
+             job->compiler->cpu_limit_s * (background ? BACKGROUND_CPU_FACTOR : 1));
+    const char *arguments[ARGUMENTS_MAX] = {"sh", "-c", background ? RUN_IN_BACKGROUND : RUN,
+                                            job->directory, cpu_limit_s};
     size_t count = 5;
     for (const char *const *next = job->compiler->arguments; *next != NULL; next++)
         arguments[count++] = *next;
@@ -205,15 +226,20 @@ static bool run(struct job *job) {
     posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
     posix_spawn_file_actions_addopen(&files, 1, job->said, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     posix_spawn_file_actions_adddup2(&files, 1, 2);
-    posix_spawn_file_actions_addclosefrom_np(&files, 3);
+    if (background)
+        posix_spawn_file_actions_adddup2(&files, job->lifeline_fd, 3);
+    posix_spawn_file_actions_addclosefrom_np(&files, background ? 4 : 3);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    posix_spawnattr_setflags(&attributes,
+                             POSIX_SPAWN_SETSIGMASK | (background ? POSIX_SPAWN_SETPGROUP : 0));
     pid_t pid;
     int failed = posix_spawn(&pid, "/bin/sh", &files, &attributes,
                              (char *const *)(uintptr_t)arguments, environ);
     posix_spawn_file_actions_destroy(&files);
     posix_spawnattr_destroy(&attributes);
+    if (!failed && background)
+        (void)setpriority(PRIO_PGRP, (id_t)pid, BACKGROUND_NICE);
     return !failed && wait_for_compiler(job, pid);
 }
 
@@ -282,10 +308,7 @@ static void choose(struct job *job, const struct compiler *compiler) {
     snprintf(job->failure, PATH_BYTES, "%.800s/%s-%s.failed", job->directory, hex, compiler->name);
 }
 
-/* The chosen compiler's object, from the cache or compiled now, with job->frames_bytes. */
-static void *load(struct job *job) {
-    if (!is_whole(job) && !(is_installed(job->compiler->arguments[0]) && make(job)))
-        return NULL;
+static void *load_object(struct job *job) {
     void *object = dlopen(job->object, RTLD_NOW | RTLD_LOCAL);
     if (object == NULL) {
         snprintf(job->error, WASM_ERROR_BYTES, "%s", dlerror());
@@ -302,6 +325,13 @@ static void *load(struct job *job) {
     dlclose(object);
     (void)unlink(job->object);
     return NULL;
+}
+
+/* The chosen compiler's object, from the cache or compiled now, with job->frames_bytes. */
+static void *load(struct job *job) {
+    if (!is_whole(job) && !(is_installed(job->compiler->arguments[0]) && make(job)))
+        return NULL;
+    return load_object(job);
 }
 
 static void record_failure(const struct job *job) {
@@ -329,13 +359,26 @@ static void consider(struct job *job, struct choice *best) {
     *best = (struct choice){object, job->frames_bytes};
 }
 
+struct compile_source compile_source_of(const struct module *module, const char *text,
+                                        size_t text_bytes) {
+    return (struct compile_source){
+        module, text, text_bytes,
+        wire_hash_blake2b_pair(CACHE_FORMAT, sizeof CACHE_FORMAT, text, text_bytes)};
+}
+
+static struct job job_of(const struct compile_source *source, const char *directory, char *error) {
+    return (struct job){.input = source,
+                        .directory = directory,
+                        .key = source->key,
+                        .error = error,
+                        .lifeline_fd = -1};
+}
+
 void *compile(const struct compile_source *source, const struct compiler *compilers,
               const char *directory, size_t *ret_frames_bytes, char ret_error[WASM_ERROR_BYTES]) {
-    struct job job = {.input = source, .directory = directory, .error = ret_error};
+    struct job job = job_of(source, directory, ret_error);
     struct choice best = {NULL, SIZE_MAX};
     uint64_t postponed = 0, failed_slowly = 0; /* a bit for each compiler */
-    job.key =
-        wire_hash_blake2b_pair(CACHE_FORMAT, sizeof CACHE_FORMAT, source->text, source->text_bytes);
     snprintf(ret_error, WASM_ERROR_BYTES,
              "there is no C compiler to make machine code with: install gcc or tcc");
     if (!make_directory(directory)) {
@@ -364,6 +407,78 @@ void *compile(const struct compile_source *source, const struct compiler *compil
     return best.object;
 }
 
+bool compile_parse_names(const char *names, struct compiler ret_compilers[COMPILERS_COUNT + 1],
+                         char ret_error[WASM_ERROR_BYTES]) {
+    const char *at = names;
+    for (uint32_t count = 0; count < COMPILERS_COUNT; count++) {
+        size_t length = strcspn(at, ",");
+        const struct compiler *compiler = COMPILERS;
+        while (compiler->name != NULL &&
+               (strlen(compiler->name) != length || memcmp(compiler->name, at, length) != 0))
+            compiler++;
+        if (compiler->name == NULL)
+            break;
+        ret_compilers[count] = *compiler;
+        ret_compilers[count + 1] = (struct compiler){0};
+        if (at[length] == '\0')
+            return true;
+        at += length + 1;
+    }
+    snprintf(ret_error, WASM_ERROR_BYTES,
+             WASM_COMPILERS_VARIABLE " is \"%.100s\": list one or more of gcc, clang, tcc, gcc-O0 "
+                                     "and clang-O0, separated by commas",
+             names);
+    return false;
+}
+
+/* ---- optimized code for large modules ---- */
+
+void *compile_find_optimized(const struct compile_source *source, const char *directory,
+                             size_t *ret_frames_bytes) {
+    char error[WASM_ERROR_BYTES];
+    struct job job = job_of(source, directory, error);
+    void *object = NULL;
+    for (const struct compiler *next = OPTIMIZING_COMPILERS; next->name && !object; next++) {
+        choose(&job, next);
+        object = is_whole(&job) ? load_object(&job) : NULL;
+    }
+    *ret_frames_bytes = job.frames_bytes;
+    return object;
+}
+
+bool compile_can_optimize(void) {
+    for (const struct compiler *next = OPTIMIZING_COMPILERS; next->name != NULL; next++)
+        if (is_installed(next->arguments[0]))
+            return true;
+    return false;
+}
+
+static bool is_cancelled(const struct job *job) {
+    struct pollfd lifeline = {.fd = job->lifeline_fd, .events = POLLIN};
+    return poll(&lifeline, 1, 0) > 0;
+}
+
+void *compile_in_background(const struct compile_source *source, const char *directory,
+                            int lifeline_fd, size_t *ret_frames_bytes,
+                            char ret_error[WASM_ERROR_BYTES]) {
+    struct job job = job_of(source, directory, ret_error);
+    void *object = NULL;
+    job.lifeline_fd = lifeline_fd;
+    snprintf(ret_error, WASM_ERROR_BYTES,
+             "the optimizing compilers failed on it before: to try again, delete the .failed files "
+             "in %.200s",
+             directory);
+    for (const struct compiler *next = OPTIMIZING_COMPILERS;
+         next->name && !object && !is_cancelled(&job); next++) {
+        choose(&job, next);
+        object = access(job.failure, F_OK) != 0 ? load(&job) : NULL;
+        if (job.failed_slowly && !is_cancelled(&job))
+            record_failure(&job);
+    }
+    *ret_frames_bytes = job.frames_bytes;
+    return object;
+}
+
 /* ---- what is left over ---- */
 
 static bool is_loaded(const char *object) {
@@ -375,7 +490,8 @@ static bool is_loaded(const char *object) {
 
 /* An object, a recorded failure, or what a compiler that was cut off left. */
 static bool is_ours(const char *name) {
-    return strncmp(name, "new-", 4) == 0 || ends_with(name, ".so") || ends_with(name, ".failed");
+    return strncmp(name, "new-", 4) == 0 || strncmp(name, "cc", 2) == 0 || ends_with(name, ".so") ||
+           ends_with(name, ".failed");
 }
 
 void wasm_clean(const char *directory) {

@@ -5,6 +5,7 @@
 
 #include <stddef.h>
 
+#include "proto/wire_hash.h"
 #include "wasm/module.h"
 
 struct compiler {
@@ -17,11 +18,25 @@ struct compiler {
  * optimizer crashes, or runs out of time or memory. */
 extern const struct compiler COMPILERS[];
 
+/* The same compilers, in the order of the time that they take. */
+extern const struct compiler QUICK_COMPILERS[];
+
+#define COMPILERS_COUNT 5
+
+/* Parses a list of names such as "clang,tcc". False with a sentence in ret_error. */
+bool compile_parse_names(const char *names, struct compiler ret_compilers[COMPILERS_COUNT + 1],
+                         char ret_error[WASM_ERROR_BYTES]);
+
 struct compile_source {
     const struct module *module;
     const char *text; /* its translation */
     size_t text_bytes;
+    struct wire_hash key; /* in the cache */
 };
+
+/* The result refers to its arguments. */
+struct compile_source compile_source_of(const struct module *module, const char *text,
+                                        size_t text_bytes);
 
 /* Loads the code of the first compiler that succeeds, for dlsym and dlclose, and returns the stack that
  * it needs (frames.h). Code that needs an unusually large stack is used only if no later compiler does
@@ -29,5 +44,19 @@ struct compile_source {
  * NULL with a sentence in ret_error. */
 void *compile(const struct compile_source *source, const struct compiler *compilers,
               const char *directory, size_t *ret_frames_bytes, char ret_error[WASM_ERROR_BYTES]);
+
+/* Like compile, but only loads optimized code that is already in the cache. NULL: there is none. */
+void *compile_find_optimized(const struct compile_source *source, const char *directory,
+                             size_t *ret_frames_bytes);
+
+/* Whether an optimizing compiler is installed. */
+bool compile_can_optimize(void);
+
+/* Like compile, with the optimizing compilers, at the lowest priority and with more CPU time.
+ * `lifeline_fd` is the read end of a pipe: the compiler is killed when the write end is closed. A
+ * compiler with a recorded failure is not tried. */
+void *compile_in_background(const struct compile_source *source, const char *directory,
+                            int lifeline_fd, size_t *ret_frames_bytes,
+                            char ret_error[WASM_ERROR_BYTES]);
 
 #endif

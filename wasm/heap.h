@@ -5,6 +5,7 @@
 #ifndef MAROON_WASM_HEAP_H
 #define MAROON_WASM_HEAP_H
 
+#include "schema/spans.h"
 #include "wasm/machine.h"
 
 /* Returns an address that is a multiple of 16. The memory is not touched. */

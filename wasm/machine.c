@@ -153,8 +153,19 @@ __attribute__((target("avx2"))) static void put_back_wide(struct wasm_machine *m
 #    define put_back_wide_can() 0
 #endif
 
+/* The old code and stack are kept until the machine closes: the caller must not wait for the kernel. */
+__attribute__((noinline, cold)) static void adopt_optimized_code(struct wasm_machine *machine) {
+    struct stack old = machine->stack;
+    machine->call = machine->optimized.call;
+    machine->stack = machine->optimized.stack;
+    machine->optimized.stack = old;
+    atomic_store_explicit(&machine->optimized.ready, false, memory_order_relaxed);
+}
+
 /* As if there had been no call before. */
 static void begin_anew(struct wasm_machine *machine) {
+    if (atomic_load_explicit(&machine->optimized.ready, memory_order_acquire))
+        adopt_optimized_code(machine);
     if (put_back_wide_can())
         put_back_wide(machine);
     else
@@ -233,7 +244,7 @@ static uint32_t start_call(void *opened, uint32_t method, const void *request, v
 }
 
 static const struct schema_memory *span_memory(void *opened) {
-    return &((const struct wasm_machine *)opened)->spans;
+    return ((const struct wasm_machine *)opened)->spans;
 }
 
 const struct schema_span_calls wasm_span_calls = {begin_call, start_call, span_memory};
@@ -274,15 +285,17 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     machine->memory_bytes = module->pages * WASM_PAGE_BYTES;
     uint32_t line_count = machine->memory_bytes / CODE_LINE_BYTES;
     machine->run_bytes = CODE_MARKS_AT + line_count + machine->memory_bytes + READ_BYTES;
-    machine->lines = calloc(line_count + 1, sizeof *machine->lines);
+    machine->lines = calloc(2 * line_count + 1, sizeof *machine->lines);
     machine->globals = calloc(module->global_count + 1, sizeof *machine->globals);
     machine->words = calloc(SAVED_WORDS(module->limits.room), sizeof *machine->words);
     machine->saved = calloc(1, module->limits.saved_bytes + SAVED_SPARE_BYTES);
+    machine->spans = malloc(sizeof *machine->spans);
     void *memory = mmap(NULL, machine->run_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     machine->run = memory != MAP_FAILED ? memory : NULL;
     if (machine->run == NULL || machine->lines == NULL || machine->globals == NULL ||
-        machine->words == NULL || machine->saved == NULL || !make_image(machine, module))
+        machine->words == NULL || machine->saved == NULL || machine->spans == NULL ||
+        !make_image(machine, module))
         return false;
     machine->limits = module->limits;
     machine->fuel = module->limits.fuel;
@@ -303,7 +316,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
                                       .square_root = square_root,
                                       .imports = import_functions,
                                       .machine = machine};
-    machine->spans = machine_span_memory(machine->run);
+    *machine->spans = machine_span_memory(machine->run);
     stack_route_callbacks(machine->run);
     return true;
 }
@@ -354,11 +367,38 @@ static bool make_tables(struct wasm_machine *machine, const struct schema *schem
     return machine->tables != NULL;
 }
 
+/* How a machine gets its code. */
+struct recipe {
+    const struct compiler *compilers;
+    const char *directory;
+    enum wasm_start start;
+};
+
+static bool is_large(const struct module *module) {
+    size_t code_bytes = 0;
+    for (uint32_t i = module->import_count; i < module->function_count; i++)
+        code_bytes += (size_t)(module->functions[i].body.end - module->functions[i].body.at);
+    return module->abi == 2 && code_bytes > WASM_LARGE_CODE_BYTES;
+}
+
+static void *load_code(struct wasm_machine *machine, const struct compile_source *source,
+                       const struct recipe *recipe, size_t *ret_frames_bytes,
+                       char ret_error[WASM_ERROR_BYTES]) {
+    if (recipe->start == WASM_START_OPTIMIZED || !is_large(source->module))
+        return compile(source, recipe->compilers, recipe->directory, ret_frames_bytes, ret_error);
+    void *object = compile_find_optimized(source, recipe->directory, ret_frames_bytes);
+    if (object != NULL)
+        return object;
+    object = compile(source, QUICK_COMPILERS, recipe->directory, ret_frames_bytes, ret_error);
+    if (object != NULL && recipe->start == WASM_START_QUICK_THEN_OPTIMIZE)
+        optimizer_subscribe(&machine->optimized, source, recipe->directory);
+    return object;
+}
+
 static bool make_code(struct wasm_machine *machine, const struct compile_source *source,
-                      const struct compiler *compilers, const char *directory,
-                      char ret_error[WASM_ERROR_BYTES]) {
+                      const struct recipe *recipe, char ret_error[WASM_ERROR_BYTES]) {
     size_t frames_bytes;
-    machine->object = compile(source, compilers, directory, &frames_bytes, ret_error);
+    machine->object = load_code(machine, source, recipe, &frames_bytes, ret_error);
     void *call = machine->object != NULL ? dlsym(machine->object, "maroon_call") : NULL;
     memcpy(&machine->call, &call, sizeof call);
     if (call == NULL)
@@ -371,9 +411,9 @@ static bool make_code(struct wasm_machine *machine, const struct compile_source 
 }
 
 static struct wasm_machine *make(struct application *application, const char *text,
-                                 size_t text_bytes, const struct compiler *compilers,
-                                 const char *directory, char ret_error[WASM_ERROR_BYTES]) {
-    const struct compile_source source = {&application->module, text, text_bytes};
+                                 size_t text_bytes, const struct recipe *recipe,
+                                 char ret_error[WASM_ERROR_BYTES]) {
+    const struct compile_source source = compile_source_of(&application->module, text, text_bytes);
     struct wasm_machine *machine = calloc(1, sizeof *machine);
     if (machine != NULL) {
         machine->heap_at = application->heap_at;
@@ -387,7 +427,7 @@ static struct wasm_machine *make(struct application *application, const char *te
     }
     machine->stack_pointer = application->stack_pointer;
     machine->entry_function = application->call;
-    if (!make_code(machine, &source, compilers, directory, ret_error)) {
+    if (!make_code(machine, &source, recipe, ret_error)) {
         wasm_close(machine);
         return NULL;
     }
@@ -401,9 +441,9 @@ static struct wasm_machine *make(struct application *application, const char *te
     return machine;
 }
 
-struct wasm_machine *machine_open(const void *file, size_t file_bytes,
-                                  const struct compiler *compilers, const char *directory,
-                                  char ret_error[WASM_ERROR_BYTES]) {
+static struct wasm_machine *open_file(const void *file, size_t file_bytes,
+                                      const struct recipe *recipe,
+                                      char ret_error[WASM_ERROR_BYTES]) {
     struct application application;
     struct wasm_machine *machine = NULL;
     char *text = NULL;
@@ -417,20 +457,41 @@ struct wasm_machine *machine_open(const void *file, size_t file_bytes,
         memcpy(ret_error, application.module.error, WASM_ERROR_BYTES);
     bool whole = !ferror(out);
     if (fclose(out) == 0 && whole && right)
-        machine = make(&application, text, text_bytes, compilers, directory, ret_error);
+        machine = make(&application, text, text_bytes, recipe, ret_error);
     application_close(&application);
     free(text);
     return machine;
 }
 
+struct wasm_machine *machine_open(const void *file, size_t file_bytes,
+                                  const struct compiler *compilers, const char *directory,
+                                  char ret_error[WASM_ERROR_BYTES]) {
+    const struct recipe recipe = {compilers, directory, WASM_START_OPTIMIZED};
+    return open_file(file, file_bytes, &recipe, ret_error);
+}
+
+struct wasm_machine *wasm_open_as(const void *file, size_t file_bytes, const char *directory,
+                                  enum wasm_start start, char ret_error[WASM_ERROR_BYTES]) {
+    const struct recipe recipe = {COMPILERS, directory, start};
+    const char *names = getenv(WASM_COMPILERS_VARIABLE);
+    struct compiler named[COMPILERS_COUNT + 1];
+    if (names == NULL || *names == '\0')
+        return open_file(file, file_bytes, &recipe, ret_error);
+    if (!compile_parse_names(names, named, ret_error))
+        return NULL;
+    return machine_open(file, file_bytes, named, directory, ret_error);
+}
+
 struct wasm_machine *wasm_open(const void *file, size_t file_bytes, const char *directory,
                                char ret_error[WASM_ERROR_BYTES]) {
-    return machine_open(file, file_bytes, COMPILERS, directory, ret_error);
+    return wasm_open_as(file, file_bytes, directory, WASM_START_OPTIMIZED, ret_error);
 }
 
 void wasm_close(struct wasm_machine *machine) {
     if (machine == NULL)
         return;
+    optimizer_unsubscribe(&machine->optimized);
+    stack_close(&machine->optimized.stack);
     if (machine->object != NULL)
         dlclose(machine->object);
     if (machine->run != NULL)
@@ -446,6 +507,7 @@ void wasm_close(struct wasm_machine *machine) {
     free(machine->methods);
     free(machine->words);
     free(machine->saved);
+    free(machine->spans);
     free(machine);
 }
 

@@ -2,12 +2,13 @@
 #ifndef MAROON_WASM_MACHINE_H
 #define MAROON_WASM_MACHINE_H
 
-#include "schema/spans.h"
 #include "wasm/code.h"
 #include "wasm/compile.h"
+#include "wasm/optimizer.h"
 #include "wasm/stack.h"
 
 struct schema;
+struct schema_memory;
 struct trap_names;
 
 typedef uint32_t (*machine_call)(struct code_run *run, uint32_t method, uint32_t request,
@@ -29,7 +30,7 @@ struct wasm_machine {
     size_t run_bytes;
     uint8_t *marks, *memory;
     uint32_t memory_bytes;
-    uint32_t *lines; /* that are marked */
+    uint32_t *lines; /* that are marked; saved.c needs as many again to sort them */
     uint32_t line_count;
     uint8_t *image; /* the memory's first bytes, as each call finds them; zeros follow */
     uint32_t image_bytes, image_zeros_bytes; /* of which so many are zeros: the stack */
@@ -38,16 +39,17 @@ struct wasm_machine {
     uint32_t heap_at;
     uint32_t free_at; /* the next mrn_call_alloc is from here */
     uint32_t method;  /* of the call under way */
-    struct schema_memory spans;
+    struct schema_memory *spans;
     struct schema *schema;
     struct machine_table *tables;
     uint32_t table_count;
     struct machine_method *methods;
     machine_call call;
     void *object;
-    struct stack stack;      /* on which `call` runs */
-    uint32_t entry_function; /* the index of the exported `call` */
-    bool trapped;            /* the last call did, in run->function */
+    struct stack stack;                    /* on which `call` runs */
+    struct optimizer_subscriber optimized; /* may replace `call` and `stack` between two calls */
+    uint32_t entry_function;               /* the index of the exported `call` */
+    bool trapped;                          /* the last call did, in run->function */
     struct trap_names *names;
     uint32_t stack_pointer; /* a global's place, or UINT32_MAX */
     /* Of a call that waits (saved.h): */

@@ -356,9 +356,12 @@ static void read_section(struct module *module, struct reader_section *section) 
 }
 
 bool module_open(struct module *module, const void *file, size_t file_bytes) {
+    return module_open_abi(module, file, file_bytes, wasm_abi(file, file_bytes));
+}
+
+bool module_open_abi(struct module *module, const void *file, size_t file_bytes, uint32_t abi) {
     static const uint8_t ORDER[] = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 12, 10};
-    *module =
-        (struct module){.names = {.at = file, .end = file}, .abi = wasm_abi(file, file_bytes)};
+    *module = (struct module){.names = {.at = file, .end = file}, .abi = abi};
     module->limits = wasm_limits_of(module->abi);
     if (file_bytes > WASM_FILE_MAX_BYTES)
         return module_fail(module, "it is longer than %u bytes", WASM_FILE_MAX_BYTES);

@@ -86,8 +86,9 @@ static inline bool module_has_type(const struct module *module, uint8_t type) {
 #define MODULE_UNSUPPORTED_TYPE \
     "it uses a vector or reference type: compile it without SIMD and externref"
 
-/* False with the module's error. Close it in any case. */
+/* False with the module's error. Close it in any case. module_open takes the ABI from the exports. */
 bool module_open(struct module *module, const void *file, size_t file_bytes);
+bool module_open_abi(struct module *module, const void *file, size_t file_bytes, uint32_t abi);
 void module_close(struct module *module);
 
 /* Keeps the first mistake. Returns false. */

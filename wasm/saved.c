@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include <maroon/code.h>
@@ -149,16 +148,35 @@ static void put_kept(const struct wasm_machine *machine, struct writer *w) {
     w->zeros = 0;
 }
 
-static int compare_lines(const void *a, const void *b) {
-    uint32_t one = *(const uint32_t *)a, other = *(const uint32_t *)b;
-    return (one > other) - (one < other);
+#define DIGIT_BITS 6
+#define DIGITS (1U << DIGIT_BITS)
+static_assert(WASM_V2_PAGES_MAX * (WASM_PAGE_BYTES / CODE_LINE_BYTES) <= DIGITS * DIGITS * DIGITS,
+              "a line's number has three digits");
+
+static void sort_by_digit(const uint32_t *from, uint32_t *to, uint32_t count, uint32_t shift) {
+    uint32_t starts[DIGITS + 1] = {0};
+    for (uint32_t i = 0; i < count; i++)
+        starts[(from[i] >> shift) % DIGITS + 1]++;
+    for (uint32_t digit = 1; digit < DIGITS; digit++)
+        starts[digit] += starts[digit - 1];
+    for (uint32_t i = 0; i < count; i++)
+        to[starts[(from[i] >> shift) % DIGITS]++] = from[i];
+}
+
+/* An interpreter marks hundreds of lines in no particular order. `lines` has room for 2 * count. */
+__attribute__((noinline)) static void radix_sort(uint32_t *lines, uint32_t count) {
+    uint32_t *spare = lines + count;
+    sort_by_digit(lines, spare, count, 0);
+    sort_by_digit(spare, lines, count, DIGIT_BITS);
+    sort_by_digit(lines, spare, count, 2 * DIGIT_BITS);
+    memcpy(lines, spare, count * sizeof *lines);
 }
 
 /* Mostly there are few, and almost in order. */
 static void sort_lines(struct wasm_machine *machine) {
     uint32_t *lines = machine->lines;
     if (machine->line_count > 64) {
-        qsort(lines, machine->line_count, sizeof lines[0], compare_lines);
+        radix_sort(lines, machine->line_count);
         return;
     }
     for (uint32_t i = 1; i < machine->line_count; i++) {

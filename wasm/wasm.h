@@ -7,7 +7,8 @@
  * What a file may be: integer WebAssembly 1.0 with sign extension, memory.copy and memory.fill; one
  * memory of a fixed size; imports are the functions of maroon/module.h, from "maroon". It exports
  * call(method, request, response) -> code, __heap_base, and its memory. Its section "maroon.schema"
- * is the descriptor set, as mrn_module.schema.
+ * is the descriptor set, as mrn_module.schema. A module of ABI 2 exports call_v2 instead, and may also
+ * use floats, saturating truncations and typed select (docs/internals/abi.md).
  *
  * Same on all nodes: what a call does, and where a limit stops it, is defined on the file, never on
  * what a compiler makes of it (limits.h). Methods run on a stack of the machine's own, which is large
@@ -67,6 +68,25 @@ bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
  * compiler, no room ... */
 struct wasm_machine *wasm_open(const void *file, size_t file_bytes, const char *directory,
                                char ret_error[WASM_ERROR_BYTES]);
+
+/* An ABI 2 module with more code than this is large: an optimizing compiler needs seconds or minutes. */
+#define WASM_LARGE_CODE_BYTES (16U << 10)
+
+/* Which code a large module starts with, unless optimized code is already in the directory. */
+enum wasm_start {
+    WASM_START_OPTIMIZED,          /* waits for the best compiler, as wasm_open does */
+    WASM_START_QUICK,              /* uses the quickest compiler */
+    WASM_START_QUICK_THEN_OPTIMIZE /* and switches to optimized code between two calls */
+};
+
+/* If this environment variable lists compilers, such as "tcc" or "clang,gcc-O0", every module waits for
+ * the first of them that succeeds, and nothing is compiled in the background. */
+#define WASM_COMPILERS_VARIABLE "MAROON_COMPILERS"
+
+/* wasm_open with a choice. Closing the last machine that waits for optimized code kills the compiler. */
+struct wasm_machine *wasm_open_as(const void *file, size_t file_bytes, const char *directory,
+                                  enum wasm_start start, char ret_error[WASM_ERROR_BYTES]);
+
 void wasm_close(struct wasm_machine *machine); /* or NULL */
 
 /* Deletes what wasm_open left in the directory more than a day ago, and no machine of this process
@@ -94,7 +114,8 @@ const char *wasm_trap_location(void *machine);
 #define WASM_CALL_WAITS UINT32_MAX /* in place of a code: the method is to go on later */
 
 /* After that, before the next call: what it needs to go on, with any machine of the same file, made by
- * any compiler. No more than WASM_SAVED_MAX_BYTES (limits.h): a method that would need more is stopped.
+ * any compiler. No more than WASM_SAVED_MAX_BYTES, or WASM_V2_SAVED_MAX_BYTES in ABI 2 (limits.h): a
+ * method that would need more is stopped.
  * Returns the length; above `room_bytes` nothing was written. For runtime_machine.save. */
 uint32_t wasm_save(void *machine, void *buffer, uint32_t room_bytes);
 

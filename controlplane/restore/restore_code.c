@@ -102,7 +102,9 @@ int restore_code_make(struct restore_code *code, const struct runtime *runtime, 
         code->machines = grown;
         enum wasm_verdict verdict = wasm_check(file, file_bytes, error);
         struct wasm_machine *made =
-            verdict == WASM_RIGHT ? wasm_open(file, file_bytes, code->directory, error) : NULL;
+            verdict == WASM_RIGHT
+                ? wasm_open_as(file, file_bytes, code->directory, WASM_START_QUICK, error)
+                : NULL;
         if (!made && verdict != WASM_WRONG) {
             snprintf(text, DUMP_TEXT_BYTES, "machine code of a deployed application: %.250s",
                      error);

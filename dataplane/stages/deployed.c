@@ -45,7 +45,7 @@ static enum machines_verdict machine_check(const void *file, size_t file_bytes,
 static void *machine_open(const void *file, size_t file_bytes, const char *directory,
                           char ret_error[MACHINES_ERROR_BYTES]) {
     static_assert(MACHINES_ERROR_BYTES >= WASM_ERROR_BYTES, "a sentence of wasm fits");
-    return wasm_open(file, file_bytes, directory, ret_error);
+    return wasm_open_as(file, file_bytes, directory, WASM_START_QUICK_THEN_OPTIMIZE, ret_error);
 }
 
 static void machine_close(void *machine) {

@@ -11,6 +11,7 @@
 
 #include "applications/applications.h"
 #include "runtime/runtime.h"
+#include "wasm/wasm.h"
 
 enum { BATCH = 64, ROUNDS = 5 };
 
@@ -73,6 +74,7 @@ static double measure(const char *path, uint64_t transfers, uint64_t accounts) {
     char error[APPLICATIONS_ERROR_BYTES];
     struct runtime_config config;
     runtime_config_defaults(&config);
+    setenv(WASM_COMPILERS_VARIABLE, "gcc,clang,tcc", 0); /* wait for optimized code */
     if (!applications_choose(path, error) || !applications_prepare(NULL, error)) {
         fprintf(stderr, "%s\n", error);
         exit(1);

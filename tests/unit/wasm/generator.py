@@ -3,11 +3,13 @@
 Each module exports run(i64) -> i64, whose result is a checksum of what it computed, its globals and its memory. Every call ends:
 functions and loops draw on a global budget. A call traps now and then, in every way that the specification has."""
 import random
+import struct
 
 from modules import HEAP_AT
 
 TYPES = ("i32", "i64")
-BITS = {"i32": 32, "i64": 64}
+FLOATS = ("f32", "f64")  # in ABI 2
+BITS = {"i32": 32, "i64": 64, "f32": 32, "f64": 64}
 MEMORY_BYTES = 65536
 HOT_BYTES = 1024  # most accesses stay below this, so that loads see earlier stores
 BINARY = "add sub mul div_s div_u rem_s rem_u and or xor shl shr_s shr_u rotl rotr".split()
@@ -21,10 +23,21 @@ OPERATORS = {
     "i64.extend32_s": (("i64",), "i64"), "i32.wrap_i64": (("i64",), "i32"),
     "i64.extend_i32_s": (("i32",), "i64"), "i64.extend_i32_u": (("i32",), "i64"),
 }
+FLOAT_OPERATORS = {
+    **{f"{t}.{name}": ((t, t), t) for t in FLOATS for name in "add sub mul div min max copysign".split()},
+    **{f"{t}.{name}": ((t, t), "i32") for t in FLOATS for name in "eq ne lt gt le ge".split()},
+    **{f"{t}.{name}": ((t,), t) for t in FLOATS for name in "abs neg ceil floor trunc nearest sqrt".split()},
+    **{f"{i}.{name}_{t}_{sign}": ((t,), i) for i in TYPES for t in FLOATS for name in ("trunc", "trunc_sat") for sign in "su"},
+    **{f"{t}.convert_{i}_{sign}": ((i,), t) for i in TYPES for t in FLOATS for sign in "su"},
+    **{f"{to}.reinterpret_{t}": ((t,), to) for pair in zip(TYPES, FLOATS) for t, to in (pair, pair[::-1])},
+    "f32.demote_f64": (("f64",), "f32"), "f64.promote_f32": (("f32",), "f64"),
+}
 # For each type, its instructions and their sizes in bytes.
 LOADS = {t: [(f"{t}.load", BITS[t] // 8)] + [(f"{t}.load{bits}_{sign}", bits // 8) for bits in (8, 16, 32) if bits < BITS[t]
                                              for sign in "su"] for t in TYPES}
 STORES = {t: [(f"{t}.store", BITS[t] // 8)] + [(f"{t}.store{bits}", bits // 8) for bits in (8, 16, 32) if bits < BITS[t]] for t in TYPES}
+LOADS.update({t: [(f"{t}.load", BITS[t] // 8)] for t in FLOATS})
+STORES.update({t: [(f"{t}.store", BITS[t] // 8)] for t in FLOATS})
 
 # Folds a value into the global $sum.
 MIX = """(global $sum (mut i64) (i64.const 0))
@@ -39,25 +52,52 @@ def edges(t):
     return sorted({value % top for value in values})
 
 
+def float_edges(t):
+    """The bits of 31 values: zeros, ties, the limits of each integer type, the extremes, and NaNs with signs and payloads."""
+    def bits(value):
+        return int.from_bytes(struct.pack("<f" if t == "f32" else "<d", value), "little")
+    infinity, sign = bits(float("inf")), 1 << BITS[t] - 1
+    return [*map(bits, (0.0, -0.0, 0.5, -0.5, 1.0, -1.0, 1.5, 2.5, -3.5, 0.1, 2.0**31, -2.0**31, 2.0**32, 2.0**63, -2.0**63, 2.0**64)),
+            *(bits(value) - 1 for value in (2.0**23, 2.0**31, 2.0**32, 2.0**52, 2.0**63, 2.0**64)), bits(-2.0**31) + 1, bits(-2.0**63) + 1,
+            1, infinity - 1, infinity, infinity | sign, infinity + 1, infinity | infinity >> 1, 2 * sign - 1]
+
+
+def float_literal(t, bits):
+    value, = struct.unpack("<f" if t == "f32" else "<d", bits.to_bytes(BITS[t] // 8, "little"))
+    if value == value:
+        return value.hex()
+    return "-" * (bits >> BITS[t] - 1) + f"nan:{bits % (1 << (23 if t == 'f32' else 52)):#x}"
+
+
 def widened(t, text):
-    return text if t == "i64" else f"(i64.extend_i32_u {text})"
+    """The bits of a value as an i64."""
+    text = f"(i{BITS[t]}.reinterpret_{t} {text})" if t in FLOATS else text
+    return text if BITS[t] == 64 else f"(i64.extend_i32_u {text})"
 
 
-def operator_module():
-    """Every operator on every pair of edge values. run(n) applies operator n // len(pairs); returns (text, arguments)."""
-    values = edges("i64")
-    functions = []
-    for name, (operands, result) in OPERATORS.items():
-        loads = " ".join(f"({t}.load (local.get {i}))" for i, t in enumerate(operands))
+def narrowed(t, text):
+    text = text if BITS[t] == 64 else f"(i32.wrap_i64 {text})"
+    return f"({t}.reinterpret_i{BITS[t]} {text})" if t in FLOATS else text
+
+
+def operator_module(abi):
+    """Every operator on every pair of edge values. An argument holds the operator and two offsets; returns (text, arguments)."""
+    operators = {**OPERATORS, **FLOAT_OPERATORS} if abi == 2 else OPERATORS
+    values = {"i32": edges("i64"), "i64": edges("i64"), **{t: float_edges(t) for t in FLOATS}}
+    functions, data = [], []
+    for name, (operands, result) in operators.items():
+        loads = " ".join(f"({t}.load offset={256 * list(values).index(t)} (local.get {i}))" for i, t in enumerate(operands))
         functions.append(f"(func ${name} (param i32 i32) (result i64) {widened(result, f'({name} {loads})')})")
-    data = "".join(f"\\{byte:02x}" for value in values for byte in value.to_bytes(8, "little"))
-    return f"""(memory 1 1) (data (i32.const 0) "{data}") {' '.join(functions)}
-(table funcref (elem {' '.join(f'${name}' for name in OPERATORS)}))
+    for number, own in enumerate(values.values()):
+        text = "".join(f"\\{byte:02x}" for value in own for byte in value.to_bytes(8, "little"))
+        data.append(f'(data (i32.const {256 * number}) "{text}")')
+    return f"""(memory 1 1) {' '.join(data)} {' '.join(functions)}
+(table funcref (elem {' '.join(f'${name}' for name in operators)}))
 (func $run (export "run") (param i64) (result i64) (local i32) (local.set 1 (i32.wrap_i64 (local.get 0)))
   (call_indirect (param i32 i32) (result i64) (i32.and (local.get 1) (i32.const 255))
     (i32.and (i32.shr_u (local.get 1) (i32.const 8)) (i32.const 255)) (i32.shr_u (local.get 1) (i32.const 16))))""", [
-        number << 16 | 8 * second << 8 | 8 * first for number, (operands, _) in enumerate(OPERATORS.values())
-        for first in range(len(values)) for second in range(len(values) if len(operands) == 2 else 1)]
+        number << 16 | 8 * second << 8 | 8 * first for number, (operands, _) in enumerate(operators.values())
+        for first in range(len(values[operands[0]])) for second in range(len(values[operands[0]]) if len(operands) == 2 else 1)]
 
 
 class Function:
@@ -66,7 +106,7 @@ class Function:
     def __init__(self, module, parameters, result):
         self.module, self.random, self.result = module, module.random, result
         self.parameter_count = len(parameters)
-        self.variables = [*parameters, *TYPES, *self.random.choices(TYPES, k=self.random.randrange(6))]
+        self.variables = [*parameters, *self.module.types, *self.random.choices(self.module.types, k=self.random.randrange(6))]
         self.labels = [result]  # the type that a branch to each enclosing block carries, outermost first
 
     def chance(self, probability):
@@ -112,7 +152,7 @@ class Function:
         """Never falls through. Leaves operands behind, and is followed by unreachable code whose stack is polymorphic."""
         t = self.random.choice([label for label in self.labels if label != "loop"])
         kind = self.random.choices(("br", "br_table", "return", "unreachable"), (10, 10, 3, 2))[0]
-        text = " ".join(self.expression(self.random.choice(TYPES), 0) for _ in range(self.random.randrange(3)))
+        text = " ".join(self.expression(self.random.choice(self.module.types), 0) for _ in range(self.random.randrange(3)))
         if kind == "br":
             text += f" {self.value(t, depth)} br {self.random.choice(self.targets(t))}"
         elif kind == "br_table":
@@ -165,18 +205,22 @@ class Function:
 
     def operands_across_call(self, depth):
         """Operands that stay on the stack while a call or wait runs, and are observed afterwards."""
-        types = self.random.choices(TYPES, k=self.random.randrange(1, 5))
+        types = self.random.choices(self.module.types, k=self.random.randrange(1, 5))
         waits = self.module.wait_weight and self.chance(0.6)
         middle = f"(drop (call $wait {self.leaf('i64')} (i32.const 0)))" if waits else self.call(None, min(depth, 1))
-        return " ".join([*map(self.leaf, types), middle, *("i64.extend_i32_u " * (t == "i32") + "call $mix" for t in reversed(types))])
+        return " ".join([*map(self.leaf, types), middle, *(f"(call $mix {widened(t, '')})" for t in reversed(types))])
 
     def operator(self, t, depth):
-        name = self.random.choice([name for name, (_, result) in OPERATORS.items() if result == t and
-                                   (name[4:] not in COMPARISONS or self.chance(0.3))])
-        operands = [self.expression(own, depth) for own in OPERATORS[name][0]]
-        if name[4:7] in ("div", "rem") and self.chance(0.87):
+        name = self.random.choice([name for name, (_, result) in self.module.operators.items() if result == t and
+                                   (name[4:] not in COMPARISONS or self.chance(0.3)) and
+                                   (not name[4:].startswith("trunc_f") or self.chance(0.05))])  # those mostly trap
+        operands = [self.expression(own, depth) for own in self.module.operators[name][0]]
+        if t in TYPES and name[4:7] in ("div", "rem") and self.chance(0.87):
             operands[1] = f"({t}.or {operands[1]} ({t}.const 1))"
         return f"({name} {' '.join(operands)})"
+
+    def select_type(self, t):
+        return f"(result {t})" if self.module.abi == 2 and self.chance(0.5) else ""
 
     def leaf(self, t):
         kind = self.random.random()
@@ -195,7 +239,7 @@ class Function:
             (3, lambda: f"({self.access(LOADS[t], depth)})"),
             (2, lambda: self.structured(t, depth)),
             (1.5, lambda: self.call(t, depth)),
-            (1, lambda: f"(select {self.expression(t, depth)} {self.expression(t, depth)} {self.condition(depth)})"),
+            (1, lambda: f"(select {self.select_type(t)} {self.expression(t, depth)} {self.expression(t, depth)} {self.condition(depth)})"),
             (1, lambda: f"(local.tee {self.variable(t)} {self.expression(t, depth)})"),
             (0.5, lambda: f"(block (result {t}) {self.nested(t, lambda: self.jump(depth))})"),
         ]
@@ -208,7 +252,7 @@ class Function:
         return self.pick(choices)
 
     def statement(self, depth):
-        t = self.random.choice(TYPES)
+        t = self.random.choice(self.module.types)
         if depth == 0:
             return f"(local.set {self.variable(t)} {self.leaf(t)})"
         depth -= 1
@@ -241,15 +285,19 @@ class Function:
 
 
 class Module:
-    def __init__(self, seed):
+    def __init__(self, seed, abi=1):
+        self.abi = abi
+        self.types, self.operators = (TYPES + FLOATS, {**OPERATORS, **FLOAT_OPERATORS}) if abi == 2 else (TYPES, OPERATORS)
         self.random = random.Random(seed)
         self.wait_weight = 0.6 * (seed % 2)  # functions that can wait are translated differently
-        self.signatures = [(tuple(self.random.choices(TYPES, k=self.random.choice((1, 1, 2, 3, 7, 12)))), result)
-                           for result in (*TYPES, None) * 2]
+        self.signatures = [(tuple(self.random.choices(self.types, k=self.random.choice((1, 1, 2, 3, 7, 12)))), result)
+                           for result in (*self.types, None) * (2 if abi == 1 else 1)]
         self.signatures += self.random.choices(self.signatures, k=2)  # equal types with different indexes
         self.table = [None, *self.random.sample(range(len(self.signatures)), len(self.signatures)), None]
 
     def number(self, t):
+        if t in FLOATS:
+            return float_literal(t, self.random.choice(float_edges(t)) if self.random.random() < 0.7 else self.random.getrandbits(BITS[t]))
         return self.random.choice(edges(t)) if self.random.random() < 0.5 else self.random.getrandbits(BITS[t])
 
     def data(self, at, size):
@@ -261,13 +309,13 @@ class Module:
         for number, (parameters, result) in enumerate(self.signatures):
             values = [f"(i64.rotl (i64.mul (local.get 0) (i64.const {self.number('i64') | 1})) (i64.const {i}))"
                       for i in range(len(parameters))]
-            call = f"(call $f{number} {' '.join(v if t == 'i64' else f'(i32.wrap_i64 {v})' for t, v in zip(parameters, values))})"
+            call = f"(call $f{number} {' '.join(narrowed(t, v) for t, v in zip(parameters, values))})"
             calls.append(f"(if (i64.eq (i64.rem_u (local.get 0) (i64.const {len(self.signatures)})) (i64.const {number})) "
                          f"(then {f'(call $mix {widened(result, call)})' if result else call}))")
         return f"""(func $run (export "run") (param i64) (result i64)
   (global.set $budget (i32.add (i32.const 2) (i32.wrap_i64 (i64.rem_u (local.get 0) (i64.const 37)))))
   {' '.join(calls)}
-  {' '.join(f'(call $mix {widened(t, f"(global.get ${name}_{t})")})' for name in 'gh' for t in TYPES)}
+  {' '.join(f'(call $mix {widened(t, f"(global.get ${name}_{t})")})' for name in 'gh' for t in self.types)}
   (call $mix_memory (i32.const 0) (i32.const {HOT_BYTES}))
   (call $mix_memory (i32.const {MEMORY_BYTES - 256}) (i32.const {MEMORY_BYTES}))
   (global.get $sum))"""
@@ -283,7 +331,7 @@ class Module:
   (i32.gt_s (global.get $budget) (i32.const 0)))
 (func $mix_memory (param i32 i32) (loop (call $mix (i64.load (local.get 0)))
   (br_if 0 (i32.lt_u (local.tee 0 (i32.add (local.get 0) (i32.const 8))) (local.get 1)))))"""]
-        for t in TYPES:
+        for t in self.types:
             parts += [f"(global ${name}_{t} (mut {t}) ({t}.const {self.number(t)}))" for name in "gh"]
             parts.append(f"(global $constant_{t} {t} ({t}.const {self.number(t)}))")
         for number, (parameters, result) in enumerate(self.signatures):

@@ -24,7 +24,10 @@ test('wasm_released_level_5', test_wasm_machine, args: files('../../released/lev
 test('wasm_check', executable('test_wasm_check', 'test_check.c', dependencies: [runtime_dep, cmocka_dep, scarce_dep]),
   args: tricks_wasm, suite: 'unit')
 wasm_run = executable('wasm_run', 'run.c', 'node.c', tricks[0], dependencies: [wasm_dep, cmocka_dep, dependency('threads')])
-foreach name : ['stack', 'differential']
+executable('wasm_spec', 'spec.c', 'node.c', tricks[0], dependencies: [wasm_dep, cmocka_dep]) # for spec_suite.py
+test('wasm_differential_abi_2', find_program('python3'), env: {'PYTHONDONTWRITEBYTECODE': '1'}, timeout: 900, suite: slow_unit,
+  args: [files('test_differential.py'), wasm_run, tricks_wasm, '--abi', '2', '--seeds', '4'])
+foreach name : ['stack', 'differential', 'abi_2']
   test('wasm_' + name, find_program('python3'), args: [files('test_' + name + '.py'), wasm_run, tricks_wasm],
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, timeout: 900, suite: name == 'differential' ? slow_unit : 'unit')
 endforeach

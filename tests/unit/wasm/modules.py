@@ -8,6 +8,17 @@ import sys
 SKIP = 77
 HEAP_AT = 32768  # the request and the response lie here, in the first page
 Call = collections.namedtuple("Call", "outcome fuel location waits touched_bytes stack_bytes")
+FLOAT_TRAP = "a float does not fit in an integer"
+TRAPS = {  # how wabt's message begins: ours
+    "out of bounds memory access": "the method uses memory that it does not have",
+    "integer divide by zero": "the method divides by zero",
+    "integer overflow": "a division overflows",
+    "invalid conversion to integer": FLOAT_TRAP,
+    "unreachable executed": "the method gets where it never should",
+    "undefined table index": "the method calls a wrong function pointer",
+    "uninitialized table element": "the method calls a wrong function pointer",
+    "indirect call signature mismatch": "the method calls a wrong function pointer",
+}
 
 # Every method passes request.value to $run, and returns the result as response.value. It clears the request first, so that $run
 # finds the memory that an interpreter would give it.
@@ -44,19 +55,24 @@ def sections(module):
         at += 1 + length
 
 
+def schema_section(path):
+    return next(section(0, body) for number, body in sections(pathlib.Path(path).read_bytes())
+                if number == 0 and body.startswith(b"\x0dmaroon.schema"))
+
+
 class Bench:
     def __init__(self, runner, tricks, work):
         if not shutil.which("wat2wasm"):
             print("skipped: wabt is not installed")
             sys.exit(SKIP)
         self.runner, self.work = pathlib.Path(runner).resolve(), pathlib.Path(work)
-        self.schema = next(section(0, body) for number, body in sections(pathlib.Path(tricks).read_bytes())
-                           if number == 0 and body.startswith(b"\x0dmaroon.schema"))
+        self.schema = schema_section(tricks)
 
-    def assemble(self, name, fields, names=True, heap_at=HEAP_AT):
+    def assemble(self, name, fields, names=True, heap_at=HEAP_AT, abi=1):
         """`fields` must define the memory and (func $run (param i64) (result i64))."""
         text, module = self.work / f"{name}.wat", self.work / f"{name}.wasm"
-        text.write_text(f'(module\n{fields}\n(global (export "__heap_base") i32 (i32.const {heap_at})){ENTRY})\n')
+        entry = ENTRY.replace('"call"', '"call_v2"') if abi == 2 else ENTRY
+        text.write_text(f'(module\n{fields}\n(global (export "__heap_base") i32 (i32.const {heap_at})){entry})\n')
         subprocess.run(["wat2wasm", *["--debug-names"] * names, text, "-o", module], check=True)
         module.write_bytes(module.read_bytes() + self.schema)
         return module

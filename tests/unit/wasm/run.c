@@ -3,7 +3,8 @@
  *   wasm_run check FILE...                        one line per file: "valid", or the error
  *   wasm_run COMPILER DIRECTORY FILE [CPU_LIMIT_S] one call for each number on standard input
  *
- * COMPILER is a name from COMPILERS, or "all" for the node's list. Calls are made from a thread with a
+ * COMPILER is a name from COMPILERS, "all" for that whole list, or "quick" or "background" to open the
+ * module as `app test` or a node does. Calls are made from a thread with a
  * tiny stack. Each wait suspends its call, which is saved and resumed. A call prints, between tabs: its
  * value or error, the fuel of its last step, the function that trapped, the number of waits, the stack
  * that calls have touched so far, and the stack's size without the room for imports. */
@@ -49,7 +50,7 @@ static size_t touched_bytes(const struct stack *stack) {
 /* False: the call was stopped. */
 static bool call(struct wasm_machine *machine, uint64_t value, struct tricks_answer *answer) {
     static struct tricks_request request;
-    static uint8_t saved[WASM_SAVED_MAX_BYTES];
+    static uint8_t saved[WASM_V2_SAVED_MAX_BYTES];
     request.value = value;
     node_waits = 0;
     if (setjmp(node_out) != 0)
@@ -76,6 +77,7 @@ static void *call_all(void *opened) {
         printf("\t%" PRIu64 "\t%s\t%u\t%zu\t%zu\n", wasm_spent(machine), location ? location : "",
                node_waits, touched_bytes(stack),
                (size_t)(stack->top - stack->bottom) - STACK_IMPORTS_BYTES);
+        (void)fflush(stdout);
     }
     return NULL;
 }
@@ -103,7 +105,12 @@ int main(int argc, char **argv) {
             next->cpu_limit_s = (uint32_t)strtoul(argv[4], NULL, 10);
         next++;
     }
-    struct wasm_machine *machine = machine_open(file, read_file(argv[3]), chosen, argv[2], error);
+    size_t file_bytes = read_file(argv[3]);
+    enum wasm_start start =
+        strcmp(argv[1], "quick") == 0 ? WASM_START_QUICK : WASM_START_QUICK_THEN_OPTIMIZE;
+    struct wasm_machine *machine = next > chosen
+                                       ? machine_open(file, file_bytes, chosen, argv[2], error)
+                                       : wasm_open_as(file, file_bytes, argv[2], start, error);
     if (machine == NULL) {
         fprintf(stderr, "%s\n", error);
         return 1;

@@ -1,6 +1,6 @@
 """The translator against wabt's interpreter, on generated modules and with every compiler. The interpreter runs each call straight
 through; the machine suspends, saves and resumes it at every wait. Compilers must also agree on fuel and on where a call traps.
-test_differential.py WASM_RUN TRICKS_WASM [--seeds COUNT] [--first SEED]"""
+test_differential.py WASM_RUN TRICKS_WASM [--abi 2] [--seeds COUNT] [--first SEED]"""
 import argparse
 import collections
 import json
@@ -10,18 +10,9 @@ import subprocess
 import tempfile
 
 import generator
-from modules import Bench, installed, leb128, replicated, section
+from modules import FLOAT_TRAP, TRAPS, Bench, installed, leb128, replicated, section
 
 CALLS_PER_MODULE = 150
-TRAPS = {  # how the interpreter's message begins: ours
-    "out of bounds memory access": "the method uses memory that it does not have",
-    "integer divide by zero": "the method divides by zero",
-    "integer overflow": "a division overflows",
-    "unreachable executed": "the method gets where it never should",
-    "undefined table index": "the method calls a wrong function pointer",
-    "uninitialized table element": "the method calls a wrong function pointer",
-    "indirect call signature mismatch": "the method calls a wrong function pointer",
-}
 # What node.c returns from a wait.
 HOST = """(module (func (export "mrn_task_wait") (param i64 i32) (result i32)
   (i32.add (i32.mul (i32.wrap_i64 (local.get 0)) (i32.const 3)) (i32.const 1))))"""
@@ -53,7 +44,9 @@ def compare(bench, module, values, compilers, seen, stateless=False):
         calls = bench.run(compiler, module, values)
         first = first or calls
         for value, outcome, call, other in zip(values, expected, calls, first):
-            assert call.outcome == outcome, f"{module.name}, run({value}): {compiler} gives {call}, the interpreter {outcome}"
+            # The interpreter has one message for a division and a conversion that overflow.
+            allowed = (outcome, FLOAT_TRAP) if outcome == TRAPS["integer overflow"] else (outcome,)
+            assert call.outcome in allowed, f"{module.name}, run({value}): {compiler} gives {call}, the interpreter {outcome}"
             assert replicated(call) == replicated(other), f"{module.name}, run({value}): {compiler} gives {call}, {compilers[0]} {other}"
     seen.update("returned" if outcome.isdigit() else outcome for outcome in expected)
     seen["resumed"] += sum(call.waits > 0 for call in first)
@@ -64,11 +57,12 @@ def opcodes_in(module):
     return {bytes.fromhex(opcode) for opcode in re.findall(r"^ [0-9a-f]{6}: (fc \w\w|\w\w)[ 0-9a-f]*\| +(?!local\[)[a-z]", listing, re.M)}
 
 
-def accepted_opcodes(bench):
+def accepted_opcodes(bench, abi):
     """Asks the validator, so that the test notices when nodes begin to accept an instruction that the generator lacks."""
     opcodes = [bytes([byte]) for byte in range(256) if byte != 0xfc] + [bytes([0xfc, byte]) for byte in range(32)]
     head = (b"\0asm\1\0\0\0" + section(1, b"\1\x60\3\x7f\x7f\x7f\1\x7f") + section(3, b"\1\0") + section(5, b"\1\0\1") +
-            section(6, b"\1\x7f\0\x41\0\x0b") + section(7, b"\2\4call\0\0\x0b__heap_base\3\0"))
+            section(6, b"\1\x7f\0\x41\0\x0b") +
+            section(7, b"\2" + (b"\4call", b"\7call_v2")[abi - 1] + b"\0\0\x0b__heap_base\3\0"))
     files = []
     for opcode in opcodes:
         body = b"\0\0" + opcode + b"\0\0\x0b"  # no variables; unreachable, so that any operands will do
@@ -78,33 +72,38 @@ def accepted_opcodes(bench):
             if "not supported" not in verdict and "floating point" not in verdict}
 
 
+def check_abi(bench, abi, seeds):
+    seen = collections.Counter()
+    text, values = generator.operator_module(abi)
+    module = bench.assemble(f"operators-{abi}", text, abi=abi)
+    compare(bench, module, values, installed("gcc", "clang", "tcc", "gcc-O0", "clang-O0"), collections.Counter(), stateless=True)
+    used = opcodes_in(module)
+    for seed in seeds:
+        module = bench.assemble(f"seed-{abi}-{seed}", generator.Module(seed, abi).text(), abi=abi)
+        used |= opcodes_in(module)
+        numbers = random.Random(seed)
+        values = [numbers.getrandbits(numbers.choice((8, 64))) for _ in range(CALLS_PER_MODULE)]
+        compare(bench, module, values, installed("gcc", "clang", "tcc", ("gcc-O0", "clang-O0")[seed // 2 % 2]), seen)
+    accepted = accepted_opcodes(bench, abi)
+    print(f"ABI {abi}: {len(accepted)} instructions;", dict(seen))
+    assert used == accepted, f"never generated: {sorted(accepted - used)}; not accepted: {sorted(used - accepted)}"
+    assert seen["returned"] > len(seeds) * CALLS_PER_MODULE // 3, "most calls should run to their end"
+    missing = {"resumed", *TRAPS.values()} - {"a division overflows", FLOAT_TRAP} - set(+seen)  # those are in the operators' module
+    assert not missing, f"no call had this outcome: {missing}"
+
+
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("runner")
     parser.add_argument("tricks")
+    parser.add_argument("--abi", type=int, default=1, choices=(1, 2))
     parser.add_argument("--seeds", type=int, default=6)
     parser.add_argument("--first", type=int, default=0)
     arguments = parser.parse_args()
-    seen = collections.Counter()
     with tempfile.TemporaryDirectory() as work:
         bench = Bench(arguments.runner, arguments.tricks, work)
         subprocess.run(["wat2wasm", "-", "-o", bench.work / "host.wasm"], input=HOST, text=True, check=True)
-        text, values = generator.operator_module()
-        module = bench.assemble("operators", text)
-        compare(bench, module, values, installed("gcc", "clang", "tcc", "gcc-O0", "clang-O0"), collections.Counter(), stateless=True)
-        used = opcodes_in(module)
-        for seed in range(arguments.first, arguments.first + arguments.seeds):
-            module = bench.assemble(f"seed-{seed}", generator.Module(seed).text())
-            used |= opcodes_in(module)
-            numbers = random.Random(seed)
-            values = [numbers.getrandbits(numbers.choice((8, 64))) for _ in range(CALLS_PER_MODULE)]
-            compare(bench, module, values, installed("gcc", "clang", "tcc", ("gcc-O0", "clang-O0")[seed // 2 % 2]), seen)
-        accepted = accepted_opcodes(bench)
-    print(f"{len(accepted)} instructions;", dict(seen))
-    assert used == accepted, f"never generated: {sorted(accepted - used)}; not accepted: {sorted(used - accepted)}"
-    assert seen["returned"] > arguments.seeds * CALLS_PER_MODULE // 3, "most calls should run to their end"
-    missing = {"resumed", *TRAPS.values()} - {"a division overflows"} - set(+seen)  # that one is in the operators' module
-    assert not missing, f"no call had this outcome: {missing}"
+        check_abi(bench, arguments.abi, range(arguments.first, arguments.first + arguments.seeds))
 
 
 if __name__ == "__main__":
