@@ -60,6 +60,7 @@ class Cluster:
         self.etcd = None
         self.nodes = []
         self.node_programs = {}  # index: another program than NODE
+        self.compilers = {}  # index: the node's MAROON_COMPILERS, such as "tcc" (wasm/README.md)
         self.gateway_program = GATEWAY
         self.gateways = []
         self.others = []
@@ -144,8 +145,9 @@ class Cluster:
             **keys,
         }
         program = self.node_programs.get(index, NODE)
+        compilers = {"MAROON_COMPILERS": self.compilers[index]} if index in self.compilers else {}
         return Process(name, [absolute(program)] + flags(values), self.workdir, self.network.namespace(name),
-                       environment=self._environment(name), cpu_group=self._group(name))
+                       environment={**self._environment(name), **compilers}, cpu_group=self._group(name))
 
     def add_gateway(self, key_range=None, keys=None, wait=True):
         """Starts one more gateway. Returns its HTTP address."""

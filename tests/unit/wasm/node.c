@@ -141,3 +141,7 @@ void mrn_task_on_failure(uint32_t method, const void *request) {
     (void)method;
     (void)request;
 }
+
+uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
+    return (uint32_t)snprintf(ret_text, room_bytes, "%s", node_message);
+}

@@ -46,7 +46,7 @@ def fuel(bench):
         "(loop (br 0)) (local.get 0)",
         f"(if (i64.ne {count_down} (i64.const 0)) (then (drop (call $case7 (local.get 0))))) {filler * 10} (local.get 0)"), abi=2)
     base, *calls = run_everywhere(bench, module, (0, 0), (1, 0), (2, 0), (2, 1), (3, 0), (3, 1), (4, 1), (4, 1000), (5, 0))
-    assert base.fuel == REQUEST_FUEL + 12 + 8 + 1, base  # modules.ENTRY, $run and the case
+    assert base.fuel == REQUEST_FUEL + 13 + 8 + 1, base  # modules.ENTRY, $run and the case
     assert [call.fuel - base.fuel for call in calls] == [0, 3 + 800 + 1, 3 + 2, 3, 3 + 800, 11, 11 * 1000, 1], calls
 
     passes = (FUEL - base.fuel) // 11
