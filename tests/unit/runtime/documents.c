@@ -148,7 +148,7 @@ static const void *current_user;
 
 /* A module with only a schema, and the export that selects ABI 2 unless the version is bounded. */
 static struct version *make_version(enum documents_version which) {
-    static const char EXPORTS[] = "\7\13\1\7call_v2\0\0";
+    static const char ABI_1[] = "\4call\0\0\13__heap_base", ABI_2[] = "\7call_v2\0\0\10not_used";
     static uint8_t set[1 << 16];
     FILE *file = fopen(documents_sets[which], "rb");
     assert_non_null(file);
@@ -157,13 +157,11 @@ static struct version *make_version(enum documents_version which) {
     fclose(file);
     struct version *version = version_of("documents", 0, set, (uint32_t)set_bytes, 0);
     if (which != DOCUMENTS_BOUNDED) {
-        version->file = realloc(version->file, version->file_bytes + sizeof EXPORTS);
-        assert_non_null(version->file);
-        memcpy(version->file + version->file_bytes, EXPORTS, sizeof EXPORTS - 1);
-        version->file_bytes += sizeof EXPORTS - 1;
+        void *exports = memmem(version->file, version->file_bytes, ABI_1, sizeof ABI_1 - 1);
+        assert_non_null(exports);
+        memcpy(exports, ABI_2, sizeof ABI_2 - 1);
     }
     version->code = wire_hash_blake2b(version->file, version->file_bytes);
-    version->ready = true;
     return version;
 }
 

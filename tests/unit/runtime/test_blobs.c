@@ -13,10 +13,6 @@ static uint32_t save_job(const void *document) {
     return MRN_CODE_OK;
 }
 
-static uint32_t delete_job(const void *id) {
-    return mrn_row_delete(0, id) == 1 ? MRN_CODE_OK : MRN_CODE_NOT_FOUND;
-}
-
 static uint32_t compare_job(const void *user) {
     const struct document *document = user;
     uint64_t row[ROW_WORDS];
@@ -80,8 +76,8 @@ static uint32_t stored_row_bytes(void) {
 /* ---- sizes and limits ---- */
 
 static void values_take_their_real_size(void **state) {
-    static const uint32_t CASES[][2] = {{0, 0},    {28, 0},    {29, 1},      {224, 1},
-                                        {225, 2},  {2464, 11}, {2465, 1},    {3040, 1},
+    static const uint32_t CASES[][2] = {{0, 0},    {28, 0},    {29, 1},        {224, 1},
+                                        {225, 2},  {2464, 11}, {2465, 1},      {3040, 1},
                                         {3041, 2}, {6080, 2},  {MIB - 1, 345}, {MIB, 345}};
     (void)state;
     documents_open(DOCUMENTS_OLD, 16 * MIB);
@@ -345,11 +341,11 @@ static void change_items(struct document *d, bool is_new) {
     }
 }
 
-static void change_tree(struct document *d, bool is_new) {
+static void change_tree(struct document *d) {
     d->node_count = below(NODES_MAX + 1);
     for (uint32_t i = 0; i < NODES_MAX; i++) {
         d->labels[i] = below(2) ? d->labels[i] : random_value(500);
-        d->weights[i] = i >= d->node_count ? 0 : is_new ? below(1000) : d->weights[i];
+        d->weights[i] = below(1000);
     }
 }
 
@@ -358,7 +354,6 @@ static void change_field(struct document *d) {
     const bool is_new = documents_active == DOCUMENTS_NEW;
     const bool bounded = documents_active == DOCUMENTS_BOUNDED;
     const uint32_t key = below(NAMED_MAX);
-    const struct value note = d->has_named[key] ? d->named[key].note : (struct value){0};
     switch (below(bounded ? 2 : is_new ? 9 : 8)) {
     case 0: d->text = random_value(bounded || below(2) ? 300 : MIB); break;
     case 1: d->data = random_value(bounded || below(2) ? 40 : MIB); break;
@@ -367,18 +362,15 @@ static void change_field(struct document *d) {
     case 4:
         d->has_named[key] = below(4) > 0;
         d->named[key] = random_item(is_new);
-        d->named[key].note = is_new ? d->named[key].note : note;
         break;
-    case 5: change_tree(d, is_new); break;
+    case 5: change_tree(d); break;
     case 6:
-        d->payment = is_new || d->payment != PAYMENT_CARD ? below(is_new ? 3 : 2) : PAYMENT_CASH;
+        d->payment = below(is_new ? 3 : 2);
         d->cash = below(2);
         d->card = random_value(4000);
         break;
     case 7: d->score = below(3) * 0.25; break;
-    default:
-        d->part_count = below(PARTS_MAX + 1);
-        d->parts[below(PARTS_MAX)] = random_value(4000);
+    default: d->part_count = below(PARTS_MAX + 1); d->parts[below(PARTS_MAX)] = random_value(4000);
     }
 }
 
@@ -399,6 +391,19 @@ static void match_notes(const struct document *before, struct document *after) {
     }
 }
 
+/* What a save by the old version keeps of the fields that it does not have. */
+static void keep_unknown(const struct document *before, struct document *after) {
+    match_notes(before, after);
+    for (uint32_t key = 0; key < NAMED_MAX; key++)
+        after->named[key].note =
+            before->has_named[key] ? before->named[key].note : (struct value){0};
+    for (uint32_t i = 0; i < NODES_MAX; i++)
+        after->weights[i] = i < before->node_count ? before->weights[i] : 0;
+    if (before->payment == PAYMENT_CARD && after->payment != PAYMENT_CASH)
+        after->payment = PAYMENT_CARD;
+    after->card = before->card;
+}
+
 static bool fits_active(const struct document *d) {
     bool fits = true;
     if (documents_active == DOCUMENTS_BOUNDED)
@@ -412,11 +417,12 @@ static bool fits_active(const struct document *d) {
 
 static void compare(uint64_t id) {
     const struct document *stored = &model.documents[id], missing = {.id = id};
-    uint32_t code = stored->id == 0        ? MRN_CODE_NOT_FOUND
+    uint32_t code = stored->id == 0       ? MRN_CODE_NOT_FOUND
                     : fits_active(stored) ? MRN_CODE_OK
                                           : MRN_CODE_FAILED_PRECONDITION;
     assert_int_equal(
-        documents_read(below(2) ? compare_job : scan_job, stored->id != 0 ? stored : &missing), code);
+        documents_read(below(2) ? compare_job : scan_job, stored->id != 0 ? stored : &missing),
+        code);
 }
 
 /* Most calls are for a few documents, which lie all over the table. */
@@ -456,7 +462,7 @@ static void random_transaction(void) {
         for (uint32_t changes = below(4); changes > 0; changes--)
             change_field(&t.documents[i]);
         if (documents_active == DOCUMENTS_OLD)
-            match_notes(&model.documents[id], &t.documents[i]);
+            keep_unknown(&model.documents[id], &t.documents[i]);
     }
     assert_int_equal(documents_run(transaction_job, &t)->code,
                      t.fails ? MRN_CODE_ABORTED : MRN_CODE_OK);
@@ -476,7 +482,7 @@ static void random_prune(void) {
             *d = (struct document){.id = d->id, .text = d->text, .data = d->data};
         if (documents_active == DOCUMENTS_NEW)
             continue;
-        d->part_count = 0;
+        d->part_count = d->weights[0] = 0; /* the first node lies in the row */
         d->payment = d->payment == PAYMENT_CARD ? PAYMENT_NONE : d->payment;
     }
 }
