@@ -9,6 +9,7 @@
 #include "common/io.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
+#include "schema/schema.h"
 #include "wasm/wasm.h"
 
 /* sh -c COMPILE HEADERS OUTPUT SOURCE... Compiled and linked apart, as clang otherwise calls what
@@ -44,8 +45,34 @@ static bool check(const char *path, const char *name) {
     bool right = bytes && wasm_check(bytes, length_bytes, error) == WASM_RIGHT;
     free(bytes);
     if (!right)
-        fprintf(stderr, "maroonctl: %s: %s\n", name, error);
+        fprintf(stderr, "maroonctl: %s: %s%s\n", name, error,
+                strstr(error, "uses floating point") || strstr(error, "mrn_call_release") ||
+                        strstr(error, "mrn_call_error")
+                    ? "; this needs ABI 2: add `option (maroon.abi) = 2;` to the .proto file"
+                    : "");
     return right;
+}
+
+void app_wasm_explain_abi(const void *file, size_t file_bytes) {
+    static const char C_ENTRY[] = "mrn_call_method_v2"; /* in the section of function names */
+    struct schema_error error;
+    size_t set_bytes;
+    const void *set = wasm_schema(file, file_bytes, &set_bytes, error.text);
+    if (set == NULL || wasm_abi(file, file_bytes) != 2)
+        return;
+    if (memmem(file, file_bytes, C_ENTRY, sizeof C_ENTRY - 1) == NULL) {
+        fputs("maroonctl: the module uses ABI 2, as all modules in TypeScript and Rust do\n", stderr);
+        return;
+    }
+    struct schema *schema = schema_open_abi(set, set_bytes, 1, &error);
+    fprintf(stderr,
+            "maroonctl: the module uses ABI 2, because %s%s\n"
+            "maroonctl: to deploy it below level 8, set `option (maroon.abi) = 1;` in the .proto "
+            "file; the build then lists what to change\n",
+            schema != NULL ? "its .proto file has (maroon.abi) = 2, `ordered` or `expires`"
+                           : "ABI 1 refuses its schema: ",
+            schema != NULL ? "" : error.text);
+    schema_close(schema);
 }
 
 bool app_wasm_compiles(void) {

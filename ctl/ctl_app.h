@@ -47,6 +47,9 @@ int app_wasm(const char *output, const char *const *sources, uint32_t source_cou
 /* Whether this machine has what app_wasm needs; says so if not. */
 bool app_wasm_compiles(void);
 
+/* If the module uses ABI 2, prints why to stderr. */
+void app_wasm_explain_abi(const void *file, size_t file_bytes);
+
 /* The include directory, which holds maroon/app.h. The path is safe between single quotes. */
 void app_headers(char ret_path[APP_PATH_BYTES]);
 

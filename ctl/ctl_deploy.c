@@ -14,6 +14,7 @@
 #include "common/text.h"
 #include "controlplane/dump/dump_object.h"
 #include "ctl/app_language.h"
+#include "ctl/ctl_app.h"
 #include "ctl/ctl_progress.h"
 #include "proto/wire_orders.h"
 #include "schema/plan.h"
@@ -85,6 +86,7 @@ static int uploaded(const struct ctl_options *options, const struct ctl_listed *
     /* Checked here too, because a node of an earlier release cannot give this advice. */
     if (wasm_needs_upgrade(file->bytes, file->count, (uint32_t)ctl_number(node, "level"))) {
         fputs("maroonctl: " WASM_UPGRADE_ADVICE "\n", stderr);
+        app_wasm_explain_abi(file->bytes, file->count);
         return -1;
     }
     const json_t *version = ctl_list_code(node, file->code);

@@ -35,6 +35,7 @@ static struct types *types_open(const struct schema *schema) {
     types->schema = schema;
     types->descriptors =
         descriptors_open(set, schema__file_set__pack(schema->set, set), &types->plans);
+    types->plans.declared = types->descriptors;
     free(set);
     return types;
 }

@@ -1,12 +1,12 @@
-/* Google's types, such as the well-known ones. An author cannot add sizes to them, so schema_check
- * reports their errors where they are used. */
+/* Google's types, such as the well-known ones. An author cannot add the sizes that ABI 1 needs to them,
+ * so schema_check reports their errors where they are used. */
 #include <string.h>
 
 #include "schema/build.h"
 
 bool build_is_library(const struct build *build, uint32_t file) {
     const Schema__FileSet *set = build->schema->set;
-    return file + 1 < set->n_file && strncmp(set->file[file]->name, "google/", 7) == 0;
+    return build->schema->abi == 1 && file + 1 < set->n_file && strncmp(set->file[file]->name, "google/", 7) == 0;
 }
 
 static const char *alternative(const char *type) {
@@ -48,7 +48,9 @@ const struct schema_message *build_used_message(struct build *build, const struc
             return made;
     }
     type_name += *type_name == '.';
-    build_report(build, use->place, use->list, use->at, alternative(type_name),
+    build_report(build, use->place, use->list, use->at,
+                 used != NULL ? alternative(type_name)
+                              : "declare your own message with the same field numbers, or pass it as bytes",
                  "%s.%s: the type %s is not supported", use->scope, use->name, type_name);
     return &PLACEHOLDER;
 }

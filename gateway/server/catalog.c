@@ -1,11 +1,13 @@
 #include "gateway/server/catalog.h"
 
+#include <inttypes.h>
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/log.h"
 #include "gateway/transcode/plan.h"
 #include "proto/wire.h"
 #include "schema/descriptors.h"
@@ -19,6 +21,7 @@ struct part { /* of one application */
     struct schema *schema; /* only if the application calls external services */
     char name[64];
     uint64_t version;
+    uint32_t source; /* its position in the list that the catalog was made from */
 };
 
 struct whole {
@@ -73,26 +76,35 @@ static bool fill(struct whole *w, const struct catalog_application *applications
                  char *ret_text) {
     uint32_t services = 0;
     snprintf(ret_text, CATALOG_TEXT_BYTES, "no memory");
-    for (; w->part_count < count; w->part_count++) {
-        const struct catalog_application *from = &applications[w->part_count];
+    for (const struct catalog_application *from = applications; from < applications + count; from++) {
         struct part *part = &w->parts[w->part_count];
         snprintf(part->name, sizeof part->name, "%s", from->name);
         part->version = from->version;
+        part->source = (uint32_t)(from - applications);
         part->descriptors = descriptors_open(from->schema, from->schema_bytes, &part->plans);
+        if (!part->descriptors && from->code) { /* one deployment must not hide the others */
+            mrn_log_warning("schema_unreadable",
+                            "application=%s version=%" PRIu64
+                            " do=\"build it again with this release, or upgrade the gateway\"",
+                            mrn_log_quote(from->name), part->version);
+            continue;
+        }
         if (!part->descriptors) {
             snprintf(ret_text, CATALOG_TEXT_BYTES, "%.64s: its descriptor set cannot be read",
                      from->name);
             return false;
         }
+        part->plans.declared = part->descriptors;
         services += part->descriptors->service_count;
+        w->part_count++;
     }
     w->services = calloc(services + 1, sizeof w->services[0]);
     w->outside = calloc(services + 1, sizeof w->outside[0]);
     w->catalog.services = w->services;
     w->catalog.outside = w->outside;
     bool whole = w->services && w->outside;
-    for (uint32_t i = 0; i < count && whole; i++)
-        add_services(w, &w->parts[i], &applications[i]);
+    for (uint32_t i = 0; i < w->part_count && whole; i++)
+        add_services(w, &w->parts[i], &applications[w->parts[i].source]);
     return whole;
 }
 

@@ -42,7 +42,7 @@ void give_value(struct give *g, const ProtobufCFieldDescriptor *f, const struct 
                 const void *at) {
     const ProtobufCBinaryData *data = at;
     const ProtobufCMessage *message;
-    switch (f->type) {
+    switch (plan_json_type(f, field)) {
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32: give_whole(g, "%" PRIu32, *(const uint32_t *)at); return;
     case PROTOBUF_C_TYPE_UINT64:

@@ -38,12 +38,38 @@ static bool is_plain(const char *number, size_t length) {
     return length - negative <= PLAIN_DIGITS_MAX && !(negative && number[1] == '0');
 }
 
+static bool is_key(const char *after, const char *end) {
+    while (after < end && (*after == ' ' || *after == '\t' || *after == '\r' || *after == '\n'))
+        after++;
+    return after < end && *after == ':';
+}
+
+/* The parser refuses U+0000 in a key. So U+0000 and U+0001 become U+0001 and the digit 0 or 1. */
+static void put_key(struct writer *w, const char *at, const char *end) {
+    while (at < end) {
+        const char *escape = memchr(at, '\\', (size_t)(end - at));
+        bool low = escape && end - escape >= ZERO_BYTES && !memcmp(escape, ZERO, ZERO_BYTES - 1) &&
+                   (escape[ZERO_BYTES - 1] == '0' || escape[ZERO_BYTES - 1] == '1');
+        const char *stop = low ? escape : escape && end - escape > 2 ? escape + 2 : end;
+        put(w, at, (size_t)(stop - at));
+        at = low ? stop + ZERO_BYTES : stop;
+        if (low) {
+            put(w, "\\u0001", ZERO_BYTES);
+            put(w, at - 1, 1);
+        }
+    }
+}
+
 /* Copies the text and marks what would be lost. What is wrong in it is left for the parser. */
 static void mark(const char *at, const char *end, struct writer *w) {
     while (at < end) {
         const char *first = at;
         if (*at == '"') {
             at = string_end(at, end);
+            if (is_key(at, end)) {
+                put_key(w, first, at);
+                continue;
+            }
             if (at - first > ZERO_BYTES && !memcmp(first + 1, ZERO, ZERO_BYTES)) {
                 put(w, "\"" ZERO, ZERO_BYTES + 1);
                 first++;
@@ -152,6 +178,20 @@ const char *json_read_string(const json_t *value, size_t *ret_bytes) {
     bool number;
     const char *text = unmarked(value, ret_bytes, &number);
     return text && !number ? text : NULL;
+}
+
+json_t *json_read_key(const char *key) {
+    char *text = malloc(strlen(key) + 2);
+    size_t bytes = 0;
+    if (!text)
+        return NULL;
+    if (key[0] == 1 && key[1] == '0')
+        text[bytes++] = '\0'; /* the mark */
+    for (; *key; key++)
+        text[bytes++] = *key == 1 && key[1] ? (char)(*++key - '0') : *key;
+    json_t *value = json_stringn(text, bytes);
+    free(text);
+    return value;
 }
 
 const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYTES]) {

@@ -26,4 +26,8 @@ const char *json_read_string(const json_t *value, size_t *ret_bytes);
  * `room` is for numbers that have none. */
 const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYTES]);
 
+/* An object's key as a string value, which the caller releases. Keys in the tree have U+0000 and U+0001
+ * escaped. NULL: no memory. */
+json_t *json_read_key(const char *key);
+
 #endif

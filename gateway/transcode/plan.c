@@ -5,6 +5,7 @@
 
 #include "gateway/transcode/camel.h"
 #include "gateway/transcode/names.h"
+#include "schema/descriptors.h"
 
 static struct plan_owner everlasting;
 
@@ -188,6 +189,10 @@ static void fill(struct plan *plan, const struct types *types, unsigned t, struc
         if (shape->type == PROTOBUF_C_TYPE_STRING) {
             shape->type = PROTOBUF_C_TYPE_BYTES;
             field->is_text = true;
+        } else if (shape->type == PROTOBUF_C_TYPE_FLOAT || shape->type == PROTOBUF_C_TYPE_DOUBLE) {
+            shape->type = shape->type == PROTOBUF_C_TYPE_FLOAT ? PROTOBUF_C_TYPE_FIXED32
+                                                               : PROTOBUF_C_TYPE_FIXED64;
+            field->is_real = true;
         } else if (shape->type == PROTOBUF_C_TYPE_ENUM) {
             const ProtobufCEnumDescriptor *e = shape->descriptor;
             field->is_null = !strcmp(e->name, "google.protobuf.NullValue");
@@ -258,6 +263,13 @@ const struct plan_type *plan_find(const struct plan *plan, const char *name) {
     for (unsigned t = 0; t < plan->count; t++)
         if (!strcmp(plan->types[t].shape.name, name))
             return &plan->types[t];
+    const struct plan_owner *owner = plan->root->reserved1;
+    const struct descriptors *declared = owner ? owner->declared : NULL;
+    for (uint32_t i = 0; declared && i < declared->message_count; i++)
+        if (!strcmp(declared->messages[i].name, name)) {
+            const struct plan *other = plan_of(&declared->messages[i]);
+            return other ? other->types : NULL;
+        }
     return NULL;
 }
 

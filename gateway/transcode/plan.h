@@ -32,6 +32,7 @@ struct plan_field {
     const char *json_name;
     const struct plan_type *type; /* of a message */
     bool is_text;                 /* its type says bytes */
+    bool is_real;                 /* its type says fixed32 or fixed64: protobuf-c would drop -0.0 */
     bool is_map;                  /* its type says messages of a key and a value */
     bool is_null;                 /* the enum whose only value is null */
 };
@@ -53,6 +54,7 @@ struct plan {
 /* Of types that were made while the program runs: what their `reserved1` points to. Zeros at first. */
 struct plan_owner {
     _Atomic(struct plan *) plans;
+    const struct descriptors *declared; /* may be NULL: the types that an Any may hold */
 };
 /* Nobody uses its types any more. */
 void plan_owner_end(struct plan_owner *owner);
@@ -60,7 +62,7 @@ void plan_owner_end(struct plan_owner *owner);
 /* NULL: no memory. */
 const struct plan *plan_of(const ProtobufCMessageDescriptor *root);
 
-/* The type of this full name among the plan's, or NULL. */
+/* The type of this full name among the plan's or those that its owner declares, or NULL. */
 const struct plan_type *plan_find(const struct plan *plan, const char *name);
 
 /* The field of this name, in either spelling; n_fields: none. */
@@ -71,6 +73,14 @@ size_t plan_value_bytes(ProtobufCType type);
 
 static inline const struct plan_type *plan_type_of(const ProtobufCMessage *message) {
     return (const struct plan_type *)message->descriptor;
+}
+
+/* The type that decides how a value looks in JSON. */
+static inline ProtobufCType plan_json_type(const ProtobufCFieldDescriptor *shape,
+                                           const struct plan_field *field) {
+    if (!field->is_real)
+        return shape->type;
+    return shape->type == PROTOBUF_C_TYPE_FIXED32 ? PROTOBUF_C_TYPE_FLOAT : PROTOBUF_C_TYPE_DOUBLE;
 }
 
 /* Where the message holds field number `index` of its type. */

@@ -30,7 +30,7 @@ static json_t *of_enum(const ProtobufCEnumDescriptor *type) {
 
 static json_t *of_value(json_t *schemas, const struct plan_type *type, unsigned index) {
     const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
-    switch (f->type) {
+    switch (plan_json_type(f, &type->fields[index])) {
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32: return number("int32");
@@ -73,13 +73,26 @@ static json_t *limited_text(json_t *schema, bool is_text, uint64_t max_bytes) {
     return limited(schema, "x-max-bytes", max_bytes);
 }
 
+/* JSON writes every key as a string. */
+static json_t *of_map(json_t *schemas, const struct plan_type *entry) {
+    ProtobufCType key = entry->shape.fields[0].type;
+    bool is_unsigned = key == PROTOBUF_C_TYPE_UINT32 || key == PROTOBUF_C_TYPE_FIXED32 ||
+                       key == PROTOBUF_C_TYPE_UINT64 || key == PROTOBUF_C_TYPE_FIXED64;
+    const char *pattern = key == PROTOBUF_C_TYPE_BOOL ? "^(true|false)$"
+                          : is_unsigned               ? "^(0|[1-9][0-9]*)$"
+                                                      : "^(0|-?[1-9][0-9]*)$";
+    json_t *map = json_pack("{s:s, s:o}", "type", "object", "additionalProperties",
+                            of_value(schemas, entry, 1));
+    if (!entry->fields[0].is_text)
+        (void)json_object_set_new(map, "propertyNames", json_pack("{s:s}", "pattern", pattern));
+    return map;
+}
+
 static json_t *of_field(json_t *schemas, const struct plan_type *type, unsigned index) {
     struct descriptors_limits limits = descriptors_limits(&type->shape.fields[index]);
     const struct plan_field *field = &type->fields[index];
     if (field->is_map)
-        return limited(json_pack("{s:s, s:o}", "type", "object", "additionalProperties",
-                                 of_value(schemas, field->type, 1)),
-                       "maxProperties", limits.max_count);
+        return limited(of_map(schemas, field->type), "maxProperties", limits.max_count);
     json_t *value = of_value(schemas, type, index);
     if (type->shape.fields[index].type == PROTOBUF_C_TYPE_BYTES)
         limited_text(value, field->is_text, limits.max_bytes);
@@ -87,6 +100,28 @@ static json_t *of_field(json_t *schemas, const struct plan_type *type, unsigned 
                ? limited(json_pack("{s:s, s:o}", "type", "array", "items", value), "maxItems",
                          limits.max_count)
                : value;
+}
+
+/* Each member of a oneof excludes the members that follow it. Code generators ignore this keyword, and
+ * see optional properties. */
+static void add_oneofs(json_t *schema, const struct plan_type *type) {
+    const ProtobufCFieldDescriptor *fields = type->shape.fields;
+    json_t *rules = json_object();
+    for (unsigned i = 0; i < type->shape.n_fields; i++) {
+        if (!(fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF))
+            continue;
+        json_t *excluded = json_object();
+        for (unsigned j = i + 1; j < type->shape.n_fields; j++)
+            if (fields[j].quantifier_offset == fields[i].quantifier_offset)
+                (void)json_object_set_new(excluded, type->fields[j].json_name, json_false());
+        if (json_object_size(excluded))
+            (void)json_object_set_new(rules, type->fields[i].json_name,
+                                      json_pack("{s:O}", "properties", excluded));
+        json_decref(excluded);
+    }
+    if (json_object_size(rules))
+        (void)json_object_set(schema, "dependentSchemas", rules);
+    json_decref(rules);
 }
 
 /* An object of its fields, under its name; types may hold themselves. */
@@ -111,6 +146,7 @@ static json_t *of_message(json_t *schemas, const struct plan_type *type) {
     if (json_array_size(required))
         json_object_set(json_object_get(schemas, type->shape.name), "required", required);
     json_decref(required);
+    add_oneofs(json_object_get(schemas, type->shape.name), type);
     return reference(type->shape.name);
 }
 

@@ -82,7 +82,7 @@ static int take_key(struct take *t, ProtobufCMessage *entry, const char *name, c
         return take_refuse(
             t, name, is_bool ? "keys must be \"true\" or \"false\"" : "keys must be whole numbers",
             NULL);
-    json_t *value = is_bool ? json_boolean(yes) : json_string(key);
+    json_t *value = is_bool ? json_boolean(yes) : json_read_key(key);
     int error = value ? take_field(t, entry, 0, value) : MRN_ERR_NO_MEMORY;
     json_decref(value);
     return error;

@@ -98,7 +98,7 @@ int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct 
     char room[JSON_READ_NUMBER_BYTES];
     const char *text = json_read_string(value, &bytes), *number = json_read_number(value, room);
     const char *word = text && strlen(text) == bytes ? text : NULL; /* has no U+0000 */
-    switch (f->type) {
+    switch (plan_json_type(f, field)) {
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32:
         if (!number || !number_unsigned(number, UINT32_MAX, &u))

@@ -9,7 +9,7 @@
  *            zero, too
  *
  * Maps, Timestamp, Duration, wrappers, Struct, Value, FieldMask have the forms of the mapping; an
- * Any holds types that fields of the same message use. Text may have U+0000, keys of maps may not;
+ * Any holds the types that plan_find knows. Text may have U+0000, also in keys of maps;
  * a handler that reads text as a C string sees it up to there.
  *
  * Threads: any.

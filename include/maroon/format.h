@@ -1,9 +1,10 @@
 /* format: the formatter behind mrn_log, and behind snprintf in WebAssembly, where there is no C
  * library. It runs inside the application. Include maroon/app.h or <stdio.h> rather than this header.
  *
- * Supported, as in C11: the conversions d i u o x X c s p and %, the flags - + space # 0, width and
- * precision (also as *), and the lengths hh h l ll j z t. Any other conversion, such as %f or %n, takes
- * an argument that cannot be skipped safely, so the rest of the format is copied unchanged.
+ * Supported, as in C11: the conversions d i u o x X f F e E g G c s p and %, the flags - + space # 0,
+ * width and precision (also as *), and the lengths hh h l ll j z t. Floating-point numbers are rounded
+ * correctly, with integer arithmetic. Any other conversion, such as %Lf or %n, takes an argument that
+ * cannot be skipped safely, so the rest of the format is copied unchanged.
  *
  * Fuel is charged for a loop's whole body on every pass, so the loops over characters are kept small.
  * Threads: any; pure. */
@@ -103,6 +104,165 @@ static inline void mrn_format_string(struct mrn_format_output *output, struct mr
     mrn_format_field(output, spec, "", 0, text, count);
 }
 
+/* ---- floating point ---- */
+
+#define MRN_DECIMAL_LIMBS 86 /* of nine digits each: a double has at most 767 significant digits */
+
+/* The number 0.DIGITS times 10 to the power of `point`, without trailing zeros. */
+struct mrn_decimal {
+    char digits[9 * MRN_DECIMAL_LIMBS];
+    int64_t count, point;
+};
+
+static inline void mrn_decimal_trim(struct mrn_decimal *decimal) {
+    while (decimal->count > 0 && decimal->digits[decimal->count - 1] == '0')
+        decimal->count--;
+    if (decimal->count == 0)
+        decimal->point = 1;
+}
+
+/* Expands mantissa * 2^exponent exactly. Dividing by 2 is multiplying by 5 and moving the point. */
+static inline void mrn_decimal_expand(uint64_t mantissa, int exponent,
+                                      struct mrn_decimal *ret_decimal) {
+    const uint32_t base = 1000000000;
+    uint32_t limbs[MRN_DECIMAL_LIMBS], limb_count = 0;
+    for (; mantissa != 0; mantissa /= base)
+        limbs[limb_count++] = (uint32_t)(mantissa % base);
+    for (int left = exponent < 0 ? -exponent : exponent; left > 0 && limb_count > 0;) {
+        uint64_t factor = 1, carry = 0;
+        for (; left > 0 && factor < base / 5; left--)
+            factor *= exponent < 0 ? 5 : 2;
+        for (uint32_t i = 0; i < limb_count; i++, carry /= base) {
+            carry += limbs[i] * factor;
+            limbs[i] = (uint32_t)(carry % base);
+        }
+        if (carry != 0)
+            limbs[limb_count++] = (uint32_t)carry;
+    }
+    ret_decimal->count = 0;
+    while (limb_count-- > 0)
+        for (uint32_t unit = base / 10; unit > 0; unit /= 10)
+            if (ret_decimal->count > 0 || limbs[limb_count] >= unit)
+                ret_decimal->digits[ret_decimal->count++] =
+                    (char)('0' + limbs[limb_count] / unit % 10);
+    ret_decimal->point = ret_decimal->count + (exponent < 0 ? exponent : 0);
+    mrn_decimal_trim(ret_decimal);
+}
+
+/* Keeps `count` digits, which may be zero or fewer. A tie goes to the even digit. */
+static inline void mrn_decimal_round(struct mrn_decimal *decimal, int64_t count) {
+    char *digits = decimal->digits;
+    if (count >= decimal->count)
+        return;
+    bool odd = count > 0 && (digits[count - 1] & 1) != 0;
+    bool up = count >= 0 &&
+              (digits[count] > '5' || (digits[count] == '5' && (odd || count + 1 < decimal->count)));
+    while (up && count > 0 && digits[count - 1] == '9')
+        count--;
+    decimal->count = count > 0 ? count : 0;
+    if (up && count > 0) {
+        digits[count - 1]++;
+    } else if (up) {
+        digits[decimal->count++] = '1';
+        decimal->point++;
+    }
+    mrn_decimal_trim(decimal);
+}
+
+/* Writes `count` digits from position `from` on. Positions outside the number hold zeros. */
+static inline void mrn_decimal_write(struct mrn_format_output *output,
+                                     const struct mrn_decimal *decimal, int64_t from,
+                                     int64_t count) {
+    int64_t zeros = from >= 0 ? 0 : -from < count ? -from : count, first = from + zeros;
+    int64_t present = decimal->count - first < count - zeros ? decimal->count - first : count - zeros;
+    present = present > 0 ? present : 0;
+    mrn_format_fill(output, '0', (size_t)zeros);
+    if (present > 0)
+        mrn_format_copy(output, decimal->digits + first, (size_t)present);
+    mrn_format_fill(output, '0', (size_t)(count - zeros - present));
+}
+
+/* `letter` introduces the exponent; with 0 the number has none. */
+static inline void mrn_decimal_format(struct mrn_format_output *output,
+                                      const struct mrn_format_spec *spec,
+                                      const struct mrn_decimal *decimal, int64_t precision,
+                                      char letter) {
+    int64_t point = letter != '\0' ? 1 : decimal->point, whole = point > 0 ? point : 1;
+    mrn_decimal_write(output, decimal, point - whole, whole);
+    mrn_format_copy(output, ".", precision > 0 || spec->alternate);
+    mrn_decimal_write(output, decimal, point, precision);
+    if (letter == '\0')
+        return;
+    struct mrn_format_spec two_digits = {false, false, false, true, '\0', '\0', 0, 2};
+    int64_t exponent = decimal->point - 1;
+    mrn_format_copy(output, &letter, 1);
+    mrn_format_number(output, &two_digits, 'd', (uint64_t)(exponent < 0 ? -exponent : exponent),
+                      exponent < 0 ? '-' : '+');
+}
+
+/* Rounds for the conversion f, e or g. Returns the number of digits after the point, and sets
+ * *ret_exponent if the number is written with one. */
+static inline int64_t mrn_decimal_style(struct mrn_decimal *decimal,
+                                        const struct mrn_format_spec *spec, char conversion,
+                                        bool *ret_exponent) {
+    int64_t precision = spec->has_precision ? spec->precision : 6;
+    *ret_exponent = conversion == 'e';
+    if (conversion != 'g') {
+        mrn_decimal_round(decimal, precision + (*ret_exponent ? 1 : decimal->point));
+        return precision;
+    }
+    precision = precision > 0 ? precision : 1;
+    mrn_decimal_round(decimal, precision);
+    *ret_exponent = decimal->point < -3 || decimal->point > precision;
+    precision = (spec->alternate ? precision : decimal->count) - (*ret_exponent ? 1 : decimal->point);
+    return precision > 0 ? precision : 0;
+}
+
+/* Not inlined, so that formats without such a number pay neither stack nor fuel for it. */
+__attribute__((noinline, unused)) static void mrn_format_real(struct mrn_format_output *output,
+                                                              struct mrn_format_spec *spec,
+                                                              char conversion, uint64_t bits) {
+    const char prefix[2] = {bits >> 63 != 0 ? (char)'-' : spec->sign, '\0'};
+    bool upper = conversion < 'a', has_exponent;
+    uint64_t mantissa = bits & ((UINT64_C(1) << 52) - 1);
+    int biased = (int)(bits >> 52 & 0x7ff);
+    if (biased == 0x7ff) {
+        spec->zeros = false;
+        mrn_format_field(output, spec, prefix, 0,
+                         mantissa != 0 ? (upper ? "NAN" : "nan") : (upper ? "INF" : "inf"), 3);
+        return;
+    }
+    struct mrn_decimal decimal;
+    mrn_decimal_expand(mantissa | (uint64_t)(biased > 0) << 52, (biased > 0 ? biased : 1) - 1075,
+                       &decimal);
+    int64_t precision = mrn_decimal_style(&decimal, spec, (char)(conversion | 0x20), &has_exponent);
+    char letter = !has_exponent ? (char)'\0' : upper ? (char)'E' : (char)'e';
+    struct mrn_format_output measure = {NULL, 0, prefix[0] != '\0'};
+    mrn_decimal_format(&measure, spec, &decimal, precision, letter);
+    size_t padding =
+        spec->width > measure.length_bytes ? (size_t)(spec->width - measure.length_bytes) : 0;
+    mrn_format_fill(output, ' ', !spec->left && !spec->zeros ? padding : 0);
+    mrn_format_copy(output, prefix, prefix[0] != '\0');
+    mrn_format_fill(output, '0', !spec->left && spec->zeros ? padding : 0);
+    mrn_decimal_format(output, spec, &decimal, precision, letter);
+    mrn_format_fill(output, ' ', spec->left ? padding : 0);
+}
+
+/* Takes a double argument. A module of ABI 1 must not contain floating-point instructions, and in
+ * WebAssembly a variable argument lies in memory whatever its type. */
+static inline uint64_t mrn_format_real_bits(va_list *arguments) {
+#ifdef __wasm__
+    return va_arg(*arguments, uint64_t);
+#else
+    double value = va_arg(*arguments, double);
+    uint64_t bits;
+    __builtin_memcpy(&bits, &value, sizeof bits);
+    return bits;
+#endif
+}
+
+/* ---- formats ---- */
+
 /* Saturates just above the largest int, which makes the whole output too long. */
 static inline const char *mrn_format_digits(const char *at, uint32_t *ret_value) {
     uint64_t value = 0;
@@ -190,6 +350,9 @@ static inline bool mrn_format_convert(struct mrn_format_output *output,
     } else if (conversion == 'u' || conversion == 'o' || conversion == 'x' || conversion == 'X') {
         uint64_t value = mrn_format_integer(arguments, spec->length, &shift);
         mrn_format_number(output, spec, conversion, value >> shift, '\0');
+    } else if ((conversion | 0x20) >= 'e' && (conversion | 0x20) <= 'g' &&
+               (spec->length == '\0' || spec->length == 'l')) {
+        mrn_format_real(output, spec, conversion, mrn_format_real_bits(arguments));
     } else if (conversion == 's' && spec->length == '\0') {
         mrn_format_string(output, spec, va_arg(*arguments, const char *));
     } else if (conversion == 'c' && spec->length == '\0') {

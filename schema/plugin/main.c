@@ -7,6 +7,7 @@
 
 #define READ_BYTES 65536
 #define SMALL_SCHEMA_MAX_BYTES 131072 /* WASM_SCHEMA_MAX_BYTES */
+#define LARGE_SCHEMA_MAX_BYTES 1048576 /* WASM_LARGE_SCHEMA_MAX_BYTES */
 #define ABI_OPTION 50702              /* (maroon.abi) */
 #define OPTIONAL_FIELDS 1             /* FEATURE_PROTO3_OPTIONAL */
 
@@ -118,18 +119,81 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
     return abi;
 }
 
-/* Returns the schema as nodes will see it; after errors, as much of it as there is, or NULL. */
-static struct schema *open_schema(struct plugin_report *report, const uint8_t *set,
-                                  size_t set_bytes) {
+/* The errors that a file with (maroon.abi) = 1 would also have in ABI 2. */
+struct lasting_errors {
+    struct plugin_report *report;
+    struct schema_error *list;
+    size_t count;
+};
+
+static void add_lasting(void *user, const struct schema_error *error, const char *advice) {
+    struct lasting_errors *errors = user;
+    (void)advice;
+    errors->list = plugin_must(realloc(errors->list, (errors->count + 1) * sizeof *error));
+    errors->list[errors->count++] = *error;
+}
+
+static void report_abi_1_error(void *user, const struct schema_error *error, const char *advice) {
+    const struct lasting_errors *errors = user;
+    char both[2 * SCHEMA_ERROR_BYTES];
+    bool lasts = false;
+    for (const struct schema_error *e = errors->list; e < errors->list + errors->count; e++)
+        lasts |= e->file == error->file && e->path_count == error->path_count &&
+                 memcmp(e->path, error->path, e->path_count * sizeof e->path[0]) == 0;
+    snprintf(both, sizeof both, "%s%sor remove `option (maroon.abi) = 1`",
+             advice != NULL ? advice : "", advice != NULL ? ", " : "");
+    plugin_schema_error(errors->report, error, lasts ? advice : both);
+}
+
+/* Reports every error, and returns as much of the schema as there is, or NULL. */
+static struct schema *check_schema(struct plugin_report *report, uint32_t abi, const uint8_t *set,
+                                   size_t set_bytes) {
+    if (abi == 2)
+        return schema_check(set, set_bytes, &(struct schema_reporter){plugin_schema_error, report});
+    struct lasting_errors errors = {.report = report};
+    size_t other_bytes;
+    uint8_t *other = pack_set(report, 2, &other_bytes);
+    schema_close(schema_check(other, other_bytes, &(struct schema_reporter){add_lasting, &errors}));
+    free(other);
+    struct schema *schema =
+        schema_check(set, set_bytes, &(struct schema_reporter){report_abi_1_error, &errors});
+    free(errors.list);
+    return schema;
+}
+
+/* Returns the schema as nodes will see it; after errors, as much of it as there is, or NULL. The caller
+ * frees the set. */
+static struct schema *open_schema(struct plugin_report *report, uint32_t abi, uint8_t **ret_set,
+                                  size_t *ret_set_bytes) {
     struct schema_error error;
-    struct schema *schema = schema_open(set, set_bytes, &error);
+    *ret_set = pack_set(report, abi, ret_set_bytes);
+    struct schema *schema = schema_open(*ret_set, *ret_set_bytes, &error);
+    if (schema != NULL && plugin_drop_unreadable(report)) {
+        schema_close(schema);
+        free(*ret_set);
+        *ret_set = pack_set(report, abi, ret_set_bytes);
+        schema = schema_open(*ret_set, *ret_set_bytes, &error);
+    }
     if (schema != NULL)
         return schema;
     size_t reported = report->count;
-    schema = schema_check(set, set_bytes, &(struct schema_reporter){plugin_schema_error, report});
+    schema = check_schema(report, abi, *ret_set, *ret_set_bytes);
     if (report->count == reported) /* such as an error in a table that one of Google's files has */
         plugin_schema_error(report, &error, NULL);
     return schema;
+}
+
+static void check_size(struct plugin_report *report, uint32_t abi, size_t set_bytes) {
+    if (set_bytes > LARGE_SCHEMA_MAX_BYTES)
+        plugin_diagnose(report, PLUGIN_ERROR, "",
+                        "the schema takes %zu bytes with its imports, more than %d; import fewer "
+                        "files, or split the application",
+                        set_bytes, LARGE_SCHEMA_MAX_BYTES);
+    else if (set_bytes > SMALL_SCHEMA_MAX_BYTES && abi == 1)
+        plugin_diagnose(report, PLUGIN_WARNING, "",
+                        "the schema takes %zu bytes with its imports; a cluster below level 8 "
+                        "accepts only %d (see `maroonctl upgrade`)",
+                        set_bytes, SMALL_SCHEMA_MAX_BYTES);
 }
 
 static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *request) {
@@ -154,13 +218,9 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     size_t set_bytes;
     uint32_t abi = choose_abi(&report, language);
     plugin_expand_tables(&report, abi);
-    uint8_t *set = pack_set(&report, abi, &set_bytes);
-    if (set_bytes > SMALL_SCHEMA_MAX_BYTES)
-        plugin_diagnose(&report, PLUGIN_WARNING, "",
-                        "the schema takes %zu bytes with its imports; a cluster below level 8 "
-                        "accepts only %d (see `maroonctl upgrade`)",
-                        set_bytes, SMALL_SCHEMA_MAX_BYTES);
-    struct schema *schema = open_schema(&report, set, set_bytes);
+    uint8_t *set;
+    struct schema *schema = open_schema(&report, abi, &set, &set_bytes);
+    check_size(&report, abi, set_bytes);
     if (schema != NULL) {
         plugin_check_proto2(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});

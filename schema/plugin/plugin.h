@@ -38,6 +38,8 @@ void plugin_schema_error(void *user, const struct schema_error *error, const cha
 char *plugin_report_finish(struct plugin_report *report);
 /* The file that declares this full name. */
 const Schema__File *plugin_file_of(const struct plugin_report *report, const char *name);
+/* Whether any file of the set declares it. */
+bool plugin_declares(const struct plugin_report *report, const char *name);
 /* Returns `memory`; exits if it is NULL. */
 void *plugin_must(void *memory) __attribute__((returns_nonnull));
 
@@ -71,6 +73,12 @@ bool plugin_has_table_options(const struct plugin_report *report);
 /* For ABI 2, adds the indexes of these options, and default bounds for keys and indexed fields. For
  * ABI 1, reports the options. */
 void plugin_expand_tables(struct plugin_report *report, uint32_t abi);
+
+/* ---- unreadable.c ---- */
+
+/* Removes the fields and methods that gateways cannot read from the files, and returns whether there
+ * were any. The files must have passed schema_open, which shows that the application uses none. */
+bool plugin_drop_unreadable(struct plugin_report *report);
 
 /* ---- reserved.c: what C allows ---- */
 

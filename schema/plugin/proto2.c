@@ -30,7 +30,7 @@ static void declared_default(const Schema__Field *field, char ret_text[PLUGIN_NA
 static bool defaults_to_zero(const Schema__Field *declared, const struct schema_field *field,
                              char ret_text[PLUGIN_NAME_BYTES]) {
     declared_default(declared, ret_text);
-    if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES)
+    if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES || field->kind == SCHEMA_SPAN)
         return *ret_text == '\0';
     if (field->kind != SCHEMA_ENUM)
         return *ret_text == '\0' || strcmp(ret_text, "0") == 0 || strcmp(ret_text, "false") == 0;
@@ -71,9 +71,10 @@ static void check_message(struct plugin_report *report, const struct schema_mess
                             "receivers reject the message; use `optional` in a proto3 file",
                             name);
         else
-            loses_presence |= field->max_count == 0 && field->has_offset == SCHEMA_NOWHERE;
+            loses_presence |= declared->label == LABEL_OPTIONAL && field->has_offset == SCHEMA_NOWHERE;
     }
-    if (loses_presence)
+    const Schema__MessageOptions *options = ((const Schema__Message *)message->declared)->options;
+    if (loses_presence && (options == NULL || !options->map_entry))
         plugin_diagnose(report, PLUGIN_WARNING, message->name,
                         "%s: this proto2 message has no has_ members, so methods cannot tell an "
                         "absent field from zero; for that, use `optional` in a proto3 file",

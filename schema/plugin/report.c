@@ -112,6 +112,10 @@ const Schema__File *plugin_file_of(const struct plugin_report *report, const cha
     return report->files[find(report, name).file];
 }
 
+bool plugin_declares(const struct plugin_report *report, const char *name) {
+    return find(report, name).path_count > 0;
+}
+
 /* ---- collecting ---- */
 
 /* Takes ownership of `text`. */

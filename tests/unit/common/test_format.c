@@ -1,5 +1,7 @@
 /* maroon/format.h against the C library's vsnprintf. */
+#include <float.h>
 #include <limits.h>
+#include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -22,7 +24,7 @@ static int ours(char *buffer, size_t room_bytes, const char *format, ...) {
 
 /* Also the bytes behind the output must be equal: neither may touch them. */
 static void compare(size_t room_bytes, const char *format, ...) {
-    char expected[128], actual[128];
+    char expected[1200], actual[1200];
     va_list arguments, copy;
     memset(expected, '~', sizeof expected);
     memset(actual, '~', sizeof actual);
@@ -85,6 +87,33 @@ static void check_strings(const char *spec) {
     compare(100, format, 0);
 }
 
+static void check_reals(const char *spec) {
+    static const double VALUES[] = {0,      -0.0,    0.5,     1.5,     2.5,   -0.05,  0.95,
+                                    9.9996, 123.456, 0.00001, 0.0001,  1e5,   1e6,    1e21,
+                                    1e-100, DBL_MAX, 5e-324,  -1.0 / 3, (double)INFINITY, (double)NAN};
+    for (const char *conversion = "fFeEgG"; *conversion != '\0'; conversion++) {
+        char format[48];
+        snprintf(format, sizeof format, "%s%c>%%d", spec, *conversion);
+        for (size_t i = 0; i < COUNT(VALUES); i++)
+            compare(400, format, VALUES[i], 42);
+    }
+}
+
+static void reals(void **state) {
+    uint64_t bits = 1;
+    (void)state;
+    for_each_spec(check_reals);
+    compare(1200, "%.1100lf", 0x1.fffffffffffffp-1022); /* the most digits that a double has */
+    for (int i = 0; i < 20000; i++) {
+        double value;
+        bits = bits * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+        memcpy(&value, &bits, sizeof value);
+        if (i % 2 == 0) /* many of these are ties */
+            value = (double)(bits >> 44) / 1024;
+        compare(1200, "%.*f %.*e %.*g", i % 13, value, i % 19, value, i % 21, value);
+    }
+}
+
 static void integers(void **state) {
     (void)state;
     for_each_spec(check_integers);
@@ -131,8 +160,8 @@ static void unsupported_conversions(void **state) {
     char buffer[64];
     int untouched = 7;
     (void)state;
-    (void)ours(buffer, sizeof buffer, "%d %5.2f %s %%", 1, 2.5, "three");
-    assert_string_equal(buffer, "1 %5.2f %s %%");
+    (void)ours(buffer, sizeof buffer, "%d %5.2Lf %s %%", 1, 2.5L, "three");
+    assert_string_equal(buffer, "1 %5.2Lf %s %%");
     (void)ours(buffer, sizeof buffer, "a%n", &untouched);
     assert_string_equal(buffer, "a%n");
     assert_int_equal(untouched, 7);
@@ -143,7 +172,7 @@ static void unsupported_conversions(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(integers),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(integers), cmocka_unit_test(reals),
                                        cmocka_unit_test(strings_and_pointers),
                                        cmocka_unit_test(stars),
                                        cmocka_unit_test(every_buffer_size),

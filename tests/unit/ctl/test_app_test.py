@@ -394,9 +394,11 @@ def not_there(work):
         source.write_text(text)
         return subprocess.run([CTL, "app", "build", "bare"], cwd=work, stderr=subprocess.PIPE, stdout=subprocess.DEVNULL, text=True,
                               env={**os.environ, **PLACES}, check=False).stderr
-    for header, why in (("time.h", "mrn_time_us"), ("math.h", "Use integers")):
-        assert why in build(f"#include <{header}>\n{first}"), header
+    assert "mrn_time_us" in build(f"#include <time.h>\n{first}")
     head, body = first.split("{\n", 1)
+    real = "#include <math.h>\n" + head + "{\n    if (%s((double)request->value) > 9.5)\n        return MRN_CODE_ABORTED;\n" + body
+    assert "add `option (maroon.abi) = 2;`" in build(real % "sqrt")
+    assert "has no libm" in build(real % "exp")
     assert "use mrn_log" in build(f"#include <stdio.h>\n{head}{{\n    puts(request->name);\n{body}")
     assert not build(f"#ifndef __wasm__\n#include <stdio.h>\n#endif\n{head}{{\n#ifndef __wasm__\n    puts(request->name);\n#endif\n{body}")
     assert app_test(work / "bare", 0, "numbers_grow", "--native")[0] == "a\na\nok      numbers_grow\n1 of 1 tests passed\n"

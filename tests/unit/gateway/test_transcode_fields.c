@@ -143,7 +143,7 @@ static void text_has_any_character(void **state) {
         {"{\"data\":\"-_\"}", SHAPE("\"\"", "\"+w==\"")}, /* bits that fill no byte */
         {"{\"data\":\"AB=\"}", "!base64"}, {"{\"data\":\"A===\"}", "!base64"},
         {"{\"colour\":\"COLOUR_RED\\u0000\"}", "!enum"}, {"{\"real\":\"NaN\\u0000\"}", "!number"},
-        {"{\"a\\u0000\":1}", "!not JSON"});
+        {"{\"text\\u0000\":1}", "!is unknown"});
     /* Protobuf's bytes keep it, too. */
     static const uint8_t text[] = {8 << 3 | 2, 3, 'a', 0, 'b'};
     uint8_t *bytes;

@@ -122,7 +122,7 @@ static void any_holds_types_of_the_request(void **state) {
         SAME(ANY("google.protobuf.Any", ",\"value\":{\"@type\":\"x/google.protobuf.Empty\"}")),
         {"{\"any\":{\"second\":2,\"@type\":\"type.googleapis.com/shapes.v1.Sums\"}}",
          ANY("shapes.v1.Sums", ",\"firstSum\":\"0\",\"second\":\"2\",\"aBC\":\"0\"")},
-        {ANY("shapes.v1.Shape", ""), "!types that the request's own fields use"},
+        {ANY("shapes.v1.Shape", ""), "!a type that the application's schema declares"},
         {ANY("google.protobuf.Duration", ""), "!\"value\""},
         {ANY("google.protobuf.Duration", ",\"value\":\"1s\",\"a\":1"), "!\"value\""},
         {ANY("shapes.v1.Sums", ",\"third\":1"), "!unknown"},
