@@ -61,7 +61,8 @@ void app_wasm_explain_abi(const void *file, size_t file_bytes) {
     if (set == NULL || wasm_abi(file, file_bytes) != 2)
         return;
     if (memmem(file, file_bytes, C_ENTRY, sizeof C_ENTRY - 1) == NULL) {
-        fputs("maroonctl: the module uses ABI 2, as all modules in TypeScript and Rust do\n", stderr);
+        fputs("maroonctl: the module uses ABI 2, as all modules in TypeScript and Rust do\n",
+              stderr);
         return;
     }
     struct schema *schema = schema_open_abi(set, set_bytes, 1, &error);

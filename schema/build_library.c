@@ -6,7 +6,8 @@
 
 bool build_is_library(const struct build *build, uint32_t file) {
     const Schema__FileSet *set = build->schema->set;
-    return build->schema->abi == 1 && file + 1 < set->n_file && strncmp(set->file[file]->name, "google/", 7) == 0;
+    return build->schema->abi == 1 && file + 1 < set->n_file &&
+           strncmp(set->file[file]->name, "google/", 7) == 0;
 }
 
 static const char *alternative(const char *type) {
@@ -49,8 +50,9 @@ const struct schema_message *build_used_message(struct build *build, const struc
     }
     type_name += *type_name == '.';
     build_report(build, use->place, use->list, use->at,
-                 used != NULL ? alternative(type_name)
-                              : "declare your own message with the same field numbers, or pass it as bytes",
+                 used != NULL
+                     ? alternative(type_name)
+                     : "declare your own message with the same field numbers, or pass it as bytes",
                  "%s.%s: the type %s is not supported", use->scope, use->name, type_name);
     return &PLACEHOLDER;
 }

@@ -68,7 +68,7 @@ struct reading {
                  "%s.%s: " format, (r)->from->name, (r)->declared->name, ##__VA_ARGS__)
 
 static const char SHRINK[] =
-    "lower (maroon.max_bytes) or (maroon.max_count), or keep the data in several rows";
+    "remove or lower (maroon.max_bytes) or (maroon.max_count)";
 
 /* After an error, the field continues as a number. */
 static void substitute(struct schema_field *field) {

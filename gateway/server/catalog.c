@@ -76,7 +76,8 @@ static bool fill(struct whole *w, const struct catalog_application *applications
                  char *ret_text) {
     uint32_t services = 0;
     snprintf(ret_text, CATALOG_TEXT_BYTES, "no memory");
-    for (const struct catalog_application *from = applications; from < applications + count; from++) {
+    for (const struct catalog_application *from = applications; from < applications + count;
+         from++) {
         struct part *part = &w->parts[w->part_count];
         snprintf(part->name, sizeof part->name, "%s", from->name);
         part->version = from->version;

@@ -87,7 +87,8 @@ static int take_any(struct take *t, const char *name, json_t *object, ProtobufCM
                            url);
     const struct plan_type *type = plan_find(t->plan, slash + 1);
     if (!type)
-        return take_refuse(t, name, "must hold a type that the application's schema declares or imports", url);
+        return take_refuse(
+            t, name, "must hold a type that the application's schema declares or imports", url);
     ProtobufCBinaryData *members[] = {plan_member(message, 0), plan_member(message, 1)};
     if (!(members[0]->data = malloc(bytes)))
         return MRN_ERR_NO_MEMORY;

@@ -155,8 +155,8 @@ static inline void mrn_decimal_round(struct mrn_decimal *decimal, int64_t count)
     if (count >= decimal->count)
         return;
     bool odd = count > 0 && (digits[count - 1] & 1) != 0;
-    bool up = count >= 0 &&
-              (digits[count] > '5' || (digits[count] == '5' && (odd || count + 1 < decimal->count)));
+    bool up = count >= 0 && (digits[count] > '5' ||
+                             (digits[count] == '5' && (odd || count + 1 < decimal->count)));
     while (up && count > 0 && digits[count - 1] == '9')
         count--;
     decimal->count = count > 0 ? count : 0;
@@ -174,7 +174,8 @@ static inline void mrn_decimal_write(struct mrn_format_output *output,
                                      const struct mrn_decimal *decimal, int64_t from,
                                      int64_t count) {
     int64_t zeros = from >= 0 ? 0 : -from < count ? -from : count, first = from + zeros;
-    int64_t present = decimal->count - first < count - zeros ? decimal->count - first : count - zeros;
+    int64_t present =
+        decimal->count - first < count - zeros ? decimal->count - first : count - zeros;
     present = present > 0 ? present : 0;
     mrn_format_fill(output, '0', (size_t)zeros);
     if (present > 0)
@@ -214,7 +215,8 @@ static inline int64_t mrn_decimal_style(struct mrn_decimal *decimal,
     precision = precision > 0 ? precision : 1;
     mrn_decimal_round(decimal, precision);
     *ret_exponent = decimal->point < -3 || decimal->point > precision;
-    precision = (spec->alternate ? precision : decimal->count) - (*ret_exponent ? 1 : decimal->point);
+    precision =
+        (spec->alternate ? precision : decimal->count) - (*ret_exponent ? 1 : decimal->point);
     return precision > 0 ? precision : 0;
 }
 

@@ -6,10 +6,10 @@
 #include "schema/plugin/plugin.h"
 
 #define READ_BYTES 65536
-#define SMALL_SCHEMA_MAX_BYTES 131072 /* WASM_SCHEMA_MAX_BYTES */
+#define SMALL_SCHEMA_MAX_BYTES 131072  /* WASM_SCHEMA_MAX_BYTES */
 #define LARGE_SCHEMA_MAX_BYTES 1048576 /* WASM_LARGE_SCHEMA_MAX_BYTES */
-#define ABI_OPTION 50702              /* (maroon.abi) */
-#define OPTIONAL_FIELDS 1             /* FEATURE_PROTO3_OPTIONAL */
+#define ABI_OPTION 50702               /* (maroon.abi) */
+#define OPTIONAL_FIELDS 1              /* FEATURE_PROTO3_OPTIONAL */
 
 static uint8_t *read_all(size_t *ret_bytes) {
     uint8_t *bytes = NULL;

@@ -71,7 +71,8 @@ static void check_message(struct plugin_report *report, const struct schema_mess
                             "receivers reject the message; use `optional` in a proto3 file",
                             name);
         else
-            loses_presence |= declared->label == LABEL_OPTIONAL && field->has_offset == SCHEMA_NOWHERE;
+            loses_presence |=
+                declared->label == LABEL_OPTIONAL && field->has_offset == SCHEMA_NOWHERE;
     }
     const Schema__MessageOptions *options = ((const Schema__Message *)message->declared)->options;
     if (loses_presence && (options == NULL || !options->map_entry))

@@ -53,6 +53,8 @@ foreach name, scenario : {
   'logs': ['logs.py', 600, []],
   'logs_author': ['logs_author.py', 600, []],
   'logs_level': ['logs_level.py', 900, []],
+  'ordinary_data': ['ordinary_data.py', 900, []],
+  'ordinary_data_released': ['ordinary_data.py', 900, ['--released']],
   'lost': ['lost.py', 180, []],
   'bodies_gone': ['bodies_gone.py', 120, []],
   'bodies_gone_memory': ['bodies_gone.py', 120, ['--durability', 'memory']],

@@ -22,61 +22,61 @@
 #define signbit(x) __builtin_signbit(x)
 
 /* Defines each function for one type; `f` is the suffix of its name. */
-#define MRN_MATH_FUNCTIONS(type, f)                                                         \
-    static inline type fabs##f(type x) {                                                    \
-        return __builtin_fabs##f(x);                                                        \
-    }                                                                                       \
-    static inline type sqrt##f(type x) {                                                    \
-        return __builtin_sqrt##f(x);                                                        \
-    }                                                                                       \
-    static inline type floor##f(type x) {                                                   \
-        return __builtin_floor##f(x);                                                       \
-    }                                                                                       \
-    static inline type ceil##f(type x) {                                                    \
-        return __builtin_ceil##f(x);                                                        \
-    }                                                                                       \
-    static inline type trunc##f(type x) {                                                   \
-        return __builtin_trunc##f(x);                                                       \
-    }                                                                                       \
-    static inline type rint##f(type x) {                                                    \
-        return __builtin_rint##f(x);                                                        \
-    }                                                                                       \
-    static inline type nearbyint##f(type x) {                                               \
-        return __builtin_rint##f(x);                                                        \
-    }                                                                                       \
-    static inline type copysign##f(type x, type sign) {                                     \
-        return __builtin_copysign##f(x, sign);                                              \
-    }                                                                                       \
-    static inline type round##f(type x) {                                                   \
-        type whole = trunc##f(x);                                                           \
-        return 2 * fabs##f(x - whole) >= 1 ? whole + copysign##f(1, x) : whole;             \
-    }                                                                                       \
-    static inline long lround##f(type x) {                                                  \
-        return (long)round##f(x);                                                           \
-    }                                                                                       \
-    static inline long long llround##f(type x) {                                            \
-        return (long long)round##f(x);                                                      \
-    }                                                                                       \
-    static inline type fmin##f(type a, type b) {                                            \
-        return a < b || isnan(b) ? a : b;                                                   \
-    }                                                                                       \
-    static inline type fmax##f(type a, type b) {                                            \
-        return a > b || isnan(b) ? a : b;                                                   \
-    }                                                                                       \
-    static inline type modf##f(type x, type *ret_whole) {                                   \
-        *ret_whole = trunc##f(x);                                                           \
-        return copysign##f(isinf(x) ? 0 : x - *ret_whole, x);                               \
-    }                                                                                       \
+#define MRN_MATH_FUNCTIONS(type, f)                                                            \
+    static inline type fabs##f(type x) {                                                       \
+        return __builtin_fabs##f(x);                                                           \
+    }                                                                                          \
+    static inline type sqrt##f(type x) {                                                       \
+        return __builtin_sqrt##f(x);                                                           \
+    }                                                                                          \
+    static inline type floor##f(type x) {                                                      \
+        return __builtin_floor##f(x);                                                          \
+    }                                                                                          \
+    static inline type ceil##f(type x) {                                                       \
+        return __builtin_ceil##f(x);                                                           \
+    }                                                                                          \
+    static inline type trunc##f(type x) {                                                      \
+        return __builtin_trunc##f(x);                                                          \
+    }                                                                                          \
+    static inline type rint##f(type x) {                                                       \
+        return __builtin_rint##f(x);                                                           \
+    }                                                                                          \
+    static inline type nearbyint##f(type x) {                                                  \
+        return __builtin_rint##f(x);                                                           \
+    }                                                                                          \
+    static inline type copysign##f(type x, type sign) {                                        \
+        return __builtin_copysign##f(x, sign);                                                 \
+    }                                                                                          \
+    static inline type round##f(type x) {                                                      \
+        type whole = trunc##f(x);                                                              \
+        return 2 * fabs##f(x - whole) >= 1 ? whole + copysign##f(1, x) : whole;                \
+    }                                                                                          \
+    static inline long lround##f(type x) {                                                     \
+        return (long)round##f(x);                                                              \
+    }                                                                                          \
+    static inline long long llround##f(type x) {                                               \
+        return (long long)round##f(x);                                                         \
+    }                                                                                          \
+    static inline type fmin##f(type a, type b) {                                               \
+        return a < b || isnan(b) ? a : b;                                                      \
+    }                                                                                          \
+    static inline type fmax##f(type a, type b) {                                               \
+        return a > b || isnan(b) ? a : b;                                                      \
+    }                                                                                          \
+    static inline type modf##f(type x, type *ret_whole) {                                      \
+        *ret_whole = trunc##f(x);                                                              \
+        return copysign##f(isinf(x) ? 0 : x - *ret_whole, x);                                  \
+    }                                                                                          \
     /* Long division in base 2. Each subtraction is exact, because step <= rest < 2 * step. */ \
-    static inline type fmod##f(type x, type y) {                                            \
-        type rest = fabs##f(x), divisor = fabs##f(y), step = divisor;                       \
-        if (!isfinite(x) || !(divisor > 0))                                                 \
-            return NAN;                                                                     \
-        while (2 * step <= rest)                                                            \
-            step *= 2;                                                                      \
-        for (; rest >= divisor; step /= 2)                                                  \
-            rest -= rest >= step ? step : 0;                                                \
-        return copysign##f(rest, x);                                                        \
+    static inline type fmod##f(type x, type y) {                                               \
+        type rest = fabs##f(x), divisor = fabs##f(y), step = divisor;                          \
+        if (!isfinite(x) || !(divisor > 0))                                                    \
+            return NAN;                                                                        \
+        while (2 * step <= rest)                                                               \
+            step *= 2;                                                                         \
+        for (; rest >= divisor; step /= 2)                                                     \
+            rest -= rest >= step ? step : 0;                                                   \
+        return copysign##f(rest, x);                                                           \
     }
 
 MRN_MATH_FUNCTIONS(double, )
@@ -84,7 +84,7 @@ MRN_MATH_FUNCTIONS(float, f)
 #undef MRN_MATH_FUNCTIONS
 
 /* Declared only for the message. They do not link, unless the application defines them. */
-#define MRN_NO_LIBM                                                                        \
+#define MRN_NO_LIBM                                                                         \
     __attribute__((deprecated("an application has no libm: add a C implementation of this " \
                               "function to its sources")))
 MRN_NO_LIBM double pow(double x, double y), exp(double x), log(double x), log2(double x),

@@ -88,9 +88,9 @@ static void check_strings(const char *spec) {
 }
 
 static void check_reals(const char *spec) {
-    static const double VALUES[] = {0,      -0.0,    0.5,     1.5,     2.5,   -0.05,  0.95,
-                                    9.9996, 123.456, 0.00001, 0.0001,  1e5,   1e6,    1e21,
-                                    1e-100, DBL_MAX, 5e-324,  -1.0 / 3, (double)INFINITY, (double)NAN};
+    static const double VALUES[] = {
+        0,      -0.0, 0.5, 1.5,  2.5,    -0.05,   0.95,   9.9996,   123.456,          0.00001,
+        0.0001, 1e5,  1e6, 1e21, 1e-100, DBL_MAX, 5e-324, -1.0 / 3, (double)INFINITY, (double)NAN};
     for (const char *conversion = "fFeEgG"; *conversion != '\0'; conversion++) {
         char format[48];
         snprintf(format, sizeof format, "%s%c>%%d", spec, *conversion);
@@ -172,7 +172,8 @@ static void unsupported_conversions(void **state) {
 }
 
 int main(void) {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(integers), cmocka_unit_test(reals),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(integers),
+                                       cmocka_unit_test(reals),
                                        cmocka_unit_test(strings_and_pointers),
                                        cmocka_unit_test(stars),
                                        cmocka_unit_test(every_buffer_size),

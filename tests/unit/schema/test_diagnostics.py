@@ -10,6 +10,7 @@ import tempfile
 
 PLUGIN, INCLUDE = (pathlib.Path(word).resolve() for word in sys.argv[1:])
 HEAD = 'syntax = "proto3"; package shop.v1; import "maroon/options.proto";'
+ABI_1 = "option (maroon.abi) = 1;"
 SERVICE = "service S { rpc Do(M) returns (M); }"
 COMPILERS = [name for name in ("cc", "clang", "tcc") if shutil.which(name)]
 
@@ -45,10 +46,46 @@ def compiles():
         subprocess.run([compiler, "-Wall", "-Werror", f"-I{INCLUDE}", "-c", "-o", "in.o", "in_main.c"], check=True)
 
 
-def all_errors_in_one_run():
-    check_annotated("""
+def abi_2_errors():
+    """Errors in messages that only spans lead to are reported too, and nothing else is."""
+    check_annotated("""import "google/protobuf/descriptor.proto";
 message M {
-  string a = 1;  // add [(maroon.max_bytes) = 64]
+  repeated InList a = 1;
+  map<string, InMap> b = 2;
+  M c = 3;
+  repeated bytes d = 4;
+  repeated google.protobuf.FileDescriptorProto e = 5;  // is not supported; declare your own message
+  string f = 6 [(maroon.max_count) = 1];  // is for repeated fields; remove
+}
+message InList { double x = 1 [(maroon.max_bytes) = 1]; repeated Deeper y = 2; }  // is for string and bytes; remove
+message InMap { repeated uint64 many = 1 [(maroon.max_count) = 200000]; }  // more than 262144; remove
+message Deeper { bool switch = 1; }  // json_name
+service S {
+  rpc Do(M) returns (M);
+  rpc Feed(M) returns (stream M);  // one call for each page
+}""")
+    for name in ("other.proto", "google/other.proto"):
+        pathlib.Path("google").mkdir(exist_ok=True)
+        old = 'syntax = "proto2"; package old; message Q { repeated R r = 1; }\nmessage R { repeated group G = 1 {} }'
+        pathlib.Path("google/other.proto").write_text(old)
+        accepted, lines = generate(f'import "{name}"; message M {{ map<bool, old.Q> q = 1; }}' + SERVICE, old)
+        expect(lines, (f"{name}:2", "use a message instead of a group"))
+
+
+def choice_of_abi():
+    for options, field, entry in (("", "uint64 a = 1;", '"call"'), ("option (maroon.abi) = 2;", "uint64 a = 1;", '"call_v2"'),
+                                  ("", "string a = 1;", '"call_v2"'), ("", "float a = 1;", '"call_v2"'),
+                                  ("", "string a = 1 [(maroon.max_bytes) = 8];", '"call"')):
+        assert generate(f"{options} message M {{ {field} }} message Unused {{ double b = 1; }}" + SERVICE) == (True, [])
+        assert entry in pathlib.Path("in_main.c").read_text(), (options, field)
+    _, lines = generate(ABI_1 + "message M { double a = 1; bool b = 2 [(maroon.max_bytes) = 1]; }" + SERVICE)
+    assert ["or remove `option (maroon.abi) = 1`" in line for line in lines] == [True, False], lines
+
+
+def all_errors_in_one_run():
+    check_annotated(ABI_1 + """
+message M {
+  string a = 1;  // add [(maroon.max_bytes) = 64], or remove `option (maroon.abi) = 1`
   repeated string b = 2;  // needs (maroon.max_bytes) | add [(maroon.max_count) = 16]
   repeated double c = 3;  // Use a whole number | needs (maroon.max_count)
   map<string, string> d = 4;  // or use a table
@@ -60,7 +97,7 @@ message M {
   bool i = 10 [(maroon.max_bytes) = 1, (maroon.max_count) = 1];  // is for repeated fields; remove | is for string and bytes; remove
 }
 message Inner { bytes once = 1; }  // Inner.once: a field of bytes needs
-message Huge { repeated uint64 many = 1 [(maroon.max_count) = 200000]; }  // more than 262144; lower
+message Huge { repeated uint64 many = 1 [(maroon.max_count) = 200000]; }  // more than 262144; remove
 message A { option (maroon.table) = {key: "nope" index {name: "x" fields: ["gone"]}}; bool id = 1; }  // field nope | field gone
 message B { option (maroon.table) = {index {name: "a b" fields: ["id"]} index {name: "c"}}; bool id = 1; }  // a key | name and | "a b"
 message C { option (maroon.table) = {key: ["id", "id"] was: "A"}; bool id = 1; }  // twice; name it once | remove `was`
@@ -71,7 +108,7 @@ service S {
   rpc Tick(Inner) returns (None) { option (maroon.every) = "61 * * * *"; }  // the minute must be 0 to 59 | use an empty message
   rpc FEED(None) returns (None);  // would both be `s_feed` in C
 }""")
-    accepted, lines = generate('import "other.proto";\nmessage M { lib.N n = 1; string s = 2; }' + SERVICE,
+    accepted, lines = generate(ABI_1 + 'import "other.proto";\nmessage M { lib.N n = 1; string s = 2; }' + SERVICE,
                                'syntax = "proto3"; package lib;\n\nmessage N { string t = 1; }')
     expect(lines, ("other.proto:3", "lib.N.t"), ("in.proto:2", "shop.v1.M.s"))
 
@@ -79,7 +116,7 @@ service S {
 def well_known_types():
     imports = "".join(f'import "google/protobuf/{name}.proto";' for name in
                       ("wrappers", "struct", "any", "field_mask", "timestamp", "duration", "empty", "descriptor"))
-    check_annotated(imports + """
+    check_annotated(ABI_1 + imports + """
 message M {
   google.protobuf.StringValue a = 1;  // M.a: the type google.protobuf.StringValue is not supported; use `optional string`
   google.protobuf.StringValue b = 2;  // M.b: the type
@@ -97,10 +134,11 @@ service S {
   rpc Do(M) returns (M);
   rpc Name(google.protobuf.Empty) returns (google.protobuf.StringValue);  // S.Name: the type google.protobuf.StringValue
 }""")
-    usable = ("Timestamp", "Duration", "Empty", "Int64Value", "UInt32Value", "BoolValue", "NullValue")
-    fields = "".join(f"google.protobuf.{name} f{i} = {i};" for i, name in enumerate(usable, 1))
-    assert generate(imports + f"message M {{ {fields} }}" + SERVICE) == (True, [])
-    compiles()
+    bounded = "Timestamp Duration Empty Int64Value UInt32Value BoolValue NullValue"
+    for options, usable in ((ABI_1, bounded), ("", bounded + " StringValue BytesValue DoubleValue Struct Value ListValue Any FieldMask")):
+        fields = "".join(f"google.protobuf.{name} f{i} = {i};" for i, name in enumerate(usable.split(), 1))
+        assert generate(options + imports + f"message M {{ {fields} }}" + SERVICE) == (True, [])
+        compiles()
 
 
 def proto2_imports():
@@ -112,7 +150,8 @@ def proto2_imports():
     for field, default in (("int32 x = 1 [default = 25]", "25"), ("sint64 x = 1 [default = -1]", "-1"),
                            ("bool x = 1 [default = true]", "true"),
                            ('string x = 1 [default = "0", (maroon.max_bytes) = 8]', "0"), ("Zero x = 1 [default = Y]", "Y"),
-                           (f'bytes x = 1 [default = "{"b" * 200}", (maroon.max_bytes) = 200]', "b" * 200), ("One x = 1", "ONE")):
+                           (f'bytes x = 1 [default = "{"b" * 200}", (maroon.max_bytes) = 200]', "b" * 200), ("One x = 1", "ONE"),
+                           ('string x = 1 [default = "0"]', "0"), ("double x = 1 [default = 0.5]", "0.5")):
         accepted, lines = imported(f"optional {field};")
         assert not accepted, field
         expect(lines, ("other.proto:3", f"old.Q.x: the proto2 default `{default}` is not supported"))
@@ -123,6 +162,7 @@ def proto2_imports():
     expect(lines, ("other.proto:2", "warning: old.Q: this proto2 message has no has_"),
            ("other.proto:4", "warning: old.Q.e: proto2 `required`"))
     assert imported("repeated One x = 1 [(maroon.max_count) = 2];") == (True, [])
+    assert imported("repeated string x = 1; map<string, int32> y = 2;") == (True, [])
 
 
 def scheduled(schedules):
@@ -206,7 +246,7 @@ service Strtok {{ rpc R(M) returns (M); }}  // `strtok_r` in C""")
 
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-        for test in (all_errors_in_one_run, well_known_types, proto2_imports, schedules, names):
+        for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, names):
             test()
 
 

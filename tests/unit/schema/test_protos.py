@@ -22,6 +22,10 @@ def field(line):
     return HEAD + f"message M {{\n{line}\n}}\nservice S {{ rpc Do(M) returns (M); }}\n"
 
 
+def in_abi_1(text):
+    return text + "option (maroon.abi) = 1;"
+
+
 def waits(options):
     """A method with these options, on line 5."""
     return HEAD + f"message M {{}}\nservice S {{ rpc Do(M) returns (M) {{ option {options} }} }}\n"
@@ -34,6 +38,8 @@ RIGHT = {
     "tables": table('key: "id" index {name: "by_name" fields: ["name"] unique: true} index {name: "all" fields: ["id"]}'),
     "two keys": table('key: ["name", "id"] index {name: "by_id" fields: ["id"]} max_rows: 7'),
     "renamed": table('key: "id" was: "Line"'),
+    "unbounded": field("string a = 1; bytes b = 2; repeated uint64 c = 3; double d = 4; float e = 5; repeated bytes f = 6;"),
+    "maps and recursion": field("enum E { NONE = 0; } map<string, M> a = 1; map<bool, E> b = 2; M c = 3; repeated E e = 5;"),
     "unused": HEAD + "message Unused { string a = 1; double b = 2; }\n" + SERVICE,
     "nested": field("message N { enum E { NONE = 0; ONE = 1; } E e = 1; message O { bool b = 1; } O o = 2; }\nN n = 1; N.O o = 2;"),
     "timestamp": HEAD + 'import "google/protobuf/timestamp.proto";\nmessage M { google.protobuf.Timestamp at = 1; }\n' + CALLED,
@@ -57,17 +63,18 @@ WRONG = {
         HEAD + 'message N { bool a = 1; } service S { rpc Do(N) returns (N) { option (maroon.every) = "@daily"; } }',
     "in.proto:6:48: shop.v1.Pay.Do: its service is external":
         HEAD + SERVICE + "service Pay { option (maroon.external) = true; rpc Do(M) returns (M) { option (maroon.internal) = true; } }",
-    "in.proto:5:1: shop.v1.M.a: a string needs (maroon.max_bytes)": field("string a = 1;"),
-    "in.proto:5:1: shop.v1.M.b: a field of bytes needs (maroon.max_bytes)": field("bytes b = 1;"),
-    "in.proto:5:1: shop.v1.M.c: a repeated field needs (maroon.max_count)": field("repeated uint64 c = 1;"),
-    "in.proto:5:1: shop.v1.M.d: no float or double": field("double d = 1;"),
+    "in.proto:5:1: shop.v1.M.a: a string needs (maroon.max_bytes)": in_abi_1(field("string a = 1;")),
+    "in.proto:5:1: shop.v1.M.b: a field of bytes needs (maroon.max_bytes)": in_abi_1(field("bytes b = 1;")),
+    "in.proto:5:1: shop.v1.M.c: a repeated field needs (maroon.max_count)": in_abi_1(field("repeated uint64 c = 1;")),
+    "in.proto:5:1: shop.v1.M.d: no float or double": in_abi_1(field("double d = 1;")),
     "shop.v1.Row: rows have no oneof, and shop.v1.Row.a is in one":
-        table('key: "id"', "uint64 id = 1; oneof x { uint64 a = 2; bool b = 3; }"),
-    "in.proto:5:1: shop.v1.M.f: maps are not supported": field("map<uint64, uint64> f = 1;"),
-    "in.proto:5:1: shop.v1.M.g: shop.v1.M would hold itself": field("M g = 1;"),
+        in_abi_1(table('key: "id"', "uint64 id = 1; oneof x { uint64 a = 2; bool b = 3; }")),
+    "in.proto:5:1: shop.v1.M.f: maps are not supported": in_abi_1(field("map<uint64, uint64> f = 1;")),
+    "in.proto:5:1: shop.v1.M.g: shop.v1.M would hold itself": in_abi_1(field("M g = 1;")),
     "in.proto:5:1: shop.v1.M.h: (maroon.max_bytes) is for string and bytes": field("uint64 h = 1 [(maroon.max_bytes) = 1];"),
     "in.proto:5:1: shop.v1.M.i: (maroon.max_count) is for repeated fields": field("uint64 i = 1 [(maroon.max_count) = 1];"),
-    "shop.v1.M.j: repeated bytes are not supported": field("repeated bytes j = 1 [(maroon.max_bytes) = 1, (maroon.max_count) = 2];"),
+    "shop.v1.M.j: repeated bytes are not supported":
+        in_abi_1(field("repeated bytes j = 1 [(maroon.max_bytes) = 1, (maroon.max_count) = 2];")),
     "with it the message takes 800008 bytes, more than 262144": field("repeated uint64 k = 1 [(maroon.max_count) = 100000];"),
     "(maroon.max_bytes) = 4000000000 is more than 262144": field("string l = 1 [(maroon.max_bytes) = 4000000000];"),
     "shop.v1.M.default would be `default` in C": field("uint64 default = 1;"),
@@ -77,8 +84,8 @@ WRONG = {
     "shop.v1.Row: its key names the field no, which it does not have": table('key: "no"'),
     "shop.v1.Row: its key has the field id twice": table('key: ["id", "id"]'),
     "shop.v1.Row: its key has the field many, which is repeated":
-        table('key: "many"', "repeated uint64 many = 1 [(maroon.max_count) = 2];"),
-    "its key takes 65 bytes, more than 64": table('key: "k"', "string k = 1 [(maroon.max_bytes) = 64];"),
+        in_abi_1(table('key: "many"', "repeated uint64 many = 1 [(maroon.max_count) = 2];")),
+    "its key takes 65 bytes, more than 64": in_abi_1(table('key: "k"', "string k = 1 [(maroon.max_bytes) = 64];")),
     "a row takes 3096 bytes without its key, more than 3072":
         table('key: "k"', "uint64 k = 1; bytes v = 2 [(maroon.max_bytes) = 3080];"),
     "shop.v1.Row: by_x names the field x, which it does not have": table('key: "id" index {name: "by_x" fields: ["x"]}'),
@@ -87,7 +94,7 @@ WRONG = {
         table('key: "id" was: "Line"') + 'message Other { option (maroon.table) = {key: "id" was: "Line"}; uint64 id = 1; }',
     "shop.v1.Row: an index needs a name and fields": table('key: "id" index {name: "by_x"}'),
     "the fields of by_x and the table's key take 308 bytes, more than 256":
-        table('key: "id" index {name: "by_x" fields: ["x"]}', "uint64 id = 1; string x = 2 [(maroon.max_bytes) = 300];"),
+        in_abi_1(table('key: "id" index {name: "by_x" fields: ["x"]}', "uint64 id = 1; string x = 2 [(maroon.max_bytes) = 300];")),
     "table shop.v1.Row and table shop.v1.Row would both be `shop_row_get` in C":
         table('key: "id" index {name: "get" fields: ["id"]}'),
     "table shop.v1.Row and shop.v1.Shop.RowGet would both be `shop_row_get` in C":
