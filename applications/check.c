@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "schema/schema.h"
+
 /* What a name may be wherever it is shown or hashed. */
 static bool is_name(const char *name) {
     if (!name || !*name)
@@ -25,10 +27,11 @@ static const char *check_service(const struct mrn_service *service) {
     return NULL;
 }
 
-static const char *check_table(const struct mrn_table_spec *table) {
+static const char *check_table(const struct mrn_table_spec *table, const struct schema *schema) {
     if (!is_name(table->name))
         return "a table without a name";
-    if (table->key_bytes < 1 || table->key_bytes > MRN_TABLE_KEY_MAX_BYTES)
+    bool long_keys = schema && schema->abi == 2; /* the schema has checked them */
+    if (table->key_bytes < 1 || (table->key_bytes > MRN_TABLE_KEY_MAX_BYTES && !long_keys))
         return "a table whose key_bytes are not 1 to 64";
     if (table->value_bytes < 1 || table->value_bytes > MRN_TABLE_VALUE_MAX_BYTES)
         return "a table whose value_bytes are not 1 to 3072";
@@ -44,6 +47,6 @@ const char *applications_check(const struct mrn_application *application) {
     for (uint32_t i = 0; i < application->service_count && !why; i++)
         why = check_service(&application->services[i]);
     for (uint32_t i = 0; i < application->table_count && !why; i++)
-        why = check_table(&application->tables[i]);
+        why = check_table(&application->tables[i], application->schema);
     return why;
 }

@@ -331,6 +331,7 @@ struct mailbox_status {
         /* Of services outside, since the start; CLOCK_MONOTONIC when the last was seen. */
         _Atomic uint64_t late_answers, late_answer_ns;
         _Atomic uint64_t runs_left_out; /* of methods that run by the clock, since the start */
+        _Atomic uint64_t rows_expired;  /* since the start */
         /* Name of a service outside that no gateway may call, though some wait for it; "": none. What is read
          * while it changes may be of two names. */
         _Atomic uint64_t untaken[MAILBOX_SERVICE_BYTES / 8];

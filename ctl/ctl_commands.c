@@ -210,7 +210,8 @@ const struct ctl_command ctl_commands[] = {
      TASK_CHANGE},
     {.name = "task pause",
      .summary = "Pause durable calls",
-     .description = "Keeps the calls from running further steps until they are resumed." SELECTION,
+     .description = "Keeps the calls from running further steps until they are resumed. Pausing "
+                    "all calls also stops row expiry." SELECTION,
      .examples = {"task pause shop.v1.Shop"},
      TASK_CHANGE},
     {.name = "task resume",

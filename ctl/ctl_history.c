@@ -134,7 +134,7 @@ static void tell_outside(struct history *h, const json_t *row) {
 static void on_row(void *user, const struct runtime_row *row) {
     struct history *h = user;
     const char *table = schema_table_name(row->schema, row->table);
-    char key[200], line[LINE_BYTES];
+    char key[151], line[LINE_BYTES];
     bool system = !strcmp(row->schema->package, SYSTEM);
     if (system && (row->deleted || strcmp(table, "Outside") != 0))
         return;

@@ -25,7 +25,7 @@ runtime_lib = static_library('runtime',
   'state/rings.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c',
   'tables/btree.c', 'tables/generations.c', 'tables/indexes.c', 'tables/prefetch.c', 'tables/row_blobs.c', 'tables/row_values.c', 'tables/rows.c',
   'tasks/blocked.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
-  'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c',
+  'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
   'tasks/parts.c', 'tasks/pieces.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
@@ -35,7 +35,8 @@ runtime_lib = static_library('runtime',
   include_directories: root_inc,
   dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, wasm_dep, dependency('threads')])
 # With planted bugs (common/mutant.h) they are compiled anew, for the simulator.
-tasks_sources = files('tasks/children.c', 'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
+  'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,

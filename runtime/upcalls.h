@@ -38,6 +38,8 @@ uint64_t tasks_key_time_us(const struct runtime *runtime);
  * paused. */
 int tasks_run_due(struct execution *execution);
 int tasks_run_woken(struct execution *execution);
+/* Deletes an epoch's share of the expired rows. Requires deployment->expiring_count > 0. NO_MEMORY. */
+int tasks_expire(struct runtime *runtime, uint32_t transaction_count);
 /* Executes an admin command of kind CALL: Tasks/Change. */
 void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                  struct runtime_order_outcome *outcome);

@@ -226,7 +226,8 @@ bool changes_same_index(const struct schema_index *a, const struct schema_index 
     if (a->named_count != b->named_count)
         return false;
     for (uint32_t i = 0; i < a->named_count; i++)
-        if (a->parts[i].field->number != b->parts[i].field->number)
+        if (a->parts[i].field->number != b->parts[i].field->number ||
+            a->parts[i].optional != b->parts[i].optional)
             return false;
     return true;
 }

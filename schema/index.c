@@ -258,13 +258,13 @@ static const char *hex_text(const struct schema_field *field, const uint8_t *row
     return ret_text;
 }
 
-/* Removes a character that the end of the text cuts in two. */
-static void trim_character(char *text, size_t length_bytes) {
-    size_t start = length_bytes;
-    while (start > 0 && (text[start - 1] & 0xc0) == 0x80)
-        start--;
-    if (start > 0 && !bytes_are_text((const uint8_t *)text + start - 1, length_bytes - start + 1))
-        text[start - 1] = '\0';
+/* Ends a text that fills its buffer with "...", after a whole character. */
+static void mark_cut(char *text, size_t room_bytes) {
+    static const char CUT[] = "...";
+    size_t end = room_bytes - sizeof CUT;
+    while (end > 0 && (text[end] & 0xc0) == 0x80)
+        end--;
+    memcpy(text + end, CUT, sizeof CUT);
 }
 
 void schema_key_text(const struct schema_table *table, const void *row, char *text,
@@ -294,5 +294,5 @@ void schema_key_text(const struct schema_table *table, const void *row, char *te
         at += (size_t)more;
     }
     if (at >= room_bytes && table->key_bytes > MRN_TABLE_KEY_MAX_BYTES) /* ABI 1 texts are frozen */
-        trim_character(text, room_bytes - 1);
+        mark_cut(text, room_bytes);
 }

@@ -171,6 +171,15 @@ void index_extended_convert(const struct schema_index *from, const uint64_t *key
     to_words(to, wide, given, rest, ret_key);
 }
 
+bool index_extended_has_unset(const struct schema_index *index, const uint64_t *key) {
+    for (uint32_t i = 0; i < index->named_count; i++) {
+        uint32_t at = index->parts[i].at_bytes;
+        if (index->parts[i].optional && (uint8_t)(key[at / 8] >> (56 - at % 8 * 8)) == 0)
+            return true;
+    }
+    return false;
+}
+
 void index_extended_time(const uint64_t *key, int64_t *ret_seconds, int32_t *ret_nanos) {
     *ret_seconds = (int64_t)((key[0] << 8 | key[1] >> 56) ^ SIGN_64);
     *ret_nanos = (int32_t)(uint32_t)(key[1] >> 24 ^ SIGN_32);

@@ -27,6 +27,9 @@ void index_extended_row(const struct schema_index *index, const uint64_t *key, v
 void index_extended_convert(const struct schema_index *from, const uint64_t *key, uint32_t given,
                             uint8_t rest, const struct schema_index *to, uint64_t *ret_key);
 
+/* Whether an optional part of this key is unset. A unique index allows any number of such rows. */
+bool index_extended_has_unset(const struct schema_index *index, const uint64_t *key);
+
 /* Reads the first part of a key, which is a Timestamp that is set. */
 void index_extended_time(const uint64_t *key, int64_t *ret_seconds, int32_t *ret_nanos);
 /* The first word of the lowest key whose first part is set. */

@@ -349,8 +349,8 @@ static inline bool schema_index_same(const uint64_t *a, const uint64_t *b, uint3
     return bytes == 0 || (*a ^ *b) >> (64 - 8 * bytes) == 0;
 }
 
-/* "id 17, sku tea", for messages. Bytes are written in hexadecimal. A text that does not fit is cut. */
-#define SCHEMA_KEY_TEXT_BYTES 400 /* enough for the longest value */
+/* "id 17, sku tea", for messages. Bytes are written in hexadecimal. The text of a long key ends in
+ * "..." if it does not fit. */
 void schema_key_text(const struct schema_table *table, const void *row, char *text,
                      size_t room_bytes);
 

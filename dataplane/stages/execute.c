@@ -49,6 +49,7 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.late_answers, facts.late_answers, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.runs_left_out, facts.runs_left_out,
                           memory_order_relaxed);
+    atomic_store_explicit(&s->status->calls.rows_expired, facts.rows_expired, memory_order_relaxed);
     store_text(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);
     atomic_store_explicit(&s->status->calls.blocked_id, calls.blocked_id, memory_order_relaxed);
     store_text(s->status->calls.blocked, calls.blocked, sizeof calls.blocked);

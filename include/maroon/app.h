@@ -154,4 +154,14 @@ static inline void mrn_copy_string(char *to, size_t room_bytes, struct mrn_strin
     memset(to + from.length_bytes, 0, room_bytes - from.length_bytes);
 }
 
+/* For generated code: copies a bytes parameter into a key, and returns its length. */
+static inline uint32_t mrn_copy_key(uint8_t *to, uint32_t room_bytes, const void *from,
+                                    uint32_t length_bytes) {
+    if (length_bytes > room_bytes)
+        mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a bytes value is longer than its field allows");
+    if (length_bytes > 0)
+        memmove(to, from, length_bytes);
+    return length_bytes;
+}
+
 #endif

@@ -184,6 +184,25 @@ static int application_open(struct runtime *runtime, uint32_t place) {
     return application->described != NULL ? rows_open(runtime, place, active) : MRN_ERR_NO_MEMORY;
 }
 
+static void add_expiring(struct deployment *deployment, const struct row_application *application,
+                         const struct schema *layout) {
+    for (uint32_t t = 0; layout != NULL && t < application->schema->table_count; t++)
+        if (application->tables[t].code->expiry != NULL)
+            deployment->expiring[deployment->expiring_count++] =
+                (struct expiring_table){application, &application->tables[t], layout};
+}
+
+/* An application of the config has `expires` only in `maroonctl app test`. */
+static void list_expiring(struct runtime *runtime) {
+    struct deployment *deployment = runtime->deployment;
+    for (uint32_t i = 0; i < runtime->rows.application_count; i++)
+        add_expiring(deployment, &runtime->rows.applications[i],
+                     runtime->rows.applications[i].stored);
+    for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++)
+        add_expiring(deployment, &deployment->applications[i].rows,
+                     deployment->applications[i].stored);
+}
+
 int runtime_deployment_open(struct runtime *runtime) {
     runtime->deployment = calloc(1, sizeof *runtime->deployment);
     if (runtime->deployment == NULL)
@@ -192,6 +211,8 @@ int runtime_deployment_open(struct runtime *runtime) {
     int error = runtime->deployment->step != NULL ? codes_open(runtime) : MRN_ERR_NO_MEMORY;
     for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX && error == 0; i++)
         error = application_open(runtime, i);
+    if (error == 0)
+        list_expiring(runtime);
     if (error == 0)
         runtime->rows.watches = tasks_table(runtime, TASKS_TABLE_WATCH)->rows.list[0].rows;
     return error;
@@ -281,7 +302,10 @@ int runtime_deployment_switch(struct runtime *runtime, uint32_t place) {
     tasks_views_close(runtime->deployment);
     *application = (struct deployed_application){0};
     runtime->deployment->ready = runtime->deployment->settled = false;
+    runtime->deployment->expiring_count = 0;
     int error = application_open(runtime, place);
+    if (error == 0)
+        list_expiring(runtime);
     if (error == 0)
         put_back_all(runtime, place, &old, handovers);
     free(handovers);

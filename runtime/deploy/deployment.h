@@ -49,6 +49,13 @@ struct known_turn {
 };
 #define KNOWN_TURNS 6
 
+/* A table that has `expires` in its active version (runtime/tasks/expiry.c). */
+struct expiring_table {
+    const struct row_application *application;
+    const struct row_table *table;
+    const struct schema *layout; /* that table->schema belongs to */
+};
+
 struct deployment {
     struct known_turn turns[KNOWN_TURNS];
     struct row_application *views[RUNTIME_CODES_MAX]; /* older code, for calls that go on with it */
@@ -57,10 +64,11 @@ struct deployment {
     bool ready;             /* all that is active has machine code */
     bool settled;           /* all rows lie by the newest layouts */
     uint32_t awaited;       /* code for whose activation the next epoch waits: place + 1; 0: none */
-    uint64_t expiring;      /* a bit for each application whose active version has `expires` */
     struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy.c) */
     struct schema *codes[RUNTIME_CODES_MAX + 1]; /* of complete code; the last is the system's */
     struct deployed_application applications[RUNTIME_APPLICATIONS_MAX];
+    uint32_t expiring_count;
+    struct expiring_table expiring[ROWS_TABLES_MAX];
 };
 
 /* ---- deployment.c ---- */

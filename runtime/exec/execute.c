@@ -575,6 +575,9 @@ int runtime_execute_epoch(struct runtime *runtime, const struct runtime_epoch *e
         return error;
     if (error == 0 && begins)
         error = execute_controls(&execution);
+    if (error == 0 && begins && runtime->deployment != NULL &&
+        runtime->deployment->expiring_count > 0)
+        error = tasks_expire(runtime, epoch->body_count);
     if (error == 0)
         error = execute_phases(&execution);
     if (error > 0) {

@@ -8,6 +8,7 @@
 #include "runtime/exec/row_slots.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
+#include "schema/index_extended.h"
 #include "wasm/limits.h"
 
 #define current module_current
@@ -228,7 +229,8 @@ static void check_unique(const struct row_table *table, uint32_t place, const vo
     uint64_t key[BTREE_KEY_WORDS_MAX];
     schema_index_key(index, row, index->named_count, 0, key);
     const uint64_t *found = runtime_btree_above(btree, key, true);
-    if (found == NULL || !schema_index_same(found, key, index->named_bytes))
+    if (found == NULL || !schema_index_same(found, key, index->named_bytes) ||
+        index_extended_has_unset(index, key))
         return;
     uint64_t other[ROW_WORDS] = {0};
     char name[160], matter[320];

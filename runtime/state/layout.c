@@ -138,9 +138,9 @@ static int identity_make(struct runtime *runtime) {
 
 /* ---- tables ---- */
 
-static bool table_spec_allowed(const struct mrn_table_spec *spec) {
+static bool table_spec_allowed(const struct mrn_table_spec *spec, const struct schema *schema) {
     return spec->name != NULL && spec->key_bytes >= 1 && spec->value_bytes >= 1 &&
-           spec->key_bytes <= MRN_TABLE_KEY_MAX_BYTES &&
+           (spec->key_bytes <= MRN_TABLE_KEY_MAX_BYTES || (schema != NULL && schema->abi == 2)) &&
            spec->value_bytes <= MRN_TABLE_VALUE_MAX_BYTES &&
            (spec->entries_max > 0 || spec->share > 0) && spec->entries_max <= UINT32_MAX - 8;
 }
@@ -156,7 +156,7 @@ static bool tables_survey(const struct runtime_config *config, uint64_t *ret_fix
         for (uint32_t i = 0; i < application->table_count; i++, count++) {
             const struct mrn_table_spec *spec = &application->tables[i];
             struct table table;
-            if (!table_spec_allowed(spec))
+            if (!table_spec_allowed(spec, application->schema))
                 return false;
             runtime_table_shape(&table, spec->key_bytes, spec->value_bytes, 0);
             if (spec->entries_max == 0)

@@ -11,7 +11,8 @@
 #define NODE_LEAST_BYTES 512
 #define NODE_MOST_BYTES 4096
 #define CACHE_LINE_BYTES 64
-#define NODE_KEYS 32                        /* wanted of a node */
+#define NODE_KEYS 32       /* wanted of a node */
+#define NODE_LEAST_KEYS 16 /* long keys get larger nodes, so that BTREE_LEVELS_MAX is enough */
 #define STEP_BYTES (UINT64_C(1) << 20)      /* least that it grows by */
 #define RESERVED_BYTES (UINT64_C(64) << 30) /* of address space: so far it grows without a move */
 
@@ -30,7 +31,8 @@ struct node {
 
 static uint32_t node_bytes_for(uint32_t key_words) {
     uint32_t bytes = NODE_LEAST_BYTES;
-    while (bytes < NODE_KEYS * key_words * sizeof(uint64_t) && bytes < NODE_MOST_BYTES)
+    while ((bytes < NODE_KEYS * key_words * sizeof(uint64_t) && bytes < NODE_MOST_BYTES) ||
+           bytes < NODE_LEAST_KEYS * key_words * sizeof(uint64_t))
         bytes *= 2;
     return bytes;
 }

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "schema/index_extended.h"
 
 #define DROPPED_BYTES (UINT64_C(2) << 20) /* unmapped at once: some 200 us */
 
@@ -95,6 +96,8 @@ int runtime_indexes_fit(struct runtime *runtime) {
 static int doubles_change(struct rows *rows, uint32_t number, const uint64_t *key, bool in) {
     struct btree *doubles = &rows->doubles[number - ROWS_STAGED], *btree = &rows->btrees[number];
     uint32_t named_bytes = rows->indexes[number].schema->named_bytes;
+    if (index_extended_has_unset(rows->indexes[number].schema, key))
+        return 0;
     const uint64_t *found = runtime_btree_below(btree, key, false);
     if (found == NULL || !schema_index_same(found, key, named_bytes)) {
         found = runtime_btree_above(btree, key, false);

@@ -195,7 +195,7 @@ void tasks_found(struct runtime *runtime) {
     struct turn turn;
     const struct generations *outside = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
     if (tasks_head(runtime)->living > 0 || runtime_generations_count(outside) > 0 ||
-        first_of(runtime, TURN_TIME, &turn))
+        first_of(runtime, TURN_TIME, &turn) || tasks_expiry_us(runtime) != UINT64_MAX)
         runtime_catalogue_change(runtime)->tasks.paused = 1;
 }
 
@@ -213,6 +213,11 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
         return now_us;
     if (!paused && first_due(runtime, &turn))
         due_us = turn.at;
+    if (runtime->deployment->expiring_count > 0 && !paused && !MUTANT(expiry_causes_no_epoch)) {
+        uint64_t expiry_us = tasks_expiry_us(runtime);
+        if (expiry_us < due_us)
+            due_us = expiry_us > now_us ? expiry_us : now_us;
+    }
     uint64_t free_us = paused ? UINT64_MAX : tasks_externals_free_us(runtime);
     if (free_us != UINT64_MAX && free_us + tasks_head(runtime)->leaped_us < due_us)
         due_us = free_us + tasks_head(runtime)->leaped_us; /* gateways poll for it with reads */

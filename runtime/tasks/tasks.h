@@ -8,7 +8,7 @@
  * A step is a transaction: what it wrote stays when the method waits again or succeeds, and not when it
  * fails. Steps run in the code with which their call began.
  *
- * Order in an epoch: controls; what is due by the clock; transactions; what was woken. Of steps by the clock
+ * Order in an epoch: controls; expired rows; what is due by the clock; transactions; what was woken. Of steps by the clock
  * there is a portion in each epoch, and another one of those that were woken, so that others get their turns,
  * too. What a step wakes goes on in the same portion, behind all that was woken before. So does a call that
  * only ended a step, when it has had its turn for long enough.
@@ -232,6 +232,11 @@ void tasks_turn_change(struct runtime *runtime, uint64_t id, uint64_t before, ui
 bool tasks_turns_known(const struct runtime *runtime);
 /* The state was restored into a new cluster: pauses durable calls until an operator resumes them. */
 void tasks_found(struct runtime *runtime);
+
+/* ---- expiry.c ---- */
+
+/* Returns the logical time at which the next row expires; UINT64_MAX: none does. */
+uint64_t tasks_expiry_us(const struct runtime *runtime);
 
 /* ---- schedules.c ---- */
 

@@ -25,19 +25,10 @@ struct task_step *tasks_waiting_step(void) {
  * is stored as text. */
 static void describe_key(const struct schema_table *table, const void *stored,
                          struct maroon_watch *watch) {
-    static const char CUT[] = "...";
-    char text[SCHEMA_KEY_TEXT_BYTES];
+    char text[sizeof watch->key + 1];
     schema_key_text(table, stored, text, sizeof text);
-    size_t length_bytes = strlen(text);
-    if (length_bytes > sizeof watch->key) {
-        length_bytes = sizeof watch->key - strlen(CUT);
-        while (length_bytes > 0 && (text[length_bytes] & 0xc0) == 0x80)
-            length_bytes--;
-        memcpy(text + length_bytes, CUT, sizeof CUT);
-        length_bytes += strlen(CUT);
-    }
-    memcpy(watch->key, text, length_bytes);
-    watch->key_bytes = (uint32_t)length_bytes;
+    watch->key_bytes = (uint32_t)strlen(text);
+    memcpy(watch->key, text, watch->key_bytes);
 }
 
 uint32_t mrn_task_watch(uint32_t table, const void *row) {

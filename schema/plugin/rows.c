@@ -21,17 +21,31 @@ static void begin(const struct rows *r, const char *comment, const char *type, c
     fprintf(r->text->out, "static inline %s%s(", type, name);
 }
 
+/* A field becomes the parameters that match its members in the struct. */
 static void parameter(const struct rows *r, const struct schema_field *field, bool first) {
     char room[PLUGIN_NAME_BYTES];
-    fprintf(r->text->out, "%s%s%s", first ? "" : ", ", plugin_parameter_type(r->text, field, room),
-            field->name);
+    FILE *out = r->text->out;
+    fputs(first ? "" : ", ", out);
+    if (field->has_offset != SCHEMA_NOWHERE)
+        fprintf(out, "bool has_%s, ", field->name);
+    if (field->kind == SCHEMA_BYTES)
+        fprintf(out, "const void *%s, uint32_t %s_bytes", field->name, field->name);
+    else
+        fprintf(out, "%s%s", plugin_parameter_type(r->text, field, room), field->name);
 }
 
 static void assign(const struct rows *r, const char *to, const struct schema_field *field) {
-    const char *form =
-        field->kind == SCHEMA_TEXT ? "    mrn_copy(%s%s, %s);\n" : "    %s%s = %s;\n";
-    /* NOLINTNEXTLINE(clang-diagnostic-format-nonliteral): one of the two above */
-    fprintf(r->text->out, form, to, field->name, field->name);
+    FILE *out = r->text->out;
+    const char *name = field->name;
+    if (field->has_offset != SCHEMA_NOWHERE)
+        fprintf(out, "    %shas_%s = has_%s;\n    if (has_%s)\n    ", to, name, name, name);
+    if (field->kind == SCHEMA_TEXT)
+        fprintf(out, "    mrn_copy(%s%s, %s);\n", to, name, name);
+    else if (field->kind == SCHEMA_BYTES)
+        fprintf(out, "    %s%s_bytes = mrn_copy_key(%s%s, %u, %s, %s_bytes);\n", to, name, to, name,
+                field->max_bytes, name, name);
+    else
+        fprintf(out, "    %s%s = %s;\n", to, name, name);
 }
 
 /* ---- by key ---- */
@@ -50,6 +64,9 @@ static void key_body(const struct rows *r) {
         char room[PLUGIN_NAME_BYTES];
         if (field->kind == SCHEMA_TEXT)
             fprintf(out, "        char %s[%u];\n", field->name, field->value_bytes);
+        else if (field->kind == SCHEMA_BYTES)
+            fprintf(out, "        uint32_t %s_bytes;\n        uint8_t %s[%u];\n", field->name,
+                    field->name, field->value_bytes);
         else
             fprintf(out, "        %s%s;\n", plugin_parameter_type(r->text, field, room),
                     field->name);
@@ -101,8 +118,8 @@ static const struct scan SCANS[] = {
     {"_before", "Descending, before this row", "MRN_SCAN_DOWN | MRN_SCAN_BEHIND", ALL, -1},
 };
 
-static uint32_t parts_of(const struct schema_index *index, int count) {
-    return count == ALL ? index->part_count : index->named_count - (uint32_t)-count;
+static uint32_t parts_of(const struct schema_index *index, uint32_t named_count, int count) {
+    return count == ALL ? index->part_count : named_count - (uint32_t)-count;
 }
 
 /* Fills `mrn_like` with what was given. */
@@ -125,21 +142,42 @@ static void scan_parameters(const struct rows *r, const struct schema_index *ind
         parameter(r, index->parts[i].field, i == 0);
 }
 
-static void by_index(const struct rows *r, uint32_t number) {
+/* The functions of SCANS, as if the index named only its first `named_count` parts. */
+static void scan_functions(const struct rows *r, uint32_t number, const char *name,
+                           uint32_t named_count) {
     const struct schema_index *index = &r->table->indexes[number];
     FILE *out = r->text->out;
     char word[PLUGIN_NAME_BYTES], type[PLUGIN_NAME_BYTES + 16];
     snprintf(type, sizeof type, "struct %s_scan ", r->name);
     for (size_t i = 0; i < sizeof SCANS / sizeof SCANS[0]; i++) {
         const struct scan *scan = &SCANS[i];
-        uint32_t given = parts_of(index, scan->given), fixed = parts_of(index, scan->fixed);
-        snprintf(word, sizeof word, "%.400s%s", index->name, scan->ending);
+        uint32_t given = parts_of(index, named_count, scan->given);
+        uint32_t fixed = parts_of(index, named_count, scan->fixed);
+        snprintf(word, sizeof word, "%.400s%s", name, scan->ending);
         begin(r, scan->comment, type, word);
         scan_parameters(r, index, given);
         fputs(given > 0 ? ") {\n" : "void) {\n", out);
         scan_begin(r, number, given, fixed, scan->flags);
         fputs("    return mrn_scan;\n}\n\n", out);
     }
+}
+
+/* For `ordered`: scans of the whole table, and of the rows that share the first fields of the key. */
+static void by_prefixes(const struct rows *r) {
+    const uint32_t number = (uint32_t)(r->table->by_key - r->table->indexes);
+    scan_functions(r, number, "all", 1);
+    for (uint32_t count = 1; count < r->table->key_count; count++) {
+        char name[PLUGIN_NAME_BYTES];
+        snprintf(name, sizeof name, "with_%.380s", r->table->key[count - 1]->name);
+        scan_functions(r, number, name, count + 1);
+    }
+}
+
+static void by_index(const struct rows *r, uint32_t number) {
+    const struct schema_index *index = &r->table->indexes[number];
+    FILE *out = r->text->out;
+    char word[PLUGIN_NAME_BYTES];
+    scan_functions(r, number, index->name, index->named_count);
     if (!index->unique)
         return;
     snprintf(word, sizeof word, "get_%.400s", index->name);
@@ -191,6 +229,8 @@ static void scans(const struct rows *r) {
     for (uint32_t i = 0; i < r->table->index_count; i++)
         if (check_index_name(r, i))
             by_index(r, i);
+    if (r->table->by_key != NULL)
+        by_prefixes(r);
 }
 
 /* Fields of the key and of indexes become parameters. */

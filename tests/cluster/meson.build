@@ -123,6 +123,7 @@ foreach name, scenario : {
   'upgrade_6cfbd354': ['upgrade.py', 900, ['--release', '6cfbd354']],
   'loopback': ['loopback.py', 120, []],
   'paused_reads': ['paused_reads.py', 180, []],
+  'expiry': ['expiry.py', 400, []],
   'million_rows': ['row_counts.py', 600, ['1000000', '--restart-only']],
   'epochs': ['epochs.py', 900, []],
   'level': ['level.py', 900, []],

@@ -59,7 +59,7 @@ class Sweep:
             wait_until(lambda: http.request(self.cluster.gateway_addresses[0], path).json()["state"] == "waiting", PATIENCE_S, key)
         event()
         found = self.call("Check", {}, f"check-{gate}")
-        assert (found["rows"], found["wideRows"]) == (count, (count + 15) // 16), found
+        assert (found["rows"], found["wideRows"], found["longRows"]) == (count, (count + 15) // 16, (count + 63) // 64), found
         self.call("Open", {"gate": gate}, f"open-{gate}")
         for key, ticket in tickets.items():
             assert self.call("Await", ticket, key)["number"] == str(7 * ticket["number"])

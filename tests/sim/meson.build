@@ -14,6 +14,11 @@ calls_next = custom_target('calls_next_maroon', input: calls_next_proto, output:
 calls_next_lib = static_library('sim_calls_next', calls_next, c_args: '-Dmrn_module=sim_calls_next_module', include_directories: root_inc)
 calls_lib = static_library('sim_calls', 'sim_calls_app.c', calls, c_args: '-Dmrn_module=sim_calls_module', include_directories: root_inc,
   link_with: calls_next_lib)
+# Rows that expire: sim_expiry.h.
+leases = custom_target('leases_maroon', input: 'leases.proto', output: ['leases.h', 'leases_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+calls_lib = [calls_lib, static_library('sim_leases', 'sim_expiry_app.c', leases, c_args: '-Dmrn_module=sim_leases_module', include_directories: root_inc)]
+sim_sources += files('sim_expiry.c')
 # A failure names the commit that it was found with.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty'], input: 'sim_commit.h.in', output: 'sim_commit.h',
   fallback: 'unknown')

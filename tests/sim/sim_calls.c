@@ -10,6 +10,7 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_calls_app.h"
 #include "tests/sim/sim_calls_outside.h"
+#include "tests/sim/sim_expiry.h"
 
 #define TASKS "maroon.v1.Tasks"
 #define CALLS "calls.v1.Calls"
@@ -182,6 +183,7 @@ struct sim_calls *sim_calls_open(void) {
     config.configuration_id = 1;
     config.machine = (struct runtime_machine){
         .find = find, .call = sim_calls_call, .save = sim_calls_save, .resume = sim_calls_resume};
+    config.machine = sim_expiry_machine(config.machine);
     int error = calls ? runtime_open(&config, &calls->runtime) : MRN_ERR_NO_MEMORY;
     if (error)
         give_up("no runtime", error);
@@ -254,6 +256,8 @@ static uint32_t body_of(struct sim_calls *calls, const struct sim_body *body, ui
     } else if (chance % 8 < 3) {
         count = sim_outside_answer(&calls->saved.outside, calls->runtime, chance / 8, payload);
         set_method(&header, TASKS, "Answer");
+    } else if (chance % 8 == 7 && level_has(runtime_level(calls->runtime), FEATURE_ABI_2)) {
+        count = sim_expiry_request(chance / 8, &header, payload);
     } else {
         count = plan(work.operation, chance / 8, &header, payload);
     }
@@ -302,6 +306,10 @@ static uint32_t give_order(void *user, const uint8_t *request, size_t request_by
     return outcome.code;
 }
 
+static void run_order(void *user, const void *order, uint32_t order_bytes) {
+    run_control(user, WIRE_CONTROL_ORDER, order_bytes, order);
+}
+
 /* Before an epoch of the log, an operator may raise the level or deal with a held call. */
 static void operate(struct sim_calls *calls, uint64_t chance) {
     struct sim_outside *outside = &calls->saved.outside;
@@ -311,6 +319,7 @@ static void operate(struct sim_calls *calls, uint64_t chance) {
     } else if (chance % EPOCHS_OF_LEVEL == 0) {
         run_control(calls, WIRE_CONTROL_LEVEL, level_of(FEATURE_SYSTEM_TABLES), NULL);
         sim_outside_upgraded(outside);
+        sim_expiry_deploy(calls->runtime, run_order, calls);
     }
     sim_outside_check(outside, calls->runtime);
 }
@@ -344,6 +353,7 @@ struct wire_hash sim_calls_execute(struct sim_calls *calls, const uint8_t *bytes
     if (activates)
         check_activated(calls, epoch.seq);
     sim_outside_check(&calls->saved.outside, calls->runtime);
+    sim_expiry_check(calls->runtime);
     calls->counts.activations += activates;
     calls->counts.answers += sim_calls_answers;
     free(own);
@@ -352,7 +362,11 @@ struct wire_hash sim_calls_execute(struct sim_calls *calls, const uint8_t *bytes
 }
 
 struct sim_calls_counts sim_calls_counts(const struct sim_calls *calls) {
-    return calls->counts;
+    struct sim_calls_counts counts = calls->counts;
+    struct runtime_facts facts;
+    runtime_facts(calls->runtime, &facts);
+    counts.expired = facts.rows_expired;
+    return counts;
 }
 
 uint64_t sim_calls_due_us(const struct sim_calls *calls) {

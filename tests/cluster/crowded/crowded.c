@@ -4,6 +4,7 @@
 
 #define ROWS_PER_STEP 256
 #define WIDE_EVERY 16
+#define LONG_EVERY 64
 
 /* A bijection, so that rows arrive out of the order of their indexes. */
 static uint32_t scatter(uint32_t id) {
@@ -30,6 +31,16 @@ static struct crowded_wide wide_of(uint32_t id) {
     return row;
 }
 
+/* All three indexes sort these rows by scatter(id), by the last bytes of their fields. */
+static struct crowded_long long_of(uint32_t id) {
+    struct crowded_long row = {
+        .digest_bytes = sizeof row.digest, .id = id, .has_score = id != 0, .score = scatter(id)};
+    write_hex((char *)row.digest + sizeof row.digest - 8, scatter(id));
+    memset(row.text, 'x', 346);
+    write_hex(row.text + 346, scatter(id));
+    return row;
+}
+
 enum mrn_code crowded_grow(struct mrn_task *task, const struct crowded_size *request,
                            struct crowded_size *response) {
     const uint32_t rows = request->rows;
@@ -39,6 +50,10 @@ enum mrn_code crowded_grow(struct mrn_task *task, const struct crowded_size *req
         if (id % WIDE_EVERY == 0) {
             struct crowded_wide wide = wide_of(id);
             crowded_wide_insert(&wide);
+        }
+        if (id % LONG_EVERY == 0) {
+            struct crowded_long row = long_of(id);
+            crowded_long_insert(&row);
         }
         if (id % ROWS_PER_STEP == 0)
             mrn_sleep(task, 0);
@@ -96,6 +111,21 @@ static uint32_t check_wide(struct mrn_task *task, struct crowded_wide_scan scan,
     return count;
 }
 
+static void check_long(struct mrn_task *task, struct crowded_long_scan scan) {
+    struct crowded_long row;
+    uint32_t count = 0;
+    for (uint32_t before = 0; crowded_long_next(&scan, &row); before = row.id) {
+        struct crowded_long wanted = long_of(row.id);
+        expect(memcmp(row.digest, wanted.digest, sizeof row.digest) == 0 &&
+                   row.score == wanted.score && strcmp(row.text, wanted.text) == 0,
+               "a long row has other values");
+        expect(count == 0 || scatter(before) < scatter(row.id), "long rows are out of order");
+        if (++count % (ROWS_PER_STEP / 8) == 0)
+            mrn_sleep(task, 0);
+    }
+    expect(count == crowded_long_count(), "an index lacks long rows");
+}
+
 enum mrn_code crowded_check(struct mrn_task *task, const struct crowded_size *request,
                             struct crowded_size *response) {
     check_narrow(task, crowded_narrow_by_group(), group_ascends);
@@ -108,6 +138,10 @@ enum mrn_code crowded_check(struct mrn_task *task, const struct crowded_size *re
            "an index lacks wide rows");
     response->rows = (uint32_t)crowded_narrow_count();
     response->wide_rows = by_pair;
+    check_long(task, crowded_long_all());
+    check_long(task, crowded_long_by_score());
+    check_long(task, crowded_long_by_text());
+    response->long_rows = (uint32_t)crowded_long_count();
     return MRN_CODE_OK;
 }
 

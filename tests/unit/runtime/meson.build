@@ -41,6 +41,25 @@ foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new'
 endforeach
 test('runtime_blobs', executable('test_runtime_blobs', 'test_blobs.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 300)
+# Long keys, the index kinds of ABI 2, and expiry. Each version of keys.proto is a sed script.
+keys_versions = []
+foreach name, script : {
+  'full': '',
+  'narrow': 's/max_bytes) = [0-9]*/max_bytes) = 12/; s/optional sint64 rank/optional sint32 rank/; s/optional uint32 level/uint32 level/',
+  'plain': '/expires:/d; /index {.*}$/d; s/label = 11/& [(maroon.max_bytes) = 64]/',
+  'other': 's/expires: "until"/expires: "since"/'}
+  keys_proto = custom_target('keys_' + name + '_proto', input: 'keys.proto', output: 'keys_' + name + '.proto', capture: true,
+    command: ['sed', '-e', script, '@INPUT@'])
+  keys_code = custom_target('keys_' + name + '_maroon', input: keys_proto, output: ['keys_' + name + '.h', 'keys_' + name + '_main.c'],
+    depends: protoc_gen_maroon, depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@OUTDIR@', '@INPUT@'])
+  keys_versions += static_library('keys_' + name, keys_code, name == 'full' ? 'keys_methods.c' : [],
+    c_args: '-Dmrn_module=keys_' + name + '_module', include_directories: root_inc)
+endforeach
+keys_test_lib = static_library('keys_test', 'keys.c', dependencies: runtime_test_dep)
+foreach name : ['expiry', 'index_order']
+  test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: runtime_test_dep,
+    link_with: [keys_test_lib, deployed_test_lib] + keys_versions), suite: 'unit', timeout: 120)
+endforeach
 # Outside calls and undo steps, by an application in WebAssembly.
 trips = custom_target('trips_maroon', input: 'trips.proto', output: ['trips.h', 'trips_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
