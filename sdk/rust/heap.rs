@@ -1,0 +1,254 @@
+//! The module's allocator. Rust's own needs `memory.grow`, which nodes do not offer.
+//!
+//! The arena is a static, so it lies below `__heap_base`. A node stores a waiting call as its
+//! difference from the initial memory, so free memory is all zeros, except for one header per free
+//! block. Before a wait, adjacent free blocks are merged, which removes most headers.
+//!
+//! Small blocks have one free list per size. Larger ones share a list, which is searched first-fit.
+//! Everything from `top` on is free. A module has one thread.
+
+use std::alloc::{GlobalAlloc, Layout};
+use std::ptr::{self, addr_of_mut};
+
+/// The rest of the 64 MiB is for the stack, the data and the node's heap.
+const ARENA_BYTES: usize = 40 << 20;
+const GRANULE_BYTES: usize = 16;
+const SMALL_MAX_BYTES: usize = 512;
+const LARGE_LIST: usize = 0;
+const LIST_COUNT: usize = SMALL_MAX_BYTES / GRANULE_BYTES + 1;
+/// One bit per granule, and a spare line for the end of the arena.
+const EDGE_WORDS: usize = ARENA_BYTES / GRANULE_BYTES / 64 + 32;
+
+struct Header {
+    next: *mut Header,
+    /// Set only in the list of large blocks.
+    bytes: usize,
+}
+
+/// The fields that a short call writes are adjacent, because the node restores memory by lines.
+#[repr(C, align(256))]
+struct Heap {
+    /// Used by `merge` only: a bit for each granule at which a run of free blocks starts or ends.
+    edges: [u64; EDGE_WORDS],
+    top: usize,
+    /// Whether a block was freed since the last merge.
+    unmerged: bool,
+    lists: [*mut Header; LIST_COUNT],
+    arena: Arena,
+}
+
+#[repr(C, align(16))]
+struct Arena([u8; ARENA_BYTES]);
+
+static mut HEAP: Heap = Heap {
+    edges: [0; EDGE_WORDS],
+    top: 0,
+    unmerged: false,
+    lists: [ptr::null_mut(); LIST_COUNT],
+    arena: Arena([0; ARENA_BYTES]),
+};
+
+// Sizes are at most isize::MAX and offsets at most ARENA_BYTES, so the wrapping operations here never
+// wrap. They only avoid the cost of overflow checks.
+
+#[inline(always)]
+fn round_up(bytes: usize) -> usize {
+    bytes.wrapping_add(GRANULE_BYTES - 1) & !(GRANULE_BYTES - 1)
+}
+
+#[inline(always)]
+unsafe fn address(offset: usize) -> *mut u8 {
+    addr_of_mut!(HEAP.arena).cast::<u8>().add(offset)
+}
+
+#[inline(always)]
+unsafe fn offset_of(block: *mut u8) -> usize {
+    (block as usize).wrapping_sub(address(0) as usize)
+}
+
+#[inline(always)]
+unsafe fn list(number: usize) -> *mut *mut Header {
+    addr_of_mut!(HEAP.lists).cast::<*mut Header>().add(number)
+}
+
+/// Takes the block that `link` points to out of its list.
+#[inline(always)]
+unsafe fn unlink(link: *mut *mut Header) -> *mut u8 {
+    let block = *link;
+    *link = (*block).next;
+    block.write(Header { next: ptr::null_mut(), bytes: 0 });
+    block.cast()
+}
+
+/// Makes a zeroed block available.
+#[inline(always)]
+unsafe fn give_back(block: *mut u8, bytes: usize) {
+    if offset_of(block).wrapping_add(bytes) == HEAP.top {
+        HEAP.top = offset_of(block);
+        return;
+    }
+    let header = block.cast::<Header>();
+    let link = if bytes <= SMALL_MAX_BYTES {
+        list(bytes / GRANULE_BYTES)
+    } else {
+        (*header).bytes = bytes;
+        list(LARGE_LIST)
+    };
+    (*header).next = *link;
+    *link = header;
+}
+
+/// Frees a part of a block, which may be empty.
+#[inline(never)]
+unsafe fn free(block: *mut u8, bytes: usize) {
+    if bytes == 0 {
+        return;
+    }
+    if bytes <= 64 {
+        // Volatile, or the compiler turns the loop into `memory.fill`, which is a call into the node.
+        let mut at = block;
+        while at != block.add(bytes) {
+            at.cast::<u64>().write_volatile(0);
+            at.cast::<u64>().add(1).write_volatile(0);
+            at = at.add(GRANULE_BYTES);
+        }
+    } else {
+        block.write_bytes(0, bytes);
+    }
+    HEAP.unmerged = true;
+    give_back(block, bytes);
+}
+
+/// Rebuilds the free lists from maximal runs of free blocks, in linear time.
+#[inline(never)]
+unsafe fn merge() {
+    let edges = addr_of_mut!(HEAP.edges).cast::<u64>();
+    for number in 0..LIST_COUNT {
+        while !(*list(number)).is_null() {
+            let bytes = (**list(number)).bytes.max(number * GRANULE_BYTES);
+            let start = offset_of(unlink(list(number)));
+            // Where two blocks meet, their bits cancel.
+            for granule in [start / GRANULE_BYTES, start.wrapping_add(bytes) / GRANULE_BYTES] {
+                *edges.add(granule / 64) ^= 1 << (granule % 64);
+            }
+        }
+    }
+    let mut start = None;
+    for word in 0..HEAP.top / GRANULE_BYTES / 64 + 1 {
+        while *edges.add(word) != 0 {
+            let bit = (*edges.add(word)).trailing_zeros() as usize;
+            *edges.add(word) ^= 1 << bit;
+            let edge = (word * 64 + bit) * GRANULE_BYTES;
+            match start.take() {
+                None => start = Some(edge),
+                Some(start) => give_back(address(start), edge - start),
+            }
+        }
+    }
+    HEAP.unmerged = false;
+}
+
+/// Keeps the stored form of the waiting call small.
+pub fn prepare_wait() {
+    unsafe {
+        if HEAP.unmerged {
+            merge();
+        }
+    }
+}
+
+/// Returns null if nothing fits.
+#[inline(always)]
+unsafe fn take(bytes: usize) -> *mut u8 {
+    if bytes <= SMALL_MAX_BYTES && !(*list(bytes / GRANULE_BYTES)).is_null() {
+        return unlink(list(bytes / GRANULE_BYTES));
+    }
+    let mut link = list(LARGE_LIST);
+    while !(*link).is_null() {
+        if let Some(rest) = (**link).bytes.checked_sub(bytes) {
+            let block = unlink(link);
+            if rest > 0 {
+                give_back(block.add(bytes), rest);
+            }
+            return block;
+        }
+        link = addr_of_mut!((**link).next);
+    }
+    let start = HEAP.top;
+    if bytes > ARENA_BYTES.wrapping_sub(start) {
+        return ptr::null_mut();
+    }
+    HEAP.top = start.wrapping_add(bytes);
+    address(start)
+}
+
+#[inline(never)]
+unsafe fn allocate(bytes: usize) -> *mut u8 {
+    loop {
+        let block = take(bytes);
+        if !block.is_null() {
+            return block;
+        }
+        if !HEAP.unmerged {
+            super::call::stop(
+                super::Code::ResourceExhausted,
+                format_args!(
+                    "cannot allocate {bytes} bytes: a call's heap has {ARENA_BYTES}; keep less in memory"
+                ),
+            );
+        }
+        merge();
+    }
+}
+
+#[inline(never)]
+unsafe fn allocate_aligned(bytes: usize, align: usize) -> *mut u8 {
+    let block = allocate(bytes.saturating_add(align));
+    let before = (block as usize).wrapping_neg() & (align - 1);
+    free(block, before);
+    free(block.add(before + bytes), align - before);
+    block.add(before)
+}
+
+pub struct Allocator;
+
+unsafe impl GlobalAlloc for Allocator {
+    #[inline(always)]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        if layout.align() <= GRANULE_BYTES {
+            allocate(round_up(layout.size()))
+        } else {
+            allocate_aligned(round_up(layout.size()), layout.align())
+        }
+    }
+
+    #[inline(always)]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        self.alloc(layout)
+    }
+
+    #[inline(always)]
+    unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        free(block, round_up(layout.size()));
+    }
+
+    #[inline(never)]
+    unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
+        let (old, new, start) = (round_up(layout.size()), round_up(new_size), offset_of(block));
+        if new <= old {
+            free(block.add(new), old - new);
+            return block;
+        }
+        if start + old == HEAP.top && new <= ARENA_BYTES - start {
+            HEAP.top = start + new;
+            return block;
+        }
+        let moved = self.alloc(Layout::from_size_align_unchecked(new_size, layout.align()));
+        moved.copy_from_nonoverlapping(block, layout.size());
+        free(block, old);
+        moved
+    }
+}
+
+#[global_allocator]
+static ALLOCATOR: Allocator = Allocator;

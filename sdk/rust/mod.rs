@@ -1,0 +1,42 @@
+//! The maroon SDK: what a method may use besides the code that is generated from its schema.
+//!
+//! A call is one transaction. If the method returns an error or panics, the call changes nothing.
+//! Every call starts from the module's initial memory, so statics do not last between calls.
+
+mod call;
+#[doc(hidden)]
+pub mod flat;
+#[cfg(target_arch = "wasm32")]
+mod heap;
+mod status;
+mod sys;
+mod table;
+mod task;
+#[cfg(test)]
+pub mod test;
+#[cfg(test)]
+mod test_image;
+#[cfg(test)]
+mod test_line;
+mod time;
+mod value;
+
+pub(crate) use call::log;
+pub use call::{id, now, random, write_log, Level, Method};
+pub use flat::Message;
+pub use status::{Code, Result, Status};
+pub use table::{Change, Scan};
+pub use task::{Event, Pending, Task, FOREVER};
+pub use time::Timestamp;
+pub use value::Value;
+
+/// The application. It implements the trait of each service: `impl Shop for App { ... }`.
+pub struct App;
+
+/// What only generated code calls.
+#[doc(hidden)]
+pub mod internal {
+    pub use super::call::{report_panics, serve, serve_durable};
+    pub use super::table::{count, delete, get, insert, save, Bound, Row};
+    pub use super::task::{ask, begin, call, changed, on_failure, watch};
+}

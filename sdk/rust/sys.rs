@@ -1,0 +1,56 @@
+//! The node's functions, as `maroon/module.h` declares them. In a native build they panic.
+
+macro_rules! imports {
+    ($(fn $name:ident($($parameter:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+        #[cfg(target_arch = "wasm32")]
+        #[link(wasm_import_module = "maroon")]
+        extern "C" {
+            $(pub fn $name($($parameter: $type),*) $(-> $result)?;)*
+        }
+        $(
+            #[cfg(not(target_arch = "wasm32"))]
+            pub unsafe fn $name($(_: $type),*) $(-> $result)? {
+                panic!("tables, tasks and the clock work only in a method; call it through a Sandbox")
+            }
+        )*
+    };
+}
+
+imports! {
+    fn mrn_call_id() -> u64;
+    fn mrn_call_time_us() -> u64;
+    fn mrn_call_random() -> u64;
+    fn mrn_call_alloc(length_bytes: u64) -> *mut u8;
+    fn mrn_call_release(from: *const u8);
+    fn mrn_call_fail(code: u32, message: *const u8);
+    fn mrn_call_stop(code: u32, message: *const u8) -> !;
+    fn mrn_call_error(text: *mut u8, room_bytes: u32) -> u32;
+    fn mrn_call_log(level: u32, text: *const u8, text_bytes: u32);
+    fn mrn_row_get(table: u32, key: *const u8, row: *mut u8) -> u32;
+    fn mrn_row_save(table: u32, row: *mut u8);
+    fn mrn_row_insert(table: u32, row: *mut u8);
+    fn mrn_row_delete(table: u32, key: *const u8) -> u32;
+    fn mrn_row_count(table: u32) -> u64;
+    fn mrn_scan_begin(
+        table: u32, index: u32, given: u32, fixed: u32, flags: u32, row: *const u8, scan: *mut u8
+    );
+    fn mrn_scan_next(scan: *mut u8, row: *mut u8) -> u32;
+    fn mrn_task_watch(table: u32, row: *const u8) -> u32;
+    fn mrn_task_ask(method: u32, request: *const u8) -> u32;
+    fn mrn_task_call(method: u32, request: *const u8) -> u32;
+    fn mrn_task_wait(limit_us: u64, flags: u32) -> u32;
+    fn mrn_task_answer(place: u32, response: *mut u8) -> u32;
+    fn mrn_task_begin(method: u32, request: *const u8, delay_us: u64) -> u64;
+    fn mrn_task_on_failure(method: u32, request: *const u8);
+}
+
+pub const MESSAGE_MAX_BYTES: usize = 1024;
+pub const OUTSIDE: u32 = 0x10000;
+pub const SCAN_DOWN: u32 = 1;
+pub const SCAN_BEHIND: u32 = 2;
+pub const WAIT_OVER: u32 = u32::MAX;
+pub const WAIT_SLEEP: u32 = 1;
+
+pub const fn wait_for(place: u32) -> u32 {
+    2 | (place << 8)
+}

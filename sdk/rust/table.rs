@@ -1,0 +1,182 @@
+//! Rows and scans.
+//!
+//! The functions that hold a node's struct are never inlined. The struct is then below the stack
+//! pointer during a wait, where the node does not save it.
+
+use std::cmp::Ordering;
+use std::fmt;
+use std::iter::FusedIterator;
+use std::marker::PhantomData;
+use std::mem::MaybeUninit;
+
+use super::flat::{self, Message};
+use super::sys;
+
+/// Which version of a stored row a copy was read from. `save` uses it to detect a stale copy.
+/// Comparisons ignore it.
+#[derive(Clone, Copy, Default)]
+#[repr(transparent)]
+pub struct Change(u64);
+
+impl Change {
+    /// Whether the copy was read from the table or written to it, rather than made up.
+    pub fn is_stored(self) -> bool {
+        self.0 != 0
+    }
+}
+
+impl PartialEq for Change {
+    fn eq(&self, _: &Change) -> bool {
+        true
+    }
+}
+
+impl fmt::Debug for Change {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        out.write_str("_")
+    }
+}
+
+pub trait Row: Message {
+    const TABLE: u32;
+    const CHANGE_OFFSET: usize;
+    fn change(&mut self) -> &mut Change;
+}
+
+/// `key` writes the key into a zeroed row. A missing row is `None` only if `must_exist`; otherwise it
+/// has the key and default values.
+#[inline(never)]
+pub unsafe fn get<R: Row>(must_exist: bool, key: impl FnOnce(*mut u8)) -> Option<R> {
+    let mut row = MaybeUninit::<R::Flat>::zeroed();
+    let at = row.as_mut_ptr().cast();
+    key(at);
+    (sys::mrn_row_get(R::TABLE, at, at) != 0 || !must_exist).then(|| flat::take(at))
+}
+
+#[inline(never)]
+pub unsafe fn delete<R: Row>(key: impl FnOnce(*mut u8)) -> bool {
+    let mut row = MaybeUninit::<R::Flat>::zeroed();
+    key(row.as_mut_ptr().cast());
+    sys::mrn_row_delete(R::TABLE, row.as_ptr().cast()) != 0
+}
+
+#[inline(never)]
+fn write<R: Row>(row: &mut R, is_new: bool) {
+    *row.change() = unsafe {
+        flat::lend(row, |at| {
+            if is_new {
+                sys::mrn_row_insert(R::TABLE, at);
+            } else {
+                sys::mrn_row_save(R::TABLE, at);
+            }
+            flat::number(at.add(R::CHANGE_OFFSET))
+        })
+    };
+}
+
+pub fn save<R: Row>(row: &mut R) {
+    write(row, false);
+}
+
+pub fn insert<R: Row>(mut row: R) -> R {
+    write(&mut row, true);
+    row
+}
+
+pub fn count<R: Row>() -> u64 {
+    unsafe { sys::mrn_row_count(R::TABLE) }
+}
+
+/// One end of a scan: how many parts of the index's key limit it, and whether that key is in it.
+#[derive(Clone, Copy)]
+pub enum Bound {
+    Included(u32),
+    Excluded(u32),
+}
+
+/// A `struct mrn_scan` and its position, which is a key of the index.
+#[derive(Clone)]
+#[repr(C)]
+struct Cursor<const WORDS: usize> {
+    head: [u32; 3],
+    flags: u32,
+    position: [u64; WORDS],
+}
+
+/// The rows of an index in ascending order; `rev()` gives the descending order. The method may
+/// change rows or wait during a scan, which then continues from its position.
+#[derive(Clone)]
+#[must_use = "a scan reads nothing until it is iterated"]
+pub struct Scan<R, const WORDS: usize> {
+    /// The lower and the upper end of what remains.
+    ends: [Cursor<WORDS>; 2],
+    finished: bool,
+    rows: PhantomData<R>,
+}
+
+impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
+    /// `fill` writes the index's fields into a zeroed row. The first `fixed` parts are constant.
+    #[doc(hidden)]
+    #[inline(never)]
+    pub unsafe fn new(
+        index: u32,
+        fixed: u32,
+        bounds: [Bound; 2],
+        fill: impl FnOnce(*mut u8),
+    ) -> Self {
+        let mut row = MaybeUninit::<R::Flat>::zeroed();
+        let at = row.as_mut_ptr().cast();
+        fill(at);
+        let open = |bound, direction| {
+            let mut cursor = Cursor { head: [0; 3], flags: 0, position: [0; WORDS] };
+            let (given, flags) = match bound {
+                Bound::Included(parts) => (parts, direction),
+                Bound::Excluded(parts) => (parts, direction | sys::SCAN_BEHIND),
+            };
+            let scan = std::ptr::addr_of_mut!(cursor).cast();
+            sys::mrn_scan_begin(R::TABLE, index, given, fixed, flags, at, scan);
+            cursor
+        };
+        let ends = [open(bounds[0], 0), open(bounds[1], sys::SCAN_DOWN)];
+        Scan { ends, finished: false, rows: PhantomData }
+    }
+
+    #[inline(never)]
+    fn advance(&mut self, down: bool) -> Option<R> {
+        if self.finished {
+            return None;
+        }
+        let mut row = MaybeUninit::<R::Flat>::uninit();
+        let cursor = std::ptr::addr_of_mut!(self.ends[usize::from(down)]).cast();
+        let found = unsafe { sys::mrn_scan_next(cursor, row.as_mut_ptr().cast()) } != 0;
+        self.finished = !found
+            || match self.ends[0].position.cmp(&self.ends[1].position) {
+                Ordering::Less => false,
+                Ordering::Equal => self.ends[usize::from(!down)].flags & sys::SCAN_BEHIND != 0,
+                Ordering::Greater => true,
+            };
+        let value = (!self.finished).then(|| unsafe { R::load(row.as_ptr().cast()) });
+        unsafe { flat::release::<R>() };
+        value
+    }
+}
+
+impl<R: Row, const WORDS: usize> Iterator for Scan<R, WORDS> {
+    type Item = R;
+
+    fn next(&mut self) -> Option<R> {
+        self.advance(false)
+    }
+
+    fn last(mut self) -> Option<R> {
+        self.advance(true)
+    }
+}
+
+impl<R: Row, const WORDS: usize> DoubleEndedIterator for Scan<R, WORDS> {
+    fn next_back(&mut self) -> Option<R> {
+        self.advance(true)
+    }
+}
+
+impl<R: Row, const WORDS: usize> FusedIterator for Scan<R, WORDS> {}

@@ -1,0 +1,223 @@
+//! Durable calls: waits, external calls, child calls and compensations.
+
+use std::marker::PhantomData;
+use std::mem::MaybeUninit;
+use std::time::Duration;
+
+use super::flat::{self, Message};
+use super::table::Row;
+use super::{sys, Code, Method, Result, Status, Timestamp};
+
+/// As a timeout: none.
+pub const FOREVER: Duration = Duration::MAX;
+
+/// The permission to wait, which only durable methods get. Each wait commits the current step, and
+/// other calls run before it ends: read rows again afterwards.
+pub struct Task {
+    /// The calls from `ask` that are not answered yet, in the order of their places. The node ends
+    /// only one wait for any event per call, so the task must remember which have finished.
+    open: Vec<(u32, State)>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum State {
+    Running,
+    Finished,
+    /// It has finished, and `wait_any` or `ready` has said so.
+    Reported,
+}
+
+/// Identifies a watched row or a pending call in the result of [`Task::wait_any`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Event(u32);
+
+/// An external call or a child call whose response has not been collected.
+#[must_use = "collect the response with `answer` or `Task::join`"]
+pub struct Pending<R> {
+    place: u32,
+    response: PhantomData<R>,
+}
+
+/// Rounds up, so that a wait never ends early.
+fn micros(span: Duration) -> u64 {
+    let fraction = u64::from(span.subsec_nanos()) + 999;
+    span.as_secs().saturating_mul(1_000_000).saturating_add(fraction / 1000)
+}
+
+impl Task {
+    pub(super) fn new() -> Task {
+        Task { open: Vec::new() }
+    }
+
+    fn wait(&mut self, limit: Duration, flags: u32) -> Option<u32> {
+        #[cfg(target_arch = "wasm32")]
+        super::heap::prepare_wait();
+        Some(unsafe { sys::mrn_task_wait(micros(limit), flags) }).filter(|&p| p != sys::WAIT_OVER)
+    }
+
+    fn find(&self, place: u32) -> Option<usize> {
+        self.open.binary_search_by_key(&place, |call| call.0).ok()
+    }
+
+    fn mark(&mut self, place: u32, state: State) {
+        if let Some(position) = self.find(place) {
+            self.open[position].1 = state;
+        }
+    }
+
+    /// Sleeps. Time passes even while the cluster is down. A sleep of zero only ends the step.
+    pub fn sleep(&mut self, span: Duration) {
+        self.wait(span, sys::WAIT_SLEEP | sys::wait_for(sys::WAIT_OVER));
+    }
+
+    /// Sleeps until `now()` reaches this time. A time in the past is a sleep of zero.
+    pub fn sleep_until(&mut self, time: Timestamp) {
+        self.sleep(time.duration_since(super::now()));
+    }
+
+    /// Waits for the first watched row to change or pending call to finish; `None` is a timeout.
+    /// All watches then end, while calls continue. Each call is reported once.
+    pub fn wait_any(&mut self, timeout: Duration) -> Option<Event> {
+        let place = match self.open.iter().find(|call| call.1 == State::Finished) {
+            Some(&(place, _)) => self.wait(FOREVER, sys::wait_for(place))?,
+            None => self.wait(timeout, 0)?,
+        };
+        self.mark(place, State::Reported);
+        Some(Event(place))
+    }
+
+    /// Waits for all calls, and returns their responses in the given order. It returns the first
+    /// error as soon as that arrives; the other calls continue.
+    pub fn join<R: Message>(
+        &mut self,
+        calls: impl IntoIterator<Item = Pending<R>>,
+    ) -> Result<Vec<R>> {
+        let places: Vec<u32> = calls.into_iter().map(|call| call.place).collect();
+        let mut responses: Vec<Option<R>> = places.iter().map(|_| None).collect();
+        let mut running = places.len();
+        for (&place, response) in places.iter().zip(&mut responses) {
+            if !matches!(self.find(place), Some(at) if self.open[at].1 == State::Running) {
+                *response = Some(self.collect(place)?);
+                running -= 1;
+            }
+        }
+        while running > 0 {
+            let place = self.wait(FOREVER, 0).unwrap_or(sys::WAIT_OVER);
+            let sorted = places.binary_search(&place).ok();
+            match sorted.or_else(|| places.iter().position(|&other| other == place)) {
+                Some(position) => {
+                    responses[position] = Some(self.collect(place)?);
+                    running -= 1;
+                }
+                None => self.mark(place, State::Finished),
+            }
+        }
+        Ok(responses.into_iter().flatten().collect())
+    }
+
+    /// The call must have finished.
+    fn collect<R: Message>(&mut self, place: u32) -> Result<R> {
+        if let Some(position) = self.find(place) {
+            self.open.remove(position);
+        }
+        read_answer(place)
+    }
+}
+
+impl<R: Message> Pending<R> {
+    /// What [`Task::wait_any`] returns when this call finishes.
+    pub fn event(&self) -> Event {
+        Event(self.place)
+    }
+
+    /// Waits for the call to finish, and returns false on timeout. The call then continues.
+    pub fn ready(&self, task: &mut Task, timeout: Duration) -> bool {
+        let finished = task.wait(timeout, sys::wait_for(self.place)).is_some();
+        if finished {
+            task.mark(self.place, State::Reported);
+        }
+        finished
+    }
+
+    /// Returns the call's outcome, after waiting for it if necessary.
+    pub fn answer(self, task: &mut Task) -> Result<R> {
+        task.wait(FOREVER, sys::wait_for(self.place));
+        task.collect(self.place)
+    }
+}
+
+#[inline(never)]
+fn read_answer<R: Message>(place: u32) -> Result<R> {
+    let mut response = MaybeUninit::<R::Flat>::uninit();
+    match unsafe { sys::mrn_task_answer(place, response.as_mut_ptr().cast()) } {
+        0 => Ok(unsafe { flat::take(response.as_ptr().cast()) }),
+        code => Err(read_error(code)),
+    }
+}
+
+#[inline(never)]
+fn read_error(code: u32) -> Status {
+    let mut text = [0; sys::MESSAGE_MAX_BYTES];
+    let length = unsafe { sys::mrn_call_error(text.as_mut_ptr(), text.len() as u32) };
+    let message = String::from_utf8_lossy(&text[..length as usize]).into_owned();
+    Status::new(Code::from_number(code), message)
+}
+
+/// Starts an external call or a child call, and returns its place.
+#[inline(never)]
+fn start<Q: Message>(number: u32, request: &Q) -> u32 {
+    unsafe {
+        flat::lend(request, |at| match number & sys::OUTSIDE {
+            0 => sys::mrn_task_call(number, at),
+            _ => sys::mrn_task_ask(number & !sys::OUTSIDE, at),
+        })
+    }
+}
+
+pub fn ask<Q: Message, R>(task: &mut Task, method: Method<Q, R>, request: &Q) -> Pending<R> {
+    let place = start(method.number, request);
+    task.open.push((place, State::Running));
+    Pending { place, response: PhantomData }
+}
+
+pub fn call<Q: Message, R: Message>(
+    task: &mut Task,
+    method: Method<Q, R>,
+    request: &Q,
+) -> Result<R> {
+    let place = start(method.number, request);
+    task.wait(FOREVER, sys::wait_for(place));
+    read_answer(place)
+}
+
+#[inline(never)]
+pub fn begin<Q: Message, R>(method: Method<Q, R>, delay: Duration, request: &Q) -> u64 {
+    unsafe { flat::lend(request, |at| sys::mrn_task_begin(method.number, at, micros(delay))) }
+}
+
+#[inline(never)]
+pub fn on_failure<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q) {
+    unsafe { flat::lend(request, |at| sys::mrn_task_on_failure(method.number, at)) }
+}
+
+#[inline(never)]
+pub fn watch<R: Row>(_: &mut Task, row: &R) -> Event {
+    Event(unsafe { flat::lend(row, |at| sys::mrn_task_watch(R::TABLE, at)) })
+}
+
+#[inline(never)]
+fn reload<R: Row>(row: &mut R) {
+    *row = unsafe {
+        flat::lend(row, |at| {
+            sys::mrn_row_get(R::TABLE, at, at);
+            R::load(at)
+        })
+    };
+}
+
+pub fn changed<R: Row>(task: &mut Task, row: &mut R, timeout: Duration) -> bool {
+    let Event(place) = watch(task, row);
+    let changed = task.wait(timeout, sys::wait_for(place)).is_some();
+    reload(row);
+    changed
+}

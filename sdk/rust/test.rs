@@ -1,0 +1,265 @@
+//! Tests that run the application's module in the real runtime, with simulated time and mocked
+//! external services.
+//!
+//! Misuse, such as waiting for a call that can never finish, panics at the test's line.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io::{BufRead, BufReader, Write};
+use std::marker::PhantomData;
+use std::path::{Path, PathBuf};
+use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::Mutex;
+use std::time::Duration;
+
+use super::test_image::{decode, encode};
+use super::test_line::{quote, Line};
+use super::{sys, Code, Message, Method, Result, Status, Timestamp};
+
+/// Takes a request's image, and returns the members of the answer.
+type Mock = Box<dyn FnMut(&str) -> String>;
+
+/// The application in a process of its own. It starts with empty tables on 1 January 2026, and ids,
+/// random numbers and times are the same in every run. A failing test prints the application's log.
+pub struct Sandbox {
+    process: Child,
+    replies: BufReader<ChildStdout>,
+    mocks: BTreeMap<u64, Mock>,
+    /// A command is unanswered, because a mock panicked or the process ended.
+    interrupted: bool,
+}
+
+/// A call that [`Sandbox::begin`] started.
+pub struct Call<R> {
+    id: u64,
+    method: u32,
+    response: PhantomData<R>,
+}
+
+impl<R> Call<R> {
+    /// What `maroon::id()` returns in the call.
+    pub fn id(&self) -> u64 {
+        self.id
+    }
+}
+
+fn maroonctl() -> Command {
+    Command::new(std::env::var_os("MAROONCTL").unwrap_or_else(|| OsString::from("maroonctl")))
+}
+
+const NO_MAROONCTL: &str = "cannot run maroonctl; add it to $PATH, or set $MAROONCTL";
+
+/// `maroonctl app test` has built the module. Under plain `cargo test`, the first test builds it.
+fn module() -> PathBuf {
+    static BUILT: Mutex<bool> = Mutex::new(false);
+    if let Some(path) = std::env::var_os("APP_MODULE") {
+        return path.into();
+    }
+    let project = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut built = BUILT.lock().expect("the module did not build; see the first failure");
+    if !*built {
+        let build = maroonctl().args(["app", "build"]).arg(project).output().expect(NO_MAROONCTL);
+        assert!(build.status.success(), "{}", String::from_utf8_lossy(&build.stderr));
+        *built = true;
+    }
+    project.join(super::super::MODULE)
+}
+
+#[track_caller]
+fn position<Q, R>(method: Method<Q, R>, external: bool) -> u32 {
+    match (method.number & sys::OUTSIDE != 0, external) {
+        (true, false) => panic!("{} is external, so a test can only mock it", method.name),
+        (false, true) => panic!("{} is not external, so a test cannot mock it", method.name),
+        _ => method.number & !sys::OUTSIDE,
+    }
+}
+
+fn answer_members<R: Message>(outcome: &Result<R>) -> String {
+    match outcome {
+        Ok(response) => format!(r#""response":"{}""#, encode(response)),
+        Err(error) => {
+            format!(r#""code":{},"message":{}"#, error.code() as u32, quote(error.message()))
+        }
+    }
+}
+
+fn outcome<R: Message>(reply: &Line) -> Result<R> {
+    match reply.number("code") {
+        0 => Ok(decode(reply.text("response"))),
+        code => Err(Status::new(Code::from_number(code as u32), reply.text("message").to_owned())),
+    }
+}
+
+impl Default for Sandbox {
+    fn default() -> Self {
+        Sandbox::new()
+    }
+}
+
+impl Sandbox {
+    #[track_caller]
+    pub fn new() -> Sandbox {
+        let mut command = maroonctl();
+        command.args(["app", "sandbox"]).arg(module()).stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = command.spawn().expect(NO_MAROONCTL);
+        let replies = BufReader::new(process.stdout.take().expect("the output is a pipe"));
+        let mut sandbox = Sandbox { process, replies, mocks: BTreeMap::new(), interrupted: true };
+        assert_eq!(sandbox.reply().number("protocol"), 1, "the SDK does not match maroonctl");
+        sandbox
+    }
+
+    /// A sandbox whose nodes crash and restart after each step.
+    #[track_caller]
+    pub fn with_crashes() -> Sandbox {
+        let mut sandbox = Sandbox::new();
+        sandbox.command(r#""op":"reset","crash":true"#);
+        sandbox
+    }
+
+    fn send(&mut self, members: &str) {
+        let input = self.process.stdin.as_mut().expect("the input is a pipe");
+        // If the process has ended, reading the reply reports it.
+        let _ = input.write_all(format!("{{{members}}}\n").as_bytes());
+    }
+
+    /// Reads up to the reply, and runs the mock functions that are called meanwhile.
+    #[track_caller]
+    fn reply(&mut self) -> Line {
+        loop {
+            let mut text = String::new();
+            let length = self.replies.read_line(&mut text).expect("cannot read from the sandbox");
+            assert!(length > 0, "the sandbox has ended: {:?}", self.process.wait());
+            let line = Line::parse(&text).unwrap_or_else(|| panic!("the sandbox sent {text:?}"));
+            if line.text("event").is_empty() {
+                self.interrupted = false;
+                assert!(line.text("error").is_empty(), "{}", line.text("error"));
+                return line;
+            }
+            let answer = match self.mocks.get_mut(&line.number("method")) {
+                Some(mock) => format!(r#""op":"return",{}"#, mock(line.text("request"))),
+                None => r#""op":"hold""#.to_owned(),
+            };
+            self.send(&answer);
+        }
+    }
+
+    #[track_caller]
+    fn command(&mut self, members: &str) -> Line {
+        self.interrupted = true;
+        self.send(members);
+        self.reply()
+    }
+
+    /// Calls a method, which may be internal. For a durable method, this is `begin` and `finish`.
+    #[track_caller]
+    pub fn call<Q: Message, R: Message>(&mut self, method: Method<Q, R>, request: &Q) -> Result<R> {
+        let (method, request) = (position(method, false), encode(request));
+        outcome(&self.command(&format!(r#""op":"call","method":{method},"request":"{request}""#)))
+    }
+
+    /// Runs a call until it waits or ends.
+    #[track_caller]
+    pub fn begin<Q: Message, R>(&mut self, method: Method<Q, R>, request: &Q) -> Call<R> {
+        let (method, request) = (position(method, false), encode(request));
+        let reply =
+            self.command(&format!(r#""op":"begin","method":{method},"request":"{request}""#));
+        Call { id: reply.number("call"), method, response: PhantomData }
+    }
+
+    /// Advances the time until the call ends, and returns its outcome.
+    #[track_caller]
+    pub fn finish<R: Message>(&mut self, call: Call<R>) -> Result<R> {
+        let Call { id, method, .. } = call;
+        outcome(&self.command(&format!(r#""op":"await","method":{method},"call":"{id}""#)))
+    }
+
+    /// Whether the call is still waiting. It does not advance the time.
+    #[track_caller]
+    pub fn is_waiting<R>(&mut self, call: &Call<R>) -> bool {
+        self.command(&format!(r#""op":"waits","call":"{}""#, call.id)).text("waits") == "true"
+    }
+
+    /// Cancels a waiting call, as `maroonctl task cancel` does.
+    #[track_caller]
+    pub fn cancel<R>(&mut self, call: &Call<R>) {
+        self.command(&format!(r#""op":"cancel","call":"{}""#, call.id));
+    }
+
+    /// Advances the time, and runs the timers and scheduled methods that become due, in order.
+    #[track_caller]
+    pub fn skip(&mut self, span: Duration) {
+        self.command(&format!(r#""op":"skip","us":{}"#, span.as_micros()));
+    }
+
+    #[track_caller]
+    pub fn now(&mut self) -> Timestamp {
+        Timestamp::from_unix_micros(self.command(r#""op":"time""#).number("time_us") as i64)
+    }
+
+    /// Sets the outcome of an external method, also for requests that already wait. Without a mock,
+    /// an external method does not respond.
+    #[track_caller]
+    pub fn mock<Q, R: Message>(&mut self, method: Method<Q, R>, outcome: Result<R>) {
+        let (method, answer) = (position(method, true), answer_members(&outcome));
+        self.command(&format!(r#""op":"mock","method":{method},{answer}"#));
+    }
+
+    /// Answers each request of an external method with a function.
+    #[track_caller]
+    pub fn mock_with<Q: Message, R: Message>(
+        &mut self,
+        method: Method<Q, R>,
+        mut function: impl FnMut(Q) -> Result<R> + 'static,
+    ) {
+        let method = position(method, true);
+        let mock = move |request: &str| answer_members(&function(decode(request)));
+        self.mocks.insert(method.into(), Box::new(mock));
+        self.command(&format!(r#""op":"intercept","method":{method}"#));
+    }
+
+    /// Answers one waiting request. `number` is its position in `requests`.
+    #[track_caller]
+    pub fn respond<Q, R: Message>(
+        &mut self,
+        method: Method<Q, R>,
+        number: usize,
+        outcome: Result<R>,
+    ) {
+        let (method, answer) = (position(method, true), answer_members(&outcome));
+        self.command(&format!(r#""op":"respond","method":{method},"number":{number},{answer}"#));
+    }
+
+    /// All requests that an external method got. Retries count once.
+    #[track_caller]
+    pub fn requests<Q: Message, R>(&mut self, method: Method<Q, R>) -> Vec<Q> {
+        let method = position(method, true);
+        let count = self.command(&format!(r#""op":"asked","method":{method}"#)).number("count");
+        let read = |number| {
+            let command = format!(r#""op":"request","method":{method},"number":{number}"#);
+            decode(self.command(&command).text("request"))
+        };
+        (0..count).map(read).collect()
+    }
+
+    /// The application's log since the last call of this function.
+    #[track_caller]
+    pub fn log(&mut self) -> String {
+        self.command(r#""op":"log""#).text("text").to_owned()
+    }
+}
+
+impl Drop for Sandbox {
+    fn drop(&mut self) {
+        if !self.interrupted {
+            // The harness shows it if the test fails. This must not panic, so it avoids `command`.
+            let mut text = String::new();
+            self.send(r#""op":"log""#);
+            let _ = self.replies.read_line(&mut text);
+            if let Some(line) = Line::parse(&text) {
+                eprint!("{}", line.text("text"));
+            }
+        }
+        let _ = self.process.kill();
+        let _ = self.process.wait();
+    }
+}
