@@ -24,6 +24,10 @@ struct app_language {
      * directories ("target"). Hidden files and node_modules are always ignored. */
     const char *const *watched, *const *ignored;
 
+    /* The directory into which `app generate` writes, relative to the project. NULL: only `build`
+     * generates code. */
+    const char *generated;
+
     /* Generates code and builds the module. Returns its path, which starts with `directory`. Must notice
      * every change, and must not print on stdout. */
     bool (*build)(const char *directory, char ret_module[APP_PATH_BYTES]);

@@ -285,6 +285,17 @@ int ctl_app_build(const struct ctl_options *options) {
     return build(argument(options, 0, "."));
 }
 
+int ctl_app_generate(const struct ctl_options *options) {
+    char name[APP_TARGET_BYTES];
+    const char *directory = argument(options, 0, ".");
+    const struct app_language *language = app_language_of(directory);
+    if (language && !language->generated)
+        fprintf(stderr, "maroonctl: a project in %s generates its code in `maroonctl app build`\n",
+                language->title);
+    return !(language && language->generated && app_find_schema(directory, name) &&
+             app_generate(language, directory, name, language->generated));
+}
+
 int ctl_app_wasm(const struct ctl_options *options) {
     app_export_paths();
     return app_wasm(options->words[2], options->words + 3, options->word_count - 3);

@@ -15,3 +15,11 @@ schema_dep = declare_dependency(link_with: [schema_lib, schema_proto_lib], inclu
 
 plugin_sources = files('plugin/c_files.c', 'plugin/cron.c', 'plugin/expand.c', 'plugin/proto2.c', 'plugin/report.c', 'plugin/reserved.c', 'plugin/unreadable.c',
   'plugin/header.c', 'plugin/main.c', 'plugin/main_source.c', 'plugin/names.c', 'plugin/rows.c', 'plugin/waits.c') + [schema_proto[1]]
+
+plugin_sources += files('plugin/rust_comments.c', 'plugin/rust_fields.c', 'plugin/rust_files.c', 'plugin/rust_names.c',
+  'plugin/rust_services.c', 'plugin/rust_tables.c', 'plugin/rust_types.c')
+# The Rust SDK; plugin/rust_files.c has the same list.
+foreach name : ['call', 'flat', 'heap', 'mod', 'status', 'sys', 'table', 'task', 'test', 'test_image', 'test_line', 'time', 'value']
+  plugin_sources += custom_target('rust_sdk_' + name, input: '../sdk/rust' / name + '.rs', output: 'rust_sdk_' + name + '.c', capture: true,
+    command: [import('python').find_installation('python3'), files('../common/embed.py'), 'rust_sdk_' + name, '@INPUT@'])
+endforeach

@@ -61,6 +61,7 @@ static const struct language {
     void (*write)(struct plugin_output *output);
 } LANGUAGES[] = {
     {"lang=c", true, plugin_write_c},
+    {"lang=rust", false, plugin_write_rust},
 };
 
 static const struct language *find_language(const char *parameter) {

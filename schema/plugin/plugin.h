@@ -59,6 +59,7 @@ void plugin_add_file(struct plugin_output *output, const char *name, char *conte
 
 /* Each writer also checks every name that it writes. */
 void plugin_write_c(struct plugin_output *output);
+void plugin_write_rust(struct plugin_output *output);
 
 /* ---- cron.c, proto2.c: checks ---- */
 

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "schema/build.h"
+#include "schema/bytes.h"
 #include "schema/plugin/rust.h"
 
 /* Field numbers in google/protobuf/descriptor.proto. */
@@ -108,7 +109,7 @@ void rust_read_comments(struct rust *rust) {
 /* rustc accepts only UTF-8 without carriage returns. */
 static void write_line(struct rust *rust, const char *indent, const uint8_t *line,
                        size_t length_bytes) {
-    bool is_utf8 = UTF8_CHECK(line, length_bytes);
+    bool is_utf8 = bytes_are_utf8(line, length_bytes);
     rust_print(rust, "%s///%s", indent, length_bytes > 0 && *line != ' ' ? " " : "");
     for (size_t i = 0; i < length_bytes; i++)
         (void)fputc(line[i] < ' ' ? ' ' : line[i] < 0x80 || is_utf8 ? line[i] : '?', rust->out);

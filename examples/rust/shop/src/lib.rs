@@ -1,0 +1,87 @@
+//! shop.v1.Shop: items, customers, and what they order.
+
+mod generated;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use generated::maroon::{App, Result, Status, Task};
+use generated::*;
+
+const PAGE_SIZE: usize = 20;
+
+impl Shop for App {
+    fn stock(request: Item) -> Result<Item> {
+        let mut item = Item::get_or_default(&request.sku);
+        item.stock = request.stock;
+        item.cents = request.cents;
+        item.save();
+        Ok(item)
+    }
+
+    fn register(request: RegisterRequest) -> Result<Customer> {
+        // by_email is unique, so a duplicate fails here.
+        Ok(Customer { id: maroon::id(), email: request.email, ..Default::default() }.insert())
+    }
+
+    fn buy(BuyRequest { customer, sku, count }: BuyRequest) -> Result<Order> {
+        Customer::get(customer).ok_or(Status::not_found("no such customer"))?;
+        if count == 0 {
+            return Err(Status::invalid_argument("an order is of one item or more"));
+        }
+        let mut item = Item::get(&sku)
+            .filter(|item| item.stock >= count.into())
+            .ok_or(Status::failed_precondition("not in stock"))?;
+        item.stock -= u64::from(count);
+        item.save();
+        let cents = u64::from(item.cents) * u64::from(count);
+        Ok(Order { id: maroon::id(), customer, sku, count, cents, ..Default::default() }.insert())
+    }
+
+    /// Reserves the stock, gives the customer ten seconds to cancel, and then charges.
+    fn checkout(task: &mut Task, request: BuyRequest) -> Result<Order> {
+        let mut order = Self::buy(request)?;
+        shop::release::on_failure(task, &OrderKey { id: order.id });
+        if order.changed(task, Duration::from_secs(10)) {
+            return Err(Status::aborted("cancelled by the customer"));
+        }
+
+        order.stage = Stage::Paying;
+        order.save();
+        let charge = Charge { order: order.id, cents: order.cents };
+        payments::refund::on_failure(task, &charge);
+        let receipt = payments::pay(task, &charge)?; // on an error: refund, then release
+
+        order = Order::get_or_default(order.id); // read it again after the wait
+        order.stage = Stage::Paid;
+        order.receipt = receipt.reference;
+        order.save();
+        Ok(order)
+    }
+
+    fn cancel(key: OrderKey) -> Result<Order> {
+        match Order::get(key.id).ok_or(Status::not_found("no such order"))?.stage {
+            Stage::Paying | Stage::Paid => Err(Status::failed_precondition("too late to cancel")),
+            _ => Self::release(key),
+        }
+    }
+
+    fn orders(request: OrdersRequest) -> Result<OrdersResponse> {
+        let orders = Order::by_customer_after(request.customer, request.after);
+        Ok(OrdersResponse { orders: orders.take(PAGE_SIZE).collect() })
+    }
+
+    /// Returns the items of an order to stock. It is idempotent, as a compensation must be.
+    fn release(key: OrderKey) -> Result<Order> {
+        let mut order = Order::get_or_default(key.id);
+        if order._change.is_stored() && order.stage != Stage::Cancelled {
+            order.stage = Stage::Cancelled;
+            order.save();
+            let mut item = Item::get_or_default(&order.sku);
+            item.stock += u64::from(order.count);
+            item.save();
+        }
+        Ok(order)
+    }
+}
