@@ -44,6 +44,10 @@ deps: ## installs missing packages (asks sudo only if some are missing)
 deps-test:
 	@sh deploy/install-deps.sh test
 
+.PHONY: rust
+rust: ## installs the toolchain for applications in Rust, unless there is one
+	@sh deploy/rust.sh
+
 $(BUILD)/build.ninja:
 	@meson setup $(BUILD)
 

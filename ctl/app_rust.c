@@ -16,19 +16,19 @@
 /* Puts first on $PATH a toolchain that has the target. The first cargo on $PATH is often rustup's, while
  * the target came with the distribution's. deploy/rust.sh searches in the same way. Scripts run in the
  * project, because rustup chooses a toolchain by directory. */
-#define CHOOSE_TOOLCHAIN                                                                           \
-    "choose() {\n"                                                                                 \
-    "  local IFS=: bin\n"                                                                          \
-    "  for bin in $PATH ${CARGO_HOME:-$HOME/.cargo}/bin /usr/bin; do\n"                            \
-    "    [ -x \"$bin/cargo\" ] || continue\n"                                                      \
-    "    libs=$(\"$bin/rustc\" --print target-libdir --target " TARGET " 2>/dev/null)\n"           \
-    "    [ -d \"$libs\" ] && export PATH=\"$bin:$PATH\" RUSTC=\"$bin/rustc\" && return\n"          \
-    "  done\n"                                                                                     \
-    "  echo 'maroonctl: cannot find a Rust toolchain with the target " TARGET "; run `rustup "     \
-    "target add " TARGET "`, or `sudo apt install cargo libstd-rust-dev-wasm32 lld`, or `make "    \
-    "rust` in a checkout of maroon' >&2\n"                                                         \
-    "  exit 1\n"                                                                                   \
-    "}\n"                                                                                          \
+#define CHOOSE_TOOLCHAIN                                                                        \
+    "choose() {\n"                                                                              \
+    "  local IFS=: bin\n"                                                                       \
+    "  for bin in $PATH ${CARGO_HOME:-$HOME/.cargo}/bin /usr/bin; do\n"                         \
+    "    [ -x \"$bin/cargo\" ] || continue\n"                                                   \
+    "    libs=$(\"$bin/rustc\" --print target-libdir --target " TARGET " 2>/dev/null)\n"        \
+    "    [ -d \"$libs\" ] && export PATH=\"$bin:$PATH\" RUSTC=\"$bin/rustc\" && return\n"       \
+    "  done\n"                                                                                  \
+    "  echo 'maroonctl: cannot find a Rust toolchain with the target " TARGET "; run `rustup "  \
+    "target add " TARGET "`, or `sudo apt install cargo libstd-rust-dev-wasm32 lld`, or `make " \
+    "rust` in a checkout of maroon' >&2\n"                                                      \
+    "  exit 1\n"                                                                                \
+    "}\n"                                                                                       \
     "choose; mkdir -p target\n"
 
 /* Distributions may ship rustc without its own linker. sdk/rust/heap.rs divides up the 64 MiB. */
@@ -129,7 +129,8 @@ const struct app_language app_language_rust = {
     .manifest = "Cargo.toml",
     .reserved_names =
         "abstract alloc app as async await become box break code const continue core crate default "
-        "do dyn else enum extern false final flat fn for from gen generated if impl in internal let "
+        "do dyn else enum extern false final flat fn for from gen generated if impl in internal "
+        "let "
         "loop macro maroon match mod move mut number option override priv pub ref result return "
         "sandbox self static status std string struct super test tests trait true try type typeof "
         "unsafe unsized use vec virtual where while yield",

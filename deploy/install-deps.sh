@@ -4,6 +4,7 @@
 #   install-deps.sh develop  the same, and the compiler for applications
 #   install-deps.sh test   the same, and what the tests need (default)
 #   install-deps.sh typescript  what builds the TypeScript engine, and Node.js
+#   install-deps.sh rust   the distribution's Rust toolchain, with the WebAssembly target (see rust.sh)
 #   install-deps.sh package  what builds run, and what makes and tries the Debian package
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
 #   install-deps.sh peers  the databases that `make bench-peers` measures beside maroon; their services stay off, also after a reboot
@@ -30,6 +31,7 @@ node_packages=
 command -v node >/dev/null && command -v npm >/dev/null || node_packages="nodejs npm"
 test_packages="$test_packages $node_packages"
 typescript_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 xz-utils util-linux ca-certificates $node_packages"
+rust_packages="cargo rustc libstd-rust-dev-wasm32 rust-clippy rustfmt lld gcc libc6-dev protobuf-compiler libprotobuf-dev"
 compose_packages="docker.io docker-compose debootstrap iptables python3 curl jq iproute2 nftables util-linux procps"
 
 peer_packages="redis-server postgresql"
@@ -40,7 +42,8 @@ case "${1:-test}" in
 run) packages=$run_packages ;;
 develop) packages="$run_packages $develop_packages" ;;
 package) packages="$run_packages $package_packages" ;;
-test) packages="$run_packages $test_packages" ;;
+test) packages="$run_packages $test_packages $rust_packages" ;;
+rust) packages=$rust_packages ;;
 typescript) packages=$typescript_packages ;;
 peers) packages=$peer_packages ;;
 compose)
@@ -50,7 +53,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|typescript|package|compose|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|rust|typescript|package|compose|peers" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 

@@ -56,9 +56,9 @@ static const void *follow(const void *parent, enum declaration *kind, int32_t li
     const Schema__Message *message = parent;
     const Schema__Enum *values = parent;
     const Schema__Service *service = parent;
-#define FOLLOW(from, number, owner, member, to)                    \
-    if (*kind == (from) && list == (number)) {                     \
-        *kind = (to);                                              \
+#define FOLLOW(from, number, owner, member, to)                       \
+    if (*kind == (from) && list == (number)) {                        \
+        *kind = (to);                                                 \
         return at < (owner)->n_##member ? (owner)->member[at] : NULL; \
     }
     FOLLOW(FILE_DECLARATION, FILE_MESSAGE, file, message_type, MESSAGE)

@@ -121,7 +121,8 @@ const char *rust_field_type(struct rust *rust, const struct schema_field *field)
 static const char *duration_parts(struct rust *rust, const struct schema_field *field) {
     if (field->message == NULL || rust_form_of(field->message) != RUST_DURATION)
         return NULL;
-    return rust_format(rust, "%s, %s", rust_at(rust, field->offset + field->message->fields[0].offset),
+    return rust_format(rust, "%s, %s",
+                       rust_at(rust, field->offset + field->message->fields[0].offset),
                        rust_at(rust, field->offset + field->message->fields[1].offset));
 }
 
@@ -227,8 +228,8 @@ static const char *store_content(struct rust *rust, const struct schema_field *f
     if (field->kind == SCHEMA_BYTES)
         return rust_format(rust, "flat::put_bytes(%s, %s, %s, %u, %s);", at,
                            rust_at(rust, field->length_offset), value, field->max_bytes, label);
-    return rust_format(rust, "flat::put_%s(%s, %s);", field->kind == SCHEMA_ENUM ? "enum" : "number",
-                       at, value);
+    return rust_format(rust, "flat::put_%s(%s, %s);",
+                       field->kind == SCHEMA_ENUM ? "enum" : "number", at, value);
 }
 
 const char *rust_store_value(struct rust *rust, const struct schema_field *field, const char *value,

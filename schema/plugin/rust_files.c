@@ -9,9 +9,10 @@
 #define BYTES_IN_LINE 48
 
 /* sdk/rust/NAME.rs, which schema/meson.build embeds. */
-#define SDK_FILES(FILE) \
-    FILE(call) FILE(flat) FILE(heap) FILE(mod) FILE(status) FILE(sys) FILE(table) FILE(task) \
-    FILE(test) FILE(test_image) FILE(test_line) FILE(time) FILE(value)
+#define SDK_FILES(FILE)                                                                      \
+    FILE(call)                                                                               \
+    FILE(flat) FILE(heap) FILE(mod) FILE(status) FILE(sys) FILE(table) FILE(task) FILE(test) \
+        FILE(test_image) FILE(test_line) FILE(time) FILE(value)
 #define DECLARE(name) extern const unsigned char rust_sdk_##name[];
 SDK_FILES(DECLARE)
 #undef DECLARE
@@ -21,11 +22,14 @@ static const char PREAMBLE[] =
     "#![allow(dead_code, unused_imports, unused_macros, unknown_lints)]\n\n"
     "pub mod maroon;\n\n"
     "pub use schema::*;\n\n"
-    "#[allow(non_camel_case_types, non_snake_case, non_upper_case_globals, hidden_glob_reexports)]\n"
+    "#[allow(non_camel_case_types, non_snake_case, non_upper_case_globals, "
+    "hidden_glob_reexports)]\n"
     "#[allow(clippy::derive_partial_eq_without_eq, clippy::enum_variant_names)]\n"
     "#[allow(clippy::large_enum_variant, clippy::module_inception, clippy::too_many_arguments)]\n"
-    "#[allow(clippy::upper_case_acronyms, clippy::wrong_self_convention, clippy::new_ret_no_self)]\n"
-    "#[allow(clippy::doc_lazy_continuation, clippy::doc_overindented_list_items, clippy::empty_docs)]\n"
+    "#[allow(clippy::upper_case_acronyms, clippy::wrong_self_convention, "
+    "clippy::new_ret_no_self)]\n"
+    "#[allow(clippy::doc_lazy_continuation, clippy::doc_overindented_list_items, "
+    "clippy::empty_docs)]\n"
     "#[allow(clippy::unit_arg, clippy::should_implement_trait, clippy::self_named_constructors)]\n"
     "#[rustfmt::skip]\n"
     "mod schema;\n\n";

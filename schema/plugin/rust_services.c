@@ -48,10 +48,10 @@ static void write_trait(struct rust *rust, const struct service *service) {
     for (uint32_t i = 0; i < service->count; i++) {
         const struct schema_method *method = &service->methods[i];
         write_method_comment(rust, service, method);
-        rust_print(rust, "    fn %s(%srequest: %s) -> maroon::Result<%s>;\n",
-                   rust_snake(rust, method->name), method->durable ? "task: &mut maroon::Task, " : "",
-                   rust_message_type(rust, method->request),
-                   rust_message_type(rust, method->response));
+        rust_print(
+            rust, "    fn %s(%srequest: %s) -> maroon::Result<%s>;\n",
+            rust_snake(rust, method->name), method->durable ? "task: &mut maroon::Task, " : "",
+            rust_message_type(rust, method->request), rust_message_type(rust, method->response));
     }
     rust_print(rust, "}\n\n");
 }
@@ -67,15 +67,16 @@ static const char *constant_name(struct rust *rust, const struct schema_method *
 }
 
 static void write_background_calls(struct rust *rust, const char *constant, const char *request) {
-    rust_print(rust,
-               "\n        /// Starts an independent call when this transaction commits, and returns "
-               "its id.\n"
-               "        pub fn begin(request: &%s) -> u64 {\n"
-               "            internal::begin(%s, std::time::Duration::ZERO, request)\n        }\n\n"
-               "        /// As `begin`, after a delay.\n"
-               "        pub fn later(delay: std::time::Duration, request: &%s) -> u64 {\n"
-               "            internal::begin(%s, delay, request)\n        }\n",
-               request, constant, request, constant);
+    rust_print(
+        rust,
+        "\n        /// Starts an independent call when this transaction commits, and returns "
+        "its id.\n"
+        "        pub fn begin(request: &%s) -> u64 {\n"
+        "            internal::begin(%s, std::time::Duration::ZERO, request)\n        }\n\n"
+        "        /// As `begin`, after a delay.\n"
+        "        pub fn later(delay: std::time::Duration, request: &%s) -> u64 {\n"
+        "            internal::begin(%s, delay, request)\n        }\n",
+        request, constant, request, constant);
 }
 
 static void write_calls(struct rust *rust, const struct service *service, uint32_t position) {
@@ -88,22 +89,21 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
                "        unsafe { maroon::Method::new(\"%s/%s\", %u, %s) };\n\n",
                method->name, constant, request, response, method->service, method->name,
                service->first + position, service->external ? "true" : "false");
-    if (method->reads && !service->external)
-        return;
     write_method_comment(rust, service, method);
-    rust_print(rust,
-               "    /// Makes %s call, and waits for its outcome.\n"
-               "    pub fn %s(task: &mut maroon::Task, request: &%s) -> maroon::Result<%s> {\n"
-               "        internal::call(task, %s, request)\n    }\n\n"
-               "    pub mod %s {\n        use super::*;\n\n"
-               "        /// Starts the call without waiting for it.\n"
-               "        pub fn ask(task: &mut maroon::Task, request: &%s) -> maroon::Pending<%s> {\n"
-               "            internal::ask(task, %s, request)\n        }\n",
-               service->external ? "an external" : "a child", name, request, response, constant,
-               name, request, response, constant);
-    if (!service->external)
+    rust_print(
+        rust,
+        "    /// Makes %s call, and waits for its outcome.\n"
+        "    pub fn %s(task: &mut maroon::Task, request: &%s) -> maroon::Result<%s> {\n"
+        "        internal::call(task, %s, request)\n    }\n\n"
+        "    pub mod %s {\n        use super::*;\n\n"
+        "        /// Starts the call without waiting for it.\n"
+        "        pub fn ask(task: &mut maroon::Task, request: &%s) -> maroon::Pending<%s> {\n"
+        "            internal::ask(task, %s, request)\n        }\n",
+        service->external ? "an external" : "a child", name, request, response, constant, name,
+        request, response, constant);
+    if (!service->external && !method->reads)
         write_background_calls(rust, constant, request);
-    if (service->external || !method->durable)
+    if (service->external || (!method->durable && !method->reads))
         rust_print(rust,
                    "\n        /// Registers a compensation, which runs if the durable call fails.\n"
                    "        pub fn on_failure(task: &mut maroon::Task, request: &%s) {\n"

@@ -51,8 +51,8 @@ static void write_function(struct table_writer *w, const char *comment, const ch
     for (size_t i = 0; i < w->functions.count; i++)
         if (strcmp(w->functions.names[i].name, name) == 0) {
             plugin_diagnose(w->rust->report, PLUGIN_ERROR, table,
-                            "%s would have two functions named `%s` in Rust; rename an index", table,
-                            name);
+                            "%s would have two functions named `%s` in Rust; rename an index",
+                            table, name);
             return;
         }
     rust_take(w->rust, &w->functions, name, table);
@@ -74,8 +74,8 @@ static void write_rows(struct table_writer *w) {
                    "Stores a new row, or one that was read. Fails the call if the stored row has "
                    "changed since.",
                    "save", "&mut self", "", "internal::save(self);");
-    write_function(w, "Stores a new row and returns it. Fails the call if the key exists.", "insert",
-                   "self", "Self", "internal::insert(self)");
+    write_function(w, "Stores a new row and returns it. Fails the call if the key exists.",
+                   "insert", "self", "Self", "internal::insert(self)");
     write_function(w, "Deletes the row with this key, and returns whether there was one.", "delete",
                    key.parameters, "bool",
                    rust_format(rust, "unsafe { internal::delete::<Self>(%s) }", key.closure));
@@ -151,25 +151,27 @@ static void write_index(struct table_writer *w, uint32_t position) {
     if (!index->unique)
         return;
     struct arguments named = arguments_of(w, index, index->named_count);
-    write_function(w, "Reads the only row with these values.",
-                   rust_format(rust, "get_%s", index->name), named.parameters, "Option<Self>",
-                   rust_format(rust,
-                               "let bounds_ = [%s; 2];\n"
-                               "        unsafe { maroon::Scan::<Self, %u>::new(%u, %u, bounds_, %s) "
-                               "}.next()",
-                               bound(rust, index, NAMED), index->words, position,
-                               index->named_count, named.closure));
+    write_function(
+        w, "Reads the only row with these values.", rust_format(rust, "get_%s", index->name),
+        named.parameters, "Option<Self>",
+        rust_format(rust,
+                    "let bounds_ = [%s; 2];\n"
+                    "        unsafe { maroon::Scan::<Self, %u>::new(%u, %u, bounds_, %s) "
+                    "}.next()",
+                    bound(rust, index, NAMED), index->words, position, index->named_count,
+                    named.closure));
 }
 
 void rust_write_table(struct rust *rust, uint32_t position) {
     struct table_writer w = {.rust = rust, .table = &rust->schema->tables[position]};
     const char *type = rust_message_type(rust, w.table->message);
-    rust_print(rust,
-               "impl internal::Row for %s {\n    const TABLE: u32 = %u;\n"
-               "    const CHANGE_OFFSET: usize = %u;\n\n"
-               "    fn change(&mut self) -> &mut maroon::Change {\n        &mut self._change\n    }\n"
-               "}\n\nimpl %s {\n",
-               type, position, w.table->message->change_offset, type);
+    rust_print(
+        rust,
+        "impl internal::Row for %s {\n    const TABLE: u32 = %u;\n"
+        "    const CHANGE_OFFSET: usize = %u;\n\n"
+        "    fn change(&mut self) -> &mut maroon::Change {\n        &mut self._change\n    }\n"
+        "}\n\nimpl %s {\n",
+        type, position, w.table->message->change_offset, type);
     write_rows(&w);
     for (uint32_t i = 0; i < w.table->index_count; i++)
         write_index(&w, i);

@@ -50,8 +50,9 @@ static const char **name_variants(struct rust *rust, const struct schema_enum *f
             strcmp(names[i], names[first_with(declared, declared->value[i]->number)]) == 0)
             names[i] = NULL;
         else
-            rust_take(rust, &scope, names[i],
-                      rust_format(rust, "%.*s%s", outer_bytes, from->name, declared->value[i]->name));
+            rust_take(
+                rust, &scope, names[i],
+                rust_format(rust, "%.*s%s", outer_bytes, from->name, declared->value[i]->name));
     }
     rust_scope_close(&scope);
     return names;
@@ -59,11 +60,12 @@ static const char **name_variants(struct rust *rust, const struct schema_enum *f
 
 static void write_enum_conversions(struct rust *rust, const Schema__Enum *declared,
                                    const char *type, const char **names) {
-    rust_print(rust,
-               "impl Default for %s {\n    fn default() -> Self {\n        Self::from(0)\n    }\n}\n\n"
-               "impl From<i32> for %s {\n    fn from(number: i32) -> Self {\n"
-               "        match number {\n",
-               type, type);
+    rust_print(
+        rust,
+        "impl Default for %s {\n    fn default() -> Self {\n        Self::from(0)\n    }\n}\n\n"
+        "impl From<i32> for %s {\n    fn from(number: i32) -> Self {\n"
+        "        match number {\n",
+        type, type);
     for (size_t i = 0; i < declared->n_value; i++)
         if (!is_alias(declared, i))
             rust_print(rust, "            %d => Self::%s,\n", declared->value[i]->number, names[i]);
@@ -83,9 +85,10 @@ static void write_enum(struct rust *rust, const struct schema_enum *from) {
     const Schema__Enum *declared = from->declared;
     const char *type = rust_type_name(rust, from->name), **names = name_variants(rust, from);
     rust_write_comment(rust, "", declared);
-    rust_print(rust,
-               "#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\npub enum %s {\n",
-               type);
+    rust_print(
+        rust,
+        "#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]\npub enum %s {\n",
+        type);
     for (size_t i = 0; i < declared->n_value; i++)
         if (!is_alias(declared, i)) {
             rust_write_comment(rust, "    ", declared->value[i]);
@@ -186,11 +189,10 @@ static void write_oneof_load(struct rust *rust, const struct schema_message *mes
                              const struct schema_field *first) {
     for (const struct schema_field *f = first; f < message->fields + message->field_count; f++)
         if (f->choice == first->choice)
-            rust_print(rust,
-                       "if flat::flag(%s) {\n                Some(%s::%s(%s))\n            } else ",
-                       rust_at(rust, f->has_offset), oneof_type(rust, message, f),
-                       rust_pascal(rust, f->name),
-                       rust_load_value(rust, f, rust_label(rust, message, f)));
+            rust_print(
+                rust, "if flat::flag(%s) {\n                Some(%s::%s(%s))\n            } else ",
+                rust_at(rust, f->has_offset), oneof_type(rust, message, f),
+                rust_pascal(rust, f->name), rust_load_value(rust, f, rust_label(rust, message, f)));
     rust_print(rust, "{\n                None\n            },\n");
 }
 
@@ -204,7 +206,8 @@ static void write_struct_load(struct rust *rust, const struct schema_message *me
         if (field->choice != 0)
             write_oneof_load(rust, message, field);
         else
-            rust_print(rust, "%s,\n", rust_load_field(rust, field, rust_label(rust, message, field)));
+            rust_print(rust, "%s,\n",
+                       rust_load_field(rust, field, rust_label(rust, message, field)));
     }
     if (message->change_offset != SCHEMA_NOWHERE)
         rust_print(rust, "            _change: flat::number(%s),\n",
@@ -265,9 +268,9 @@ static void write_body(struct rust *rust, const struct schema_message *message, 
                          : rust_store_value(rust, fields, "self", label));
     } else if (form != RUST_EMPTY) {
         rust_print(rust, "        flat::%s%s(%s, %s%s%s)\n", loads ? "" : "put_",
-                   form == RUST_DURATION ? "duration" : "timestamp", rust_at(rust, fields[0].offset),
-                   rust_at(rust, fields[1].offset), loads ? "" : ", self",
-                   form == RUST_DURATION ? ", \"a Duration\"" : "");
+                   form == RUST_DURATION ? "duration" : "timestamp",
+                   rust_at(rust, fields[0].offset), rust_at(rust, fields[1].offset),
+                   loads ? "" : ", self", form == RUST_DURATION ? ", \"a Duration\"" : "");
     }
 }
 

@@ -9,7 +9,7 @@ use super::flat::Message;
 type Pieces = Vec<(usize, Vec<u8>)>;
 
 thread_local! {
-    static IMAGE: RefCell<Pieces> = const { RefCell::new(Vec::new()) };
+    static IMAGE: RefCell<Pieces> = RefCell::default();
 }
 
 pub unsafe fn alloc(length_bytes: usize) -> (*mut u8, u64) {

@@ -59,7 +59,9 @@ pub fn quote(text: &str) -> String {
     let mut quoted = String::from('"');
     for character in text.chars() {
         match character {
-            '"' | '\\' | '\0'..='\u{1f}' => quoted += format!("\\u{:04x}", character as u32).as_str(),
+            '"' | '\\' | '\0'..='\u{1f}' => {
+                quoted += format!("\\u{:04x}", character as u32).as_str()
+            }
             _ => quoted.push(character),
         }
     }

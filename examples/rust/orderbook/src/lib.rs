@@ -89,7 +89,8 @@ impl Orderbook for App {
         }
         let mut placed = Placed::default();
         let mut may_rest = !request.immediate;
-        for mut level in levels(&request.book, other_side).take_while(|l| request.accepts(l.price)) {
+        for mut level in levels(&request.book, other_side).take_while(|l| request.accepts(l.price))
+        {
             level.trade(request.quantity, &mut placed);
             if placed.traded == request.quantity {
                 return Ok(placed);
@@ -112,7 +113,7 @@ impl Orderbook for App {
 
     fn cancel(key: OrderKey) -> Result<Order> {
         let order = Order::get(key.id)
-            .ok_or(Status::not_found("no such order waits: it was traded or cancelled"))?;
+            .ok_or_else(|| Status::not_found("no such order waits: it was traded or cancelled"))?;
         let mut level = Level::get_or_default(&order.book, order.side, order.price);
         level.take(order.clone(), order.quantity);
         level.save_or_delete();

@@ -26,13 +26,13 @@ impl Shop for App {
     }
 
     fn buy(BuyRequest { customer, sku, count }: BuyRequest) -> Result<Order> {
-        Customer::get(customer).ok_or(Status::not_found("no such customer"))?;
+        Customer::get(customer).ok_or_else(|| Status::not_found("no such customer"))?;
         if count == 0 {
             return Err(Status::invalid_argument("an order is of one item or more"));
         }
         let mut item = Item::get(&sku)
             .filter(|item| item.stock >= count.into())
-            .ok_or(Status::failed_precondition("not in stock"))?;
+            .ok_or_else(|| Status::failed_precondition("not in stock"))?;
         item.stock -= u64::from(count);
         item.save();
         let cents = u64::from(item.cents) * u64::from(count);
@@ -61,7 +61,7 @@ impl Shop for App {
     }
 
     fn cancel(key: OrderKey) -> Result<Order> {
-        match Order::get(key.id).ok_or(Status::not_found("no such order"))?.stage {
+        match Order::get(key.id).ok_or_else(|| Status::not_found("no such order"))?.stage {
             Stage::Paying | Stage::Paid => Err(Status::failed_precondition("too late to cancel")),
             _ => Self::release(key),
         }

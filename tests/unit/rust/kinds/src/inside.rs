@@ -1,0 +1,133 @@
+//! Checks that run inside the module. A failed assertion reaches the test as an error.
+
+use std::alloc::{alloc_zeroed, dealloc, realloc, Layout};
+use std::collections::HashMap;
+
+use super::maroon::{log, Timestamp};
+use super::*;
+
+pub fn run(name: &str, number: u32) -> Result<String> {
+    match name {
+        "rows" => rows(),
+        "scans" => scans(),
+        "heap" => unsafe { heap() },
+        "exhaust" => {
+            return Ok(format!("{:p}", Vec::<u8>::with_capacity(number as usize).as_ptr()))
+        }
+        "hash" => {
+            let map: HashMap<u32, ()> = (0..20).map(|n| (n, ())).collect();
+            return Ok(map.keys().map(|n| n.to_string() + " ").collect());
+        }
+        "panic" => {
+            document("lost").insert();
+            panic!("line {} of {number}", line!());
+        }
+        "subtract" => return Ok((number - 1).to_string()),
+        "clock" => return Ok(std::time::UNIX_EPOCH.elapsed().is_ok().to_string()),
+        "narrow" => return Ok(u8::try_from(number)?.to_string()),
+        "long error" => return Err(Status::data_loss("\0".to_owned() + &"é".repeat(600))),
+        "long key" => return Ok(Entry::delete("123456789", 0).to_string()),
+        "stale" => {
+            let mut copy = document("stale").insert();
+            copy.clone().save();
+            copy.save();
+        }
+        "log" => {
+            log!("number {number}");
+            log!(Warning, "{}", "w".repeat(2000));
+            return Ok((maroon::random() != maroon::random()).to_string());
+        }
+        "later" => {
+            values::put::begin(&document("now"));
+            values::put::later(seconds(number), &document("later"));
+        }
+        _ => return Ok(name.parse::<u32>()?.to_string()),
+    }
+    Ok(String::new())
+}
+
+fn entry(kind: &str, at: i32) -> Entry {
+    Entry {
+        r#type: kind.into(),
+        at,
+        score: f64::from(at.abs()) / 2.0,
+        time: (at > 0).then(|| Timestamp::from_unix(-i64::from(at), 0)),
+        token: vec![kind.as_bytes()[0], at as u8],
+        ..Default::default()
+    }
+}
+
+fn rows() {
+    assert!(Entry::get("a", 1).is_none() && !Entry::delete("a", 1));
+    let mut row = Entry::get_or_default("a", 1);
+    assert!(row.r#type == "a" && row.at == 1 && !row._change.is_stored());
+    row.save();
+    row.score = 2.5;
+    row.save();
+    assert!(Entry::get("a", 1) == Some(row) && entry("a", 2).insert()._change.is_stored());
+    assert!(Entry::count() == 2 && Entry::delete("a", 1) && Entry::count() == 1);
+}
+
+#[track_caller]
+fn assert_rows(scan: impl DoubleEndedIterator<Item = Entry> + Clone, expected: &[i32]) {
+    assert!(scan.clone().map(|row| row.at).eq(expected.iter().copied()));
+    assert!(scan.rev().map(|row| row.at).eq(expected.iter().rev().copied()));
+}
+
+fn scans() {
+    for (kind, at) in [("a", 7), ("b", -2), ("b", -1), ("b", 1), ("b", 2), ("b", 3), ("c", 0)] {
+        entry(kind, at).insert();
+    }
+    assert_rows(Entry::by_key("b"), &[-2, -1, 1, 2, 3]);
+    assert_rows(Entry::by_key("none"), &[]);
+    assert_rows(Entry::by_score("b"), &[-1, 1, -2, 2, 3]);
+    assert_rows(Entry::by_score_from("b", 1.0), &[-2, 2, 3]);
+    assert_rows(Entry::by_score_up_to("b", 1.0), &[-1, 1, -2, 2]);
+    assert_rows(Entry::by_score_after("b", 1.0, -2), &[2, 3]);
+    assert_rows(Entry::by_score_before("b", 1.0, 2), &[-1, 1, -2]);
+    assert_rows(Entry::by_key_after("b", 1), &[2, 3]);
+    assert_rows(Entry::by_key_before("b", 1), &[-2, -1]);
+    assert_rows(Entry::by_key_from("b", 3), &[3]);
+    assert_rows(Entry::by_time_up_to(None), &[-2, -1, 0]);
+    assert_rows(Entry::by_time_from(Some(Timestamp::from_unix(-3, 0))), &[3, 2, 1]);
+    assert!(Entry::get_by_token(b"a\x07") == Some(entry("a", 7)));
+    assert!(Entry::get_by_token(b"a").is_none() && Entry::by_key("b").last().unwrap().at == 3);
+
+    let mut scan = Entry::by_key("b");
+    let alternate = |n| if n % 2 == 0 { scan.next() } else { scan.next_back() };
+    assert!((0..7).filter_map(alternate).map(|row| row.at).eq([-2, 3, -1, 2, 1]));
+    assert!(Entry::by_key("b").all(|row| Entry::delete("b", row.at)) && Entry::count() == 2);
+}
+
+/// Random allocations must be aligned and zeroed, and must not overlap.
+unsafe fn heap() {
+    let mut blocks: [Option<(*mut u8, Layout)>; 32] = [None; 32];
+    for _ in 0..1500 {
+        let random = maroon::random() as usize;
+        let (slot, size) = (random % 32, 1 + (random >> 8) % [40, 700][random >> 30 & 1]);
+        let mark = slot as u8 + 1;
+        let holds = |at: *mut u8, size, byte| (0..size).all(|n| at.add(n).read_volatile() == byte);
+        blocks[slot] = match blocks[slot] {
+            None => {
+                let layout = Layout::from_size_align(size, 1 << (random >> 20 & 7)).unwrap();
+                let at = alloc_zeroed(layout);
+                assert!(holds(at, size, 0));
+                Some((at, layout))
+            }
+            Some((at, layout)) if random >> 31 == 0 => {
+                assert!(holds(at, layout.size(), mark));
+                dealloc(at, layout);
+                None
+            }
+            Some((at, layout)) => {
+                let at = realloc(at, layout, size);
+                assert!(holds(at, size.min(layout.size()), mark));
+                Some((at, Layout::from_size_align(size, layout.align()).unwrap()))
+            }
+        };
+        if let Some((at, layout)) = blocks[slot] {
+            assert!(at as usize & (layout.align() - 1) == 0);
+            at.write_bytes(mark, size);
+        }
+    }
+}
