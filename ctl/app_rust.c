@@ -37,7 +37,7 @@ static const char BUILD[] = CHOOSE_TOOLCHAIN
     "for own in \"$libs\"/../../*/bin/rust-lld; do [ -x \"$own\" ] && linker=rust-lld; done\n"
     "exec cargo rustc --quiet --lib --release --target " TARGET " "
     "--message-format=json-render-diagnostics -- -Clinker=$linker "
-    "-Ctarget-feature=+bulk-memory,+mutable-globals,+sign-ext,+nontrapping-fptoint "
+    "-Ctarget-feature=+bulk-memory,+mutable-globals,+nontrapping-fptoint "
     "-Clink-arg=--initial-memory=67108864 -Clink-arg=--export=__stack_pointer "
     "-Clink-arg=--export=__heap_base >" OUTPUT;
 static const char LIST_TESTS[] =
