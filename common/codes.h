@@ -33,6 +33,7 @@ struct codes_entry {
     uint32_t place; /* in the runtime's catalogue */
     uint32_t calls; /* unfinished durable calls that belong to it */
     enum codes_status status;
+    bool child_calls;             /* its module can make child calls */
     bool ready;                   /* here: machine code, indexes */
     char error[CODES_TEXT_BYTES]; /* why its machine code cannot be made here; "" */
 };

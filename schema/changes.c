@@ -93,33 +93,53 @@ static const char *kind_text(const struct schema_field *field) {
                                               [SCHEMA_UINT32] = {"uint32", "", "fixed32"},
                                               [SCHEMA_INT64] = {"int64", "sint64", "sfixed64"},
                                               [SCHEMA_UINT64] = {"uint64", "", "fixed64"}};
-    switch (field->kind) {
+    const struct schema_field *value = changes_value(field);
+    switch (changes_kind(field)) {
     case SCHEMA_BOOL: return "bool";
     case SCHEMA_TEXT: return "string";
     case SCHEMA_BYTES: return "bytes";
-    case SCHEMA_ENUM: return changes_short_name(field->values->name);
-    case SCHEMA_MESSAGE: return changes_short_name(field->message->name);
+    case SCHEMA_ENUM: return changes_short_name(value->values->name);
+    case SCHEMA_MESSAGE: return changes_short_name(value->message->name);
     case SCHEMA_FLOAT: return "float";
     case SCHEMA_DOUBLE: return "double";
     case SCHEMA_SPAN:
-        if (field->element != NULL)
-            return kind_text(field->element); /* NOLINT(misc-no-recursion): once */
-        return field->span == SCHEMA_SPAN_TEXT ? "string" : "bytes";
     case SCHEMA_INT32:
     case SCHEMA_UINT32:
     case SCHEMA_INT64:
     case SCHEMA_UINT64: break;
     }
-    return INTEGERS[field->kind][field->coding];
+    assert(value->kind <= SCHEMA_UINT64);
+    return INTEGERS[value->kind][value->coding];
 }
 
+/* The declared bounds; 0: none. */
+static uint32_t declared_bytes(const struct schema_field *field) {
+    const struct schema_field *value = changes_value(field);
+    return value->kind == SCHEMA_SPAN ? value->limit : value->max_bytes;
+}
+
+static uint32_t declared_count(const struct schema_field *field) {
+    return field->element != NULL ? field->limit : field->max_count;
+}
+
+/* "optional string 32", "Line x 8", "repeated Line", "map<string, Line>" */
 static void type_text(const struct schema_field *field, char *text, size_t room_bytes) {
-    bool optional = field->has_offset != SCHEMA_NOWHERE && field->kind != SCHEMA_MESSAGE;
-    int used = snprintf(text, room_bytes, "%s%.60s", optional ? "optional " : "", kind_text(field));
-    if (field->max_bytes > 0)
-        used += snprintf(text + used, room_bytes - (size_t)used, " %u", field->max_bytes);
-    if (field->max_count > 0)
-        snprintf(text + used, room_bytes - (size_t)used, " x %u", field->max_count);
+    const struct schema_message *entry = changes_message(field);
+    bool optional = field->has_offset != SCHEMA_NOWHERE && entry == NULL;
+    bool repeated = field->span == SCHEMA_SPAN_LIST && field->limit == 0;
+    int used = field->span == SCHEMA_SPAN_MAP
+                   ? snprintf(text, room_bytes, "map<%s, %.50s>",
+                              kind_text(&entry->fields[entry->by_number[0]]),
+                              kind_text(&entry->fields[entry->by_number[1]]))
+                   : snprintf(text, room_bytes, "%s%.60s",
+                              optional   ? "optional "
+                              : repeated ? "repeated "
+                                         : "",
+                              kind_text(field));
+    if (declared_bytes(field) > 0)
+        used += snprintf(text + used, room_bytes - (size_t)used, " %u", declared_bytes(field));
+    if (declared_count(field) > 0)
+        snprintf(text + used, room_bytes - (size_t)used, " x %u", declared_count(field));
 }
 
 bool changes_field_text(const char *path, const struct schema_field *old,
@@ -149,22 +169,37 @@ bool changes_field_text(const char *path, const struct schema_field *old,
 
 /* ---- comparisons ---- */
 
+static bool holds_bound(uint32_t bound, uint32_t other) {
+    return bound == 0 || (other != 0 && bound >= other);
+}
+
+bool changes_holds_lengths(const struct schema_field *field, const struct schema_field *other) {
+    return holds_bound(declared_bytes(field), declared_bytes(other)) &&
+           holds_bound(declared_count(field), declared_count(other));
+}
+
+bool changes_same_shape(const struct schema_field *a, const struct schema_field *b) {
+    return join_is_repeated(a) == join_is_repeated(b) &&
+           (a->span == SCHEMA_SPAN_MAP) == (b->span == SCHEMA_SPAN_MAP);
+}
+
 bool changes_holds_numbers(const struct schema_field *field, const struct schema_field *other) {
-    enum schema_kind joined;
-    return join_kinds(field->kind, other->kind, &joined) &&
-           joined == (field->kind == SCHEMA_ENUM ? SCHEMA_INT32 : field->kind);
+    enum schema_kind kind = changes_kind(field), joined;
+    return join_kinds(kind, changes_kind(other), &joined) &&
+           joined == (kind == SCHEMA_ENUM ? SCHEMA_INT32 : kind);
 }
 
 bool changes_holds(const struct schema_field *field, const struct schema_field *other) {
-    return changes_holds_numbers(field, other) && field->max_bytes >= other->max_bytes &&
-           field->max_count >= other->max_count;
+    return changes_holds_numbers(field, other) && changes_same_shape(field, other) &&
+           changes_holds_lengths(field, other);
 }
 
 bool changes_same_encoding(const struct schema_field *a, const struct schema_field *b) {
+    const struct schema_field *one = changes_value(a), *other = changes_value(b);
     enum schema_kind joined;
-    return join_kinds(a->kind, b->kind, &joined) && a->coding == b->coding &&
-           (a->max_count == 0) == (b->max_count == 0) &&
-           (a->coding != SCHEMA_FIXED || a->value_bytes == b->value_bytes);
+    return join_kinds(changes_kind(a), changes_kind(b), &joined) && one->coding == other->coding &&
+           changes_same_shape(a, b) &&
+           (one->coding != SCHEMA_FIXED || one->value_bytes == other->value_bytes);
 }
 
 bool changes_joins_oneof(const struct schema_message *old, const struct schema_message *next,

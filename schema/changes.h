@@ -15,7 +15,8 @@ enum changes_use {
     CHANGES_ROW,
     CHANGES_STORED_REQUEST, /* written by an old version, read by the next one */
     CHANGES_EXTERNAL_REQUEST,
-    CHANGES_EXTERNAL_RESPONSE /* encoded by gateways as the next version says, read by an old one */
+    CHANGES_EXTERNAL_RESPONSE, /* encoded by gateways as the next version says, read by an old one */
+    CHANGES_CHILD_RESPONSE     /* written by the next version, read by a parent in an old one */
 };
 
 /* Versions of one message or enum that were compared. */
@@ -36,7 +37,11 @@ struct changes {
     const struct schema_plan_version *old; /* the version being compared, or NULL */
     struct changes_seen *seen;
     uint32_t seen_count, seen_capacity;
+    uint32_t depth; /* of the messages being compared */
 };
+
+/* Comparisons follow recursive types, so this bounds their stack. No value nests that deep. */
+#define CHANGES_DEPTH_MAX 600
 
 /* One table in each schema; NULL where the schema lacks it. */
 struct changes_table {
@@ -65,9 +70,29 @@ bool changes_field_text(const char *path, const struct schema_field *old,
 /* "Order" for "shop.v1.Order". */
 const char *changes_short_name(const char *full);
 
+/* Describes one value of a field: its element if it is a list, a map or a recursive message, and
+ * otherwise the field itself. The rules are the same with and without a bound. */
+static inline const struct schema_field *changes_value(const struct schema_field *field) {
+    return field->element != NULL ? field->element : field;
+}
+
+/* The kind of that value; never SCHEMA_SPAN. */
+static inline enum schema_kind changes_kind(const struct schema_field *field) {
+    return join_value_kind(changes_value(field));
+}
+
+/* Its type; NULL if it is not a message, or if `field` is NULL. */
+static inline const struct schema_message *changes_message(const struct schema_field *field) {
+    return field != NULL ? changes_value(field)->message : NULL;
+}
+
+/* Whether `field` allows as many bytes and elements as `other`. No bound is the largest bound. */
+bool changes_holds_lengths(const struct schema_field *field, const struct schema_field *other);
+/* Whether both are single values, both lists or both maps. */
+bool changes_same_shape(const struct schema_field *a, const struct schema_field *b);
 /* Whether `field` can represent every number that `other` can. True for other kinds of one type. */
 bool changes_holds_numbers(const struct schema_field *field, const struct schema_field *other);
-/* The same, and its bounds are no smaller. */
+/* All three of the above. */
 bool changes_holds(const struct schema_field *field, const struct schema_field *other);
 /* Whether protobuf encodes the values that both can hold in the same way. */
 bool changes_same_encoding(const struct schema_field *a, const struct schema_field *b);

@@ -8,9 +8,10 @@
 
 /* Returns the type's name if it has a JSON form of its own, as a Timestamp has; otherwise "". */
 static const char *special_json(const char *type) {
-    static const char *const TYPES[] = {"Any",         "BoolValue",  "BytesValue",  "Duration",
-                                        "FieldMask",   "Int32Value", "Int64Value",  "NullValue",
-                                        "StringValue", "Timestamp",  "UInt32Value", "UInt64Value"};
+    static const char *const TYPES[] = {
+        "Any",        "BoolValue",  "BytesValue",  "DoubleValue", "Duration",  "FieldMask",
+        "FloatValue", "Int32Value", "Int64Value",  "ListValue",   "NullValue", "StringValue",
+        "Struct",     "Timestamp",  "UInt32Value", "UInt64Value", "Value"};
     if (strncmp(type, WELL_KNOWN, strlen(WELL_KNOWN)) != 0)
         return "";
     for (size_t i = 0; i < sizeof TYPES / sizeof TYPES[0]; i++)
@@ -76,7 +77,9 @@ static uint32_t json_form(enum schema_kind kind) {
                                     [SCHEMA_UINT64] = NUMBER_AS_TEXT,
                                     [SCHEMA_TEXT] = TEXT,
                                     [SCHEMA_BYTES] = BASE64,
-                                    [SCHEMA_MESSAGE] = OBJECT};
+                                    [SCHEMA_MESSAGE] = OBJECT,
+                                    [SCHEMA_FLOAT] = NUMBER,
+                                    [SCHEMA_DOUBLE] = NUMBER};
     return FORMS[kind];
 }
 
@@ -94,11 +97,12 @@ static const char *field_breaks(const struct schema_field *a, const struct schem
         return "JSON has the name";
     if (!changes_same_encoding(a, n))
         return "requests and responses look different";
-    if (request && (n->max_bytes < a->max_bytes || n->max_count < a->max_count))
+    if (request && !changes_holds_lengths(n, a))
         return "longer ones are refused";
-    if (request && is_number(a->kind) && is_number(n->kind) && changes_holds_numbers(n, a))
+    if (request && is_number(changes_kind(a)) && is_number(changes_kind(n)) &&
+        changes_holds_numbers(n, a))
         return NULL; /* JSON may give a 64-bit integer as a number or as a string */
-    if (json_form(a->kind) != json_form(n->kind))
+    if (json_form(changes_kind(a)) != json_form(changes_kind(n)))
         return "it looks different in JSON";
     if (request)
         return changes_holds_numbers(n, a) ? NULL : "other numbers are refused";
@@ -140,8 +144,10 @@ static void compare_messages(struct changes *c, const struct schema_message *act
     const char *subject = changes_short_name(next->name);
     bool request = use == CHANGES_CLIENT_REQUEST;
     char text[SCHEMA_WHAT_BYTES];
-    if (changes_seen(c, (struct changes_seen){active, active, next, use}))
+    if (c->depth == CHANGES_DEPTH_MAX ||
+        changes_seen(c, (struct changes_seen){active, active, next, use}))
         return;
+    c->depth++;
     compare_type_names(c, active->name, next->name);
     for (uint32_t i = 0; i < active->field_count; i++) {
         const struct schema_field *a = &active->fields[i], *n = join_find(next, a->number);
@@ -157,11 +163,13 @@ static void compare_messages(struct changes *c, const struct schema_message *act
         if (!request && changes_joins_oneof(next, active, n))
             changes_add(c, SCHEMA_BREAKS_CLIENTS, subject,
                         "responses may set several of its fields", "%.60s leaves a oneof", n->name);
-        if (a->kind == SCHEMA_ENUM && n->kind == SCHEMA_ENUM)
-            compare_enums(c, a->values, n->values, use);
-        if (a->kind == SCHEMA_MESSAGE && n->kind == SCHEMA_MESSAGE)
-            compare_messages(c, a->message, n->message, use); /* NOLINT(misc-no-recursion) */
+        if (changes_kind(a) == SCHEMA_ENUM && changes_kind(n) == SCHEMA_ENUM)
+            compare_enums(c, changes_value(a)->values, changes_value(n)->values, use);
+        if (changes_message(a) != NULL && changes_message(n) != NULL)
+            /* NOLINTNEXTLINE(misc-no-recursion): CHANGES_DEPTH_MAX */
+            compare_messages(c, changes_message(a), changes_message(n), use);
     }
+    c->depth--;
 }
 
 /* ---- methods ---- */

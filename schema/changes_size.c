@@ -2,11 +2,14 @@
 #include <inttypes.h>
 
 #include "schema/changes.h"
+#include "schema/slots.h"
 
 #define KIB UINT64_C(1024)
 #define MIB (KIB * KIB)
 #define GIB (KIB * MIB)
 #define SIZE_TEXT_BYTES 32
+
+_Static_assert(SCHEMA_SLOT_BYTES == 32 && SCHEMA_SLOT_INLINE_BYTES == 28, "as the notes say");
 
 static uint32_t index_bytes(const struct schema_table *table) {
     uint32_t bytes = 0;
@@ -17,14 +20,15 @@ static uint32_t index_bytes(const struct schema_table *table) {
 
 bool changes_table_size(struct changes *c, const struct changes_table *t, bool changed) {
     uint32_t (*row_bytes)(const struct schema_table *table) = c->basis->row_bytes;
-    char note[64];
+    char note[128];
     if (row_bytes == NULL)
         return false;
     uint32_t state_bytes = row_bytes(t->after), indexes_bytes = index_bytes(t->after);
     uint32_t after_bytes = state_bytes + indexes_bytes, before_bytes = after_bytes;
     if (t->before != NULL)
         before_bytes = row_bytes(t->before) + index_bytes(t->before);
-    snprintf(note, sizeof note, "%u in the state, %u in indexes", state_bytes, indexes_bytes);
+    snprintf(note, sizeof note, "%u in the state, %u in indexes%s", state_bytes, indexes_bytes,
+             t->after->message->spans ? ", plus unbounded values of more than 28 bytes" : "");
     if (before_bytes != after_bytes)
         changes_add(c, 0, t->name, note, "%u -> %u bytes per row", before_bytes, after_bytes);
     else if (changed)
@@ -56,8 +60,9 @@ void changes_state_size(struct changes *c, bool rows_grow) {
     if (refused)
         snprintf(note, sizeof note,
                  "larger rows may fill at most %d %% of state-bytes: first run `maroonctl set "
-                 "state-bytes %" PRIu64 "M` or more, or lower max_bytes and max_count, or put a "
-                 "rarely used field in a table of its own",
+                 "state-bytes %" PRIu64
+                 "M` or more, or leave out max_bytes and max_count: from level 8 "
+                 "on, an unbounded field takes 32 bytes per row plus the size of a longer value",
                  SCHEMA_PLAN_FULL_PERCENT, (needed_bytes + MIB - 1) / MIB);
     changes_add(c, refused ? SCHEMA_REFUSED : 0, "state", note, "%s -> %s of %s",
                 size_text(basis->used_bytes, used), size_text(c->plan->after_bytes, after),

@@ -15,7 +15,19 @@ struct walk {
     enum changes_use use;
     const char *subject, *path;
     const struct schema_message *old, *active, *next, *stored;
+    bool in_span; /* of a row: inside a list, a map or a recursive message that has no bound */
 };
+
+static bool is_response(enum changes_use use) {
+    return use == CHANGES_EXTERNAL_RESPONSE || use == CHANGES_CHILD_RESPONSE;
+}
+
+/* Whether to compare these messages. A row's fixed part is compared under each of its paths. */
+static bool is_new(const struct walk *w, const struct schema_message *old) {
+    return w->c->depth < CHANGES_DEPTH_MAX &&
+           ((w->use == CHANGES_ROW && !w->in_span) ||
+            !changes_seen(w->c, (struct changes_seen){old, w->active, w->next, w->use}));
+}
 
 /* A rollback must stay possible, so it only needs a flag. */
 static uint32_t refusal(const struct changes *c) {
@@ -23,9 +35,9 @@ static uint32_t refusal(const struct changes *c) {
 }
 
 static const char *holders(enum changes_use use) {
-    return use == CHANGES_ROW                 ? "rows"
-           : use == CHANGES_EXTERNAL_RESPONSE ? "responses to waiting calls"
-                                              : "stored requests";
+    return use == CHANGES_ROW ? "rows"
+           : is_response(use) ? "responses to waiting calls"
+                              : "stored requests";
 }
 
 /* ---- enums ---- */
@@ -89,7 +101,8 @@ static void check_value(const struct walk *w, const struct enums *e,
 
 static void check_enum(const struct walk *w, const struct schema_field *o,
                        const struct schema_field *a, const struct schema_field *n) {
-    const struct enums e = {o->values, a != NULL ? a->values : NULL, n->values};
+    const struct enums e = {changes_value(o)->values, a != NULL ? changes_value(a)->values : NULL,
+                            changes_value(n)->values};
     char text[SCHEMA_WHAT_BYTES], note[SCHEMA_ERROR_BYTES];
     if (e.next == NULL) {
         snprintf(note, sizeof note, "%s keep the numbers, which have no names any more",
@@ -121,8 +134,8 @@ static const struct schema_field *find_name(const struct schema_message *message
 
 static bool is_similar(const struct schema_field *one, const struct schema_field *other) {
     enum schema_kind joined;
-    return one != NULL && join_kinds(one->kind, other->kind, &joined) &&
-           (one->max_count == 0) == (other->max_count == 0);
+    return one != NULL && join_kinds(changes_kind(one), changes_kind(other), &joined) &&
+           changes_same_shape(one, other) && (one->element == NULL) == (other->element == NULL);
 }
 
 /* The name of `o` has another number in the next version. */
@@ -160,10 +173,11 @@ static void check_reused(const struct walk *w, const struct schema_field *n, con
     size_t length = strcspn(name, "#"); /* the stored schema appends "#number" to hidden fields */
     if (strlen(n->name) == length && strncmp(n->name, name, length) == 0)
         return;
-    snprintf(note, sizeof note,
-             "in %s, number %u is the removed field %.*s: use a new number, or %s", holders(w->use),
-             n->number, length < 60 ? (int)length : 60, name,
-             w->use == CHANGES_ROW ? "prune first" : "let the waiting calls finish");
+    snprintf(note, sizeof note, "in %s, number %u is the removed field %.*s: use a new number%s",
+             holders(w->use), n->number, length < 60 ? (int)length : 60, name,
+             w->use != CHANGES_ROW ? ", or let the waiting calls finish"
+             : w->in_span          ? ", because lists and maps keep it even after a prune"
+                                   : ", or prune first");
     changes_add(w->c, refusal(w->c), w->subject, note, "%.40s%.60s = %u", w->path, n->name,
                 n->number);
 }
@@ -183,21 +197,26 @@ static void check_request_name(const struct walk *w, const struct schema_field *
 /* The stored schema remembers hidden fields even when their versions have been evicted. */
 static void check_hidden(const struct walk *w) {
     char path[SCHEMA_WHAT_BYTES];
+    if (!is_new(w, w->stored))
+        return;
+    w->c->depth++;
     for (uint32_t i = 0; i < w->next->field_count; i++) {
         const struct schema_field *n = &w->next->fields[i], *s = join_find(w->stored, n->number);
         const struct schema_field *a = join_find(w->active, n->number);
         if (s != NULL && a == NULL)
             check_reused(w, n, s->name);
-        if (s == NULL || n->kind != SCHEMA_MESSAGE)
+        if (changes_message(s) == NULL || changes_message(n) == NULL)
             continue;
         struct walk inner = *w;
         snprintf(path, sizeof path, "%.100s%.60s.", w->path, n->name);
         inner.path = path;
-        inner.active = a != NULL ? a->message : NULL;
-        inner.next = n->message;
-        inner.stored = s->message;
-        check_hidden(&inner); /* NOLINT(misc-no-recursion): SCHEMA_DEPTH_MAX */
+        inner.active = changes_message(a);
+        inner.next = changes_message(n);
+        inner.stored = changes_message(s);
+        inner.in_span |= n->kind == SCHEMA_SPAN;
+        check_hidden(&inner); /* NOLINT(misc-no-recursion): CHANGES_DEPTH_MAX */
     }
+    w->c->depth--;
 }
 
 /* ---- types ---- */
@@ -212,21 +231,31 @@ static const char *row_hazard(const struct changes *c, const struct schema_field
 
 static const char *request_hazard(enum changes_use use, const struct schema_field *old,
                                   const struct schema_field *next) {
-    bool text_as_bytes = old->kind == SCHEMA_TEXT && next->kind == SCHEMA_BYTES &&
-                         old->max_count == 0 && use == CHANGES_STORED_REQUEST;
+    bool text_as_bytes = changes_kind(old) == SCHEMA_TEXT && changes_kind(next) == SCHEMA_BYTES &&
+                         changes_same_shape(old, next) && use == CHANGES_STORED_REQUEST;
     if (!text_as_bytes && !changes_same_encoding(old, next))
         return "stored requests of waiting calls are misread or fail";
     if (!text_as_bytes && !changes_holds_numbers(next, old))
         return "stored requests of waiting calls are misread if a number does not fit";
     if (use == CHANGES_STORED_REQUEST && /* gateways ignore the bounds */
-        (next->max_bytes < old->max_bytes || next->max_count < old->max_count))
+        !changes_holds_lengths(next, old))
         return "waiting calls cannot run if their stored request does not fit";
     return NULL;
+}
+
+static const char *child_hazard(const struct schema_field *old, const struct schema_field *next) {
+    if (next == NULL)
+        return "waiting calls no longer get it from their child calls";
+    return changes_same_encoding(old, next) && changes_holds(old, next)
+               ? NULL
+               : "waiting calls misread the response of a child call, or it does not fit";
 }
 
 /* What goes wrong for calls that know a field as `old`; NULL: nothing. `next` may be NULL. */
 static const char *hazard(const struct walk *w, const struct schema_field *old,
                           const struct schema_field *next) {
+    if (w->use == CHANGES_CHILD_RESPONSE)
+        return child_hazard(old, next);
     if (w->use == CHANGES_EXTERNAL_RESPONSE && next == NULL)
         return "waiting calls no longer get it from the external service";
     if (next == NULL)
@@ -260,22 +289,24 @@ static void walk_nested(const struct walk *w, const struct schema_field *o,
                         const struct schema_field *a, const struct schema_field *n) {
     char path[SCHEMA_WHAT_BYTES];
     struct walk inner = *w;
-    inner.old = o->message;
-    inner.active = a != NULL ? a->message : NULL;
-    inner.next = n->message;
+    inner.old = changes_message(o);
+    inner.active = changes_message(a);
+    inner.next = changes_message(n);
     if (w->use == CHANGES_ROW) {
         snprintf(path, sizeof path, "%.100s%.60s.", w->path, n->name);
         inner.path = path;
-        inner.stored = join_find(w->stored, o->number)->message;
+        inner.stored = changes_message(join_find(w->stored, o->number));
+        inner.in_span |= n->kind == SCHEMA_SPAN;
     } else {
-        inner.subject = changes_short_name(n->message->name);
+        inner.subject = changes_short_name(inner.next->name);
     }
-    walk_message(&inner); /* NOLINT(misc-no-recursion): SCHEMA_DEPTH_MAX */
+    w->c->depth++;
+    walk_message(&inner); /* NOLINT(misc-no-recursion): CHANGES_DEPTH_MAX */
+    w->c->depth--;
 }
 
 static void walk_message(const struct walk *w) {
-    if (w->use != CHANGES_ROW &&
-        changes_seen(w->c, (struct changes_seen){w->old, w->active, w->next, w->use}))
+    if (!is_new(w, w->old))
         return;
     for (uint32_t i = 0; i < w->old->field_count; i++) {
         const struct schema_field *o = &w->old->fields[i], *n = join_find(w->next, o->number);
@@ -291,10 +322,10 @@ static void walk_message(const struct walk *w) {
             continue;
         if (w->use != CHANGES_ROW)
             check_request_name(w, o, a, n);
-        if (o->kind == SCHEMA_ENUM && n->kind < SCHEMA_TEXT)
+        if (changes_kind(o) == SCHEMA_ENUM && changes_kind(n) < SCHEMA_TEXT)
             check_enum(w, o, a, n);
-        if (o->kind == SCHEMA_MESSAGE && n->kind == SCHEMA_MESSAGE)
-            walk_nested(w, o, a, n); /* NOLINT(misc-no-recursion): SCHEMA_DEPTH_MAX */
+        if (changes_message(o) != NULL && changes_message(n) != NULL)
+            walk_nested(w, o, a, n); /* NOLINT(misc-no-recursion): CHANGES_DEPTH_MAX */
     }
 }
 
@@ -308,6 +339,7 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t) {
                      .active = t->active != NULL ? t->active->message : NULL,
                      .next = t->next->message,
                      .stored = t->before->message};
+    c->seen_count = 0;
     check_hidden(&w);
     for (uint32_t i = 0; i < c->basis->version_count; i++) {
         c->old = &c->basis->versions[i];
@@ -327,12 +359,12 @@ static const struct schema_message *message_of(const struct schema_method *metho
                                                enum changes_use use) {
     if (method == NULL)
         return NULL;
-    return use == CHANGES_EXTERNAL_RESPONSE ? method->response : method->request;
+    return is_response(use) ? method->response : method->request;
 }
 
 static const struct schema_method *method_in(const struct schema *schema, enum changes_use use,
                                              const struct schema_method *like) {
-    return use == CHANGES_STORED_REQUEST
+    return use == CHANGES_STORED_REQUEST || use == CHANGES_CHILD_RESPONSE
                ? changes_find_method(schema->methods, schema->method_count, like)
                : changes_find_method(schema->outside, schema->outside_count, like);
 }
@@ -351,16 +383,19 @@ static void walk_method(struct changes *c, enum changes_use use, const struct sc
 }
 
 /* A waiting call may store a request for any method that writes, now or in a later step, and that
- * request runs in the active version. */
+ * request runs in the active version. A child call may also be to a read, and returns a response. */
 void changes_stored_requests(struct changes *c) {
     for (uint32_t v = 0; v < c->basis->version_count; v++) {
         c->old = &c->basis->versions[v];
         c->seen_count = 0;
         const struct schema *old = c->old->schema;
         bool waiting = c->old->calls > 0;
-        for (uint32_t i = 0; waiting && i < old->method_count; i++)
-            if (!old->methods[i].reads)
+        for (uint32_t i = 0; waiting && i < old->method_count; i++) {
+            if (!old->methods[i].reads || c->old->child_calls)
                 walk_method(c, CHANGES_STORED_REQUEST, &old->methods[i]);
+            if (c->old->child_calls && changes_old_code_runs(c))
+                walk_method(c, CHANGES_CHILD_RESPONSE, &old->methods[i]);
+        }
         for (uint32_t i = 0; i < old->outside_count; i++) {
             if (waiting || c->basis->external_calls > 0)
                 walk_method(c, CHANGES_EXTERNAL_REQUEST, &old->outside[i]);

@@ -10,13 +10,17 @@ static void set_rows(struct schema_change *change, const struct changes_table *t
 
 /* ---- fields ---- */
 
-static const char *field_note(const struct schema_field *active, const struct schema_field *next) {
+/* `in_span`: the field is inside a list, a map or a recursive message that has no bound. */
+static const char *field_note(const struct schema_field *active, const struct schema_field *next,
+                              bool in_span) {
     if (next == NULL)
-        return "hidden until it is pruned";
+        return in_span ? "hidden; its number cannot be used again" : "hidden until it is pruned";
     if (active == NULL)
         return "";
     if (!changes_holds(next, active))
         return "calls stop at a row whose value does not fit";
+    if (!in_span && active->kind != SCHEMA_SPAN && next->kind == SCHEMA_SPAN)
+        return "rows keep room for the old bound until a prune";
     bool was_optional = active->has_offset != SCHEMA_NOWHERE;
     if (was_optional == (next->has_offset != SCHEMA_NOWHERE))
         return "";
@@ -24,25 +28,32 @@ static const char *field_note(const struct schema_field *active, const struct sc
                         : "zero or empty values read as unset";
 }
 
+/* A type inside a span is compared once per table, under the first path that leads to it. */
 static void compare_fields(struct changes *c, const char *table,
                            const struct schema_message *active, const struct schema_message *next,
-                           const char *path) {
-    char text[SCHEMA_WHAT_BYTES], inner[SCHEMA_WHAT_BYTES];
+                           const char *path, bool in_span) {
+    char text[SCHEMA_WHAT_BYTES];
+    if (c->depth == CHANGES_DEPTH_MAX ||
+        (in_span && changes_seen(c, (struct changes_seen){active, active, next, CHANGES_ROW})))
+        return;
+    c->depth++;
     for (uint32_t i = 0; i < next->field_count; i++) {
         const struct schema_field *n = &next->fields[i], *a = join_find(active, n->number);
         if (changes_field_text(path, a, n, text))
-            changes_add(c, 0, table, field_note(a, n), "%s", text);
-        if (a == NULL || n->kind != SCHEMA_MESSAGE)
+            changes_add(c, 0, table, field_note(a, n, in_span), "%s", text);
+        if (changes_message(a) == NULL || changes_message(n) == NULL)
             continue;
-        snprintf(inner, sizeof inner, "%.100s%.60s.", path, n->name);
-        /* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
-        compare_fields(c, table, a->message, n->message, inner);
+        snprintf(text, sizeof text, "%.100s%.60s.", path, n->name);
+        /* NOLINTNEXTLINE(misc-no-recursion): CHANGES_DEPTH_MAX */
+        compare_fields(c, table, changes_message(a), changes_message(n), text,
+                       in_span || n->kind == SCHEMA_SPAN);
     }
     for (uint32_t i = 0; i < active->field_count; i++) {
         const struct schema_field *a = &active->fields[i];
         if (join_find(next, a->number) == NULL && changes_field_text(path, a, NULL, text))
-            changes_add(c, 0, table, field_note(a, NULL), "%s", text);
+            changes_add(c, 0, table, field_note(a, NULL, in_span), "%s", text);
     }
+    c->depth--;
 }
 
 /* ---- indexes ---- */
@@ -86,8 +97,26 @@ static void compare_table(struct changes *c, const struct changes_table *t) {
         changes_add(c, 0, t->name, "", "- max_rows");
     else if (t->active->max_rows != t->next->max_rows)
         changes_add(c, 0, t->name, "", "max_rows %u", t->next->max_rows);
-    compare_fields(c, t->name, t->active->message, t->next->message, "");
+    c->seen_count = 0;
+    compare_fields(c, t->name, t->active->message, t->next->message, "", false);
     compare_indexes(c, t);
+}
+
+/* Only the active version's option counts, so a hidden table has none. */
+static void compare_expiry(struct changes *c, const struct changes_table *t) {
+    const struct schema_field *active = t->active != NULL ? t->active->expires : NULL;
+    const struct schema_field *next = t->next->expires;
+    if (next == NULL && active != NULL)
+        changes_add(c, 0, t->name, "rows no longer expire", "- expires %.60s", active->name);
+    if (next == NULL || (active != NULL && active->number == next->number))
+        return;
+    const char *note = "stored rows whose time has passed are deleted, and a rollback does not "
+                       "restore them";
+    if (active == NULL)
+        changes_add(c, SCHEMA_NEEDS_STORED_VALUES, t->name, note, "+ expires %.60s", next->name);
+    else
+        changes_add(c, SCHEMA_NEEDS_STORED_VALUES, t->name, note, "expires %.60s -> %.60s",
+                    active->name, next->name);
 }
 
 void changes_tables(struct changes *c, const struct changes_table *t) {
@@ -97,6 +126,8 @@ void changes_tables(struct changes *c, const struct changes_table *t) {
         changes_add(c, 0, t->name, t->before != NULL ? "with the rows that it had" : "", "+ table");
     else if (t->active != NULL)
         changes_add(c, 0, t->name, "hidden until it is pruned", "- table");
+    if (t->before != NULL && t->next != NULL)
+        compare_expiry(c, t);
     if (t->before != NULL && !schema_message_same(t->before->message, t->after->message))
         set_rows(changes_add(c, 0, t->name, "in the background", "rows move"), t);
 }

@@ -32,7 +32,8 @@ enum schema_mark {
 struct schema_plan_version {
     const struct schema *schema;
     uint64_t number;
-    uint32_t calls; /* unfinished calls that belong to it, including those scheduled for later */
+    uint32_t calls;   /* unfinished calls that belong to it, including those scheduled for later */
+    bool child_calls; /* its module can make child calls */
 };
 
 struct schema_plan_basis {

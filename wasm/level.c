@@ -55,17 +55,21 @@ uint32_t wasm_abi(const void *file, size_t file_bytes) {
     return 1;
 }
 
-bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
-    if (!level_has(level, FEATURE_ABI_2) && wasm_abi(file, file_bytes) == 2)
-        return true;
-    bool logs = level_has(level, FEATURE_LOGGING), calls = level_has(level, FEATURE_CHILD_CALLS);
-    if (logs && calls)
-        return false;
+static bool file_imports(const void *file, size_t file_bytes, const char *name) {
     struct reader reader = reader_open(file, file_bytes);
     struct reader_section section;
     for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++)
         if (section.id == IMPORT_SECTION)
-            return (!logs && imports_function(section.body, "mrn_call_log")) ||
-                   (!calls && imports_function(section.body, "mrn_task_call"));
+            return imports_function(section.body, name);
     return false;
+}
+
+bool wasm_calls_children(const void *file, size_t file_bytes) {
+    return file_imports(file, file_bytes, "mrn_task_call");
+}
+
+bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
+    return (!level_has(level, FEATURE_ABI_2) && wasm_abi(file, file_bytes) == 2) ||
+           (!level_has(level, FEATURE_LOGGING) && file_imports(file, file_bytes, "mrn_call_log")) ||
+           (!level_has(level, FEATURE_CHILD_CALLS) && wasm_calls_children(file, file_bytes));
 }

@@ -58,6 +58,8 @@ enum wasm_verdict wasm_check(const void *file, size_t file_bytes, char ret_error
 /* Whether the file has an ABI or imports a function that a cluster at `level` does not have yet. Such a cluster must
  * refuse the file, whatever wasm_check says. Reads only imports and exports; any thread. */
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
+/* Whether the module imports mrn_task_call. */
+bool wasm_calls_children(const void *file, size_t file_bytes);
 #define WASM_UPGRADE_ADVICE                                                                       \
     "the application needs cluster level 8, because it uses ABI 2, child calls or mrn_log: once " \
     "all "                                                                                        \

@@ -28,8 +28,8 @@ static bool open_version(struct planning *p, uint32_t i) {
     if (bytes->bytes)
         p->schemas[i] = schema_open(bytes->bytes, bytes->length_bytes, &error);
     if (entry->version > 0)
-        p->basis.versions[p->basis.version_count++] =
-            (struct schema_plan_version){p->schemas[i], entry->version, entry->calls};
+        p->basis.versions[p->basis.version_count++] = (struct schema_plan_version){
+            p->schemas[i], entry->version, entry->calls, entry->child_calls};
     p->waiting_calls += entry->calls;
     if (entry->status != CODES_ACTIVE)
         return p->schemas[i] != NULL;

@@ -132,6 +132,8 @@ static void list_codes(struct stage *s, struct codes_schema schemas[CODES_MAX]) 
                                       .calls = code.calls,
                                       .status = status_of(&code),
                                       .ready = code.ready};
+        entry->child_calls =
+            code.bytes != NULL && wasm_calls_children(code.bytes, code.length_bytes);
         snprintf(entry->application, sizeof entry->application, "%s", code.application);
         snprintf(entry->error, sizeof entry->error, "%s", machines_error(d->machines, &code.hash));
     }

@@ -417,7 +417,7 @@ static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIO
             continue;
         ret_versions[basis.version_count] = v;
         basis.versions[basis.version_count++] =
-            (struct schema_plan_version){h->schemas[v], code.version, code.calls};
+            (struct schema_plan_version){h->schemas[v], code.version, code.calls, false};
     }
     uint32_t active = runtime_code_find(runtime, &h->versions[h->active]->code);
     const void *bytes = runtime_stored_schema(runtime, active, &stored_bytes);

@@ -3,7 +3,7 @@
  *     print_plan LEVEL EXTERNAL-CALLS ROWS SET CALLS [SET CALLS ...] NEXT-SET
  *
  * The sets are activated in order. A path that repeats is the same version, so that is a rollback. Each
- * table has ROWS rows, and state-bytes is 1 MiB. */
+ * table has ROWS rows, and state-bytes is 1 MiB. A + before CALLS marks a module with child calls. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -45,6 +45,7 @@ static void activate(const char *path, const char *calls) {
     struct schema_error error;
     basis.version_count += version == &basis.versions[basis.version_count];
     version->calls = (uint32_t)strtoul(calls, NULL, 10);
+    version->child_calls = *calls == '+';
     (void)schema_stored_next(stored, version->schema, false, &made, &error);
     schema_close(stored);
     stored = schema_stored_open(must(made.bytes, error.text), made.length_bytes, NULL);

@@ -15,7 +15,7 @@ CLIENTS, PACKAGE, STORED, WAITING, REFUSED = 1, 2, 4, 8, 16
 FOLDER = tempfile.TemporaryDirectory()
 TEMPLATE = """syntax = "proto3"; package {package};
 import "maroon/options.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";
-import "google/protobuf/wrappers.proto";
+import "google/protobuf/wrappers.proto"; import "google/protobuf/struct.proto";
 enum Stage {{ {stage} }}
 message Time {{ int64 seconds = 1; int32 nanos = 2; }}
 message Part {{ {part} }}
@@ -35,11 +35,11 @@ DEFAULTS = {"package": "shop.v1", "stage": "OPEN = 0; PAID = 1;", "name": "Order
             **dict.fromkeys(("part", "row", "job", "query", "reply", "charge", "receipt"), "")}
 
 
-def version(calls=0, **parts):
+def version(calls=0, abi=1, **parts):
     """`string<8> a = 1;` has max_bytes 8, and `uint32[8] a = 1;` is a list. options=None: Order is not a table."""
     parts = {**DEFAULTS, **parts}
     parts["table"] = "" if parts["options"] is None else f'option (maroon.table) = {{key: "id" {parts["options"]}}};'
-    text = re.sub(r"(\w+)<(\d+)> (\w+ = \d+)", r"\1 \3 [(maroon.max_bytes) = \2]", TEMPLATE.format(**parts))
+    text = re.sub(r"(\w+)<(\d+)> (\w+ = \d+)", r"\1 \3 [(maroon.max_bytes) = \2]", TEMPLATE.format(**parts) + f"// ABI {abi}")
     return re.sub(r"(\w+)\[(\d+)\] (\w+ = \d+)", r"repeated \1 \3 [(maroon.max_count) = \2]", text), calls
 
 
@@ -49,7 +49,14 @@ def compiled(text):
     source.write_text(text)
     subprocess.run(["protoc", "--include_imports", f"--descriptor_set_out={source}.set", "-I", INCLUDE, "-I", FOLDER.name, source],
                    check=True, capture_output=True)
+    if text.endswith("// ABI 2"):
+        with open(f"{source}.set", "ab") as file:
+            file.write(b"\xe8\xe0\x18\x02")  # SCHEMA_ABI_2_MARK
     return f"{source}.set"
+
+
+def wide(calls=0, **parts):
+    return version(calls, abi=2, **parts)
 
 
 def index(fields, name="by", unique=False):
@@ -258,6 +265,87 @@ class Rules(unittest.TestCase):
                    version(reply="Stage a = 1;", stage="OPEN = 0; PAID = 2;"))
         self.check(CLIENTS, "PAID -> SETTLED", version(reply="Stage a = 1;"), version(reply="Stage a = 1;", stage=alias))
         self.check(0, "keep working", version(query="Stage a = 1;"), version(query="Stage a = 1;", stage=alias))
+
+    def check_8(self, *arguments, **options):
+        self.check(*arguments, levels=(8,), **options)
+
+    def span_places(self):
+        """Like places(), behind spans. Part contains itself in the last two."""
+        def place(where, outer, inner="", calls=0):
+            return lambda field, calls=calls, **more: wide(calls, **{where: outer, "part": field + inner, **more})
+        return (place("row", "repeated Part parts = 2;"), place("row", "map<string, Part> parts = 2;"),
+                place("row", "Part part = 2;", " Part next = 1; map<bool, Part> more = 2;"),
+                place("job", "repeated Part parts = 1;", " Part next = 1;", calls=3))
+
+    def test_values_behind_spans(self):
+        moved = "OPEN = 0; HELD = 1; PAID = 2;"
+        for place in self.span_places():
+            first = place("Stage s = 4; uint32 a = 5; uint32 b = 6;")
+            without = place("Stage s = 4; uint32 b = 6;")
+            self.check_8(0, "keep working", first, without, first)
+            self.check_8(REFUSED, "PAID = 1 -> 2", first, place("Stage s = 4;", stage=moved))
+            self.check_8(REFUSED, "a = 5 -> 6 .* is b", first, place("uint32 a = 6; uint32 b = 5;"))
+            self.check_8(REFUSED, "c = 5 .*removed field a:", first, without, place("uint32 c = 5;"))
+        listed = self.span_places()[0]
+        self.check_8(0, "- parts.a hidden; its number cannot be used again", listed("uint32 a = 5;"), listed(""))
+        self.check_8(REFUSED, "even after a prune", listed("uint32 a = 5;"), listed(""), listed("uint32 c = 5;"))
+        self.check_8(REFUSED, "another type or encoding", listed("int32 a = 5;"), listed("sint32 a = 5;"))
+        self.check_8(WAITING, "parts.a uint32 -> uint64 .*paused", listed("uint32 a = 5;", 2), listed("uint64 a = 5;"))
+        for field in ("repeated Stage a = 2;", "map<uint32, Stage> a = 2;"):
+            self.check_8(STORED, "Stage - PAID", wide(row=field), wide(row=field, stage="OPEN = 0;"))
+
+    def test_bounds(self):
+        bounded, unbounded = "string<100> a = 2;", "string a = 2;"
+        self.check_8(0, "a string 100 -> string rows keep room", version(row=bounded), wide(row=unbounded))
+        self.check_8(WAITING, "a string 100 -> string .*paused.*2 calls", version(2, row=bounded), wide(row=unbounded))
+        self.check_8(0, "a string -> string 100 calls stop", wide(2, row=unbounded), version(row=bounded))
+        self.check_8(0, "16 -> 48 bytes per row .*plus unbounded values", version(), wide(row=unbounded))
+        self.check_8(REFUSED, "an unbounded field takes 32 bytes", version(), version(row="bytes<900> a = 2;"), rows=2000)
+        self.check_8(REFUSED, "Order.a is in the key or in an index", version(row=bounded), wide(row=unbounded),
+                     version(row=bounded, options=index("a")))
+        self.check_8(REFUSED, "Order.a is a list with a bound", version(row="uint32[2] a = 2;"), wide(row="repeated uint32 a = 2;"))
+        self.check_8(0, r"\+ a repeated uint32", version(row="uint32[2] a = 2;"), wide(row="repeated uint32 a = 3;"))
+        self.check_8(0, "keep working", version(3, job=bounded + "uint32[2] b = 3;"), wide(job=unbounded + "repeated uint32 b = 3;"))
+        self.check_8(WAITING, "a string -> string 100 .*does not fit", wide(3, job=unbounded), version(job=bounded))
+
+    def test_oneofs_and_floats_in_rows(self):
+        apart, joined = "uint32 a = 2; uint32 b = 3;", "oneof one { uint32 a = 2; uint32 b = 3; }"
+        self.check_8(REFUSED, "Order.a .*cannot join or leave a oneof", version(row=apart), wide(row=joined))
+        self.check_8(0, r"\+ c optional string", wide(row=joined), wide(row=joined.replace("}", "string c = 4; }")))
+        self.check_8(REFUSED, "is a double, and its number 2 was a float", wide(row="float a = 2;"), wide(row="double a = 2;"))
+        self.check_8(0, r"\+ a map<string, double>", version(), wide(row="map<string, double> a = 2;"))
+
+    def test_expiry(self):
+        def table(field=None):
+            times = "google.protobuf.Timestamp a = 2; google.protobuf.Timestamp b = 3;"
+            return wide(row=times, options=index("a", "by_a") + index("b", "by_b") + (f' expires: "{field}"' if field else ""))
+        self.check_8(STORED, r"! Order \+ expires a .*deleted.*--allow stored-values", table(), table("a"))
+        self.check_8(STORED, "expires a -> b", table("a"), table("b"))
+        self.check_8(STORED, r"\+ expires a", table("a"), version(options=None), table("a"))
+        self.check_8(0, "- expires a", table("a"), table())
+        self.check_8(0, r"\+ table", version(options=None), table("a"))
+
+    def test_child_responses(self):
+        first = "uint32 a = 1; string<8> b = 2;"
+        for after, line in (("uint32 a = 1;", "- b .*no longer get it"), ("uint32 a = 1; string<9> b = 2;", "string 9 .*does not fit")):
+            marks = 0 if "b = 2" in after else CLIENTS
+            self.check_8(marks | WAITING, line + ".*2 calls", version("+2", reply=first), version(reply=after))
+            self.check_8(marks, "clients", version(2, reply=first), version(reply=after))
+        self.check_8(0, "keep working", version("+2", reply=first), version(reply=first + "bool c = 3;"))
+
+    def test_clients_of_spans(self):
+        entries = "message E { string key = 1; uint32 value = 2; } repeated E a = 1;"
+        for where, before, after, line in (
+                ("query", "string<8> a = 1; Part[2] b = 2;", "string a = 1; repeated Part b = 2;", None),
+                ("query", "string a = 1;", "string<8> a = 1;", "longer ones are refused"),
+                ("query", "repeated string a = 1;", "string[2] a = 1;", "repeated string -> string x 2 longer"),
+                ("reply", "float a = 1;", "double a = 1;", "float -> double"),
+                ("reply", "map<string, uint32> a = 1;", entries, "map<string, uint32> -> repeated E"),
+                ("reply", "map<string, uint32> a = 1;", "map<string, uint64> a = 1;", "value uint32 -> uint64"),
+                ("reply", "google.protobuf.Struct a = 1;", "message S { map<string, google.protobuf.Value> fields = 1; } S a = 1;",
+                 "google.protobuf.Struct -> shop"),
+                ("reply", "repeated Reply a = 1; bool b = 2;", "message R { repeated R a = 1; } repeated R a = 1; bool b = 2;", "- b")):
+            self.check_8(CLIENTS if line else 0, f"! .*{line}" if line else "keep working", wide(**{where: before}), wide(**{where: after}))
 
 
 if __name__ == "__main__":
