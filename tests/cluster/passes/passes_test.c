@@ -30,6 +30,7 @@ MRN_TEST(rows_expire_as_time_is_skipped) {
 MRN_TEST(await_skips_to_the_expiry) {
     struct passes_pass pass = put(1, 86400);
     struct passes_numbers response;
-    mrn_call_ok(passes_outlive, &pass, &response);
+    uint64_t task = mrn_begin(passes_outlive, &pass);
+    mrn_check_code(mrn_await(passes_outlive, task, &response), MRN_CODE_OK);
     mrn_check_equal(count(), 0);
 }

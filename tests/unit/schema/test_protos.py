@@ -17,6 +17,12 @@ def table(options, fields="uint64 id = 1; string name = 2 [(maroon.max_bytes) = 
     return HEAD + f"message Row {{ option (maroon.table) = {{{options}}};\n{fields} }}\n" + SERVICE
 
 
+def timed(options, fields="uint64 id = 1;"):
+    """A table with the Timestamp `t` and the Duration `s`."""
+    imports = 'import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";'
+    return table(options, fields + " google.protobuf.Timestamp t = 20; google.protobuf.Duration s = 21;") + imports
+
+
 def field(line):
     """A request with this field, on line 5."""
     return HEAD + f"message M {{\n{line}\n}}\nservice S {{ rpc Do(M) returns (M); }}\n"
@@ -37,6 +43,10 @@ RIGHT = {
     "comments": HEAD + "// */ \" \\\nmessage M { uint64 a = 1; /* here */ }\nservice S { rpc Do(M) returns (M); }",
     "tables": table('key: "id" index {name: "by_name" fields: ["name"] unique: true} index {name: "all" fields: ["id"]}'),
     "two keys": table('key: ["name", "id"] index {name: "by_id" fields: ["id"]} max_rows: 7'),
+    "keys of ABI 2": timed('key: ["from", "to", "id"] ordered: true expires: "t" index {name: "by_all" fields: ["d", "o", "b", "e"]}',
+                           "string from = 1; bytes to = 2; uint64 id = 3; double d = 4; optional string o = 5; optional bytes b = 6;"
+                           "enum E { A = 0; } optional E e = 7;"),
+    "an index that serves expiry": timed('key: "id" expires: "t" index {name: "by_expiry" fields: ["t"] unique: true}'),
     "renamed": table('key: "id" was: "Line"'),
     "unbounded": field("string a = 1; bytes b = 2; repeated uint64 c = 3; double d = 4; float e = 5; repeated bytes f = 6;"),
     "maps and recursion": field("enum E { NONE = 0; } map<string, M> a = 1; map<bool, E> b = 2; M c = 3; repeated E e = 5;"),
@@ -86,6 +96,23 @@ WRONG = {
     "shop.v1.Row: its key has the field many, which is repeated":
         in_abi_1(table('key: "many"', "repeated uint64 many = 1 [(maroon.max_count) = 2];")),
     "its key takes 65 bytes, more than 64": in_abi_1(table('key: "k"', "string k = 1 [(maroon.max_bytes) = 64];")),
+    "its key takes 161 bytes, more than 160": table('key: "k"', "string k = 1 [(maroon.max_bytes) = 160];"),
+    "its key takes 195 bytes, more than 160": table('key: ["a", "b", "c"]', "string a = 1; string b = 2; string c = 3;"),
+    "the fields of by_x and the table's key take 513 bytes, more than 512":
+        table('key: "id" index {name: "by_x" fields: ["x"]}', "uint64 id = 1; optional bytes x = 2 [(maroon.max_bytes) = 502];"),
+    "its key has the field k, which is a floating-point number": table('key: "k"', "double k = 1;"),
+    "its key has the field k, which is optional": table('key: "k"', "optional uint64 k = 1;"),
+    "its key has the field t, which is a message": timed('key: "t"'),
+    "by_m has the field m, which is a message other than Timestamp":
+        table('key: "k" index {name: "by_m" fields: ["m"]}', "bool k = 1; M m = 2;"),
+    "by_l has the field l, which is a list": table('key: "k" index {name: "by_l" fields: ["l"]}', "bool k = 1; repeated string l = 2;"),
+    "in.proto:4:1: shop.v1.Row: `expires` names the field no, which it does not have": timed('key: "id" expires: "no"'),
+    "`expires` names the field s, which is not a Timestamp": timed('key: "id" expires: "s"'),
+    "in.proto:4:1: shop.v1.Row: `ordered` needs ABI 2": in_abi_1(table('key: "id" ordered: true')),
+    "`expires` needs ABI 2": in_abi_1(timed('key: "id" expires: "t"')),
+    "shop.v1.Row.k: a string needs (maroon.max_bytes)": in_abi_1(table('key: "k"', "string k = 1;")),
+    '`ordered` adds an index named "by_key", and the table already has one':
+        table('key: "id" ordered: true index {name: "by_key" fields: ["name"]}'),
     "a row takes 3096 bytes without its key, more than 3072":
         table('key: "k"', "uint64 k = 1; bytes v = 2 [(maroon.max_bytes) = 3080];"),
     "shop.v1.Row: by_x names the field x, which it does not have": table('key: "id" index {name: "by_x" fields: ["x"]}'),
