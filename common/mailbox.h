@@ -350,6 +350,7 @@ struct mailbox_status {
     _Atomic bool log_full;
     _Atomic uint64_t log_fulls;
     _Atomic uint64_t idempotency_keys, idempotency_keys_max;
+    _Atomic uint64_t blob_bytes;
     _Atomic uint64_t tables_full, tables_full_ns; /* entries without room; CLOCK_MONOTONIC then */
     _Atomic uint64_t keys_full, keys_full_ns;     /* transactions, for want of room for their key */
     struct {                                      /* wire_setting_fact, by place */

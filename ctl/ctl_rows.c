@@ -11,11 +11,13 @@
 #include "gateway/transcode/plan.h"
 #include "gateway/transcode/transcode.h"
 #include "runtime/deployed.h"
+#include "runtime/tables/row_values.h"
+#include "schema/bytes.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/descriptors.h"
 #include "schema/stored.h"
 
-#define ENCODED_BYTES 65536 /* protobuf may take some times what the struct does */
+#define ENCODED_BYTES 65536 /* enough for a row without spans */
 #define ROW_WORDS ((SCHEMA_LONG_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES) / sizeof(uint64_t))
 #define KEY_TEXT_BYTES 4096
 
@@ -59,12 +61,23 @@ static const ProtobufCMessageDescriptor *type_of(const struct types *types,
 static char *to_json(const ProtobufCMessageDescriptor *type, const struct schema_table *table,
                      const void *row) {
     char error[SCHEMA_ERROR_BYTES], *text = NULL;
-    uint8_t encoded[ENCODED_BYTES];
+    struct schema_heap heap; /* the row's spans hold pointers */
     assert(table != NULL);
-    size_t bytes = schema_encode(table->message, row, encoded, sizeof encoded, error);
+    size_t room_bytes = ENCODED_BYTES, bytes;
+    uint8_t *encoded;
+    schema_heap_open(&heap, UINT64_MAX);
+    for (;; room_bytes *= 4) {
+        encoded = ctl_must(malloc(room_bytes));
+        bytes = schema_encode_spans(table->message, row, &heap.memory, encoded, room_bytes, error);
+        if (bytes != SIZE_MAX || *error)
+            break;
+        free(encoded);
+    }
     if (!type || bytes == SIZE_MAX ||
-        gateway_transcode_out(type, encoded + sizeof encoded - bytes, bytes, &text))
-        return NULL;
+        gateway_transcode_out(type, encoded + room_bytes - bytes, bytes, &text))
+        text = NULL;
+    schema_heap_close(&heap);
+    free(encoded);
     return text;
 }
 
@@ -92,12 +105,29 @@ static const char *json_name(const ProtobufCFieldDescriptor *field, char room[SC
     return room;
 }
 
-/* Copies the fields that `active` lacks from the stored form of a message, or of a list of messages. */
-/* NOLINTNEXTLINE(misc-no-recursion): at most SCHEMA_DEPTH_MAX messages deep */
+/* The stored form of a map is a list of entries. Returns the map's value for one of them, or NULL. */
+static json_t *value_of_entry(const json_t *map, const json_t *entry) {
+    const json_t *key = json_object_get(entry, "key");
+    char *text = json_is_string(key) ? NULL : json_dumps(key, JSON_ENCODE_ANY);
+    json_t *value = json_object_get(map, text ? text : json_string_value(key));
+    free(text);
+    return value;
+}
+
+/* Copies the fields that `active` lacks from the stored form of a message, a list or a map. */
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the codec allows */
 static void add_hidden(const ProtobufCMessageDescriptor *stored, const json_t *from,
                        const ProtobufCMessageDescriptor *active, json_t *to) {
-    for (size_t i = 0; i < json_array_size(from); i++)
-        add_hidden(stored, json_array_get(from, i), active, json_array_get(to, i));
+    bool is_map = json_is_object(to) && stored->n_fields == 2 && active->n_fields == 2 &&
+                  active->fields[1].type == PROTOBUF_C_TYPE_MESSAGE;
+    for (size_t i = 0; i < json_array_size(from); i++) {
+        const json_t *element = json_array_get(from, i);
+        if (is_map)
+            add_hidden(stored->fields[1].descriptor, json_object_get(element, "value"),
+                       active->fields[1].descriptor, value_of_entry(to, element));
+        else
+            add_hidden(stored, element, active, json_array_get(to, i));
+    }
     for (unsigned i = 0; json_is_object(to) && i < stored->n_fields; i++) {
         char room[SCHEMA_NAME_BYTES];
         const ProtobufCFieldDescriptor *field = &stored->fields[i];
@@ -150,6 +180,7 @@ static void name_enums(const ProtobufCMessageDescriptor *stored, json_t *message
 /* The state stores a deployed application's rows in a layout that has the fields of all versions, but
  * no type names. Enums and well-known types need the active version's schema. */
 struct printer {
+    const struct runtime *runtime;
     const struct schema_table *stored; /* NULL: the table has no schema */
     struct types *stored_types, *active_types;
     const ProtobufCMessageDescriptor *stored_type, *active_type;
@@ -172,7 +203,7 @@ static struct schema *open_active(const struct runtime *runtime, const char *app
 static void printer_open(struct printer *p, const struct runtime *runtime,
                          const struct mrn_application *application, size_t place) {
     const struct schema *schema = application->schema;
-    *p = (struct printer){0};
+    *p = (struct printer){.runtime = runtime};
     if (!schema || place >= schema->table_count)
         return;
     p->stored = &schema->tables[place];
@@ -199,17 +230,17 @@ static void printer_close(struct printer *p) {
 }
 
 /* Falls back to the stored form if the active version cannot represent the row. */
-static char *printer_json(const struct printer *p, const void *row) {
+static char *printer_json(const struct printer *p, const void *row, const struct schema_memory *memory) {
     uint64_t converted[ROW_WORDS];
     char *text = NULL;
-    if (p->active) {
-        memset(converted, 0, p->active->message->bytes);
-        if (!schema_convert(p->conversion, row, converted))
-            text = to_json(p->active_type, p->active, converted);
-    }
+    if (p->active && runtime_row_convert(p->runtime, p->conversion, row, converted, memory))
+        text = to_json(p->active_type, p->active, converted);
     if (text && p->same_layout)
         return text;
-    char *stored_text = to_json(p->stored_type, p->stored, row);
+    memcpy(converted, row, p->stored->message->bytes);
+    char *stored_text = runtime_row_expand(p->runtime, p->stored->message, converted, memory)
+                            ? to_json(p->stored_type, p->stored, converted)
+                            : NULL;
     if (!stored_text || !p->active_type)
         return text ? text : stored_text;
     json_t *from = ctl_must(json_loads(stored_text, JSON_ALLOW_NUL, NULL));
@@ -251,6 +282,13 @@ static uint64_t ordered(const struct schema_field *field, const uint8_t *row) {
     return value;
 }
 
+/* Unused bytes are zeros, so the length decides only if all bytes are equal. */
+static int compare_bytes(const struct schema_field *field, const uint8_t *a, const uint8_t *b) {
+    int order = memcmp(a + field->offset, b + field->offset, field->value_bytes);
+    uint32_t a_bytes = bytes_length(field, a), b_bytes = bytes_length(field, b);
+    return order ? order : (a_bytes > b_bytes) - (a_bytes < b_bytes);
+}
+
 static int compare_rows(const void *left, const void *right, void *context) {
     static const struct schema_field WORD = {.kind = SCHEMA_UINT64, .value_bytes = 8};
     const struct visit *v = context;
@@ -262,6 +300,8 @@ static int compare_rows(const void *left, const void *right, void *context) {
         const struct schema_field *field = v->schema ? v->schema->key[i] : &WORD;
         if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES)
             order = memcmp(a + field->offset, b + field->offset, field->value_bytes);
+        else if (field->kind == SCHEMA_BYTES)
+            order = compare_bytes(field, a, b);
         else
             order =
                 (ordered(field, a) > ordered(field, b)) - (ordered(field, a) < ordered(field, b));
@@ -291,7 +331,10 @@ static void finish_table(struct visit *v) {
     for (size_t i = 0; i < v->count; i++) {
         char key[KEY_TEXT_BYTES], hex[2 * MRN_TABLE_VALUE_MAX_BYTES + 1];
         const uint8_t *row = v->rows + i * v->row_bytes;
-        char *json = v->schema ? printer_json(&printer, row) : NULL;
+        struct schema_heap heap;
+        schema_heap_open(&heap, UINT64_MAX);
+        char *json = v->schema ? printer_json(&printer, row, &heap.memory) : NULL;
+        schema_heap_close(&heap);
         if (v->schema)
             schema_key_text(v->schema, row, key, sizeof key);
         else

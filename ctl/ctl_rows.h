@@ -8,7 +8,7 @@
 #include "runtime/runtime.h"
 #include "schema/schema.h"
 
-/* `row` is the struct of one of the schema's tables. The caller frees the result; NULL if the row has an
+/* `row` is the struct of one of the schema's tables, with pointers in its spans. The caller frees the result; NULL if the row has an
  * invalid value. The schema's types are cached, by its address, until the program exits. */
 char *ctl_row_json(const struct schema *schema, const struct schema_table *table, const void *row);
 

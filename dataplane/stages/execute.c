@@ -4,6 +4,7 @@
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
 #include "runtime/reporting.h"
+#include "runtime/tables/row_values.h"
 #include <rte_cycles.h>
 
 #define EPOCHS_PER_PASS 8
@@ -69,6 +70,8 @@ void stage_settings_tell(struct stage *s) {
             atomic_store_explicit(&s->status->idempotency_keys_max, fact.value,
                                   memory_order_relaxed);
     }
+    atomic_store_explicit(&s->status->blob_bytes, runtime_blobs_used_bytes(x->runtime),
+                          memory_order_relaxed);
     tell_calls(s);
     runtime_report_schedules(x->runtime);
     x->settings_seq = runtime_exec_seq(x->runtime);

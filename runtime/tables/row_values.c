@@ -78,6 +78,32 @@ bool runtime_row_convert(const struct runtime *runtime, const struct schema_conv
     return runtime_row_values_read(&reader, conversion, stored, ret_row) == NULL;
 }
 
+struct expanding {
+    struct row_reader reader;
+    const struct schema_message *message; /* for error messages */
+    uint8_t *row;
+    bool failed;
+};
+
+static void expand_slot(void *user, const struct schema_field *field, uint32_t offset) {
+    struct expanding *e = user;
+    const struct schema_value value = {e->message, field, field, 0};
+    struct schema_span span = {0};
+    e->failed |= !give_value(&e->reader, &value, schema_slot_read(e->row + offset), &span);
+    memcpy(e->row + offset, &span, sizeof span);
+}
+
+bool runtime_row_expand(const struct runtime *runtime, const struct schema_message *stored, void *row,
+                        const struct schema_memory *memory) {
+    struct expanding e = {{&runtime->rows.blobs, memory, memory}, stored, row, false};
+    schema_slots_each(stored, NULL, expand_slot, &e);
+    return !e.failed;
+}
+
+uint64_t runtime_blobs_used_bytes(const struct runtime *runtime) {
+    return runtime_row_blobs_bytes(&runtime->rows.blobs);
+}
+
 /* ---- the check ---- */
 
 struct checking {

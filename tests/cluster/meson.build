@@ -96,6 +96,7 @@ foreach name, scenario : {
   'plan': ['plan.py', 900, []],
   'blocked_calls': ['blocked_calls.py', 300, []],
   'row_limits': ['row_limits.py', 300, []],
+  'value_sizes': ['value_sizes.py', 900, []],
   'first_hour': ['first_hour.py', 240, []],
   'first_workflow': ['first_workflow.py', 240, []],
   'handover': ['handover.py', 120, []],

@@ -12,7 +12,6 @@ from lib import cluster as c
 from lib import http, scenario
 from lib.process import wait_until
 
-SERVICE = "crowded.v1.Crowded"
 WAITING = 20
 PATIENCE_S = 900
 KEYS = {**c.CALM, "durability": "disk", "state-bytes": "512M", "snapshot-bytes": "1M", "segment-bytes": "256K", "retain-bytes": "1M",
@@ -24,14 +23,19 @@ def newest_snapshot(directory):
 
 
 class Sweep:
+    service = "crowded.v1.Crowded"
+
     def __init__(self, cluster):
         self.cluster = cluster
         self.generation = 0
         self.gates = itertools.count()
         self.directories = [cluster.workdir / f"n{index}.data" for index in range(3)]
         cluster.start(etcd=1, node_keys=self.keys())
-        cluster.ctl("app", "deploy", cluster.copy_application(c.ROOT / "tests/cluster/crowded"), "--yes")
+        self.deploy_first()
         wait_until(lambda: self.request("Pad", {}).status == 200, PATIENCE_S, "the gateway knows the service")
+
+    def deploy_first(self):
+        self.cluster.ctl("app", "deploy", self.cluster.copy_application(c.ROOT / "tests/cluster/crowded"), "--yes")
 
     def keys(self):
         """Each restored cluster has a name and a store of its own."""
@@ -40,7 +44,7 @@ class Sweep:
         return {**KEYS, "cluster": f"sweep-{self.generation}", "store-url": f"dir:{store}"}
 
     def request(self, method, message, **headers):
-        return http.call(self.cluster.gateway_addresses[0], SERVICE, method, message, PATIENCE_S, headers)
+        return http.call(self.cluster.gateway_addresses[0], self.service, method, message, PATIENCE_S, headers)
 
     def call(self, method, message, key, **headers):
         """Retries under one key until the call has a result."""
