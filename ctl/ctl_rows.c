@@ -230,7 +230,8 @@ static void printer_close(struct printer *p) {
 }
 
 /* Falls back to the stored form if the active version cannot represent the row. */
-static char *printer_json(const struct printer *p, const void *row, const struct schema_memory *memory) {
+static char *printer_json(const struct printer *p, const void *row,
+                          const struct schema_memory *memory) {
     uint64_t converted[ROW_WORDS];
     char *text = NULL;
     if (p->active && runtime_row_convert(p->runtime, p->conversion, row, converted, memory))

@@ -93,8 +93,8 @@ static void expand_slot(void *user, const struct schema_field *field, uint32_t o
     memcpy(e->row + offset, &span, sizeof span);
 }
 
-bool runtime_row_expand(const struct runtime *runtime, const struct schema_message *stored, void *row,
-                        const struct schema_memory *memory) {
+bool runtime_row_expand(const struct runtime *runtime, const struct schema_message *stored,
+                        void *row, const struct schema_memory *memory) {
     struct expanding e = {{&runtime->rows.blobs, memory, memory}, stored, row, false};
     schema_slots_each(stored, NULL, expand_slot, &e);
     return !e.failed;

@@ -25,8 +25,8 @@ struct runtime;
 
 /* For tools: replaces each slot in a copy of a stored row by a span in `memory`, so that the row can be
  * encoded with the stored schema's types. Returns false if a value cannot be decoded. */
-bool runtime_row_expand(const struct runtime *runtime, const struct schema_message *stored, void *row,
-                        const struct schema_memory *memory);
+bool runtime_row_expand(const struct runtime *runtime, const struct schema_message *stored,
+                        void *row, const struct schema_memory *memory);
 
 /* What all blobs count against state-bytes, garbage included. O(1). */
 uint64_t runtime_blobs_used_bytes(const struct runtime *runtime);

@@ -19,6 +19,15 @@ leases = custom_target('leases_maroon', input: 'leases.proto', output: ['leases.
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 calls_lib = [calls_lib, static_library('sim_leases', 'sim_expiry_app.c', leases, c_args: '-Dmrn_module=sim_leases_module', include_directories: root_inc)]
 sim_sources += files('sim_expiry.c')
+# Values without a bound: sim_blobs.h.
+sim_sources += files('sim_blobs.c')
+foreach version : [['first', '/second$/d'], ['second', '']]
+  name = 'notes_' + version[0]
+  notes_proto = custom_target(name + '_proto', input: 'notes.proto', output: name + '.proto', capture: true, command: ['sed', version[1] + ';', '@INPUT@'])
+  notes_set = custom_target(name + '_set', input: notes_proto, output: name + '.set', depend_files: '../../include/maroon/options.proto',
+    command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@OUTDIR@', '@INPUT@'])
+  sim_sources += custom_target(name, input: notes_set, output: name + '.c', capture: true, command: [wasm_embed_py, name, '@INPUT@'])
+endforeach
 # A failure names the commit that it was found with.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty'], input: 'sim_commit.h.in', output: 'sim_commit.h',
   fallback: 'unknown')

@@ -65,9 +65,10 @@ static uint32_t write_note(const struct version *version, uint64_t chance) {
     } else {
         (void)mrn_row_get(TABLE_NOTE, &id, &note);
         (void)mrn_row_get(TABLE_RECORD, &id, &record);
-        uint32_t length_bytes = (chance >> 20) % 3 == 0
-                                    ? (uint32_t)record.fields[field]
-                                    : LENGTHS[(chance >> 24) % (sizeof LENGTHS / sizeof LENGTHS[0])];
+        uint32_t length_bytes =
+            (chance >> 20) % 3 == 0
+                ? (uint32_t)record.fields[field]
+                : LENGTHS[(chance >> 24) % (sizeof LENGTHS / sizeof LENGTHS[0])];
         record.fields[field] = (chance >> 32 & 0xff) << 32 | length_bytes;
         note.fields[field] =
             (struct schema_span){(uintptr_t)bytes, make_value(record.fields[field], bytes)};
@@ -107,7 +108,8 @@ static size_t put_varint(uint8_t *at, uint64_t value) {
 
 /* A module with only a schema, and the export that selects ABI 2. */
 static void make_version(struct version *version, const void *set, size_t set_bytes) {
-    static const char HEAD[] = "\0asm\1\0\0\0\7\13\1\7call_v2\0\0\0", SECTION[] = "\15maroon.schema";
+    static const char HEAD[] = "\0asm\1\0\0\0\7\13\1\7call_v2\0\0\0",
+                      SECTION[] = "\15maroon.schema";
     uint8_t *at = mempcpy(version->file, HEAD, sizeof HEAD - 1);
     assert(set_bytes + 64 <= sizeof version->file);
     at += put_varint(at, sizeof SECTION - 1 + set_bytes);
@@ -127,7 +129,8 @@ static void *find(void *user, const struct wire_hash *code) {
 static uint32_t call(void *machine, uint32_t method, const void *request, void *response) {
     if (machine != &versions[0] && machine != &versions[1])
         return inner.call(machine, method, request, response);
-    return method == METHOD_AUDIT ? audit(machine) : write_note(machine, *(const uint64_t *)request);
+    return method == METHOD_AUDIT ? audit(machine)
+                                  : write_note(machine, *(const uint64_t *)request);
 }
 
 struct runtime_machine sim_blobs_machine(struct runtime_machine others) {
@@ -160,8 +163,10 @@ static void check_outcome(const struct runtime *runtime, uint64_t nonce) {
 }
 
 void sim_blobs_operate(struct runtime *runtime, uint64_t chance,
-                       void (*run)(void *user, const void *order, uint32_t order_bytes), void *user) {
-    const struct version *active = active_version(runtime), *next = &versions[active != &versions[1]];
+                       void (*run)(void *user, const void *order, uint32_t order_bytes),
+                       void *user) {
+    const struct version *active = active_version(runtime),
+                         *next = &versions[active != &versions[1]];
     const uint64_t nonce = UINT64_C(1) << 62 | runtime_exec_seq(runtime);
     chance = sim_random_mix(chance ^ 0xb10b);
     if (active != NULL && chance % EPOCHS_OF_ORDER != 0)

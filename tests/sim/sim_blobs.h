@@ -15,7 +15,8 @@ struct runtime_machine sim_blobs_machine(struct runtime_machine others);
 /* Before each epoch at level 8: deploys the application, and now and then changes its version or prunes
  * it. `run` executes an epoch with one admin command. */
 void sim_blobs_operate(struct runtime *runtime, uint64_t chance,
-                       void (*run)(void *user, const void *order, uint32_t order_bytes), void *user);
+                       void (*run)(void *user, const void *order, uint32_t order_bytes),
+                       void *user);
 
 /* Writes a random request, and returns its length. */
 size_t sim_blobs_request(uint64_t chance, struct wire_body_header *header, uint8_t *payload);

@@ -8,6 +8,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/runtime.h"
 #include "tests/sim/sim.h"
+#include "tests/sim/sim_blobs.h"
 #include "tests/sim/sim_calls_app.h"
 #include "tests/sim/sim_calls_outside.h"
 #include "tests/sim/sim_expiry.h"
@@ -183,7 +184,7 @@ struct sim_calls *sim_calls_open(void) {
     config.configuration_id = 1;
     config.machine = (struct runtime_machine){
         .find = find, .call = sim_calls_call, .save = sim_calls_save, .resume = sim_calls_resume};
-    config.machine = sim_expiry_machine(config.machine);
+    config.machine = sim_blobs_machine(sim_expiry_machine(config.machine));
     int error = calls ? runtime_open(&config, &calls->runtime) : MRN_ERR_NO_MEMORY;
     if (error)
         give_up("no runtime", error);
@@ -258,6 +259,8 @@ static uint32_t body_of(struct sim_calls *calls, const struct sim_body *body, ui
         set_method(&header, TASKS, "Answer");
     } else if (chance % 8 == 7 && level_has(runtime_level(calls->runtime), FEATURE_ABI_2)) {
         count = sim_expiry_request(chance / 8, &header, payload);
+    } else if (chance % 16 == 6 && level_has(runtime_level(calls->runtime), FEATURE_ABI_2)) {
+        count = sim_blobs_request(chance / 16, &header, payload);
     } else {
         count = plan(work.operation, chance / 8, &header, payload);
     }
@@ -316,6 +319,7 @@ static void operate(struct sim_calls *calls, uint64_t chance) {
     if (level_has(runtime_level(calls->runtime), FEATURE_SYSTEM_TABLES)) {
         calls->counts.resolved +=
             sim_outside_operate(outside, calls->runtime, chance, give_order, calls);
+        sim_blobs_operate(calls->runtime, chance, run_order, calls);
     } else if (chance % EPOCHS_OF_LEVEL == 0) {
         run_control(calls, WIRE_CONTROL_LEVEL, level_of(FEATURE_SYSTEM_TABLES), NULL);
         sim_outside_upgraded(outside);
@@ -354,6 +358,7 @@ struct wire_hash sim_calls_execute(struct sim_calls *calls, const uint8_t *bytes
         check_activated(calls, epoch.seq);
     sim_outside_check(&calls->saved.outside, calls->runtime);
     sim_expiry_check(calls->runtime);
+    sim_blobs_check(calls->runtime);
     calls->counts.activations += activates;
     calls->counts.answers += sim_calls_answers;
     free(own);
@@ -366,6 +371,7 @@ struct sim_calls_counts sim_calls_counts(const struct sim_calls *calls) {
     struct runtime_facts facts;
     runtime_facts(calls->runtime, &facts);
     counts.expired = facts.rows_expired;
+    counts.chunks_freed = sim_blobs_freed(calls->runtime);
     return counts;
 }
 
