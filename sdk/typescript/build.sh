@@ -1,0 +1,61 @@
+#!/bin/sh
+# Builds the TypeScript engine and copies the build tool next to it.
+#   build.sh OUT_DIR
+# QuickJS is compiled once for each combination of its version, the compiler and the flags, into the
+# cache that all checkouts share. Later runs compile only engine/, or nothing if OUT_DIR is up to date.
+set -eu
+
+here=$(cd "$(dirname "$0")" && pwd)
+out=${1:?usage: build.sh OUT_DIR}
+cache=${MAROON_CACHE:-${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/maroon}/quickjs
+clang=${WASM_CC:-clang}
+mkdir -p "$out" "$cache"
+
+exec 9>"$cache/lock"
+flock 9
+source=$(sh "$here/fetch-quickjs.sh" "$cache")
+version=$(cat "$source/VERSION")
+
+target="--target=wasm32-wasi --sysroot=/usr"
+flags="$target -O2 -fwrapv -DNDEBUG -D_GNU_SOURCE -mcpu=mvp -mbulk-memory -msign-ext -mmutable-globals -mnontrapping-fptoint"
+quickjs_flags="-w -DEMSCRIPTEN -DCONFIG_VERSION=\"$version\""
+
+digest() { sha256sum | cut -c 1-16; }
+objects=$cache/$version-$({
+    "$clang" --version
+    echo "$flags $quickjs_flags"
+    cat "$source"/*.[ch] "$here"/engine/interpreter.[ch]
+} | digest)
+
+if [ ! -d "$objects" ]; then
+    echo "make typescript: compiling QuickJS $version, which takes about a minute" >&2
+    work=$objects.partial
+    rm -rf "$work"
+    mkdir -p "$work/include"
+    : >"$work/include/setjmp.h" # QuickJS includes it without using it, and wasi-libc has none
+    for file in "$here/engine/interpreter.c" "$source/cutils.c" "$source/dtoa.c" "$source/libregexp.c" "$source/libunicode.c"; do
+        "$clang" $flags $quickjs_flags -I"$work/include" -I"$source" -ffile-prefix-map="$source"=quickjs \
+            -c "$file" -o "$work/$(basename "$file" .c).o"
+    done
+    mv "$work" "$objects"
+fi
+exec 9>&-
+
+# Each file is replaced in one step, because a test may be using the old one.
+install_file() {
+    cmp -s "$1" "$out/$2" || { cp "$1" "$out/$2.$$" && mv "$out/$2.$$" "$out/$2"; }
+}
+for file in "$here"/builder/*.mjs; do install_file "$file" "$(basename "$file")"; done
+install_file "$source/LICENSE" LICENSE.quickjs
+
+stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/module.h; } | digest)
+[ -f "$out/engine.wasm" ] && [ "$(cat "$out/engine.stamp" 2>/dev/null)" = "$stamp" ] && exit 0
+
+# arena.c comes last, so that the JavaScript heap lies above all other data and an image ends with it.
+"$clang" $flags -std=gnu11 -Wall -Wextra -Werror -isystem "$source" -I"$here/../../include" -nostdlib \
+    $(ls "$here"/engine/*.c | grep -v -e '/interpreter\.c$' -e '/arena\.c$') "$objects"/*.o \
+    -lc "$("$clang" $target -print-libgcc-file-name)" "$here/engine/arena.c" \
+    -Wl,--no-entry,--stack-first,-z,stack-size=1048576,--initial-memory=67108864,--max-memory=67108864 \
+    -Wl,--export=__heap_base,--export=__stack_pointer,--strip-all -o "$out/engine.wasm.$$"
+mv "$out/engine.wasm.$$" "$out/engine.wasm"
+echo "$stamp" >"$out/engine.stamp"

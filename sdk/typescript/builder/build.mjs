@@ -1,0 +1,60 @@
+// @ts-check
+// Builds or tests the TypeScript application in the current directory, whose code is already generated.
+// maroonctl runs it (ctl/app_typescript.c):
+//   node build.mjs build OUTPUT.wasm   checks the types and builds the module
+//   node build.mjs quick OUTPUT.wasm   builds the module without checking the types
+//   node build.mjs test PATTERN        checks the types of the tests, and runs them
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { bundle } from "./bundle.mjs";
+import { createModule } from "./image.mjs";
+import { BuildError, installPackages, readManifest } from "./project.mjs";
+import { runTests } from "./test.mjs";
+import { checkTypes } from "./types.mjs";
+
+/** @param {string} output */
+async function writeModule(output) {
+  const manifest = readManifest();
+  const engine = readFileSync(new URL("engine.wasm", import.meta.url));
+  const module = createModule(engine, await bundle(manifest), Buffer.from(manifest.schema, "base64"));
+  mkdirSync(dirname(output), { recursive: true });
+  writeFileSync(output, module);
+}
+
+/**
+ * Waits for all steps, and returns their errors. If several steps find fault with one line, the first one counts.
+ * @param {Promise<unknown>[]} steps
+ */
+async function errorsOf(steps) {
+  /** @type {string[]} */
+  const errors = [];
+  const lineOf = (/** @type {string} */ error) => /^[^:\n]+:\d+:/.exec(error)?.[0] ?? error;
+  for (const result of await Promise.allSettled(steps)) {
+    if (result.status === "fulfilled") continue;
+    if (!(result.reason instanceof BuildError)) throw result.reason;
+    const reported = new Set(errors.map(lineOf));
+    errors.push(...result.reason.errors.filter((error) => !reported.has(lineOf(error))));
+  }
+  return errors;
+}
+
+/**
+ * @param {string | undefined} command
+ * @param {string} argument
+ */
+async function run(command, argument) {
+  installPackages();
+  if (command === "test") return runTests(argument);
+  const types = command === "build" ? checkTypes("tsconfig.json", readManifest()) : Promise.resolve();
+  const errors = await errorsOf([writeModule(argument), types]);
+  if (errors.length > 0) throw new BuildError(errors);
+  return 0;
+}
+
+try {
+  process.exitCode = await run(process.argv[2], process.argv[3] ?? "");
+} catch (error) {
+  if (!(error instanceof BuildError)) throw error;
+  console.error(error.message);
+  process.exitCode = 1;
+}

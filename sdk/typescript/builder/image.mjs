@@ -1,0 +1,166 @@
+// @ts-check
+// Runs a bundle's top level in the engine, and writes a module that starts from the resulting memory.
+// Only the data segments and the schema differ from the engine, so nodes can reuse its machine code.
+import { BuildError } from "./project.mjs";
+import { MAPPING_LENGTH } from "./source-map.mjs";
+
+const SECTION = { custom: 0, data: 11, dataCount: 12 };
+const HEADER_BYTES = 8;
+/** A new segment takes about 10 bytes, and work when a node loads the module. */
+const GAP_BYTES = 64;
+const SDK_NAME = "maroon-sdk"; // as in engine/image.c
+
+/** The functions of engine/image.c, in one instance of the engine. */
+class Engine {
+  /** @param {WebAssembly.Module} module */
+  constructor(module) {
+    let seed = 0n;
+    /** @type {Record<string, Function>} */
+    const available = {
+      mrn_call_time_us: () => 0n,
+      mrn_call_random: () => (seed = BigInt.asIntN(64, seed * 6364136223846793005n + 1442695040888963407n)),
+      mrn_call_log: (/** @type {number} */ _, /** @type {number} */ at, /** @type {number} */ length) =>
+        console.error(this.memory.toString("utf8", at, at + length)),
+    };
+    const imports = WebAssembly.Module.imports(module).map(({ name }) => [
+      name,
+      available[name] ??
+        (() => {
+          throw new Error(`it called ${name}`);
+        }),
+    ]);
+    /** @type {Record<string, any>} */
+    this.exports = new WebAssembly.Instance(module, { maroon: Object.fromEntries(imports) }).exports;
+    this.memory = Buffer.from(this.exports.memory.buffer);
+  }
+
+  /**
+   * Copies bytes into the engine, with a zero after them, and returns their address.
+   * @param {Uint8Array} bytes
+   * @returns {number}
+   */
+  put(bytes) {
+    const at = this.exports.image_allocate(bytes.length);
+    if (at === 0) throw new BuildError([`maroonctl: a bundle of ${bytes.length} bytes is too large for the engine`]);
+    this.memory.set(bytes, at);
+    return at;
+  }
+
+  /**
+   * Calls a function that returns a `struct outcome`.
+   * @param {import("./source-map.mjs").SourceMap} map
+   * @param {string} name
+   * @param {number[]} parameters
+   */
+  run(map, name, ...parameters) {
+    let outcome;
+    try {
+      outcome = this.exports[name](...parameters);
+    } catch (error) {
+      throw new BuildError([`maroonctl: the application's top level stopped the engine: ${error}; look for endless recursion`]);
+    }
+    const [failed, at, length] = new Uint32Array(this.memory.buffer, outcome, 3);
+    const bytes = this.memory.subarray(at, at + length);
+    if (failed) throw new BuildError([describeException(bytes.toString(), map)]);
+    return bytes;
+  }
+}
+
+/**
+ * @param {string} text an exception and its stack
+ * @param {import("./source-map.mjs").SourceMap} map
+ */
+function describeException(text, map) {
+  const lines = text
+    .replace(/\bbundle:(\d+):(\d+)/g, (_, line, column) => map.locate(Number(line), Number(column)) ?? SDK_NAME)
+    .split("\n")
+    .filter((line) => line !== "" && !/^ {4}at .*\((native\)|maroon-sdk|gen\/)/.test(line));
+  const locations = lines.flatMap((line) => /^ {4}at (?:.*\()?([^()]+:\d+:\d+)\)?$/.exec(line)?.[1] ?? []);
+  return `${locations.find((location) => !location.includes("node_modules/")) ?? "maroonctl"}: error: ${lines.join("\n")}`;
+}
+
+/**
+ * Encodes a number that is not negative, so that it is valid both as a signed and as an unsigned LEB128.
+ * @param {number} value
+ */
+function leb128(value) {
+  const bytes = [];
+  for (; value > 63; value >>>= 7) bytes.push((value & 127) | 128);
+  return Buffer.from([...bytes, value]);
+}
+
+/**
+ * @param {number} id
+ * @param {Uint8Array[]} parts
+ */
+function section(id, parts) {
+  const content = Buffer.concat(parts);
+  return Buffer.concat([Buffer.from([id]), leb128(content.length), content]);
+}
+
+/**
+ * Returns a data section for the bytes of a range that are not zero.
+ * @param {Buffer} memory
+ * @param {number} start
+ * @param {number} end
+ */
+function dataSection(memory, start, end) {
+  const [ACTIVE, I32_CONST, END] = [0, 0x41, 0x0b];
+  const segments = [];
+  for (let first = start; first < end; first++) {
+    if (memory[first] === 0) continue;
+    let last = first;
+    for (let at = first; at < end && at - last < GAP_BYTES; at++) if (memory[at] !== 0) last = at;
+    const bytes = memory.subarray(first, last + 1);
+    segments.push(Buffer.concat([Buffer.from([ACTIVE, I32_CONST]), leb128(first), Buffer.from([END]), leb128(bytes.length), bytes]));
+    first = last;
+  }
+  return section(SECTION.data, [leb128(segments.length), ...segments]);
+}
+
+/**
+ * Returns the header and all sections other than data and custom sections.
+ * @param {Buffer} engine
+ */
+function codeOf(engine) {
+  const parts = [engine.subarray(0, HEADER_BYTES)];
+  for (let at = HEADER_BYTES; at < engine.length; ) {
+    const start = at++;
+    let lengthBytes = 0;
+    for (let shift = 0, more = true; more; shift += 7) {
+      lengthBytes |= (engine[at] & 127) << shift;
+      more = engine[at++] > 127;
+    }
+    at += lengthBytes;
+    if (!Object.values(SECTION).includes(engine[start])) parts.push(engine.subarray(start, at));
+  }
+  return parts;
+}
+
+/**
+ * @param {Buffer} engine
+ * @param {{code: string, map: import("./source-map.mjs").SourceMap}} bundle
+ * @param {Buffer} schema
+ */
+export function createModule(engine, { code, map }, schema) {
+  const module = new WebAssembly.Module(new Uint8Array(engine));
+  // A path outside the project would make the module depend on where it is built.
+  const files = map.files.map((file) => (file.startsWith("gen/") ? SDK_NAME : file.replace(/^.*node_modules\//, "node_modules/")));
+  const compiler = new Engine(module);
+  const source = compiler.put(Buffer.from(code));
+  const mappings = compiler.put(new Uint8Array(map.mappings.buffer));
+  const names = compiler.put(Buffer.from(files.join("\0")));
+  const bytecode = compiler.run(map, "image_compile", source, mappings, map.mappings.length / MAPPING_LENGTH, names, files.length);
+
+  const loader = new Engine(module);
+  const { __stack_pointer: stackTop, __heap_base: heapBase, image_arena_end: arenaEnd } = loader.exports;
+  if (arenaEnd() !== heapBase.value) throw new Error("the engine was linked with data above its arena");
+  const arena = loader.run(map, "image_load", loader.put(bytecode), bytecode.length);
+
+  const name = Buffer.from("maroon.schema");
+  return Buffer.concat([
+    ...codeOf(engine),
+    dataSection(loader.memory, stackTop.value, arena.byteOffset + arena.length),
+    section(SECTION.custom, [leb128(name.length), name, schema]),
+  ]);
+}

@@ -1,0 +1,152 @@
+/* One call of a method, from the request to the response or the error. */
+#include <stdlib.h>
+#include <string.h>
+
+#include <maroon/code.h>
+
+#include "engine.h"
+#include "text.h"
+
+void call_refuse(enum need need, const char *owner, const char *name) {
+    const char *dot = name != NULL ? "." : "";
+    name = name != NULL ? name : "";
+    if (engine.method == NULL)
+        JS_ThrowTypeError(ctx,
+                          "%s%s%s cannot be used at the top level, which runs during the build; "
+                          "use it inside a method",
+                          owner, dot, name);
+    else if (need == NEED_WRITES)
+        JS_ThrowTypeError(ctx,
+                          "%s%s%s cannot be used in %s, which is read-only; remove its option "
+                          "NO_SIDE_EFFECTS",
+                          owner, dot, name, engine.method->name);
+    else
+        JS_ThrowTypeError(ctx,
+                          "%s%s%s needs a durable method; add option (maroon.durable) = true to %s",
+                          owner, dot, name, engine.method->name);
+}
+
+/* ---- promises ---- */
+
+/* The rejected promises that have no handler, the newest first. */
+static struct rejection {
+    struct rejection *next;
+    JSValue promise;
+} * rejections;
+
+static void forget_rejection(JSValueConst promise) {
+    for (struct rejection **link = &rejections; *link != NULL; link = &(*link)->next) {
+        struct rejection *rejection = *link;
+        if (JS_VALUE_GET_PTR(rejection->promise) != JS_VALUE_GET_PTR(promise))
+            continue;
+        *link = rejection->next;
+        JS_FreeValue(ctx, rejection->promise);
+        free(rejection);
+        return;
+    }
+}
+
+void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
+                          JS_BOOL handled, void *user) {
+    (void)reason;
+    (void)user;
+    if (handled) {
+        forget_rejection(promise);
+        return;
+    }
+    struct rejection *rejection = malloc(sizeof *rejection);
+    if (rejection == NULL)
+        mrn_call_stop(MRN_CODE_INTERNAL, "the call ran out of memory");
+    *rejection = (struct rejection){rejections, JS_DupValue(context, promise)};
+    rejections = rejection;
+}
+
+bool call_run_jobs(void) {
+    JSContext *context;
+    int status;
+    while ((status = JS_ExecutePendingJob(engine.runtime, &context)) > 0)
+        continue;
+    return status == 0;
+}
+
+bool call_check_rejections(void) {
+    if (rejections != NULL)
+        JS_Throw(ctx, JS_PromiseResult(ctx, rejections->promise));
+    return rejections == NULL;
+}
+
+/* ---- the call ---- */
+
+/* Reports the pending exception, and returns its code. */
+__attribute__((noinline)) static uint32_t fail(bool unhandled) {
+    JSValue arguments[] = {JS_GetException(ctx), engine.method->function,
+                           JS_NewBool(ctx, unhandled)};
+    JSValue outcome = JS_Call(ctx, engine.describe, JS_UNDEFINED, COUNT(arguments), arguments);
+    uint32_t code = MRN_CODE_INTERNAL;
+    char *text = NULL;
+    if (!JS_IsException(outcome)) {
+        struct qjs_string string;
+        qjs_string_of(JS_ToString(ctx, JS_GetPropertyUint32(ctx, outcome, 1)), &string);
+        code = (uint32_t)JS_VALUE_GET_INT(JS_GetPropertyUint32(ctx, outcome, 0));
+        uint32_t max_bytes = text_max_bytes(&string);
+        text = mrn_call_alloc(max_bytes + 1);
+        (void)text_encode(&string, max_bytes, (uint8_t *)text);
+    }
+    mrn_call_fail(code, text != NULL ? text : "the method threw a value that cannot be described");
+    return code;
+}
+
+/* Runs the event loop until the method's promise settles. Returns the code of a failure, or 0. */
+static uint32_t settle(JSValue *result) {
+    bool is_promise = qjs_class_of(*result) == QJS_PROMISE;
+    for (;;) {
+        if (!call_run_jobs())
+            return fail(false);
+        JSPromiseStateEnum state =
+            is_promise ? JS_PromiseState(ctx, *result) : JS_PROMISE_FULFILLED;
+        if (state == JS_PROMISE_REJECTED) {
+            JS_Throw(ctx, JS_PromiseResult(ctx, *result));
+            return fail(false);
+        }
+        if (!call_check_rejections())
+            return fail(true);
+        if (state == JS_PROMISE_FULFILLED)
+            break;
+        if (!waits_pending()) {
+            JS_ThrowTypeError(ctx,
+                              "%s awaits a promise that can never settle: no timer, call or row "
+                              "change is pending",
+                              engine.method->name);
+            return fail(false);
+        }
+        if (!waits_next())
+            return fail(false);
+    }
+    if (is_promise)
+        *result = JS_PromiseResult(ctx, *result);
+    return MRN_CODE_OK;
+}
+
+/* Nothing is freed at the end, because the node resets the memory. */
+uint32_t EXPORT(call_v2)(uint32_t position, char *request, char *response) {
+    const struct method *method = engine.method = &layout.methods[position];
+    JSValue argument = decode_message(method->request, request);
+    if (JS_IsException(argument))
+        return fail(false);
+    if (method->request->spans)
+        mrn_call_release(NULL);
+    if (method->durable) /* it would be saved with every wait */
+        memset(request, 0, method->request->bytes);
+    JSValue result = JS_Call(ctx, method->function, JS_UNDEFINED, 1, &argument);
+    if (JS_IsException(result))
+        return fail(false);
+    if (method->durable)
+        JS_FreeValue(ctx, argument);
+    if (qjs_class_of(result) == QJS_PROMISE || JS_IsJobPending(engine.runtime) ||
+        rejections != NULL) {
+        uint32_t code = settle(&result);
+        if (code != MRN_CODE_OK)
+            return code;
+    }
+    return encode_message(method->response, result, response) ? MRN_CODE_OK : fail(false);
+}

@@ -1,0 +1,173 @@
+/* Structs to JavaScript values. The node has checked the structs, and limits their depth. */
+#include <string.h>
+
+#include "engine.h"
+#include "text.h"
+
+#define SAFE_INTEGER_MAX ((UINT64_C(1) << 53) - 1)
+#define NS_PER_MS 1000000
+
+/* NOLINTBEGIN(misc-no-recursion) */
+
+static JSValue decode_value(const struct field *field, const char *from);
+
+static inline const char *span_start(const struct span *span) {
+    return (const char *)(uintptr_t)span->address;
+}
+
+JSValue decode_bytes(const uint8_t *bytes, uint32_t length_bytes) {
+    JSValue arguments[] = {JS_NewArrayBufferCopy(ctx, bytes, length_bytes), JS_UNDEFINED,
+                           JS_UNDEFINED};
+    if (JS_IsException(arguments[0]))
+        return JS_EXCEPTION;
+    JSValue array = JS_NewTypedArray(ctx, COUNT(arguments), arguments, JS_TYPED_ARRAY_UINT8);
+    JS_FreeValue(ctx, arguments[0]);
+    return array;
+}
+
+static JSValue discard(JSValue value) {
+    JS_FreeValue(ctx, value);
+    return JS_EXCEPTION;
+}
+
+static JSValue decode_list(const struct field *field, const char *from, uint32_t count) {
+    JSValue *elements, array = qjs_new_array(ctx, count, &elements);
+    for (uint32_t i = 0; i < count && !JS_IsException(array); i++, from += field->stride) {
+        JSValue element = decode_value(field->element, from);
+        if (JS_IsException(element))
+            return discard(array);
+        elements[i] = element;
+    }
+    return array;
+}
+
+static int add_property(JSContext *context, JSValueConst object, JSValueConst key,
+                        JSValueConst value) {
+    JSAtom name = JS_ValueToAtom(context, key);
+    if (name == JS_ATOM_NULL)
+        return -1;
+    int result =
+        JS_DefinePropertyValue(context, object, name, JS_DupValue(context, value), JS_PROP_C_W_E);
+    JS_FreeAtom(context, name);
+    return result;
+}
+
+/* Returns a Map, or for google.protobuf.Struct an object. */
+static JSValue decode_entries(const struct field *field, const char *from, bool as_object) {
+    const struct span *span = (const void *)(from + field->offset);
+    const struct field *parts = field->element->message->fields;
+    const char *entry = span_start(span);
+    JSValue map = as_object ? JS_NewObject(ctx) : qjs_new_map(ctx);
+    for (uint32_t i = 0; i < span->count && !JS_IsException(map); i++, entry += field->stride) {
+        JSValue key = decode_value(&parts[0], entry), value = decode_value(&parts[1], entry);
+        if (JS_IsException(key) || JS_IsException(value) ||
+            (as_object ? add_property : qjs_map_set)(ctx, map, key, value) < 0)
+            map = discard(map);
+        JS_FreeValue(ctx, key);
+        JS_FreeValue(ctx, value);
+    }
+    return map;
+}
+
+static JSValue decode_value(const struct field *field, const char *from) {
+    const void *at = from + field->offset;
+    const struct span *span = at;
+    switch (field->kind) {
+    case KIND_BOOL: return JS_NewBool(ctx, *(const uint8_t *)at);
+    case KIND_INT32: return JS_NewInt32(ctx, *(const int32_t *)at);
+    case KIND_UINT32: return JS_NewUint32(ctx, *(const uint32_t *)at);
+    case KIND_INT64: return JS_NewBigInt64(ctx, *(const int64_t *)at);
+    case KIND_UINT64: return JS_NewBigUint64(ctx, *(const uint64_t *)at);
+    case KIND_FLOAT: return JS_NewFloat64(ctx, *(const float *)at);
+    case KIND_DOUBLE: return JS_NewFloat64(ctx, *(const double *)at);
+    case KIND_INLINE_STRING: return text_decode(at, strlen(at));
+    case KIND_INLINE_BYTES:
+        return decode_bytes(at, *(const uint32_t *)(from + field->count_offset));
+    case KIND_STRING: return text_decode((const uint8_t *)span_start(span), (uint32_t)span->count);
+    case KIND_BYTES: return decode_bytes((const uint8_t *)span_start(span), (uint32_t)span->count);
+    case KIND_MESSAGE: return decode_message(field->message, at);
+    case KIND_BOXED: return decode_value(field->element, span_start(span));
+    case KIND_INLINE_LIST:
+        return decode_list(field, at, *(const uint32_t *)(from + field->count_offset));
+    case KIND_LIST: return decode_list(field, span_start(span), (uint32_t)span->count);
+    case KIND_MAP: return decode_entries(field, from, false);
+    }
+    __builtin_unreachable();
+}
+
+/* Fills every slot, also after an error. */
+static inline bool decode_fields(const struct message *message, const char *from, JSValue *slots) {
+    const struct field *field = message->fields, *end = field + message->field_count;
+    bool decoded = true;
+    for (; field < end; field++, slots++) {
+        bool absent = field->has_offset != NOWHERE && !from[field->has_offset];
+        *slots = absent ? JS_UNDEFINED : decode_value(field, from);
+        decoded &= !JS_IsException(*slots);
+    }
+    return decoded;
+}
+
+/* ---- well-known types ---- */
+
+static double seconds_of(const struct message *message, const char *from) {
+    return (double)*(const int64_t *)(from + message->fields[0].offset);
+}
+
+static int32_t nanos_of(const struct message *message, const char *from) {
+    return *(const int32_t *)(from + message->fields[1].offset);
+}
+
+/* A Date has milliseconds. The rest stays in hidden properties, for encode_timestamp. */
+static JSValue decode_timestamp(const struct message *message, const char *from) {
+    int32_t nanos = nanos_of(message, from), whole_ms = nanos / NS_PER_MS;
+    double time_ms = seconds_of(message, from) * 1000 + whole_ms;
+    JSValue date = JS_NewDate(ctx, time_ms);
+    if (JS_IsException(date) || nanos % NS_PER_MS <= 0)
+        return date;
+    if (JS_DefinePropertyValue(ctx, date, engine.read_ms, JS_NewFloat64(ctx, time_ms), 0) < 0 ||
+        JS_DefinePropertyValue(ctx, date, engine.extra_ns, JS_NewInt32(ctx, nanos % NS_PER_MS), 0) <
+            0)
+        return discard(date);
+    return date;
+}
+
+static JSValue decode_json(const struct message *message, const char *from) {
+    for (uint32_t i = VALUE_NUMBER; i <= VALUE_LIST; i++)
+        if (from[message->fields[i].has_offset])
+            return decode_value(&message->fields[i], from);
+    return JS_NULL;
+}
+
+JSValue decode_message(const struct message *message, const char *from) {
+    switch (message->form) {
+    case FORM_PLAIN: break;
+    case FORM_TIMESTAMP: return decode_timestamp(message, from);
+    case FORM_DURATION:
+        return JS_NewFloat64(ctx, seconds_of(message, from) * 1000 +
+                                      (double)nanos_of(message, from) / NS_PER_MS);
+    case FORM_WRAPPER: return decode_value(message->fields, from);
+    case FORM_STRUCT: return decode_entries(message->fields, from, true);
+    case FORM_VALUE: return decode_json(message, from);
+    }
+    JSValue *slots, object = qjs_new_object(ctx, message->shape, &slots);
+    return JS_IsException(object) || decode_fields(message, from, slots) ? object : discard(object);
+}
+
+/* NOLINTEND(misc-no-recursion) */
+
+/* ---- rows ---- */
+
+JSValue decode_change(const struct table *table, const char *row) {
+    uint64_t change = *(const uint64_t *)(row + table->change_offset);
+    return change <= SAFE_INTEGER_MAX ? JS_NewInt64(ctx, (int64_t)change)
+                                      : JS_NewBigUint64(ctx, change);
+}
+
+JSValue decode_row(const struct table *table, const char *from) {
+    JSValue *slots, object = qjs_new_object(ctx, table->shape, &slots);
+    if (JS_IsException(object))
+        return object;
+    JSValue change = slots[table->row->field_count] = decode_change(table, from);
+    return decode_fields(table->row, from, slots) && !JS_IsException(change) ? object
+                                                                             : discard(object);
+}

@@ -1,0 +1,110 @@
+/* engine: what the parts of the TypeScript engine share (../README.md).
+ *
+ * Threads: one.
+ * Ownership: as in quickjs.h: JSValueConst is borrowed, and a JSValue result belongs to the caller.
+ * Errors: JS_EXCEPTION or false, with a pending exception. The node's functions may also end the call
+ * without returning. */
+#ifndef MAROON_TYPESCRIPT_ENGINE_H
+#define MAROON_TYPESCRIPT_ENGINE_H
+
+#include <maroon/module.h>
+
+#include "layout.h"
+
+/* Raise it, here and in runtime/native.ts, when the engine and the SDK of the last release no longer fit. */
+#define ENGINE_VERSION 1
+
+#define EXPORT(name) __attribute__((export_name(#name))) name
+#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
+
+/* The parameters of a function that JavaScript calls. `argv` has at least the declared length. */
+#define NATIVE_PARAMETERS                                                                  \
+    JSContext *context __attribute__((unused)), JSValueConst self __attribute__((unused)), \
+        int argc __attribute__((unused)), JSValueConst *argv __attribute__((unused)),      \
+        int magic __attribute__((unused))
+
+extern JSContext *ctx;
+extern struct engine {
+    JSRuntime *runtime;
+    const struct method *method; /* NULL while the image is built */
+    /* Symbols: a row's change number; a Date's time when it was read, and the nanoseconds beyond that. */
+    JSAtom change, read_ms, extra_ns;
+    JSAtom code; /* a symbol: the result code of an error that is not `internal` */
+    JSValue new_failure, describe; /* see runtime/native.ts */
+} engine;
+
+/* ---- native.c ---- */
+
+/* Creates the runtime, and the global object `__maroon` that runtime/native.ts describes. */
+void engine_open(void);
+/* Adds a function to an object. */
+void engine_define(JSValueConst object, const char *name, JSCFunctionMagic *function, int length,
+                   int magic);
+
+/* ---- call.c ---- */
+
+enum need { NEED_CALL, NEED_WRITES, NEED_DURABLE };
+/* Throws the error for call_allows. The operation is "OWNER.NAME", or only the owner if `name` is NULL. */
+void call_refuse(enum need need, const char *owner, const char *name);
+
+static inline bool call_allows(enum need need, const char *owner, const char *name) {
+    const struct method *method = engine.method;
+    if (method != NULL && (need == NEED_CALL || (need == NEED_WRITES && !method->read_only) ||
+                           (need == NEED_DURABLE && method->durable)))
+        return true;
+    call_refuse(need, owner, name);
+    return false;
+}
+
+void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
+                          JS_BOOL handled, void *user);
+/* Runs promise jobs until there are none. */
+bool call_run_jobs(void);
+/* Throws the reason of a rejected promise that has no handler. */
+bool call_check_rejections(void);
+
+/* ---- the node's heap, which holds the spans of a message for the duration of one import ---- */
+
+static inline void *scratch_begin(const struct message *message) {
+    return message->spans ? mrn_call_alloc(0) : NULL;
+}
+
+static inline void scratch_end(const void *mark) {
+    if (mark != NULL)
+        mrn_call_release(mark);
+}
+
+/* A struct on the stack, which is not saved with a waiting call. */
+#define STACK_STRUCT(message) __builtin_alloca_with_align((message)->bytes, 64)
+
+/* ---- decode.c: structs to JavaScript values ---- */
+
+JSValue decode_message(const struct message *message, const char *from);
+JSValue decode_row(const struct table *table, const char *from);
+JSValue decode_change(const struct table *table, const char *row);
+JSValue decode_bytes(const uint8_t *bytes, uint32_t length_bytes);
+
+/* ---- encode.c: JavaScript values to zeroed structs, with spans in the node's heap ---- */
+
+bool encode_message(const struct message *message, JSValueConst value, char *to);
+/* Leaves out the change number. Sets *ret_complete if the value has every field that is not optional. */
+bool encode_row(const struct table *table, JSValueConst value, char *to, bool *ret_complete);
+/* One field of a key or an index. Only an optional field may be undefined. */
+bool encode_field(const struct message *message, const struct field *field, JSValueConst value,
+                  char *to);
+
+/* ---- rows.c, scans.c, waits.c: each adds its functions to the object `native` ---- */
+
+void rows_define(JSValueConst native);
+/* Copies the key and the change number of an object that was read from the table into a zeroed row. */
+bool rows_identify(const struct table *table, JSValueConst object, char *ret_row);
+
+void scans_define(JSValueConst native);
+
+void waits_define(JSValueConst native);
+bool waits_pending(void);
+/* Commits the step, waits for one event and delivers it. The call is suspended in here, so JavaScript
+ * must not be running. */
+bool waits_next(void);
+
+#endif

@@ -1,0 +1,298 @@
+#include "interpreter.h"
+
+#include <quickjs.c> /* NOLINT(bugprone-suspicious-include): its structures are private */
+
+/* How many atoms and shapes a call can add before a table of the image has to move. A moved table would
+ * become part of every waiting call. */
+#define SPARE_ATOMS 2048
+#define SPARE_SHAPES 512
+#define TOP_LEVEL_DEPTH 2 /* the script, and the function in which esbuild wraps a bundle */
+
+enum qjs_class qjs_class_of(JSValueConst value) {
+    if (!JS_IsObject(value))
+        return QJS_PRIMITIVE;
+    switch (JS_VALUE_GET_OBJ(value)->class_id) {
+    case JS_CLASS_OBJECT: return QJS_OBJECT;
+    case JS_CLASS_ARRAY: return QJS_ARRAY;
+    case JS_CLASS_MAP: return QJS_MAP;
+    case JS_CLASS_DATE: return QJS_DATE;
+    case JS_CLASS_UINT8_ARRAY: return QJS_BYTES;
+    case JS_CLASS_PROMISE: return QJS_PROMISE;
+    case JS_CLASS_PROXY: return QJS_PROXY;
+    default: return QJS_OTHER;
+    }
+}
+
+/* ---- objects ---- */
+
+struct JSShape *qjs_shape_of(JSValueConst object) {
+    return JS_VALUE_GET_OBJ(object)->shape;
+}
+
+JSValue qjs_new_object(JSContext *ctx, struct JSShape *shape, JSValue **ret_slots) {
+    _Static_assert(sizeof(JSProperty) == sizeof(JSValue), "slots are an array of values");
+    JSValue object = JS_NewObjectFromShape(ctx, js_dup_shape(shape), JS_CLASS_OBJECT);
+    if (!JS_IsException(object))
+        *ret_slots = &JS_VALUE_GET_OBJ(object)->prop->u.value;
+    return object;
+}
+
+JSValue *qjs_slots(JSValueConst value, const struct JSShape *shape) {
+    if (!JS_IsObject(value) || JS_VALUE_GET_OBJ(value)->shape != shape)
+        return NULL;
+    return &JS_VALUE_GET_OBJ(value)->prop->u.value;
+}
+
+/* ---- other values ---- */
+
+void qjs_string_of(JSValueConst string, struct qjs_string *ret_string) {
+    JSString *s = JS_VALUE_GET_STRING(string);
+    *ret_string = (struct qjs_string){s->u.str8, s->len, s->is_wide_char};
+}
+
+JSValue qjs_new_string(JSContext *ctx, uint32_t count, bool wide, void **ret_units) {
+    JSString *s = js_alloc_string(ctx, (int)count, wide);
+    if (s == NULL)
+        return JS_EXCEPTION;
+    if (!wide)
+        s->u.str8[count] = '\0';
+    *ret_units = s->u.str8;
+    return JS_MKPTR(JS_TAG_STRING, s);
+}
+
+uint32_t qjs_bigint_limbs(JSValueConst bigint, const uint32_t **ret_limbs) {
+    const JSBigInt *number = JS_VALUE_GET_PTR(bigint);
+    *ret_limbs = number->tab;
+    return number->len;
+}
+
+double qjs_date_ms(JSValueConst date) {
+    JSValueConst time = JS_VALUE_GET_OBJ(date)->u.object_data;
+    return JS_VALUE_GET_TAG(time) == JS_TAG_INT ? JS_VALUE_GET_INT(time)
+                                                : JS_VALUE_GET_FLOAT64(time);
+}
+
+uint8_t *qjs_bytes_of(JSValueConst bytes, uint32_t *ret_length_bytes) {
+    const JSObject *object = JS_VALUE_GET_OBJ(bytes);
+    *ret_length_bytes = object->u.array.count;
+    return object->u.array.u.uint8_ptr;
+}
+
+JSValue qjs_new_array(JSContext *ctx, uint32_t count, JSValue **ret_elements) {
+    JSValue array = js_allocate_fast_array(ctx, count);
+    if (JS_IsException(array))
+        return array;
+    JSObject *object = JS_VALUE_GET_OBJ(array);
+    object->prop[0].u.value = JS_NewUint32(ctx, count); /* length */
+    for (uint32_t i = 0; i < count; i++)
+        object->u.array.u.values[i] = JS_UNDEFINED;
+    *ret_elements = object->u.array.u.values;
+    return array;
+}
+
+JSValue qjs_new_map(JSContext *ctx) {
+    return js_map_constructor(ctx, JS_UNDEFINED, 0, NULL, 0);
+}
+
+int qjs_map_set(JSContext *ctx, JSValueConst map, JSValueConst key, JSValueConst value) {
+    JSValue result = js_map_set(ctx, map, 2, (JSValueConst[]){key, value}, 0);
+    JS_FreeValue(ctx, result);
+    return JS_IsException(result) ? -1 : 0;
+}
+
+JSValue qjs_map_entries(JSContext *ctx, JSValueConst map, uint32_t *ret_entry_count) {
+    JSMapState *state = JS_VALUE_GET_OBJ(map)->u.map_state;
+    JSValue *next, array = qjs_new_array(ctx, 2 * state->record_count, &next);
+    struct list_head *link;
+    if (JS_IsException(array))
+        return array;
+    *ret_entry_count = state->record_count;
+    list_for_each(link, &state->records) {
+        const JSMapRecord *record = list_entry(link, JSMapRecord, link);
+        if (record->empty)
+            continue;
+        *next++ = JS_DupValue(ctx, record->key);
+        *next++ = JS_DupValue(ctx, record->value);
+    }
+    return array;
+}
+
+/* ---- source maps ---- */
+
+/* Reads a function's line table: its own position, and then one step for each change of position. */
+struct line_reader {
+    const uint8_t *next, *end;
+    struct qjs_position position;
+    uint32_t pc;
+};
+
+static uint32_t read_unsigned(struct line_reader *reader) {
+    uint32_t value;
+    reader->next += get_leb128(&value, reader->next, reader->end);
+    return value;
+}
+
+static int32_t read_signed(struct line_reader *reader) {
+    int32_t value;
+    reader->next += get_sleb128(&value, reader->next, reader->end);
+    return value;
+}
+
+static struct line_reader read_lines(const JSFunctionBytecode *function) {
+    const uint8_t *table = function->debug.pc2line_buf;
+    struct line_reader reader = {.next = table, .end = table + function->debug.pc2line_len};
+    reader.position.line = (int32_t)read_unsigned(&reader);
+    reader.position.column = (int32_t)read_unsigned(&reader);
+    return reader;
+}
+
+static bool read_step(struct line_reader *reader) {
+    if (reader->next >= reader->end)
+        return false;
+    uint32_t packed = *reader->next++;
+    if (packed == 0) {
+        reader->pc += read_unsigned(reader);
+        reader->position.line += read_signed(reader);
+    } else {
+        reader->pc += (packed - PC2LINE_OP_FIRST) / PC2LINE_RANGE;
+        reader->position.line +=
+            (int32_t)(packed - PC2LINE_OP_FIRST) % PC2LINE_RANGE + PC2LINE_BASE;
+    }
+    reader->position.column += read_signed(reader);
+    return true;
+}
+
+static void write_step(DynBuf *table, uint32_t pcs, int32_t lines, int32_t columns) {
+    uint32_t packed_lines = (uint32_t)(lines - PC2LINE_BASE);
+    if (packed_lines < PC2LINE_RANGE && pcs <= PC2LINE_DIFF_PC_MAX) {
+        dbuf_putc(table, (uint8_t)(PC2LINE_OP_FIRST + pcs * PC2LINE_RANGE + packed_lines));
+    } else {
+        dbuf_putc(table, 0);
+        dbuf_put_leb128(table, pcs);
+        dbuf_put_sleb128(table, lines);
+    }
+    dbuf_put_sleb128(table, columns);
+}
+
+/* A function belongs to the file of its first position that has a source. */
+static bool find_source(const JSFunctionBytecode *function, qjs_source_map *map,
+                        struct qjs_position *ret_position) {
+    struct line_reader reader = read_lines(function);
+    do {
+        *ret_position = reader.position;
+        if (map(ret_position))
+            return true;
+    } while (read_step(&reader));
+    return false;
+}
+
+static int map_function(JSContext *ctx, JSFunctionBytecode *function, qjs_source_map *map,
+                        JSAtom unmapped) {
+    struct qjs_position last;
+    bool has_source = find_source(function, map, &last);
+    JS_FreeAtom(ctx, function->debug.filename);
+    function->debug.filename = JS_DupAtom(ctx, has_source ? last.file : unmapped);
+    if (!has_source)
+        return 0;
+    DynBuf table;
+    js_dbuf_init(ctx, &table);
+    dbuf_put_leb128(&table, (uint32_t)last.line);
+    dbuf_put_leb128(&table, (uint32_t)last.column);
+    uint32_t last_pc = 0;
+    for (struct line_reader reader = read_lines(function); read_step(&reader);) {
+        struct qjs_position now = reader.position;
+        if (!map(&now) || now.file != last.file)
+            continue;
+        write_step(&table, reader.pc - last_pc, now.line - last.line, now.column - last.column);
+        last = now;
+        last_pc = reader.pc;
+    }
+    js_free(ctx, function->debug.pc2line_buf);
+    function->debug.pc2line_buf = table.buf;
+    function->debug.pc2line_len = (int)table.size;
+    return dbuf_error(&table) ? -1 : 0;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the parser went */
+static int map_functions(JSContext *ctx, JSValueConst value, uint32_t depth, qjs_source_map *map,
+                         JSAtom unmapped) {
+    if (JS_VALUE_GET_TAG(value) != JS_TAG_FUNCTION_BYTECODE)
+        return 0;
+    JSFunctionBytecode *function = JS_VALUE_GET_PTR(value);
+    for (int i = 0; i < function->cpool_count; i++)
+        if (map_functions(ctx, function->cpool[i], depth + 1, map, unmapped) < 0)
+            return -1;
+    if (depth < TOP_LEVEL_DEPTH || !function->has_debug || function->debug.pc2line_buf == NULL)
+        return 0;
+    return map_function(ctx, function, map, unmapped);
+}
+
+int qjs_apply_source_map(JSContext *ctx, JSValueConst script, qjs_source_map *map,
+                         JSAtom unmapped) {
+    return map_functions(ctx, script, 0, map, unmapped);
+}
+
+/* ---- freezing ---- */
+
+/* QuickJS creates a built-in function when it is first read. Returns how many this call created. */
+static int create_builtins_of(JSContext *ctx, JSObject *object) {
+    int created = 0;
+    for (int i = 0; i < object->shape->prop_count; i++) {
+        JSShapeProperty *property = &get_shape_prop(object->shape)[i];
+        if (property->atom == JS_ATOM_NULL ||
+            (property->flags & JS_PROP_TMASK) != JS_PROP_AUTOINIT ||
+            js_autoinit_get_id(&object->prop[i]) != JS_AUTOINIT_ID_PROP)
+            continue;
+        if (JS_AutoInitProperty(ctx, object, property->atom, &object->prop[i], property) < 0)
+            return -1;
+        created++;
+    }
+    return created;
+}
+
+/* New objects join the end of the list, so the walk reaches them too. */
+static int create_builtins(JSContext *ctx) {
+    struct list_head *link;
+    list_for_each(link, &ctx->rt->gc_obj_list) {
+        JSGCObjectHeader *header = list_entry(link, JSGCObjectHeader, link);
+        if (header->gc_obj_type == JS_GC_OBJ_TYPE_JS_OBJECT &&
+            create_builtins_of(ctx, (JSObject *)header) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+static int reserve_tables(JSContext *ctx) {
+    JSRuntime *rt = ctx->rt;
+    JSAtom atoms[SPARE_ATOMS];
+    for (uint32_t i = 0; i < SPARE_ATOMS; i++) {
+        char name[32];
+        snprintf(name, sizeof name, "spare atom %u", i);
+        if ((atoms[i] = JS_NewAtom(ctx, name)) == JS_ATOM_NULL)
+            return -1;
+    }
+    for (uint32_t i = SPARE_ATOMS; i-- > 0;)
+        JS_FreeAtom(ctx, atoms[i]);
+    while (2 * (rt->shape_hash_count + SPARE_SHAPES) > rt->shape_hash_size)
+        if (resize_shape_hash(rt, rt->shape_hash_bits + 1) < 0)
+            return -1;
+    return 0;
+}
+
+/* The collector only walks rt->gc_obj_list, and takes references from elsewhere as roots. The extra
+ * reference keeps it from adopting a frozen object. A shape gets none, because QuickJS changes a shape
+ * in place only while it has one owner; adopting a shape is harmless. */
+int qjs_freeze(JSContext *ctx) {
+    JSRuntime *rt = ctx->rt;
+    struct list_head *link, *next;
+    if (create_builtins(ctx) < 0 || reserve_tables(ctx) < 0)
+        return -1;
+    JS_RunGC(rt);
+    list_for_each_safe(link, next, &rt->gc_obj_list) {
+        JSGCObjectHeader *header = list_entry(link, JSGCObjectHeader, link);
+        header->ref_count += header->gc_obj_type != JS_GC_OBJ_TYPE_SHAPE;
+        init_list_head(link);
+    }
+    init_list_head(&rt->gc_obj_list);
+    return 0;
+}

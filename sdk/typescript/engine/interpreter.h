@@ -1,0 +1,81 @@
+/* interpreter: QuickJS, and the few operations on its private structures that the engine needs.
+ *
+ * interpreter.c includes the unmodified quickjs.c, and is the only file that depends on its internals.
+ * build.sh caches its object file, so a change here or there costs a minute of compilation.
+ *
+ * Threads: one.
+ * Ownership: as in quickjs.h: arguments are borrowed, and results belong to the caller.
+ * Errors: JS_EXCEPTION or -1, with a pending exception. */
+#ifndef MAROON_TYPESCRIPT_INTERPRETER_H
+#define MAROON_TYPESCRIPT_INTERPRETER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include <quickjs.h>
+
+enum qjs_class {
+    QJS_PRIMITIVE,
+    QJS_OBJECT, /* an object literal, or an instance of an author's class */
+    QJS_ARRAY,
+    QJS_MAP,
+    QJS_DATE,
+    QJS_BYTES, /* Uint8Array */
+    QJS_PROMISE,
+    QJS_PROXY,
+    QJS_OTHER
+};
+enum qjs_class qjs_class_of(JSValueConst value);
+
+/* ---- objects: a shape is a list of properties, and an object has one slot for each ---- */
+
+struct JSShape;
+/* The shape stays valid for as long as the object does. */
+struct JSShape *qjs_shape_of(JSValueConst object);
+/* The caller must fill every slot before it frees the object or collects garbage. */
+JSValue qjs_new_object(JSContext *ctx, struct JSShape *shape, JSValue **ret_slots);
+/* NULL if the value is not an ordinary object of this shape. Valid until JavaScript runs. */
+JSValue *qjs_slots(JSValueConst value, const struct JSShape *shape);
+
+/* ---- other values ---- */
+
+struct qjs_string {
+    void *units; /* Latin-1, or UTF-16 if `wide` */
+    uint32_t count;
+    bool wide;
+};
+/* `string` has the tag JS_TAG_STRING. */
+void qjs_string_of(JSValueConst string, struct qjs_string *ret_string);
+/* The caller fills *ret_units. */
+JSValue qjs_new_string(JSContext *ctx, uint32_t count, bool wide, void **ret_units);
+
+/* Returns the number of 32-bit limbs, in two's complement. `bigint` has the tag JS_TAG_BIG_INT. */
+uint32_t qjs_bigint_limbs(JSValueConst bigint, const uint32_t **ret_limbs);
+double qjs_date_ms(JSValueConst date);
+uint8_t *qjs_bytes_of(JSValueConst bytes, uint32_t *ret_length_bytes);
+
+/* The elements start as undefined. */
+JSValue qjs_new_array(JSContext *ctx, uint32_t count, JSValue **ret_elements);
+JSValue qjs_new_map(JSContext *ctx);
+int qjs_map_set(JSContext *ctx, JSValueConst map, JSValueConst key, JSValueConst value);
+/* Returns an array of keys and values in turn. */
+JSValue qjs_map_entries(JSContext *ctx, JSValueConst map, uint32_t *ret_entry_count);
+
+/* ---- building an image ---- */
+
+struct qjs_position {
+    JSAtom file;
+    int32_t line, column; /* from 0 */
+};
+/* Replaces a position in the bundle by one in a source file. Returns false if there is none. */
+typedef bool qjs_source_map(struct qjs_position *position);
+/* Rewrites the debug information of a compiled bundle, so that stack traces name source files. The
+ * bundle's top level spans many files and keeps its positions. Functions without a source get the file
+ * name `unmapped`. */
+int qjs_apply_source_map(JSContext *ctx, JSValueConst script, qjs_source_map *map, JSAtom unmapped);
+
+/* Does the work that QuickJS would otherwise do lazily in every call, and takes all existing objects out
+ * of garbage collection. */
+int qjs_freeze(JSContext *ctx);
+
+#endif

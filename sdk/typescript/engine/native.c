@@ -1,0 +1,135 @@
+/* The runtime, and the functions for the SDK that belong to neither tables nor waits. */
+#include <stdlib.h>
+
+#include <maroon/log.h>
+
+#include "engine.h"
+#include "heap.h"
+#include "text.h"
+
+JSContext *ctx;
+struct engine engine;
+
+void engine_define(JSValueConst object, const char *name, JSCFunctionMagic *function, int length,
+                   int magic) {
+    JSValue value =
+        JS_NewCFunctionMagic(ctx, function, name, length, JS_CFUNC_generic_magic, magic);
+    JS_DefinePropertyValueStr(ctx, object, name, value, JS_PROP_C_W_E);
+}
+
+/* ---- setting up ---- */
+
+static JSValue native_define(NATIVE_PARAMETERS) {
+    layout_read(argv[0]);
+    return JS_UNDEFINED;
+}
+
+static JSValue native_serve(NATIVE_PARAMETERS) {
+    for (uint32_t i = 0; i < layout.method_count; i++)
+        layout.methods[i].function = JS_GetPropertyUint32(ctx, argv[0], i);
+    engine.new_failure = JS_DupValue(ctx, argv[1]);
+    engine.describe = JS_DupValue(ctx, argv[2]);
+    return JS_UNDEFINED;
+}
+
+/* ---- the call ---- */
+
+static JSValue native_id(NATIVE_PARAMETERS) {
+    return call_allows(NEED_CALL, "id", NULL) ? JS_NewBigUint64(ctx, mrn_call_id()) : JS_EXCEPTION;
+}
+
+static JSValue native_random(NATIVE_PARAMETERS) {
+    return JS_NewFloat64(ctx, (double)(mrn_call_random() >> 11) * 0x1p-53);
+}
+
+/* ---- text ---- */
+
+/* The caller frees the result with js_free. */
+static uint8_t *to_utf8(JSValueConst value, uint32_t max_units, uint32_t *ret_length_bytes) {
+    struct qjs_string string;
+    JSValue flat = JS_ToString(ctx, value);
+    if (JS_IsException(flat))
+        return NULL;
+    qjs_string_of(flat, &string);
+    string.count = string.count < max_units ? string.count : max_units;
+    uint32_t max_bytes = text_max_bytes(&string);
+    uint8_t *bytes = js_malloc(ctx, max_bytes + 1);
+    if (bytes != NULL)
+        *ret_length_bytes = text_encode(&string, max_bytes, bytes);
+    JS_FreeValue(ctx, flat);
+    return bytes;
+}
+
+/* One unit too many tells the node that the line was longer. */
+static JSValue native_log(NATIVE_PARAMETERS) {
+    uint32_t length_bytes;
+    uint8_t *bytes = to_utf8(argv[1], MRN_LOG_MAX_BYTES + 1, &length_bytes);
+    if (bytes == NULL)
+        return JS_EXCEPTION;
+    mrn_call_log((uint32_t)JS_VALUE_GET_INT(argv[0]), (const char *)bytes, length_bytes);
+    js_free(ctx, bytes);
+    return JS_UNDEFINED;
+}
+
+static JSValue native_encode_text(NATIVE_PARAMETERS) {
+    uint32_t length_bytes;
+    uint8_t *bytes = to_utf8(argv[0], UINT32_MAX, &length_bytes);
+    JSValue array = bytes != NULL ? decode_bytes(bytes, length_bytes) : JS_EXCEPTION;
+    js_free(ctx, bytes);
+    return array;
+}
+
+static JSValue native_decode_text(NATIVE_PARAMETERS) {
+    uint32_t length_bytes;
+    bool valid;
+    if (qjs_class_of(argv[0]) != QJS_BYTES)
+        return JS_ThrowTypeError(ctx, "expected a Uint8Array");
+    const uint8_t *bytes = qjs_bytes_of(argv[0], &length_bytes);
+    JSValue string = text_decode_lossy(bytes, length_bytes, &valid);
+    if (valid || !JS_ToBool(ctx, argv[1]))
+        return string;
+    JS_FreeValue(ctx, string);
+    return JS_ThrowTypeError(ctx, "the data is not valid UTF-8");
+}
+
+/* ---- the runtime ---- */
+
+static JSAtom define_symbol(JSValueConst native, const char *name) {
+    JSValue global = JS_GetGlobalObject(ctx), description = JS_NewString(ctx, name);
+    JSValue symbol =
+        JS_Call(ctx, JS_GetPropertyStr(ctx, global, "Symbol"), JS_UNDEFINED, 1, &description);
+    JSAtom atom = JS_ValueToAtom(ctx, symbol);
+    JS_SetPropertyStr(ctx, native, name, symbol);
+    JS_FreeValue(ctx, description);
+    JS_FreeValue(ctx, global);
+    return atom;
+}
+
+void engine_open(void) {
+    engine.runtime = JS_NewRuntime2(&HEAP_FUNCTIONS, NULL);
+    ctx = engine.runtime != NULL ? JS_NewContext(engine.runtime) : NULL;
+    if (ctx == NULL)
+        abort();
+    JS_SetGCThreshold(engine.runtime, SIZE_MAX); /* waits.c collects */
+    JS_SetStripInfo(engine.runtime, JS_STRIP_SOURCE);
+    JS_SetHostPromiseRejectionTracker(engine.runtime, call_track_rejection, NULL);
+
+    JSValue native = JS_NewObject(ctx), global = JS_GetGlobalObject(ctx);
+    engine.change = define_symbol(native, "change");
+    engine.read_ms = define_symbol(native, "readMs");
+    engine.extra_ns = define_symbol(native, "extraNs");
+    engine.code = define_symbol(native, "code");
+    engine_define(native, "define", native_define, 1, 0);
+    engine_define(native, "serve", native_serve, 3, 0);
+    engine_define(native, "id", native_id, 0, 0);
+    engine_define(native, "random", native_random, 0, 0);
+    engine_define(native, "log", native_log, 2, 0);
+    engine_define(native, "encodeText", native_encode_text, 1, 0);
+    engine_define(native, "decodeText", native_decode_text, 2, 0);
+    rows_define(native);
+    scans_define(native);
+    waits_define(native);
+    JS_SetPropertyStr(ctx, native, "version", JS_NewInt32(ctx, ENGINE_VERSION));
+    JS_DefinePropertyValueStr(ctx, global, "__maroon", native, JS_PROP_CONFIGURABLE);
+    JS_FreeValue(ctx, global);
+}

@@ -1,0 +1,154 @@
+/* The methods of a table object. `magic` is the table's position in the schema. */
+#include <string.h>
+
+#include "engine.h"
+
+static inline bool encode_key(const struct table *table, JSValueConst *arguments, char *ret_row) {
+    memset(ret_row, 0, table->key_bytes);
+    for (uint32_t i = 0; i < table->key_count; i++)
+        if (!encode_field(table->row, &table->row->fields[i], arguments[i], ret_row))
+            return false;
+    return true;
+}
+
+static inline JSValue read_row(int position, JSValueConst *key, bool or_default) {
+    const struct table *table = &layout.tables[position];
+    char *row = STACK_STRUCT(table->row);
+    if (!call_allows(NEED_CALL, table->name, "get") || !encode_key(table, key, row))
+        return JS_EXCEPTION;
+    void *mark = scratch_begin(table->row);
+    bool found = mrn_row_get((uint32_t)position, row, row) != 0;
+    JSValue object = found || or_default ? decode_row(table, row) : JS_UNDEFINED;
+    scratch_end(mark);
+    return object;
+}
+
+static JSValue table_get(NATIVE_PARAMETERS) {
+    return read_row(magic, argv, false);
+}
+
+static JSValue table_get_or_default(NATIVE_PARAMETERS) {
+    return read_row(magic, argv, true);
+}
+
+/* ---- change numbers ---- */
+
+/* Returns false if the object has none, because it did not come from a table. */
+static bool encode_change(const struct table *table, JSValueConst object, char *row) {
+    const JSValue *slots = qjs_slots(object, table->shape);
+    int64_t *change = (int64_t *)(row + table->change_offset);
+    if (slots != NULL && JS_VALUE_GET_TAG(slots[table->row->field_count]) == JS_TAG_INT) {
+        *change = JS_VALUE_GET_INT(slots[table->row->field_count]);
+        return true;
+    }
+    JSValue value = JS_GetProperty(ctx, object, engine.change);
+    bool found = JS_IsNumber(value) || JS_IsBigInt(ctx, value);
+    if (found)
+        (void)JS_ToInt64Ext(ctx, change, value);
+    JS_FreeValue(ctx, value);
+    return found;
+}
+
+/* Returns false if the object is frozen. */
+static bool update_change(const struct table *table, JSValueConst object, const char *row) {
+    JSValue *slots = qjs_slots(object, table->shape), change = decode_change(table, row);
+    if (slots == NULL)
+        return JS_DefinePropertyValue(ctx, object, engine.change, change, JS_PROP_C_W_E) > 0;
+    JS_FreeValue(ctx, slots[table->row->field_count]);
+    slots[table->row->field_count] = change;
+    return true;
+}
+
+bool rows_identify(const struct table *table, JSValueConst object, char *ret_row) {
+    if (!JS_IsObject(object) || !encode_change(table, object, ret_row)) {
+        JS_ThrowTypeError(ctx, "%s.changed needs a row that was read; use get or getOrDefault",
+                          table->name);
+        return false;
+    }
+    bool encoded = true;
+    for (uint32_t i = 0; i < table->key_count && encoded; i++) {
+        const struct field *field = &table->row->fields[i];
+        JSValue value = JS_GetProperty(ctx, object, field->name);
+        encoded = !JS_IsException(value) && encode_field(table->row, field, value, ret_row);
+        JS_FreeValue(ctx, value);
+    }
+    return encoded;
+}
+
+/* ---- writes ---- */
+
+/* The node would refuse such a save as a conflict, which hides the mistake and its line. */
+__attribute__((noinline)) static bool check_is_new(int position, const char *row) {
+    const struct table *table = &layout.tables[position];
+    if (mrn_row_get((uint32_t)position, row, STACK_STRUCT(table->row)) == 0)
+        return true;
+    JS_ThrowTypeError(ctx,
+                      "%s.save: the row exists, and this object was not read from the table; save "
+                      "{ ...%s.getOrDefault(key), ...changes }",
+                      table->name, table->name);
+    return false;
+}
+
+static inline JSValue store(int position, JSValueConst object, char *row, bool insert) {
+    const struct table *table = &layout.tables[position];
+    bool complete;
+    if (!encode_row(table, object, row, &complete))
+        return JS_EXCEPTION;
+    if (insert)
+        mrn_row_insert((uint32_t)position, row);
+    else if (encode_change(table, object, row) || check_is_new(position, row))
+        mrn_row_save((uint32_t)position, row);
+    else
+        return JS_EXCEPTION;
+    return update_change(table, object, row) && complete ? JS_DupValue(ctx, object)
+                                                         : decode_row(table, row);
+}
+
+static JSValue write_row(int position, JSValueConst object, bool insert) {
+    const struct table *table = &layout.tables[position];
+    if (!call_allows(NEED_WRITES, table->name, insert ? "insert" : "save"))
+        return JS_EXCEPTION;
+    char *row = memset(STACK_STRUCT(table->row), 0, table->row->bytes);
+    void *mark = scratch_begin(table->row);
+    JSValue stored = store(position, object, row, insert);
+    scratch_end(mark);
+    return stored;
+}
+
+static JSValue table_save(NATIVE_PARAMETERS) {
+    return write_row(magic, argv[0], false);
+}
+
+static JSValue table_insert(NATIVE_PARAMETERS) {
+    return write_row(magic, argv[0], true);
+}
+
+static JSValue table_delete(NATIVE_PARAMETERS) {
+    const struct table *table = &layout.tables[magic];
+    char *key = STACK_STRUCT(table->row);
+    if (!call_allows(NEED_WRITES, table->name, "delete") || !encode_key(table, argv, key))
+        return JS_EXCEPTION;
+    return JS_NewBool(ctx, mrn_row_delete((uint32_t)magic, key) != 0);
+}
+
+static JSValue table_count(NATIVE_PARAMETERS) {
+    if (!call_allows(NEED_CALL, layout.tables[magic].name, "count"))
+        return JS_EXCEPTION;
+    return JS_NewInt64(ctx, (int64_t)mrn_row_count((uint32_t)magic));
+}
+
+static JSValue native_table(NATIVE_PARAMETERS) {
+    int position = JS_VALUE_GET_INT(argv[0]), key_count = (int)layout.tables[position].key_count;
+    JSValue object = JS_NewObject(ctx);
+    engine_define(object, "get", table_get, key_count, position);
+    engine_define(object, "getOrDefault", table_get_or_default, key_count, position);
+    engine_define(object, "save", table_save, 1, position);
+    engine_define(object, "insert", table_insert, 1, position);
+    engine_define(object, "delete", table_delete, key_count, position);
+    engine_define(object, "count", table_count, 0, position);
+    return object;
+}
+
+void rows_define(JSValueConst native) {
+    engine_define(native, "table", native_table, 1, 0);
+}

@@ -1,0 +1,175 @@
+/* Scans of indexes. The node's scans have a start but no end, so a cursor compares the position of its scan
+ * with that of a second one, which it opens at the end and never advances. */
+#include <string.h>
+
+#include "engine.h"
+
+struct scan {
+    struct mrn_scan head;
+    uint64_t position[]; /* words that compare as the index's fields do */
+};
+
+struct cursor {
+    const struct table *table;
+    uint32_t table_position, index_position, words;
+    uint32_t fixed;     /* the number of leading fields that all rows share */
+    uint32_t direction; /* MRN_SCAN_DOWN or 0 */
+    bool end_excluded;
+    struct scan *scan, *end; /* `end` may be NULL */
+    uint64_t storage[];
+};
+
+/* The arguments of native.scan. */
+enum { TABLE, INDEX, WHERE, REVERSE, START, START_EXCLUDED, END, END_EXCLUDED, ARGUMENT_COUNT };
+
+static JSClassID cursor_class;
+
+static const struct index *index_of(const struct cursor *cursor) {
+    return &cursor->table->indexes[cursor->index_position];
+}
+
+static bool refuse_gap(const struct cursor *cursor, const struct field *missing) {
+    const char *name = JS_AtomToCString(ctx, missing->name);
+    JS_ThrowTypeError(ctx, "%s.%s: %s is missing, and comes before the other fields in the index",
+                      cursor->table->name, index_of(cursor)->name, name != NULL ? name : "");
+    JS_FreeCString(ctx, name);
+    return false;
+}
+
+/* Copies the index's fields from number *count on, as far as the object has them, and advances *count. */
+static bool encode_parts(const struct cursor *cursor, JSValueConst object, char *row,
+                         uint32_t *count) {
+    const struct index *index = index_of(cursor);
+    const struct field *missing = NULL;
+    if (!JS_IsObject(object)) {
+        JS_ThrowTypeError(ctx, "%s.%s: expected an object with fields of the index",
+                          cursor->table->name, index->name);
+        return false;
+    }
+    for (uint32_t i = *count; i < index->part_count; i++) {
+        const struct field *field = index->parts[i];
+        int present = JS_HasProperty(ctx, object, field->name);
+        if (present == 0) {
+            missing = missing == NULL && field->has_offset == NOWHERE ? field : missing;
+            continue;
+        }
+        if (present < 0 || (missing != NULL && !refuse_gap(cursor, missing)))
+            return false;
+        JSValue value = JS_GetProperty(ctx, object, field->name);
+        bool encoded =
+            !JS_IsException(value) && encode_field(cursor->table->row, field, value, row);
+        JS_FreeValue(ctx, value);
+        if (!encoded)
+            return false;
+        *count = i + 1;
+    }
+    return true;
+}
+
+static void begin(const struct cursor *cursor, uint32_t given, uint32_t flags, const char *row,
+                  struct scan *ret_scan) {
+    mrn_scan_begin(cursor->table_position, cursor->index_position, given, cursor->fixed, flags, row,
+                   ret_scan);
+}
+
+/* The node can only skip one exact position. To skip all rows that share some fields, find the last of
+ * them by a scan in the other direction. */
+static void begin_beyond(const struct cursor *cursor, uint32_t given, const char *row) {
+    const uint32_t all = index_of(cursor)->part_count;
+    char *last = STACK_STRUCT(cursor->table->row);
+    if (given == all) {
+        begin(cursor, all, cursor->direction | MRN_SCAN_BEHIND, row, cursor->scan);
+        return;
+    }
+    void *mark = scratch_begin(cursor->table->row);
+    begin(cursor, given, cursor->direction ^ MRN_SCAN_DOWN, row, cursor->scan);
+    if (mrn_scan_next(cursor->scan, last) != 0)
+        begin(cursor, all, cursor->direction | MRN_SCAN_BEHIND, last, cursor->scan);
+    else
+        begin(cursor, given, cursor->direction, row, cursor->scan);
+    scratch_end(mark);
+}
+
+static bool open_cursor(struct cursor *cursor, JSValueConst *argv) {
+    const struct message *message = cursor->table->row;
+    char *start = memset(STACK_STRUCT(message), 0, message->bytes);
+    if (!JS_IsUndefined(argv[WHERE]) && !encode_parts(cursor, argv[WHERE], start, &cursor->fixed))
+        return false;
+    uint32_t given = cursor->fixed;
+    if (!JS_IsUndefined(argv[END])) {
+        char *end = memcpy(STACK_STRUCT(message), start, message->bytes);
+        if (!encode_parts(cursor, argv[END], end, &given))
+            return false;
+        /* A scan fills the fields that are not given with the values that come first in its direction. */
+        cursor->end = (struct scan *)(cursor->scan->position + cursor->words);
+        begin(cursor, given, cursor->direction ^ (cursor->end_excluded ? 0 : MRN_SCAN_DOWN), end,
+              cursor->end);
+        given = cursor->fixed;
+    }
+    if (!JS_IsUndefined(argv[START]) && !encode_parts(cursor, argv[START], start, &given))
+        return false;
+    if (!JS_IsUndefined(argv[START]) && JS_ToBool(ctx, argv[START_EXCLUDED]))
+        begin_beyond(cursor, given, start);
+    else
+        begin(cursor, given, cursor->direction, start, cursor->scan);
+    return true;
+}
+
+static JSValue native_scan(NATIVE_PARAMETERS) {
+    uint32_t table_position = (uint32_t)JS_VALUE_GET_INT(argv[TABLE]);
+    uint32_t index_position = (uint32_t)JS_VALUE_GET_INT(argv[INDEX]);
+    const struct table *table = &layout.tables[table_position];
+    const struct index *index = &table->indexes[index_position];
+    if (!call_allows(NEED_CALL, table->name, index->name))
+        return JS_EXCEPTION;
+    size_t scan_bytes = sizeof(struct scan) + index->words * sizeof(uint64_t);
+    struct cursor *cursor = js_malloc(ctx, sizeof *cursor + 2 * scan_bytes);
+    if (cursor == NULL)
+        return JS_EXCEPTION;
+    *cursor = (struct cursor){.table = table,
+                              .table_position = table_position,
+                              .index_position = index_position,
+                              .words = index->words,
+                              .direction = JS_ToBool(ctx, argv[REVERSE]) ? MRN_SCAN_DOWN : 0,
+                              .end_excluded = JS_ToBool(ctx, argv[END_EXCLUDED]),
+                              .scan = (struct scan *)cursor->storage};
+    JSValue object =
+        open_cursor(cursor, argv) ? JS_NewObjectClass(ctx, (int)cursor_class) : JS_EXCEPTION;
+    if (JS_IsException(object))
+        js_free(ctx, cursor);
+    else
+        JS_SetOpaque(object, cursor);
+    return object;
+}
+
+static bool is_past_end(const struct cursor *cursor) {
+    for (uint32_t i = 0; i < cursor->words; i++)
+        if (cursor->scan->position[i] != cursor->end->position[i])
+            return (cursor->scan->position[i] < cursor->end->position[i]) ==
+                   (cursor->direction == MRN_SCAN_DOWN);
+    return cursor->end_excluded;
+}
+
+static JSValue native_next(NATIVE_PARAMETERS) {
+    const struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    if (cursor == NULL)
+        return JS_EXCEPTION;
+    char *row = STACK_STRUCT(cursor->table->row);
+    void *mark = scratch_begin(cursor->table->row);
+    bool found =
+        mrn_scan_next(cursor->scan, row) != 0 && (cursor->end == NULL || !is_past_end(cursor));
+    JSValue object = found ? decode_row(cursor->table, row) : JS_UNDEFINED;
+    scratch_end(mark);
+    return object;
+}
+
+static void free_cursor(JSRuntime *runtime, JSValue object) {
+    js_free_rt(runtime, JS_GetOpaque(object, cursor_class));
+}
+
+void scans_define(JSValueConst native) {
+    JS_NewClass(engine.runtime, JS_NewClassID(&cursor_class),
+                &(JSClassDef){.class_name = "Cursor", .finalizer = free_cursor});
+    engine_define(native, "scan", native_scan, ARGUMENT_COUNT, 0);
+    engine_define(native, "next", native_next, 1, 0);
+}

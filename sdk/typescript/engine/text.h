@@ -1,0 +1,22 @@
+/* text: conversion between UTF-8 and JavaScript strings. Runs of ASCII are handled a word at a time,
+ * because the byte loops of QuickJS would use a step's fuel for a single large message.
+ *
+ * Threads: one. Errors: JS_EXCEPTION if memory runs out. */
+#ifndef MAROON_TYPESCRIPT_TEXT_H
+#define MAROON_TYPESCRIPT_TEXT_H
+
+#include "interpreter.h"
+
+/* The bytes must be valid UTF-8, as all strings from the node are. */
+JSValue text_decode(const uint8_t *bytes, uint32_t length_bytes);
+
+/* Replaces invalid sequences by U+FFFD as TextDecoder does, and sets *ret_valid. */
+JSValue text_decode_lossy(const uint8_t *bytes, uint32_t length_bytes, bool *ret_valid);
+
+/* An upper bound for the result of text_encode. It equals the string's count only for ASCII. */
+uint32_t text_max_bytes(const struct qjs_string *string);
+
+/* Writes UTF-8, with U+FFFD for a lone surrogate. `max_bytes` is from text_max_bytes. Returns the length. */
+uint32_t text_encode(const struct qjs_string *string, uint32_t max_bytes, uint8_t *ret_bytes);
+
+#endif

@@ -1,0 +1,377 @@
+/* The event loop of a durable call: timers, row changes, external calls and child calls.
+ *
+ * Each step delivers one event. That gives authors one rule for where a step commits, and keeps a step's
+ * fuel independent of how many events are ready. */
+#include <math.h>
+#include <string.h>
+
+#include <maroon/code.h>
+
+#include "engine.h"
+#include "heap.h"
+#include "text.h"
+
+#define NEVER UINT64_MAX
+#define TIME_MAX_US 0x1p62
+#define ERROR_MAX_BYTES 1024
+#define EXTERNAL 0x4000 /* in `magic`, with the position of an external method */
+
+/* Cycles are collected when the call's memory has doubled, and more often near the limit for a saved call. */
+#define COLLECT_STEP_BYTES (8U << 10)
+#define COLLECT_OFTEN_BYTES (384U << 10)
+
+struct waiter {
+    struct waiter *next;
+    JSValue resolve, reject; /* for setTimeout, `resolve` is the callback */
+    uint64_t due_us, interval_us;
+    uint32_t place;                 /* from the node; MRN_WAIT_OVER for a timer */
+    uint32_t timer_id;              /* 0 unless from setTimeout or setInterval */
+    const struct message *response; /* of a call */
+    const struct table *table;      /* of a watched row */
+    char row[];                     /* its key, and then its change number */
+};
+
+static struct {
+    struct waiter *first, **end; /* in the order of their creation */
+    uint32_t last_timer_id;
+    uint32_t collect_at_bytes;
+} waits = {.end = &waits.first, .collect_at_bytes = COLLECT_STEP_BYTES};
+
+/* ---- the list ---- */
+
+static struct waiter *add_waiter(uint64_t due_us, uint32_t row_bytes) {
+    struct waiter *waiter = js_malloc(ctx, sizeof *waiter + row_bytes);
+    if (waiter == NULL)
+        return NULL;
+    *waiter = (struct waiter){
+        .resolve = JS_UNDEFINED, .reject = JS_UNDEFINED, .due_us = due_us, .place = MRN_WAIT_OVER};
+    *waits.end = waiter;
+    waits.end = &waiter->next;
+    return waiter;
+}
+
+static void remove_waiter(struct waiter **link) {
+    struct waiter *waiter = *link;
+    *link = waiter->next;
+    if (waiter->next == NULL)
+        waits.end = link;
+    JS_FreeValue(ctx, waiter->resolve);
+    JS_FreeValue(ctx, waiter->reject);
+    js_free(ctx, waiter);
+}
+
+static JSValue promise_for(struct waiter *waiter) {
+    JSValue functions[2];
+    JSValue promise = waiter != NULL ? JS_NewPromiseCapability(ctx, functions) : JS_EXCEPTION;
+    if (JS_IsException(promise))
+        return promise;
+    waiter->resolve = functions[0];
+    if (waiter->response != NULL)
+        waiter->reject = functions[1];
+    else
+        JS_FreeValue(ctx, functions[1]);
+    return promise;
+}
+
+/* ---- timers ---- */
+
+/* A negative time counts as 0, and Infinity as NEVER. */
+static bool to_us(JSValueConst value, const char *operation, uint64_t *ret_us) {
+    double time_ms = NAN;
+    if (JS_IsNumber(value))
+        (void)JS_ToFloat64(ctx, &time_ms, value);
+    if (isnan(time_ms)) {
+        JS_ThrowTypeError(ctx, "%s: expected a number of milliseconds", operation);
+        return false;
+    }
+    double time_us = rint(time_ms * 1000);
+    *ret_us = time_us <= 0 ? 0 : time_us < TIME_MAX_US ? (uint64_t)time_us : NEVER;
+    return true;
+}
+
+static uint64_t from_now(uint64_t delay_us) {
+    return delay_us == NEVER ? NEVER : mrn_call_time_us() + delay_us;
+}
+
+/* `magic`: the time is absolute. */
+static JSValue native_sleep(NATIVE_PARAMETERS) {
+    const char *name = magic ? "sleepUntil" : "sleep";
+    uint64_t time_us;
+    if (!call_allows(NEED_DURABLE, name, NULL) || !to_us(argv[0], name, &time_us))
+        return JS_EXCEPTION;
+    return promise_for(add_waiter(magic ? time_us : from_now(time_us), 0));
+}
+
+/* `magic`: the timer repeats. */
+static JSValue native_set_timer(NATIVE_PARAMETERS) {
+    const char *name = magic ? "setInterval" : "setTimeout";
+    uint64_t delay_us;
+    if (!call_allows(NEED_DURABLE, name, NULL) || !to_us(argv[1], name, &delay_us))
+        return JS_EXCEPTION;
+    if (magic && delay_us < 1000)
+        delay_us = 1000;
+    struct waiter *waiter = add_waiter(from_now(delay_us), 0);
+    if (waiter == NULL)
+        return JS_EXCEPTION;
+    waiter->resolve = JS_DupValue(ctx, argv[0]);
+    waiter->interval_us = magic ? delay_us : 0;
+    waiter->timer_id = ++waits.last_timer_id;
+    return JS_NewUint32(ctx, waiter->timer_id);
+}
+
+static JSValue native_clear_timer(NATIVE_PARAMETERS) {
+    uint32_t id = 0;
+    if (JS_IsNumber(argv[0]))
+        (void)JS_ToUint32(ctx, &id, argv[0]);
+    for (struct waiter **link = &waits.first; id != 0 && *link != NULL; link = &(*link)->next)
+        if ((*link)->timer_id == id) {
+            remove_waiter(link);
+            break;
+        }
+    return JS_UNDEFINED;
+}
+
+/* ---- rows ---- */
+
+static JSValue table_changed(NATIVE_PARAMETERS) {
+    const struct table *table = &layout.tables[magic];
+    char *row = memset(STACK_STRUCT(table->row), 0, table->row->bytes);
+    uint64_t timeout_us = NEVER;
+    if (!call_allows(NEED_DURABLE, table->name, "changed") || !rows_identify(table, argv[0], row) ||
+        (!JS_IsUndefined(argv[1]) && !to_us(argv[1], "changed", &timeout_us)))
+        return JS_EXCEPTION;
+    struct waiter *waiter = add_waiter(from_now(timeout_us), table->key_bytes + sizeof(uint64_t));
+    if (waiter == NULL)
+        return JS_EXCEPTION;
+    waiter->table = table;
+    memcpy(waiter->row, row, table->key_bytes);
+    memcpy(waiter->row + table->key_bytes, row + table->change_offset, sizeof(uint64_t));
+    return promise_for(waiter);
+}
+
+static JSValue native_add_changed(NATIVE_PARAMETERS) {
+    engine_define(argv[0], "changed", table_changed, 2, JS_VALUE_GET_INT(argv[1]));
+    return JS_UNDEFINED;
+}
+
+/* The losers of Promise.race keep waiting, so a loop can pile up waiters for one row. They share a watch. */
+__attribute__((noinline)) static uint32_t watch_row(const struct waiter *waiter) {
+    const struct table *table = waiter->table;
+    for (const struct waiter *other = waits.first; other != waiter; other = other->next)
+        if (other->table == table &&
+            memcmp(other->row, waiter->row, table->key_bytes + sizeof(uint64_t)) == 0)
+            return other->place;
+    char *row = memcpy(STACK_STRUCT(table->row), waiter->row, table->key_bytes);
+    memcpy(row + table->change_offset, waiter->row + table->key_bytes, sizeof(uint64_t));
+    return mrn_task_watch((uint32_t)(table - layout.tables), row);
+}
+
+/* A watch lasts for one wait. Returns whether anything other than a timer can end the wait. */
+static bool watch_rows(void) {
+    bool any = false;
+    for (struct waiter *waiter = waits.first; waiter != NULL; waiter = waiter->next) {
+        if (waiter->table != NULL)
+            waiter->place = watch_row(waiter);
+        any |= waiter->place != MRN_WAIT_OVER;
+    }
+    return any;
+}
+
+/* ---- calls ---- */
+
+enum action { ACTION_CALL, ACTION_BEGIN, ACTION_COMPENSATE };
+
+static const struct method *method_of(int magic) {
+    return magic & EXTERNAL ? &layout.externals[magic & ~EXTERNAL] : &layout.methods[magic];
+}
+
+static JSValue submit(int magic, enum action action, const char *request, uint64_t delay_us) {
+    uint32_t position = (uint32_t)(magic & ~EXTERNAL);
+    if (action == ACTION_BEGIN)
+        return JS_NewBigUint64(ctx, mrn_task_begin(position, request, delay_us));
+    if (action == ACTION_COMPENSATE) {
+        mrn_task_on_failure(magic & EXTERNAL ? MRN_OUTSIDE + position : position, request);
+        return JS_UNDEFINED;
+    }
+    struct waiter *waiter = add_waiter(NEVER, 0);
+    if (waiter == NULL)
+        return JS_EXCEPTION;
+    waiter->response = method_of(magic)->response;
+    waiter->place =
+        magic & EXTERNAL ? mrn_task_ask(position, request) : mrn_task_call(position, request);
+    return promise_for(waiter);
+}
+
+static JSValue send(int magic, enum action action, JSValueConst value, uint64_t delay_us) {
+    const struct message *message = method_of(magic)->request;
+    char *request = memset(STACK_STRUCT(message), 0, message->bytes);
+    void *mark = scratch_begin(message);
+    JSValue result = encode_message(message, value, request)
+                         ? submit(magic, action, request, delay_us)
+                         : JS_EXCEPTION;
+    scratch_end(mark);
+    return result;
+}
+
+static JSValue client_call(NATIVE_PARAMETERS) {
+    if (!call_allows(NEED_DURABLE, method_of(magic)->name, NULL))
+        return JS_EXCEPTION;
+    return send(magic, ACTION_CALL, argv[0], 0);
+}
+
+static JSValue client_begin(NATIVE_PARAMETERS) {
+    if (!call_allows(NEED_WRITES, method_of(magic)->name, "begin"))
+        return JS_EXCEPTION;
+    return send(magic, ACTION_BEGIN, argv[0], 0);
+}
+
+static JSValue client_later(NATIVE_PARAMETERS) {
+    uint64_t delay_us;
+    if (!call_allows(NEED_WRITES, method_of(magic)->name, "later") ||
+        !to_us(argv[0], "later", &delay_us))
+        return JS_EXCEPTION;
+    return send(magic, ACTION_BEGIN, argv[1], delay_us);
+}
+
+static JSValue client_on_failure(NATIVE_PARAMETERS) {
+    if (!call_allows(NEED_DURABLE, method_of(magic)->name, "onFailure"))
+        return JS_EXCEPTION;
+    return send(magic, ACTION_COMPENSATE, argv[0], 0);
+}
+
+/* `magic`: EXTERNAL or 0. */
+static JSValue native_client(NATIVE_PARAMETERS) {
+    int target = magic | JS_VALUE_GET_INT(argv[0]);
+    const struct method *method = method_of(target);
+    JSValue client =
+        JS_NewCFunctionMagic(ctx, client_call, method->name, 1, JS_CFUNC_generic_magic, target);
+    if (magic != EXTERNAL && !method->read_only) {
+        engine_define(client, "begin", client_begin, 1, target);
+        engine_define(client, "later", client_later, 2, target);
+    }
+    if (magic == EXTERNAL || (!method->read_only && !method->durable))
+        engine_define(client, "onFailure", client_on_failure, 1, target);
+    return client;
+}
+
+/* ---- delivering events ---- */
+
+/* Takes `argument`. */
+static bool invoke(JSValueConst function, JSValue argument) {
+    if (JS_IsException(argument))
+        return false;
+    JSValue result = JS_Call(ctx, function, JS_UNDEFINED, 1, &argument);
+    JS_FreeValue(ctx, argument);
+    JS_FreeValue(ctx, result);
+    return !JS_IsException(result);
+}
+
+static JSValue new_failure(uint32_t code) {
+    char text[ERROR_MAX_BYTES];
+    bool valid;
+    JSValue arguments[] = {
+        JS_NewUint32(ctx, code),
+        text_decode_lossy((const uint8_t *)text, mrn_call_error(text, sizeof text), &valid)};
+    if (JS_IsException(arguments[1]))
+        return JS_EXCEPTION;
+    JSValue failure = JS_Call(ctx, engine.new_failure, JS_UNDEFINED, COUNT(arguments), arguments);
+    JS_FreeValue(ctx, arguments[1]);
+    return failure;
+}
+
+__attribute__((noinline)) static bool deliver_response(const struct waiter *waiter) {
+    char *response = memset(STACK_STRUCT(waiter->response), 0, waiter->response->bytes);
+    void *mark = scratch_begin(waiter->response);
+    uint32_t code = mrn_task_answer(waiter->place, response);
+    JSValue outcome =
+        code == MRN_CODE_OK ? decode_message(waiter->response, response) : new_failure(code);
+    scratch_end(mark);
+    return invoke(code == MRN_CODE_OK ? waiter->resolve : waiter->reject, outcome);
+}
+
+static bool deliver_place(uint32_t place) {
+    for (struct waiter **link = &waits.first; *link != NULL;) {
+        const struct waiter *waiter = *link;
+        if (waiter->place != place) {
+            link = &(*link)->next;
+            continue;
+        }
+        if (waiter->table != NULL ? !invoke(waiter->resolve, JS_TRUE) : !deliver_response(waiter))
+            return false;
+        remove_waiter(link);
+    }
+    return true;
+}
+
+/* The callback may clear timers, so the list is updated first. */
+static bool deliver_timer(struct waiter **link) {
+    struct waiter *waiter = *link;
+    JSValue function = JS_DupValue(ctx, waiter->resolve);
+    JSValue argument = waiter->table != NULL ? JS_FALSE : JS_UNDEFINED;
+    if (waiter->interval_us > 0)
+        waiter->due_us = from_now(waiter->interval_us);
+    else
+        remove_waiter(link);
+    bool delivered = invoke(function, argument);
+    JS_FreeValue(ctx, function);
+    return delivered;
+}
+
+/* ---- waiting ---- */
+
+/* Returns the link to the timer that is due first, or NULL. The timeouts of row waits do not count the time
+ * in which the cluster is down, unless a sleep is pending too. */
+static struct waiter **first_timer(uint32_t *ret_flags) {
+    struct waiter **first = NULL;
+    *ret_flags = 0;
+    for (struct waiter **link = &waits.first; *link != NULL; link = &(*link)->next) {
+        if ((*link)->due_us == NEVER)
+            continue;
+        if (first == NULL || (*link)->due_us < (*first)->due_us)
+            first = link;
+        *ret_flags |= (*link)->table == NULL ? MRN_WAIT_SLEEP : 0;
+    }
+    return first;
+}
+
+static void shrink_heap(void) {
+    if (heap_scrub() < waits.collect_at_bytes)
+        return;
+    JS_RunGC(engine.runtime);
+    uint32_t used_bytes = heap_scrub();
+    waits.collect_at_bytes =
+        used_bytes + COLLECT_STEP_BYTES + (used_bytes < COLLECT_OFTEN_BYTES ? used_bytes : 0);
+}
+
+bool waits_pending(void) {
+    return waits.first != NULL;
+}
+
+bool waits_next(void) {
+    uint32_t flags;
+    struct waiter **timer = first_timer(&flags);
+    uint64_t now_us = mrn_call_time_us(), due_us = timer != NULL ? (*timer)->due_us : NEVER;
+    shrink_heap();
+    /* A wait that is over before it starts would not commit, so look first. */
+    uint32_t place = watch_rows() ? mrn_task_wait(0, 0) : MRN_WAIT_OVER;
+    if (place != MRN_WAIT_OVER || due_us <= now_us) {
+        (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
+    } else {
+        (void)watch_rows();
+        place = mrn_task_wait(due_us == NEVER ? NEVER : due_us - now_us, flags);
+    }
+    if (place != MRN_WAIT_OVER)
+        return deliver_place(place);
+    return timer == NULL || deliver_timer(timer);
+}
+
+void waits_define(JSValueConst native) {
+    engine_define(native, "sleep", native_sleep, 1, false);
+    engine_define(native, "sleepUntil", native_sleep, 1, true);
+    engine_define(native, "setTimeout", native_set_timer, 2, false);
+    engine_define(native, "setInterval", native_set_timer, 2, true);
+    engine_define(native, "clearTimer", native_clear_timer, 1, 0);
+    engine_define(native, "addChanged", native_add_changed, 2, 0);
+    engine_define(native, "ownMethod", native_client, 1, 0);
+    engine_define(native, "externalMethod", native_client, 1, EXTERNAL);
+}

@@ -1,0 +1,59 @@
+// What applications and their tests share. This file must not use the engine or Node.js.
+
+/** The result codes of the Connect protocol. */
+export enum Code {
+  Canceled = 1,
+  Unknown = 2,
+  InvalidArgument = 3,
+  DeadlineExceeded = 4,
+  NotFound = 5,
+  AlreadyExists = 6,
+  PermissionDenied = 7,
+  ResourceExhausted = 8,
+  FailedPrecondition = 9,
+  Aborted = 10,
+  OutOfRange = 11,
+  Unimplemented = 12,
+  Internal = 13,
+  Unavailable = 14,
+  DataLoss = 15,
+  Unauthenticated = 16,
+}
+
+/**
+ * An error whose code and message reach the caller. A failed external call or child call throws one.
+ * Any other exception fails the call as `Code.Internal`.
+ */
+export class Failure extends Error {
+  declare readonly code: Code;
+
+  constructor(code: Code, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+Failure.prototype.name = "Failure";
+
+/** A `google.protobuf.Value`. */
+export type JsonValue = null | boolean | number | string | JsonValue[] | JsonObject;
+
+/** A `google.protobuf.Struct`. */
+export type JsonObject = { [key: string]: JsonValue };
+
+/** A message in which any field may be left out, at any depth. Such a field has its default value. */
+export type Init<T> = T extends void | null | boolean | number | bigint | string | Date | Uint8Array
+  ? T
+  : T extends readonly (infer Element)[]
+    ? readonly Init<Element>[]
+    : T extends Map<infer Key, infer Value>
+      ? ReadonlyMap<Key, Init<Value>>
+      : string extends keyof T
+        ? T
+        : { readonly [Field in keyof T]?: Init<T[Field]> | undefined };
+
+/** The parameters of a call. A request without fields may be omitted. */
+export type Arguments<Request> = [Request] extends [object]
+  ? [keyof Request] extends [never]
+    ? [request?: Request]
+    : [request: Init<Request>]
+  : [request: Init<Request>];

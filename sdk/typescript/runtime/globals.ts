@@ -1,0 +1,49 @@
+// Installs the globals that environment.d.ts declares. The generated main.ts imports this file first.
+import { structuredClone } from "./clone";
+import { atob, btoa, TextDecoder, TextEncoder } from "./encoding";
+import { format } from "./inspect";
+import { native } from "./native";
+
+/** The values of enum mrn_log_level. */
+const enum Level {
+  Debug,
+  Info,
+  Warning,
+  Error,
+}
+
+function logger(level: Level): (...values: unknown[]) => void {
+  return (...values) => native.log(level, format(values));
+}
+
+function timer(start: (callback: () => void, delayMs: number) => number) {
+  return (callback: (...values: unknown[]) => void, delayMs?: number, ...values: unknown[]): number => {
+    if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
+    return start(() => callback(...values), Number(delayMs) || 0);
+  };
+}
+
+Math.random = native.random;
+
+Object.assign(globalThis, {
+  console: {
+    debug: logger(Level.Debug),
+    log: logger(Level.Info),
+    info: logger(Level.Info),
+    warn: logger(Level.Warning),
+    error: logger(Level.Error),
+    assert(condition: unknown, ...values: unknown[]): void {
+      if (!condition) native.log(Level.Error, values.length > 0 ? `Assertion failed: ${format(values)}` : "Assertion failed");
+    },
+  },
+  setTimeout: timer(native.setTimeout),
+  setInterval: timer(native.setInterval),
+  clearTimeout: native.clearTimer,
+  clearInterval: native.clearTimer,
+  queueMicrotask: (callback: () => void): void => void Promise.resolve().then(() => callback()),
+  structuredClone,
+  TextEncoder,
+  TextDecoder,
+  atob,
+  btoa,
+});

@@ -1,0 +1,61 @@
+// The types of clients and of an author's functions, and the hand-over of those functions to the engine.
+import { type Arguments, Code, Failure, type Init } from "./common";
+import { framesOf, inspect, summaryOf } from "./inspect";
+import { native } from "./native";
+
+/** Starts an external call or a child call. The promise rejects with a `Failure`. Only for durable methods. */
+export type Callable<Request, Response> = (...request: Arguments<Request>) => Promise<Response>;
+
+export interface Startable<Request> {
+  /** Starts an independent call when the current step commits. Returns its id. */
+  begin(...request: Arguments<Request>): bigint;
+  /** Like `begin`, after a number of milliseconds. */
+  later(delayMs: number, ...request: Arguments<Request>): bigint;
+}
+
+export interface Compensation<Request> {
+  /** Makes this call if the current durable call fails. Compensations run newest first. */
+  onFailure(...request: Arguments<Request>): void;
+}
+
+export type Handler<Request, Response> = (request: Request) => Init<Response> & { then?: never };
+export type DurableHandler<Request, Response> = (request: Request) => Promise<Init<Response>> | ReturnType<Handler<Request, Response>>;
+/** The functions for a response without fields. */
+export type VoidHandler<Request> = (request: Request) => void | (object & { then?: never });
+export type DurableVoidHandler<Request> = (request: Request) => unknown;
+
+/** The node keeps 1,024 bytes of an error. The rest of them is for the stack. */
+const SUMMARY_MAX_BYTES = 600;
+
+function shorten(text: string): string {
+  const bytes = native.encodeText(text.slice(0, SUMMARY_MAX_BYTES + 1));
+  return bytes.length <= SUMMARY_MAX_BYTES ? text : `${native.decodeText(bytes.subarray(0, SUMMARY_MAX_BYTES), false)}...`;
+}
+
+/** An error about a response has no stack, because the method has returned. */
+function declarationOf(method: Function): string {
+  const { fileName, lineNumber } = method as { fileName?: string; lineNumber?: number };
+  return fileName === undefined ? "" : `\n    at ${method.name || "<anonymous>"} (${fileName}:${lineNumber})`;
+}
+
+function describe(error: unknown, method: Function, unhandled: boolean): [Code, string] {
+  if (error instanceof Failure && !unhandled && typeof error.code === "number" && error.code in Code) {
+    return [error.code, error.message];
+  }
+  const summary = summaryOf(error) ?? `uncaught value: ${inspect(error)}`;
+  const code = error instanceof Error ? (error as unknown as Record<symbol, Code>)[native.code] : undefined;
+  const text = `${unhandled ? "unhandled rejection: " : ""}${shorten(summary)}${framesOf(error) || declarationOf(method)}`;
+  return [code ?? Code.Internal, text];
+}
+
+/** Takes the exported name and the function of each method, in the order of the layout. */
+export function serve(methods: [name: string, handler: unknown][]): void {
+  for (const [name, handler] of methods) {
+    if (typeof handler !== "function") throw new TypeError(`the export ${name} must be a function, and is ${inspect(handler)}`);
+  }
+  native.serve(
+    methods.map(([, handler]) => handler),
+    (code, message) => new Failure(code, message),
+    describe,
+  );
+}

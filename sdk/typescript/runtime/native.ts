@@ -1,0 +1,66 @@
+// The engine's functions. Tables, indexes and methods are named by their positions in the layout.
+import type { Layout } from "./layout";
+
+const ENGINE_VERSION = 1;
+
+/** The position of a scan. */
+export type Cursor = { readonly cursor: unique symbol };
+
+interface Native {
+  readonly version: number;
+  /** The property that holds a row's change number. */
+  readonly change: symbol;
+  /** The properties of a Date that keep the nanoseconds of a Timestamp. */
+  readonly readMs: symbol;
+  readonly extraNs: symbol;
+  /** The property of an error that replaces `Code.Internal`. */
+  readonly code: symbol;
+
+  define(layout: Layout): void;
+  serve(
+    methods: readonly unknown[],
+    newFailure: (code: number, message: string) => Error,
+    describe: (error: unknown, method: Function, unhandled: boolean) => [code: number, message: string],
+  ): void;
+
+  id(): bigint;
+  random(): number;
+  log(level: number, text: string): void;
+  encodeText(text: string): Uint8Array;
+  decodeText(bytes: Uint8Array, fatal: boolean): string;
+
+  /** Returns an object with get, getOrDefault, save, insert, delete and count. */
+  table(table: number): object;
+  addChanged(object: object, table: number): void;
+  scan(
+    table: number,
+    index: number,
+    where: object | undefined,
+    reverse: boolean,
+    start: object | undefined,
+    startExcluded: boolean,
+    end: object | undefined,
+    endExcluded: boolean,
+  ): Cursor;
+  next(cursor: Cursor): object | undefined;
+
+  sleep(delayMs: number): Promise<void>;
+  sleepUntil(timeMs: number): Promise<void>;
+  setTimeout(callback: () => void, delayMs: number): number;
+  setInterval(callback: () => void, delayMs: number): number;
+  clearTimer(id: number | undefined): void;
+  ownMethod(method: number): unknown;
+  externalMethod(method: number): unknown;
+}
+
+export const native = (globalThis as unknown as { __maroon: Native }).__maroon;
+
+if (native === undefined) {
+  throw new Error('"gen" works only inside an application; in a test, import "gen/testing" or "gen/types"');
+}
+if (native.version !== ENGINE_VERSION) {
+  throw new Error(
+    `the TypeScript engine has version ${native.version}, and the generated code needs ${ENGINE_VERSION}; ` +
+      "run `make typescript`, or install the same release of maroon-typescript as of maroon-dev",
+  );
+}

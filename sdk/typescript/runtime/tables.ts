@@ -1,0 +1,144 @@
+// Tables and indexes. The methods by key are the engine's own functions, with no JavaScript in between.
+import type { Init } from "./common";
+import { type Cursor, native } from "./native";
+
+export interface Table<Row, KeyField extends keyof Row, Key extends unknown[]> {
+  /** Returns a copy of the row with this key. */
+  get(...key: Key): Row | undefined;
+  /** Like `get`, but a missing row has the key and default values. `save` then creates it. */
+  getOrDefault(...key: Key): Row;
+  /**
+   * Stores a row that was read, a `{ ...copy }` of one, or a new row. The call fails if the row has changed
+   * since it was read. Returns the stored row.
+   */
+  save(row: Init<Row> & Pick<Row, KeyField>): Row;
+  /** Stores a new row, and returns it. The call fails if its key exists. */
+  insert(row: Init<Row> & Pick<Row, KeyField>): Row;
+  /** Returns whether the row existed. */
+  delete(...key: Key): boolean;
+  count(): number;
+  /** Waits until the stored row differs from this copy. Returns false on a timeout. Only for durable methods. */
+  changed(row: Row, timeoutMs?: number): Promise<boolean>;
+  /** Waits until the row exists and passes a test. Returns undefined on a timeout. Only for durable methods. */
+  until(...args: [...key: Key, test: (row: Row) => boolean, timeoutMs?: number]): Promise<Row | undefined>;
+  /** Yields the row now, and again whenever it has changed; undefined if it is missing. Only for durable methods. */
+  watch(...key: Key): AsyncIterableIterator<Row | undefined>;
+}
+
+/** A bound has the next fields of the index after those of `where`. A row is such an object. */
+export interface ScanOptions<Position> {
+  /** The lower bound, included. */
+  from?: Position | undefined;
+  /** The lower bound, excluded. */
+  after?: Position | undefined;
+  /** The upper bound, included. */
+  to?: Position | undefined;
+  /** The upper bound, excluded. */
+  before?: Position | undefined;
+  /** Start at the upper bound. */
+  reverse?: boolean | undefined;
+  /** The greatest number of rows. */
+  limit?: number | undefined;
+}
+
+/** An iterator that reads one row at a time. Rows may be changed or deleted in between. */
+export interface Scan<Row> extends IterableIterator<Row> {
+  /** Returns the remaining rows. */
+  toArray(): Row[];
+  /** Returns the next row. */
+  first(): Row | undefined;
+}
+
+export interface Index<Row, Field extends keyof Row> {
+  /** Scans the rows whose first fields in the index equal those of `where`, in the order of the index. */
+  (where?: Partial<Pick<Row, Field>>, options?: ScanOptions<Partial<Pick<Row, Field>>>): Scan<Row>;
+}
+
+export interface UniqueIndex<Row, Field extends keyof Row, Values extends unknown[]> extends Index<Row, Field> {
+  /** Returns the only row with these values. */
+  get(...values: Values): Row | undefined;
+}
+
+class RowScan implements Scan<object> {
+  constructor(
+    private readonly cursor: Cursor,
+    private remaining: number,
+  ) {}
+
+  first(): object | undefined {
+    const row = this.remaining-- >= 1 ? native.next(this.cursor) : undefined;
+    if (row === undefined) this.remaining = 0;
+    return row;
+  }
+
+  next(): IteratorResult<object, undefined> {
+    const value = this.first();
+    return value === undefined ? { done: true, value } : { done: false, value };
+  }
+
+  toArray(): object[] {
+    const rows: object[] = [];
+    for (let row = this.first(); row !== undefined; row = this.first()) rows[rows.length] = row;
+    return rows;
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+}
+
+function scan(table: number, index: number, where: object | undefined, options: ScanOptions<object> = {}): RowScan {
+  const { from, after, to, before, reverse, limit = Infinity } = options;
+  if ((from && after) || (to && before)) throw new TypeError("a scan takes either from or after, and either to or before");
+  if (typeof limit !== "number" || !(limit >= 0)) throw new RangeError(`a scan's limit must be a number from 0 on, and is ${limit}`);
+  const cursor = reverse
+    ? native.scan(table, index, where, true, to ?? before, !to, from ?? after, !from)
+    : native.scan(table, index, where, false, from ?? after, !from, to ?? before, !to);
+  return new RowScan(cursor, limit);
+}
+
+function createIndex(table: number, index: number, uniqueFields: string[] | undefined): object {
+  const open = (where?: object, options?: ScanOptions<object>) => scan(table, index, where, options);
+  if (uniqueFields === undefined) return open;
+  open.get = (...values: unknown[]) => {
+    const where: Record<string, unknown> = {};
+    for (let i = 0; i < uniqueFields.length; i++) where[uniqueFields[i]!] = values[i];
+    return native.next(native.scan(table, index, where, false, undefined, false, undefined, false));
+  };
+  return open;
+}
+
+type AnyTable = Table<Record<symbol, unknown>, never, unknown[]>;
+
+/** A missing row has the change number 0. */
+function exists(row: Record<symbol, unknown>): boolean {
+  return row[native.change] !== 0;
+}
+
+async function until(table: AnyTable, key: unknown[], test: (row: object) => boolean, timeoutMs = Infinity) {
+  const deadlineMs = Date.now() + timeoutMs;
+  for (let timedOut = false; ; ) {
+    const row = table.getOrDefault(...key);
+    if (exists(row) && test(row)) return row;
+    if (timedOut) return undefined;
+    timedOut = !(await table.changed(row, deadlineMs - Date.now())) || Date.now() >= deadlineMs;
+  }
+}
+
+async function* watch(table: AnyTable, key: unknown[]) {
+  for (;;) {
+    const row = table.getOrDefault(...key);
+    yield exists(row) ? row : undefined;
+    await table.changed(row);
+  }
+}
+
+/** `indexes` has the name of each index and, if it is unique, its fields. */
+export function createTable(position: number, keyCount: number, indexes: [name: string, uniqueFields?: string[]][]): unknown {
+  const table = native.table(position) as AnyTable;
+  native.addChanged(table, position);
+  table.until = (...args) =>
+    until(table, args.slice(0, keyCount), args[keyCount] as (row: object) => boolean, args[keyCount + 1] as number | undefined);
+  table.watch = (...key) => watch(table, key);
+  return Object.assign(table, Object.fromEntries(indexes.map(([name, fields], i) => [name, createIndex(position, i, fields)])));
+}

@@ -1,0 +1,172 @@
+// The test library. The generated testing.ts gives it the types of the schema.
+import process from "node:process";
+import { type Arguments, Code, Failure, type Init } from "./common";
+import { Connection, type Line } from "./connection";
+import { decodeImage, encodeImage } from "./images";
+import type { Layout, Method } from "./layout";
+
+export { Code, Failure } from "./common";
+export type { Init, JsonObject, JsonValue } from "./common";
+export { dateOfNs, nsOfDate } from "./images";
+
+/** A call that has begun. */
+export interface Call<Response> {
+  readonly id: bigint;
+  /** Advances the time until the call ends. Rejects with a `Failure` if the call fails. */
+  result(): Promise<Response>;
+  /** Returns whether the call has not ended yet. Does not advance the time. */
+  waits(): Promise<boolean>;
+  /** Cancels the call, as `maroonctl task cancel` does. */
+  cancel(): Promise<void>;
+}
+
+export interface TestMethod<Request, Response> {
+  /** Calls the method, and advances the time until it ends. Rejects with a `Failure` if it fails. */
+  (...request: Arguments<Request>): Promise<Response>;
+  /** Runs the method until it waits or ends. */
+  begin(...request: Arguments<Request>): Promise<Call<Response>>;
+}
+
+/** An external method. It does not respond until it has a mock. */
+export interface Mock<Request, Response> {
+  /** Sets the answer, also for requests that already wait. A function may throw a `Failure`, and may call the application. */
+  mock(answer: Init<Response> | Failure | ((request: Request) => Init<Response> | Promise<Init<Response>>)): Promise<void>;
+  /** Removes the mock, so that requests wait. */
+  hold(): Promise<void>;
+  /** Answers one request that waits, by its position in `requests()`. */
+  respond(position: number, answer: Init<Response> | Failure): Promise<void>;
+  /** Returns all requests so far. Retries count once. */
+  requests(): Promise<Request[]>;
+}
+
+export interface Sandbox {
+  /** Advances the time, and runs the timers and scheduled methods that become due. */
+  skip(delayMs: number): Promise<void>;
+  now(): Promise<Date>;
+  /** Returns the lines of the application's log since the last use. Lines that a test does not read are printed after it. */
+  log(): Promise<string>;
+}
+
+export interface StartOptions {
+  /** Crash and restart the cluster after every step. */
+  crash?: boolean;
+}
+
+/** The part of the context of `node:test` that the library uses. */
+export interface TestContext {
+  after(hook: () => Promise<void>): void;
+  diagnostic(message: string): void;
+}
+
+/** Sandboxes between tests. Resetting one is faster than starting one. */
+const idle: Connection[] = [];
+
+class Session {
+  private readonly functions = new Map<number, (request: unknown) => unknown>();
+  private ended = false;
+
+  constructor(
+    private readonly layout: Layout,
+    private readonly connection: Connection,
+  ) {
+    connection.onEvent = (event) => this.answer(event);
+  }
+
+  private async send(command: Line): Promise<Line> {
+    if (this.ended) throw new Error("the test that started this sandbox has ended; is an await missing?");
+    return this.connection.send(command);
+  }
+
+  async end(context: TestContext): Promise<void> {
+    const log = await this.sandbox.log();
+    this.ended = true;
+    for (const line of log.split("\n")) if (line !== "") context.diagnostic(line);
+    idle.push(this.connection);
+  }
+
+  readonly sandbox: Sandbox = {
+    skip: async (delayMs) => {
+      if (!(delayMs >= 0 && Number.isFinite(delayMs))) throw new RangeError(`skip: expected milliseconds from 0 on, got ${delayMs}`);
+      await this.send({ op: "skip", us: Math.round(delayMs * 1000) });
+    },
+    now: async () => new Date(Math.floor(Number((await this.send({ op: "time" }))["time_us"]) / 1000)),
+    log: async () => String((await this.send({ op: "log" }))["text"]),
+  };
+
+  /** The failure is created before the command, so that its stack has the line of the test. */
+  private async outcome(method: Method, command: Line): Promise<unknown> {
+    const failure = new Failure(Code.Unknown, "");
+    const { code, message, response } = await this.send(command);
+    if (code === 0) return decodeImage(this.layout, method.response, String(response));
+    const stack = failure.stack?.replace(/^.*/, () => `Failure: ${Code[Number(code)]}: ${message}`);
+    throw Object.assign(failure, { code, message, stack });
+  }
+
+  method(method: Method, position: number): TestMethod<unknown, unknown> {
+    const command = (op: string, request: unknown) => ({ op, method: position, request: encodeImage(this.layout, method.request, request) });
+    const call = async (request: unknown) => this.outcome(method, command("call", request));
+    call.begin = async (request: unknown): Promise<Call<unknown>> => {
+      const id = String((await this.send(command("begin", request)))["call"]);
+      return {
+        id: BigInt(id),
+        result: () => this.outcome(method, { op: "await", method: position, call: id }),
+        waits: async () => (await this.send({ op: "waits", call: id }))["waits"] === true,
+        cancel: async () => void (await this.send({ op: "cancel", call: id })),
+      };
+    };
+    return call;
+  }
+
+  private encodeAnswer(method: Method, answer: unknown): Line {
+    if (answer instanceof Failure) return { code: answer.code, message: answer.message };
+    return { response: encodeImage(this.layout, method.response, answer) };
+  }
+
+  private async answer(event: Line): Promise<Line> {
+    const method = this.layout.externals[Number(event["method"])]!;
+    const mock = this.functions.get(Number(event["method"]));
+    if (mock === undefined) return { op: "hold" };
+    try {
+      return { op: "return", ...this.encodeAnswer(method, await mock(decodeImage(this.layout, method.request, String(event["request"])))) };
+    } catch (error) {
+      if (!(error instanceof Failure)) throw error;
+      return { op: "return", ...this.encodeAnswer(method, error) };
+    }
+  }
+
+  mock(method: Method, position: number): Mock<unknown, unknown> {
+    const send = (op: string, members: Line = {}) => this.send({ op, method: position, ...members });
+    return {
+      mock: async (answer) => {
+        if (typeof answer === "function") this.functions.set(position, answer as (request: unknown) => unknown);
+        await (typeof answer === "function" ? send("intercept") : send("mock", this.encodeAnswer(method, answer)));
+      },
+      hold: async () => {
+        this.functions.delete(position);
+        await send("intercept");
+      },
+      respond: async (number, answer) => void (await send("respond", { number, ...this.encodeAnswer(method, answer) })),
+      requests: async () => {
+        const numbers = Array.from({ length: Number((await send("asked"))["count"]) }, (_, number) => number);
+        const replies = await Promise.all(numbers.map((number) => send("request", { number })));
+        return replies.map((reply) => decodeImage(this.layout, method.request, String(reply["request"])));
+      },
+    };
+  }
+}
+
+/** Returns an object with `sandbox` and a client for each service. `module` applies without $APP_MODULE. */
+export async function startApplication(layout: Layout, module: string, context: TestContext, options: StartOptions): Promise<unknown> {
+  const connection = idle.pop() ?? (await Connection.open(process.env["APP_MODULE"] || module));
+  await connection.send({ op: "reset", crash: options.crash === true });
+  const session = new Session(layout, connection);
+  context.after(() => session.end(context));
+  const services = new Map<string, Record<string, unknown>>();
+  const add = (method: Method, client: unknown) => {
+    const [service, name] = method.name.split(".") as [string, string];
+    services.set(service, { ...services.get(service), [name]: client });
+  };
+  layout.methods.forEach((method, position) => add(method, session.method(method, position)));
+  layout.externals.forEach((method, position) => add(method, session.mock(method, position)));
+  return { ...Object.fromEntries(services), sandbox: session.sandbox };
+}
