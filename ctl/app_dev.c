@@ -352,8 +352,10 @@ static bool replace(struct dev *dev, char *object, const struct schema *schema, 
 /* ret_object: NAME.wasm if there can be one, which takes a rule in the Makefile. */
 static bool build(const struct dev *dev, char ret_object[APP_PATH_BYTES],
                   struct schema **ret_schema) {
-    if (dev->language != &app_language_c)
-        return dev->language->build(dev->directory, ret_object) &&
+    const struct app_language *language = dev->language;
+    if (language != &app_language_c)
+        return (language->build_quickly ? language->build_quickly : language->build)(dev->directory,
+                                                                                     ret_object) &&
                (*ret_schema = app_module_schema(ret_object)) != NULL;
     if (!app_build(dev->directory, ".so", ret_object))
         return false;

@@ -18,6 +18,7 @@
 /* In the order of detection. */
 static const struct app_language *const LANGUAGES[] = {
     &app_language_rust,
+    &app_language_typescript,
     &app_language_c,
 };
 #define LANGUAGE_COUNT (sizeof LANGUAGES / sizeof LANGUAGES[0])

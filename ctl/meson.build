@@ -3,7 +3,7 @@ ctl_sources = files('maroonctl.c', 'ctl_cat.c', 'ctl_rows.c', 'ctl_dump.c', 'ctl
 ctl_sources += files('app_make.c', 'app_watch.c', 'ctl_terminal.c')
 ctl_sources += files('ctl_task_change.c', 'ctl_task_held.c')
 ctl_sources += files('ctl_commands.c', 'ctl_flags.c', 'ctl_lookup.c', 'ctl_help.c', 'ctl_completion.c', 'ctl_progress.c')
-ctl_sources += files('app_language.c', 'app_c.c')
+ctl_sources += files('app_language.c', 'app_c.c', 'app_typescript.c')
 ctl_sources += files('app_cache.c', 'app_image.c', 'app_sandbox.c')
 ctl_sources += files('app_rust.c')
 # What `app new` and `app example` write.

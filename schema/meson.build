@@ -23,3 +23,7 @@ foreach name : ['call', 'flat', 'heap', 'mod', 'status', 'sys', 'table', 'task',
   plugin_sources += custom_target('rust_sdk_' + name, input: '../sdk/rust' / name + '.rs', output: 'rust_sdk_' + name + '.c', capture: true,
     command: [import('python').find_installation('python3'), files('../common/embed.py'), 'rust_sdk_' + name, '@INPUT@'])
 endforeach
+plugin_sources += files('plugin/ts_files.c', 'plugin/ts_layout.c', 'plugin/ts_names.c', 'plugin/ts_services.c', 'plugin/ts_tables.c',
+  'plugin/ts_types.c')
+plugin_sources += custom_target('ts_sdk', output: 'ts_sdk.c', depfile: 'ts_sdk.d',
+  command: [import('python').find_installation('python3'), files('../sdk/typescript/embed.py'), '@OUTPUT@', '@DEPFILE@'])

@@ -62,6 +62,7 @@ static const struct language {
 } LANGUAGES[] = {
     {"lang=c", true, plugin_write_c},
     {"lang=rust", false, plugin_write_rust},
+    {"lang=ts", false, plugin_write_typescript},
 };
 
 static const struct language *find_language(const char *parameter) {

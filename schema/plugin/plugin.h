@@ -38,6 +38,8 @@ void plugin_schema_error(void *user, const struct schema_error *error, const cha
 char *plugin_report_finish(struct plugin_report *report);
 /* The file that declares this full name. */
 const Schema__File *plugin_file_of(const struct plugin_report *report, const char *name);
+/* Its position and comments in that file, or NULL. */
+const Schema__Location *plugin_location_of(const struct plugin_report *report, const char *name);
 /* Whether any file of the set declares it. */
 bool plugin_declares(const struct plugin_report *report, const char *name);
 /* Returns `memory`; exits if it is NULL. */
@@ -60,6 +62,7 @@ void plugin_add_file(struct plugin_output *output, const char *name, char *conte
 /* Each writer also checks every name that it writes. */
 void plugin_write_c(struct plugin_output *output);
 void plugin_write_rust(struct plugin_output *output);
+void plugin_write_typescript(struct plugin_output *output);
 
 /* ---- cron.c, proto2.c: checks ---- */
 

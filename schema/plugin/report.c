@@ -89,6 +89,8 @@ static bool find_method(struct place *place, const Schema__File *file, const cha
         for (size_t m = 0; rest != NULL && m < file->service[i]->n_method; m++)
             if (strcmp(file->service[i]->method[m]->name, rest) == 0)
                 return enter(place, FILE_SERVICE, i) && enter(place, SERVICE_METHOD, m);
+        if (rest != NULL && *rest == '\0')
+            return enter(place, FILE_SERVICE, i);
     }
     return false;
 }
@@ -116,20 +118,32 @@ bool plugin_declares(const struct plugin_report *report, const char *name) {
     return find(report, name).path_count > 0;
 }
 
+static const Schema__Location *location_at(const struct plugin_report *report,
+                                           const struct place *place) {
+    const Schema__SourceInfo *info = report->files[place->file]->source_code_info;
+    for (size_t i = 0; info != NULL && place->path_count > 0 && i < info->n_location; i++) {
+        const Schema__Location *location = info->location[i];
+        if (location->n_path == place->path_count && location->n_span >= 2 &&
+            memcmp(location->path, place->path, place->path_count * sizeof place->path[0]) == 0)
+            return location;
+    }
+    return NULL;
+}
+
+const Schema__Location *plugin_location_of(const struct plugin_report *report, const char *name) {
+    struct place place = find(report, name);
+    return location_at(report, &place);
+}
+
 /* ---- collecting ---- */
 
 /* Takes ownership of `text`. */
 static void add(struct plugin_report *report, const struct place *place, char *text) {
     struct plugin_diagnostic added = {.file = place->file, .number = report->count, .text = text};
-    const Schema__SourceInfo *info = report->files[place->file]->source_code_info;
-    for (size_t i = 0; info != NULL && place->path_count > 0 && i < info->n_location; i++) {
-        const Schema__Location *location = info->location[i];
-        if (location->n_path == place->path_count && location->n_span >= 2 &&
-            memcmp(location->path, place->path, place->path_count * sizeof place->path[0]) == 0) {
-            added.line = location->span[0] + 1;
-            added.column = location->span[1] + 1;
-            break;
-        }
+    const Schema__Location *location = location_at(report, place);
+    if (location != NULL) {
+        added.line = location->span[0] + 1;
+        added.column = location->span[1] + 1;
     }
     report->list = plugin_must(realloc(report->list, (report->count + 1) * sizeof added));
     report->list[report->count++] = added;

@@ -16,7 +16,7 @@ import { checkTypes } from "./types.mjs";
 async function writeModule(output) {
   const manifest = readManifest();
   const engine = readFileSync(new URL("engine.wasm", import.meta.url));
-  const module = createModule(engine, await bundle(manifest), Buffer.from(manifest.schema, "base64"));
+  const module = createModule(engine, await bundle(manifest), Buffer.from(manifest.schema, "hex"));
   mkdirSync(dirname(output), { recursive: true });
   writeFileSync(output, module);
 }

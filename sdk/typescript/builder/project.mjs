@@ -10,7 +10,7 @@ export const ENTRY = "src/index.ts";
 /**
  * What the generator tells the builder.
  * @typedef {object} Manifest
- * @property {string} schema the descriptor set, in base64
+ * @property {string} schema the descriptor set, in hexadecimal
  * @property {{name: string, export: string, location: string}[]} methods
  */
 

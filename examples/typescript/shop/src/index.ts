@@ -1,0 +1,55 @@
+// shop.v1.Shop: items, customers, and what they order.
+import type { BuyRequest, Customer, Item, Order, OrderKey, OrdersRequest, OrdersResponse, RegisterRequest } from "../gen";
+import { Code, customers, Failure, id, items, orders, payments, shop, Stage } from "../gen";
+
+export function stock({ sku, stock, cents }: Item): Item {
+  return items.save({ ...items.getOrDefault(sku), stock, cents });
+}
+
+export function register({ email }: RegisterRequest): Customer {
+  return customers.insert({ id: id(), email }); // by_email is unique, so a duplicate fails here.
+}
+
+export function buy({ customer, sku, count }: BuyRequest): Order {
+  if (!customers.get(customer)) throw new Failure(Code.NotFound, "no such customer");
+  if (count === 0) throw new Failure(Code.InvalidArgument, "an order is of one item or more");
+  const item = items.get(sku);
+  if (!item || item.stock < count) throw new Failure(Code.FailedPrecondition, "not in stock");
+  item.stock -= BigInt(count);
+  items.save(item);
+  return orders.insert({ id: id(), customer, sku, count, cents: BigInt(item.cents) * BigInt(count) });
+}
+
+/** Reserves the stock, gives the customer ten seconds to cancel, and then charges. */
+export async function checkout(request: BuyRequest): Promise<Order> {
+  const order = buy(request);
+  shop.release.onFailure({ id: order.id });
+  if (await orders.changed(order, 10_000)) throw new Failure(Code.Aborted, "cancelled by the customer");
+
+  orders.save({ ...order, stage: Stage.Paying });
+  const charge = { order: order.id, cents: order.cents };
+  payments.refund.onFailure(charge);
+  const { reference } = await payments.pay(charge); // If this throws, the compensations run: refund, then release.
+  return orders.save({ ...orders.get(order.id)!, stage: Stage.Paid, receipt: reference });
+}
+
+export function cancel(key: OrderKey): Order {
+  const order = orders.get(key.id);
+  if (!order) throw new Failure(Code.NotFound, "no such order");
+  if (order.stage === Stage.Paying || order.stage === Stage.Paid) throw new Failure(Code.FailedPrecondition, "too late to cancel");
+  return release(key);
+}
+
+/** Returns the items of an order to stock. Idempotent, as a compensation must be. */
+export function release(key: OrderKey): Order {
+  const order = orders.get(key.id);
+  if (!order || order.stage === Stage.Cancelled) return orders.getOrDefault(key.id);
+  const item = items.getOrDefault(order.sku);
+  items.save({ ...item, stock: item.stock + BigInt(order.count) });
+  return orders.save({ ...order, stage: Stage.Cancelled });
+}
+
+/** The method Orders. Its function has the service's name in front, because `orders` is the table. */
+export function shopOrders({ customer, after }: OrdersRequest): OrdersResponse {
+  return { orders: orders.byCustomer({ customer }, { after: { id: after }, limit: 20 }).toArray() };
+}
