@@ -50,8 +50,11 @@ static const char *single_type(struct ts *ts, const struct schema_field *field) 
     case SCHEMA_TEXT: return "string";
     case SCHEMA_BYTES: return ts_global(ts, "Uint8Array");
     case SCHEMA_MESSAGE: return ts_message_type(ts, field->message);
+    case SCHEMA_INT32:
+    case SCHEMA_UINT32:
+    case SCHEMA_FLOAT:
+    case SCHEMA_DOUBLE: return "number";
     case SCHEMA_SPAN: break;
-    default: return "number";
     }
     switch (field->span) {
     case SCHEMA_SPAN_TEXT: return "string";
@@ -61,8 +64,10 @@ static const char *single_type(struct ts *ts, const struct schema_field *field) 
         return ts_format(ts, "%s<%s, %s>", ts_global(ts, "Map"),
                          value_type(ts, &field->element->message->fields[0]),
                          value_type(ts, &field->element->message->fields[1]));
-    default: return value_type(ts, field->element);
+    case SCHEMA_SPAN_NONE:
+    case SCHEMA_SPAN_MESSAGE: break;
     }
+    return value_type(ts, field->element);
 }
 
 static const char *value_type(struct ts *ts, const struct schema_field *field) {
@@ -77,8 +82,10 @@ const char *ts_message_type(struct ts *ts, const struct schema_message *message)
     case TS_WRAPPER: return value_type(ts, message->fields);
     case TS_STRUCT: return "$.JsonObject";
     case TS_VALUE: return "$.JsonValue";
-    default: return ts_name_of(ts, message->name);
+    case TS_PLAIN:
+    case TS_MAP_ENTRY: break;
     }
+    return ts_name_of(ts, message->name);
 }
 
 /* NOLINTEND(misc-no-recursion) */
