@@ -24,7 +24,7 @@
 static char COMPILE[] =
     "cd \"$0\" && eval \"${CC:-cc} -g -Wall -Wextra -Werror=implicit-function-declaration "
     "-Werror=incompatible-pointer-types -Werror=int-conversion ${APP_CFLAGS:-} -fPIC -shared "
-    "-o \\\"\\$1\\\" *_test.c \\\"\\$2\\\"\"";
+    "-o \\\"\\$1\\\" *_test.c \\\"\\$2\\\" -lm\"";
 
 static bool has_tests(const char *directory) {
     glob_t found;

@@ -6,7 +6,7 @@ MAROONCTL ?= maroonctl
 # Written under another name first, because a program may have the old file loaded.
 # -Bsymbolic keeps a function such as timer_create from resolving to the C library's.
 counter.so: $(SOURCES) counter_main.c counter.h FORCE
-	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) counter_main.c
+	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) counter_main.c -lm
 	mv $@.new $@
 
 counter.wasm: $(SOURCES) counter_main.c counter.h FORCE

@@ -6,7 +6,7 @@ MAROONCTL ?= maroonctl
 # Written under another name first, because a program may have the old file loaded.
 # -Bsymbolic keeps a function such as timer_create from resolving to the C library's.
 messenger.so: $(SOURCES) messenger_main.c messenger.h FORCE
-	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) messenger_main.c
+	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) messenger_main.c -lm
 	mv $@.new $@
 
 messenger.wasm: $(SOURCES) messenger_main.c messenger.h FORCE

@@ -6,7 +6,7 @@ MAROONCTL ?= maroonctl
 # Written under another name first, because a program may have the old file loaded.
 # -Bsymbolic keeps a function such as timer_create from resolving to the C library's.
 orderbook.so: $(SOURCES) orderbook_main.c orderbook.h FORCE
-	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) orderbook_main.c
+	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) orderbook_main.c -lm
 	mv $@.new $@
 
 orderbook.wasm: $(SOURCES) orderbook_main.c orderbook.h FORCE

@@ -6,7 +6,7 @@ MAROONCTL ?= maroonctl
 # Written under another name first, because a program may have the old file loaded.
 # -Bsymbolic keeps a function such as timer_create from resolving to the C library's.
 shop.so: $(SOURCES) shop_main.c shop.h FORCE
-	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) shop_main.c
+	$(CC) $(CFLAGS) $(APP_CFLAGS) -fPIC -shared -Wl,-Bsymbolic -o $@.new $(SOURCES) shop_main.c -lm
 	mv $@.new $@
 
 shop.wasm: $(SOURCES) shop_main.c shop.h FORCE

@@ -133,7 +133,7 @@ def check_large_values(solo):
     for product in products:
         assert ok(solo.call(CATALOG, "GetProduct", {"id": product["id"]})).json() == product, product["id"]
     measured = ok(solo.call(CATALOG, "Measure", {"id": 2})).json()
-    assert measured["descriptionBytes"] == str(80 * size) and measured["lines"] == ["kept"], measured
+    assert measured["descriptionBytes"] == str(3 * size) and measured["lines"] == ["kept"], measured
 
 
 def check_openapi(solo):

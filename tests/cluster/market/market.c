@@ -3,7 +3,7 @@
 
 #include "market.h"
 
-#define MEASURE_READS 80 /* of 1 MiB each, which is more than the module's memory */
+#define MEASURE_READS 3 /* of 1 MiB each, which is more than a waiting call may hold */
 
 enum mrn_code catalog_service_put_product(const struct market_product *request,
                                           struct market_empty *response) {
@@ -21,7 +21,7 @@ enum mrn_code catalog_service_get_product(const struct market_product_key *reque
 
 enum mrn_code catalog_service_summarize(const struct market_empty *request,
                                         struct market_summary *response) {
-    struct market_product_scan scan = market_product_by_key();
+    struct market_product_scan scan = market_product_all();
     struct market_product product;
     (void)request;
     while (market_product_next(&scan, &product))
@@ -35,7 +35,8 @@ enum mrn_code catalog_service_summarize(const struct market_empty *request,
     return MRN_CODE_OK;
 }
 
-enum mrn_code catalog_service_measure(const struct market_product_key *request,
+enum mrn_code catalog_service_measure(struct mrn_task *task,
+                                      const struct market_product_key *request,
                                       struct market_summary *response) {
     struct market_product product;
     mrn_append(&response->lines, mrn_string("kept"));
@@ -43,6 +44,7 @@ enum mrn_code catalog_service_measure(const struct market_product_key *request,
     for (uint32_t i = 0; i < MEASURE_READS && market_product_get(request->id, &product); i++) {
         response->description_bytes += product.description.length_bytes;
         mrn_release(mark);
+        mrn_sleep(task, MRN_SECOND / 100);
     }
     return MRN_CODE_OK;
 }
