@@ -120,8 +120,8 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
         add(array, "the journal is full: transactions wait until a snapshot is written; raise "
                    "retain-bytes, or use a faster disk");
     if (atomic_load(&status->calls.paused))
-        add(array, "durable calls are paused: no step, scheduled method or external call runs; to "
-                   "continue, run maroonctl task resume --all");
+        add(array, "durable calls are paused: no step, scheduled method or external call runs, and "
+                   "no row expires; to continue, run maroonctl task resume --all");
     else if (atomic_load(&status->calls.late_us) > CALLS_LATE_US)
         add(array, "durable calls are running more than 10 s late: the nodes cannot keep up with "
                    "the steps that are due; see maroonctl task list");

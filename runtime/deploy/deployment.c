@@ -184,23 +184,20 @@ static int application_open(struct runtime *runtime, uint32_t place) {
     return application->described != NULL ? rows_open(runtime, place, active) : MRN_ERR_NO_MEMORY;
 }
 
-static void add_expiring(struct deployment *deployment, const struct row_application *application,
-                         const struct schema *layout) {
-    for (uint32_t t = 0; layout != NULL && t < application->schema->table_count; t++)
+static void add_expiring(struct deployment *deployment, const struct row_application *application) {
+    for (uint32_t t = 0; application->schema != NULL && t < application->schema->table_count; t++)
         if (application->tables[t].code->expiry != NULL)
             deployment->expiring[deployment->expiring_count++] =
-                (struct expiring_table){application, &application->tables[t], layout};
+                (struct expiring_table){application, &application->tables[t]};
 }
 
 /* An application of the config has `expires` only in `maroonctl app test`. */
 static void list_expiring(struct runtime *runtime) {
     struct deployment *deployment = runtime->deployment;
     for (uint32_t i = 0; i < runtime->rows.application_count; i++)
-        add_expiring(deployment, &runtime->rows.applications[i],
-                     runtime->rows.applications[i].stored);
+        add_expiring(deployment, &runtime->rows.applications[i]);
     for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++)
-        add_expiring(deployment, &deployment->applications[i].rows,
-                     deployment->applications[i].stored);
+        add_expiring(deployment, &deployment->applications[i].rows);
 }
 
 int runtime_deployment_open(struct runtime *runtime) {

@@ -53,7 +53,6 @@ struct known_turn {
 struct expiring_table {
     const struct row_application *application;
     const struct row_table *table;
-    const struct schema *layout; /* that table->schema belongs to */
 };
 
 struct deployment {

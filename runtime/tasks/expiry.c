@@ -51,7 +51,7 @@ uint64_t tasks_expiry_us(const struct runtime *runtime) {
     return first_us;
 }
 
-/* An application with one table, whose code has the stored layout. After a rollback, a stored key
+/* A view of the application whose table 0 has the stored layout. After a rollback, a stored key
  * can be too long for the active version. */
 struct deletion {
     struct row_application application;
@@ -70,7 +70,6 @@ static uint32_t expire_table(struct runtime *runtime, const struct expiring_tabl
                              uint32_t rows_max) {
     struct deletion deletion = {.application = *expiring->application, .table = *expiring->table};
     uint32_t count = 0;
-    deletion.application.schema = expiring->layout;
     deletion.application.tables = &deletion.table;
     deletion.table.code = deletion.table.schema;
     deletion.table.to_code = deletion.table.to_rows = NULL;
@@ -92,6 +91,9 @@ int tasks_expire(struct runtime *runtime, uint32_t transaction_count) {
     if (tasks_head(runtime)->paused != 0 ||
         tasks_expiry_us(runtime) > region(runtime)->logical_time_us)
         return 0;
+    /* That callback reports what calls write, and would credit these rows to the next call. */
+    const runtime_row_callback row_written = runtime->row_written;
+    runtime->row_written = NULL;
     /* Each table first gets an equal share, so that a backlog in one does not delay the others. */
     const uint32_t share = left / table_count;
     for (uint32_t turn = 0; turn < 2 * table_count && left > 0; turn++) {
@@ -100,5 +102,6 @@ int tasks_expire(struct runtime *runtime, uint32_t transaction_count) {
         left -= count;
         runtime->counters.rows_expired += count;
     }
+    runtime->row_written = row_written;
     return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
 }

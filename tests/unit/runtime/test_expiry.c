@@ -58,7 +58,8 @@ static uint32_t put_job(void *user) {
     put_time(KEYS_LEASE, row, "since", lease->since);
     ((uint8_t *)row)[owner->has_offset] = lease->owner != 0;
     memcpy((uint8_t *)row + owner->offset, &lease->owner, sizeof lease->owner);
-    const uint64_t note[2] = {(uintptr_t)lease->note, lease->note != NULL ? strlen(lease->note) : 0};
+    const uint64_t note[2] = {(uintptr_t)lease->note,
+                              lease->note != NULL ? strlen(lease->note) : 0};
     memcpy((uint8_t *)row + keys_field(keys_table(KEYS_LEASE), "note")->offset, note, sizeof note);
     mrn_row_save(KEYS_LEASE, row);
     return lease->fails ? MRN_CODE_ABORTED : MRN_CODE_OK;
@@ -154,6 +155,23 @@ static void a_past_time_is_due_at_once(void **state) {
         feed_run(keys_feed);
         assert_int_equal(count(KEYS_LEASE), 0);
     }
+    keys_close();
+}
+
+static void count_row(void *user, const struct runtime_row *row) {
+    (void)row;
+    ++*(uint32_t *)user;
+}
+
+/* `task show --history` would list the row as a write of the epoch's first call. */
+static void expiry_is_not_reported_as_a_write_of_a_call(void **state) {
+    uint32_t reported = 0;
+    (void)state;
+    keys_open(KEYS_FULL, STATE_BYTES);
+    put(LEASE("past", at_us(1)));
+    runtime_on_row(keys_feed->runtime, count_row, &reported);
+    put(LEASE("next"));
+    assert_true(reported == 1 && count(KEYS_LEASE) == 1);
     keys_close();
 }
 
@@ -365,6 +383,7 @@ int main(int argument_count, char **arguments) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_row_expires_at_its_time_and_not_before),
         cmocka_unit_test(a_past_time_is_due_at_once),
+        cmocka_unit_test(expiry_is_not_reported_as_a_write_of_a_call),
         cmocka_unit_test(only_the_last_committed_time_counts),
         cmocka_unit_test(expiry_frees_the_values_of_a_row),
         cmocka_unit_test(expiry_wakes_the_calls_that_wait_for_the_row),

@@ -9,9 +9,9 @@
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define ORDER(a, b) (((a) > (b)) - ((a) < (b)))
 
-typedef struct {
+struct row {
     _Alignas(8) uint8_t bytes[ROW_BYTES];
-} row_t;
+};
 
 static uint64_t seed = 1;
 
@@ -111,8 +111,8 @@ static int compare_field(const struct schema_field *field, const uint8_t *a, con
                                           : ORDER(x.u64, y.u64);
 }
 
-static int compare_parts(const struct schema_index *index, uint32_t count, const row_t *a,
-                         const row_t *b) {
+static int compare_parts(const struct schema_index *index, uint32_t count, const struct row *a,
+                         const struct row *b) {
     int order = 0;
     for (uint32_t i = 0; order == 0 && i < count; i++)
         order = compare_field(index->parts[i].field, a->bytes, b->bytes);
@@ -121,8 +121,8 @@ static int compare_parts(const struct schema_index *index, uint32_t count, const
 
 static int compare_rows(const void *a, const void *b, void *user) {
     const struct schema_index *index = user;
-    return compare_parts(index, index->part_count, *(const row_t *const *)a,
-                         *(const row_t *const *)b);
+    return compare_parts(index, index->part_count, *(const struct row *const *)a,
+                         *(const struct row *const *)b);
 }
 
 /* ---- jobs ---- */
@@ -138,7 +138,7 @@ static uint32_t write_rows(void *user) {
     const struct schema_message *message = keys_table(work->table)->message;
     assert_true(message->bytes <= ROW_BYTES);
     for (uint32_t i = 0; i < work->count; i++) {
-        row_t row = {0}, old;
+        struct row row = {0}, old;
         random_fields(message, row.bytes, work->max_bytes);
         bool exists = mrn_row_get(work->table, &row, &old);
         memcpy(row.bytes + message->change_offset, old.bytes + message->change_offset, 8);
@@ -150,19 +150,19 @@ static uint32_t write_rows(void *user) {
     return work->fails ? MRN_CODE_ABORTED : MRN_CODE_OK;
 }
 
-static row_t rows[ROWS_MAX];
-static const row_t *sorted[ROWS_MAX];
+static struct row rows[ROWS_MAX];
+static const struct row *sorted[ROWS_MAX];
 static uint32_t row_count;
 
 static void check_scan(uint32_t table, uint32_t number, uint32_t given, uint32_t fixed,
-                       uint32_t flags, const row_t *from) {
+                       uint32_t flags, const struct row *from) {
     const struct schema_table *schema = keys_table(table);
     const struct schema_index *index = &schema->indexes[number];
     uint64_t scan[2 + BTREE_KEY_WORDS_MAX];
-    row_t row;
+    struct row row;
     mrn_scan_begin(table, number, given, fixed, flags, from, scan);
     for (uint32_t i = 0; i < row_count; i++) {
-        const row_t *wanted = sorted[flags & MRN_SCAN_DOWN ? row_count - 1 - i : i];
+        const struct row *wanted = sorted[flags & MRN_SCAN_DOWN ? row_count - 1 - i : i];
         int order = compare_parts(index, given, wanted, from);
         if ((flags & MRN_SCAN_DOWN ? order > 0 : order < 0) ||
             (order == 0 && (flags & MRN_SCAN_BEHIND)) ||
@@ -191,7 +191,7 @@ static uint32_t check_scans(void *user) {
         qsort_r((void *)sorted, row_count, sizeof(void *), compare_rows, index);
         check_scan(work->table, number, 0, 0, 0, &rows[0]);
         for (uint32_t i = 0; i < 12; i++) {
-            row_t from = {0};
+            struct row from = {0};
             uint32_t given = 1 + below(index->part_count), flags = below(4);
             if (below(2) == 0)
                 from = rows[below(row_count)];
