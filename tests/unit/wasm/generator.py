@@ -75,6 +75,12 @@ def widened(t, text):
     return text if BITS[t] == 64 else f"(i64.extend_i32_u {text})"
 
 
+def applied(name, operands):
+    """The interpreter keeps a NaN's payload when it changes a float's width. A multiplication removes the payload."""
+    text = f"({name} {operands})"
+    return f"({name[:3]}.mul {text} ({name[:3]}.const 1))" if name in ("f32.demote_f64", "f64.promote_f32") else text
+
+
 def narrowed(t, text):
     text = text if BITS[t] == 64 else f"(i32.wrap_i64 {text})"
     return f"({t}.reinterpret_i{BITS[t]} {text})" if t in FLOATS else text
@@ -87,7 +93,7 @@ def operator_module(abi):
     functions, data = [], []
     for name, (operands, result) in operators.items():
         loads = " ".join(f"({t}.load offset={256 * list(values).index(t)} (local.get {i}))" for i, t in enumerate(operands))
-        functions.append(f"(func ${name} (param i32 i32) (result i64) {widened(result, f'({name} {loads})')})")
+        functions.append(f"(func ${name} (param i32 i32) (result i64) {widened(result, applied(name, loads))})")
     for number, own in enumerate(values.values()):
         text = "".join(f"\\{byte:02x}" for value in own for byte in value.to_bytes(8, "little"))
         data.append(f'(data (i32.const {256 * number}) "{text}")')
@@ -217,7 +223,7 @@ class Function:
         operands = [self.expression(own, depth) for own in self.module.operators[name][0]]
         if t in TYPES and name[4:7] in ("div", "rem") and self.chance(0.87):
             operands[1] = f"({t}.or {operands[1]} ({t}.const 1))"
-        return f"({name} {' '.join(operands)})"
+        return applied(name, " ".join(operands))
 
     def select_type(self, t):
         return f"(result {t})" if self.module.abi == 2 and self.chance(0.5) else ""

@@ -26,8 +26,8 @@ UNSUPPORTED = {  # part of the validator's message: the feature
     "not for its only table": "passive segments", "not for its only memory": "passive segments",
     "is larger than": "size limits", "has no room for a call": "size limits",
 }
-# Versions of the suite from before reference types call these modules malformed. Current compilers emit them.
-SUPERSEDED = ("zero flag expected",)
+# Version 5f89d44 of the suite refuses this module, whose unreachable br_table has labels of different types. WebAssembly 2.0 allows it.
+SUPERSEDED = ("/unreached-invalid.wast:539", "type mismatch")
 SPEC_TRAPS = {**TRAPS, "undefined element": TRAPS["undefined table index"], "uninitialized": TRAPS["undefined table index"],
               "indirect call": TRAPS["undefined table index"], "undefined": TRAPS["undefined table index"],
               "unreachable": TRAPS["unreachable executed"], "call stack exhausted": "functions call each other too deep"}
@@ -186,7 +186,7 @@ class Suite:
         if command["type"] != "module":
             if verdict != "valid":
                 self.validated += 1
-            elif command["text"] in SUPERSEDED:
+            elif (where[where.rfind("/"):], command["text"]) == SUPERSEDED:
                 self.skipped["superseded rule"] += 1
             else:
                 self.failures.append(f"{where}: accepted, but the suite expects: {command['text']}")
@@ -204,7 +204,9 @@ class Suite:
     def read(self, path):
         """Validates the file's modules, and collects its actions. Its pure modules are merged, which saves most compilations."""
         script = pathlib.Path(tempfile.mkdtemp(dir=self.work)) / "script.json"
-        subprocess.run(["wast2json", "--no-check", path, "-o", script], check=True)
+        if subprocess.run(["wast2json", "--no-check", path, "-o", script], capture_output=True, check=False).returncode:
+            print(f"{path}: left out, because wast2json cannot read it")
+            return
         commands = [command for command in json.loads(script.read_bytes())["commands"] if command.get("module_type") != "text"]
         files = [script.parent / command["filename"] for command in commands if "filename" in command]
         verdicts = dict(zip((file.name for file in files), self.execute(["check"], files)))
