@@ -15,6 +15,8 @@
 
 #define sign32 0x80000000U
 #define sign64 0x8000000000000000ULL
+#define NAN32 0x7fc00000U
+#define NAN64 0x7ff8000000000000ULL
 #define TWO_TO_52 4503599627370496.0 /* every double of this size is an integer */
 #define TWO_TO_63 9223372036854775808.0
 
@@ -56,8 +58,8 @@
         type half = (type)(s64)(a >> 1 | (a & 1));                         \
         return half + half;                                                \
     }
-FLOAT_FUNCTIONS(32, float, 0x7fc00000U)
-FLOAT_FUNCTIONS(64, double, 0x7ff8000000000000ULL)
+FLOAT_FUNCTIONS(32, float, NAN32)
+FLOAT_FUNCTIONS(64, double, NAN64)
 
 /* ---- rounding: exact for an f32 too ---- */
 
@@ -116,5 +118,16 @@ INTEGER_FUNCTIONS(u32, u32, whole_signed, -1.0, 4294967296.0, 0, ~0U)
 INTEGER_FUNCTIONS(s64, u64, whole_signed, -9223372036854777856.0, TWO_TO_63, sign64, ~sign64)
 INTEGER_FUNCTIONS(u64, u64, whole_unsigned, -1.0, 18446744073709551616.0, 0, ~0ULL)
 #define truncate(type, a) truncate_##type(m, FUNCTION, a)
+
+/* tcc inlines nothing and keeps every variable in memory, so in the module's functions it reinterprets
+ * variables in place. There, the argument of real32 and real64 is always a variable. */
+#ifdef __TINYC__
+#    define real32(a) (*(float *)&a)
+#    define real64(a) (*(double *)&a)
+#    define raw32(a) (real32(at) = (a), *(u32 *)&at)
+#    define raw64(a) (real64(at) = (a), at)
+#    define bits32(a) ((raw32(a) & ~sign32) > 0x7f800000U ? NAN32 : *(u32 *)&at)
+#    define bits64(a) ((raw64(a) & ~sign64) > 0x7ff0000000000000ULL ? NAN64 : at)
+#endif
 
 #endif

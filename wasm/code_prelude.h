@@ -1,5 +1,5 @@
 /* code_prelude: instructions of WebAssembly as C, behind code.h at the beginning of what translate.c
- * writes. For gcc, clang and tcc, without any header. Before it: MEMORY_BYTES.
+ * writes. For gcc, clang and tcc, without any header. Before it: ABI, MEMORY_BYTES.
  *
  * The macros use three names that each function declares: `m`, its index FUNCTION, and `at`. They
  * declare no variables of their own, because tcc would give each of those a slot in the frame. */
@@ -72,12 +72,25 @@ static COLD void stop_in(M *m, u32 function, u32 why) {
 
 /* ---- limits ---- */
 
-#define pay(units)                            \
-    do                                        \
-        if (rarely((m->fuel -= (units)) < 0)) \
-            stop_fuel(m);                     \
-    while (0)
-#define spend(units) m->fuel -= (units)
+/* `spend` charges fuel, and `pay` also checks the balance. ABI 2 charges so often that it matters that
+ * gcc -O1 turns the subtraction into a load, a subtraction and a store. */
+#if ABI == 2 && defined(__x86_64__) && defined(__GCC_ASM_FLAG_OUTPUTS__) && !defined(__TINYC__)
+#    define spend(units) __asm__("subq %1, %0" : "+m"(m->fuel) : "e"(units) : "cc")
+#    define pay(units)                                                              \
+        do {                                                                        \
+            _Bool negative;                                                         \
+            __asm__("subq %2, %0" : "+m"(m->fuel), "=@ccs"(negative) : "e"(units)); \
+            if (rarely(negative))                                                   \
+                stop_fuel(m);                                                       \
+        } while (0)
+#else
+#    define spend(units) m->fuel -= (units)
+#    define pay(units)                            \
+        do                                        \
+            if (rarely((m->fuel -= (units)) < 0)) \
+                stop_fuel(m);                     \
+        while (0)
+#endif
 #define enter(units)                       \
     do                                     \
         if (rarely((room -= (units)) < 0)) \

@@ -37,8 +37,8 @@ static void write_table(const struct module *module, FILE *out) {
 }
 
 static void write_head(const struct module *module, FILE *out) {
-    fprintf(out, "%s\nenum { MEMORY_BYTES = %u };\n%s\n", (const char *)wasm_code,
-            module->pages * WASM_PAGE_BYTES, (const char *)wasm_code_prelude);
+    fprintf(out, "%s\n#define ABI %u\nenum { MEMORY_BYTES = %u };\n%s\n", (const char *)wasm_code,
+            module->abi, module->pages * WASM_PAGE_BYTES, (const char *)wasm_code_prelude);
     if (module->abi == 2)
         fputs((const char *)wasm_code_floats, out);
     for (uint32_t i = 0; i < module->function_count; i++) {
