@@ -18,8 +18,8 @@ export interface Compensation<Request> {
   onFailure(...request: Arguments<Request>): void;
 }
 
-export type Handler<Request, Response> = (request: Request) => Init<Response> & { then?: never };
-export type DurableHandler<Request, Response> = (request: Request) => Promise<Init<Response>> | ReturnType<Handler<Request, Response>>;
+export type Handler<Request, Response> = (request: Request) => Init<Response>;
+export type DurableHandler<Request, Response> = (request: Request) => Promise<Init<Response>> | Init<Response>;
 /** The functions for a response without fields. */
 export type VoidHandler<Request> = (request: Request) => void | (object & { then?: never });
 export type DurableVoidHandler<Request> = (request: Request) => unknown;
