@@ -319,7 +319,8 @@ static void find_expiry(struct build *build, const struct build_message *from,
         if (strlen(table->message->fields[i].name) == name_bytes &&
             memcmp(table->message->fields[i].name, name, name_bytes) == 0)
             field = &table->message->fields[i];
-    if (!is_time(build, field) || strcmp(field->message->name, "google.protobuf.Timestamp") != 0) {
+    if (field == NULL || !is_time(build, field) ||
+        strcmp(field->message->name, "google.protobuf.Timestamp") != 0) {
         build_report(build, &from->place, 0, -1,
                      "name a field of the type google.protobuf.Timestamp",
                      "%s: `expires` names the field %.*s, which %s", from->name,

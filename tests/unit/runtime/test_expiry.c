@@ -396,7 +396,7 @@ int main(int argument_count, char **arguments) {
     };
     long_name[0] = 'x'; /* then characters of two bytes, so that a cut can split one */
     for (size_t i = 1; i < 157; i += 2)
-        memcpy(long_name + i, "\xc3\xa9", 2);
+        memcpy(long_name + i, "\xc3\xa9", 3);
     memcpy(long_name + 157, "xx", 3);
     if (argument_count > 1) {
         due_at_once = strtoull(arguments[1], NULL, 10) / 1000 * 1000;
