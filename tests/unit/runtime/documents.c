@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "runtime/exec/read.h"
+#include "wasm/wasm.h"
 
 #define SERVICE "documents.v1.Jobs"
 #define ENCODED_MAX_BYTES (8 << 20)
@@ -143,6 +144,7 @@ void documents_assert_row(const void *row, const struct document *document) {
 
 static struct version *versions[DOCUMENTS_VERSIONS + 1], *active;
 static struct runtime_config config;
+static struct schema *configured;
 static documents_job *current_job;
 static const void *current_user;
 
@@ -170,12 +172,19 @@ static uint32_t call(void *machine, uint32_t method, const void *request, void *
     return current_job != NULL ? current_job(current_user) : MRN_CODE_OK;
 }
 
-void documents_open(enum documents_version version, uint64_t state_bytes) {
+static void make_versions(void) {
     for (uint32_t i = 0; i < DOCUMENTS_VERSIONS; i++)
         versions[i] = make_version((enum documents_version)i);
     active = NULL;
+}
+
+/* `application` may be NULL. */
+static void start(const struct mrn_application *application, uint64_t state_bytes) {
+    static const struct mrn_application *applications[1];
+    applications[0] = application;
     config = small_config();
-    config.application_count = 0;
+    config.applications = applications;
+    config.application_count = application != NULL;
     config.state_bytes = state_bytes;
     config.idempotency_slots = 64;
     config.machine = versions_machine(versions);
@@ -186,11 +195,29 @@ void documents_open(enum documents_version version, uint64_t state_bytes) {
             WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, runtime_level(documents_feed->runtime) + 1};
         feed_run(documents_feed);
     }
+}
+
+void documents_open(enum documents_version version, uint64_t state_bytes) {
+    make_versions();
+    start(NULL, state_bytes);
     assert_int_equal(documents_deploy(version).code, MRN_CODE_OK);
+}
+
+void documents_open_configured(void) {
+    struct schema_error error;
+    make_versions();
+    documents_active = DOCUMENTS_NEW;
+    configured = wasm_schema_open(versions[DOCUMENTS_NEW]->file,
+                                  versions[DOCUMENTS_NEW]->file_bytes, &error);
+    assert_non_null(configured);
+    configured->call = call;
+    start(schema_application(configured), 16 << 20);
 }
 
 void documents_close(void) {
     orders_end(documents_feed, versions);
+    schema_close(configured);
+    configured = NULL;
 }
 
 static void add_empty_call(void) {

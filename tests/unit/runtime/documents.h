@@ -62,6 +62,8 @@ extern struct feed *documents_feed;
 extern enum documents_version documents_active;
 
 void documents_open(enum documents_version version, uint64_t state_bytes);
+/* The same with the new version as an application of the configuration, as `maroonctl app test` runs it. */
+void documents_open_configured(void);
 void documents_close(void);
 /* Both run in an epoch with a call, so that few rows move to the new layout at once. */
 struct runtime_order_outcome documents_deploy(enum documents_version version);

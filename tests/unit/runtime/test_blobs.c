@@ -4,7 +4,6 @@
 #include "runtime/tables/row_values.h"
 
 #define MIB (UINT32_C(1) << 20)
-#define runtime_of() (documents_feed->runtime)
 
 /* ---- jobs ---- */
 
@@ -53,24 +52,24 @@ static void deploy(enum documents_version version) {
 }
 
 static uint64_t chunk_count(void) {
-    const struct row_blobs *blobs = &runtime_of()->rows.blobs;
+    const struct row_blobs *blobs = &documents_feed->runtime->rows.blobs;
     return runtime_table_count(blobs->large) + runtime_table_count(blobs->small);
 }
 
 static uint64_t chunks_ever_written(void) {
-    return runtime_row_blobs_head(&runtime_of()->state)->last_number;
+    return runtime_row_blobs_head(&documents_feed->runtime->state)->last_number;
 }
 
 /* Runs the epochs that an idle cluster would run. */
 static uint32_t idle(void) {
     uint32_t epoch_count = 0;
-    for (; runtime_due_us(runtime_of()) <= documents_feed->time_us; epoch_count++)
+    for (; runtime_due_us(documents_feed->runtime) <= documents_feed->time_us; epoch_count++)
         feed_run(documents_feed);
     return epoch_count;
 }
 
 static uint32_t stored_row_bytes(void) {
-    return runtime_of()->deployment->applications[0].stored->tables[0].message->bytes;
+    return documents_feed->runtime->deployment->applications[0].stored->tables[0].message->bytes;
 }
 
 /* ---- sizes and limits ---- */
@@ -141,6 +140,20 @@ static void a_full_state_can_be_changed_and_emptied(void **state) {
     assert_stored(&(struct document){.id = 1, .text = {100000, 1}});
     assert_int_equal(documents_run(delete_many_job, &count)->code, MRN_CODE_OK);
     save(&(struct document){.id = 1, .text = {MIB, 0}}); /* frees the garbage that it needs */
+    documents_close();
+}
+
+static void an_application_of_the_configuration_stores_values(void **state) {
+    const struct document document = {
+        .id = 1, .text = {MIB, 1}, .part_count = 2, .parts = {{29, 0}, {28, 1}}};
+    (void)state;
+    documents_open_configured();
+    save(&document);
+    documents_restart();
+    assert_int_equal(documents_read(scan_job, &document), MRN_CODE_OK);
+    assert_int_equal(documents_run(delete_many_job, &(uint32_t){1})->code, MRN_CODE_OK);
+    (void)idle();
+    assert_int_equal(chunk_count(), 0);
     documents_close();
 }
 
@@ -243,7 +256,8 @@ static void rows_have_one_nan(void **state) {
     (void)state;
     documents_open(DOCUMENTS_OLD, 16 * MIB);
     save(&(struct document){.id = 1, .score = -__builtin_nan("7")});
-    const struct row_table *table = &runtime_of()->deployment->applications[0].rows.tables[0];
+    const struct row_table *table =
+        &documents_feed->runtime->deployment->applications[0].rows.tables[0];
     const struct schema_message *type = table->schema->message;
     uint64_t row[ROW_WORDS];
     runtime_generations_at(&table->rows, 0, row);
@@ -261,7 +275,7 @@ static void observers_see_the_values_of_saved_rows(void **state) {
     struct document document = {.id = 1, .text = {4000, 0}, .item_count = 1, .items = {{{50, 1}}}};
     (void)state;
     documents_open(DOCUMENTS_OLD, 16 * MIB);
-    runtime_on_row(runtime_of(), compare_reported, &document);
+    runtime_on_row(documents_feed->runtime, compare_reported, &document);
     save(&document);
     assert_int_equal(document.id, 2);
     documents_close();
@@ -270,10 +284,11 @@ static void observers_see_the_values_of_saved_rows(void **state) {
 /* ---- the state check ---- */
 
 static uint8_t *text_slot(uint64_t id) {
-    const struct row_table *table = &runtime_of()->deployment->applications[0].rows.tables[0];
+    const struct row_table *table =
+        &documents_feed->runtime->deployment->applications[0].rows.tables[0];
     uint64_t place = runtime_table_find(table->rows.list[0].rows, &id);
     assert_string_equal(table->schema->message->fields[1].name, "text");
-    return runtime_state_change(&runtime_of()->state, place, SCHEMA_SLOT_BYTES);
+    return runtime_state_change(&documents_feed->runtime->state, place, SCHEMA_SLOT_BYTES);
 }
 
 static void the_check_finds_chunks_without_exactly_one_owner(void **state) {
@@ -284,14 +299,14 @@ static void the_check_finds_chunks_without_exactly_one_owner(void **state) {
     save(&(struct document){.id = 2, .text = {4000, 1}});
     memcpy(intact, text_slot(2), sizeof intact);
     memset(text_slot(2), 0, sizeof intact);
-    assert_non_null(runtime_check(runtime_of())); /* no owner */
+    assert_non_null(runtime_check(documents_feed->runtime)); /* no owner */
     memcpy(text_slot(2), text_slot(1), sizeof intact);
-    assert_non_null(runtime_check(runtime_of())); /* two owners, and the counts agree */
+    assert_non_null(runtime_check(documents_feed->runtime)); /* two owners, and the counts agree */
     memcpy(text_slot(2), intact, sizeof intact);
-    assert_null(runtime_check(runtime_of()));
-    runtime_row_blob_discard(&runtime_of()->rows.blobs,
+    assert_null(runtime_check(documents_feed->runtime));
+    runtime_row_blob_discard(&documents_feed->runtime->rows.blobs,
                              runtime_row_blob_of(schema_slot_read(intact)));
-    assert_non_null(runtime_check(runtime_of())); /* owned, and garbage */
+    assert_non_null(runtime_check(documents_feed->runtime)); /* owned, and garbage */
     documents_close();
 }
 
@@ -534,6 +549,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(values_take_their_real_size),
         cmocka_unit_test(a_call_writes_16_mib_and_idle_epochs_free_it),
         cmocka_unit_test(a_full_state_can_be_changed_and_emptied),
+        cmocka_unit_test(an_application_of_the_configuration_stores_values),
         cmocka_unit_test(an_unchanged_value_keeps_its_blob),
         cmocka_unit_test(a_prune_narrows_the_slot_of_a_removed_bound),
         cmocka_unit_test(nodes_refuse_what_stored_values_cannot_follow),

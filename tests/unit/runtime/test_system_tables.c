@@ -66,7 +66,7 @@ static void the_step_adds_tables(void **state) {
 
 /* `maroonctl upgrade` checks first, but a deployment can come between the check and the step. */
 static void without_room_the_tables_come_later(void **state) {
-    struct version *versions[DEPLOYED_MAX + 2] = {NULL};
+    struct version *versions[2 * DEPLOYED_MAX] = {NULL};
     struct runtime_config config = small_config();
     (void)state;
     config.state_bytes = 16 << 20;
@@ -74,16 +74,18 @@ static void without_room_the_tables_come_later(void **state) {
     struct feed *feed = orders_feed_of(&config), *copy = orders_feed_of(&config);
     raise_to(feed, 7);
     uint32_t count = take_all_numbers(feed, versions);
-    assert_int_equal(tables_short(feed), 1);
+    uint32_t added = tasks_legacy_tables_added(feed->runtime);
+    assert_int_equal(tables_short(feed), added);
     raise_to(feed, 8);
     orders_copy(feed, copy);
     feed_free(feed);
-    assert_true(tasks_is_legacy(copy->runtime));
-    assert_int_equal(tables_short(copy), 1);
-
-    versions[count] = version_new("app0", 0, 1);
-    deploy(copy, versions[count], versions[0]);
-    assert_int_equal(orders_prune(copy, "app0").code, MRN_CODE_OK);
+    for (uint32_t i = 0; i < added; i++) { /* each prune frees one number */
+        assert_true(tasks_is_legacy(copy->runtime));
+        assert_int_equal(tables_short(copy), added - i);
+        versions[count + i] = version_new(versions[i]->name, 0, 1);
+        deploy(copy, versions[count + i], versions[i]);
+        assert_int_equal(orders_prune(copy, versions[i]->name).code, MRN_CODE_OK);
+    }
     assert_false(tasks_is_legacy(copy->runtime));
     assert_int_equal(tables_short(copy), 0);
     orders_end(copy, versions);
