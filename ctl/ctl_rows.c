@@ -234,6 +234,7 @@ static char *printer_json(const struct printer *p, const void *row,
                           const struct schema_memory *memory) {
     uint64_t converted[ROW_WORDS];
     char *text = NULL;
+    assert(p->stored != NULL);
     if (p->active && runtime_row_convert(p->runtime, p->conversion, row, converted, memory))
         text = to_json(p->active_type, p->active, converted);
     if (text && p->same_layout)

@@ -4,6 +4,7 @@
  * So a stored type keeps every field that it ever had, even through a prune, and a field never changes
  * its wire encoding. Stored types have no bounds. They are top-level messages that follow the tables,
  * one for each pair of a stored type and a type of the next version. */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -21,7 +22,7 @@ struct join_type {
 };
 
 static const struct schema_field *element_of(const struct schema_field *field) {
-    return field != NULL && field->element != NULL ? field->element : field;
+    return field->element != NULL ? field->element : field;
 }
 
 /* Returns the name of the type that joins two messages. join_types fills it in. */
@@ -56,6 +57,7 @@ void join_value_type(struct joining *j, const char *table, const struct schema_f
                      const struct schema_field *next, Schema__Field *to) {
     const struct schema_field *one = next != NULL ? next : stored;
     const struct schema_field *other = stored != NULL ? stored : next;
+    assert(one != NULL && other != NULL);
     const struct schema_field *a = element_of(one), *b = element_of(other);
     enum schema_kind kind;
     if (!join_kinds(join_value_kind(a), join_value_kind(b), &kind) ||

@@ -67,6 +67,8 @@ static struct encoding encode_tree(const struct document *document, bool is_new)
         put_value(&node, 1, document->labels[i], false);
         if (i + 1 < document->node_count)
             put_delimited(&node, 2, inner);
+        else
+            free(inner.bytes);
         put_number(&node, 3, is_new ? document->weights[i] : 0, false);
         inner = node;
     }

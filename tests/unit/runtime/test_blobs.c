@@ -89,7 +89,8 @@ static void values_take_their_real_size(void **state) {
     }
     struct document large = {.id = 1, .data = {MIB + 1, 0}};
     assert_reason(documents_run(save_job, &large), REASON_VALUE_LIMIT);
-    large = (struct document){.id = 1, .item_count = 2, .items = {{{MIB / 2}}, {{MIB / 2}}}};
+    large = (struct document){
+        .id = 1, .item_count = 2, .items = {{.name = {MIB / 2, 0}}, {.name = {MIB / 2, 0}}}};
     assert_reason(documents_run(save_job, &large), REASON_VALUE_LIMIT);
     assert_stored(&(struct document){.id = 1, .text = {MIB, 0}});
     documents_close();
@@ -272,7 +273,8 @@ static void compare_reported(void *document, const struct runtime_row *row) {
 }
 
 static void observers_see_the_values_of_saved_rows(void **state) {
-    struct document document = {.id = 1, .text = {4000, 0}, .item_count = 1, .items = {{{50, 1}}}};
+    struct document document = {
+        .id = 1, .text = {4000, 0}, .item_count = 1, .items = {{.name = {50, 1}}}};
     (void)state;
     documents_open(DOCUMENTS_OLD, 16 * MIB);
     runtime_on_row(documents_feed->runtime, compare_reported, &document);
