@@ -26,6 +26,8 @@ test('perf_measure', executable('test_perf_measure', 'test_measure.c', 'histogra
 if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none' and not get_option('perf_marks')
   test('bench_check', find_program('python3'), args: [files('check.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 180,
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [maroonctl_exe, protoc_gen_maroon])
+  test('bench_check_rust', find_program('python3'), args: [files('check_rust.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 300,
+    env: {'PYTHONDONTWRITEBYTECODE': '1'}, depends: [maroonctl_exe, protoc_gen_maroon])
   test('perf_harness', find_program('python3'), args: [files('test_harness.py'), maroon_perf_probe], suite: ['perf', 'long'], timeout: 120,
     env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()})
   test('perf_user_path', find_program('python3'), args: files('test_user_path.py'), suite: ['perf', 'long'], timeout: 300,

@@ -97,6 +97,8 @@ foreach name, scenario : {
   'blocked_calls': ['blocked_calls.py', 300, []],
   'row_limits': ['row_limits.py', 300, []],
   'value_sizes': ['value_sizes.py', 900, []],
+  'rust_tutorial': ['rust_tutorial.py', 600, []],
+  'rust_shop': ['rust_shop.py', 600, []],
   'first_hour': ['first_hour.py', 240, []],
   'first_workflow': ['first_workflow.py', 240, []],
   'handover': ['handover.py', 120, []],

@@ -46,6 +46,10 @@ impl Values for App {
         Document::get(&name).ok_or_else(|| Status::not_found(name))
     }
 
+    fn double(span: Duration) -> Result<Duration> {
+        Ok(span * 2)
+    }
+
     fn overflow(request: Check) -> Result<Bounded> {
         let mut value = Bounded::default();
         match request.name.as_str() {

@@ -132,6 +132,9 @@ fn a_value_beyond_its_bound_names_the_field() {
         assert_eq!(error.code(), Code::InvalidArgument);
         assert!(error.message().starts_with(message), "{error}");
     }
+    assert_eq!(app.call(values::DOUBLE, &Duration::from_millis(1500)), Ok(seconds(3)));
+    let too_long = app.call(values::DOUBLE, &Duration::from_secs(315_576_000_000));
+    assert_eq!(too_long, Err(Status::invalid_argument("a Duration is longer than 10,000 years")));
     assert!(run(app, "long key", 0).unwrap_err().message().starts_with("Entry.type has 9 bytes"));
 }
 

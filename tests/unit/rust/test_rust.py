@@ -1,0 +1,138 @@
+"""Applications in Rust: the SDK (kinds/), the examples, the project template and the generator.
+
+    test_rust.py MAROONCTL [CLASS...]
+
+To try another version of Rust, put it first on $PATH."""
+import json
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+CTL = pathlib.Path(sys.argv[1]).resolve()
+TOOLCHAIN = subprocess.run(["sh", ROOT / "deploy/rust.sh", "--find"], stdout=subprocess.PIPE, text=True, check=False).stdout.strip()
+HEAD = 'syntax = "proto3";\npackage demo.v1;\nimport "maroon/options.proto";\n'
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="maroon-rust-")))
+        # Debug information and incremental state would only cost time here.
+        self.environment = {**os.environ, "PATH": f"{CTL.parent}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(self.home / "cache"),
+                            "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_INCREMENTAL": "0", "CARGO_TERM_COLOR": "never", "RUST_BACKTRACE": "0"}
+
+    def execute(self, command, directory=".", succeeds=True, text_input="", **variables):
+        done = subprocess.run(command, cwd=self.home / directory, env={**self.environment, **variables}, input=text_input, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        self.assertEqual(done.returncode == 0, succeeds, f"{command}:\n{done.stdout}")
+        return done.stdout
+
+    def app(self, *words, **options):
+        return self.execute([CTL, "app", *words], **options)
+
+    def cargo(self, project, *words, **options):
+        return self.execute(["cargo", *words], project, PATH=f"{TOOLCHAIN}:{self.environment['PATH']}", **options)
+
+    def check_and_test(self, project):
+        self.cargo(project, "clippy", "--all-targets", "--", "-D", "warnings")
+        self.cargo(project, "fmt", "--check")
+        self.assertRegex(self.app("test", project), r"test result: ok\. [1-9]\d* passed")
+
+    def edit(self, path, old, new):
+        text = (self.home / path).read_text()
+        self.assertIn(old, text)
+        (self.home / path).write_text(text.replace(old, new))
+
+
+class Sdk(Case):
+    def test_every_kind_of_field_and_call(self):
+        shutil.copytree(ROOT / "tests/unit/rust/kinds", self.home / "kinds", ignore=shutil.ignore_patterns("target", "generated"))
+        self.environment["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "s"  # halves the time of the build
+        self.check_and_test("kinds")
+        self.cargo("kinds", "clippy", "--target", "wasm32-unknown-unknown", "--", "-D", "warnings")  # only this target has the heap
+
+        generated = (self.home / "kinds/src/generated/schema.rs").read_text()
+        for comment in ("/// A color.\n///\n", "/// Like wine.\n    DarkRed,", "/// Any length.\n    pub text: String,",
+                        "/// One of three.\n    pub choice:", "/// Returns its request.\n    fn echo("):
+            self.assertIn(comment, generated)
+
+        # A test in Rust cannot send a negative Duration.
+        command = {"op": "call", "method": "kinds.v1.Values/Double", "request": "ff" * 8 + "00" * 8}
+        replies = self.app("sandbox", "kinds/kinds.wasm", text_input=json.dumps(command, separators=",:") + "\n")
+        self.assertIn("a Duration is negative", replies)
+
+
+class Examples(Case):
+    def test_examples(self):
+        for name in ("shop", "orderbook"):
+            with self.subTest(name):
+                self.app("example", name, "--lang", "rust")
+                self.assertEqual((self.home / name / f"{name}.proto").read_text(), (ROOT / "examples" / name / f"{name}.proto").read_text())
+                self.check_and_test(name)
+
+
+class Project(Case):
+    def setUp(self):
+        super().setUp()
+        self.app("new", "demo", "--lang", "rust")
+
+    def test_plain_cargo(self):
+        project = "with space"
+        (self.home / "demo").rename(self.home / project)
+        self.assertIn("2 passed", self.cargo(project, "test"))
+        self.cargo(project, "clippy", "--all-targets", "--", "-D", "warnings")
+        self.assertIn("1 passed", self.app("test", project, "numbers_*"))
+        self.assertIn("no test matches `nothing*`", self.app("test", project, "nothing*", succeeds=False))
+
+        self.edit(f"{project}/src/tests.rs", "number(4)", "number(5)")
+        self.assertIn("src/tests.rs:12", self.app("test", project, succeeds=False))
+        self.edit(f"{project}/demo.proto", "  rpc Add", "  rpc Reset(Number) returns (Number);\n  rpc Add")
+        self.assertIn("missing: `reset`", self.cargo(project, "clippy", succeeds=False))
+
+    def test_a_keyword_is_no_name(self):
+        self.assertIn("already uses `match`", self.app("new", "match", "--lang", "rust", succeeds=False))
+
+
+class Generator(Case):
+    def generate(self, schema, **options):
+        (self.home / "Cargo.toml").touch()
+        (self.home / "demo.proto").write_text(HEAD + schema)
+        return self.app("generate", **options)
+
+    def test_all_errors_in_one_run(self):
+        output = self.generate("""message Row {
+  option (maroon.table) = {key: "id" index {name: "save" fields: ["id"]} index {name: "by id" fields: ["id"]}};
+  uint64 id = 1;
+  uint64 _change = 2;
+  uint32 aB = 3;
+  oneof a_b { uint32 c = 4; }
+}
+service Demo {
+  rpc GetURL(Row) returns (Row);
+  rpc GetUrl(Row) returns (Row);
+  rpc Watch(Row) returns (stream Row);
+}
+""", succeeds=False)
+        for line, text in ((4, "two functions named `save` in Rust; rename an index"), (4, 'the index name "by id"'),
+                           (7, "would both be `_change` in Rust; rename one"), (4, "would both be `a_b`"),
+                           (13, "would both be `get_url`"), (14, "stream")):
+            self.assertRegex(output, rf"demo\.proto:{line}:\d+: .*{text}")
+        self.assertFalse((self.home / "src/generated/mod.rs").exists())
+
+    def test_many_methods_are_dispatched_in_groups(self):
+        methods = "".join(f"  rpc M{number}(Row) returns (Row);\n" for number in range(600))
+        self.generate(f"message Row {{}}\nservice Demo {{\n{methods}}}\n")
+        generated = (self.home / "src/generated/schema.rs").read_text()
+        self.assertIn("_ => call_group_2(method, request, response)", generated)
+        self.assertIn("599 => internal::serve(request, response, <maroon::App as Demo>::m599)", generated)
+
+
+if __name__ == "__main__":
+    if not TOOLCHAIN:
+        print("skipped: there is no Rust toolchain; `make rust` installs one")
+        sys.exit(77)
+    unittest.main(argv=[sys.argv[0], *sys.argv[2:]])
