@@ -9,10 +9,11 @@
 #define BYTES_IN_LINE 48
 
 /* sdk/rust/NAME.rs, which schema/meson.build embeds. */
-#define SDK_FILES(FILE)                                                                      \
-    FILE(call)                                                                               \
-    FILE(flat) FILE(heap) FILE(mod) FILE(status) FILE(sys) FILE(table) FILE(task) FILE(test) \
-        FILE(test_image) FILE(test_line) FILE(time) FILE(value)
+#define SDK_FILES(FILE)                                                                            \
+    FILE(call)                                                                                     \
+    FILE(flat)                                                                                     \
+    FILE(heap) FILE(mod) FILE(status) FILE(sys) FILE(table) FILE(task) FILE(test) FILE(test_image) \
+        FILE(test_line) FILE(time) FILE(value)
 #define DECLARE(name) extern const unsigned char rust_sdk_##name[];
 SDK_FILES(DECLARE)
 #undef DECLARE

@@ -141,7 +141,7 @@ static void write_dispatch(struct rust *rust, uint32_t group) {
     if (group == 0)
         rust_print(rust,
                    "#[cfg_attr(target_arch = \"wasm32\", no_mangle)]\n"
-                   "unsafe extern \"C\" fn call_v2%s {\n    internal::report_panics();\n",
+                   "unsafe extern \"C\" fn call_v2%s {\n    internal::enter();\n",
                    SIGNATURE);
     else
         rust_print(rust, "#[inline(never)]\nunsafe fn call_group_%u%s {\n", group, SIGNATURE);

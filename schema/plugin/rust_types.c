@@ -278,10 +278,11 @@ static void write_conversions(struct rust *rust, const struct schema_message *me
     const char *at = message->field_count > 0 ? "at" : "_";
     rust_print(rust,
                "impl maroon::Message for %s {\n    type Flat = [u64; %u];\n"
-               "    const BYTES: usize = %u;\n    const SPANS: bool = %s;\n\n"
+               "    const BYTES: usize = %u;\n    const SPANS: bool = %s;\n"
+               "    const PLAIN: bool = %s;\n\n"
                "    unsafe fn load(%s: *const u8) -> Self {\n",
                rust_message_type(rust, message), (message->bytes + 7) / 8, message->bytes,
-               message->spans ? "true" : "false", at);
+               message->spans ? "true" : "false", message->plain ? "true" : "false", at);
     write_body(rust, message, true);
     rust_print(rust, "    }\n\n    unsafe fn store(&self, %s: *mut u8) {\n", at);
     write_body(rust, message, false);

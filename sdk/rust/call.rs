@@ -3,8 +3,8 @@
 use std::fmt::{self, Write};
 use std::marker::PhantomData;
 
-use super::flat::{self, Message};
-use super::{sys, Code, Result, Task, Timestamp};
+use super::flat::Message;
+use super::{heap, sys, Code, Result, Task, Timestamp};
 
 /// Names a method with the request `Q` and the response `R`, such as `shop::BUY`.
 pub struct Method<Q, R> {
@@ -124,9 +124,10 @@ pub(super) fn stop(code: Code, arguments: fmt::Arguments<'_>) -> ! {
     unsafe { sys::mrn_call_stop(code as u32, ErrorText::format(arguments).bytes.as_ptr()) }
 }
 
-/// Every call must install the hook, because the node resets the memory.
+/// Sets up the heap and the panic hook. Every call must, because the node resets the memory.
 #[inline]
-pub fn report_panics() {
+pub unsafe fn enter() {
+    heap::open();
     std::panic::set_hook(Box::new(|info| {
         let payload = info.payload();
         let message = match payload.downcast_ref::<String>() {
@@ -165,7 +166,7 @@ pub unsafe fn serve<Q: Message, R: Message>(
     response: *mut u8,
     method: impl FnOnce(Q) -> Result<R>,
 ) -> u32 {
-    respond(method(flat::take(request)), response)
+    respond(method(Q::load(request)), response)
 }
 
 #[inline(never)]
@@ -174,7 +175,8 @@ pub unsafe fn serve_durable<Q: Message, R: Message>(
     response: *mut u8,
     method: impl FnOnce(&mut Task, Q) -> Result<R>,
 ) -> u32 {
-    let value = flat::take(request);
-    request.write_bytes(0, Q::BYTES); // so that a waiting call does not store it
+    heap::keep_zeroed();
+    let value = Q::load(request);
+    heap::clear_request(request);
     respond(method(&mut Task::new(), value), response)
 }

@@ -1,8 +1,9 @@
 //! Converts between Rust values and the node's structs (maroon's `docs/internals/abi.md`).
 //!
 //! Safety: `at` points to a field of the kind that the function names, at the offset that the
-//! generator took from the schema. The `put_` functions expect zeroed memory. The spans that they
-//! write borrow from the value, so it must outlive the node's use of the struct.
+//! generator took from the schema. Absent fields and empty spans rely on zeroed memory. The spans
+//! that the `put_` functions write borrow from the value, so it must outlive the node's use of
+//! the struct.
 
 use std::collections::BTreeMap;
 use std::mem::MaybeUninit;
@@ -20,6 +21,9 @@ pub trait Message: Sized {
     const BYTES: usize;
     #[doc(hidden)]
     const SPANS: bool;
+    /// Whether `store` writes every field, so that it needs no zeroed memory.
+    #[doc(hidden)]
+    const PLAIN: bool;
     #[doc(hidden)]
     unsafe fn load(at: *const u8) -> Self;
     #[doc(hidden)]
@@ -47,11 +51,11 @@ mod spans {
 #[cfg(test)]
 use super::test_image as spans;
 
-/// Frees the node's heap, after a struct of this type was copied.
+/// Frees the spans in the node's heap, after a struct of this type was copied.
 #[inline(always)]
 pub(super) unsafe fn release<M: Message>() {
     if M::SPANS {
-        super::sys::mrn_call_release(std::ptr::null());
+        super::heap::release_spans();
     }
 }
 
@@ -66,7 +70,7 @@ pub(super) unsafe fn take<M: Message>(at: *const u8) -> M {
 /// Passes `value` to the node as a struct.
 #[inline(always)]
 pub(super) unsafe fn lend<M: Message, R>(value: &M, import: impl FnOnce(*mut u8) -> R) -> R {
-    let mut flat = MaybeUninit::<M::Flat>::zeroed();
+    let mut flat = if M::PLAIN { MaybeUninit::<M::Flat>::uninit() } else { MaybeUninit::zeroed() };
     value.store(flat.as_mut_ptr().cast());
     let result = import(flat.as_mut_ptr().cast());
     release::<M>();
@@ -79,6 +83,15 @@ fn exceeded(field: &str, count: usize, unit: &str, limit: usize, option: &str) -
     stop(
         Code::InvalidArgument,
         format_args!("{field} has {count} {unit}, but its (maroon.{option}) is {limit}"),
+    )
+}
+
+#[cold]
+#[inline(never)]
+fn contains_zero(field: &str) -> ! {
+    stop(
+        Code::InvalidArgument,
+        format_args!("{field} contains U+0000, which a string with a size limit cannot hold"),
     )
 }
 
@@ -167,29 +180,16 @@ unsafe fn copy_of(at: *const u8, length: usize) -> Vec<u8> {
     std::slice::from_raw_parts(at, length).to_vec()
 }
 
-/// The node has checked that the text is UTF-8 and ends with a zero.
-#[inline(never)]
-pub unsafe fn text(at: *const u8, max_bytes: usize) -> String {
-    let mut length = 0usize;
-    while length.wrapping_add(8) <= max_bytes && zero_bytes(number(at.add(length))) == 0 {
-        length = length.wrapping_add(8);
-    }
-    while length < max_bytes && *at.add(length) != 0 {
-        length = length.wrapping_add(1);
-    }
-    String::from_utf8_unchecked(copy_of(at, length))
-}
-
-#[inline(never)]
-pub unsafe fn put_text(at: *mut u8, value: &str, max_bytes: usize, field: &str) {
-    let (from, length) = (value.as_ptr(), value.len());
-    check_bytes(field, length, max_bytes);
+/// Copies a short text by words, which is faster than `memory.copy`, a call into the node. The result
+/// is not 0 if the text contains a zero.
+#[inline(always)]
+unsafe fn copy_text(to: *mut u8, from: *const u8, length: usize) -> u64 {
     let mut zeros = 0;
     if let Some(last) = length.checked_sub(8) {
         let mut copy_word = |offset| {
             let word: u64 = number(from.add(offset));
             zeros |= zero_bytes(word);
-            put_number(at.add(offset), &word);
+            put_number(to.add(offset), &word);
         };
         let mut offset = 0;
         while offset < last {
@@ -198,17 +198,37 @@ pub unsafe fn put_text(at: *mut u8, value: &str, max_bytes: usize, field: &str) 
         }
         copy_word(last);
     } else {
-        for (offset, byte) in value.bytes().enumerate() {
-            zeros |= u64::from(byte == 0);
-            *at.add(offset) = byte;
+        for offset in 0..length {
+            zeros |= u64::from(*from.add(offset) == 0);
+            to.add(offset).write_volatile(*from.add(offset));
         }
     }
-    if zeros != 0 {
-        stop(
-            Code::InvalidArgument,
-            format_args!("{field} contains U+0000, which a string with a size limit cannot hold"),
-        );
+    zeros
+}
+
+/// The node has checked that the text is UTF-8 and ends with a zero.
+#[inline(never)]
+pub unsafe fn text(at: *const u8, max_bytes: usize) -> String {
+    let mut length = 0usize;
+    while length.wrapping_add(8) <= max_bytes && zero_bytes(number(at.add(length))) == 0 {
+        length = length.wrapping_add(8);
     }
+    while *at.add(length) != 0 {
+        length = length.wrapping_add(1);
+    }
+    let mut text = String::with_capacity(length);
+    copy_text(text.as_mut_vec().as_mut_ptr(), at, length);
+    text.as_mut_vec().set_len(length);
+    text
+}
+
+#[inline(never)]
+pub unsafe fn put_text(at: *mut u8, value: &str, max_bytes: usize, field: &str) {
+    check_bytes(field, value.len(), max_bytes);
+    if copy_text(at, value.as_ptr(), value.len()) != 0 {
+        contains_zero(field);
+    }
+    *at.add(value.len()) = 0;
 }
 
 pub unsafe fn bytes(at: *const u8, length: *const u8) -> Vec<u8> {

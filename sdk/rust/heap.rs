@@ -1,8 +1,9 @@
 //! The module's allocator. Rust's own needs `memory.grow`, which nodes do not offer.
 //!
-//! The arena is a static, so it lies below `__heap_base`. A node stores a waiting call as its
-//! difference from the initial memory, so free memory is all zeros, except for one header per free
-//! block. Before a wait, adjacent free blocks are merged, which removes most headers.
+//! Each call reserves an arena in the node's heap, above the spans of its request. (A static of this
+//! size would add seconds to every build.) A node stores a waiting call as its difference from the
+//! initial memory, so a durable call keeps free memory zeroed, except for one header per free block.
+//! Before a wait, adjacent free blocks are merged, which removes most headers.
 //!
 //! Small blocks have one free list per size. Larger ones share a list, which is searched first-fit.
 //! Everything from `top` on is free. A module has one thread.
@@ -10,14 +11,14 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::ptr::{self, addr_of_mut};
 
-/// The rest of the 64 MiB is for the stack, the data and the node's heap.
+/// The rest of the 64 MiB is for the stack, the data and the node's spans.
 const ARENA_BYTES: usize = 40 << 20;
 const GRANULE_BYTES: usize = 16;
 const SMALL_MAX_BYTES: usize = 512;
 const LARGE_LIST: usize = 0;
 const LIST_COUNT: usize = SMALL_MAX_BYTES / GRANULE_BYTES + 1;
-/// One bit per granule, and a spare line for the end of the arena.
-const EDGE_WORDS: usize = ARENA_BYTES / GRANULE_BYTES / 64 + 32;
+/// After the arena, for `merge`: a bit for each granule at which a run of free blocks starts or ends.
+const EDGE_BYTES: usize = ARENA_BYTES / GRANULE_BYTES / 8 + GRANULE_BYTES;
 
 struct Header {
     next: *mut Header,
@@ -25,28 +26,48 @@ struct Header {
     bytes: usize,
 }
 
-/// The fields that a short call writes are adjacent, because the node restores memory by lines.
+/// It fits in one of the 256-byte lines by which the node restores memory.
 #[repr(C, align(256))]
 struct Heap {
-    /// Used by `merge` only: a bit for each granule at which a run of free blocks starts or ends.
-    edges: [u64; EDGE_WORDS],
+    arena: *mut u8,
+    /// An offset in the arena.
     top: usize,
-    /// Whether a block was freed since the last merge.
+    /// Whether a block was listed since the last merge.
     unmerged: bool,
+    /// Whether free memory is kept zeroed. Only durable calls need that.
+    zeroed: bool,
     lists: [*mut Header; LIST_COUNT],
-    arena: Arena,
 }
 
-#[repr(C, align(16))]
-struct Arena([u8; ARENA_BYTES]);
-
 static mut HEAP: Heap = Heap {
-    edges: [0; EDGE_WORDS],
+    arena: ptr::null_mut(),
     top: 0,
     unmerged: false,
+    zeroed: false,
     lists: [ptr::null_mut(); LIST_COUNT],
-    arena: Arena([0; ARENA_BYTES]),
 };
+
+/// Must precede the call's first allocation.
+#[inline(always)]
+pub unsafe fn open() {
+    HEAP.arena = super::sys::mrn_call_alloc((ARENA_BYTES + EDGE_BYTES) as u64);
+}
+
+/// Must precede the first deallocation of a durable call.
+pub unsafe fn keep_zeroed() {
+    HEAP.zeroed = true;
+}
+
+/// Zeroes the request and its spans, so that a waiting call does not store them.
+pub unsafe fn clear_request(request: *mut u8) {
+    request.write_bytes(0, HEAP.arena as usize - request as usize);
+}
+
+/// Frees all that the node has allocated above the arena.
+#[inline(always)]
+pub unsafe fn release_spans() {
+    super::sys::mrn_call_release(address(ARENA_BYTES + EDGE_BYTES));
+}
 
 // Sizes are at most isize::MAX and offsets at most ARENA_BYTES, so the wrapping operations here never
 // wrap. They only avoid the cost of overflow checks.
@@ -58,7 +79,7 @@ fn round_up(bytes: usize) -> usize {
 
 #[inline(always)]
 unsafe fn address(offset: usize) -> *mut u8 {
-    addr_of_mut!(HEAP.arena).cast::<u8>().add(offset)
+    HEAP.arena.add(offset)
 }
 
 #[inline(always)]
@@ -80,13 +101,14 @@ unsafe fn unlink(link: *mut *mut Header) -> *mut u8 {
     block.cast()
 }
 
-/// Makes a zeroed block available.
+/// Makes a block available.
 #[inline(always)]
 unsafe fn give_back(block: *mut u8, bytes: usize) {
     if offset_of(block).wrapping_add(bytes) == HEAP.top {
         HEAP.top = offset_of(block);
         return;
     }
+    HEAP.unmerged = true;
     let header = block.cast::<Header>();
     let link = if bytes <= SMALL_MAX_BYTES {
         list(bytes / GRANULE_BYTES)
@@ -98,34 +120,46 @@ unsafe fn give_back(block: *mut u8, bytes: usize) {
     *link = header;
 }
 
+/// Never inlined, or the compiler may drop it as a store to memory that is about to be freed.
+#[inline(never)]
+unsafe fn clear(mut at: *mut u8, bytes: usize) {
+    if bytes > 64 {
+        return at.write_bytes(0, bytes);
+    }
+    // Volatile, or the compiler turns the loop into `memory.fill`, which is a call into the node.
+    let end = at.add(bytes);
+    while at != end {
+        at.cast::<u64>().write_volatile(0);
+        at = at.add(8);
+    }
+}
+
 /// Frees a part of a block, which may be empty.
 #[inline(never)]
+unsafe fn trim(block: *mut u8, bytes: usize) {
+    if bytes > 0 {
+        free(block, bytes);
+    }
+}
+
+#[inline(always)]
 unsafe fn free(block: *mut u8, bytes: usize) {
-    if bytes == 0 {
-        return;
+    if HEAP.zeroed {
+        clear(block, bytes);
     }
-    if bytes <= 64 {
-        // Volatile, or the compiler turns the loop into `memory.fill`, which is a call into the node.
-        let mut at = block;
-        while at != block.add(bytes) {
-            at.cast::<u64>().write_volatile(0);
-            at.cast::<u64>().add(1).write_volatile(0);
-            at = at.add(GRANULE_BYTES);
-        }
-    } else {
-        block.write_bytes(0, bytes);
-    }
-    HEAP.unmerged = true;
     give_back(block, bytes);
 }
 
 /// Rebuilds the free lists from maximal runs of free blocks, in linear time.
 #[inline(never)]
 unsafe fn merge() {
-    let edges = addr_of_mut!(HEAP.edges).cast::<u64>();
+    let edges = address(ARENA_BYTES).cast::<u64>();
     for number in 0..LIST_COUNT {
         while !(*list(number)).is_null() {
-            let bytes = (**list(number)).bytes.max(number * GRANULE_BYTES);
+            let bytes = match number {
+                LARGE_LIST => (**list(number)).bytes,
+                _ => number * GRANULE_BYTES,
+            };
             let start = offset_of(unlink(list(number)));
             // Where two blocks meet, their bits cancel.
             for granule in [start / GRANULE_BYTES, start.wrapping_add(bytes) / GRANULE_BYTES] {
@@ -182,22 +216,27 @@ unsafe fn take(bytes: usize) -> *mut u8 {
     address(start)
 }
 
+#[cold]
 #[inline(never)]
+unsafe fn merge_and_take(bytes: usize) -> *mut u8 {
+    merge();
+    let block = take(bytes);
+    if block.is_null() {
+        super::call::stop(
+            super::Code::ResourceExhausted,
+            format_args!("cannot allocate {bytes} bytes: a call has 40 MiB; keep less in memory"),
+        );
+    }
+    block
+}
+
+#[inline(always)]
 unsafe fn allocate(bytes: usize) -> *mut u8 {
-    loop {
-        let block = take(bytes);
-        if !block.is_null() {
-            return block;
-        }
-        if !HEAP.unmerged {
-            super::call::stop(
-                super::Code::ResourceExhausted,
-                format_args!(
-                    "cannot allocate {bytes} bytes: a call's heap has {ARENA_BYTES}; keep less in memory"
-                ),
-            );
-        }
-        merge();
+    let block = take(bytes);
+    if block.is_null() {
+        merge_and_take(bytes)
+    } else {
+        block
     }
 }
 
@@ -205,8 +244,8 @@ unsafe fn allocate(bytes: usize) -> *mut u8 {
 unsafe fn allocate_aligned(bytes: usize, align: usize) -> *mut u8 {
     let block = allocate(bytes.saturating_add(align));
     let before = (block as usize).wrapping_neg() & (align - 1);
-    free(block, before);
-    free(block.add(before + bytes), align - before);
+    trim(block, before);
+    trim(block.add(before + bytes), align - before);
     block.add(before)
 }
 
@@ -223,11 +262,6 @@ unsafe impl GlobalAlloc for Allocator {
     }
 
     #[inline(always)]
-    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
-        self.alloc(layout)
-    }
-
-    #[inline(always)]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         free(block, round_up(layout.size()));
     }
@@ -236,7 +270,7 @@ unsafe impl GlobalAlloc for Allocator {
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, new_size: usize) -> *mut u8 {
         let (old, new, start) = (round_up(layout.size()), round_up(new_size), offset_of(block));
         if new <= old {
-            free(block.add(new), old - new);
+            trim(block.add(new), old - new);
             return block;
         }
         if start + old == HEAP.top && new <= ARENA_BYTES - start {
@@ -245,10 +279,10 @@ unsafe impl GlobalAlloc for Allocator {
         }
         let moved = self.alloc(Layout::from_size_align_unchecked(new_size, layout.align()));
         moved.copy_from_nonoverlapping(block, layout.size());
-        free(block, old);
+        trim(block, old);
         moved
     }
 }
 
-#[global_allocator]
+#[cfg_attr(target_arch = "wasm32", global_allocator)]
 static ALLOCATOR: Allocator = Allocator;

@@ -6,7 +6,6 @@
 mod call;
 #[doc(hidden)]
 pub mod flat;
-#[cfg(target_arch = "wasm32")]
 mod heap;
 mod status;
 mod sys;
@@ -36,7 +35,7 @@ pub struct App;
 /// What only generated code calls.
 #[doc(hidden)]
 pub mod internal {
-    pub use super::call::{report_panics, serve, serve_durable};
+    pub use super::call::{enter, serve, serve_durable};
     pub use super::table::{count, delete, get, insert, save, Bound, Row};
     pub use super::task::{ask, begin, call, changed, on_failure, watch};
 }

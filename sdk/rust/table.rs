@@ -43,11 +43,11 @@ pub trait Row: Message {
     fn change(&mut self) -> &mut Change;
 }
 
-/// `key` writes the key into a zeroed row. A missing row is `None` only if `must_exist`; otherwise it
+/// `key` writes the key into a row. A missing row is `None` only if `must_exist`; otherwise it
 /// has the key and default values.
 #[inline(never)]
 pub unsafe fn get<R: Row>(must_exist: bool, key: impl FnOnce(*mut u8)) -> Option<R> {
-    let mut row = MaybeUninit::<R::Flat>::zeroed();
+    let mut row = MaybeUninit::<R::Flat>::uninit();
     let at = row.as_mut_ptr().cast();
     key(at);
     (sys::mrn_row_get(R::TABLE, at, at) != 0 || !must_exist).then(|| flat::take(at))
@@ -55,7 +55,7 @@ pub unsafe fn get<R: Row>(must_exist: bool, key: impl FnOnce(*mut u8)) -> Option
 
 #[inline(never)]
 pub unsafe fn delete<R: Row>(key: impl FnOnce(*mut u8)) -> bool {
-    let mut row = MaybeUninit::<R::Flat>::zeroed();
+    let mut row = MaybeUninit::<R::Flat>::uninit();
     key(row.as_mut_ptr().cast());
     sys::mrn_row_delete(R::TABLE, row.as_ptr().cast()) != 0
 }

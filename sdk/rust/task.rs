@@ -50,7 +50,6 @@ impl Task {
     }
 
     fn wait(&mut self, limit: Duration, flags: u32) -> Option<u32> {
-        #[cfg(target_arch = "wasm32")]
         super::heap::prepare_wait();
         Some(unsafe { sys::mrn_task_wait(micros(limit), flags) }).filter(|&p| p != sys::WAIT_OVER)
     }

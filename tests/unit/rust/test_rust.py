@@ -51,9 +51,8 @@ class Case(unittest.TestCase):
 class Sdk(Case):
     def test_every_kind_of_field_and_call(self):
         shutil.copytree(ROOT / "tests/unit/rust/kinds", self.home / "kinds", ignore=shutil.ignore_patterns("target", "generated"))
-        self.environment["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "s"  # halves the time of the build
+        self.environment["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "1"  # shortens the build
         self.check_and_test("kinds")
-        self.cargo("kinds", "clippy", "--target", "wasm32-unknown-unknown", "--", "-D", "warnings")  # only this target has the heap
 
         generated = (self.home / "kinds/src/generated/schema.rs").read_text()
         for comment in ("/// A color.\n///\n", "/// Like wine.\n    DarkRed,", "/// Any length.\n    pub text: String,",
