@@ -12,7 +12,8 @@ pub fn run(name: &str, number: u32) -> Result<String> {
         "scans" => scans(),
         "heap" => unsafe { heap() },
         "exhaust" => {
-            return Ok(format!("{:p}", Vec::<u8>::with_capacity(number as usize).as_ptr()))
+            let buffer = Vec::<u8>::with_capacity(number as usize);
+            return Ok(format!("{:p}", buffer.as_ptr()));
         }
         "hash" => {
             let map: HashMap<u32, ()> = (0..20).map(|n| (n, ())).collect();
