@@ -49,6 +49,7 @@ soak idle idle.py --seconds 8 --limits
 soak rejoin_100mb rejoin.py --mib 96 --defaults --seconds 10 --epochs 2000
 soak bootstrap_1gib bootstrap.py --mib 1024 --kills 3 --interval 10
 soak outside_sizes outside_sizes.py --all
+soak large_calls large_calls.py --all
 soak outside_sizes_released outside_sizes.py --released
 soak saga saga.py --calls 240 --kills 20
 soak bootstrap_directory bootstrap.py --directory

@@ -1,5 +1,5 @@
-"""The documented limits of durable calls, through real processes, from the smallest size to just past each limit: the response, the
-rows of one wait, open external calls, and compensations."""
+"""Durable calls through real processes, at many sizes: the response, the rows of one wait, open external calls, and compensations.
+large_calls.py has the limits of 1 MiB."""
 import base64
 import itertools
 
@@ -8,8 +8,8 @@ from lib import http, scenario
 from lib.desk import DESK, Desk
 from lib.process import wait_until
 
-RESPONSE_BYTES = 60 * 1024
-ROWS, OPEN_CALLS, COMPENSATIONS = 100, 50, 1000
+PART_BYTES = 60 * 1024  # a gateway reads a longer response in parts
+ROWS, SHOWN_CALLS, COMPENSATIONS = 100, 50, 1000
 PIECE_BYTES = 224  # the state stores a response in rows of this size
 ids = itertools.count(1000, 1000)
 
@@ -41,9 +41,6 @@ def reply(desk, count):
     answers = [http.request(address, f"/{DESK}/Reply", "POST", b"\x10" + varint(count), headers, 120) for _ in range(2)]
     later = desk.ended(answers[0].headers["maroon-tx-id"])
     wanted = encoded(count)
-    if len(wanted) > RESPONSE_BYTES:
-        assert all(is_limit(answer.json(), RESPONSE_BYTES) for answer in answers) and is_limit(later, RESPONSE_BYTES), (count, later)
-        return None
     assert all(answer.status == 200 and answer.body == wanted for answer in answers), (count, answers)
     assert base64.b64decode(later["result"].get("data", "")) == data(count), count
     return later["id"]
@@ -51,10 +48,10 @@ def reply(desk, count):
 
 def responses(desk):
     """Packets have headers of several sizes, so sizes near the end of the first two are taken in steps."""
-    most = RESPONSE_BYTES - 4  # the field's tag and length take four bytes
+    most = PART_BYTES - 4  # the field's tag and length take four bytes
     counts = around(*(1 << bits for bits in range(16)), PIECE_BYTES - 3, 2 * PIECE_BYTES - 3, most, most=most + 1)
     counts += [*range(1080, 1260, 4), *range(2240, 2460, 12), 61999, 62000]
-    return {count: call for count in dict.fromkeys(counts) if (call := reply(desk, count))}
+    return {count: reply(desk, count) for count in dict.fromkeys(counts)}
 
 
 def fetched_after_a_restart(desk, calls):
@@ -80,15 +77,14 @@ def rows_of_a_wait(desk):
 
 
 def open_calls(desk):
-    for count in (1, 2, 32, OPEN_CALLS - 1, OPEN_CALLS):
+    for count in (1, 2, 32, SHOWN_CALLS, SHOWN_CALLS + 1):
         desk.bank.echoes.clear()
         call = desk.begin("Fan", {"id": next(ids), "count": count, "bytes": 1100})
-        assert len({external["key"] for external in desk.json("task", "show", call)["outside"]}) == count
+        shown = desk.json("task", "show", call)
+        assert len({external["key"] for external in shown["outside"]}) == min(count, SHOWN_CALLS)
+        assert shown["moreOutside"] == (count > SHOWN_CALLS)
         desk.bank.echoes.set()
         assert int(desk.ended(call)["result"]["value"]) == count
-    before = len(desk.bank.requests)
-    assert is_limit(desk.call("Fan", {"id": next(ids), "count": OPEN_CALLS + 1}).json(), OPEN_CALLS)
-    assert len(desk.bank.requests) == before
 
 
 def saga(desk, count, **plan):
@@ -118,12 +114,10 @@ def compensations(desk):
     assert (ended["code"], undone) == ("aborted", 100), (ended, undone)
     ended, undone = saga(desk, COMPENSATIONS + 1)
     assert is_limit(ended, COMPENSATIONS) and undone == COMPENSATIONS, (ended, undone)
-    # Their requests may have 1 MiB together. A call that succeeds deletes all of them in one transaction.
+    # A call that succeeds deletes all of them in one transaction.
     for fails in (False, True):
-        ended, undone = saga(desk, COMPENSATIONS, bytes=1038, fails=fails)
+        ended, undone = saga(desk, COMPENSATIONS, bytes=1100, fails=fails)
         assert (ended.get("code", "ok"), undone) == (("aborted", COMPENSATIONS) if fails else ("ok", 0)), (ended, undone)
-    ended, undone = saga(desk, COMPENSATIONS, bytes=1040)
-    assert is_limit(ended, "1 MiB") and undone == COMPENSATIONS - 10, (ended, undone)
 
 
 def limits(cluster):

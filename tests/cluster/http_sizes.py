@@ -25,7 +25,7 @@ LIMIT_BYTES = 1 << 20  # max-transaction-bytes
 BLOB_BYTES = 262000  # max_bytes in sizes.proto
 READ_BYTES = 1184  # of a request that one node answers
 READ_ANSWER_BYTES = 65536
-DURABLE_BYTES = 61440  # of the response of a durable call
+PART_BYTES = 61440  # a longer response of a durable call is read in parts
 DATA = random.Random(1).randbytes(LIMIT_BYTES + 8)
 PATTERN = bytes(range(251)) * (BLOB_BYTES // 251 + 1)
 
@@ -116,10 +116,8 @@ def check_sweep(address, every):
         bodies = json.dumps({"length": length}), b"\x08" + varint(length)
         read = check_call(address, SIZES + "Make", bodies, PATTERN[:length])
         assert "maroon-tx-id" in read.headers or len(read.body) <= READ_ANSWER_BYTES, length
-    for length in lengths(DURABLE_BYTES - 4, every):
+    for length in (*lengths(PART_BYTES - 4, every), PART_BYTES - 3, BLOB_BYTES):
         check_call(address, SIZES + "MakeLater", (json.dumps({"length": length}), b"\x08" + varint(length)), PATTERN[:length])
-    answer = post(address, SIZES + "MakeLater", json.dumps({"length": DURABLE_BYTES - 3}), JSON)
-    assert answer.status == 422 and str(DURABLE_BYTES) in answer.json()["message"], answer
 
 
 def check_past_the_limits(address):

@@ -86,6 +86,8 @@ foreach name, scenario : {
   'outside_table': ['outside_table.py', 400, []],
   'outside_table_released': ['outside_table.py', 900, ['--released']],
   'outside_sizes': ['outside_sizes.py', 300, []],
+  'child_calls': ['child_calls.py', 300, []],
+  'large_calls': ['large_calls.py', 600, []],
   'saga': ['saga.py', 500, []],
   'reads': ['reads.py', 240, []],
   'bank': ['bank.py', 120, []],

@@ -17,7 +17,7 @@ from lib.courier import COURIER, Site
 from lib.process import Process
 
 RELEASE = "6cfbd354"
-LIMIT = 61440  # of the encoded message
+LIMIT = 61440  # of the encoded message below level 8. From then on, longer ones travel in parts (large_calls.py)
 PART = 1176  # of a transaction, in one packet
 ENVELOPE = 48  # at most, around a response in Tasks/Answer
 
@@ -98,6 +98,9 @@ def parcel(length, binary):
 
 def past_the_limit(site, mirror):
     """A request that is too long fails unsent. A response that is too long is held, because the work was done."""
+    if site.nodes_hold:
+        sweep(site, {LONGEST + 1})
+        return
     for binary in (False, True):
         count = len(mirror.keys)
         answer = relay(site, length=LONGEST + 1, binary=binary)
@@ -112,12 +115,15 @@ def past_the_limit(site, mirror):
 
 
 def with_small_transactions(site, mirror):
-    """max-transaction-bytes lowers both limits. The nodes must never be left to fail a response that the gateway let through."""
+    """Below level 8, max-transaction-bytes lowers both limits. The nodes must never be left to fail a response that the gateway let through."""
     assert "max-transaction-bytes" in site.wait_held(site.begin("Relay", {"length": 1}))
     limit = 54100  # nodes can just decode a Parcel
     site.ctl("set", "max-transaction-bytes", str(limit))
     site.wait(lambda: f"cluster={limit}" in site.gateway.tail(), "the gateway knows the limit")
     sweep(site, {1, limit - 104})
+    if site.nodes_hold:
+        sweep(site, {limit - 103, limit + 4096 - 4, LONGEST})
+        return
     site.wait_held(site.begin("Relay", {"length": limit - 103}))
     count = len(mirror.keys)
     for length in (limit + 4096 - 4, LONGEST):

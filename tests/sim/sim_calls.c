@@ -227,14 +227,17 @@ static size_t put_number(uint8_t *at, uint8_t field, uint64_t value) {
     return count;
 }
 
-static size_t plan(uint64_t operation, uint64_t chance, struct wire_body_header *header,
-                   uint8_t *payload) {
+static size_t plan(uint32_t level, uint64_t operation, uint64_t chance,
+                   struct wire_body_header *header, uint8_t *payload) {
     uint32_t kind = (uint32_t)(chance % (SIM_CALL_KINDS + 2));
+    bool runs = kind < SIM_CALL_KINDS;
+    if (runs && (chance >> 40) % 8 == 0 && level_has(level, FEATURE_CHILD_CALLS))
+        kind = SIM_CALL_PARENT;
     size_t count = put_number(payload, 1, operation * 4); /* and the next ones, for what it asks */
     count += put_number(payload + count, 2, kind);
     count += put_number(payload + count, 3, chance / 16 % ROWS);
     count += put_number(payload + count, 4, 1 + chance / 64 % TIME_MAX_US);
-    set_method(header, CALLS, kind < SIM_CALL_KINDS ? "Run" : "Change");
+    set_method(header, CALLS, runs ? "Run" : "Change");
     return count;
 }
 
@@ -262,7 +265,7 @@ static uint32_t body_of(struct sim_calls *calls, const struct sim_body *body, ui
     } else if (chance % 16 == 6 && level_has(runtime_level(calls->runtime), FEATURE_ABI_2)) {
         count = sim_blobs_request(chance / 16, &header, payload);
     } else {
-        count = plan(work.operation, chance / 8, &header, payload);
+        count = plan(runtime_level(calls->runtime), work.operation, chance / 8, &header, payload);
     }
     memcpy(ret_bytes, &header, sizeof header);
     return (uint32_t)(sizeof header + count);

@@ -10,6 +10,8 @@
 #define UNDONE_ROW 1001
 #define UNDO_NEWER UINT64_C(1) << 62 /* above a number: what was done for it */
 #define UNDO_OLDER UINT64_C(1) << 61
+#define STARTED UINT64_C(1) << 60
+#define UNDO_PARENT 2 /* the kind of a parent's compensation */
 
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place);
 
@@ -103,6 +105,7 @@ static uint32_t fail(void) {
         undo.kind = 1;
         mrn_task_on_failure(SIM_CALLS_UNDO, &undo);
         count(FAILED_ROW);
+        mark(now.plan.number | STARTED);
         if (waits(now.plan.time_us, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER)))
             return WAITS;
     }
@@ -143,12 +146,81 @@ static uint32_t pay(void) {
     return MRN_CODE_OK;
 }
 
+/* ---- child calls: the one at place 0 fails, and the one at place 1 sleeps or is a parent ---- */
+
+static uint64_t child_number(uint64_t parent, uint32_t place) {
+    return ((parent + place + 1) * UINT64_C(0x9e3779b97f4a7c15) >> 8) * 4;
+}
+
+static bool has_mark(uint64_t what) {
+    struct calls_mark row;
+    return calls_mark_get(what, &row);
+}
+
+static void start_children(void) {
+    struct calls_plan child = {.number = now.plan.number, .kind = UNDO_PARENT};
+    mrn_task_on_failure(SIM_CALLS_UNDO, &child);
+    count(FAILED_ROW);
+    child = (struct calls_plan){.number = child_number(now.plan.number, 0),
+                                .kind = SIM_CALL_FAIL,
+                                .time_us = now.plan.time_us};
+    (void)mrn_task_call(SIM_CALLS_RUN, &child);
+    child = (struct calls_plan){.number = child_number(now.plan.number, 1),
+                                .kind = now.plan.row > 1 ? SIM_CALL_PARENT : SIM_CALL_SLEEP,
+                                .row = now.plan.row / 2,
+                                .time_us = now.plan.time_us / 3 + 1};
+    (void)mrn_task_call(SIM_CALLS_RUN, &child);
+}
+
+static void collect_children(void) {
+    struct calls_done response;
+    uint64_t second = child_number(now.plan.number, 1);
+    if (mrn_task_answer(0, &response) != MRN_CODE_ABORTED ||
+        !has_mark(child_number(now.plan.number, 0) | UNDO_OLDER))
+        wrong("got a child's outcome before its compensations had run");
+    uint32_t code = mrn_task_answer(1, &response);
+    if (now.plan.row <= 1 && (code != MRN_CODE_OK || !has_mark(second + NAPS)))
+        wrong("got a child's outcome before its end");
+}
+
+/* An impatient parent fails while its first child sleeps. */
+static uint32_t parent(void) {
+    bool impatient = now.plan.time_us % 3 == 0;
+    if (now.step == 0) {
+        start_children();
+        if (waits(impatient ? now.plan.time_us / 2 + 1 : UINT64_MAX, 0))
+            return WAITS;
+    }
+    if (impatient)
+        return mrn_fail(MRN_CODE_ABORTED, "its children took too long");
+    if (now.step == 1) {
+        now.first = now.woken;
+        if (waits(UINT64_MAX, 0))
+            return WAITS;
+    }
+    if (now.woken + now.first != 1)
+        wrong("one child ended two waits");
+    else
+        collect_children();
+    count(UNDONE_ROW);
+    return MRN_CODE_OK;
+}
+
+static void undo_parent(uint64_t number) {
+    uint64_t child = child_number(number, 0);
+    if (has_mark(child | STARTED) && !has_mark(child | UNDO_OLDER))
+        wrong("was compensated before its child");
+    mark(number | UNDO_OLDER);
+    count(UNDONE_ROW);
+}
+
 static uint32_t go_on(void) {
     switch ((enum sim_call_kind)now.plan.kind) {
     case SIM_CALL_SLEEP: return nap();
     case SIM_CALL_WATCH: return watch();
     case SIM_CALL_FAIL: return fail();
     case SIM_CALL_PAY: return pay();
+    case SIM_CALL_PARENT: return parent();
     case SIM_CALL_KINDS: break;
     }
     return MRN_CODE_INVALID_ARGUMENT;
@@ -173,6 +245,10 @@ enum mrn_code calls_undo(const struct calls_plan *request, struct calls_done *re
     struct calls_mark newer;
     (void)response;
     now = (struct run){.plan = *request};
+    if (request->kind == UNDO_PARENT) {
+        undo_parent(request->number);
+        return MRN_CODE_OK;
+    }
     if (request->kind == 0 && !calls_mark_get(request->number | UNDO_NEWER, &newer))
         wrong("an undo step was left out");
     mark(request->number | (request->kind ? UNDO_NEWER : UNDO_OLDER));

@@ -12,7 +12,8 @@ enum sim_call_kind {
     SIM_CALL_WATCH, /* a row: goes on when it has changed, or its time is over and it has not */
     SIM_CALL_FAIL,  /* is undone, the newest first */
     SIM_CALL_PAY,   /* asks twice, and takes each answer once */
-    SIM_CALL_KINDS
+    SIM_CALL_KINDS,
+    SIM_CALL_PARENT = 100 /* from level 8 on: joins two children, or fails and so cancels them */
 };
 
 enum { SIM_CALLS_RUN, SIM_CALLS_CHANGE, SIM_CALLS_UNDO, SIM_CALLS_UNDONE }; /* methods */

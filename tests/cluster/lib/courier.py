@@ -1,4 +1,4 @@
-"""One node and one gateway on the loopback interface, with the application tests/cluster/courier deployed."""
+"""One node and one gateway on the loopback interface, with an application of tests/cluster/ deployed: courier by default."""
 import shutil
 import subprocess
 
@@ -13,20 +13,21 @@ FIRST_LEVEL_WITH_HOLDS = 8
 
 
 class Site:
-    def __init__(self, cluster, services, node=c.NODE, node_flags=()):
+    def __init__(self, cluster, services, node=c.NODE, node_flags=(), application="courier"):
         """services: the text of the outside-file."""
         port = local.free_port()
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         folder = cluster.workdir / str(port)
         folder.mkdir()
-        self.source, self.services = folder / "courier", folder / "outside.conf"
+        self.service = f"{application}.v1.{application.capitalize()}"
+        self.source, self.services = folder / application, folder / "outside.conf"
         self.services.write_text(services)
         self.node = Process("node", [c.absolute(node), "--port", port, "--admin", self.admin, "--data-dir", folder / "data",
                                      *node_flags], folder)
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--http-port", port, "--node-urls",
                                            f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
-        shutil.copytree(c.ROOT / "tests/cluster/courier", self.source)
+        shutil.copytree(c.ROOT / "tests/cluster" / application, self.source)
         self.wait_ready()
         self.nodes_hold = self.wait(self.newest_level, "the node is at its newest level") >= FIRST_LEVEL_WITH_HOLDS
         self.deploy()
@@ -68,7 +69,7 @@ class Site:
 
     def begin(self, method, message):
         """Starts a durable call, and returns its id."""
-        answer = http.call(self.address, COURIER, method, message, headers={"Prefer": "respond-async"})
+        answer = http.call(self.address, self.service, method, message, headers={"Prefer": "respond-async"})
         assert answer.status == 202, answer
         return answer.json()["id"]
 

@@ -81,6 +81,19 @@ test('runtime_system_tables', executable('test_runtime_system_tables', 'test_sys
   link_with: deployed_test_lib), suite: 'unit', timeout: 120)
 test('runtime_outside_random', executable('test_runtime_outside_random', 'test_outside_random.c', trips[0], dependencies: runtime_test_dep,
   link_with: [agency_test_lib, deployed_test_lib]), args: trips_wasm, suite: slow_unit, timeout: 120)
+# Child calls, and long external calls.
+family = custom_target('family_maroon', input: 'family.proto', output: ['family.h', 'family_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+family_modules = []
+foreach version : ['1', '2']
+  family_modules += custom_target('family_' + version, input: ['family.c', family[1]], output: 'family_' + version + '.wasm',
+    env: {'CFLAGS': '-O2 -DVERSION=' + version + ' -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
+endforeach
+family_test_lib = static_library('family_test', 'family_cluster.c', family[0], dependencies: runtime_test_dep)
+foreach name : ['children', 'long_calls']
+  test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', family[0], dependencies: runtime_test_dep,
+    link_with: [family_test_lib, deployed_test_lib]), args: family_modules, suite: 'unit', timeout: 240)
+endforeach
 # Made by other tools: what is static lies below the stack.
 trips_layout = custom_target('trips_layout', input: ['trips.c', trips[1]], output: 'trips_layout.wasm', depend_files: 'layout.sh',
   command: ['sh', files('layout.sh'), meson.project_source_root() / 'include', meson.current_build_dir(), '@OUTPUT@', '@INPUT@'])
