@@ -49,7 +49,7 @@ def fan_out(site):
     wait_open(site, parent, 600)
     call(site, "Open", {"count": 600})
     crash(site)
-    assert site.result(parent)["response"]["count"] == 1000 * 1001 // 2
+    assert site.result(parent)["result"]["count"] == 1000 * 1001 // 2
     assert call(site, "Read", {"id": WORKED})["value"] == 1000
     answer = http.call(site.address, BROOD, "FanOut", {"count": 1001})
     assert answer.status == 422 and "the limit is 1000" in answer.json()["message"], answer

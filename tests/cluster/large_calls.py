@@ -99,7 +99,7 @@ def response(site, lengths):
             answer = call(site, "Produce", {"count": length}, **{"Idempotency-Key": f"produce-{length}"})
             assert answer.status == 200 and answer.json() == expected, length
         started = site.begin("Produce", {"count": length})
-        assert site.result(started)["response"] == expected, length
+        assert site.result(started)["result"] == expected, length
         assert "ago: ok" in site.ctl("task", "show", started)
     refused(site, "Produce", LONGEST + 1, "the response is too large")
 

@@ -60,7 +60,7 @@ ROWS = {
     "201": (reply(201, b'{"text":"made","id":7}', JSON), "success", "made"),
     "204": (b"HTTP/1.1 204 No Content\r\n\r\n", "success", ""),
     "ended by close": (Last(b'HTTP/1.0 200 OK\r\nContent-Type: application/json\r\n\r\n{"text":"whole"}'), "success", "whole"),
-    "too long": (reply(200, b"{" + b" " * (2 << 20) + b"}", JSON), "unusable", None),
+    "too long": (reply(200, b"{" + b" " * (16 << 20) + b"}", JSON), "unusable", None),
     "out of bounds": (reply(200, b'{"text":"%s"}' % (b"x" * 21), JSON), "unusable", None),
     "undecodable": (reply(200, b'{"text":[]}', JSON), "unusable", None),
     "wrong type": (reply(200, b"<p>ok", {"Content-Type": "text/html"}), "unusable", None),

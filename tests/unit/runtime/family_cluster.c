@@ -70,6 +70,11 @@ struct feed *cluster_feed(uint64_t state_bytes) {
                                               .resume = wasm_resume,
                                               .spent = wasm_spent};
     struct feed *feed = orders_feed_of(&config);
+    while (runtime_level(feed->runtime) < level_of(FEATURE_CHILD_CALLS)) {
+        feed->controls[feed->control_count++] = (struct wire_control){
+            WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, runtime_level(feed->runtime) + 1};
+        feed_run(feed);
+    }
     active = 0;
     orders_upload(feed, &versions[0]);
     struct runtime_order_outcome outcome = orders_activate(feed, &versions[0], NULL);
