@@ -114,7 +114,8 @@ enum mrn_code family_run(struct mrn_task *task, const struct family_plan *reques
         plan.width = 0;
     require(!is_running(plan.token), "a call started twice");
     set_phase(plan.token, plan.parent, FAMILY_PHASE_RUNNING);
-    family_undo_on_failure(task, &(struct family_member){.token = plan.token, .parent = plan.parent});
+    family_undo_on_failure(task,
+                           &(struct family_member){.token = plan.token, .parent = plan.parent});
     uint64_t first_token = mrn_random() >> 1;
     uint32_t first_place = start(task, &plan, first_token);
     if (plan.sleep_us > 0)

@@ -150,10 +150,11 @@ static void read_method(struct feed *feed, const struct schema_method *method, c
     struct runtime_result result;
     size_t length_bytes;
     const uint8_t *bytes = encode(method, request, &length_bytes);
-    assert_int_equal(
-        runtime_read(feed->runtime, wire_name_id(method->service, strlen(method->service)),
-                     wire_name_id(method->name, strlen(method->name)), bytes, length_bytes, &result),
-        0);
+    assert_int_equal(runtime_read(feed->runtime,
+                                  wire_name_id(method->service, strlen(method->service)),
+                                  wire_name_id(method->name, strlen(method->name)), bytes,
+                                  length_bytes, &result),
+                     0);
     assert_int_equal(result.code, MRN_CODE_OK);
     decode(method, result.bytes, result.length_bytes, ret_response);
 }

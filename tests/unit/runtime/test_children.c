@@ -82,7 +82,8 @@ static void test_a_thousand_at_once(void **state) {
     for (enum family_join join = 0; join <= FAMILY_JOIN_AS_THEY_END; join++) {
         uint64_t steps = feed->step_count;
         uint64_t id = cluster_start(
-            feed, "Run", (struct family_plan){.depth = 1, .width = 1000, .join = join, .work = 300});
+            feed, "Run",
+            (struct family_plan){.depth = 1, .width = 1000, .join = join, .work = 300});
         cluster_settle(feed);
         assert_int_equal(cluster_outcome(feed, id).count, 1001);
         assert_in_range(feed->step_count - steps, 1003, 1100);

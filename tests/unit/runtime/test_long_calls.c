@@ -138,7 +138,8 @@ static void test_a_thousand_external_calls(void **state) {
     (void)state;
     struct feed *feed = cluster_feed(UINT64_C(128) << 20);
     for (enum family_join join = 0; join <= FAMILY_JOIN_AS_THEY_END; join++) {
-        uint64_t id = cluster_start(feed, "Fetch", (struct family_plan){.width = 1000, .join = join});
+        uint64_t id =
+            cluster_start(feed, "Fetch", (struct family_plan){.width = 1000, .join = join});
         assert_true(cluster_show(feed, id)->more_asks);
         for (uint32_t i = 0; i < 10; i++) {
             struct maroon_claim_response claimed = claim(feed, GATEWAY);
@@ -166,7 +167,8 @@ static void update_pieces(void *user) {
     struct runtime *runtime = user;
     memcpy(before, document, sizeof before);
     pieces_write(OWNER, PIECE_TASK, FROM_BYTES, before, sizeof before);
-    for (uint32_t length_bytes = SAVED_BYTES - 500; length_bytes < sizeof after; length_bytes += 31) {
+    for (uint32_t length_bytes = SAVED_BYTES - 500; length_bytes < sizeof after;
+         length_bytes += 31) {
         memcpy(after, document, sizeof after);
         after[length_bytes % 300] ^= 1;
         after[length_bytes * 7919 % (SAVED_BYTES - 500)] ^= 2;
