@@ -133,7 +133,7 @@ def compensations(site, mock):
 
 
 def saved_memory(site):
-    succeeds(site, "Hold", LIMIT - 4096)  # the rest is for the stack and for bookkeeping
+    succeeds(site, "Hold", LIMIT * 8 // 9 - 4096)  # the saved form needs a bit for each byte, and the stack
     refused(site, "Hold", LIMIT + 1, "the method has")
 
 
