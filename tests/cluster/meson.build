@@ -64,6 +64,7 @@ foreach name, scenario : {
   'drills': ['drills.py', 180, []],
   'deploy': ['deploy.py', 240, []],
   'waits': ['waits.py', 300, []],
+  'long_calls': ['long_calls.py', 600, []],
   'module_sizes': ['module_sizes.py', 900, []],
   'drill_kill_node': ['drill.py', 120, ['kill-node']],
   'drill_partition': ['drill.py', 120, ['partition']],
