@@ -91,7 +91,7 @@ static bool look(const struct row_table *table, const void *key, void *ret_row,
 /* The costliest write moves the largest row out of an older layout. It logs four entries (the hole,
  * the entry that fills it, the new entry and its value), some links, and a wake-up. */
 #define WRITE_UNDO_MAX_BYTES (4 * (ROW_WORDS * sizeof(uint64_t) + 32) + 2048)
-static_assert(WASM_CALL_FUEL / WASM_WRITE_FUEL <= ROWS_LATE_WRITES_MAX, "fuel runs out first");
+static_assert(WASM_CALL_FUEL / WASM_WRITE_FUEL <= ROWS_LATE_WRITES_MAX, "ABI 1 fits");
 static_assert(WRITE_UNDO_MAX_BYTES * ROWS_LATE_WRITES_MAX <= STATE_UNDO_LATE_BYTES, "they fit");
 
 /* Rows that the runtime writes for the method, such as wake-ups, are not counted. */

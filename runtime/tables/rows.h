@@ -28,7 +28,7 @@
 #define ROWS_STAGED (ROWS_TABLES_MAX * SCHEMA_INDEXES_MAX)
 #define ROWS_INDEXES_MAX (2 * ROWS_STAGED)
 /* From level 8 on, a call whose undo log has reached undo_bytes may still write this many rows. Fuel
- * stops a WebAssembly method sooner, however large the stored rows are; native code has no fuel. */
+ * stops a method of ABI 1 sooner, however large the stored rows are, but not ABI 2 or native code. */
 #define ROWS_LATE_WRITES_MAX 2000
 #define KEY_WORDS (SCHEMA_LONG_KEY_MAX_BYTES / sizeof(uint64_t))
 #define ROW_WORDS (KEY_WORDS + MRN_TABLE_VALUE_MAX_BYTES / sizeof(uint64_t) + 1)

@@ -254,7 +254,8 @@ class Suite:
                 elif is_expected(command, outcome):
                     passed += 1
                 else:
-                    failures.append(f"{where}: {outcome if opened == 'open' else opened}; expected {command.get('text', command['expected'])}")
+                    expected = command.get("text", command["expected"])
+                    failures.append(f"{where}: {outcome if opened == 'open' else opened}; expected {expected}")
         return passed, skipped, failures
 
 
