@@ -31,7 +31,7 @@ struct app_language {
     /* Generates code and builds the module. Returns its path, which starts with `directory`. Must notice
      * every change, and must not print on stdout. */
     bool (*build)(const char *directory, char ret_module[APP_PATH_BYTES]);
-    /* The same for `app dev`, without slow checks. May be NULL. */
+    /* The same for `app dev`, without slow checks or optimizations. May be NULL. */
     bool (*build_quickly)(const char *directory, char ret_module[APP_PATH_BYTES]);
 
     /* Builds the application and runs the tests whose names match a shell pattern; "*" selects all.

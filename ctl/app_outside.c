@@ -13,6 +13,7 @@
 
 #define GATEWAY 1
 #define CLAIM_MAX 100
+#define CHILD_DEPTH_MAX 1000
 #define RESPONSE_MAX_BYTES (UINT32_C(1) << 20)
 
 #define MESSAGE_MAX_BYTES 1024 /* AnswerRequest.message */
@@ -48,6 +49,7 @@ struct app_outside {
     struct method *methods;
     app_outside_listener listener;
     void *user;
+    uint32_t child_depth; /* of children_wait_for */
 };
 
 struct app_outside *app_outside_open(const struct schema *schema, struct app_epochs *epochs) {
@@ -195,6 +197,27 @@ static void add_advice(const struct app_outside *outside, char text[APP_OUTSIDE_
     }
 }
 
+/* For a call that waits only for its children: describes one of them, preferably one with a timer. */
+/* NOLINTNEXTLINE(misc-no-recursion): CHILD_DEPTH_MAX */
+static bool children_wait_for(struct app_outside *outside, const Maroon__V1__TaskFacts *facts,
+                              char ret_text[APP_OUTSIDE_TEXT_BYTES]) {
+    char text[APP_OUTSIDE_TEXT_BYTES];
+    bool has_timer = false;
+    if (outside->child_depth == CHILD_DEPTH_MAX)
+        return false;
+    outside->child_depth++;
+    for (size_t i = 0; i < facts->n_children && i < facts->open_children && !has_timer; i++) {
+        has_timer = app_outside_waits_for(outside, facts->children[i]->id, text);
+        if (i == 0 || has_timer)
+            snprintf(ret_text, APP_OUTSIDE_TEXT_BYTES,
+                     "its child call %.80s, which waits for %.280s", facts->children[i]->method,
+                     text);
+    }
+    outside->child_depth--;
+    return has_timer;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion) */
 bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
                            char ret_text[APP_OUTSIDE_TEXT_BYTES]) {
     Maroon__V1__TaskKey key = MAROON__V1__TASK_KEY__INIT;
@@ -211,10 +234,13 @@ bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
     else
         snprintf(ret_text, APP_OUTSIDE_TEXT_BYTES, "%s",
                  waits ? facts->line->waits_for : "nothing");
+    add_advice(outside, ret_text);
+    bool has_timer = !undoes && strstr(ret_text, "until ") != NULL;
+    if (facts && !undoes && !has_timer)
+        has_timer = children_wait_for(outside, facts, ret_text);
     if (facts)
         maroon__v1__task_facts__free_unpacked(facts, NULL);
-    add_advice(outside, ret_text);
-    return !undoes && strstr(ret_text, "until ") != NULL;
+    return has_timer;
 }
 
 int app_outside_cancel(struct app_outside *outside, uint64_t task, bool *ret_cancelled) {

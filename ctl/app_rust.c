@@ -32,14 +32,20 @@
     "choose; mkdir -p target\n"
 
 /* Distributions may ship rustc without its own linker. sdk/rust/heap.rs divides up the 64 MiB. */
-static const char BUILD[] = CHOOSE_TOOLCHAIN
-    "linker=wasm-ld\n"
-    "for own in \"$libs\"/../../*/bin/rust-lld; do [ -x \"$own\" ] && linker=rust-lld; done\n"
-    "exec cargo rustc --quiet --lib --release --target " TARGET " "
-    "--message-format=json-render-diagnostics -- -Clinker=$linker "
-    "-Ctarget-feature=+bulk-memory,+mutable-globals,+nontrapping-fptoint "
-    "-Clink-arg=--initial-memory=67108864 -Clink-arg=--export=__stack_pointer "
-    "-Clink-arg=--export=__heap_base >" OUTPUT;
+#define BUILD_MODULE                                                                           \
+    "linker=wasm-ld\n"                                                                         \
+    "for own in \"$libs\"/../../*/bin/rust-lld; do [ -x \"$own\" ] && linker=rust-lld; done\n" \
+    "exec cargo rustc --quiet --lib --release --target " TARGET " "                            \
+    "--message-format=json-render-diagnostics -- -Clinker=$linker "                            \
+    "-Ctarget-feature=+bulk-memory,+mutable-globals,+nontrapping-fptoint "                     \
+    "-Clink-arg=--initial-memory=67108864 -Clink-arg=--export=__stack_pointer "                \
+    "-Clink-arg=--export=__heap_base >" OUTPUT
+static const char BUILD[] = CHOOSE_TOOLCHAIN BUILD_MODULE;
+/* For `app dev`: an incremental build, whatever the project's release profile says. */
+static const char BUILD_QUICKLY[] = CHOOSE_TOOLCHAIN
+    "export CARGO_TARGET_DIR=\"${CARGO_TARGET_DIR:-target}/maroon-dev\" "
+    "CARGO_PROFILE_RELEASE_LTO=off "
+    "CARGO_PROFILE_RELEASE_INCREMENTAL=true CARGO_PROFILE_RELEASE_CODEGEN_UNITS=256\n" BUILD_MODULE;
 static const char LIST_TESTS[] =
     CHOOSE_TOOLCHAIN "exec cargo test --quiet -- --list --format=terse >" OUTPUT;
 static const char RUN_TESTS[] = CHOOSE_TOOLCHAIN "exec cargo test -- \"$@\"";
@@ -75,12 +81,12 @@ static const char *find_artifact(char *messages) {
     return start;
 }
 
-static bool build(const char *directory, char ret_module[APP_PATH_BYTES]) {
+static bool build_with(const char *script, const char *directory, char ret_module[APP_PATH_BYTES]) {
     char name[APP_TARGET_BYTES];
     if (!app_find_schema(directory, name) ||
         !app_generate(&app_language_rust, directory, name, GENERATED))
         return false;
-    char *messages = capture(directory, BUILD);
+    char *messages = capture(directory, script);
     const char *built = messages ? find_artifact(messages) : NULL;
     if (messages && !built)
         fprintf(stderr, "maroonctl: cargo built no module; add `crate-type = [\"cdylib\"]` to the "
@@ -88,6 +94,14 @@ static bool build(const char *directory, char ret_module[APP_PATH_BYTES]) {
     bool installed = built && app_install_module(built, directory, name, ret_module);
     free(messages);
     return installed;
+}
+
+static bool build(const char *directory, char ret_module[APP_PATH_BYTES]) {
+    return build_with(BUILD, directory, ret_module);
+}
+
+static bool build_quickly(const char *directory, char ret_module[APP_PATH_BYTES]) {
+    return build_with(BUILD_QUICKLY, directory, ret_module);
 }
 
 /* A pattern may match a test's path, such as tests::numbers_grow, or only its last component. */
@@ -138,5 +152,6 @@ const struct app_language app_language_rust = {
     .ignored = (const char *const[]){"target", GENERATED, NULL},
     .generated = GENERATED,
     .build = build,
+    .build_quickly = build_quickly,
     .test = test,
 };

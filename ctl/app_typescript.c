@@ -65,6 +65,7 @@ const struct app_language app_language_typescript = {
         "yield",
     .watched = WATCHED,
     .ignored = IGNORED,
+    .generated = "gen",
     .build = build,
     .build_quickly = build_quickly,
     .test = test,
