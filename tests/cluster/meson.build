@@ -77,6 +77,7 @@ foreach name, scenario : {
   'app_changes': ['app_changes.py', 400, []],
   'ctl_output': ['ctl_output.py', 400, []],
   'schema_limits': ['schema_limits.py', 600, []],
+  'languages': ['languages.py', 900, []],
   'shop': ['shop.py', 240, []],
   'checkout': ['checkout.py', 240, []],
   'outside': ['outside.py', 240, []],
