@@ -38,14 +38,17 @@ def new_files(source):
     return None if since is None else sorted({*since, *git("ls-files", "--others", "--exclude-standard")})
 
 
+def cache_directory():
+    return pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
+
+
 class Remembered:
     """Which C files had no complaints, by a digest of all that makes the answer: tool, settings, command, and the file with what it
     includes, as the compiler listed it."""
 
     def __init__(self, source, build):
         self.build = pathlib.Path(build)
-        cache = os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon"
-        self.directory = pathlib.Path(cache) / "lint"
+        self.directory = cache_directory() / "lint"
         self.directory.mkdir(parents=True, exist_ok=True)
         for place in self.directory.iterdir():
             with contextlib.suppress(FileNotFoundError):  # another clone's linter forgets as well
