@@ -59,6 +59,11 @@ build-test: deps-test $(BUILD)/build.ninja
 	@[ -d $(BUILD)/tests ] || meson setup --reconfigure $(BUILD)
 	@ninja -C $(BUILD) --quiet
 
+.PHONY: typescript
+typescript: ## installs Node.js and builds the engine for applications in TypeScript
+	@sh deploy/install-deps.sh typescript
+	@sh sdk/typescript/build.sh $(BUILD)/typescript
+
 demo: build ## a checkout that survives kill -9 of its node, on this machine; Ctrl-C stops it
 	@exec bash deploy/demo.sh
 
@@ -96,18 +101,21 @@ test: deps-test ## unit tests, a short simulation and real clusters; SUITES=styl
 	@sh tests/run.sh $(subst $(comma), ,$(SUITES))
 
 test-long: deps-test ## all other tests that CI runs: linters, sanitizers, fuzzers, upgrades, size sweeps
+	-@$(MAKE) --no-print-directory -k rust typescript # after a failure, the other tests still run
 	@sh tests/run.sh --long
 
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie
 	@bash tests/deploy/fresh_root.sh $(FRESH) test $(if $(SUITES),SUITES=$(SUITES))
 
-package: ## builds Debian packages into PACKAGE_DIR
+package: ## builds Debian packages into PACKAGE_DIR; TYPESCRIPT=yes: also maroon-typescript
 	@sh deploy/install-deps.sh package
+	@[ "$(TYPESCRIPT)" != yes ] || sh deploy/install-deps.sh typescript
 	@bash deploy/package.sh build $(PACKAGE_DIR)
 
-test-package: ## builds the packages, and installs and tests them in a clean root (root, network)
+test-package: ## builds the packages, and installs and tests them in a clean root (root, network); PACKAGES=DIR: tests those
 	@sh deploy/install-deps.sh package
-	@bash deploy/package.sh test
+	@sh deploy/install-deps.sh typescript
+	@bash deploy/package.sh test $(PACKAGES)
 
 test-pci: build-test ## tests three nodes and the systemd units on emulated PCI cards (no root, no KVM); takes minutes
 	@sh tests/pci/all.sh

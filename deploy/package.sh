@@ -1,11 +1,15 @@
 #!/bin/bash
 # package.sh build DIRECTORY   the Debian packages, built from this tree, into DIRECTORY
-# package.sh test              builds them, looks at them with lintian, installs them in a clean root made by debootstrap, starts
+# package.sh test [DIRECTORY]  builds them, or takes those in DIRECTORY; looks at them with lintian, installs them in a clean root; starts
 #                              a single node and a gateway there as the units would, asks them with curl; follows the first
 #                              hour of docs/tutorial/first-application.md with nothing but maroon and maroon-dev; boots that root with
 #                              systemd as its process 1, which starts the units; hangs the node until the watchdog ends it;
 #                              starts them with shared-cores.conf; purges them.
 #                              Root, and a Debian archive that can be reached. Leaves no file, mount or process behind.
+#                              It also follows the tutorials for TypeScript and Rust, each after installing only its package.
+# TYPESCRIPT=yes builds maroon-typescript, and fails if that is impossible; TYPESCRIPT=no leaves it out. By default, `test` builds it,
+# and `build` does if the engine's compiler and sources are available.
+# TRAIN=no skips profile-guided optimization. The programs are then slower, but a repeated build comes from ccache, if it is installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . deploy/clean-root.sh
@@ -40,6 +44,19 @@ trap 'exit 143' TERM HUP
 
 fail() { echo "package: $1" >&2; exit 1; }
 
+wants_typescript() {
+    case ${TYPESCRIPT:-auto} in
+    no) return 1 ;;
+    yes) ;;
+    auto) dpkg-query -W -f='${db:Status-Status}\n' wasi-libc libclang-rt-dev-wasm32 2>/dev/null | grep -cx installed | grep -qx 2 || return 1 ;;
+    *) fail "TYPESCRIPT is $TYPESCRIPT; use yes, no or auto" ;;
+    esac
+    # A failure shows now, and not after the long build. debian/rules finds the compiled QuickJS in the cache.
+    sh sdk/typescript/build.sh "$work/engine" && return
+    [ "${TYPESCRIPT:-auto}" = auto ] || fail "the TypeScript engine does not build"
+    return 1
+}
+
 # Builds in a copy: dpkg-buildpackage writes beside and into its tree.
 build() {
     mkdir "$work/maroon"
@@ -49,8 +66,17 @@ build() {
         tar -c --exclude='./build*' --exclude=./.maroon . | tar -x -C "$work/maroon"
     fi
     sh config/commit.sh >"$work/maroon/.commit"
+    profile=
+    if wants_typescript; then
+        profile=--build-profiles=pkg.maroon.typescript
+    else
+        echo "package: maroon-typescript is left out; \`make package TYPESCRIPT=yes\` builds it"
+    fi
+    if [ "${TRAIN:-yes}" = no ]; then
+        export DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS:-} notrain" CCACHE_BASEDIR=$work CCACHE_NOHASHDIR=1
+    fi
     echo "package: building"
-    (cd "$work/maroon" && nice dpkg-buildpackage -us -uc -b) >"$work/build.log" 2>&1 || {
+    (cd "$work/maroon" && nice dpkg-buildpackage -us -uc -b $profile) >"$work/build.log" 2>&1 || {
         tail -n 40 "$work/build.log" >&2
         fail "the build failed"
     }
@@ -126,14 +152,42 @@ try() {
     grep -q 'stopped why=signal' "$work/maroon-node.log" || { cat "$work/maroon-node.log" >&2; fail "the node did not end cleanly"; }
 }
 
+# Runs a command with the arguments that start a shell for the user ann, who has no network but the loopback.
+with_reader() {
+    "$@" nsenter -t "$clean_root_inner" -m -p --net="/run/netns/$net" chroot "$root" \
+        setpriv --reuid=ann --regid=ann --init-groups env -i PATH=/usr/bin:/bin LC_ALL=C.UTF-8 HOME=/home/ann sh -c 'cd && exec sh'
+}
+
 # The first hour of docs/tutorial/first-application.md, as a user of a machine that has the two packages and what they depend on.
 develop() {
     install "maroon, maroon-dev" "$work"/maroon_*.deb "$work"/maroon-dev_*.deb
     clean_root_enter useradd -m ann
-    python3 tests/cluster/first_hour.py nsenter -t "$clean_root_inner" -m -p --net="/run/netns/$net" chroot "$root" \
-        setpriv --reuid=ann --regid=ann --init-groups env -i PATH=/usr/bin:/bin LC_ALL=C.UTF-8 HOME=/home/ann sh -c 'cd && exec sh' ||
-        fail "the first hour is not as docs/tutorial/first-application.md says"
+    with_reader python3 tests/cluster/first_hour.py || fail "the first hour is not as docs/tutorial/first-application.md says"
     clean_root_enter ls /usr/include/maroon/test.h /usr/share/doc/maroon/reference/c-api.md.gz >/dev/null || fail "what AGENTS.md names is not there"
+    clean_root_enter userdel -r ann 2>/dev/null
+}
+
+# The reader has no network, so ann's npm cache gets the packages of the template and of the page first, from this machine's registry.
+fill_npm_cache() { # page
+    cp -L "${NODE_EXTRA_CA_CERTS:-/etc/ssl/certs/ca-certificates.crt}" "$root/tmp/certificates.pem"
+    chmod 644 "$root/tmp/certificates.pem"
+    echo "registry=$(npm config get registry)" >"$root/home/ann/.npmrc"
+    libraries=$(sed -n 's/^\$ .*npm install\(.*\)/\1/p' "docs/tutorial/$1" | tr ' ' '\n' | sed -n '/^[a-z@][^ ]*$/p' | xargs)
+    clean_root_enter setpriv --reuid=ann --regid=ann --init-groups env HOME=/home/ann NODE_EXTRA_CA_CERTS=/tmp/certificates.pem \
+        ${https_proxy:+"https_proxy=$https_proxy"} sh -ec "cd; maroonctl app new warm --lang ts; cd warm
+            npm install --no-audit --no-fund $libraries; cd; rm -r warm" >"$work/npm.log" 2>&1 || {
+        tail -n 20 "$work/npm.log" >&2
+        fail "npm cannot fetch the packages for the TypeScript tutorial"
+    }
+    echo offline=true >>"$root/home/ann/.npmrc"
+}
+
+# Installs maroon-LANGUAGE, and follows docs/tutorial/LANGUAGE.md as a new user.
+develop_in() { # language
+    install "maroon-$1" "$work/maroon-$1"_*.deb
+    clean_root_enter useradd -m ann
+    [ "$1" != typescript ] || fill_npm_cache "$1.md"
+    with_reader python3 tests/cluster/follow_tutorial.py "$1.md" || fail "the packages do not behave as docs/tutorial/$1.md says"
     clean_root_enter userdel -r ann 2>/dev/null
 }
 
@@ -249,7 +303,7 @@ shared_cores() {
 }
 
 purge() {
-    clean_root_enter apt-get purge -y -q maroon maroon-dev libmaroon0 libmaroon-dev >"$work/purge.log" 2>&1 || { cat "$work/purge.log" >&2; fail "purge failed"; }
+    clean_root_enter apt-get purge -y -q maroon maroon-dev maroon-rust maroon-typescript libmaroon0 libmaroon-dev >"$work/purge.log" 2>&1 || { cat "$work/purge.log" >&2; fail "purge failed"; }
     left=$(find "$root" -xdev -name '*maroon*' -not -path '*/var/log/*' -not -path '*/var/cache/*' -not -path '*/run/*')
     [ -z "$left" ] || fail "after purge there are still: $left"
 }
@@ -262,20 +316,26 @@ build)
     ;;
 test)
     [ "$(id -u)" = 0 ] || fail "needs root: debootstrap and namespaces"
-    build
+    if [ -n "${2:-}" ]; then
+        cp "$2"/*.deb "$work/"
+    else
+        TYPESCRIPT=${TYPESCRIPT:-yes} build
+    fi
     # The project has no mail address.
-    lintian --allow-root --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog --fail-on error,warning "$work"/*.changes || fail "lintian complains"
+    lintian --allow-root --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog --fail-on error,warning "$work"/*.deb || fail "lintian complains"
     echo "package: a clean $suite"
     clean_root_make "$root" || fail "no clean root"
     clean_root_open "$root" || fail "no clean root"
     ip netns add "$net"
     nsenter --net="/run/netns/$net" ip link set lo up
     develop
+    develop_in rust
+    develop_in typescript
     install_packages
     try
     boot
     purge
     echo "package: ok"
     ;;
-*) echo "usage: $0 build DIRECTORY | test" >&2; exit 2 ;;
+*) echo "usage: $0 build DIRECTORY | test [DIRECTORY]" >&2; exit 2 ;;
 esac
