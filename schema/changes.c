@@ -127,6 +127,7 @@ static void type_text(const struct schema_field *field, char *text, size_t room_
     const struct schema_message *entry = changes_message(field);
     bool optional = field->has_offset != SCHEMA_NOWHERE && entry == NULL;
     bool repeated = field->span == SCHEMA_SPAN_LIST && field->limit == 0;
+    assert(entry != NULL || field->span != SCHEMA_SPAN_MAP);
     int used = field->span == SCHEMA_SPAN_MAP
                    ? snprintf(text, room_bytes, "map<%s, %.50s>",
                               kind_text(&entry->fields[entry->by_number[0]]),

@@ -67,8 +67,7 @@ struct reading {
     build_report((r)->build, &(r)->from->place, PLACE_MESSAGE_FIELD, (r)->at, advice, \
                  "%s.%s: " format, (r)->from->name, (r)->declared->name, ##__VA_ARGS__)
 
-static const char SHRINK[] =
-    "remove or lower (maroon.max_bytes) or (maroon.max_count)";
+static const char SHRINK[] = "remove or lower (maroon.max_bytes) or (maroon.max_count)";
 
 /* After an error, the field continues as a number. */
 static void substitute(struct schema_field *field) {

@@ -12,7 +12,7 @@ import sys
 import local
 from lib import cluster as c
 from lib import http, released, scenario
-from lib.process import Process, wait_until
+from lib.process import Process
 from lib.solo import Solo
 
 CATALOG, ECHO = "market.CatalogService", "market.EchoService"
