@@ -9,11 +9,11 @@
 #define BYTES_IN_LINE 48
 
 /* sdk/rust/NAME.rs, which schema/meson.build embeds. */
-#define SDK_FILES(FILE)                                                                            \
-    FILE(call)                                                                                     \
-    FILE(flat)                                                                                     \
-    FILE(heap) FILE(mod) FILE(status) FILE(sys) FILE(table) FILE(task) FILE(test) FILE(test_image) \
-        FILE(test_line) FILE(time) FILE(value)
+/* clang-format off */
+#define SDK_FILES(X) \
+    X(call) X(flat) X(heap) X(mod) X(status) X(sys) X(table) X(task) X(test) X(test_image) \
+    X(test_line) X(time) X(value)
+/* clang-format on */
 #define DECLARE(name) extern const unsigned char rust_sdk_##name[];
 SDK_FILES(DECLARE)
 #undef DECLARE

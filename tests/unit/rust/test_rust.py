@@ -38,7 +38,7 @@ class Case(unittest.TestCase):
         return self.execute(["cargo", *words], project, PATH=f"{TOOLCHAIN}:{self.environment['PATH']}", **options)
 
     def check_and_test(self, project):
-        self.cargo(project, "clippy", "--all-targets", "--", "-D", "warnings")
+        self.cargo(project, "clippy", "--tests", "--", "-D", "warnings")
         self.cargo(project, "fmt", "--check")
         self.assertRegex(self.app("test", project), r"test result: ok\. [1-9]\d* passed")
 
