@@ -72,7 +72,7 @@ struct wasm_machine *wasm_open(const void *file, size_t file_bytes, const char *
                                char ret_error[WASM_ERROR_BYTES]);
 
 /* An ABI 2 module with more code than this is large: an optimizing compiler needs seconds or minutes. */
-#define WASM_LARGE_CODE_BYTES (16U << 10)
+#define WASM_LARGE_CODE_BYTES (12U << 10)
 
 /* Which code a large module starts with, unless optimized code is already in the directory. */
 enum wasm_start {
