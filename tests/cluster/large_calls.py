@@ -1,18 +1,23 @@
 """Each 1 MiB limit of durable calls, at the limit and one byte beyond, with default settings; and an agent loop whose request and saved
 memory grow to 800 KB.
 
-    large_calls.py [--all]      --all: also the sizes around every boundary between parts"""
+    large_calls.py [--all]      --all: also the sizes around every boundary between parts
+    large_calls.py --released   only that a gateway of the last release leaves long messages alone"""
 import base64
 import http.server
 import json
 import sys
 import threading
 
+import local
+
 from lib import cluster as c
 from lib import http as client
-from lib import scenario
+from lib import released, scenario
 from lib.courier import Site
+from lib.process import Process
 
+RELEASE = "6cfbd354"
 BROOD = "brood.v1.Brood"
 LIMIT = 1 << 20  # of an encoded message
 HEAD = 4  # tag and length of a Parcel's data, at these sizes
@@ -144,10 +149,33 @@ def agent(site, mock):
     assert len(mock.lengths) == TURNS
 
 
+def old_gateway(cluster, mock, services):
+    """It is the only gateway that lists the services."""
+    site = Site(cluster, "", application="brood")
+    port, file = local.free_port(), cluster.workdir / "old.conf"
+    file.write_text(services.replace("encoding = proto\n", ""))
+    old = Process("old", [released.programs(RELEASE)[1], "--http-port", port, "--node-urls",
+                          f"/ip4/127.0.0.1/udp/{site.address.split(':')[1]}", "--outside-file", file], cluster.workdir)
+    cluster.others.append(old.start())
+    site.wait(lambda: client.request(f"127.0.0.1:{port}", "/readyz").status == 200, "the old gateway is ready")
+    produced = site.begin("Produce", {"count": LONGEST})
+    site.result(produced)
+    site.wait(lambda: client.request(f"127.0.0.1:{port}", f"/v1/tx/{produced}").json()["state"] == "waiting", "it is shown as waiting")
+    relayed = site.begin("Relay", {"count": LONGEST})
+    site.wait(lambda: "no gateway may call" in site.ctl("task", "show", relayed), "the old gateway leaves the call alone")
+    assert not mock.lengths
+    site.configure(services)
+    assert site.result(relayed)["result"]["count"] == LONGEST and len(mock.lengths) == 1
+
+
 def large_calls(cluster):
     mock = Mock()
     url = f"url = http://127.0.0.1:{mock.server_port}\npause-ms = 10\ntimeout-ms = 300000\n"
-    site = Site(cluster, f"[brood.v1.Mirror]\n{url}[brood.v1.Binary]\n{url}encoding = proto\n[brood.v1.Model]\n{url}", application="brood")
+    services = f"[brood.v1.Mirror]\n{url}[brood.v1.Binary]\n{url}encoding = proto\n[brood.v1.Model]\n{url}"
+    if "--released" in sys.argv:
+        old_gateway(cluster, mock, services)
+        return
+    site = Site(cluster, services, application="brood")
     boundaries = range(PART, LIMIT, PART) if "--all" in sys.argv else (PART, 2 * PART)
     lengths = [boundary - HEAD + step for boundary in boundaries for step in (0, 1)] + [LONGEST]
     request(site)

@@ -90,6 +90,7 @@ foreach name, scenario : {
   'outside_sizes': ['outside_sizes.py', 300, []],
   'child_calls': ['child_calls.py', 300, []],
   'large_calls': ['large_calls.py', 600, []],
+  'large_calls_released': ['large_calls.py', 900, ['--released']],
   'saga': ['saga.py', 500, []],
   'reads': ['reads.py', 240, []],
   'bank': ['bank.py', 120, []],
