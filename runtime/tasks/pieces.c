@@ -13,6 +13,8 @@ struct piece_key { /* as in struct maroon_piece */
     uint32_t place;
 };
 
+#define KEY_BYTES (sizeof(uint64_t) + sizeof(uint32_t)) /* without the struct's padding */
+
 static struct piece_key key_of(uint64_t of, enum piece_kind kind, uint32_t nth) {
     return (struct piece_key){of, (uint32_t)kind << PIECE_KIND_SHIFT | nth};
 }
@@ -84,17 +86,30 @@ void pieces_update(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const
     pieces_write(of, kind, from_bytes + changed, bytes + changed, length_bytes - changed);
 }
 
+/* Pieces that were written together are mostly neighbors, which saves a lookup. A page belongs to one
+ * table, and its unused entries are zeros, which no piece but a first one has as its key. */
+static uint64_t find_after(const struct table *table, const struct piece_key *key,
+                           uint64_t previous) {
+    uint64_t entry = previous - table->value_at + table->entry_bytes;
+    if (previous != 0 &&
+        previous >> STATE_PAGE_SHIFT == (entry + table->entry_bytes - 1) >> STATE_PAGE_SHIFT &&
+        memcmp(runtime_state_at(table->state, entry), key, KEY_BYTES) == 0)
+        return entry + table->value_at;
+    return runtime_table_find(table, key);
+}
+
 void pieces_read(const struct runtime *runtime, uint64_t of, enum piece_kind kind,
                  uint32_t from_bytes, void *ret_bytes, uint32_t length_bytes) {
     const struct generations *rows = &tasks_table(runtime, TASKS_TABLE_PIECE)->rows;
     const uint32_t data_at = offsetof(struct maroon_piece, data) - rows->schema->key_bytes;
     uint8_t *to = ret_bytes;
+    uint64_t place = 0;
     while (length_bytes > 0) {
         uint32_t nth = from_bytes / (uint32_t)PIECE_BYTES, at = from_bytes % (uint32_t)PIECE_BYTES;
         uint32_t piece =
             (uint32_t)PIECE_BYTES - at < length_bytes ? (uint32_t)PIECE_BYTES - at : length_bytes;
         struct piece_key key = key_of(of, kind, nth);
-        uint64_t place = runtime_table_find(rows->list[0].rows, &key);
+        place = find_after(rows->list[0].rows, &key, place);
         if (place != 0) {
             const uint8_t *value = runtime_state_at(&runtime->state, place);
             memcpy(to, value + data_at + at, piece);

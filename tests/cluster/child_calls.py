@@ -1,5 +1,7 @@
 """A call with 1,000 children survives kill -9 of its node before and during the join, and each child does its work once. `task show`
-links parents and children, and cancellation travels both ways."""
+links parents and children, and cancellation travels both ways. `app test` runs child calls too."""
+import subprocess
+
 from lib import cluster as c
 from lib import http, scenario
 from lib.courier import Site
@@ -59,6 +61,8 @@ def child_calls(cluster):
     site = Site(cluster, "", node_flags=("--durability", "disk"), application="brood")
     operate(site)
     fan_out(site)
+    for flag in ("--wasm", "--native"):
+        subprocess.run([c.absolute(c.CTL), "app", "test", site.source, flag], check=True)
 
 
 if __name__ == "__main__":

@@ -102,7 +102,7 @@ enum mrn_code brood_produce(struct mrn_task *task, const struct brood_size *size
 enum mrn_code brood_hold(struct mrn_task *task, const struct brood_size *size,
                          struct brood_size *response) {
     struct brood_parcel parcel = make(size->count);
-    for (uint32_t i = 0; i < 3; i++)
+    for (uint32_t i = 0; i < 3 + size->more; i++)
         mrn_sleep(task, 1);
     response->count = check(&parcel);
     return MRN_CODE_OK;
