@@ -1,4 +1,5 @@
 /* Identifiers in Rust. */
+#include <assert.h>
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -56,9 +57,11 @@ const char *rust_pascal(struct rust *rust, const char *name) {
 /* ---- scopes ---- */
 
 static const struct rust_name *find(const struct rust_scope *scope, const char *name) {
-    for (size_t i = 0; i < scope->count; i++)
+    for (size_t i = 0; i < scope->count; i++) {
+        assert(scope->names[i].name != NULL);
         if (strcmp(scope->names[i].name, name) == 0)
             return &scope->names[i];
+    }
     return NULL;
 }
 
