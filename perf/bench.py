@@ -1,6 +1,6 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
+    bench.py [--repeat N] [--quick] [user] [languages] [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
 
 The default is user (only as root), floor, epoch and throughput.
 
@@ -373,10 +373,15 @@ def user(options):
     user_path.user(options)
 
 
+def languages(options):
+    import languages as profile
+    profile.languages(options)
+
+
 def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
-                "compose": compose, "targets": targets, "peers": peers}
+                "compose": compose, "targets": targets, "peers": peers, "languages": languages}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)
@@ -386,7 +391,8 @@ def main():
     parser.add_argument("--directory", default=str(ROOT), help="where the floor of the disk is measured")
     parser.add_argument("--compose-port", type=int, default=int(os.environ.get("GATEWAY_0_PORT", 5000)),
                         help="profile compose: the gateway's published port")
-    parser.add_argument("--parts", help="profile compose: only these of http,epoch,throughput,failover")
+    parser.add_argument("--parts", help="profile compose: only these of http,epoch,throughput,failover; "
+                                        "profile languages: of instructions,throughput,waiting,edit")
     parser.add_argument("--rows", help="profile targets: only these groups, e.g. L1,B2; peers: only systems with this in their names, e.g. orders")
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
     parser.add_argument("--seconds", type=int, help="duration of each measurement: profile peers (default 2, with --quick 1), "
