@@ -104,8 +104,9 @@ def throughput(options: argparse.Namespace, directory: pathlib.Path) -> list[Row
 
 def start_checkouts(address: str, request: dict[str, object], count: int) -> None:
     connection = http.connect(address, 120)
+    headers = {"content-type": "application/json", "prefer": "respond-async"}
     for _ in range(count):
-        connection.request("POST", f"/{SHOP}/Checkout", json.dumps(request), {"content-type": "application/json", "prefer": "respond-async"})
+        connection.request("POST", f"/{SHOP}/Checkout", json.dumps(request), headers)
         response = connection.getresponse()
         body = response.read()
         if response.status != 202:
@@ -179,7 +180,8 @@ def edit_seconds(directory: pathlib.Path, language: str, source: str, line: str,
         return mark.encode() in http.call(f"127.0.0.1:{port}", f"{name}.v1.{name.capitalize()}", "Add", {"name": "a", "value": 1}).body
 
     with c.Cluster() as cluster:
-        dev = Process("dev", [CTL, "app", "dev", directory / name], cluster.workdir, environment={"PORT": str(port), "GATEWAY_PORT": str(port)})
+        dev = Process("dev", [CTL, "app", "dev", directory / name], cluster.workdir,
+                      environment={"PORT": str(port), "GATEWAY_PORT": str(port)})
         cluster.others.append(dev.start())
         wait_until(lambda: served("value"), 300, "app dev serves", alive=[dev])
         for _ in range(repeat):
@@ -216,4 +218,5 @@ def languages(options: argparse.Namespace) -> None:
             text += lines
     host = machine.describe()
     bench.OUT.mkdir(parents=True, exist_ok=True)
-    (bench.OUT / "languages.md").write_text(f"{text}\n{bench.BUILD.name} at commit {host['commit']}; {host['cores']} cores of {host['cpu']}.\n")
+    text += f"\n{bench.BUILD.name} at commit {host['commit']}; {host['cores']} cores of {host['cpu']}.\n"
+    (bench.OUT / "languages.md").write_text(text)
