@@ -295,6 +295,13 @@ static bool take_elements(const struct schema_message *message, const struct sch
 
 /* ---- messages ---- */
 
+/* A call can decode the messages inside a stored span any number of times, so it pays for their
+ * fields. */
+static inline void charge_in_span(const struct decoding *d, uint32_t units) {
+    if (d->depth > 0 && d->memory != NULL && d->memory->charge != NULL)
+        d->memory->charge(d->memory->user, units);
+}
+
 /* Of a oneof the last one counts. */
 static void clear_others(const struct schema_message *message, const struct schema_field *field,
                          uint8_t *whole) {
@@ -328,8 +335,10 @@ static bool take_field(const struct schema_message *message, const struct schema
         return take_next(message, field, in, whole, d); /* NOLINT(misc-no-recursion) */
     if (field->has_offset != SCHEMA_NOWHERE)
         whole[field->has_offset] = 1;
-    if (field->choice != 0)
+    if (field->choice != 0) {
+        charge_in_span(d, message->field_count);
         clear_others(message, field, whole);
+    }
     /* NOLINTNEXTLINE(misc-no-recursion) */
     return take_one(message, field, in, whole, whole + field->offset, d);
 }
@@ -423,6 +432,7 @@ __attribute__((noinline)) static bool decode_rest(const struct schema_message *m
             return malformed(message, d);
         const struct schema_field *field = find_field(message, tag >> 3, hint);
         uint32_t wire = tag & 7;
+        charge_in_span(d, RECORD_FUEL);
         if (field == NULL) {
             if (!skip(&in, wire))
                 return malformed(message, d);

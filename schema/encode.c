@@ -224,9 +224,16 @@ static bool put_span_field(struct out *out, const struct schema_message *message
 
 /* ---- messages ---- */
 
+/* A pass over the fields of a message. Inside a span, nothing else bounds how many there are. */
+static inline void charge_fields(const struct out *out, const struct schema_message *message) {
+    if (out->depth > 0 && out->memory->charge != NULL)
+        out->memory->charge(out->memory->user, message->field_count);
+}
+
 /* Whether no field before this one is set in the same oneof. */
 static bool check_choice(const struct schema_message *message, const struct schema_field *field,
                          const uint8_t *from, struct out *out) {
+    charge_fields(out, message);
     for (const struct schema_field *other = message->fields; other < field; other++)
         if (other->choice == field->choice && from[other->has_offset] != 0)
             return bytes_say(out->error, "%s.%s and %s are both set, and are in one oneof",
@@ -235,6 +242,7 @@ static bool check_choice(const struct schema_message *message, const struct sche
 }
 
 static bool encode(const struct schema_message *message, const uint8_t *from, struct out *out) {
+    charge_fields(out, message);
     for (uint32_t i = message->field_count; i-- > 0 && !out->full;) {
         const struct schema_field *field = &message->fields[message->by_number[i]];
         bool has = field->has_offset != SCHEMA_NOWHERE;

@@ -210,6 +210,21 @@ static void a_long_list_is_allocated_once(void **state) {
     assert_in_range(image.fuel, COUNT, 5 * COUNT);
 }
 
+static void fields_inside_spans_cost_fuel(void **state) {
+    enum { COUNT = 60, HEAD_BYTES = 4 };
+    /* tree { children { 15: 1 15: 1 ... } }, as a version that lacks field 15 reads it */
+    uint8_t bytes[HEAD_BYTES + 2 * COUNT] = {0132, 2 + 2 * COUNT, 022, 2 * COUNT};
+    (void)state;
+    for (size_t i = 0; i < COUNT; i++)
+        memcpy(bytes + HEAD_BYTES + 2 * i, (uint8_t[]){0170, 1}, 2);
+    assert_true(decode(bytes, sizeof bytes));
+    assert_in_range(image.fuel, 2 * COUNT, 3 * COUNT);
+
+    image.fuel = 0;
+    assert_int_equal(encode(), 4);
+    assert_int_equal(image.fuel, 4 + 3); /* one element, and its fields */
+}
+
 static uint32_t next_random(void) {
     static uint64_t seed = 1;
     seed = seed * UINT64_C(6364136223846793005) + 1442695040888963407;
@@ -273,6 +288,7 @@ int main(int argument_count, char **arguments) {
         cmocka_unit_test(bad_input_is_named),
         cmocka_unit_test(nesting_is_limited),
         cmocka_unit_test(a_long_list_is_allocated_once),
+        cmocka_unit_test(fields_inside_spans_cost_fuel),
         cmocka_unit_test(damaged_bytes_and_spans_do_no_harm),
     };
     struct schema_error why;
