@@ -329,6 +329,27 @@ static void walk_message(const struct walk *w) {
     }
 }
 
+/* Once a field is stored without a bound, no version that indexes it can return. */
+static void check_indexed_bounds(struct changes *c, const struct changes_table *t,
+                                 const struct schema_table *old) {
+    char note[SCHEMA_ERROR_BYTES];
+    for (uint32_t i = 0; i < old->index_count; i++)
+        for (uint32_t p = 0; p < old->indexes[i].named_count; p++) {
+            uint32_t number = old->indexes[i].parts[p].field->number;
+            const struct schema_field *stored = join_find(t->before->message, number);
+            const struct schema_field *next = join_find(t->next->message, number);
+            if (stored == NULL || stored->kind == SCHEMA_SPAN || next == NULL ||
+                next->kind != SCHEMA_SPAN)
+                continue;
+            snprintf(note, sizeof note,
+                     "a rollback to a version that indexes it will be refused: declare "
+                     "(maroon.max_bytes) = %u to keep that possible",
+                     stored->max_bytes);
+            changes_add(c, SCHEMA_NEEDS_STORED_VALUES, t->name, note, "%.60s loses its bound",
+                        next->name);
+        }
+}
+
 void changes_stored_rows(struct changes *c, const struct changes_table *t) {
     if (t->next == NULL)
         return;
@@ -349,6 +370,7 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t) {
             continue;
         w.old = old->message;
         walk_message(&w);
+        check_indexed_bounds(c, t, old);
     }
     c->old = NULL;
 }

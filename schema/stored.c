@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "schema/join.h"
+#include "schema/slots.h"
 
 /* ---- tables ---- */
 
@@ -26,10 +27,17 @@ static void check_keys(struct joining *j, const struct schema_table *stored,
 static void check_field_bounded(struct joining *j, const struct schema_field *field,
                                 const struct schema_message *other, const char *name) {
     const struct schema_field *same = join_find(other, field->number);
-    if (same != NULL && same->kind == SCHEMA_SPAN && join_compatible(field, same))
+    if (same == NULL || same->kind != SCHEMA_SPAN || !join_compatible(field, same))
+        return;
+    if (!schema_is_slot(same)) /* `other` is the next version */
         JOIN_REFUSE_FIELD(j, UNBOUNDED_INDEX, name, field,
-                          "is in the key or in an index, and is unbounded in some version: keep "
-                          "(maroon.max_bytes) on it, or index a new field that has a bound");
+                          "is stored in the key or in an index, and this version leaves it "
+                          "unbounded: declare (maroon.max_bytes) = %u on it, because only indexed "
+                          "fields have a default bound",
+                          field->max_bytes);
+    JOIN_REFUSE_FIELD(j, UNBOUNDED_INDEX, name, field,
+                      "is in the key or in an index, and is unbounded in some version: keep "
+                      "(maroon.max_bytes) on it, or index a new field that has a bound");
 }
 
 /* Refuses if the `other` version has no bound on a field of the key or of an index. */

@@ -308,6 +308,18 @@ class Rules(unittest.TestCase):
         self.check_8(0, "keep working", version(3, job=bounded + "uint32[2] b = 3;"), wide(job=unbounded + "repeated uint32 b = 3;"))
         self.check_8(WAITING, "a string -> string 100 .*does not fit", wide(3, job=unbounded), version(job=bounded))
 
+    def test_bounds_of_fields_that_were_indexed(self):
+        """The plug-in gives an indexed field a bound of 64 bytes, which goes with its last index."""
+        indexed = wide(row="string<64> a = 2;", options=index("a"), wait="")
+        plain, unbounded = wide(row="string<64> a = 2;", wait=""), wide(row="string a = 2;", wait="")
+        self.check_8(REFUSED, r"Order.a is stored in the key or in an index.* declare \(maroon.max_bytes\) = 64", indexed, unbounded)
+        self.check_8(0, "- index by", indexed, plain)
+        self.check_8(0, r"\+ index by", indexed, plain, indexed)
+        self.check_8(STORED, r"! Order a loses its bound .*rollback .* = 64", indexed, plain, unbounded)
+        self.check_8(REFUSED, "unbounded in some version", indexed, plain, unbounded, indexed)
+        self.check_8(0, r"\+ b bool", indexed, plain, unbounded, wide(row="string a = 2; bool b = 3;", wait=""))
+        self.check_8(0, "the field cannot be indexed", plain, unbounded)
+
     def test_oneofs_and_floats_in_rows(self):
         apart, joined = "uint32 a = 2; uint32 b = 3;", "oneof one { uint32 a = 2; uint32 b = 3; }"
         self.check_8(REFUSED, "Order.a .*cannot join or leave a oneof", version(row=apart), wide(row=joined))
