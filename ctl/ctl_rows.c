@@ -300,15 +300,13 @@ static int compare_rows(const void *left, const void *right, void *context) {
     int order = 0;
     for (uint32_t i = 0; !order && i < (v->schema ? v->schema->key_count : 1); i++) {
         const struct schema_field *field = v->schema ? v->schema->key[i] : &WORD;
-        if (field->kind == SCHEMA_TEXT || field->kind == SCHEMA_BYTES)
+        if (field->kind == SCHEMA_TEXT)
             order = memcmp(a + field->offset, b + field->offset, field->value_bytes);
         else if (field->kind == SCHEMA_BYTES)
             order = compare_bytes(field, a, b);
         else
             order =
                 (ordered(field, a) > ordered(field, b)) - (ordered(field, a) < ordered(field, b));
-        if (!order && field->kind == SCHEMA_BYTES) /* a key's length fits its first byte */
-            order = a[field->length_offset] - b[field->length_offset];
     }
     return order;
 }

@@ -126,17 +126,6 @@ void index_extended_row(const struct schema_index *index, const uint64_t *key, v
     }
 }
 
-/* The position of a float as that of the same value as a double. */
-static uint64_t widen_real(uint32_t order) {
-    uint32_t bits = (order & SIGN_32) != 0 ? order ^ (uint32_t)SIGN_32 : ~order;
-    float narrow;
-    uint64_t wide_bits;
-    memcpy(&narrow, &bits, sizeof narrow);
-    double wide = narrow;
-    memcpy(&wide_bits, &wide, sizeof wide_bits);
-    return real_order(SCHEMA_DOUBLE, wide_bits);
-}
-
 /* `to` is all zeros, and the part `t` is at least as wide as `f`. */
 static void convert_part(const struct schema_part *f, const uint8_t *from,
                          const struct schema_part *t, uint8_t *to) {
@@ -151,8 +140,6 @@ static void convert_part(const struct schema_part *f, const uint8_t *from,
         memcpy(to, from, narrow->max_bytes);
         if (wide->kind == SCHEMA_BYTES)
             memcpy(to + wide->max_bytes, from + narrow->max_bytes, INDEX_LENGTH_BYTES);
-    } else if (narrow->kind == SCHEMA_FLOAT && wide->kind == SCHEMA_DOUBLE) {
-        put_number(to, widen_real((uint32_t)take_number(from, 4)), 8);
     } else {
         uint64_t value = take_number(from, narrow->value_bytes) ^ f->sign;
         if (f->sign == SIGN_32)

@@ -59,6 +59,16 @@ class Passes:
         for scan, start, expected in SCANS:
             assert self.numbers(scan, start) == expected, (scan, self.numbers(scan, start))
 
+    def check_app_rows(self):
+        """A shorter `bytes` key sorts first even if only zeros follow in the longer one, whatever the next field is."""
+        shorter = make_pass(A, b"\1", 9)
+        self.call("Put", {"pass": shorter})
+        self.cluster.wait_equal(PATIENCE_S)
+        shown = [json.loads(line.split(" ", 1)[1]) for line in self.cluster.ctl("app", "rows", "passes", "Pass").splitlines()]
+        assert shown == [PASSES[0], shorter, *PASSES[1:]], shown
+        self.call("Put", {"pass": {**shorter, "until": "2000-01-01T00:00:00Z"}})
+        wait_until(lambda: 9 not in self.numbers(), PATIENCE_S, "the extra row has expired")
+
     def state(self, task):
         return http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{task}").json().get("state")
 
@@ -120,9 +130,7 @@ def expiry(cluster):
     assert f"as tenant {A}, token 0x0100, number 2, and by_email is unique" in refused, refused
     for event in (passes.idle, passes.failover, passes.restart):
         passes.expires_across(event)
-    cluster.wait_equal(PATIENCE_S)
-    shown = [json.loads(line.split(" ", 1)[1]) for line in cluster.ctl("app", "rows", "passes", "Pass").splitlines()]
-    assert shown == PASSES, shown
+    passes.check_app_rows()
     passes.restore()
     passes.check_scans()
     cluster.wait_equal(PATIENCE_S)
