@@ -7,6 +7,7 @@
 
 #define SERVICE "documents.v1.Jobs"
 #define ENCODED_MAX_BYTES (8 << 20)
+#define SLEEP_US UINT64_C(3600000000)
 
 char **documents_sets;
 struct feed *documents_feed;
@@ -149,6 +150,8 @@ static struct runtime_config config;
 static struct schema *configured;
 static documents_job *current_job;
 static const void *current_user;
+static uint64_t waiting_id;
+static enum documents_version waiting_version;
 
 /* A module with only a schema, and the export that selects ABI 2 unless the version is bounded. */
 static struct version *make_version(enum documents_version which) {
@@ -174,6 +177,17 @@ static uint32_t call(void *machine, uint32_t method, const void *request, void *
     return current_job != NULL ? current_job(current_user) : MRN_CODE_OK;
 }
 
+static uint32_t save(void *machine, void *buffer, uint32_t room_bytes) {
+    (void)machine, (void)buffer, (void)room_bytes;
+    return 0;
+}
+
+static uint32_t resume(void *machine, uint32_t method, const void *saved, uint32_t saved_bytes,
+                       uint32_t woken, void *response) {
+    (void)saved, (void)saved_bytes, (void)woken;
+    return call(machine, method, NULL, response);
+}
+
 static void make_versions(void) {
     for (uint32_t i = 0; i < DOCUMENTS_VERSIONS; i++)
         versions[i] = make_version((enum documents_version)i);
@@ -191,6 +205,8 @@ static void start(const struct mrn_application *application, uint64_t state_byte
     config.idempotency_slots = 64;
     config.machine = versions_machine(versions);
     config.machine.call = call;
+    config.machine.save = save;
+    config.machine.resume = resume;
     documents_feed = orders_feed_of(&config);
     while (runtime_level(documents_feed->runtime) < level_of(FEATURE_ABI_2)) {
         documents_feed->controls[documents_feed->control_count++] = (struct wire_control){
@@ -274,4 +290,30 @@ uint32_t documents_read(documents_job *job, const void *user) {
                                   wire_name_id("Read", 4), NULL, 0, &result),
                      0);
     return result.code;
+}
+
+static uint32_t sleep_job(const void *user) {
+    uint32_t place;
+    (void)user;
+    assert_false(module_task_wait(SLEEP_US, MRN_WAIT_SLEEP, &place));
+    return RUNTIME_CALL_WAITS;
+}
+
+void documents_start_waiting(void) {
+    current_job = sleep_job;
+    waiting_version = documents_active;
+    waiting_id = feed_call(documents_feed, SERVICE, "Wait", "", 0);
+    feed_run(documents_feed);
+    assert_int_equal(feed_result(documents_feed, waiting_id)->code, WIRE_CODE_BEGUN);
+}
+
+const struct kept *documents_wake(documents_job *job, const void *user) {
+    const enum documents_version newest = documents_active;
+    current_job = job;
+    current_user = user;
+    documents_active = waiting_version;
+    documents_feed->time_us += SLEEP_US;
+    feed_run(documents_feed);
+    documents_active = newest;
+    return documents_feed->result_count > 0 ? feed_result(documents_feed, waiting_id) : NULL;
 }

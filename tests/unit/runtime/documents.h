@@ -77,6 +77,12 @@ const struct kept *documents_run(documents_job *job, const void *user);
 /* The same between epochs, as a read. Returns its code. */
 uint32_t documents_read(documents_job *job, const void *user);
 
+/* Starts a durable call of the active version, which sleeps. There is one at a time. */
+void documents_start_waiting(void);
+/* Ends the sleep, and runs the job as the call's last step, with documents_active set to the call's
+ * version. Returns the result, or NULL if the call was paused. */
+const struct kept *documents_wake(documents_job *job, const void *user);
+
 /* Within a job: saves a document as the active version has it. */
 void documents_save(const struct document *document);
 /* Within a job: fails the test unless the active version's struct holds this document. */

@@ -2,6 +2,7 @@
  * Every epoch ends with the state check. BLOBS_SEEDS sets the number of random histories. */
 #include "documents.h"
 #include "runtime/tables/row_values.h"
+#include "runtime/tasks/blocked.h"
 
 #define MIB (UINT32_C(1) << 20)
 
@@ -283,6 +284,122 @@ static void observers_see_the_values_of_saved_rows(void **state) {
     documents_close();
 }
 
+/* ---- waiting calls of older versions ---- */
+
+struct edit {
+    const struct document *before, *after;
+    uint32_t code;
+};
+
+static uint32_t edit_job(const void *user) {
+    const struct edit *edit = user;
+    assert_int_equal(compare_job(edit->before), MRN_CODE_OK);
+    assert_int_equal(scan_job(edit->before), MRN_CODE_OK);
+    documents_save(edit->after);
+    assert_int_equal(compare_job(edit->after), MRN_CODE_OK);
+    return edit->code;
+}
+
+static void assert_woken(const struct edit *edit) {
+    const struct kept *result = documents_wake(edit_job, edit);
+    assert_non_null(result);
+    assert_int_equal(result->code, edit->code);
+}
+
+static const struct document FULL = {
+    .id = 1,
+    .text = {300, 0},
+    .data = {40, 1},
+    .item_count = 2,
+    .items = {{.name = {500, 0}, .note = {4000, 1}}, {.name = {500, 1}, .note = {50, 2}}},
+    .has_named = {true},
+    .named = {{.name = {30, 0}, .note = {300, 0}}},
+    .node_count = 2,
+    .labels = {{40, 0}, {40, 1}},
+    .weights = {1, 2},
+    .payment = PAYMENT_CARD,
+    .card = {100, 0},
+    .part_count = 1,
+    .parts = {{7000, 0}}};
+
+static void a_waiting_call_keeps_the_values_that_it_does_not_know(void **state) {
+    struct document after = FULL;
+    (void)state;
+    after.text = (struct value){MIB, 1};
+    after.items[0] = FULL.items[1];
+    after.items[1] = (struct item){.name = {5000, 2}};
+    after.named[0].name = (struct value){3100, 1};
+    after.labels[1] = (struct value){400, 2};
+    for (uint32_t fails = 0; fails < 2; fails++) {
+        documents_open(DOCUMENTS_OLD, 16 * MIB);
+        documents_start_waiting();
+        deploy(DOCUMENTS_NEW);
+        save(&FULL);
+        documents_restart();
+        assert_woken(&(struct edit){&FULL, &after, fails ? MRN_CODE_ABORTED : MRN_CODE_OK});
+        assert_stored(fails ? &FULL : &after);
+        assert_int_equal(documents_run(delete_many_job, &(uint32_t){1})->code, MRN_CODE_OK);
+        (void)idle();
+        assert_int_equal(chunk_count(), 0);
+        documents_close();
+    }
+}
+
+/* The slots were never wider than usual, so the call's bounded values go into blobs. */
+static void a_waiting_call_with_bounds_reads_and_writes_blobs(void **state) {
+    struct document after = FULL;
+    (void)state;
+    after.text = (struct value){299, 2};
+    after.data = (struct value){0, 0};
+    documents_open(DOCUMENTS_NEW, 16 * MIB);
+    deploy(DOCUMENTS_BOUNDED);
+    documents_start_waiting();
+    deploy(DOCUMENTS_NEW);
+    save(&FULL);
+    uint64_t written = chunks_ever_written();
+    assert_woken(&(struct edit){&FULL, &after, MRN_CODE_OK});
+    assert_int_equal(chunks_ever_written(), written + 2);
+    assert_stored(&after);
+    documents_close();
+}
+
+static uint32_t fill_bounded_job(const void *count) {
+    for (uint64_t id = 1; id <= *(const uint32_t *)count; id++)
+        documents_save(&(struct document){.id = id, .text = {300, 0}});
+    return MRN_CODE_OK;
+}
+
+/* Rows move from the last to the first. */
+static void a_waiting_call_saves_a_row_that_has_no_slots_yet(void **state) {
+    const struct document before = {.id = 1, .text = {300, 0}}, after = {.id = 1, .data = {40, 1}};
+    (void)state;
+    documents_open(DOCUMENTS_BOUNDED, 16 * MIB);
+    assert_int_equal(documents_run(fill_bounded_job, &(uint32_t){1500})->code, MRN_CODE_OK);
+    documents_start_waiting();
+    deploy(DOCUMENTS_NEW);
+    assert_woken(&(struct edit){&before, &after, MRN_CODE_OK});
+    assert_int_equal(documents_feed->runtime->deployment->applications[0].rows.tables[0].rows.count,
+                     2);
+    assert_stored(&after);
+    documents_close();
+}
+
+static void a_waiting_call_pauses_at_a_value_beyond_its_bound(void **state) {
+    const struct document document = {.id = 1, .text = {5000, 0}};
+    char reason[RUNTIME_BLOCKED_BYTES];
+    uint64_t id;
+    (void)state;
+    documents_open(DOCUMENTS_BOUNDED, 16 * MIB);
+    documents_start_waiting();
+    deploy(DOCUMENTS_NEW);
+    save(&document);
+    assert_null(documents_wake(compare_job, &document));
+    assert_true(tasks_first_blocked(documents_feed->runtime, &id, reason));
+    assert_int_equal(reason_number(reason, strlen(reason)), REASON_VALUE_TOO_WIDE);
+    assert_stored(&document);
+    documents_close();
+}
+
 /* ---- the state check ---- */
 
 static uint8_t *text_slot(uint64_t id) {
@@ -558,6 +675,10 @@ int main(int argc, char **argv) {
         cmocka_unit_test(a_new_member_of_a_oneof_replaces_the_stored_one),
         cmocka_unit_test(rows_have_one_nan),
         cmocka_unit_test(observers_see_the_values_of_saved_rows),
+        cmocka_unit_test(a_waiting_call_keeps_the_values_that_it_does_not_know),
+        cmocka_unit_test(a_waiting_call_with_bounds_reads_and_writes_blobs),
+        cmocka_unit_test(a_waiting_call_saves_a_row_that_has_no_slots_yet),
+        cmocka_unit_test(a_waiting_call_pauses_at_a_value_beyond_its_bound),
         cmocka_unit_test(the_check_finds_chunks_without_exactly_one_owner),
         cmocka_unit_test(random_histories_agree_with_the_model),
     };
