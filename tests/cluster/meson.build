@@ -75,6 +75,7 @@ foreach name, scenario : {
   'install': ['install.py', 120, []],
   'app': ['app.py', 240, []],
   'app_changes': ['app_changes.py', 400, []],
+  'app_versions': ['app_versions.py', 400, []],
   'ctl_output': ['ctl_output.py', 400, []],
   'schema_limits': ['schema_limits.py', 600, []],
   'languages': ['languages.py', 900, []],
