@@ -54,7 +54,9 @@ def main() -> None:
     index, output, depfile = (Path(argument) for argument in sys.argv[1:])
     inputs = {index}
     texts: dict[bytes, str] = {}
-    tables, entries, names = [], [], []
+    tables: list[str] = []
+    entries: list[str] = []
+    names: list[str] = []
     for line in index.read_text().splitlines():
         if not line.strip() or line.startswith("#"):
             continue

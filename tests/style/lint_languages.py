@@ -61,7 +61,8 @@ def typescript(work):
 
     def check():
         packages = lint.cache_directory() / "lint-npm"
-        if subprocess.run(["sh", SOURCE / "tests/store/install.sh", packages, NPM], env={**os.environ, "STORE_INSTALL_S": "300"}).returncode:
+        install = ["sh", SOURCE / "tests/store/install.sh", packages, NPM]
+        if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}).returncode != 0:
             return None
         (work / "node_modules").symlink_to(packages / "node_modules")
         tsc, eslint = (packages / "node_modules/.bin" / name for name in ("tsc", "eslint"))

@@ -22,6 +22,7 @@ message Total { option (maroon.table) = {key: "id"}; uint64 id = 1; uint64 sum =
 service Relay {
   rpc Add(Note) returns (Note);
   rpc Forward(Note) returns (Note) { option (maroon.durable) = true; }
+  rpc Delegate(Note) returns (Note) { option (maroon.durable) = true; }
 }
 service Peer {
   option (maroon.external) = true;
@@ -47,6 +48,10 @@ enum mrn_code relay_add(const struct relay_note *request, struct relay_note *res
 enum mrn_code relay_forward(struct mrn_task *task, const struct relay_note *request, struct relay_note *response) {
     mrn_sleep(task, request->number * MRN_SECOND);
     return peer_send(task, request, response);
+}
+
+enum mrn_code relay_delegate(struct mrn_task *task, const struct relay_note *request, struct relay_note *response) {
+    return relay_forward_answer(task, relay_forward_ask(task, request), response);
 }
 """
 
@@ -148,6 +153,14 @@ def test_nesting_is_bounded(box):
         assert note(box("return", response=image(depth))["response"]) == (depth, "")
 
 
+def test_await_follows_children(box):
+    call = box("begin", method="relay_delegate", request=image(400 * 86400))["call"]
+    error = box("await", method="relay_delegate", call=call)["error"]
+    assert "its child call" in error and "relay.v1.Peer/Send, which has no mock response" in error, error
+    box("mock", method=0, response=image(3))
+    assert note(box("await", method="relay_delegate", call=call)["response"]) == (3, "")
+
+
 def test_cancel(box):
     call = box.forward(100)
     assert box("cancel", call=call) == {} and box.outcome(call)["code"] == 1
@@ -159,7 +172,7 @@ def test_bad_input(box):
     for line in (b"", b"[]", b"{", b"\xff", b"{}", b'{"op":1}', b'{"op":"hold"}', b"[" * 100000):
         assert list(box.line(line)) == ["error"], line
     for op, members in (
-            ("call", {"method": 2}), ("call", {"method": -1}), ("call", {"method": "peer_send"}), ("call", {"method": 0, "request": 1}),
+            ("call", {"method": 3}), ("call", {"method": -1}), ("call", {"method": "peer_send"}), ("call", {"method": 0, "request": 1}),
             ("call", {"method": 0, "request": "00"}), ("call", {"method": 0, "request": struct.pack("<QQQ", 1, 24, 1).hex()}),
             ("call", {"method": 0, "request": struct.pack("<QQQ", 1, 2**64 - 1, 2).hex()}),
             ("call", {"method": 0, "request": struct.pack("<QQQB", 1, 24, 1, 255).hex()}),
@@ -187,7 +200,7 @@ def main():
         box = Sandbox(module)
         assert box.greeting == {"protocol": 1, "application": "relay", "durable": True}, box.greeting
         for test in (test_calls_and_log, test_fixed_mocks_and_time, test_mock_functions, test_cancel, test_nesting_is_bounded,
-                     test_bad_input, test_large_external_call):
+                     test_bad_input, test_large_external_call, test_await_follows_children):
             for crash in (False, True):
                 assert box("reset", crash=crash) == {}
                 test(box)

@@ -439,7 +439,7 @@ def nowhere(work):
     """`app dev` where there is nothing to serve leaves nothing behind."""
     refused = subprocess.run([CTL, "app", "dev", "nowhere"], cwd=work, stderr=subprocess.PIPE, text=True, timeout=60,
                              env={**os.environ, "TMPDIR": str(work)}, check=False)
-    assert refused.returncode == 1 and "nowhere: No such file or directory" in refused.stderr, refused
+    assert refused.returncode == 1 and "nowhere is not an application directory" in refused.stderr, refused
     assert not list(work.glob("maroon-dev.*"))
 
 
