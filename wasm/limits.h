@@ -52,7 +52,7 @@
 /* ---- ABI 2 replaces these limits ---- */
 #define WASM_V2_CALL_FUEL 10000000 /* about 5 ms */
 #define WASM_V2_CALL_ROOM 131072
-#define WASM_V2_SAVED_MAX_BYTES (1U << 20)
+#define WASM_V2_SAVED_MAX_BYTES (5U << 18) /* 1 MiB of data at 9 bytes for 8, and the stack */
 #define WASM_V2_PAGES_MAX 1024U
 #define WASM_V2_FUNCTIONS_MAX 100000U /* also the limit on data segments */
 #define WASM_V2_FUNCTION_MAX_BYTES (1U << 20)

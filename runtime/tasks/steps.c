@@ -9,6 +9,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
+#include "wasm/limits.h"
 
 #define MESSAGE_MAX_BYTES 1024
 #define COMPARED_MIN_BYTES 1024 /* a smaller saved call is written as a whole */
@@ -157,7 +158,7 @@ void tasks_check_room(const struct runtime *runtime) {
 static const uint8_t *save(const struct suspension *s, uint32_t *ret_saved_bytes) {
     struct runtime *runtime = s->runtime;
     bool large = s->application->schema->abi == 2 && tasks_has_large_calls(runtime);
-    uint32_t room_bytes = large ? PARTS_MESSAGE_BYTES : TASKS_SAVED_MAX_BYTES;
+    uint32_t room_bytes = large ? WASM_V2_SAVED_MAX_BYTES : TASKS_SAVED_MAX_BYTES;
     void *buffer = large ? module_scratch(room_bytes) : mrn_alloc(&runtime->context, room_bytes);
     const char *legacy = "the call waits, and has more than 64 KiB of memory in use";
     if (buffer == NULL)
@@ -398,7 +399,7 @@ static void allocate_large(void *user) {
  * whose size depends on max-transaction-bytes. */
 static uint8_t *allocate(struct mrn_context *context, uint32_t length_bytes) {
     struct loading loading = {length_bytes, NULL};
-    if (length_bytes <= TASKS_SAVED_MAX_BYTES || length_bytes > PARTS_MESSAGE_BYTES ||
+    if (length_bytes <= TASKS_SAVED_MAX_BYTES || length_bytes > WASM_V2_SAVED_MAX_BYTES ||
         !tasks_has_large_calls(context->runtime))
         return mrn_alloc(context, length_bytes + 1);
     (void)module_system(context, allocate_large, &loading);

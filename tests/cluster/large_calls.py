@@ -138,8 +138,8 @@ def compensations(site, mock):
 
 
 def saved_memory(site):
-    succeeds(site, "Hold", LIMIT * 8 // 9 - 4096)  # the saved form needs a bit for each byte, and the stack
-    refused(site, "Hold", LIMIT + 1, "the method has")
+    succeeds(site, "Hold", LIMIT)
+    refused(site, "Hold", LIMIT * 5 // 4 * 8 // 9 + 1, "the method has")  # the saved form needs a bit for each byte
 
 
 def agent(site, mock):

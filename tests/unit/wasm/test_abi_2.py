@@ -71,10 +71,10 @@ def sizes(bench):
         "(if (result i64) (i64.eqz (local.get 0)) (then (i64.extend_i32_u (call $wait (i64.const 0) (i32.const 0))))"
         "(else (i64.add (call $case3 (i64.sub (local.get 0) (i64.const 1))) (i64.const 1))))",
         "(i64.extend_i32_s (memory.grow (i32.wrap_i64 (local.get 0))))", locals_="(local i32)"), abi=2)
-    fits = (1 << 20) * 8 // 9 - 64  # a saved word takes 9 bytes
+    fits = (5 << 18) * 8 // 9 - 64  # a saved word takes 9 bytes
     outcomes = [call.outcome for call in run_everywhere(
         bench, module, (0, last), (0, last + 1), (1, fits), (1, fits + 128), (2, 0), (3, 10_000), (3, 11_000), (4, 0), (4, 1))]
-    assert "and 1048576 are allowed" in outcomes.pop(3), outcomes
+    assert "and 1310720 are allowed" in outcomes.pop(3), outcomes
     assert outcomes == ["7", "the method uses memory that it does not have", "1", "500500", "10001",
                         "functions call each other too deep", "1024", str(2**64 - 1)], outcomes
 
