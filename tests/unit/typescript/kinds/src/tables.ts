@@ -1,0 +1,67 @@
+import { entries, type Entry, type JsonObject, signalsTable } from "../gen";
+
+const label = (entry: Entry) => `${entry.default}${entry.position}`;
+
+function fillEntries(): void {
+  for (const group of ["a", "b", "c"]) {
+    for (let position = -2; position < 4; position++) {
+      const due = position > 0 ? new Date(position * 1000) : undefined;
+      entries.insert({ default: group, position, score: Math.abs(position) / 2, due, code: `${group}${position}`, note: "n".repeat(40) });
+    }
+  }
+}
+
+export const tables = {
+  fillEntries,
+  byScore: ({ where, options }: JsonObject) => entries.byScore(where as {}, options as {}).toArray().map(label),
+  byKey: ({ where, options }: JsonObject) => Array.from(entries.byKey(where as {}, options as {}), label),
+  byDue: () => [
+    entries.byDue({ due: undefined }).toArray().length,
+    entries.byDue({}, { after: { due: new Date(1000) }, before: { due: new Date(3000) } }).toArray().map(label),
+    label(entries.byDue({}, { reverse: true }).first()!),
+  ],
+  byCode: (code: string) => entries.countIndex.get(code)?.position,
+  pages() {
+    const pages: string[] = [];
+    for (let last: Entry | undefined, page: Entry[]; (page = entries.byDue({}, { after: last, limit: 4 }).toArray()).length > 0; ) {
+      pages.push(...page.map(label));
+      last = page.at(-1);
+    }
+    return pages;
+  },
+  deleteWhileScanning() {
+    for (const entry of entries.byKey({ default: "b" })) entries.delete(entry.default, entry.position);
+    return [entries.count(), entries.delete("b", 0), entries.get("b", 0) === undefined, entries.get("a", 0)?.code];
+  },
+  saveTwice() {
+    const inserted = signalsTable.insert({ name: "a" });
+    inserted.value++;
+    signalsTable.save(inserted);
+    inserted.value++;
+    const saved = signalsTable.save(Object.freeze({ ...inserted }));
+    signalsTable.save({ ...saved, value: saved.value + 1 });
+    signalsTable.save({ name: "new" });
+    signalsTable.insert({ ...signalsTable.get("a")!, name: "copy" });
+    return [JSON.stringify(signalsTable.get("copy")), signalsTable.count()];
+  },
+  saveStale() {
+    const first = signalsTable.insert({ name: "a" });
+    signalsTable.save({ ...first, value: 1 });
+    signalsTable.save({ ...first, value: 2 });
+  },
+  saveUnread() {
+    signalsTable.insert({ name: "a" });
+    signalsTable.save({ name: "a", value: 1 });
+  },
+  insertTwice() {
+    signalsTable.insert({ name: "a" });
+    signalsTable.insert({ name: "a" });
+  },
+  touchRows(count: number) {
+    for (let i = 0; i < count; i++) {
+      const row = signalsTable.getOrDefault(`row ${i}`);
+      row.value++;
+      signalsTable.save(row);
+    }
+  },
+};

@@ -1,0 +1,152 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test, type TestContext } from "node:test";
+import { Code, type JsonValue, start } from "../gen/testing";
+
+async function open(t: TestContext) {
+  const app = await start(t);
+  return { ...app, run: (name: string, argument?: JsonValue) => app.kinds.run({ name, argument }) };
+}
+
+/** The location of a line of src/errors.ts, as a regular expression. */
+function at(marker: string): string {
+  const line = readFileSync("src/errors.ts", "utf8").split("\n").findIndex((text) => text.endsWith(`// line: ${marker}`));
+  assert.ok(line >= 0);
+  return `\\n    at \\S+ \\(src/errors\\.ts:${line + 1}:\\d+\\)`;
+}
+
+const internal = (pattern: string) => ({ code: Code.Internal, message: new RegExp(pattern) });
+
+test("services with equal method names", async (t) => {
+  const { kinds, signals } = await open(t);
+  assert.equal(await kinds.get(), "from Kinds");
+  assert.deepEqual(await signals.set({ name: "a", value: 3 }), {});
+  assert.deepEqual(await signals.get({ name: "a" }), { name: "a", value: 3 });
+});
+
+test("a Failure reaches the caller and rolls back", async (t) => {
+  const { run } = await open(t);
+  await assert.rejects(run("failure"), { code: Code.PermissionDenied, message: "nö" });
+  await assert.rejects(run("failure"), { code: Code.PermissionDenied }); // Not already_exists.
+});
+
+test("exceptions have their lines", async (t) => {
+  const { run, kinds } = await open(t);
+  await assert.rejects(run("typeError"), internal(`^TypeError: cannot read property 'field' of undefined${at("deepest")}${at("caller")}`));
+  await assert.rejects(run("throwValue"), internal("^uncaught value: { reason: 7n }\n    at run \\(src/index.ts:"));
+  await assert.rejects(run("longMessage"), internal(`^Error: €{100}.*\\.\\.\\.${at("long")}`));
+  await assert.rejects(run("saveMalformed", "flag"), internal(`^TypeError: Everything.scalars.flag: .*${at("save")}`));
+  assert.equal(await run("catchMalformed"), "Signal.name: expected a string, got 1");
+  await assert.rejects(kinds.wait({ name: "afterWait" }), internal(`^RangeError: late${at("late")}`));
+  await assert.rejects(kinds.wait({ name: "timerThrows" }), internal(`^Error: in a timer${at("timer")}`));
+});
+
+test("promises that nothing handles or settles", async (t) => {
+  const { kinds } = await open(t);
+  await assert.rejects(kinds.wait({ name: "unhandled" }), internal(`^unhandled rejection: Failure: nobody listens${at("unhandled")}`));
+  await assert.rejects(kinds.wait({ name: "neverSettles" }), internal("kinds.wait awaits a promise that can never settle"));
+  assert.equal(await kinds.wait({ name: "handledLater" }), "caught");
+});
+
+test("methods cannot exceed their options", async (t) => {
+  const { run, kinds } = await open(t);
+  await assert.rejects(kinds.read({ name: "write" }), internal("signalsTable.insert cannot be used in kinds.read, which is read-only"));
+  await assert.rejects(run("sleep"), internal("sleep needs a durable method; add option \\(maroon.durable\\) = true to kinds.run\n.*errors.ts"));
+  await assert.rejects(run("child"), internal("kinds.work needs a durable method"));
+});
+
+test("the documented amounts of work fit in a step, and more ends only the call", async (t) => {
+  const { run } = await open(t);
+  assert.equal(await run("spin", 20_000), 30_000);
+  await run("touchRows", 1000);
+  assert.equal(await run("recurse", 200), 200);
+  await assert.rejects(run("spin", 1e9), { code: Code.ResourceExhausted });
+  await assert.rejects(run("recurse", 1e6), { name: "Failure" });
+  await assert.rejects(run("allocate"), internal("out of memory"));
+  assert.equal(await run("recurse", 1), 1);
+});
+
+test("saving rows", async (t) => {
+  const { run } = await open(t);
+  await assert.rejects(run("saveStale"), { code: Code.Aborted });
+  await assert.rejects(run("saveUnread"), internal("the row exists, and this object was not read from the table.*\n.*src/tables.ts"));
+  await assert.rejects(run("insertTwice"), { code: Code.AlreadyExists });
+  assert.deepEqual(await run("saveTwice"), ['{"name":"copy","value":3}', 3]);
+});
+
+test("scans agree with a filter for all bounds", async (t) => {
+  const { run } = await open(t);
+  await run("fillEntries");
+  const rows = [-2, -1, 0, 1, 2, 3].map((position) => ({ position, score: Math.abs(position) / 2 }));
+  rows.sort((a, b) => a.score - b.score || a.position - b.position);
+  type Bound = { score: number; position?: number };
+  const compare = (row: Required<Bound>, bound: Bound) => row.score - bound.score || row.position - (bound.position ?? row.position);
+  const bounds: Bound[] = [{ score: -1 }, { score: 0.5 }, { score: 1, position: -2 }, { score: 1.25 }, { score: 1.5 }];
+  const lower = [{}, ...bounds.flatMap((bound) => [{ from: bound }, { after: bound }])] as { from?: Bound; after?: Bound }[];
+  const upper = [{}, ...bounds.slice(1, 4).flatMap((bound) => [{ to: bound }, { before: bound }])] as { to?: Bound; before?: Bound }[];
+  for (const options of lower.flatMap((low) => upper.map((high) => ({ ...low, ...high })))) {
+    const { from, after, to, before } = options;
+    const expected = rows
+      .filter((row) => (!from || compare(row, from) >= 0) && (!after || compare(row, after) > 0))
+      .filter((row) => (!to || compare(row, to) <= 0) && (!before || compare(row, before) < 0))
+      .map((row) => `b${row.position}`);
+    const scan = (reverse: boolean) => run("byScore", { where: { default: "b" }, options: { ...options, reverse } });
+    assert.deepEqual(await scan(false), expected, JSON.stringify(options));
+    assert.deepEqual(await scan(true), expected.reverse(), JSON.stringify(options));
+  }
+});
+
+test("other kinds of scans", async (t) => {
+  const { run } = await open(t);
+  await run("fillEntries");
+  assert.deepEqual(await run("byKey", { options: { after: { default: "a" }, limit: 2 } }), ["b-2", "b-1"]);
+  assert.deepEqual(await run("byKey", { options: { limit: 0 } }), []);
+  assert.deepEqual(await run("byDue"), [9, ["a2", "b2", "c2"], "c3"]);
+  assert.deepEqual([await run("byCode", "c-1"), await run("byCode", "d")], [-1, null]);
+  const pages = (await run("pages")) as string[];
+  assert.deepEqual([pages.length, new Set(pages).size], [18, 18]);
+  await assert.rejects(run("byKey", { where: { position: 1 } }), internal("entries.byKey: default is missing"));
+  await assert.rejects(run("byKey", { options: { from: {}, after: {} } }), internal("either from or after"));
+  assert.deepEqual(await run("deleteWhileScanning"), [12, false, true, "a0"]);
+});
+
+test("the top level, the clock and random numbers", async (t) => {
+  const { run, sandbox } = await open(t);
+  assert.deepEqual([await run("topLevel"), await run("topLevel")], [[1, 0], [1, 0]]);
+  await sandbox.skip(86_400_000);
+  const [nowMs, text, offset, ...random] = [...((await run("clock")) as number[]), ...((await run("clock")) as number[]).slice(3)];
+  assert.deepEqual([nowMs, text, Math.abs(offset)], [Date.UTC(2026, 0, 2), "2026-01-02T00:00:00.000Z", 0]);
+  assert.deepEqual(await sandbox.now(), new Date(nowMs));
+  assert.equal(new Set(random.filter((number) => number >= 0 && number < 1)).size, 4);
+});
+
+test("console", async (t) => {
+  const { run, sandbox } = await open(t);
+  await run("log");
+  const [plain, warning, error, debug] = (await sandbox.log()).split("\n");
+  assert.match(plain, / info .*: plain 1 { list: \[ 1n, "a", Map\(1\) { 1 => Set\(1\) { null } } \], date: 1970-\S+, self: \[Circular\] }$/);
+  assert.match(warning, / warning .*: tea is 5% Uint8Array\(1\) \[ 7 \]$/);
+  assert.match(error, / error .*: Error: logged.*src\/environment\.ts:\d+/);
+  assert.match(debug, / debug .*: x{1000,1024}[^x]*$/);
+});
+
+test("text encodings agree with those of Node.js", async (t) => {
+  const { run } = await open(t);
+  const units = [0, 0x7f, 0x80, 0x7ff, 0x800, 0xffff, 0xd83d, 0xde00, 0xde00, 0xd83d];
+  assert.deepEqual(await run("encode", units), [...new TextEncoder().encode(String.fromCharCode(...units))]);
+  const inputs = ["efbbbf41efbbbf", "f09f9880e282acc3a9", "c0af41", "eda080", "f4908080", "e28241", "f09f98", "80ffc2", "e08080f08080"];
+  for (const bytes of inputs.map((hex) => [...Buffer.from(hex, "hex")])) {
+    const expected = new TextDecoder().decode(Uint8Array.from(bytes));
+    assert.deepEqual([await run("decode", bytes), await run("decodeStream", bytes)], [expected, expected]);
+  }
+  await assert.rejects(run("decodeFatal", [0xff]), internal("not valid UTF-8"));
+  assert.deepEqual(await run("encodeInto", "aé😀"), { read: 2, written: 3 });
+  for (const text of ["", "a", "ab", "abc", "\xff\0\x80é"]) assert.deepEqual(await run("base64", text), [btoa(text), text]);
+});
+
+test("structuredClone and the standard library", async (t) => {
+  const { run } = await open(t);
+  assert.deepEqual(await run("clone"), [true, true, 5, "/a/g", [2, 3], true]);
+  await assert.rejects(run("cloneFunction"), internal("DataCloneError: structuredClone: a function cannot be cloned"));
+  assert.deepEqual(await run("language"), [[1, 2, 3], 2, "añb", 0.1 + 0.2, Math.SQRT2, `${7n ** 30n}`]);
+});
