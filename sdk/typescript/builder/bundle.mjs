@@ -17,6 +17,7 @@ const MISSING_GLOBALS = new Map([
   ["Intl", "format values in the client, or use a library in pure JavaScript"],
   ["crypto", "use id() or Math.random() for values that need not be secret, and let the client create secrets"],
   ["performance", "use Date.now()"],
+  ["URL", "use a library in pure JavaScript"],
   ["setImmediate", "use queueMicrotask, or sleep(0) in a durable method"],
 ]);
 

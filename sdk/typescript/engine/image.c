@@ -74,6 +74,7 @@ const struct outcome *EXPORT(image_compile)(const char *source, const struct map
                                             uint32_t mapping_count, const char *file_names,
                                             uint32_t file_count) {
     engine_open();
+    JS_AddIntrinsicEval(ctx);
     source_map.mappings = mappings;
     source_map.count = mapping_count;
     source_map.files = image_allocate(file_count * sizeof(JSAtom));

@@ -105,11 +105,27 @@ static JSAtom define_symbol(JSValueConst native, const char *name) {
     return atom;
 }
 
+/* Everything but `eval`. Compiling takes most of a step's fuel, and libraries that generate code, such as
+ * zod, take their ordinary path when they find that they cannot. */
+static void add_standard_library(void) {
+    JS_AddIntrinsicBaseObjects(ctx);
+    JS_AddIntrinsicDate(ctx);
+    JS_AddIntrinsicStringNormalize(ctx);
+    JS_AddIntrinsicRegExp(ctx);
+    JS_AddIntrinsicJSON(ctx);
+    JS_AddIntrinsicProxy(ctx);
+    JS_AddIntrinsicMapSet(ctx);
+    JS_AddIntrinsicTypedArrays(ctx);
+    JS_AddIntrinsicPromise(ctx);
+    JS_AddIntrinsicWeakRef(ctx);
+}
+
 void engine_open(void) {
     engine.runtime = JS_NewRuntime2(&HEAP_FUNCTIONS, NULL);
-    ctx = engine.runtime != NULL ? JS_NewContext(engine.runtime) : NULL;
+    ctx = engine.runtime != NULL ? JS_NewContextRaw(engine.runtime) : NULL;
     if (ctx == NULL)
         abort();
+    add_standard_library();
     JS_SetGCThreshold(engine.runtime, SIZE_MAX); /* waits.c collects */
     JS_SetStripInfo(engine.runtime, JS_STRIP_SOURCE);
     JS_SetHostPromiseRejectionTracker(engine.runtime, call_track_rejection, NULL);

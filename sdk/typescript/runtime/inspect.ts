@@ -74,14 +74,14 @@ export function inspect(value: unknown): string {
 }
 
 function plain(value: unknown): string {
-  return typeof value === "string" ? value : inspect(value);
+  return typeof value === "string" ? value.slice(0, STRING_MAX) : inspect(value);
 }
 
 /** Formats the arguments of console.log, with the placeholders %s, %d, %i, %f, %j, %o and %O. */
 export function format(values: unknown[]): string {
   const [first, ...rest] = values;
-  if (typeof first !== "string" || rest.length === 0 || !first.includes("%")) return values.map(plain).join(" ");
-  const filled = first.replace(/%[sdifjoO%]/g, (placeholder) => {
+  if (typeof first !== "string" || rest.length === 0 || !plain(first).includes("%")) return values.map(plain).join(" ");
+  const filled = plain(first).replace(/%[sdifjoO%]/g, (placeholder) => {
     if (placeholder === "%%") return "%";
     if (rest.length === 0) return placeholder;
     const value = rest.shift();

@@ -12,7 +12,7 @@ export const environment = {
     console.log("plain", 1, cycle);
     console.warn("%s is %d%%", "tea", 5, new Uint8Array([7]));
     console.error(new Error("logged"));
-    console.debug("x".repeat(100_000), Array.from({ length: 5000 }));
+    console.debug("x".repeat(100_000), new Array(100_000));
   },
   encode: (units: number[]) => [...new TextEncoder().encode(String.fromCharCode(...units))],
   decode: (bytes: number[]) => new TextDecoder().decode(Uint8Array.from(bytes)),
@@ -35,5 +35,6 @@ export const environment = {
     return [copy.self === copy, copy.list[1] !== original.list[1], +(copy.list[1] as Date), `${pattern}`, [...view], view.buffer === copy.bytes.buffer];
   },
   cloneFunction: () => structuredClone({ signalsTable }),
+  evaluate: () => new Function("return 1")(),
   language: () => [[3, 1, 2].toSorted(), "é".normalize("NFD").length, /\p{L}+/u.exec("1añb")![0], 0.1 + 0.2, Math.sqrt(2), `${7n ** 30n}`],
 };

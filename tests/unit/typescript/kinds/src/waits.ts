@@ -1,4 +1,4 @@
-import { Code, Failure, id, kinds, remote, signals, signalsTable, sleep, sleepUntil } from "../gen";
+import { Code, Failure, id, type Job, kinds, remote, signals, signalsTable, sleep, sleepUntil } from "../gen";
 
 function mark(name: string, value = 1): void {
   signalsTable.save({ ...signalsTable.getOrDefault(name), value });
@@ -72,7 +72,10 @@ export const waits = {
     return seen;
   },
   async fanOut(count: number) {
-    const jobs = await Promise.all(Array.from({ length: count }, (_, value) => kinds.work({ value })));
+    const calls: Promise<Job>[] = [];
+    for (let value = 0; value < count; value++) calls.push(kinds.work({ value, delayMs: 1000 }));
+    await sleep(0);
+    const jobs = await Promise.all(calls);
     return jobs.reduce((sum, job) => sum + job.value, 0);
   },
   async compensate() {

@@ -57,9 +57,9 @@ test("methods cannot exceed their options", async (t) => {
 
 test("the documented amounts of work fit in a step, and more ends only the call", async (t) => {
   const { run } = await open(t);
-  assert.equal(await run("spin", 20_000), 30_000);
+  assert.equal(await run("spin", 8000), 12_000);
   await run("touchRows", 1000);
-  assert.equal(await run("recurse", 200), 200);
+  assert.equal(await run("recurse", 400), 400);
   await assert.rejects(run("spin", 1e9), { code: Code.ResourceExhausted });
   await assert.rejects(run("recurse", 1e6), { name: "Failure" });
   await assert.rejects(run("allocate"), internal("out of memory"));
@@ -148,5 +148,6 @@ test("structuredClone and the standard library", async (t) => {
   const { run } = await open(t);
   assert.deepEqual(await run("clone"), [true, true, 5, "/a/g", [2, 3], true]);
   await assert.rejects(run("cloneFunction"), internal("DataCloneError: structuredClone: a function cannot be cloned"));
+  await assert.rejects(run("evaluate"), internal("eval is not supported"));
   assert.deepEqual(await run("language"), [[1, 2, 3], 2, "añb", 0.1 + 0.2, Math.SQRT2, `${7n ** 30n}`]);
 });

@@ -82,7 +82,7 @@ test("strings keep characters at every alignment", async (t) => {
 test("a value of almost 1 MiB fits in one step", async (t) => {
   const { kinds } = await start(t);
   const texts = ["0123456789".repeat(100_000)];
-  assert.ok((await kinds.store({ texts })).texts[0] === texts[0]);
+  assert.ok((await kinds.echo({ texts })).texts[0] === texts[0]);
 });
 
 test("a Date keeps its nanoseconds until it is changed", async (t) => {

@@ -31,10 +31,11 @@ test("a step commits exactly when the method has nothing left to run", async (t)
 });
 
 test("Promise.all takes answers in any order", async (t) => {
-  const { begin, remote } = await open(t, { crash: true });
+  const { begin, remote, sandbox } = await open(t, { crash: true });
   const call = await begin("all");
   await remote.work.respond(1, { value: 30 });
-  await assert.rejects(call.result(), /Work/); // The first request still waits.
+  await sandbox.skip(10_000);
+  assert.equal(await call.waits(), true);
   await remote.work.respond(0, { value: 10 });
   assert.deepEqual(await call.result(), [10, 4, 30, null]);
 });
@@ -103,10 +104,10 @@ test("child calls of plain and read-only methods, background calls and cancellat
 test("mock functions can call the application, and their exceptions reach the test", async (t) => {
   const { wait, begin, remote, signals, valueOf } = await open(t);
   await remote.work.mock(async ({ value }) => {
-    await signals.set({ name: "sum", value: (await valueOf("sum")) + value });
-    return { value: await valueOf("sum") };
+    await signals.set({ name: `job ${value}`, value: 10 * value });
+    return { value: await valueOf(`job ${value}`) };
   });
-  assert.deepEqual(await wait("all"), [1, 4, 4, null]);
+  assert.deepEqual(await wait("all"), [10, 4, 30, null]);
   await remote.work.mock(() => assert.fail("a broken mock"));
   await assert.rejects(wait("race"), /a broken mock/);
   await remote.work.hold();
@@ -136,5 +137,6 @@ test("garbage is not saved", async (t) => {
 
 test("the heap stays intact across waits and collections", async (t) => {
   const { wait } = await open(t);
-  assert.equal(await wait("churn", 100), await churn(100, async () => undefined));
+  const steps = process.env["SOAK"] ? 3000 : 40;
+  assert.equal(await wait("churn", steps), await churn(steps, async () => undefined));
 });

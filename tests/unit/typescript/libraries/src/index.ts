@@ -1,5 +1,5 @@
 import { Decimal } from "decimal.js";
-import * as z from "zod";
+import { z } from "zod";
 import { type Init, type Invoice, type JsonObject, sleep } from "../gen";
 
 const Order = z.object({
