@@ -19,6 +19,10 @@
 /* Cycles are collected when the call's memory has doubled, and more often near the limit for a saved call. */
 #define COLLECT_STEP_BYTES (8U << 10)
 #define COLLECT_OFTEN_BYTES (384U << 10)
+/* Collecting a heap of small objects costs about 7 units of fuel per byte. From this size on it gets a step
+ * of its own, unless the heap may be too large to save before it is collected. */
+#define COLLECT_APART_BYTES (64U << 10)
+#define SURELY_SAVED_BYTES (896U << 10)
 
 struct waiter {
     struct waiter *next;
@@ -334,13 +338,21 @@ static struct waiter **first_timer(uint32_t *ret_flags) {
     return first;
 }
 
+static void end_step(void) {
+    (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
+}
+
 static void shrink_heap(void) {
-    if (heap_scrub() < waits.collect_at_bytes)
-        return;
-    JS_RunGC(engine.runtime);
     uint32_t used_bytes = heap_scrub();
+    if (used_bytes < waits.collect_at_bytes)
+        return;
+    if (used_bytes >= COLLECT_APART_BYTES && used_bytes <= SURELY_SAVED_BYTES)
+        end_step();
+    JS_RunGC(engine.runtime);
+    used_bytes = heap_scrub();
     waits.collect_at_bytes =
-        used_bytes + COLLECT_STEP_BYTES + (used_bytes < COLLECT_OFTEN_BYTES ? used_bytes : 0);
+        used_bytes +
+        (used_bytes < COLLECT_OFTEN_BYTES ? used_bytes + COLLECT_STEP_BYTES : used_bytes / 32);
 }
 
 bool waits_pending(void) {
@@ -349,13 +361,13 @@ bool waits_pending(void) {
 
 bool waits_next(void) {
     uint32_t flags;
+    shrink_heap();
     struct waiter **timer = first_timer(&flags);
     uint64_t now_us = mrn_call_time_us(), due_us = timer != NULL ? (*timer)->due_us : NEVER;
-    shrink_heap();
     /* A wait that is over before it starts would not commit, so look first. */
     uint32_t place = watch_rows() ? mrn_task_wait(0, 0) : MRN_WAIT_OVER;
     if (place != MRN_WAIT_OVER || due_us <= now_us) {
-        (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
+        end_step();
     } else {
         (void)watch_rows();
         place = mrn_task_wait(due_us == NEVER ? NEVER : due_us - now_us, flags);

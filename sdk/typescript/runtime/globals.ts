@@ -3,6 +3,7 @@ import { structuredClone } from "./clone";
 import { atob, btoa, TextDecoder, TextEncoder } from "./encoding";
 import { format } from "./inspect";
 import { native } from "./native";
+import { commonShapes } from "./shapes";
 
 /** The values of enum mrn_log_level. */
 const enum Level {
@@ -22,6 +23,8 @@ function timer(start: (callback: () => void, delayMs: number) => number) {
     return start(() => callback(...values), Number(delayMs) || 0);
   };
 }
+
+Object.assign(native, { shapes: commonShapes() });
 
 Math.random = native.random;
 
