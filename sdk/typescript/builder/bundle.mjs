@@ -116,7 +116,10 @@ export async function bundle(manifest) {
     logLevel: "silent",
     logOverride: { "import-is-undefined": "silent" }, // checkExports has a better message.
   });
-  const [result, missing] = await Promise.all([building.catch((failure) => void errors.push(...esbuildErrors(failure))), checkExports(manifest)]);
+  const [result, missing] = await Promise.all([
+    building.catch((failure) => void errors.push(...esbuildErrors(failure))),
+    checkExports(manifest),
+  ]);
   errors.push(...missing);
   if (result === undefined) throw new BuildError(errors);
   for (const warning of result.warnings) if (warning.detail !== MARK) console.error(formatMessage(warning, "warning"));

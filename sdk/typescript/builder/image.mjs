@@ -124,7 +124,7 @@ function dataSection(memory, start, end) {
  */
 function codeOf(engine) {
   const parts = [engine.subarray(0, HEADER_BYTES)];
-  for (let at = HEADER_BYTES; at < engine.length; ) {
+  for (let at = HEADER_BYTES; at < engine.length;) {
     const start = at++;
     let lengthBytes = 0;
     for (let shift = 0, more = true; more; shift += 7) {

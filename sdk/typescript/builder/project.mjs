@@ -59,7 +59,8 @@ export function installPackages() {
   if (missing.length === 0) return;
   console.error(`installing ${missing.join(", ")} with npm`);
   const npm = spawnSync("npm", ["install", "--include=dev", "--no-audit", "--no-fund"], { stdio: ["ignore", 2, 2] });
-  if (npm.status !== 0) throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
+  if (npm.status !== 0)
+    throw new BuildError([`maroonctl: \`npm install\` failed${npm.error ? `: ${npm.error.message}; install npm` : ""}`]);
 }
 
 /**

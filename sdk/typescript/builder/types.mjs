@@ -31,7 +31,9 @@ function relocate(error, manifest) {
   const declaration = new RegExp(`\\b(function|const|let|var|as)\\s+${method.export}\\b`);
   const isMissing = match[2] === "TS2339" || match[2] === "TS2551";
   for (const file of isMissing ? [] : [ENTRY, ...listFiles("src")]) {
-    const position = readFileSync(file, "utf8").split("\n").findIndex((source) => declaration.test(source));
+    const position = readFileSync(file, "utf8")
+      .split("\n")
+      .findIndex((source) => declaration.test(source));
     if (position >= 0) return `${file}:${position + 1}:1: ${text}`;
   }
   return `${method.location}: ${text}`;

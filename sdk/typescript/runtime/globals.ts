@@ -29,6 +29,7 @@ Object.assign(native, { shapes: commonShapes() });
 Math.random = native.random;
 
 Object.assign(globalThis, {
+  self: globalThis, // Without it, some libraries look for the global object with `new Function`.
   console: {
     debug: logger(Level.Debug),
     log: logger(Level.Info),

@@ -141,7 +141,7 @@ function fieldsOf(message: Message, value: unknown, path: string): Properties {
       return { fields: new Map(Object.entries(value).filter(([, item]) => item !== undefined)) };
     case "value":
       if (value === null || value === undefined) return { nullValue: 0 };
-      check(typeof value in JSON_FIELDS, path, "a JSON value", value);
+      check((typeof value) in JSON_FIELDS, path, "a JSON value", value);
       return { [Array.isArray(value) ? "listValue" : JSON_FIELDS[typeof value]!]: value };
   }
 }

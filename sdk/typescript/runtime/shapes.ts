@@ -6,7 +6,17 @@ function samples(): object[] {
   const found: object[] = [];
   const promise = new Promise((resolve) => found.push(resolve));
   const generator = (async function* () {})();
-  found.push(promise, generator, () => 0, async () => 0, new Error("a"), new Failure(Code.Unknown, "a"), new Date(), new Map(), new Set());
+  found.push(
+    promise,
+    generator,
+    () => 0,
+    async () => 0,
+    new Error("a"),
+    new Failure(Code.Unknown, "a"),
+    new Date(),
+    new Map(),
+    new Set(),
+  );
   found.push([][Symbol.iterator](), new Map().entries(), new Set().values(), new Uint8Array(), new ArrayBuffer(0));
   found.push({ value: 0, done: false }, { done: false, value: 0 }, { status: "", value: 0 }, { status: "", reason: 0 });
   return found;

@@ -117,7 +117,7 @@ function exists(row: Record<symbol, unknown>): boolean {
 
 async function until(table: AnyTable, key: unknown[], test: (row: object) => boolean, timeoutMs = Infinity) {
   const deadlineMs = Date.now() + timeoutMs;
-  for (let timedOut = false; ; ) {
+  for (let timedOut = false; ;) {
     const row = table.getOrDefault(...key);
     if (exists(row) && test(row)) return row;
     if (timedOut) return undefined;

@@ -103,7 +103,11 @@ class Session {
   }
 
   method(method: Method, position: number): TestMethod<unknown, unknown> {
-    const command = (op: string, request: unknown) => ({ op, method: position, request: encodeImage(this.layout, method.request, request) });
+    const command = (op: string, request: unknown) => ({
+      op,
+      method: position,
+      request: encodeImage(this.layout, method.request, request),
+    });
     const call = async (request: unknown) => this.outcome(method, command("call", request));
     call.begin = async (request: unknown): Promise<Call<unknown>> => {
       const id = String((await this.send(command("begin", request)))["call"]);

@@ -32,7 +32,14 @@ export const environment = {
     bytes[1] = 9;
     const [[pattern, set]] = [...copy.map] as [[RegExp, Set<Uint8Array>]];
     const [view] = [...set] as [Uint8Array];
-    return [copy.self === copy, copy.list[1] !== original.list[1], +(copy.list[1] as Date), `${pattern}`, [...view], view.buffer === copy.bytes.buffer];
+    return [
+      copy.self === copy,
+      copy.list[1] !== original.list[1],
+      +(copy.list[1] as Date),
+      `${pattern}`,
+      [...view],
+      view.buffer === copy.bytes.buffer,
+    ];
   },
   cloneFunction: () => structuredClone({ signalsTable }),
   evaluate: () => new Function("return 1")(),

@@ -6,7 +6,7 @@ import { errors, malformedValues } from "./errors";
 import { tables } from "./tables";
 import { waits } from "./waits";
 
-const scripts: Record<string, (argument: any) => unknown> = { ...environment, ...errors, ...tables, ...waits };
+const scripts: Record<string, (argument: never) => unknown> = { ...environment, ...errors, ...tables, ...waits };
 
 export function echo(request: Everything): Everything {
   return request;
@@ -40,7 +40,7 @@ export function malformed({ name }: Script): Init<Everything> {
 }
 
 export function run({ name, argument }: Script): JsonValue {
-  return scripts[name]!(argument) as JsonValue;
+  return scripts[name]!(argument as never) as JsonValue;
 }
 
 export { run as read, run as wait };

@@ -13,17 +13,24 @@ function fillEntries(): void {
 
 export const tables = {
   fillEntries,
-  byScore: ({ where, options }: JsonObject) => entries.byScore(where as {}, options as {}).toArray().map(label),
-  byKey: ({ where, options }: JsonObject) => Array.from(entries.byKey(where as {}, options as {}), label),
+  byScore: ({ where, options }: JsonObject) =>
+    entries
+      .byScore(where as object, options as object)
+      .toArray()
+      .map(label),
+  byKey: ({ where, options }: JsonObject) => Array.from(entries.byKey(where as object, options as object), label),
   byDue: () => [
     entries.byDue({ due: undefined }).toArray().length,
-    entries.byDue({}, { after: { due: new Date(1000) }, before: { due: new Date(3000) } }).toArray().map(label),
+    entries
+      .byDue({}, { after: { due: new Date(1000) }, before: { due: new Date(3000) } })
+      .toArray()
+      .map(label),
     label(entries.byDue({}, { reverse: true }).first()!),
   ],
   byCode: (code: string) => entries.countIndex.get(code)?.position,
   pages() {
     const pages: string[] = [];
-    for (let last: Entry | undefined, page: Entry[]; (page = entries.byDue({}, { after: last, limit: 4 }).toArray()).length > 0; ) {
+    for (let last: Entry | undefined, page: Entry[]; (page = entries.byDue({}, { after: last, limit: 4 }).toArray()).length > 0;) {
       pages.push(...page.map(label));
       last = page.at(-1);
     }

@@ -46,7 +46,12 @@ export const waits = {
     throw new Failure(Code.Aborted, "the end");
   },
   async all() {
-    const results = await Promise.all([remote.work({ value: 1 }), kinds.work({ value: 2, delayMs: 5000 }), remote.work({ value: 3 }), sleep(1)]);
+    const results = await Promise.all([
+      remote.work({ value: 1 }),
+      kinds.work({ value: 2, delayMs: 5000 }),
+      remote.work({ value: 3 }),
+      sleep(1),
+    ]);
     return results.map((job) => job?.value);
   },
   allSettled: async () =>
@@ -73,8 +78,10 @@ export const waits = {
   },
   async fanOut(count: number) {
     const calls: Promise<Job>[] = [];
-    for (let value = 0; value < count; value++) calls.push(kinds.work({ value, delayMs: 1000 }));
-    await sleep(0);
+    for (let value = 0; value < count; value++) {
+      calls.push(kinds.work({ value, delayMs: 1000 }));
+      if (value % 100 === 99) await sleep(0);
+    }
     const jobs = await Promise.all(calls);
     return jobs.reduce((sum, job) => sum + job.value, 0);
   },
@@ -83,7 +90,8 @@ export const waits = {
     remote.work.onFailure({ value: 9 });
     await kinds.work({ value: 5, fails: true });
   },
-  background: () => [signals.set.begin({ name: "now", value: 1 }), signals.set.later(60_000, { name: "later", value: 1 }), id()].map(String),
+  background: () =>
+    [signals.set.begin({ name: "now", value: 1 }), signals.set.later(60_000, { name: "later", value: 1 }), id()].map(String),
   childKinds: async () => [await kinds.get(), (await signals.set({ name: "a", value: 4 }), await signals.get({ name: "a" })).value],
   async agent(turns: number) {
     const messages: string[] = [];

@@ -10,7 +10,9 @@ async function open(t: TestContext) {
 
 /** The location of a line of src/errors.ts, as a regular expression. */
 function at(marker: string): string {
-  const line = readFileSync("src/errors.ts", "utf8").split("\n").findIndex((text) => text.endsWith(`// line: ${marker}`));
+  const line = readFileSync("src/errors.ts", "utf8")
+    .split("\n")
+    .findIndex((text) => text.endsWith(`// line: ${marker}`));
   assert.ok(line >= 0);
   return `\\n    at \\S+ \\(src/errors\\.ts:${line + 1}:\\d+\\)`;
 }
@@ -51,7 +53,10 @@ test("promises that nothing handles or settles", async (t) => {
 test("methods cannot exceed their options", async (t) => {
   const { run, kinds } = await open(t);
   await assert.rejects(kinds.read({ name: "write" }), internal("signalsTable.insert cannot be used in kinds.read, which is read-only"));
-  await assert.rejects(run("sleep"), internal("sleep needs a durable method; add option \\(maroon.durable\\) = true to kinds.run\n.*errors.ts"));
+  await assert.rejects(
+    run("sleep"),
+    internal("sleep needs a durable method; add option \\(maroon.durable\\) = true to kinds.run\n.*errors.ts"),
+  );
   await assert.rejects(run("child"), internal("kinds.work needs a durable method"));
 });
 
@@ -112,7 +117,13 @@ test("other kinds of scans", async (t) => {
 
 test("the top level, the clock and random numbers", async (t) => {
   const { run, sandbox } = await open(t);
-  assert.deepEqual([await run("topLevel"), await run("topLevel")], [[1, 0], [1, 0]]);
+  assert.deepEqual(
+    [await run("topLevel"), await run("topLevel")],
+    [
+      [1, 0],
+      [1, 0],
+    ],
+  );
   await sandbox.skip(86_400_000);
   const [nowMs, text, offset, ...random] = [...((await run("clock")) as number[]), ...((await run("clock")) as number[]).slice(3)];
   assert.deepEqual([nowMs, text, Math.abs(offset)], [Date.UTC(2026, 0, 2), "2026-01-02T00:00:00.000Z", 0]);
@@ -124,7 +135,10 @@ test("console", async (t) => {
   const { run, sandbox } = await open(t);
   await run("log");
   const [plain, warning, error, debug] = (await sandbox.log()).split("\n");
-  assert.match(plain, / info .*: plain 1 { list: \[ 1n, "a", Map\(1\) { 1 => Set\(1\) { null } } \], date: 1970-\S+, self: \[Circular\] }$/);
+  assert.match(
+    plain,
+    / info .*: plain 1 { list: \[ 1n, "a", Map\(1\) { 1 => Set\(1\) { null } } \], date: 1970-\S+, self: \[Circular\] }$/,
+  );
   assert.match(warning, / warning .*: tea is 5% Uint8Array\(1\) \[ 7 \]$/);
   assert.match(error, / error .*: Error: logged.*src\/environment\.ts:\d+/);
   assert.match(debug, / debug .*: x{1000,1024}[^x]*$/);

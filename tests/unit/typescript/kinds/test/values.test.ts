@@ -64,9 +64,18 @@ test("every type passes through a method, a table, a wait and an external call",
 test("the application sees ordinary JavaScript values", async (t) => {
   const { kinds } = await start(t);
   const show = (...texts: string[]) => kinds.show({ ...FULL, texts });
-  assert.equal(await show("name", "number", "prices"), '{ name: undefined, number: 0n, prices: Map(3) { "" => 0, "constructor" => -1, "tea" => 4.5 } }');
-  assert.equal(await show("time", "span", "wrappedNumber"), "{ time: 2026-02-03T04:05:06.789Z, span: -1500.25, wrappedNumber: 9223372036854775808n }");
-  assert.equal(await show("blobs", "value", "mask"), '{ blobs: [ Uint8Array(0) [], Uint8Array(2) [ 1, 2 ] ], value: null, mask: [ "a.b", "c" ] }');
+  assert.equal(
+    await show("name", "number", "prices"),
+    '{ name: undefined, number: 0n, prices: Map(3) { "" => 0, "constructor" => -1, "tea" => 4.5 } }',
+  );
+  assert.equal(
+    await show("time", "span", "wrappedNumber"),
+    "{ time: 2026-02-03T04:05:06.789Z, span: -1500.25, wrappedNumber: 9223372036854775808n }",
+  );
+  assert.equal(
+    await show("blobs", "value", "mask"),
+    '{ blobs: [ Uint8Array(0) [], Uint8Array(2) [ 1, 2 ] ], value: null, mask: [ "a.b", "c" ] }',
+  );
 });
 
 test("strings keep characters at every alignment", async (t) => {
@@ -141,7 +150,10 @@ test("a malformed value names its field", async (t) => {
 
 test("the test library refuses malformed requests", async (t) => {
   const { kinds } = await start(t);
-  await assert.rejects(kinds.echo({ many: [{ u64: -1n }] }), { name: "TypeError", message: /^Everything\.many\[0\]\.u64: expected a bigint/ });
+  await assert.rejects(kinds.echo({ many: [{ u64: -1n }] }), {
+    name: "TypeError",
+    message: /^Everything\.many\[0\]\.u64: expected a bigint/,
+  });
   await assert.rejects(kinds.echo({ name: "", number: 1n }), /is in a oneof with name/);
   await assert.rejects(kinds.echo({ fewTexts: ["12345"] }), /fewTexts\[0\]: has a length of 5/);
   await assert.rejects(kinds.echo({ tree: chain(40) }), /nested more than 32 deep/);

@@ -6,7 +6,10 @@ const Order = z.object({
   email: z.email(),
   id: z.uuid().optional(),
   lines: z.array(z.object({ price: z.string(), count: z.int().positive().default(1) })).min(1),
-  payment: z.discriminatedUnion("kind", [z.object({ kind: z.literal("cash") }), z.object({ kind: z.literal("card"), last4: z.string().length(4) })]),
+  payment: z.discriminatedUnion("kind", [
+    z.object({ kind: z.literal("cash") }),
+    z.object({ kind: z.literal("card"), last4: z.string().length(4) }),
+  ]),
 });
 
 export function check(request: JsonObject): Init<Invoice> {

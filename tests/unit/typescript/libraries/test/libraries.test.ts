@@ -8,7 +8,10 @@ test("zod validates", async (t) => {
   const { billing } = await start(t);
   assert.deepEqual((await billing.check(order)).problems, []);
   const { problems } = await billing.check({ email: "ada", lines: [{ price: 1, count: -1 }], payment: { kind: "card", last4: "1" } });
-  assert.deepEqual(problems.map((problem) => problem.split(":")[0]), ["email", "lines.0.price", "lines.0.count", "payment.last4"]);
+  assert.deepEqual(
+    problems.map((problem) => problem.split(":")[0]),
+    ["email", "lines.0.price", "lines.0.count", "payment.last4"],
+  );
   assert.equal(problems[0], "email: Invalid email address");
 });
 
@@ -19,7 +22,10 @@ test("decimal.js computes across waits and crashes", async (t) => {
 
 test("the errors of libraries lead to the author's line", async (t) => {
   const { billing } = await start(t);
-  await assert.rejects(billing.bill({ ...order, email: "" }), { code: Code.Internal, message: /^ZodError: [^]*Invalid email[^]*src\/index\.ts:\d+/ });
-  const message = /Invalid argument: x\n {4}at \S+ \(node_modules\/decimal\.js\/.*\n {4}at bill \(src\/index\.ts:21:/;
+  await assert.rejects(billing.bill({ ...order, email: "" }), {
+    code: Code.Internal,
+    message: /^ZodError: [^]*Invalid email[^]*src\/index\.ts:\d+/,
+  });
+  const message = /Invalid argument: x\n {4}at \S+ \(node_modules\/decimal\.js\/.*\n {4}at bill \(src\/index\.ts:\d+:/;
   await assert.rejects(billing.bill({ ...order, lines: [{ price: "x" }] }), { code: Code.Internal, message });
 });

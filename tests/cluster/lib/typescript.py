@@ -1,0 +1,23 @@
+"""What tests of TypeScript applications share: the engine, and one cached installation of their npm packages."""
+import os
+import pathlib
+import subprocess
+import sys
+
+ROOT = pathlib.Path(__file__).resolve().parents[3]
+SKIPPED = 77
+
+
+def prepare(build, directory):
+    """Lets projects below `directory` find their packages. Skips the test if the engine or the packages are missing."""
+    engine = pathlib.Path(os.environ.get("APP_SUPPORT_DIR") or build) / "typescript"
+    if not (engine / "engine.wasm").exists():
+        print("skipped: the TypeScript engine is missing; run `make typescript`")
+        sys.exit(SKIPPED)
+    cache = os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon"
+    packages = pathlib.Path(cache) / "typescript-npm"
+    install = ["sh", ROOT / "tests/store/install.sh", packages, ROOT / "tests/unit/typescript/npm"]
+    if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}).returncode != 0:
+        sys.exit(SKIPPED)
+    (pathlib.Path(directory) / "node_modules").symlink_to(packages / "node_modules")
+    os.environ["MAROON_COMPILERS"] = "tcc"  # gcc needs minutes for the engine

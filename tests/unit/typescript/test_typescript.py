@@ -1,0 +1,179 @@
+"""The TypeScript SDK, generator and builder, through maroonctl: test_typescript.py MAROONCTL [CLASS...]
+SOAK=1 runs the tests of kinds/ at their full sizes."""
+import json
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.insert(0, str(HERE.parents[1] / "cluster/lib"))
+import typescript  # noqa: E402
+
+CTL = pathlib.Path(sys.argv.pop(1)).resolve()
+WORK = tempfile.TemporaryDirectory(prefix="maroon-typescript.")
+SCHEMA = 'syntax = "proto3";\npackage app.v1;\nimport "maroon/options.proto";\n'
+
+
+def run(directory, *command):
+    return subprocess.run(command, cwd=directory, env={**os.environ, "MAROONCTL": str(CTL)}, text=True, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT)
+
+
+def sections(module):
+    """Returns the contents of a WebAssembly file's sections by their ids."""
+    data, at, found = module.read_bytes(), 8, {}
+    while at < len(data):
+        section, length, shift = data[at], 0, 0
+        while True:
+            at += 1
+            length |= (data[at] & 127) << shift
+            shift += 7
+            if data[at] < 128:
+                break
+        found[section] = data[at + 1:at + 1 + length]
+        at += 1 + length
+    return found
+
+
+class Case(unittest.TestCase):
+    def check(self, directory, *command, status=0):
+        done = run(directory, *command)
+        self.assertEqual(done.returncode, status, done.stdout)
+        return done.stdout
+
+    def create(self, name, command="new"):
+        parent = pathlib.Path(tempfile.mkdtemp(dir=WORK.name))
+        self.check(parent, CTL, "app", command, name, "--lang", "ts")
+        return parent / name
+
+    def project(self, schema, source):
+        project = self.create("app")
+        (project / "app.proto").write_text(SCHEMA + schema)
+        (project / "src/index.ts").write_text(source)
+        return project
+
+    def assert_lines(self, output, *patterns):
+        """Each pattern matches one error, and there are no others."""
+        errors = re.findall(r"^\S+:\d+:\d+: .*", output, re.M)
+        for pattern in patterns:
+            self.assertEqual(len([error for error in errors if re.match(pattern, error)]), 1, f"{pattern} in:\n{output}")
+        self.assertEqual(len(errors), len(patterns), output)
+
+
+class Sdk(Case):
+    def run_project(self, name):
+        project = self.create(name)
+        (project / f"test/{name}.test.ts").unlink()
+        shutil.copytree(HERE / name, project, dirs_exist_ok=True)
+        self.assertRegex(self.check(project, CTL, "app", "test"), r"pass [1-9]")
+        return project
+
+    def test_kinds(self):
+        types = (self.run_project("kinds") / "gen/types.ts").read_text()
+        self.assertIn("/**\n * A row with one of everything.\n * Its comment has two lines.\n */\nexport interface Everything {", types)
+        self.assertIn("  /** A comment with *\\/ in it. */\n  DarkRed = 1,", types)
+        self.assertIn("  /** Excludes `name`, `inner`. */\n  number?: bigint | undefined;", types)
+        self.assertIn("  foreign?: other_v1_Scalars | undefined;", types)
+
+    def test_libraries(self):
+        self.run_project("libraries")
+
+
+class Project(Case):
+    def test_template(self):
+        project = self.create("notes")
+        self.assertIn("pass 2", self.check(project, "npm", "test"))
+        self.assertIn("pass 1", self.check(project, CTL, "app", "test", ".", "numbers g[r]?w*"))
+        self.assertIn("no test matches", self.check(project, CTL, "app", "test", ".", "numbers", status=1))
+
+        first, checked = (project / "notes.wasm").read_bytes(), (project / "build/tsconfig.json.checked").stat().st_mtime_ns
+        self.check(project, "npm", "run", "build")
+        self.assertEqual((project / "notes.wasm").read_bytes(), first)
+        self.assertEqual((project / "build/tsconfig.json.checked").stat().st_mtime_ns, checked)
+
+        source = project / "src/index.ts"
+        source.write_text(source.read_text().replace("+= value", "+= value / 2n"))
+        self.assertIn("fail 2", self.check(project, CTL, "app", "test", status=1))
+
+    def test_shop_has_the_code_of_the_engine(self):
+        project = self.create("shop", "example")
+        self.assertEqual((project / "shop.proto").read_text(), (typescript.ROOT / "examples/shop/shop.proto").read_text())
+        self.assertRegex(self.check(project, CTL, "app", "test"), r"pass [1-9]")
+        support = pathlib.Path(os.environ.get("APP_SUPPORT_DIR") or CTL.parent)
+        shop, engine = sections(project / "shop.wasm"), sections(support / "typescript/engine.wasm")
+        custom, data, data_count = 0, 11, 12
+        for section in (shop.keys() | engine.keys()) - {custom, data, data_count}:
+            self.assertTrue(shop[section] == engine[section], f"section {section} differs")
+
+    def test_template_has_the_tested_packages(self):
+        template, tested = (json.loads(path.read_text())["devDependencies"]
+                            for path in (typescript.ROOT / "examples/typescript/counter/package.json", HERE / "npm/package.json"))
+        self.assertLessEqual(template.items(), tested.items())
+
+
+class Errors(Case):
+    def test_all_errors_of_the_source_in_one_run(self):
+        project = self.project("""message M { uint64 n = 1; }
+            message None {}
+            service App {
+              rpc Add(M) returns (M);
+              rpc Wrong(M) returns (M);
+              rpc Early(M) returns (M);
+              rpc Quiet(M) returns (None);
+            }""", """import { readFileSync } from "node:fs";
+            import type { M } from "../gen";
+            export function addd(m: M): M { return m; }
+            export function wrong(m: M) { return { n: Number(m.n) }; }
+            export async function early(m: M) { return m; }
+            export async function quiet() {}
+            export const page = () => fetch(readFileSync("url"));
+            export const local = (fetch: () => void) => fetch();
+            export const text: string = 1;""")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1),
+                          r'src/index.ts:1:\d+: error: "node:fs" is a module of Node.js, .*maroon.external',
+                          r"app.proto:7:\d+: error: app.v1.App.Add has no function; export `add` from src/index.ts .*addd",
+                          r"src/index.ts:4:1: error: wrong does not fit app.v1.App.Wrong",
+                          r"src/index.ts:5:1: error: early does not fit app.v1.App.Early",
+                          r"src/index.ts:6:1: error: quiet does not fit app.v1.App.Quiet",
+                          r"src/index.ts:7:\d+: error: fetch is not available in an application; .*maroon.external",
+                          r"src/index.ts:9:\d+: error TS2322")
+        self.assertFalse((project / "app.wasm").exists())
+
+    def test_top_level(self):
+        project = self.project('message Row { option (maroon.table) = {key: "n"}; uint32 n = 1; }'
+                               'service App { rpc Add(Row) returns (Row); }',
+                               """import { rows } from "../gen";
+                               console.log("building", 1n);
+                               export const add = () => ({});
+                               rows.count();""")
+        output = self.check(project, CTL, "app", "build", status=1)
+        self.assertIn("building 1n\n", output)
+        self.assert_lines(output, r"src/index.ts:4:\d+: error: TypeError: rows.count cannot be used at the top level")
+
+    def test_all_errors_of_the_schema_in_one_run(self):
+        project = self.project("""message A { message B {} B b = 1; A_B other = 2; }
+            message A_B {}
+            message T { option (maroon.table) = {key: "n" index {name: "a-b" fields: ["n"]}}; uint32 n = 1; }
+            message U { option (maroon.table) = {key: "n" index {name: "a_b" fields: "n"} index {name: "aB" fields: "n"}}; uint32 n = 1; }
+            service App {
+              rpc GetId(A) returns (A);
+              rpc GetID(A) returns (A);
+              rpc Feed(A) returns (stream A);
+            }""", "")
+        self.assert_lines(self.check(project, CTL, "app", "build", status=1),
+                          r"app.proto:5:.* would both be `A_B` in TypeScript; rename one",
+                          r"app.proto:6:.* is not an identifier; use letters",
+                          r"app.proto:7:.* two indexes would be `aB`",
+                          r"app.proto:10:.* would both be `getId`",
+                          r"app.proto:11:.*stream")
+
+
+if __name__ == "__main__":
+    with WORK:
+        typescript.prepare(CTL.parent, WORK.name)
+        unittest.main()
