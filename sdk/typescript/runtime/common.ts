@@ -47,9 +47,7 @@ export type Init<T> = T extends void | null | boolean | number | bigint | string
     ? readonly Init<Element>[]
     : T extends Map<infer Key, infer Value>
       ? ReadonlyMap<Key, Init<Value>>
-      : string extends keyof T
-        ? T
-        : { readonly [Field in keyof T]?: Init<T[Field]> | undefined };
+      : { readonly [Field in keyof T]?: Init<T[Field]> | undefined };
 
 /** The parameters of a call. A request without fields may be omitted. */
 export type Arguments<Request> = [Request] extends [object]

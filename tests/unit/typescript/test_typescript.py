@@ -121,7 +121,7 @@ class Errors(Case):
         project = self.project("""message M { uint64 n = 1; }
             message None {}
             service App {
-              rpc Add(M) returns (M);
+              rpc Add(M) returns (M) { option (maroon.durable) = true; }
               rpc Wrong(M) returns (M);
               rpc Early(M) returns (M);
               rpc Quiet(M) returns (None);
@@ -131,7 +131,7 @@ class Errors(Case):
             export function wrong(m: M) { return { n: Number(m.n) }; }
             export async function early(m: M) { return m; }
             export async function quiet() {}
-            export const page = () => fetch(readFileSync("url"));
+            export const page = fetch(readFileSync("url"));
             export const local = (fetch: () => void) => fetch();
             export const text: string = 1;""")
         self.assert_lines(self.check(project, CTL, "app", "build", status=1),
