@@ -4,6 +4,7 @@ language that began it.
 
 gcc and clang need minutes for the TypeScript engine, so all nodes use tcc for it unless --all-compilers is given."""
 import argparse
+import json
 import os
 import shutil
 import subprocess
@@ -12,7 +13,7 @@ import time
 
 from checkout import CENTS, Payments, check_out, state, wait_ended
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, scenario, typescript
 from lib.process import wait_until
 from shop import SHOP, call, orders
 from waits import kill_all
@@ -25,6 +26,7 @@ OPTIONS = parser.parse_args()
 COMPILERS = ("gcc", "clang", "tcc")  # of each node
 LANGUAGES = ("c", "rust", "ts")
 STOCK = 10**9
+SAVED_MAX_BYTES = 4096  # of a waiting checkout
 ENGINE_SOURCE_MIN_BYTES = 4 << 20  # only the engine translates to more C than this
 REFUSES_ENGINE = """#!/bin/sh
 for source; do :; done
@@ -126,6 +128,7 @@ def refuses_key(module):
 
 
 def languages(cluster):
+    typescript.prepare(c.absolute(c.BUILD), cluster.workdir)
     shops = {language: build(cluster, language, "example", "shop") for language in LANGUAGES}
     tallies = {f"tally{language}": build(cluster, language, "new", f"tally{language}") for language in LANGUAGES}
     refuses_key(shops["rust"])
@@ -145,6 +148,7 @@ def languages(cluster):
         assert call(cluster, "Register", {"email": "ann@example.org"}, status=409)["code"] == "already_exists"
         stages[check_out(cluster, ann, 1)] = "STAGE_PAID"
         stages[check_out(cluster, ann, 2)] = "STAGE_CANCELLED"  # the card is refused
+        assert 0 < int(json.loads(cluster.ctl("task", "show", list(stages)[-1], "--json"))["savedBytes"]) < SAVED_MAX_BYTES
         kill_leader(cluster)
         for client in (*adders, buyer):
             client.advance(cluster)

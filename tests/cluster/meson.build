@@ -106,7 +106,6 @@ foreach name, scenario : {
   'rust_tutorial': ['rust_tutorial.py', 600, []],
   'rust_shop': ['rust_shop.py', 600, []],
   'typescript_tutorial': ['typescript_tutorial.py', 600, []],
-  'typescript_shop': ['typescript_shop.py', 600, []],
   'first_hour': ['first_hour.py', 240, []],
   'first_workflow': ['first_workflow.py', 240, []],
   'handover': ['handover.py', 120, []],

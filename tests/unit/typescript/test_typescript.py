@@ -88,7 +88,6 @@ class Project(Case):
     def test_template(self):
         project = self.create("notes")
         self.assertIn("pass 2", self.check(project, "npm", "test"))
-        self.assertIn("pass 1", self.check(project, CTL, "app", "test", ".", "numbers g[r]?w*"))
         self.assertIn("no test matches", self.check(project, CTL, "app", "test", ".", "numbers", status=1))
 
         first, checked = (project / "notes.wasm").read_bytes(), (project / "build/tsconfig.json.checked").stat().st_mtime_ns
@@ -98,7 +97,7 @@ class Project(Case):
 
         source = project / "src/index.ts"
         source.write_text(source.read_text().replace("+= value", "+= value / 2n"))
-        self.assertIn("fail 2", self.check(project, CTL, "app", "test", status=1))
+        self.assertIn("fail 1", self.check(project, CTL, "app", "test", ".", "numbers g[r]?w*", status=1))
 
     def test_shop_has_the_code_of_the_engine(self):
         project = self.create("shop", "example")
