@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/places.h"
 #include "schema/plugin/ts.h"
 
 static const char TABLE_METHODS[] = "changed count delete get getOrDefault insert save until watch";
@@ -13,8 +14,7 @@ const char *ts_index_name(struct ts *ts, const struct schema_index *index) {
 
 /* The fields of a key, or the first fields of an index. */
 struct fields {
-    const struct schema_field *const *key;
-    const struct schema_part *parts;
+    const struct schema_field *const *list;
     uint32_t count;
 };
 
@@ -23,8 +23,7 @@ enum listing { AS_STRINGS, AS_UNION, AS_PARAMETERS, AS_TEXT };
 static const char *list_fields(struct ts *ts, struct fields fields, enum listing listing) {
     const char *list = "";
     for (uint32_t i = 0; i < fields.count; i++) {
-        const struct schema_field *field =
-            fields.key != NULL ? fields.key[i] : fields.parts[i].field;
+        const struct schema_field *field = fields.list[i];
         const char *name = ts_field_name(ts, field);
         if (listing == AS_PARAMETERS)
             name = ts_format(ts, "%s: %s", ts_identifier(ts, name), ts_field_type(ts, field));
@@ -39,8 +38,12 @@ static const char *list_fields(struct ts *ts, struct fields fields, enum listing
     return list;
 }
 
-static struct fields first_parts(const struct schema_index *index, uint32_t count) {
-    return (struct fields){.parts = index->parts, .count = count};
+static struct fields first_parts(struct ts *ts, const struct schema_index *index, uint32_t count) {
+    const struct schema_field **list =
+        plugin_must(places_keep(&ts->strings, count, sizeof(void *)));
+    for (uint32_t i = 0; i < count; i++)
+        list[i] = index->parts[i].field;
+    return (struct fields){list, count};
 }
 
 static void check_index_names(struct ts *ts, const struct schema_table *table) {
@@ -64,21 +67,21 @@ static void check_index_names(struct ts *ts, const struct schema_table *table) {
 }
 
 static void write_index_type(struct ts *ts, const char *row, const struct schema_index *index) {
-    struct fields all = first_parts(index, index->part_count);
+    struct fields all = first_parts(ts, index, index->part_count);
     ts_write_comment(ts, "  ", NULL,
                      ts_format(ts, "Ordered by %s.", list_fields(ts, all, AS_TEXT)));
     ts_print(ts, "  readonly %s: $.%s<%s, %s", ts_index_name(ts, index),
              index->unique ? "UniqueIndex" : "Index", row, list_fields(ts, all, AS_UNION));
     if (index->unique)
         ts_print(ts, ", [%s]",
-                 list_fields(ts, first_parts(index, index->named_count), AS_PARAMETERS));
+                 list_fields(ts, first_parts(ts, index, index->named_count), AS_PARAMETERS));
     ts_print(ts, ">;\n");
 }
 
 static void write_table(struct ts *ts, uint32_t position) {
     const struct schema_table *table = &ts->schema->tables[position];
     const char *row = ts_name_of(ts, table->message->name), *name = ts_table_name(ts, table);
-    struct fields key = {.key = table->key, .count = table->key_count};
+    struct fields key = {table->key, table->key_count};
     check_index_names(ts, table);
     ts_print(ts, "\ninterface $%sTable extends $.Table<%s, %s, [%s]> {%s", row, row,
              list_fields(ts, key, AS_UNION), list_fields(ts, key, AS_PARAMETERS),
@@ -93,7 +96,7 @@ static void write_table(struct ts *ts, uint32_t position) {
         ts_print(ts, "%s[\"%s\"", i > 0 ? ", " : "", ts_index_name(ts, index));
         if (index->unique)
             ts_print(ts, ", [%s]",
-                     list_fields(ts, first_parts(index, index->named_count), AS_STRINGS));
+                     list_fields(ts, first_parts(ts, index, index->named_count), AS_STRINGS));
         ts_print(ts, "]");
     }
     ts_print(ts, "]) as $%sTable;\n", row);

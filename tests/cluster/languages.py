@@ -148,7 +148,8 @@ def languages(cluster):
         assert call(cluster, "Register", {"email": "ann@example.org"}, status=409)["code"] == "already_exists"
         stages[check_out(cluster, ann, 1)] = "STAGE_PAID"
         stages[check_out(cluster, ann, 2)] = "STAGE_CANCELLED"  # the card is refused
-        assert 0 < int(json.loads(cluster.ctl("task", "show", list(stages)[-1], "--json"))["savedBytes"]) < SAVED_MAX_BYTES
+        shown = cluster.ctl("--admin", cluster.admin(cluster.leader()), "task", "show", list(stages)[-1], "--json", admin=False)
+        assert 0 < int(json.loads(shown)["savedBytes"]) < SAVED_MAX_BYTES, shown
         kill_leader(cluster)
         for client in (*adders, buyer):
             client.advance(cluster)

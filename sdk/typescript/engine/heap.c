@@ -258,6 +258,14 @@ uint32_t heap_scrub(void) {
     return (uint32_t)(heap.top - heap.frozen) - free_bytes;
 }
 
+uint32_t heap_large_bytes(void) {
+    uint32_t bytes = 0;
+    for (const char *block = heap.frozen + 2 * HEADER_BYTES; block < heap.top; block = after(block))
+        if (size_of(block) >= SMALL_MAX_BYTES && (*header_of(block) & ZEROED) == 0)
+            bytes += size_of(block);
+    return bytes;
+}
+
 void *heap_freeze(void) {
     (void)heap_scrub();
     char *end = (char *)(((uintptr_t)heap.top + LINE_BYTES - 1) & ~(uintptr_t)(LINE_BYTES - 1));

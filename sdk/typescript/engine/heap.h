@@ -22,6 +22,9 @@ extern const JSMallocFunctions HEAP_FUNCTIONS;
  * that the call still uses. */
 uint32_t heap_scrub(void);
 
+/* Right after heap_scrub: the part of that result that is in large blocks, such as long strings. */
+uint32_t heap_large_bytes(void);
+
 /* Makes all that is allocated part of the image. Returns the address at which the image ends. */
 void *heap_freeze(void);
 

@@ -19,10 +19,8 @@
 /* Cycles are collected when the call's memory has doubled, and more often near the limit for a saved call. */
 #define COLLECT_STEP_BYTES (8U << 10)
 #define COLLECT_OFTEN_BYTES (384U << 10)
-/* Collecting a heap of small objects costs about 7 units of fuel per byte. From this size on it gets a step
- * of its own, unless the heap may be too large to save before it is collected. */
 #define COLLECT_APART_BYTES (64U << 10)
-#define SURELY_SAVED_BYTES (896U << 10)
+#define SAVED_MAX_BYTES (1U << 20)
 
 struct waiter {
     struct waiter *next;
@@ -342,11 +340,21 @@ static void end_step(void) {
     (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
 }
 
+/* Collecting small objects costs about 7 units of fuel per byte, so many of them get a step of their own.
+ * That step may have to be saved with its garbage. Objects shrink when they are saved, and text grows. */
+static bool collects_apart(uint32_t used_bytes) {
+    if (used_bytes < COLLECT_APART_BYTES)
+        return false;
+    uint32_t large_bytes = heap_large_bytes(), small_bytes = used_bytes - large_bytes;
+    return small_bytes >= COLLECT_APART_BYTES &&
+           small_bytes / 3 * 2 + large_bytes / 7 * 8 < SAVED_MAX_BYTES;
+}
+
 static void shrink_heap(void) {
     uint32_t used_bytes = heap_scrub();
     if (used_bytes < waits.collect_at_bytes)
         return;
-    if (used_bytes >= COLLECT_APART_BYTES && used_bytes <= SURELY_SAVED_BYTES)
+    if (collects_apart(used_bytes))
         end_step();
     JS_RunGC(engine.runtime);
     used_bytes = heap_scrub();
