@@ -105,6 +105,7 @@ foreach name, scenario : {
   'value_sizes': ['value_sizes.py', 900, []],
   'rust_tutorial': ['rust_tutorial.py', 600, []],
   'rust_shop': ['rust_shop.py', 600, []],
+  'agent': ['agent.py', 900, []],
   'typescript_tutorial': ['typescript_tutorial.py', 600, []],
   'first_hour': ['first_hour.py', 240, []],
   'first_workflow': ['first_workflow.py', 240, []],

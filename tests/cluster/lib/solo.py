@@ -7,14 +7,14 @@ from .process import Process, wait_until
 
 
 class Solo:
-    def __init__(self, cluster, port, *node_flags, node=c.NODE):
+    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=()):
         """Uses `port` as local.free_port() describes it."""
         self.workdir = cluster.workdir
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         self.node = Process("node", [c.absolute(node), "--applications", "echo", "--port", port, "--durability", "disk", "--admin",
                                      self.admin, "--data-dir", self.workdir / "data", *node_flags], self.workdir)
         gateway = Process("gateway", [c.absolute(c.GATEWAY), "--key-range", "1", "--http-port", port, "--node-urls",
-                                      f"/ip4/127.0.0.1/udp/{port}"], self.workdir)
+                                      f"/ip4/127.0.0.1/udp/{port}", *gateway_flags], self.workdir)
         cluster.others += [self.node.start(), gateway.start()]
         self.wait_ready()
 

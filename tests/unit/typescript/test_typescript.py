@@ -115,6 +115,26 @@ class Project(Case):
         self.assertLessEqual(template.items(), tested.items())
 
 
+class Examples(Case):
+    def run_example(self, name):
+        project = self.create(name, "example")
+        package, tested = (json.loads(path.read_text()) for path in (project / "package.json", HERE / "npm/package.json"))
+        self.assertLessEqual({**package["devDependencies"], **package.get("dependencies", {})}.items(), tested["devDependencies"].items())
+        self.assertRegex(self.check(project, CTL, "app", "test"), r"pass [1-9]")
+
+    def test_billing(self):
+        self.run_example("billing")
+
+    def test_approval(self):
+        self.run_example("approval")
+
+    def test_fanout(self):
+        self.run_example("fanout")
+
+    def test_agent(self):
+        self.run_example("agent")
+
+
 class Errors(Case):
     def test_all_errors_of_the_source_in_one_run(self):
         project = self.project("""message M { uint64 n = 1; }

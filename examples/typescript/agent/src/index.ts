@@ -1,0 +1,62 @@
+import {
+  Code,
+  type Conversation,
+  entries,
+  Failure,
+  type JsonObject,
+  llm,
+  type Message,
+  Role,
+  type RunRequest,
+  type RunResponse,
+  sleep,
+  type ToolCall,
+  type TranscriptRequest,
+  web,
+} from "../gen";
+
+const TURNS_MAX = 200;
+
+const TOOLS: Record<string, (input: JsonObject) => Promise<string>> = {
+  async search({ query }) {
+    return (await web.search({ query: String(query) })).summary;
+  },
+  async wait({ seconds }) {
+    await sleep(Number(seconds) * 1000);
+    return `It is now ${new Date().toISOString()}.`;
+  },
+};
+
+export async function run({ conversation, prompt }: RunRequest): Promise<RunResponse> {
+  // A waiting call may keep 1 MiB, and a request may be as large. Summarize a conversation that can grow beyond that.
+  const messages: Message[] = [];
+  const append = (message: Message) => {
+    entries.insert({ conversation, position: messages.length, message });
+    messages.push(message);
+  };
+
+  append({ role: Role.User, text: prompt, toolCalls: [] });
+  for (let turn = 1; turn <= TURNS_MAX; turn++) {
+    const reply = await llm.complete({ messages });
+    append({ ...reply, role: Role.Assistant });
+    if (reply.toolCalls.length === 0) return { answer: reply.text, turns: turn };
+
+    for (const text of await Promise.all(reply.toolCalls.map(callTool))) append({ role: Role.Tool, text, toolCalls: [] });
+  }
+  throw new Failure(Code.Aborted, `no answer after ${TURNS_MAX} turns`);
+}
+
+export function getTranscript({ conversation, position }: TranscriptRequest): Conversation {
+  const page = entries.byKey({ conversation }, { from: { position }, limit: 50 });
+  return { messages: Array.from(page, ({ message }) => message!) };
+}
+
+/** Runs a tool. An error is returned as text, so that the model can try something else. */
+async function callTool({ name, input = {} }: ToolCall): Promise<string> {
+  if (!Object.hasOwn(TOOLS, name)) return `Error: no tool named "${name}"`;
+  try {
+    return await TOOLS[name](input);
+  } catch (error) {
+    return String(error);
+  }
+}
