@@ -115,13 +115,15 @@ static uint32_t put_account(uint8_t *at, uint32_t number, uint64_t account) {
     return 2 + sizeof pattern - 1;
 }
 
-/* The first request creates the accounts. */
+/* The first requests create the accounts, in batches that a call in TypeScript has fuel for. */
 static uint32_t write_string_transfer(struct perf_load *l, uint8_t *at, uint32_t *ret_method) {
-    if (!l->submitted) {
+    enum { BATCH = 100, BATCHES = PERF_LOAD_ACCOUNTS / BATCH };
+    if (l->submitted < BATCHES) {
         *ret_method = name("Create");
-        return put_field(at, 2, PERF_LOAD_ACCOUNTS);
+        uint32_t first_bytes = put_field(at, 1, l->submitted * BATCH);
+        return first_bytes + put_field(at + first_bytes, 2, BATCH);
     }
-    if (!l->answered)
+    if (l->answered < BATCHES)
         return 0;
     uint32_t length = put_account(at, 1, draw(l, PERF_LOAD_ACCOUNTS));
     length += put_account(at + length, 2, draw(l, PERF_LOAD_ACCOUNTS));
