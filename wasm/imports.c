@@ -9,6 +9,7 @@
 #include "schema/schema.h"
 #include "wasm/heap.h"
 #include "wasm/saved.h"
+#include "wasm/text.h"
 
 static const struct {
     const char *name, *parameters, *result;
@@ -317,4 +318,5 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_task_answer] = (function)task_answer,
     [IMPORT_mrn_task_begin] = (function)task_begin,
     [IMPORT_mrn_task_on_failure] = (function)task_on_failure,
+    [IMPORT_mrn_text_convert] = (function)machine_convert_text,
 };

@@ -52,7 +52,15 @@ uint32_t MRN_NODE(mrn_call_error)(char *ret_text, uint32_t room_bytes);
 #ifdef __wasm__
 /* Zeroes and frees what the node allocated from this address on; NULL: all of it. */
 void MRN_NODE(mrn_call_release)(const void *from);
+/* Converts text, and writes as many code units as fit. Returns the number of units of the whole result,
+ * with the flags below. The two ranges must not overlap. */
+uint32_t MRN_NODE(mrn_text_convert)(uint32_t conversion, const void *from, uint32_t from_count,
+                                    void *to, uint32_t to_count);
 #endif
+enum { MRN_UTF8_TO_LATIN1, MRN_UTF8_TO_UTF16, MRN_LATIN1_TO_UTF8, MRN_UTF16_TO_UTF8 };
+#define MRN_TEXT_COUNT_MASK 0x3fffffffU
+#define MRN_TEXT_WIDE 0x40000000U     /* the text has a character above U+00FF */
+#define MRN_TEXT_REPLACED 0x80000000U /* invalid input was replaced by U+FFFD */
 
 /* ---- rows ---- */
 

@@ -1,6 +1,7 @@
 // @ts-check
 // Runs a bundle's top level in the engine, and writes a module that starts from the resulting memory.
 // Only the data segments and the schema differ from the engine, so nodes can reuse its machine code.
+import { isUtf8 } from "node:buffer";
 import { BuildError } from "./project.mjs";
 import { MAPPING_LENGTH } from "./source-map.mjs";
 
@@ -9,6 +10,24 @@ const HEADER_BYTES = 8;
 /** A new segment takes about 10 bytes, and work when a node loads the module. */
 const GAP_BYTES = 64;
 const SDK_NAME = "maroon-sdk"; // as in engine/image.c
+
+/**
+ * `mrn_text_convert` of maroon/module.h, for the top level.
+ * @param {Buffer} memory
+ * @param {number[]} parameters
+ */
+function convertText(memory, [conversion, from, fromCount, to, toCount]) {
+  const [WIDE, REPLACED] = [1 << 30, 1 << 31];
+  const source = /** @type {const} */ (["utf8", "utf8", "latin1", "utf16le"])[conversion];
+  const target = /** @type {const} */ (["latin1", "utf16le", "utf8", "utf8"])[conversion];
+  const input = memory.subarray(from, from + fromCount * (source === "utf16le" ? 2 : 1));
+  const text = input.toString(source);
+  const output = Buffer.from(text, target);
+  const unitBytes = target === "utf16le" ? 2 : 1;
+  output.copy(memory, to, 0, toCount * unitBytes);
+  const valid = source === "utf8" ? isUtf8(input) : output.toString() === text;
+  return (output.length / unitBytes) | (/[^\0-\xff]/.test(text) ? WIDE : 0) | (valid ? 0 : REPLACED);
+}
 
 /** The functions of engine/image.c, in one instance of the engine. */
 class Engine {
@@ -21,6 +40,7 @@ class Engine {
       mrn_call_random: () => (seed = BigInt.asIntN(64, seed * 6364136223846793005n + 1442695040888963407n)),
       mrn_call_log: (/** @type {number} */ _, /** @type {number} */ at, /** @type {number} */ length) =>
         console.error(this.memory.toString("utf8", at, at + length)),
+      mrn_text_convert: (/** @type {number[]} */ ...parameters) => convertText(this.memory, parameters),
     };
     const imports = WebAssembly.Module.imports(module).map(({ name }) => [
       name,

@@ -1,5 +1,5 @@
-/* text: conversion between UTF-8 and JavaScript strings. Runs of ASCII are handled a word at a time,
- * because the byte loops of QuickJS would use a step's fuel for a single large message.
+/* text: conversion between UTF-8 and JavaScript strings. ASCII is copied here, and the node converts
+ * other text, because a loop in the module would use a step's fuel for a single large message.
  *
  * Threads: one. Errors: JS_EXCEPTION if memory runs out. */
 #ifndef MAROON_TYPESCRIPT_TEXT_H
