@@ -40,6 +40,25 @@ _Noreturn static void stop_row(enum mrn_code code, const struct schema_table *ta
     module_stop(code, text);
 }
 
+enum stale_copy { COPY_OF_DELETED, COPY_NOT_READ, COPY_OF_CHANGED };
+
+/* These texts are stored and hashed, so ABI 1 keeps the ones that it was released with. */
+__attribute__((noinline, cold)) _Noreturn static void
+stop_stale(const struct schema_table *table, const void *row, enum stale_copy why) {
+    static const char *const TEXTS[][2] = {
+        [COPY_OF_DELETED] = {"was deleted after it was read, and is saved",
+                             "cannot be saved: the row was deleted after it was read, or the "
+                             "copy's key was changed; use insert to create the row"},
+        [COPY_NOT_READ] = {"exists, and is saved without being read",
+                           "cannot be saved: the row exists, and this copy was not read from it; "
+                           "read the row, then change and save that copy"},
+        [COPY_OF_CHANGED] = {"was changed after it was read, and is saved",
+                             "cannot be saved: the row was changed after this copy was read; read "
+                             "the row again, then change and save the new copy"},
+    };
+    stop_row(MRN_CODE_ABORTED, table, row, TEXTS[why][current->application->schema->abi == 2]);
+}
+
 /* ---- rows ---- */
 
 static inline bool key_same(const void *a, const void *b, uint32_t key_bytes) {
@@ -450,10 +469,10 @@ __attribute__((noinline)) static void save_any(const struct row_table *t, void *
     bool there = take_row(t, row, &w);
     uint64_t seen = *change_of(t->schema, w.row), now = *change_of(t->schema, w.before);
     if (seen != now)
-        stop_row(MRN_CODE_ABORTED, t->schema, w.row,
-                 !there      ? "was deleted after it was read, and is saved"
-                 : seen == 0 ? "exists, and is saved without being read"
-                             : "was changed after it was read, and is saved");
+        stop_stale(t->schema, w.row,
+                   !there      ? COPY_OF_DELETED
+                   : seen == 0 ? COPY_NOT_READ
+                               : COPY_OF_CHANGED);
     write_row(t, &w, there, row);
 }
 
@@ -471,8 +490,7 @@ static inline bool is_plain(const struct row_table *table) {
 
 /* The short way for them. When there is such a row it ends the call with `code`. To know that there is no such row takes two accesses
  * to memory that was not read for long; meanwhile it is found where its keys go. */
-static void insert_plain(const struct row_table *table, void *row, enum mrn_code code,
-                         const char *matter) {
+static void insert_plain(const struct row_table *table, void *row, enum mrn_code code) {
     const struct schema_table *schema = table->schema;
     struct table *rows = table->rows.list[0].rows;
     struct btree *btrees = &module_rows()->btrees[table->first_index];
@@ -485,8 +503,11 @@ static void insert_plain(const struct row_table *table, void *row, enum mrn_code
     runtime_table_find_first(rows, &finding);
     for (uint32_t i = 0; i < schema->index_count; i++)
         runtime_btree_seek(&btrees[i], keys[i]);
-    if (runtime_table_find_hashed(rows, copy, finding.hash) != 0)
-        stop_row(code, schema, copy, matter);
+    if (runtime_table_find_hashed(rows, copy, finding.hash) != 0) {
+        if (code == MRN_CODE_ABORTED)
+            stop_stale(schema, copy, COPY_NOT_READ);
+        stop_row(code, schema, copy, "exists already");
+    }
     uint64_t place = runtime_table_add_hashed(rows, copy, finding.hash);
     if (place == 0)
         stop_full(table, copy, true);
@@ -508,7 +529,7 @@ __attribute__((noinline)) static void save_other(const struct row_table *table, 
     if (save_seen(table, row, false))
         return;
     if (is_plain(table) && module_change_of(table->code, row) == 0)
-        insert_plain(table, row, MRN_CODE_ABORTED, "exists, and is saved without being read");
+        insert_plain(table, row, MRN_CODE_ABORTED);
     else
         save_any(table, row);
 }
@@ -525,7 +546,7 @@ void mrn_row_insert(uint32_t table, void *row) {
     const struct row_table *t = module_table(table);
     may_write();
     if (is_plain(t))
-        insert_plain(t, row, MRN_CODE_ALREADY_EXISTS, "exists already");
+        insert_plain(t, row, MRN_CODE_ALREADY_EXISTS);
     else
         insert_any(t, row);
     tell_row(t, row, false);

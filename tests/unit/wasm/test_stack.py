@@ -107,6 +107,15 @@ def traps_name_their_function(bench):
     module.write_bytes(module.read_bytes() + section(0, b"\x04name" + section(1, leb128(len(names) + 7) + entries)))
     assert [call.location for call in bench.run("all", module, range(3))] == ["a?[2J????|z", "x" * 95, "function 4"]
 
+    rust = {b"_ZN5alloc3str21_$LT$impl$u20$str$GT$12to_lowercase17h0123456789abcdefE": "alloc::str::<impl str>::to_lowercase",
+            b"_ZN9_$RF$a..B3run28_$u7b$$u7b$closure$u7d$$u7d$17h0123456789abcdefE.llvm.7": "&a::B::run::{{closure}}",
+            b"_ZN200" + b"x" * 200 + b"17h0123456789abcdefE": "x" * 95,
+            b"_ZN3not4rustE": "_ZN3not4rustE", b"_ZN99999999999999999999a": "_ZN99999999999999999999a", b"": "the application's code"}
+    entries = b"".join(leb128(index) + leb128(len(name)) + name for index, name in enumerate(rust, 2))
+    module = bench.assemble("mangled", text, names=False, abi=2)
+    module.write_bytes(module.read_bytes() + section(0, b"\x04name" + section(1, leb128(len(rust)) + entries)))
+    assert [call.location for call in bench.run("all", module, range(len(rust)))] == list(rust.values())
+
 
 def heap_outside_memory(bench):
     """Validation accepts a __heap_base whose sum with the messages' sizes wraps around."""

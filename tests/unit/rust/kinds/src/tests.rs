@@ -151,7 +151,7 @@ fn errors_and_panics_reach_the_caller() {
         ("clock", 0, Code::Internal, "time not implemented"),
         ("narrow", 256, Code::OutOfRange, "out of range"),
         ("no number", 0, Code::InvalidArgument, "invalid digit"),
-        ("stale", 0, Code::Aborted, "stale"),
+        ("stale", 0, Code::Aborted, "cannot be saved: the row"),
         ("exhaust", 50 << 20, Code::ResourceExhausted, "cannot allocate 52428800 bytes"),
     ] {
         let error = run(app, name, number).unwrap_err();

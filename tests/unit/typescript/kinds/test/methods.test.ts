@@ -73,7 +73,7 @@ test("the documented amounts of work fit in a step, and more ends only the call"
 
 test("saving rows", async (t) => {
   const { run } = await open(t);
-  await assert.rejects(run("saveStale"), { code: Code.Aborted });
+  await assert.rejects(run("saveStale"), { code: Code.Aborted, message: /cannot be saved: the row/ });
   await assert.rejects(run("saveUnread"), internal("the row exists, and this object was not read from the table.*\n.*src/tables.ts"));
   await assert.rejects(run("insertTwice"), { code: Code.AlreadyExists });
   assert.deepEqual(await run("saveTwice"), ['{"name":"copy","value":3}', 3]);
