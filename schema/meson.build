@@ -13,7 +13,7 @@ schema_lib = static_library('schema', 'build.c', 'build_methods.c', 'build_table
   include_directories: root_inc, dependencies: protobuf_c_dep)
 schema_dep = declare_dependency(link_with: [schema_lib, schema_proto_lib], include_directories: root_inc, dependencies: protobuf_c_dep)
 
-plugin_sources = files('plugin/c_files.c', 'plugin/cron.c', 'plugin/expand.c', 'plugin/proto2.c', 'plugin/report.c', 'plugin/reserved.c', 'plugin/unreadable.c',
+plugin_sources = files('plugin/c_files.c', 'plugin/cron.c', 'plugin/expand.c', 'plugin/proto2.c', 'plugin/rejected.c', 'plugin/report.c', 'plugin/reserved.c', 'plugin/unreadable.c',
   'plugin/header.c', 'plugin/main.c', 'plugin/main_source.c', 'plugin/names.c', 'plugin/rows.c', 'plugin/waits.c') + [schema_proto[1]]
 
 plugin_sources += files('plugin/rust_comments.c', 'plugin/rust_fields.c', 'plugin/rust_files.c', 'plugin/rust_names.c',

@@ -258,13 +258,16 @@ int main(int argument_count, char **arguments) {
     }
     uint8_t *bytes = read_all(&request_bytes);
     Schema__PluginRequest *request = schema__plugin_request__unpack(NULL, request_bytes, bytes);
+    Schema__PluginAnswer answer = SCHEMA__PLUGIN_ANSWER__INIT;
+    if (request != NULL)
+        generate(&answer, request);
+    else
+        answer.error = plugin_explain_rejected(bytes, request_bytes);
     free(bytes);
-    if (request == NULL) {
+    if (request == NULL && answer.error == NULL) {
         fputs(HELP, stderr);
         return 1;
     }
-    Schema__PluginAnswer answer = SCHEMA__PLUGIN_ANSWER__INIT;
-    generate(&answer, request);
     schema__plugin_request__free_unpacked(request, NULL);
     answer.has_supported_features = true;
     answer.supported_features = OPTIONAL_FIELDS;

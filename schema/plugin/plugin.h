@@ -45,6 +45,12 @@ bool plugin_declares(const struct plugin_report *report, const char *name);
 /* Returns `memory`; exits if it is NULL. */
 void *plugin_must(void *memory) __attribute__((returns_nonnull));
 
+/* ---- rejected.c ---- */
+
+/* For a request that does not unpack: diagnostics for its first faulty file, as plugin_report_finish
+ * returns them, or NULL if the input is not from protoc. */
+char *plugin_explain_rejected(const uint8_t *request, size_t request_bytes);
+
 /* ---- main.c: what the writer of a language gets ---- */
 
 struct plugin_output {

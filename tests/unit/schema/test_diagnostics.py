@@ -244,9 +244,26 @@ service Strtok {{ rpc R(M) returns (M); }}  // `strtok_r` in C""")
     expect(lines, ("in.proto:1", "warning: shop.v1.M.errno"))
 
 
+def unreadable_options():
+    """These options keep protoc's whole request from being unpacked."""
+    check_annotated("""
+message M { option (maroon.table) = {key: "id" index {fields: ["n"]}}; uint32 id = 1; uint32 n = 2; }  // has no name; add one
+message Outer {
+  message Inner { option (maroon.table) = {key: "id" index {name: "a" fields: "id"} index {}}; bool id = 1; }  // has no name
+}""" + SERVICE)
+    accepted, lines = generate('import "other.proto"; message M { Other a = 1; }' + SERVICE, """syntax = "proto2";
+import "google/protobuf/descriptor.proto"; extend google.protobuf.FieldOptions { optional group Note = 60000 { optional bool b = 1; } }
+message Other {
+  optional bool a = 1 [(note).b = true];
+}""")
+    assert not accepted
+    expect(lines, ("other.proto:4", "an option here is a group"))
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-        for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, names):
+        for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, names,
+                     unreadable_options):
             test()
 
 
