@@ -120,8 +120,9 @@ void mrn_test_strings(const char *place, const char *what, struct mrn_string act
     last_place = place;
     if (mrn_equal(actual, expected))
         return;
-    snprintf(shown[0], TEXT_BYTES, "%.*s", (int)actual.length_bytes, mrn_text(actual));
-    snprintf(shown[1], TEXT_BYTES, "%.*s", (int)expected.length_bytes, mrn_text(expected));
+    snprintf(shown[0], TEXT_BYTES, "%.*s", (int)actual.length_bytes, mrn_text_unchecked(actual));
+    snprintf(shown[1], TEXT_BYTES, "%.*s", (int)expected.length_bytes,
+             mrn_text_unchecked(expected));
     tell(place, what);
     tell_text(" is ", shown[0]);
     tell_text(", expected ", shown[1]);

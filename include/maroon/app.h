@@ -148,9 +148,9 @@ static inline void mrn_copy_text(char *to, size_t room_bytes, const char *from) 
 static inline void mrn_copy_string(char *to, size_t room_bytes, struct mrn_string from) {
     if (from.length_bytes >= room_bytes)
         mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a string is longer than its field allows");
-    if (memchr(mrn_text(from), '\0', from.length_bytes) != NULL)
+    if (memchr(mrn_text_unchecked(from), '\0', from.length_bytes) != NULL)
         mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a string with a bound cannot contain U+0000");
-    memmove(to, mrn_text(from), from.length_bytes);
+    memmove(to, mrn_text_unchecked(from), from.length_bytes);
     memset(to + from.length_bytes, 0, room_bytes - from.length_bytes);
 }
 

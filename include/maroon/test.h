@@ -21,6 +21,9 @@
 #include <maroon/code.h>
 #include <maroon/values.h>
 
+/* A test runs outside any call, so there is none to stop. */
+#define mrn_text mrn_text_unchecked
+
 #define MRN_TEST(name_)                                                                      \
     static void test_##name_(void);                                                          \
     static struct mrn_test mrn_case_##name_ = {#name_, __FILE__, __LINE__, test_##name_, 0}; \

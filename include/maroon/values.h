@@ -15,6 +15,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <maroon/code.h>
 #include <maroon/format.h>
 #include <maroon/module.h>
 
@@ -53,9 +54,18 @@ struct mrn_bytes {
 /* mrn_format("order %" PRIu64, id): a new string of any length (maroon/format.h). */
 #define mrn_format(...) mrn_string_format(MRN_ALLOCATOR, __VA_ARGS__)
 
-/* The string as a C string, for "%s" and for keys. Never NULL. C functions stop at a U+0000. */
-static inline const char *mrn_text(struct mrn_string string) {
+/* The string's `data`, or "" instead of NULL. C functions stop at a U+0000 in it. */
+static inline const char *mrn_text_unchecked(struct mrn_string string) {
     return string.length_bytes > 0 ? string.data : "";
+}
+
+/* The string as a C string, for "%s" and for keys. Stops the call if the string contains U+0000, because
+ * "a\0b" would otherwise act as "a". */
+static inline const char *mrn_text(struct mrn_string string) {
+    const char *text = mrn_text_unchecked(string);
+    if (__builtin_strlen(text) < string.length_bytes)
+        mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a string that is used as text contains U+0000");
+    return text;
 }
 
 /* Each argument is a struct mrn_string, a struct mrn_bytes or a C string. The order is that of the

@@ -37,6 +37,20 @@ static void strings_are_copied_and_compared(void **state) {
     assert_true(mrn_equal((struct mrn_string){0}, mrn_string(NULL)));
 }
 
+static jmp_buf stopped;
+
+void mrn_call_stop(uint32_t code, const char *message) {
+    assert_int_equal(code, MRN_CODE_INVALID_ARGUMENT);
+    assert_non_null(message);
+    longjmp(stopped, 1);
+}
+
+static void text_with_a_zero_stops_the_call(void **state) {
+    (void)state;
+    if (setjmp(stopped) == 0)
+        fail_msg("accepted as %s", mrn_text(MRN_STRING("a@x.org\0junk")));
+}
+
 static void formatted_strings_have_any_length(void **state) {
     (void)state;
     for (int width = 120; width < 140; width++) {
@@ -149,7 +163,8 @@ static void recursive_messages_are_pointers(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(strings_are_copied_and_compared),
-                                       cmocka_unit_test(formatted_strings_have_any_length),
+                                       cmocka_unit_test(text_with_a_zero_stops_the_call),
+        cmocka_unit_test(formatted_strings_have_any_length),
                                        cmocka_unit_test(lists_grow_geometrically),
                                        cmocka_unit_test(assigned_elements_have_no_capacity),
                                        cmocka_unit_test(maps_sort_as_the_node_does),
