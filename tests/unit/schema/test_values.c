@@ -164,7 +164,7 @@ static void recursive_messages_are_pointers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(strings_are_copied_and_compared),
                                        cmocka_unit_test(text_with_a_zero_stops_the_call),
-        cmocka_unit_test(formatted_strings_have_any_length),
+                                       cmocka_unit_test(formatted_strings_have_any_length),
                                        cmocka_unit_test(lists_grow_geometrically),
                                        cmocka_unit_test(assigned_elements_have_no_capacity),
                                        cmocka_unit_test(maps_sort_as_the_node_does),
