@@ -18,7 +18,7 @@
  * project, because rustup chooses a toolchain by directory. */
 #define CHOOSE_TOOLCHAIN                                                                        \
     "choose() {\n"                                                                              \
-    "  local IFS=: bin\n"                                                                       \
+    "  local IFS=:\n"                                                                           \
     "  for bin in $PATH ${CARGO_HOME:-$HOME/.cargo}/bin /usr/bin; do\n"                         \
     "    [ -x \"$bin/cargo\" ] || continue\n"                                                   \
     "    libs=$(\"$bin/rustc\" --print target-libdir --target " TARGET " 2>/dev/null)\n"        \
@@ -29,25 +29,34 @@
     "rust` in a checkout of maroon' >&2\n"                                                      \
     "  exit 1\n"                                                                                \
     "}\n"                                                                                       \
-    "choose; mkdir -p target\n"
+    "usual=$(command -v cargo); choose; mkdir -p target\n"
+
+/* Follows a command that compiles. Its errors are confusing if the user's own cargo has none. */
+#define OR_NAME_TOOLCHAIN                                                                       \
+    " && exit\n"                                                                                \
+    "[ -z \"$usual\" ] || [ \"$usual\" -ef \"$bin/cargo\" ] || "                                \
+    "echo \"maroonctl: this build used $(\"$RUSTC\" --version) in $bin, because the toolchain " \
+    "of $usual lacks the target " TARGET                                                        \
+    "; to build with that one, run \\`rustup target add " TARGET "\\`\" >&2\n"                  \
+    "exit 1"
 
 /* Distributions may ship rustc without its own linker. sdk/rust/heap.rs divides up the 64 MiB. */
 #define BUILD_MODULE                                                                           \
     "linker=wasm-ld\n"                                                                         \
     "for own in \"$libs\"/../../*/bin/rust-lld; do [ -x \"$own\" ] && linker=rust-lld; done\n" \
-    "exec cargo rustc --quiet --lib --release --target " TARGET " "                            \
+    "cargo rustc --quiet --lib --release --target " TARGET " "                                 \
     "--message-format=json-render-diagnostics -- -Clinker=$linker "                            \
     "-Ctarget-feature=+bulk-memory,+mutable-globals,+nontrapping-fptoint "                     \
     "-Clink-arg=--initial-memory=67108864 -Clink-arg=--export=__stack_pointer "                \
-    "-Clink-arg=--export=__heap_base >" OUTPUT
+    "-Clink-arg=--export=__heap_base >" OUTPUT OR_NAME_TOOLCHAIN
 static const char BUILD[] = CHOOSE_TOOLCHAIN BUILD_MODULE;
-/* For `app dev`: an incremental build, whatever the project's release profile says. */
+/* For `app dev` and tests: an incremental build, whatever the project's release profile says. */
 static const char BUILD_QUICKLY[] = CHOOSE_TOOLCHAIN
     "export CARGO_TARGET_DIR=\"${CARGO_TARGET_DIR:-target}/maroon-dev\" "
     "CARGO_PROFILE_RELEASE_LTO=off "
     "CARGO_PROFILE_RELEASE_INCREMENTAL=true CARGO_PROFILE_RELEASE_CODEGEN_UNITS=256\n" BUILD_MODULE;
 static const char LIST_TESTS[] =
-    CHOOSE_TOOLCHAIN "exec cargo test --quiet -- --list --format=terse >" OUTPUT;
+    CHOOSE_TOOLCHAIN "cargo test --quiet -- --list --format=terse >" OUTPUT OR_NAME_TOOLCHAIN;
 static const char RUN_TESTS[] = CHOOSE_TOOLCHAIN "exec cargo test -- \"$@\"";
 
 /* Returns what the script wrote to OUTPUT, which the caller frees; NULL if it failed. */
@@ -81,7 +90,9 @@ static const char *find_artifact(char *messages) {
     return start;
 }
 
-static bool build_with(const char *script, const char *directory, char ret_module[APP_PATH_BYTES]) {
+/* Installs the module in `destination`. */
+static bool build_with(const char *script, const char *directory, const char *destination,
+                       char ret_module[APP_PATH_BYTES]) {
     char name[APP_TARGET_BYTES];
     if (!app_find_schema(directory, name) ||
         !app_generate(&app_language_rust, directory, name, GENERATED))
@@ -91,17 +102,26 @@ static bool build_with(const char *script, const char *directory, char ret_modul
     if (messages && !built)
         fprintf(stderr, "maroonctl: cargo built no module; add `crate-type = [\"cdylib\"]` to the "
                         "section [lib] of Cargo.toml\n");
-    bool installed = built && app_install_module(built, directory, name, ret_module);
+    bool installed = built && app_install_module(built, destination, name, ret_module);
     free(messages);
     return installed;
 }
 
+/* Tests leave NAME.wasm alone, so that nobody deploys their slower module by accident. */
+static bool build_for_tests(const char *directory, char ret_module[APP_PATH_BYTES]) {
+    char destination[APP_PATH_BYTES];
+    snprintf(destination, sizeof destination, "%.790s/target", directory);
+    return build_with(BUILD_QUICKLY, directory, destination, ret_module);
+}
+
 static bool build(const char *directory, char ret_module[APP_PATH_BYTES]) {
-    return build_with(BUILD, directory, ret_module);
+    if (getenv("APP_BUILD_FOR_TESTS")) /* set by sdk/rust/test.rs under `cargo test` */
+        return build_for_tests(directory, ret_module);
+    return build_with(BUILD, directory, directory, ret_module);
 }
 
 static bool build_quickly(const char *directory, char ret_module[APP_PATH_BYTES]) {
-    return build_with(BUILD_QUICKLY, directory, ret_module);
+    return build_with(BUILD_QUICKLY, directory, directory, ret_module);
 }
 
 /* A pattern may match a test's path, such as tests::numbers_grow, or only its last component. */
@@ -112,7 +132,7 @@ static bool matches(const char *pattern, const char *test) {
 
 static int test(const char *directory, const char *pattern) {
     char module[APP_PATH_BYTES];
-    char *list = build(directory, module) ? capture(directory, LIST_TESTS) : NULL;
+    char *list = build_for_tests(directory, module) ? capture(directory, LIST_TESTS) : NULL;
     if (!list)
         return 1;
     app_export_module(module);

@@ -117,9 +117,11 @@ const char *rust_field_type(struct rust *rust, const struct schema_field *field)
     return field->has_offset != SCHEMA_NOWHERE ? rust_format(rust, "Option<%s>", type) : type;
 }
 
-/* Errors about a Duration name the field that holds it, so its conversion is written in place. */
-static const char *duration_parts(struct rust *rust, const struct schema_field *field) {
-    if (field->message == NULL || rust_form_of(field->message) != RUST_DURATION)
+/* Errors about a Duration or a Timestamp name the field that holds it, so its conversion is written
+ * in place. Returns NULL if the field has another form. */
+static const char *time_parts(struct rust *rust, const struct schema_field *field,
+                              enum rust_form form) {
+    if (field->message == NULL || rust_form_of(field->message) != form)
         return NULL;
     return rust_format(rust, "%s, %s",
                        rust_at(rust, field->offset + field->message->fields[0].offset),
@@ -150,7 +152,8 @@ static const char *load_span(struct rust *rust, const struct schema_field *field
 
 const char *rust_load_value(struct rust *rust, const struct schema_field *field,
                             const char *label) {
-    const char *at = rust_at(rust, field->offset), *duration = duration_parts(rust, field);
+    const char *at = rust_at(rust, field->offset);
+    const char *duration = time_parts(rust, field, RUST_DURATION);
     if (field->max_count > 0) {
         struct schema_field element = array_element(field);
         return rust_format(rust, "flat::array(%s, %s, %u, |at| %s)", at,
@@ -209,7 +212,8 @@ static const char *store_span(struct rust *rust, const struct schema_field *fiel
 
 static const char *store_content(struct rust *rust, const struct schema_field *field,
                                  const char *value, const char *label) {
-    const char *at = rust_at(rust, field->offset), *duration = duration_parts(rust, field);
+    const char *at = rust_at(rust, field->offset);
+    const char *duration = time_parts(rust, field, RUST_DURATION);
     if (field->max_count > 0) {
         struct schema_field element = array_element(field);
         return rust_format(rust, "flat::put_array(%s, %s, %s, %u, %u, %s, |at, value| { %s });", at,
@@ -218,6 +222,9 @@ static const char *store_content(struct rust *rust, const struct schema_field *f
     }
     if (duration != NULL)
         return rust_format(rust, "flat::put_duration(%s, %s, %s);", duration, value, label);
+    const char *timestamp = time_parts(rust, field, RUST_TIMESTAMP);
+    if (timestamp != NULL)
+        return rust_format(rust, "flat::put_timestamp(%s, %s, %s);", timestamp, value, label);
     if (field->kind == SCHEMA_SPAN)
         return store_span(rust, field, value, label);
     if (field->kind == SCHEMA_MESSAGE)

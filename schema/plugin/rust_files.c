@@ -53,13 +53,7 @@ static void write_schema_section(struct rust *rust, const struct plugin_output *
 }
 
 static void write_root(struct rust *rust, const struct plugin_output *output) {
-    const char *slash = strrchr(rust->schema->file, '/');
-    const char *name = slash != NULL ? slash + 1 : rust->schema->file, *dot = strrchr(name, '.');
-    rust_print(rust, "%s/// The file that `maroonctl app build` writes.\nconst MODULE: &str = \"",
-               PREAMBLE);
-    for (const char *c = name; *c != '\0' && c != dot; c++)
-        rust_print(rust, "%s%c", *c == '"' || *c == '\\' ? "\\" : "", *c);
-    rust_print(rust, ".wasm\";\n\n");
+    rust_print(rust, "%s", PREAMBLE);
     write_schema_section(rust, output);
 }
 

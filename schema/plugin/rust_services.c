@@ -139,10 +139,11 @@ static void write_dispatch(struct rust *rust, uint32_t group) {
     const struct schema *schema = rust->schema;
     uint32_t end = (group + 1) * ARMS_MAX;
     if (group == 0)
-        rust_print(rust,
-                   "#[cfg_attr(target_arch = \"wasm32\", no_mangle)]\n"
-                   "unsafe extern \"C\" fn call_v2%s {\n    internal::enter();\n",
-                   SIGNATURE);
+        rust_print(
+            rust,
+            "#[cfg_attr(target_arch = \"wasm32\", no_mangle)]\n"
+            "unsafe extern \"C\" fn call_v2%s {\n    internal::enter(method, &METHOD_NAMES);\n",
+            SIGNATURE);
     else
         rust_print(rust, "#[inline(never)]\nunsafe fn call_group_%u%s {\n", group, SIGNATURE);
     rust_print(rust, "    match method {\n");
@@ -179,6 +180,10 @@ void rust_write_services(struct rust *rust) {
     write_list(rust, schema->methods, schema->method_count, false, &modules);
     write_list(rust, schema->outside, schema->outside_count, true, &modules);
     rust_scope_close(&modules);
+    rust_print(rust, "static METHOD_NAMES: [&str; %u] = [\n", schema->method_count);
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        rust_print(rust, "    \"%s/%s\",\n", schema->methods[i].service, schema->methods[i].name);
+    rust_print(rust, "];\n\n");
     for (uint32_t group = 0; group == 0 || group * ARMS_MAX < schema->method_count; group++)
         write_dispatch(rust, group);
 }

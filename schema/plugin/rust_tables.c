@@ -74,6 +74,8 @@ static void write_rows(struct table_writer *w) {
                    "Stores a new row, or one that was read. Fails the call if the stored row has "
                    "changed since.",
                    "save", "&mut self", "", "internal::save(self);");
+    write_function(w, "Stores the row, and replaces any stored row that has its key.", "overwrite",
+                   "&mut self", "", "internal::overwrite(self);");
     write_function(w, "Stores a new row and returns it. Fails the call if the key exists.",
                    "insert", "self", "Self", "internal::insert(self)");
     write_function(w, "Deletes the row with this key, and returns whether there was one.", "delete",
@@ -94,8 +96,8 @@ static void write_rows(struct table_writer *w) {
 
 /* How many parts of the index limit one end of a scan. */
 enum extent {
-    PREFIX, /* all named fields but the last */
-    NAMED,
+    FIXED,     /* those that all rows of the scan share */
+    NEXT,      /* one more */
     BEYOND_ROW /* all, including the table's key; that row is left out */
 };
 
@@ -103,34 +105,78 @@ static const struct scan {
     const char *suffix, *comment;
     enum extent lower, upper;
 } SCANS[] = {
-    {"", "The rows in ascending order.", PREFIX, PREFIX},
-    {"_from", "The rows from this value on.", NAMED, PREFIX},
-    {"_up_to", "The rows up to and including this value.", PREFIX, NAMED},
-    {"_after", "The rows after this one: the next page.", BEYOND_ROW, PREFIX},
-    {"_before", "The rows before this one: with `rev()`, the previous page.", PREFIX, BEYOND_ROW},
+    {"", "", FIXED, FIXED},
+    {"_from", " The scan starts at this", NEXT, FIXED},
+    {"_up_to", " The scan ends with this", FIXED, NEXT},
+    {"_after", " The scan starts after this row: the next page.", BEYOND_ROW, FIXED},
+    {"_before", " The scan ends before this row: with `rev()`, the previous page.", FIXED,
+     BEYOND_ROW},
 };
 
-static uint32_t part_count(const struct schema_index *index, enum extent extent) {
-    return extent == BEYOND_ROW ? index->part_count : index->named_count - (extent == PREFIX);
+static uint32_t part_count(const struct schema_index *index, uint32_t fixed, enum extent extent) {
+    return extent == BEYOND_ROW ? index->part_count : fixed + (extent == NEXT);
 }
 
-static const char *bound(struct rust *rust, const struct schema_index *index, enum extent extent) {
+static const char *bound(struct rust *rust, const struct schema_index *index, uint32_t fixed,
+                         enum extent extent) {
     return rust_format(rust, "internal::Bound::%s(%u)",
-                       extent == BEYOND_ROW ? "Excluded" : "Included", part_count(index, extent));
+                       extent == BEYOND_ROW ? "Excluded" : "Included",
+                       part_count(index, fixed, extent));
 }
 
-static void write_scan(struct table_writer *w, uint32_t position, const struct scan *scan) {
+/* The names of the index's parts from `first` up to `end`, for a comment. */
+static const char *part_names(struct rust *rust, const struct schema_index *index, uint32_t first,
+                              uint32_t end) {
+    const char *names = "";
+    for (uint32_t i = first; i < end; i++) {
+        const char *separator = i + 1 < end ? ", " : " and ";
+        names = rust_format(rust, "%s%s`%s`", names, i > first ? separator : "",
+                            rust_snake(rust, index->parts[i].field->name));
+    }
+    return names;
+}
+
+static const char *scan_comment(struct rust *rust, const struct schema_index *index, uint32_t fixed,
+                                const struct scan *scan) {
+    const char *rows = fixed > 0 ? rust_format(rust, "Only the rows with this %s",
+                                               part_names(rust, index, 0, fixed))
+                                 : "The rows of the whole table";
+    const char *text =
+        rust_format(rust, "%s, ordered by %s.%s", rows,
+                    part_names(rust, index, fixed, index->part_count), scan->comment);
+    if (scan->lower != NEXT && scan->upper != NEXT)
+        return text;
+    return rust_format(rust, "%s %s.", text, part_names(rust, index, fixed, fixed + 1));
+}
+
+/* The scans of the rows that share the first `fixed` parts of an index. */
+static void write_scans(struct table_writer *w, uint32_t position, const char *name,
+                        uint32_t fixed) {
     struct rust *rust = w->rust;
     const struct schema_index *index = &w->table->indexes[position];
-    struct arguments given = arguments_of(
-        w, index, part_count(index, scan->lower > scan->upper ? scan->lower : scan->upper));
-    write_function(w, scan->comment, rust_format(rust, "%s%s", index->name, scan->suffix),
-                   given.parameters, rust_format(rust, "maroon::Scan<Self, %u>", index->words),
-                   rust_format(rust,
-                               "let bounds_ = [%s, %s];\n"
-                               "        unsafe { maroon::Scan::new(%u, %u, bounds_, %s) }",
-                               bound(rust, index, scan->lower), bound(rust, index, scan->upper),
-                               position, part_count(index, PREFIX), given.closure));
+    for (size_t i = 0; i < sizeof SCANS / sizeof SCANS[0]; i++) {
+        const struct scan *scan = &SCANS[i];
+        enum extent longer = scan->lower > scan->upper ? scan->lower : scan->upper;
+        struct arguments given = arguments_of(w, index, part_count(index, fixed, longer));
+        write_function(w, scan_comment(rust, index, fixed, scan),
+                       rust_format(rust, "%s%s", name, scan->suffix), given.parameters,
+                       rust_format(rust, "maroon::Scan<Self, %u>", index->words),
+                       rust_format(rust,
+                                   "let bounds_ = [%s, %s];\n"
+                                   "        unsafe { maroon::Scan::new(%u, %u, bounds_, %s) }",
+                                   bound(rust, index, fixed, scan->lower),
+                                   bound(rust, index, fixed, scan->upper), position, fixed,
+                                   given.closure));
+    }
+}
+
+/* For `ordered`: scans of the whole table, and of the rows that share the first fields of the key. */
+static void write_key_prefixes(struct table_writer *w) {
+    uint32_t position = (uint32_t)(w->table->by_key - w->table->indexes);
+    write_scans(w, position, "all", 0);
+    for (uint32_t fixed = 1; fixed < w->table->key_count; fixed++)
+        write_scans(w, position, rust_format(w->rust, "with_%s", w->table->key[fixed - 1]->name),
+                    fixed);
 }
 
 static void write_index(struct table_writer *w, uint32_t position) {
@@ -146,8 +192,7 @@ static void write_index(struct table_writer *w, uint32_t position) {
                         table, (int)strcspn(index->name, "\r\n"), index->name);
         return;
     }
-    for (size_t i = 0; i < sizeof SCANS / sizeof SCANS[0]; i++)
-        write_scan(w, position, &SCANS[i]);
+    write_scans(w, position, index->name, index->named_count - 1);
     if (!index->unique)
         return;
     struct arguments named = arguments_of(w, index, index->named_count);
@@ -158,8 +203,8 @@ static void write_index(struct table_writer *w, uint32_t position) {
                     "let bounds_ = [%s; 2];\n"
                     "        unsafe { maroon::Scan::<Self, %u>::new(%u, %u, bounds_, %s) "
                     "}.next()",
-                    bound(rust, index, NAMED), index->words, position, index->named_count,
-                    named.closure));
+                    bound(rust, index, index->named_count, FIXED), index->words, position,
+                    index->named_count, named.closure));
 }
 
 void rust_write_table(struct rust *rust, uint32_t position) {
@@ -173,6 +218,8 @@ void rust_write_table(struct rust *rust, uint32_t position) {
         "}\n\nimpl %s {\n",
         type, position, w.table->message->change_offset, type);
     write_rows(&w);
+    if (w.table->by_key != NULL)
+        write_key_prefixes(&w);
     for (uint32_t i = 0; i < w.table->index_count; i++)
         write_index(&w, i);
     rust_print(rust, "}\n\n");

@@ -267,10 +267,12 @@ static void write_body(struct rust *rust, const struct schema_message *message, 
                    loads ? rust_load_value(rust, fields, label)
                          : rust_store_value(rust, fields, "self", label));
     } else if (form != RUST_EMPTY) {
+        const char *timestamp_label = loads ? "" : ", \"a Timestamp\"";
         rust_print(rust, "        flat::%s%s(%s, %s%s%s)\n", loads ? "" : "put_",
                    form == RUST_DURATION ? "duration" : "timestamp",
                    rust_at(rust, fields[0].offset), rust_at(rust, fields[1].offset),
-                   loads ? "" : ", self", form == RUST_DURATION ? ", \"a Duration\"" : "");
+                   loads ? "" : ", self",
+                   form == RUST_DURATION ? ", \"a Duration\"" : timestamp_label);
     }
 }
 

@@ -124,9 +124,37 @@ pub(super) fn stop(code: Code, arguments: fmt::Arguments<'_>) -> ! {
     unsafe { sys::mrn_call_stop(code as u32, ErrorText::format(arguments).bytes.as_ptr()) }
 }
 
+/// What to use instead of a function of `std` that panics with this message.
+fn advice(message: &str) -> &'static str {
+    const ADVICE: [(&str, &str); 3] = [
+        ("time not implemented", "; use `maroon::now()`"),
+        ("can't sleep", "; use `task.sleep` in a durable method"),
+        ("failed to spawn thread", "; use child calls in a durable method"),
+    ];
+    ADVICE.iter().find(|entry| message.starts_with(entry.0)).map_or("", |entry| entry.1)
+}
+
+/// Logs a panic and fails the call. A location in `std` or a dependency does not tell which of the
+/// application's code is at fault, so the text then names the method.
+fn report_panic(method: &str, file: &str, line: u32, message: &str) -> ! {
+    let (link, method, advice) = if file.starts_with("src/") {
+        ("", "", "")
+    } else {
+        (", called by ", method, advice(message))
+    };
+    let report = |text: fmt::Arguments<'_>| -> ! {
+        write_log(Level::Error, text);
+        stop(Code::Internal, text)
+    };
+    report(format_args!("panicked at {file}:{line}{link}{method}: {message}{advice}"))
+}
+
 /// Sets up the heap and the panic hook. Every call must, because the node resets the memory.
 #[inline]
-pub unsafe fn enter() {
+pub unsafe fn enter(method: u32, names: &[&'static str]) {
+    // A hook that captured the name would cost every call an allocation.
+    static mut METHOD: &str = "";
+    METHOD = names.get(method as usize).copied().unwrap_or_default();
     heap::open();
     std::panic::set_hook(Box::new(|info| {
         let payload = info.payload();
@@ -135,7 +163,7 @@ pub unsafe fn enter() {
             None => payload.downcast_ref::<&str>().copied().unwrap_or("no message"),
         };
         let (file, line) = info.location().map_or(("?", 0), |at| (at.file(), at.line()));
-        stop(Code::Internal, format_args!("panicked at {file}:{line}: {message}"))
+        report_panic(METHOD, file, line, message)
     }));
 }
 

@@ -80,9 +80,13 @@ pub(super) unsafe fn lend<M: Message, R>(value: &M, import: impl FnOnce(*mut u8)
 #[cold]
 #[inline(never)]
 fn exceeded(field: &str, count: usize, unit: &str, limit: usize, option: &str) -> ! {
+    let note = match (option, limit) {
+        ("max_bytes", 64) => ", which is the default for keys and indexed fields",
+        _ => "",
+    };
     stop(
         Code::InvalidArgument,
-        format_args!("{field} has {count} {unit}, but its (maroon.{option}) is {limit}"),
+        format_args!("{field} has {count} {unit}, but its (maroon.{option}) is {limit}{note}"),
     )
 }
 
@@ -142,8 +146,22 @@ pub unsafe fn timestamp(seconds: *const u8, nanos: *const u8) -> Timestamp {
     Timestamp::from_unix(number(seconds), number::<i32>(nanos).into())
 }
 
+#[cold]
+#[inline(never)]
+fn outside_years(field: &str, value: &Timestamp) -> ! {
+    let year = value.date().0;
+    stop(
+        Code::InvalidArgument,
+        format_args!("{field} is in the year {year}, but only the years 1 to 9999 are allowed"),
+    )
+}
+
 #[inline(always)]
-pub unsafe fn put_timestamp(seconds: *mut u8, nanos: *mut u8, value: &Timestamp) {
+pub unsafe fn put_timestamp(seconds: *mut u8, nanos: *mut u8, value: &Timestamp, field: &str) {
+    // These are protobuf's limits.
+    if !(-62_135_596_800..=253_402_300_799).contains(&value.unix_seconds()) {
+        outside_years(field, value);
+    }
     put_number(seconds, &value.unix_seconds());
     put_number(nanos, &value.subsec_nanos());
 }

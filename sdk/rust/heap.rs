@@ -11,7 +11,8 @@
 use std::alloc::{GlobalAlloc, Layout};
 use std::ptr::{self, addr_of_mut};
 
-/// The rest of the 64 MiB is for the stack, the data and the node's spans.
+const MODULE_BYTES: usize = 64 << 20;
+/// The rest of the module is for the stack, the data and the node's spans.
 const ARENA_BYTES: usize = 40 << 20;
 const GRANULE_BYTES: usize = 16;
 const SMALL_MAX_BYTES: usize = 512;
@@ -216,16 +217,23 @@ unsafe fn take(bytes: usize) -> *mut u8 {
     address(start)
 }
 
+/// Has the node end the call with its own memory limit, which clients do not retry. The node's heap is
+/// first cut down to what the arena has left, so that the request cannot fit there either.
+unsafe fn exhausted(bytes: usize) -> ! {
+    use super::sys::mrn_call_alloc;
+    let node_free_bytes = MODULE_BYTES.saturating_sub(mrn_call_alloc(0) as usize);
+    mrn_call_alloc(node_free_bytes.saturating_sub(ARENA_BYTES - HEAP.top) as u64);
+    mrn_call_alloc(bytes as u64);
+    std::process::abort()
+}
+
 #[cold]
 #[inline(never)]
 unsafe fn merge_and_take(bytes: usize) -> *mut u8 {
     merge();
     let block = take(bytes);
     if block.is_null() {
-        super::call::stop(
-            super::Code::ResourceExhausted,
-            format_args!("cannot allocate {bytes} bytes: a call has 40 MiB; keep less in memory"),
-        );
+        exhausted(bytes);
     }
     block
 }

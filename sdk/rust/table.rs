@@ -78,6 +78,21 @@ pub fn save<R: Row>(row: &mut R) {
     write(row, false);
 }
 
+#[inline(never)]
+fn stored_change<R: Row>(row: &R) -> Change {
+    unsafe {
+        flat::lend(row, |at| {
+            sys::mrn_row_get(R::TABLE, at, at);
+            flat::number(at.add(R::CHANGE_OFFSET))
+        })
+    }
+}
+
+pub fn overwrite<R: Row>(row: &mut R) {
+    *row.change() = stored_change(row);
+    write(row, false);
+}
+
 pub fn insert<R: Row>(mut row: R) -> R {
     write(&mut row, true);
     row

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::io::{BufRead, BufReader, Write};
 use std::marker::PhantomData;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Mutex;
 use std::time::Duration;
@@ -49,20 +49,35 @@ fn maroonctl() -> Command {
 
 const NO_MAROONCTL: &str = "cannot run maroonctl; add it to $PATH, or set $MAROONCTL";
 
+/// Returns the module's path, or the errors.
+fn build() -> std::result::Result<PathBuf, String> {
+    let mut command = maroonctl();
+    command.args(["app", "build", env!("CARGO_MANIFEST_DIR")]).env("APP_BUILD_FOR_TESTS", "1");
+    let output = command.output().map_err(|error| format!("{NO_MAROONCTL}: {error}"))?;
+    if output.status.success() {
+        Ok(String::from_utf8_lossy(&output.stdout).trim_end().into())
+    } else {
+        Err(String::from_utf8_lossy(&output.stderr).into_owned())
+    }
+}
+
 /// `maroonctl app test` has built the module. Under plain `cargo test`, the first test builds it.
+#[track_caller]
 fn module() -> PathBuf {
-    static BUILT: Mutex<bool> = Mutex::new(false);
+    static BUILT: Mutex<Option<std::result::Result<PathBuf, String>>> = Mutex::new(None);
     if let Some(path) = std::env::var_os("APP_MODULE") {
         return path.into();
     }
-    let project = Path::new(env!("CARGO_MANIFEST_DIR"));
-    let mut built = BUILT.lock().expect("the module did not build; see the first failure");
-    if !*built {
-        let build = maroonctl().args(["app", "build"]).arg(project).output().expect(NO_MAROONCTL);
-        assert!(build.status.success(), "{}", String::from_utf8_lossy(&build.stderr));
-        *built = true;
+    let mut built = BUILT.lock().expect("no test panics while it holds the lock");
+    let outcome = built.clone().unwrap_or_else(build);
+    let thread = std::thread::current();
+    let see_first = |_| format!("see the errors of {}", thread.name().unwrap_or("the first test"));
+    built.get_or_insert_with(|| outcome.clone().map_err(see_first));
+    drop(built);
+    match outcome {
+        Ok(path) => path,
+        Err(errors) => panic!("the module did not build:\n{errors}"),
     }
-    project.join(super::super::MODULE)
 }
 
 #[track_caller]

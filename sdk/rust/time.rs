@@ -8,6 +8,7 @@ const NANOS_PER_SECOND: i64 = 1_000_000_000;
 const SECONDS_PER_DAY: i64 = 86_400;
 
 /// A `google.protobuf.Timestamp`. It displays as RFC 3339, in UTC.
+/// A field can hold only the years 1 to 9999.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp {
     seconds: i64,
@@ -65,35 +66,49 @@ impl Timestamp {
         )
     }
 
-    /// Saturates, so that adding `FOREVER` gives a time that never comes.
-    fn shift(self, sign: i64, span: Duration) -> Timestamp {
-        let seconds = i64::try_from(span.as_secs()).unwrap_or(i64::MAX);
+    /// `self + span`, or `None` if the seconds overflow.
+    pub fn checked_add(self, span: Duration) -> Option<Timestamp> {
+        self.shift(1, span)
+    }
+
+    /// `self - span`, or `None` if the seconds overflow.
+    pub fn checked_sub(self, span: Duration) -> Option<Timestamp> {
+        self.shift(-1, span)
+    }
+
+    fn shift(self, sign: i64, span: Duration) -> Option<Timestamp> {
         let nanos = i64::from(self.nanos) + sign * i64::from(span.subsec_nanos());
-        Timestamp::from_unix(self.seconds.saturating_add(sign * seconds), nanos)
+        let carried = Timestamp::from_unix(0, nanos);
+        let seconds = (sign * i64::try_from(span.as_secs()).ok()?).checked_add(carried.seconds)?;
+        Some(Timestamp { seconds: self.seconds.checked_add(seconds)?, ..carried })
     }
 }
 
 impl Add<Duration> for Timestamp {
     type Output = Timestamp;
+    #[track_caller]
     fn add(self, span: Duration) -> Timestamp {
-        self.shift(1, span)
+        self.checked_add(span).expect("overflow when adding a Duration to a Timestamp")
     }
 }
 
 impl Sub<Duration> for Timestamp {
     type Output = Timestamp;
+    #[track_caller]
     fn sub(self, span: Duration) -> Timestamp {
-        self.shift(-1, span)
+        self.checked_sub(span).expect("overflow when subtracting a Duration from a Timestamp")
     }
 }
 
 impl AddAssign<Duration> for Timestamp {
+    #[track_caller]
     fn add_assign(&mut self, span: Duration) {
         *self = *self + span;
     }
 }
 
 impl SubAssign<Duration> for Timestamp {
+    #[track_caller]
     fn sub_assign(&mut self, span: Duration) {
         *self = *self - span;
     }

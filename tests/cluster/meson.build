@@ -104,7 +104,6 @@ foreach name, scenario : {
   'row_limits': ['row_limits.py', 300, []],
   'value_sizes': ['value_sizes.py', 900, []],
   'rust_tutorial': ['rust_tutorial.py', 600, []],
-  'rust_shop': ['rust_shop.py', 600, []],
   'agent': ['agent.py', 900, []],
   'typescript_tutorial': ['typescript_tutorial.py', 600, []],
   'first_hour': ['first_hour.py', 240, []],

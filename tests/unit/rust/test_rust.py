@@ -21,9 +21,10 @@ HEAD = 'syntax = "proto3";\npackage demo.v1;\nimport "maroon/options.proto";\n'
 class Case(unittest.TestCase):
     def setUp(self):
         self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(prefix="maroon-rust-")))
-        # Debug information and incremental state would only cost time here.
+        # Debug information, incremental state and full optimization would only cost time here.
         self.environment = {**os.environ, "PATH": f"{CTL.parent}:{os.environ['PATH']}", "XDG_CACHE_HOME": str(self.home / "cache"),
-                            "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_INCREMENTAL": "0", "CARGO_TERM_COLOR": "never", "RUST_BACKTRACE": "0"}
+                            "CARGO_PROFILE_DEV_DEBUG": "0", "CARGO_INCREMENTAL": "0", "CARGO_TERM_COLOR": "never", "RUST_BACKTRACE": "0",
+                            "CARGO_PROFILE_RELEASE_OPT_LEVEL": "1"}
 
     def execute(self, command, directory=".", succeeds=True, text_input="", **variables):
         done = subprocess.run(command, cwd=self.home / directory, env={**self.environment, **variables}, input=text_input, text=True,
@@ -38,8 +39,8 @@ class Case(unittest.TestCase):
         return self.execute(["cargo", *words], project, PATH=f"{TOOLCHAIN}:{self.environment['PATH']}", **options)
 
     def check_and_test(self, project):
-        self.cargo(project, "clippy", "--tests", "--", "-D", "warnings")
-        self.cargo(project, "fmt", "--check")
+        if project != "shop":  # tests/style/lint_languages.py runs clippy on the shop, and rustfmt on all projects
+            self.cargo(project, "clippy", "--tests", "--", "-D", "warnings")
         self.assertRegex(self.app("test", project), r"test result: ok\. [1-9]\d* passed")
 
     def edit(self, path, old, new):
@@ -51,17 +52,18 @@ class Case(unittest.TestCase):
 class Sdk(Case):
     def test_every_kind_of_field_and_call(self):
         shutil.copytree(ROOT / "tests/unit/rust/kinds", self.home / "kinds", ignore=shutil.ignore_patterns("target", "generated"))
-        self.environment["CARGO_PROFILE_RELEASE_OPT_LEVEL"] = "1"  # shortens the build
         self.check_and_test("kinds")
 
         generated = (self.home / "kinds/src/generated/schema.rs").read_text()
         for comment in ("/// A color.\n///\n", "/// Like wine.\n    DarkRed,", "/// Any length.\n    pub text: String,",
-                        "/// One of three.\n    pub choice:", "/// Returns its request.\n    fn echo("):
+                        "/// One of three.\n    pub choice:", "/// Returns its request.\n    fn echo(",
+                        "/// Only the rows with this `shop` and `day`, ordered by `id`.\n    pub fn by_key(",
+                        "/// The rows of the whole table, ordered by `shop`, `day` and `id`. The scan starts at this `shop`.\n"):
             self.assertIn(comment, generated)
 
         # A test in Rust cannot send a negative Duration.
         command = {"op": "call", "method": "kinds.v1.Values/Double", "request": "ff" * 8 + "00" * 8}
-        replies = self.app("sandbox", "kinds/kinds.wasm", text_input=json.dumps(command, separators=",:") + "\n")
+        replies = self.app("sandbox", "kinds/target/kinds.wasm", text_input=json.dumps(command, separators=",:") + "\n")
         self.assertIn("a Duration is negative", replies)
 
 
@@ -82,15 +84,37 @@ class Project(Case):
     def test_plain_cargo(self):
         project = "with space"
         (self.home / "demo").rename(self.home / project)
+        del self.environment["CARGO_INCREMENTAL"]
         self.assertIn("2 passed", self.cargo(project, "test"))
+        self.assertTrue(list((self.home / project).glob("target/maroon-dev/wasm32-*/release/incremental/demo-*")))
         self.cargo(project, "clippy", "--all-targets", "--", "-D", "warnings")
         self.assertIn("1 passed", self.app("test", project, "numbers_*"))
         self.assertIn("no test matches `nothing*`", self.app("test", project, "nothing*", succeeds=False))
+        self.assertFalse((self.home / project / "demo.wasm").exists())
+        self.check_failed_module_build(project)
 
         self.edit(f"{project}/src/tests.rs", "number(4)", "number(5)")
         self.assertIn("src/tests.rs:12", self.app("test", project, succeeds=False))
         self.edit(f"{project}/demo.proto", "  rpc Add", "  rpc Reset(Number) returns (Number);\n  rpc Add")
         self.assertIn("missing: `reset`", self.cargo(project, "clippy", succeeds=False))
+
+    def check_failed_module_build(self, project):
+        broken = '#[cfg(target_arch = "wasm32")]\ncompile_error!("only in the module");\nmod generated;'
+        self.edit(f"{project}/src/lib.rs", "mod generated;", broken)
+        output = self.cargo(project, "test", succeeds=False)
+        self.assertIn("error: only in the module", output)
+        self.assertIn("see the errors of ", output)
+        self.assertNotIn("PoisonError", output)
+        self.assertNotIn("rustup target add", output)
+
+        other = self.home / "other"  # a toolchain without the target
+        other.mkdir()
+        for program in ("cargo", "rustc"):
+            (other / program).write_text("#!/bin/sh\nexit 1\n")
+            (other / program).chmod(0o755)
+        output = self.app("test", project, succeeds=False, PATH=f"{other}:{TOOLCHAIN}:{self.environment['PATH']}")
+        self.assertRegex(output, rf"used rustc 1\..* in {TOOLCHAIN}, .* of {other}/cargo .* `rustup target add wasm32-unknown-unknown`")
+        self.edit(f"{project}/src/lib.rs", broken, "mod generated;")
 
     def test_a_keyword_is_no_name(self):
         self.assertIn("already uses `match`", self.app("new", "match", "--lang", "rust", succeeds=False))

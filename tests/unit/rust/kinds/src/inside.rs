@@ -10,10 +10,15 @@ pub fn run(name: &str, number: u32) -> Result<String> {
     match name {
         "rows" => rows(),
         "scans" => scans(),
+        "prefixes" => prefixes(),
         "heap" => unsafe { heap() },
         "exhaust" => {
             let buffer = Vec::<u8>::with_capacity(number as usize);
             return Ok(format!("{:p}", buffer.as_ptr()));
+        }
+        "fill" => {
+            let buffers: Vec<_> = (0..50).map(|_| Vec::<u8>::with_capacity(1 << 20)).collect();
+            return Ok(format!("{:p}", buffers[number as usize].as_ptr()));
         }
         "hash" => {
             let map: HashMap<u32, ()> = (0..20).map(|n| (n, ())).collect();
@@ -25,6 +30,19 @@ pub fn run(name: &str, number: u32) -> Result<String> {
         }
         "subtract" => return Ok((number - 1).to_string()),
         "clock" => return Ok(std::time::UNIX_EPOCH.elapsed().is_ok().to_string()),
+        "sleep" => std::thread::sleep(seconds(1)),
+        "slice" => return Ok("é"[number as usize..].into()),
+        "forever" => return Ok((maroon::now() + FOREVER).to_string()),
+        "last second" => {
+            let time = Some(Timestamp::from_unix(253_402_300_799, 0) + seconds(number));
+            Entry { time, ..entry("a", 1) }.overwrite();
+        }
+        "first second" => {
+            let time = Some(Timestamp::from_unix(-62_135_596_800, 0) - seconds(number));
+            let known = Some(Known { time, ..Default::default() });
+            values::echo::begin(&Everything { known, ..Default::default() });
+        }
+        "default bound" => document(&"x".repeat(65)).save(),
         "narrow" => return Ok(u8::try_from(number)?.to_string()),
         "long error" => return Err(Status::data_loss("\0".to_owned() + &"é".repeat(600))),
         "long key" => return Ok(Entry::delete("123456789", 0).to_string()),
@@ -67,6 +85,11 @@ fn rows() {
     row.save();
     assert!(Entry::get("a", 1) == Some(row) && entry("a", 2).insert()._change.is_stored());
     assert!(Entry::count() == 2 && Entry::delete("a", 1) && Entry::count() == 1);
+
+    let mut copy = Entry { score: 7.0, ..entry("a", 2) };
+    copy.overwrite();
+    assert!(Entry::get("a", 2).as_ref() == Some(&copy) && Entry::count() == 1);
+    copy.save();
 }
 
 #[track_caller]
@@ -98,6 +121,32 @@ fn scans() {
     let alternate = |n| if n % 2 == 0 { scan.next() } else { scan.next_back() };
     assert!((0..7).filter_map(alternate).map(|row| row.at).eq([-2, 3, -1, 2, 1]));
     assert!(Entry::by_key("b").all(|row| Entry::delete("b", row.at)) && Entry::count() == 2);
+}
+
+#[track_caller]
+fn assert_sales<const WORDS: usize>(scan: maroon::Scan<Sale, WORDS>, ids: std::ops::Range<u32>) {
+    assert!(scan.clone().map(|row| row.id).eq(ids.clone()));
+    assert!(scan.rev().map(|row| row.id).eq(ids.rev()));
+}
+
+fn prefixes() {
+    let keys = [("a", 5), ("b", 1), ("b", 2), ("b", 2), ("b", 3), ("c", 0)];
+    for (id, (shop, day)) in (0..).zip(keys) {
+        Sale { shop: shop.into(), day, id, ..Default::default() }.insert();
+    }
+    assert_sales(Sale::all(), 0..6);
+    assert_sales(Sale::all_from("b"), 1..6);
+    assert_sales(Sale::all_up_to("b"), 0..5);
+    assert_sales(Sale::all_after("", 0, 0), 0..6);
+    assert_sales(Sale::all_after("b", 2, 2), 3..6);
+    assert_sales(Sale::all_before("b", 2, 3), 0..3);
+    assert_sales(Sale::with_shop("b"), 1..5);
+    assert_sales(Sale::with_shop_from("b", 2), 2..5);
+    assert_sales(Sale::with_shop_up_to("b", 2), 1..4);
+    assert_sales(Sale::with_shop_after("b", 2, 2), 3..5);
+    assert_sales(Sale::with_shop_before("b", 2, 3), 1..3);
+    assert_sales(Sale::with_day("b", 2), 2..4);
+    assert_sales(Sale::with_day_after("b", 2, 2), 3..4);
 }
 
 /// Random allocations must be aligned and zeroed, and must not overlap.

@@ -35,10 +35,8 @@ impl Values for App {
         Ok(format!("{} {time} {millis} {}", request.text, keys.join(",")))
     }
 
-    fn put(request: Document) -> Result<()> {
-        let mut stored = Document::get_or_default(&request.name);
-        stored.content = request.content;
-        stored.save();
+    fn put(mut request: Document) -> Result<()> {
+        request.overwrite();
         Ok(())
     }
 

@@ -111,7 +111,22 @@ fn timestamps_calculate_and_display() {
     assert_eq!(Timestamp::from_unix_micros(-1).unix_micros(), -1);
     let span = Duration::new(3, 999_999_999);
     assert_eq!(leap_day.duration_since(leap_day - span), span);
-    assert_eq!(leap_day.duration_since(leap_day + FOREVER), Duration::ZERO);
+    assert_eq!(leap_day.duration_since(leap_day + span), Duration::ZERO);
+    assert_eq!((leap_day.checked_add(FOREVER), leap_day.checked_sub(FOREVER)), (None, None));
+    assert_eq!(Timestamp::from_unix(i64::MAX, 1).checked_add(Duration::new(0, 999_999_999)), None);
+}
+
+#[test]
+fn a_timestamp_beyond_its_years_names_the_field() {
+    let app = &mut Sandbox::new();
+    for (name, message) in [
+        ("last second", "Entry.time is in the year 10000, but"),
+        ("first second", "Known.time is in the year 0, but"),
+    ] {
+        assert_eq!(run(app, name, 0), Ok(String::new()));
+        let error = run(app, name, 1).unwrap_err();
+        assert!(error.code() == Code::InvalidArgument && error.message().starts_with(message));
+    }
 }
 
 #[test]
@@ -136,6 +151,8 @@ fn a_value_beyond_its_bound_names_the_field() {
     let too_long = app.call(values::DOUBLE, &Duration::from_secs(315_576_000_000));
     assert_eq!(too_long, Err(Status::invalid_argument("a Duration is longer than 10,000 years")));
     assert!(run(app, "long key", 0).unwrap_err().message().starts_with("Entry.type has 9 bytes"));
+    let error = run(app, "default bound", 0).unwrap_err();
+    assert!(error.message().ends_with("is 64, which is the default for keys and indexed fields"));
 }
 
 #[test]
@@ -146,23 +163,33 @@ fn errors_and_panics_reach_the_caller() {
     let expected = format!("panicked at src/inside.rs:{line}: line {line} of 7");
     assert_eq!(panic, Status::internal(expected));
     assert!(!exists(app, "lost"));
+    let log = app.log();
+    assert!(log.contains("error") && log.contains(panic.message()), "{log}");
     for (name, number, code, message) in [
         ("subtract", 0, Code::Internal, "attempt to subtract with overflow"),
-        ("clock", 0, Code::Internal, "time not implemented"),
+        ("clock", 0, Code::Internal, "on this platform; use `maroon::now()`"),
+        ("sleep", 0, Code::Internal, "Values/Type: can't sleep; use `task.sleep`"),
+        ("slice", 1, Code::Internal, "char boundary"),
+        ("forever", 0, Code::Internal, "overflow when adding a Duration"),
         ("narrow", 256, Code::OutOfRange, "out of range"),
         ("no number", 0, Code::InvalidArgument, "invalid digit"),
         ("stale", 0, Code::Aborted, "cannot be saved: the row"),
-        ("exhaust", 50 << 20, Code::ResourceExhausted, "cannot allocate 52428800 bytes"),
+        ("exhaust", 50 << 20, Code::ResourceExhausted, "memory: it requested 52428800 bytes"),
+        ("fill", 0, Code::ResourceExhausted, "memory: it requested 1048576 bytes"),
     ] {
         let error = run(app, name, number).unwrap_err();
         assert!(error.code() == code && error.message().contains(message), "{name}: {error}");
+        let is_located = ["at src/inside.rs:", ", called by kinds.v1.Values/Type: "]
+            .iter()
+            .any(|text| error.message().contains(text));
+        assert_eq!(is_located, code == Code::Internal, "{name}: {error}");
     }
     assert_eq!(run(app, "long error", 0), Err(Status::data_loss(format!(" {}", "é".repeat(511)))));
 }
 
 #[test]
 fn tables_and_the_heap_work() {
-    for name in ["rows", "scans", "heap"] {
+    for name in ["rows", "scans", "prefixes", "heap"] {
         assert_eq!(run(&mut Sandbox::new(), name, 0), Ok(String::new()));
     }
 }
