@@ -132,6 +132,6 @@ uint32_t machine_convert_text(struct code_run *run, int32_t room, uint32_t conve
     case MRN_UTF8_TO_UTF16: return convert(run, UTF8, UTF16, from, from_count, to, to_count);
     case MRN_LATIN1_TO_UTF8: return convert(run, LATIN1, UTF8, from, from_count, to, to_count);
     case MRN_UTF16_TO_UTF8: return convert(run, UTF16, UTF8, from, from_count, to, to_count);
-    default: machine_stop(run, CODE_STOP_MEMORY);
+    default: machine_stop(run, CODE_STOP_MEMORY); /* not an enum: any number from the module */
     }
 }

@@ -127,5 +127,5 @@ export async function bundle(manifest) {
   const map = new SourceMap(textOf(".map"));
   const code = checkGlobals(textOf(".js"), map, errors);
   if (errors.length > 0) throw new BuildError(errors);
-  return { code, map };
+  return { code: `${code}\n__maroon.originalNames = ${JSON.stringify(Object.fromEntries(map.originalNames(code)))};\n`, map };
 }

@@ -7,8 +7,11 @@ const DIGITS = new Int8Array(128).map((_, code) => BASE64.indexOf(String.fromCha
 /** The numbers of a mapping: line, column, file, source line and source column, as in engine/image.c. */
 export const MAPPING_LENGTH = 5;
 
-/** @param {string} encoded */
-function decodeMappings(encoded) {
+/**
+ * @param {string} encoded
+ * @param {(line: number, column: number, name: number) => void} onName is called for each mapping that has a name
+ */
+function decodeMappings(encoded, onName) {
   /** @type {number[]} */
   const mappings = [];
   const last = [0, 0, 0, 0, 0];
@@ -20,6 +23,7 @@ function decodeMappings(encoded) {
     const digit = DIGITS[encoded.charCodeAt(i)] ?? -1;
     if (digit < 0) {
       if (member >= 4) mappings.push(line, last[0], last[1], last[2], last[3]);
+      if (member === 5) onName(line, last[0], last[4]);
       member = 0;
       if (encoded[i] === ";") [line, last[0]] = [line + 1, 0];
       continue;
@@ -36,10 +40,27 @@ function decodeMappings(encoded) {
 export class SourceMap {
   /** @param {string} json */
   constructor(json) {
-    const { sources, mappings } = JSON.parse(json);
+    const { sources, mappings, names } = JSON.parse(json);
     /** @type {string[]} */
     this.files = sources;
-    this.mappings = decodeMappings(mappings);
+    /** @type {{line: number, column: number, name: string}[]} */
+    this.named = [];
+    this.mappings = decodeMappings(mappings, (line, column, name) => this.named.push({ line, column, name: names[name] }));
+  }
+
+  /**
+   * Returns the source's name for each identifier to which the bundler has appended a number.
+   * @param {string} code
+   */
+  originalNames(code) {
+    const lines = code.split("\n");
+    /** @type {Map<string, string>} */
+    const originals = new Map();
+    for (const { line, column, name } of this.named) {
+      const number = /^\d+/.exec(lines[line].slice(column + name.length))?.[0];
+      if (number !== undefined && lines[line].startsWith(name, column)) originals.set(name + number, name);
+    }
+    return originals;
   }
 
   /**

@@ -28,36 +28,24 @@ void call_refuse(enum need need, const char *owner, const char *name) {
 
 /* ---- promises ---- */
 
-/* The rejected promises that have no handler, the newest first. */
+/* The promises that had no handler when they were rejected, the newest first. */
 static struct rejection {
     struct rejection *next;
     JSValue promise;
+    bool from_call;
 } * rejections;
-
-static void forget_rejection(JSValueConst promise) {
-    for (struct rejection **link = &rejections; *link != NULL; link = &(*link)->next) {
-        struct rejection *rejection = *link;
-        if (JS_VALUE_GET_PTR(rejection->promise) != JS_VALUE_GET_PTR(promise))
-            continue;
-        *link = rejection->next;
-        JS_FreeValue(ctx, rejection->promise);
-        free(rejection);
-        return;
-    }
-}
 
 void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
                           JS_BOOL handled, void *user) {
-    (void)reason;
     (void)user;
-    if (handled) {
-        forget_rejection(promise);
+    if (handled)
         return;
-    }
     struct rejection *rejection = malloc(sizeof *rejection);
     if (rejection == NULL)
         mrn_call_stop(MRN_CODE_INTERNAL, "the call ran out of memory");
-    *rejection = (struct rejection){rejections, JS_DupValue(context, promise)};
+    bool from_call = JS_IsError(context, reason) &&
+                     JS_GetOwnProperty(context, NULL, reason, engine.from_call) > 0;
+    *rejection = (struct rejection){rejections, JS_DupValue(context, promise), from_call};
     rejections = rejection;
 }
 
@@ -69,16 +57,27 @@ bool call_run_jobs(void) {
     return status == 0;
 }
 
-bool call_check_rejections(void) {
-    if (rejections != NULL)
-        JS_Throw(ctx, JS_PromiseResult(ctx, rejections->promise));
-    return rejections == NULL;
+bool call_check_rejections(bool at_end) {
+    for (struct rejection **link = &rejections; *link != NULL;) {
+        struct rejection *rejection = *link;
+        if (qjs_is_handled(rejection->promise)) {
+            *link = rejection->next;
+            JS_FreeValue(ctx, rejection->promise);
+            free(rejection);
+        } else if (rejection->from_call && !at_end) {
+            link = &rejection->next;
+        } else {
+            JS_Throw(ctx, JS_PromiseResult(ctx, rejection->promise));
+            return false;
+        }
+    }
+    return true;
 }
 
 /* ---- the call ---- */
 
-/* Reports the pending exception, and returns its code. */
-__attribute__((noinline)) static uint32_t fail(bool unhandled) {
+/* Takes the pending exception, and returns its code. */
+static uint32_t describe(bool unhandled, const char **ret_text) {
     JSValue arguments[] = {JS_GetException(ctx), engine.method->function,
                            JS_NewBool(ctx, unhandled)};
     JSValue outcome = JS_Call(ctx, engine.describe, JS_UNDEFINED, COUNT(arguments), arguments);
@@ -92,8 +91,22 @@ __attribute__((noinline)) static uint32_t fail(bool unhandled) {
         text = mrn_call_alloc(max_bytes + 1);
         (void)text_encode(&string, max_bytes, (uint8_t *)text);
     }
-    mrn_call_fail(code, text != NULL ? text : "the method threw a value that cannot be described");
+    *ret_text = text != NULL ? text : "the method threw a value that cannot be described";
     return code;
+}
+
+/* Reports the pending exception, and returns its code. */
+__attribute__((noinline)) static uint32_t fail(bool unhandled) {
+    const char *text;
+    uint32_t code = describe(unhandled, &text);
+    mrn_call_fail(code, text);
+    return code;
+}
+
+void call_stop(uint32_t code) {
+    const char *text;
+    (void)describe(false, &text);
+    mrn_call_stop(code, text);
 }
 
 /* Runs the event loop until the method's promise settles. Returns the code of a failure, or 0. */
@@ -108,7 +121,7 @@ static uint32_t settle(JSValue *result) {
             JS_Throw(ctx, JS_PromiseResult(ctx, *result));
             return fail(false);
         }
-        if (!call_check_rejections())
+        if (!call_check_rejections(state == JS_PROMISE_FULFILLED || !waits_pending()))
             return fail(true);
         if (state == JS_PROMISE_FULFILLED)
             break;
@@ -119,6 +132,8 @@ static uint32_t settle(JSValue *result) {
                               engine.method->name);
             return fail(false);
         }
+        engine.has_waited = true;
+        engine.latest_change = UINT64_MAX;
         if (!waits_next())
             return fail(false);
     }

@@ -159,6 +159,7 @@ JSValue decode_message(const struct message *message, const char *from) {
 
 JSValue decode_change(const struct table *table, const char *row) {
     uint64_t change = *(const uint64_t *)(row + table->change_offset);
+    engine.latest_change = change;
     return change <= SAFE_INTEGER_MAX ? JS_NewInt64(ctx, (int64_t)change)
                                       : JS_NewBigUint64(ctx, change);
 }

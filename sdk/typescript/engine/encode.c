@@ -117,10 +117,28 @@ __attribute__((noinline)) static bool throw_problem(const struct encoder *encode
     return false;
 }
 
+static bool is_key_or_indexed(const struct field *field) {
+    for (uint32_t t = 0; t < layout.table_count; t++) {
+        const struct table *table = &layout.tables[t];
+        for (uint32_t i = 0; i < table->key_count; i++)
+            if (field == &table->row->fields[i])
+                return true;
+        for (uint32_t i = 0; i < table->index_count; i++)
+            for (uint32_t k = 0; k < table->indexes[i].part_count; k++)
+                if (field == table->indexes[i].parts[k])
+                    return true;
+    }
+    return false;
+}
+
 static bool over_bound(struct encoder *encoder, const struct field *field, uint32_t count,
                        const char *unit) {
-    return fail(encoder, PROBLEM_BOUND, "has %u %s, and at most %u are allowed", count, unit,
-                field->limit);
+    const char *hint = field->limit == 64 && is_key_or_indexed(field)
+                           ? "; keys and indexed fields have a default bound of 64, which "
+                             "(maroon.max_bytes) raises"
+                           : "";
+    return fail(encoder, PROBLEM_BOUND, "has %u %s, and at most %u are allowed%s", count, unit,
+                field->limit, hint);
 }
 
 /* ---- numbers ---- */

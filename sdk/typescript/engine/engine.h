@@ -29,8 +29,11 @@ extern struct engine {
     const struct method *method; /* NULL while the image is built */
     /* Symbols: a row's change number; a Date's time when it was read, and the nanoseconds beyond that. */
     JSAtom change, read_ms, extra_ns;
-    JSAtom code; /* a symbol: the result code of an error that is not `internal` */
+    JSAtom code;      /* a symbol: the result code of an error that is not `internal` */
+    JSAtom from_call; /* a symbol: marks the Failure of an external call or a child call */
     JSValue new_failure, describe; /* see runtime/native.ts */
+    bool has_waited;
+    uint64_t latest_change; /* of the row that this step read or wrote last */
 } engine;
 
 /* ---- native.c ---- */
@@ -56,12 +59,16 @@ static inline bool call_allows(enum need need, const char *owner, const char *na
     return false;
 }
 
+/* Ends the call with the text and the stack of the pending exception. JavaScript cannot catch that. */
+_Noreturn void call_stop(uint32_t code);
+
 void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
                           JS_BOOL handled, void *user);
 /* Runs promise jobs until there are none. */
 bool call_run_jobs(void);
-/* Throws the reason of a rejected promise that has no handler. */
-bool call_check_rejections(void);
+/* Throws the reason of a rejected promise that has no handler. The failure of an external call or a
+ * child call counts only if `at_end`, because the method may await it in a later step. */
+bool call_check_rejections(bool at_end);
 
 /* ---- the node's heap, which holds the spans of a message for the duration of one import ---- */
 

@@ -95,7 +95,7 @@ const struct outcome *EXPORT(image_load)(uint8_t *bytecode, uint32_t length_byte
     JSValue script = JS_ReadObject(ctx, bytecode, length_bytes, JS_READ_OBJ_BYTECODE);
     free(bytecode);
     JSValue result = JS_IsException(script) ? script : JS_EvalFunction(ctx, script);
-    if (JS_IsException(result) || !call_run_jobs() || !call_check_rejections() ||
+    if (JS_IsException(result) || !call_run_jobs() || !call_check_rejections(true) ||
         qjs_freeze(ctx) < 0)
         return report_exception();
     outcome = (struct outcome){false, heap_arena, (size_t)((char *)heap_freeze() - heap_arena)};

@@ -117,6 +117,129 @@ JSValue qjs_map_entries(JSContext *ctx, JSValueConst map, uint32_t *ret_entry_co
     return array;
 }
 
+/* ---- promises ---- */
+
+static JSPromiseData *promise_data(JSValueConst promise) {
+    return JS_GetOpaque(promise, JS_CLASS_PROMISE);
+}
+
+JSValue qjs_new_promise(JSContext *ctx) {
+    JSPromiseData *data = js_malloc(ctx, sizeof *data);
+    JSValue promise = data != NULL ? JS_NewObjectClass(ctx, JS_CLASS_PROMISE) : JS_EXCEPTION;
+    if (JS_IsException(promise)) {
+        js_free(ctx, data);
+        return promise;
+    }
+    *data = (JSPromiseData){.promise_state = JS_PROMISE_PENDING, .promise_result = JS_UNDEFINED};
+    init_list_head(&data->promise_reactions[0]);
+    init_list_head(&data->promise_reactions[1]);
+    JS_SetOpaque(promise, data);
+    return promise;
+}
+
+void qjs_settle(JSContext *ctx, JSValueConst promise, JSValueConst value, bool reject) {
+    fulfill_or_reject_promise(ctx, promise, value, reject);
+}
+
+bool qjs_is_handled(JSValueConst promise) {
+    return promise_data(promise)->is_handled;
+}
+
+static JSValue outcome_of(JSContext *ctx, const JSPromiseData *data) {
+    bool rejected = data->promise_state == JS_PROMISE_REJECTED;
+    JSValue outcome = JS_NewObject(ctx);
+    if (JS_IsException(outcome) ||
+        JS_DefinePropertyValue(ctx, outcome, JS_ATOM_status,
+                               JS_NewAtomString(ctx, rejected ? "rejected" : "fulfilled"),
+                               JS_PROP_C_W_E) < 0 ||
+        JS_DefinePropertyValue(ctx, outcome, rejected ? JS_ATOM_reason : JS_ATOM_value,
+                               JS_DupValue(ctx, data->promise_result), JS_PROP_C_W_E) < 0) {
+        JS_FreeValue(ctx, outcome);
+        return JS_EXCEPTION;
+    }
+    return outcome;
+}
+
+enum { ALL_REMAINING, ALL_ARRAY, ALL_RESOLVE, ALL_DATA_COUNT };
+
+/* The one handler of all promises. Its last call replaces each promise in the array by its result. */
+static JSValue count_settled(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv,
+                             int magic, JSValue *data) {
+    int remaining = JS_VALUE_GET_INT(data[ALL_REMAINING]) - 1;
+    data[ALL_REMAINING] = JS_NewInt32(ctx, remaining);
+    if (remaining > 0)
+        return JS_UNDEFINED;
+    const JSObject *array = JS_VALUE_GET_OBJ(data[ALL_ARRAY]);
+    for (uint32_t i = 0; i < array->u.array.count; i++) {
+        JSValue *element = &array->u.array.u.values[i];
+        const JSPromiseData *promise = promise_data(*element);
+        JSValue result = magic == PROMISE_MAGIC_all ? JS_DupValue(ctx, promise->promise_result)
+                                                    : outcome_of(ctx, promise);
+        if (JS_IsException(result))
+            return result;
+        set_value(ctx, element, result);
+    }
+    return JS_Call(ctx, data[ALL_RESOLVE], JS_UNDEFINED, 1, &data[ALL_ARRAY]);
+}
+
+static bool are_ordinary_promises(JSContext *ctx, const JSValue *values, uint32_t count) {
+    const JSObject *prototype = JS_VALUE_GET_OBJ(ctx->class_proto[JS_CLASS_PROMISE]);
+    for (uint32_t i = 0; i < count; i++)
+        if (promise_data(values[i]) == NULL || qjs_shape_of(values[i])->proto != prototype ||
+            qjs_shape_of(values[i])->prop_count > 0)
+            return false;
+    return true;
+}
+
+static int await_each(JSContext *ctx, const JSValue *promises, uint32_t count, int magic,
+                      JSValueConst *resolving) {
+    JSValue *copies, array = qjs_new_array(ctx, count, &copies);
+    if (JS_IsException(array))
+        return -1;
+    for (uint32_t i = 0; i < count; i++)
+        copies[i] = JS_DupValue(ctx, promises[i]);
+    JSValueConst data[ALL_DATA_COUNT] = {JS_NewUint32(ctx, count), array, resolving[0]};
+    JSValue counter = JS_NewCFunctionData(ctx, count_settled, 1, magic, ALL_DATA_COUNT, data);
+    JSValueConst handlers[] = {counter, magic == PROMISE_MAGIC_all ? resolving[1] : counter};
+    JSValueConst no_promise[] = {JS_UNDEFINED, JS_UNDEFINED};
+    int status = JS_IsException(counter) ? -1 : 0;
+    for (uint32_t i = 0; i < count && status == 0; i++)
+        status = perform_promise_then(ctx, promises[i], handlers, no_promise);
+    JS_FreeValue(ctx, counter);
+    JS_FreeValue(ctx, array);
+    return status;
+}
+
+static JSValue promise_all(JSContext *ctx, JSValueConst self, int argc, JSValueConst *argv,
+                           int magic) {
+    JSValue *promises, resolving[2];
+    uint32_t count;
+    if (!js_same_value(ctx, self, ctx->promise_ctor) ||
+        !js_get_fast_array(ctx, argv[0], &promises, &count) || count == 0 ||
+        !are_ordinary_promises(ctx, promises, count))
+        return js_promise_all(ctx, self, argc, argv, magic);
+    JSValue all = JS_NewPromiseCapability(ctx, resolving);
+    if (JS_IsException(all))
+        return all;
+    if (await_each(ctx, promises, count, magic, resolving) < 0)
+        set_value(ctx, &all, JS_EXCEPTION);
+    JS_FreeValue(ctx, resolving[0]);
+    JS_FreeValue(ctx, resolving[1]);
+    return all;
+}
+
+int qjs_add_fast_promise_all(JSContext *ctx) {
+    static const char *const NAMES[] = {
+        [PROMISE_MAGIC_all] = "all", [PROMISE_MAGIC_allSettled] = "allSettled"};
+    for (int magic = 0; magic < countof(NAMES); magic++) {
+        JSValue function =
+            JS_NewCFunctionMagic(ctx, promise_all, NAMES[magic], 1, JS_CFUNC_generic_magic, magic);
+        if (JS_SetPropertyStr(ctx, ctx->promise_ctor, NAMES[magic], function) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* ---- source maps ---- */
 
 /* Reads a function's line table: its own position, and then one step for each change of position. */

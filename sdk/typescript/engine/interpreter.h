@@ -61,6 +61,15 @@ int qjs_map_set(JSContext *ctx, JSValueConst map, JSValueConst key, JSValueConst
 /* Returns an array of keys and values in turn. */
 JSValue qjs_map_entries(JSContext *ctx, JSValueConst map, uint32_t *ret_entry_count);
 
+/* ---- promises, without the function objects that the standard operations create for each one ---- */
+
+JSValue qjs_new_promise(JSContext *ctx);
+/* Resolves or rejects a promise from qjs_new_promise. The value must not have a method `then`. */
+void qjs_settle(JSContext *ctx, JSValueConst promise, JSValueConst value, bool reject);
+bool qjs_is_handled(JSValueConst promise);
+/* Gives Promise.all and Promise.allSettled a fast path for an array of ordinary promises. */
+int qjs_add_fast_promise_all(JSContext *ctx);
+
 /* ---- building an image ---- */
 
 struct qjs_position {

@@ -130,7 +130,8 @@ static void read_table(JSValueConst from, struct table *ret_table) {
                                 .key_bytes = number(from, "keyBytes", 0),
                                 .change_offset = number(from, "changeOffset", 0),
                                 .shape = keep_shape(row, row->field_count, true),
-                                .indexes = indexes};
+                                .indexes = indexes,
+                                .index_count = count};
 }
 
 static struct method *read_methods(JSValueConst list, uint32_t *ret_count) {
@@ -153,8 +154,8 @@ void layout_read(JSValueConst description) {
     layout.messages = new_array(messages, sizeof(struct message), &count);
     for (uint32_t i = 0; i < count; i++)
         read_message(element(messages, i), &layout.messages[i]);
-    layout.tables = new_array(tables, sizeof(struct table), &count);
-    for (uint32_t i = 0; i < count; i++)
+    layout.tables = new_array(tables, sizeof(struct table), &layout.table_count);
+    for (uint32_t i = 0; i < layout.table_count; i++)
         read_table(element(tables, i), &layout.tables[i]);
     layout.externals = read_methods(member(description, "externals"), &count);
     layout.methods = read_methods(member(description, "methods"), &layout.method_count);

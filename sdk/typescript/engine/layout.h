@@ -69,6 +69,7 @@ struct table {
     uint32_t change_offset;
     struct JSShape *shape; /* of an object with all fields, and then the change number */
     const struct index *indexes;
+    uint32_t index_count;
 };
 
 struct method {
@@ -82,7 +83,7 @@ extern struct layout {
     struct message *messages;
     struct table *tables;
     struct method *methods, *externals;
-    uint32_t method_count;
+    uint32_t table_count, method_count;
 } layout;
 
 /* Fills `layout`. The description comes from the generator, and is trusted. */

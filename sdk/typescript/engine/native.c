@@ -118,6 +118,8 @@ static void add_standard_library(void) {
     JS_AddIntrinsicTypedArrays(ctx);
     JS_AddIntrinsicPromise(ctx);
     JS_AddIntrinsicWeakRef(ctx);
+    if (qjs_add_fast_promise_all(ctx) < 0)
+        abort();
 }
 
 void engine_open(void) {
@@ -135,6 +137,7 @@ void engine_open(void) {
     engine.read_ms = define_symbol(native, "readMs");
     engine.extra_ns = define_symbol(native, "extraNs");
     engine.code = define_symbol(native, "code");
+    engine.from_call = define_symbol(native, "fromCall");
     engine_define(native, "define", native_define, 1, 0);
     engine_define(native, "serve", native_serve, 3, 0);
     engine_define(native, "id", native_id, 0, 0);

@@ -1,5 +1,8 @@
 /* The methods of a table object. `magic` is the table's position in the schema. */
+#include <stdio.h>
 #include <string.h>
+
+#include <maroon/code.h>
 
 #include "engine.h"
 
@@ -89,6 +92,48 @@ __attribute__((noinline)) static bool check_is_new(int position, const char *row
     return false;
 }
 
+/* The call is about to end, so nothing is freed. */
+static void format_key(const struct table *table, const char *row, char *ret_text,
+                       size_t room_bytes) {
+    JSValue object = decode_row(table, row);
+    size_t length = 0;
+    for (uint32_t i = 0; i < table->key_count && length < room_bytes; i++) {
+        const char *part =
+            JS_ToCString(ctx, JS_GetProperty(ctx, object, table->row->fields[i].name));
+        length += (size_t)snprintf(ret_text + length, room_bytes - length, "%s%s",
+                                   i > 0 ? ", " : "", part != NULL ? part : "?");
+    }
+}
+
+/* Only after a wait, where stale rows are common: the node would refuse the save too, but has no line. */
+__attribute__((noinline)) static void check_is_current(int position, const char *row) {
+    const struct table *table = &layout.tables[position];
+    uint64_t change = *(const uint64_t *)(row + table->change_offset);
+    if (change == engine.latest_change)
+        return;
+    char *stored = STACK_STRUCT(table->row);
+    bool found = mrn_row_get((uint32_t)position, row, stored) != 0;
+    if (change == (found ? *(const uint64_t *)(stored + table->change_offset) : 0))
+        return;
+    char key[100];
+    format_key(table, stored, key, sizeof key);
+    JS_ThrowTypeError(ctx,
+                      "%s.save: the row (%s) was %s after it was read; read it again after a wait",
+                      table->name, key,
+                      !found        ? "deleted"
+                      : change == 0 ? "created"
+                                    : "changed");
+    call_stop(MRN_CODE_ABORTED);
+}
+
+static inline bool may_save(int position, JSValueConst object, char *row) {
+    if (!encode_change(&layout.tables[position], object, row))
+        return check_is_new(position, row);
+    if (engine.has_waited)
+        check_is_current(position, row);
+    return true;
+}
+
 static inline JSValue store(int position, JSValueConst object, char *row, bool insert) {
     const struct table *table = &layout.tables[position];
     bool complete;
@@ -96,7 +141,7 @@ static inline JSValue store(int position, JSValueConst object, char *row, bool i
         return JS_EXCEPTION;
     if (insert)
         mrn_row_insert((uint32_t)position, row);
-    else if (encode_change(table, object, row) || check_is_new(position, row))
+    else if (may_save(position, object, row))
         mrn_row_save((uint32_t)position, row);
     else
         return JS_EXCEPTION;

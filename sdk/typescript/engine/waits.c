@@ -24,7 +24,7 @@
 
 struct waiter {
     struct waiter *next;
-    JSValue resolve, reject; /* for setTimeout, `resolve` is the callback */
+    JSValue target; /* a promise, or the callback of a timer with an id */
     uint64_t due_us, interval_us;
     uint32_t place;                 /* from the node; MRN_WAIT_OVER for a timer */
     uint32_t timer_id;              /* 0 unless from setTimeout or setInterval */
@@ -45,8 +45,7 @@ static struct waiter *add_waiter(uint64_t due_us, uint32_t row_bytes) {
     struct waiter *waiter = js_malloc(ctx, sizeof *waiter + row_bytes);
     if (waiter == NULL)
         return NULL;
-    *waiter = (struct waiter){
-        .resolve = JS_UNDEFINED, .reject = JS_UNDEFINED, .due_us = due_us, .place = MRN_WAIT_OVER};
+    *waiter = (struct waiter){.target = JS_UNDEFINED, .due_us = due_us, .place = MRN_WAIT_OVER};
     *waits.end = waiter;
     waits.end = &waiter->next;
     return waiter;
@@ -57,22 +56,15 @@ static void remove_waiter(struct waiter **link) {
     *link = waiter->next;
     if (waiter->next == NULL)
         waits.end = link;
-    JS_FreeValue(ctx, waiter->resolve);
-    JS_FreeValue(ctx, waiter->reject);
+    JS_FreeValue(ctx, waiter->target);
     js_free(ctx, waiter);
 }
 
 static JSValue promise_for(struct waiter *waiter) {
-    JSValue functions[2];
-    JSValue promise = waiter != NULL ? JS_NewPromiseCapability(ctx, functions) : JS_EXCEPTION;
-    if (JS_IsException(promise))
-        return promise;
-    waiter->resolve = functions[0];
-    if (waiter->response != NULL)
-        waiter->reject = functions[1];
-    else
-        JS_FreeValue(ctx, functions[1]);
-    return promise;
+    if (waiter == NULL)
+        return JS_EXCEPTION;
+    waiter->target = qjs_new_promise(ctx);
+    return JS_DupValue(ctx, waiter->target);
 }
 
 /* ---- timers ---- */
@@ -115,7 +107,7 @@ static JSValue native_set_timer(NATIVE_PARAMETERS) {
     struct waiter *waiter = add_waiter(from_now(delay_us), 0);
     if (waiter == NULL)
         return JS_EXCEPTION;
-    waiter->resolve = JS_DupValue(ctx, argv[0]);
+    waiter->target = JS_DupValue(ctx, argv[0]);
     waiter->interval_us = magic ? delay_us : 0;
     waiter->timer_id = ++waits.last_timer_id;
     return JS_NewUint32(ctx, waiter->timer_id);
@@ -258,16 +250,6 @@ static JSValue native_client(NATIVE_PARAMETERS) {
 
 /* ---- delivering events ---- */
 
-/* Takes `argument`. */
-static bool invoke(JSValueConst function, JSValue argument) {
-    if (JS_IsException(argument))
-        return false;
-    JSValue result = JS_Call(ctx, function, JS_UNDEFINED, 1, &argument);
-    JS_FreeValue(ctx, argument);
-    JS_FreeValue(ctx, result);
-    return !JS_IsException(result);
-}
-
 static JSValue new_failure(uint32_t code) {
     char text[ERROR_MAX_BYTES];
     bool valid;
@@ -278,6 +260,8 @@ static JSValue new_failure(uint32_t code) {
         return JS_EXCEPTION;
     JSValue failure = JS_Call(ctx, engine.new_failure, JS_UNDEFINED, COUNT(arguments), arguments);
     JS_FreeValue(ctx, arguments[1]);
+    if (!JS_IsException(failure))
+        JS_DefinePropertyValue(ctx, failure, engine.from_call, JS_TRUE, 0);
     return failure;
 }
 
@@ -288,7 +272,11 @@ __attribute__((noinline)) static bool deliver_response(const struct waiter *wait
     JSValue outcome =
         code == MRN_CODE_OK ? decode_message(waiter->response, response) : new_failure(code);
     scratch_end(mark);
-    return invoke(code == MRN_CODE_OK ? waiter->resolve : waiter->reject, outcome);
+    if (JS_IsException(outcome))
+        return false;
+    qjs_settle(ctx, waiter->target, outcome, code != MRN_CODE_OK);
+    JS_FreeValue(ctx, outcome);
+    return true;
 }
 
 static bool deliver_place(uint32_t place) {
@@ -298,7 +286,9 @@ static bool deliver_place(uint32_t place) {
             link = &(*link)->next;
             continue;
         }
-        if (waiter->table != NULL ? !invoke(waiter->resolve, JS_TRUE) : !deliver_response(waiter))
+        if (waiter->table != NULL)
+            qjs_settle(ctx, waiter->target, JS_TRUE, false);
+        else if (!deliver_response(waiter))
             return false;
         remove_waiter(link);
     }
@@ -308,15 +298,20 @@ static bool deliver_place(uint32_t place) {
 /* The callback may clear timers, so the list is updated first. */
 static bool deliver_timer(struct waiter **link) {
     struct waiter *waiter = *link;
-    JSValue function = JS_DupValue(ctx, waiter->resolve);
-    JSValue argument = waiter->table != NULL ? JS_FALSE : JS_UNDEFINED;
+    if (waiter->timer_id == 0) {
+        qjs_settle(ctx, waiter->target, waiter->table != NULL ? JS_FALSE : JS_UNDEFINED, false);
+        remove_waiter(link);
+        return true;
+    }
+    JSValue callback = JS_DupValue(ctx, waiter->target);
     if (waiter->interval_us > 0)
         waiter->due_us = from_now(waiter->interval_us);
     else
         remove_waiter(link);
-    bool delivered = invoke(function, argument);
-    JS_FreeValue(ctx, function);
-    return delivered;
+    JSValue result = JS_Call(ctx, callback, JS_UNDEFINED, 0, NULL);
+    JS_FreeValue(ctx, result);
+    JS_FreeValue(ctx, callback);
+    return !JS_IsException(result);
 }
 
 /* ---- waiting ---- */

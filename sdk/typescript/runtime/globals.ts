@@ -24,6 +24,22 @@ function timer(start: (callback: () => void, delayMs: number) => number) {
   };
 }
 
+/** QuickJS has no locale data, and would ignore the arguments from `position` on. */
+function refuseLocale(prototype: object, name: string, position = 0): void {
+  const methods = prototype as Record<string, (this: unknown, first: unknown) => unknown>;
+  const original = methods[name]!;
+  function value(this: unknown, ...values: unknown[]): unknown {
+    if (values[position] === undefined && values[position + 1] === undefined) return original.call(this, values[0]);
+    throw new RangeError(`${name}: locales and options are not supported; omit them, or use a library in pure JavaScript`);
+  }
+  Object.defineProperty(prototype, name, { value, writable: true, configurable: true });
+}
+
+for (const type of [Number, BigInt, Date, Array, Object.getPrototypeOf(Uint8Array)]) refuseLocale(type.prototype, "toLocaleString");
+refuseLocale(Date.prototype, "toLocaleDateString");
+refuseLocale(Date.prototype, "toLocaleTimeString");
+refuseLocale(String.prototype, "localeCompare", 1);
+
 Object.assign(native, { shapes: commonShapes() });
 
 Math.random = native.random;

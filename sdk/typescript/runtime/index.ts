@@ -14,5 +14,6 @@ export const sleep: (delayMs: number) => Promise<void> = native.sleep;
 
 /** Waits until a time, given as a Date or as milliseconds since 1970. Only for durable methods. */
 export function sleepUntil(time: Date | number): Promise<void> {
+  if (time instanceof Date && Number.isNaN(time.getTime())) throw new RangeError("sleepUntil: the Date is invalid");
   return native.sleepUntil(time instanceof Date ? time.getTime() : time);
 }

@@ -1,4 +1,5 @@
 // Values as text, for console and for error messages. The output is short, because a log line has 1 KiB.
+import { native } from "./native";
 
 const DEPTH_MAX = 4;
 const ITEMS_MAX = 200;
@@ -12,6 +13,12 @@ export function summaryOf(value: unknown): string | undefined {
   return `${error!.name}: ${error!.message}`;
 }
 
+/** Returns the name that a function has in the source. */
+export function originalName(name: string): string {
+  const names = native.originalNames ?? {};
+  return Object.hasOwn(names, name) ? names[name]! : name;
+}
+
 /** Returns the author's part of an error's stack, with a newline before each frame, and the innermost frame of a library. */
 export function framesOf(error: unknown): string {
   const stack = (error as Partial<Error> | null | undefined)?.stack;
@@ -20,7 +27,7 @@ export function framesOf(error: unknown): string {
   const own = frames.filter((frame, i) => i === 0 || !frame.includes("node_modules/"));
   return own
     .slice(0, FRAMES_MAX)
-    .map((frame) => `\n${frame}`)
+    .map((frame) => `\n${frame.replace(/(?<=^ {4}at )\S+\d(?= \()/, originalName)}`)
     .join("");
 }
 

@@ -1,6 +1,6 @@
 // The types of clients and of an author's functions, and the hand-over of those functions to the engine.
 import { type Arguments, Code, Failure, type Init } from "./common";
-import { framesOf, inspect, summaryOf } from "./inspect";
+import { framesOf, inspect, originalName, summaryOf } from "./inspect";
 import { native } from "./native";
 
 /** Starts an external call or a child call. The promise rejects with a `Failure`. Only for durable methods. */
@@ -35,7 +35,7 @@ function shorten(text: string): string {
 /** An error about a response has no stack, because the method has returned. */
 function declarationOf(method: Function): string {
   const { fileName, lineNumber } = method as { fileName?: string; lineNumber?: number };
-  return fileName === undefined ? "" : `\n    at ${method.name || "<anonymous>"} (${fileName}:${lineNumber})`;
+  return fileName === undefined ? "" : `\n    at ${originalName(method.name) || "<anonymous>"} (${fileName}:${lineNumber})`;
 }
 
 function describe(error: unknown, method: Function, unhandled: boolean): [Code, string] {

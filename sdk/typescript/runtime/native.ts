@@ -15,6 +15,8 @@ interface Native {
   readonly extraNs: symbol;
   /** The property of an error that replaces `Code.Internal`. */
   readonly code: symbol;
+  /** The source's names of identifiers that the bundler has renamed. The builder sets it after the top level. */
+  readonly originalNames?: Record<string, string>;
 
   define(layout: Layout): void;
   serve(

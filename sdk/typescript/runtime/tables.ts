@@ -47,6 +47,10 @@ export interface Scan<Row> extends IterableIterator<Row> {
   toArray(): Row[];
   /** Returns the next row. */
   first(): Row | undefined;
+  /** Returns a scan of the results of a function, which runs as each row is read. */
+  map<Result>(convert: (row: Row, index: number) => Result): Scan<Result>;
+  /** Returns a scan of the rows that pass a test. The option `limit` counts the other rows too. */
+  filter(test: (row: Row, index: number) => unknown): Scan<Row>;
 }
 
 export interface Index<Row, Field extends keyof Row> {
@@ -59,13 +63,58 @@ export interface UniqueIndex<Row, Field extends keyof Row, Values extends unknow
   get(...values: Values): Row | undefined;
 }
 
-class RowScan implements Scan<object> {
+abstract class BaseScan<Row> implements Scan<Row> {
+  abstract next(): IteratorResult<Row, undefined>;
+
+  first(): Row | undefined {
+    return this.next().value;
+  }
+
+  toArray(): Row[] {
+    return [...this];
+  }
+
+  map<Result>(convert: (row: Row, index: number) => Result): Scan<Result> {
+    let index = 0;
+    return new DerivedScan<Result>(() => {
+      const step = this.next();
+      return step.done ? step : { done: false, value: convert(step.value, index++) };
+    });
+  }
+
+  filter(test: (row: Row, index: number) => unknown): Scan<Row> {
+    let index = 0;
+    return new DerivedScan<Row>(() => {
+      let step = this.next();
+      while (!step.done && !test(step.value, index++)) step = this.next();
+      return step;
+    });
+  }
+
+  [Symbol.iterator](): this {
+    return this;
+  }
+}
+
+class DerivedScan<Row> extends BaseScan<Row> {
+  constructor(private readonly advance: () => IteratorResult<Row, undefined>) {
+    super();
+  }
+
+  next(): IteratorResult<Row, undefined> {
+    return this.advance();
+  }
+}
+
+class RowScan extends BaseScan<object> {
   constructor(
     private readonly cursor: Cursor,
     private remaining: number,
-  ) {}
+  ) {
+    super();
+  }
 
-  first(): object | undefined {
+  override first(): object | undefined {
     const row = this.remaining-- >= 1 ? native.next(this.cursor) : undefined;
     if (row === undefined) this.remaining = 0;
     return row;
@@ -76,14 +125,10 @@ class RowScan implements Scan<object> {
     return value === undefined ? { done: true, value } : { done: false, value };
   }
 
-  toArray(): object[] {
+  override toArray(): object[] {
     const rows: object[] = [];
     for (let row = this.first(); row !== undefined; row = this.first()) rows[rows.length] = row;
     return rows;
-  }
-
-  [Symbol.iterator](): this {
-    return this;
   }
 }
 

@@ -92,6 +92,26 @@ def sizes(bench):
     assert "not supported" in verdict("select", "(memory 1) (func unreachable select (result i32) drop)", 1)
 
 
+def text(bench):
+    wide, replaced, end, outside = 1 << 30, 1 << 31, 65536, "the method uses memory that it does not have"
+    sample = "aé’😀".encode() + b"\xe2\x80"
+    calls = (((1, 100, 12, 0, 0), str(6 | wide | replaced)), ((0, 100, 3, 101, 0), "2"), ((2, 100, 3, 103, 5), "5"),
+             ((3, end - 2, 1, 0, 0), "1"), ((3, end - 1, 1, 0, 0), outside), ((3, 0, 1 << 31, 0, 0), outside),
+             ((1, 100, 1, end - 1, 1), outside), ((1, 100, 1, 200, 1 << 31), outside), ((2, 100, 3, 102, 5), outside),
+             ((1, 100, 3, 99, 1), outside), ((4, 100, 1, 200, 1), outside), ((0, 20000, 0, 0, 0), "0"), ((0, 20000, 1000, 0, 0), "1000"))
+
+    def convert(*arguments):
+        return f"(i64.extend_i32_u (call $convert {' '.join(f'(i32.const {argument})' for argument in arguments)}))"
+    module = bench.assemble("text", '(import "maroon" "mrn_text_convert" (func $convert (param i32 i32 i32 i32 i32) (result i32)))'
+                            + '(memory 1) (data (i32.const 100) "' + "".join(f"\\{byte:02x}" for byte in sample) + '")'
+                            + cases(*(convert(*arguments) for arguments, _ in calls),
+                                    f"(drop {convert(1, 100, 12, 201, 3)}) (i64.load (i32.const 201))"), abi=2)
+    *results, cut = run_everywhere(bench, module, *((case, 0) for case in range(len(calls) + 1)))
+    assert [result.outcome for result in results] == [outcome for _, outcome in calls], results
+    assert results[-1].fuel - results[-2].fuel == 500, results
+    assert int(cut.outcome) == int.from_bytes("aé’".encode("utf-16-le"), "little"), cut
+
+
 def floats(bench):
     signalling = "(f64.const -nan:0x1234)"
     pause = "(drop (call $wait (i64.const 0) (i32.const 0)))"
@@ -197,6 +217,7 @@ def main():
         bench = Bench(sys.argv[1], sys.argv[2], work)
         fuel(bench)
         sizes(bench)
+        text(bench)
         floats(bench)
         if {"gcc", "tcc"} <= set(COMPILERS):
             large_modules(bench)

@@ -28,7 +28,7 @@ const TOOLS: Record<string, (input: JsonObject) => Promise<string>> = {
 };
 
 export async function run({ conversation, prompt }: RunRequest): Promise<RunResponse> {
-  // A waiting call may keep 1 MiB, and a request may be as large. Summarize a conversation that can grow beyond that.
+  // A request may have 1 MiB, and a waiting call 1.25 MiB. Summarize a conversation that can grow beyond that.
   const messages: Message[] = [];
   const append = (message: Message) => {
     entries.insert({ conversation, position: messages.length, message });
@@ -48,7 +48,7 @@ export async function run({ conversation, prompt }: RunRequest): Promise<RunResp
 
 export function getTranscript({ conversation, position }: TranscriptRequest): Conversation {
   const page = entries.byKey({ conversation }, { from: { position }, limit: 50 });
-  return { messages: Array.from(page, ({ message }) => message!) };
+  return { messages: page.map(({ message }) => message!).toArray() };
 }
 
 /** Runs a tool. An error is returned as text, so that the model can try something else. */

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Code, Failure, Role, start } from "../gen/testing";
 
 const request = { conversation: "trip", prompt: "Plan a trip." };
-const thoughts = (turn: number) => `Turn ${turn}: `.padEnd(4096, "Let me see. ");
+const thoughts = (turn: number) => `Turn ${turn}: “Let’s see” 🤔 `.padEnd(4096, "Let me see. ");
 
 test("runs 200 turns and sends the whole conversation in each", async (t) => {
   const { agent, llm, web } = await start(t);

@@ -18,7 +18,7 @@ test("books 1,000 rooms concurrently", async (t) => {
   assert.deepEqual(await hotel.release.requests(), []);
 });
 
-test("one failure releases the rooms of all batches", async (t) => {
+test("one failure releases all rooms", async (t) => {
   const { groups, hotel } = await start(t);
   await hotel.release.mock({});
   await hotel.reserve.mock(({ guest }) => {

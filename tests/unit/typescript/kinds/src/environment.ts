@@ -1,9 +1,28 @@
-import { signalsTable } from "../gen";
+import { signalsTable, sleepUntil } from "../gen";
 
 let calls = 0;
 const builtAtMs = Date.now();
 
+const builtTexts = ["é", "’😀\ud800"].map((text) => new TextDecoder("utf-8", { fatal: true }).decode(new TextEncoder().encode(text)));
+
+// errors.ts has a function of the same name, so the bundler renames one of them.
+function deepest(): never {
+  throw new Error("renamed");
+}
+
+const localized: Record<string, (locale?: string) => unknown> = {
+  number: (locale) => (1234.5).toLocaleString(locale),
+  bigint: (locale) => 5n.toLocaleString(locale),
+  date: (locale) => new Date(0).toLocaleDateString(locale),
+  time: (locale) => new Date(0).toLocaleTimeString(locale),
+  compare: (locale) => "a".localeCompare("b", undefined, locale ? { numeric: true } : undefined),
+};
+
 export const environment = {
+  builtTexts: () => builtTexts,
+  renamed: () => [deepest()],
+  localized: ([name, locale]: [string, string?]) => localized[name]!(locale),
+  sleepUntilInvalid: () => sleepUntil(new Date("nope")),
   topLevel: () => [++calls, builtAtMs],
   clock: () => [Date.now(), new Date().toISOString(), new Date().getTimezoneOffset(), Math.random(), Math.random()],
   log() {

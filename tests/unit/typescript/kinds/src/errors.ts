@@ -111,5 +111,9 @@ export const errors = {
     for (let i = 0; i < turns; i++) sum += i & 3;
     return sum;
   },
+  logThenSpin() {
+    console.log("before the loop");
+    for (;;);
+  },
   allocate: () => new Uint8Array(50 << 20).length,
 };

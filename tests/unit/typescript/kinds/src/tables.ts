@@ -28,6 +28,15 @@ export const tables = {
     label(entries.byDue({}, { reverse: true }).first()!),
   ],
   byCode: (code: string) => entries.countIndex.get(code)?.position,
+  mapAndFilter: () => [
+    entries
+      .byKey({ default: "a" })
+      .filter(({ position }) => position % 2 === 0)
+      .map((entry, i) => (i === 1 ? undefined : label(entry)))
+      .toArray(),
+    entries.byKey().map(label).first(),
+  ],
+  getLongKey: () => signalsTable.get("k".repeat(65)),
   pages() {
     const pages: string[] = [];
     for (let last: Entry | undefined, page: Entry[]; (page = entries.byDue({}, { after: last, limit: 4 }).toArray()).length > 0;) {
@@ -63,6 +72,10 @@ export const tables = {
   insertTwice() {
     signalsTable.insert({ name: "a" });
     signalsTable.insert({ name: "a" });
+  },
+  storeText: (note: string) => entries.insert({ default: "text", position: entries.count(), code: note.slice(0, 2), note }).note,
+  touchEntries(count: number) {
+    for (let i = 0; i < count; i++) entries.save({ ...entries.getOrDefault("a", i), code: `${i}` });
   },
   touchRows(count: number) {
     for (let i = 0; i < count; i++) {

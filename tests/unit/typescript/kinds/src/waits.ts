@@ -1,4 +1,4 @@
-import { Code, Failure, id, type Job, kinds, remote, signals, signalsTable, sleep, sleepUntil } from "../gen";
+import { Code, Failure, id, kinds, remote, signals, signalsTable, sleep, sleepUntil } from "../gen";
 
 function mark(name: string, value = 1): void {
   signalsTable.save({ ...signalsTable.getOrDefault(name), value });
@@ -77,13 +77,30 @@ export const waits = {
     return seen;
   },
   async fanOut(count: number) {
-    const calls: Promise<Job>[] = [];
-    for (let value = 0; value < count; value++) {
-      calls.push(kinds.work({ value, delayMs: 1000 }));
-      if (value % 100 === 99) await sleep(0);
-    }
-    const jobs = await Promise.all(calls);
+    const values = Array.from({ length: count }, (_, value) => value);
+    const jobs = await Promise.all(values.map((value) => kinds.work({ value, delayMs: 1000 })));
     return jobs.reduce((sum, job) => sum + job.value, 0);
+  },
+  async failEarly(awaited: boolean) {
+    const calls = [kinds.work({ value: 1, fails: true }), (async () => await kinds.work({ value: 2, fails: true }))()];
+    await sleep(1000);
+    return awaited && Promise.all(calls);
+  },
+  async combine() {
+    const twice = kinds.work({ value: 1 }).then(({ value }) => value);
+    const promises = [twice, Promise.resolve(7), twice];
+    const all = Promise.all(promises);
+    promises.length = 0;
+    return [await all, await Promise.all([]), await Promise.all([1, twice]), await Promise.allSettled([Promise.reject(3), twice])];
+  },
+  async saveAfterWait(name: string) {
+    const row = signalsTable.getOrDefault("go");
+    await signals.set({ name, value: 1 });
+    try {
+      return signalsTable.save(row).name;
+    } catch {
+      return "caught";
+    }
   },
   async compensate() {
     signals.set.onFailure({ name: "undone", value: 1 });

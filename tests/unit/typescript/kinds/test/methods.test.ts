@@ -43,6 +43,17 @@ test("exceptions have their lines", async (t) => {
   await assert.rejects(kinds.wait({ name: "timerThrows" }), internal(`^Error: in a timer${at("timer")}`));
 });
 
+test("errors name the function and the cause", async (t) => {
+  const { run, kinds } = await open(t);
+  for (const name of ["renamed", "typeError"]) await assert.rejects(run(name), internal("\n    at deepest \\(src/"));
+  await assert.rejects(kinds.wait({ name: "sleepUntilInvalid" }), internal("sleepUntil: the Date is invalid"));
+  await assert.rejects(run("getLongKey"), { code: Code.InvalidArgument, message: /default bound of 64, which \(maroon.max_bytes\) raises/ });
+  for (const name of ["number", "bigint", "date", "time", "compare"]) {
+    await assert.rejects(run("localized", [name, "de"]), internal("locales and options are not supported.*\n.*src/environment.ts"));
+  }
+  assert.deepEqual([await run("localized", ["number"]), await run("localized", ["compare"])], ["1234.5", -1]);
+});
+
 test("promises that nothing handles or settles", async (t) => {
   const { kinds } = await open(t);
   await assert.rejects(kinds.wait({ name: "unhandled" }), internal(`^unhandled rejection: Failure: nobody listens${at("unhandled")}`));
@@ -61,9 +72,12 @@ test("methods cannot exceed their options", async (t) => {
 });
 
 test("the documented amounts of work fit in a step, and more ends only the call", async (t) => {
-  const { run } = await open(t);
-  assert.equal(await run("spin", 8000), 12_000);
-  await run("touchRows", 1000);
+  const { run, sandbox } = await open(t);
+  await assert.rejects(run("logThenSpin"), { code: Code.ResourceExhausted });
+  assert.match(await sandbox.log(), /before the loop/);
+  await run("touchEntries", 500);
+  assert.equal(await run("spin", 9000), 13_500);
+  await run("touchRows", 1300);
   assert.equal(await run("recurse", 400), 400);
   await assert.rejects(run("spin", 1e9), { code: Code.ResourceExhausted });
   await assert.rejects(run("recurse", 1e6), { name: "Failure" });
@@ -108,6 +122,7 @@ test("other kinds of scans", async (t) => {
   assert.deepEqual(await run("byKey", { options: { limit: 0 } }), []);
   assert.deepEqual(await run("byDue"), [9, ["a2", "b2", "c2"], "c3"]);
   assert.deepEqual([await run("byCode", "c-1"), await run("byCode", "d")], [-1, null]);
+  assert.deepEqual(await run("mapAndFilter"), [["a-2", null, "a2"], "a-2"]);
   const pages = (await run("pages")) as string[];
   assert.deepEqual([pages.length, new Set(pages).size], [18, 18]);
   await assert.rejects(run("byKey", { where: { position: 1 } }), internal("entries.byKey: default is missing"));
@@ -153,6 +168,7 @@ test("text encodings agree with those of Node.js", async (t) => {
     const expected = new TextDecoder().decode(Uint8Array.from(bytes));
     assert.deepEqual([await run("decode", bytes), await run("decodeStream", bytes)], [expected, expected]);
   }
+  assert.deepEqual(await run("builtTexts"), ["é", "’😀\ufffd"]);
   await assert.rejects(run("decodeFatal", [0xff]), internal("not valid UTF-8"));
   assert.deepEqual(await run("encodeInto", "aé😀"), { read: 2, written: 3 });
   for (const text of ["", "a", "ab", "abc", "\xff\0\x80é"]) assert.deepEqual(await run("base64", text), [btoa(text), text]);

@@ -90,8 +90,10 @@ test("strings keep characters at every alignment", async (t) => {
 
 test("a value of almost 1 MiB fits in one step", async (t) => {
   const { kinds } = await start(t);
-  const texts = ["0123456789".repeat(100_000)];
-  assert.ok((await kinds.echo({ texts })).texts[0] === texts[0]);
+  for (const part of ["0123456789", "ééééé", "яяяяя", "漢字漢.", "😀😀..", "It’s ok."]) {
+    const text = part.repeat(104_000);
+    assert.ok((await kinds.run({ name: "storeText", argument: text })) === text, part);
+  }
 });
 
 test("a Date keeps its nanoseconds until it is changed", async (t) => {

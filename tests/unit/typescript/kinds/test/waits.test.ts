@@ -116,8 +116,31 @@ test("mock functions can call the application, and their exceptions reach the te
 
 test("a parent awaits many children", async (t) => {
   const { wait } = await open(t);
-  const count = process.env["SOAK"] ? 1000 : 200;
-  assert.equal(await wait("fanOut", count), count * (count - 1));
+  assert.equal(await wait("fanOut", 1000), 1000 * 999);
+});
+
+test("a failed call may get its handler in a later step", async (t) => {
+  const { wait } = await open(t);
+  await assert.rejects(wait("failEarly", true), { code: Code.Unavailable, message: "job 1 failed" });
+  await assert.rejects(wait("failEarly", false), { code: Code.Internal, message: /^unhandled rejection: Failure: job \d failed/ });
+});
+
+test("Promise.all of repeated, settled and plain values", async (t) => {
+  const { wait } = await open(t, { crash: true });
+  const outcomes = [
+    { status: "rejected", reason: 3 },
+    { status: "fulfilled", value: 2 },
+  ];
+  assert.deepEqual(await wait("combine"), [[2, 7, 2], [], [1, 2], outcomes]);
+});
+
+test("a row that became stale during a wait ends the call with its line", async (t) => {
+  const { wait } = await open(t);
+  assert.deepEqual([await wait("saveAfterWait", "other"), await wait("saveAfterWait", "other")], ["go", "go"]);
+  await assert.rejects(wait("saveAfterWait", "go"), {
+    code: Code.Aborted,
+    message: /signalsTable.save: the row \(go\) was changed after it was read.*\n {4}at saveAfterWait \(src\/waits\.ts:/,
+  });
 });
 
 test("an agent sends its whole conversation for 200 turns", async (t) => {
