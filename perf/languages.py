@@ -51,7 +51,7 @@ def ctl(*words: object, directory: pathlib.Path | None = None) -> str:
 
 def optimize(module: pathlib.Path) -> pathlib.Path:
     """Puts gcc's code for the module into the user's cache, and returns that directory."""
-    subprocess.run([CTL, "app", "sandbox", module], stdin=subprocess.DEVNULL, check=True)
+    subprocess.run([CTL, "app", "sandbox", module], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True)
     return pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache") / "maroon/code"
 
 

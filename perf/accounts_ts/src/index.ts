@@ -1,6 +1,6 @@
 // accounts.v1.Accounts: ../../accounts/accounts.c in TypeScript, for the profile `languages`.
 import type { Account, BalanceRequest, Payment, Range, Totals, TransferRequest, TransferResponse } from "../gen";
-import { accounts, accountsService, Code, Failure, provider } from "../gen";
+import { accounts, accountsTable, Code, Failure, provider } from "../gen";
 
 const OPENING_BALANCE = 1_000_000_000n;
 
@@ -17,7 +17,7 @@ function total({ first, count }: Range, account: (name: string) => Account): Tot
 }
 
 function find(name: string): Account {
-  const account = accounts.get(name);
+  const account = accountsTable.get(name);
   if (!account) throw new Failure(Code.NotFound, "no such account");
   return account;
 }
@@ -28,7 +28,7 @@ function withdraw(account: Account, amount: bigint): void {
 }
 
 export function create(range: Range): Totals {
-  return total(range, (name) => accounts.insert({ name, balance: OPENING_BALANCE }));
+  return total(range, (name) => accountsTable.insert({ name, balance: OPENING_BALANCE }));
 }
 
 export function audit(range: Range): Totals {
@@ -39,10 +39,10 @@ export function transfer(request: TransferRequest): TransferResponse {
   const from = find(request.from);
   withdraw(from, request.amount);
   from.transfers++;
-  accounts.save(from);
+  accountsTable.save(from);
   const to = find(request.to);
   to.balance += request.amount;
-  accounts.save(to);
+  accountsTable.save(to);
   return { from: from.name, fromBalance: from.balance, toBalance: to.balance };
 }
 
@@ -53,16 +53,16 @@ export function balance({ name }: BalanceRequest): Account {
 export async function pay(payment: Payment): Promise<Account> {
   const debited = find(payment.account);
   withdraw(debited, payment.amount);
-  accounts.save(debited);
-  accountsService.refund.onFailure(payment);
+  accountsTable.save(debited);
+  accounts.refund.onFailure(payment);
   await provider.charge(payment);
   const payer = find(payment.account); // Other calls ran during the wait.
   payer.payments++;
-  return accounts.save(payer);
+  return accountsTable.save(payer);
 }
 
 export function refund({ account, amount }: Payment): Account {
   const payer = find(account);
   payer.balance += amount;
-  return accounts.save(payer);
+  return accountsTable.save(payer);
 }
