@@ -139,7 +139,7 @@ def compensations(site, mock):
 
 def saved_memory(site):
     succeeds(site, "Hold", LIMIT)
-    refused(site, "Hold", LIMIT * 5 // 4 * 8 // 9 + 1, "the method has")  # the saved form needs a bit for each byte
+    refused(site, "Hold", LIMIT * 5 // 4 * 8 // 9 + 1, "the method has", LIMIT * 5 // 4)  # 8 saved bytes take 9
 
 
 def agent(site, mock):

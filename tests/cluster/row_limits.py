@@ -1,4 +1,4 @@
-"""Sweeps the documented limits of rows and calls through a node and a gateway: row, key and index sizes around each power of two and up to
+"""Sweeps the limits of rows and calls in ABI 1 through a node and a gateway: row, key and index sizes around each power of two and up to
 the limit, 16 indexes, and changes, work and memory per call. Rows are compared with a model before and after a crash."""
 import local
 from lib import cluster as c
@@ -162,7 +162,8 @@ class Table:
 
 def write(solo, tables):
     layouts = ", ".join(f"{{{table.key}, offsetof(struct sizes_t{i}, text), {table.text}}}" for i, table in enumerate(tables))
-    return solo.write("sizes", "".join(table.proto(i) for i, table in enumerate(tables)) + PROTO, SOURCE.replace("@TABLES@", layouts))
+    messages = "".join(table.proto(i) for i, table in enumerate(tables))
+    return solo.write("sizes", f"option (maroon.abi) = 1;\n{messages}{PROTO}", SOURCE.replace("@TABLES@", layouts))
 
 
 def call(solo, method, **job):

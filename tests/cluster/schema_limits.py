@@ -88,9 +88,10 @@ def fields(node):
 
 
 def row(key=63, value=3064, indexes=16, indexed=193):
-    """The row's last 8 bytes are its change number."""
+    """The row's last 8 bytes are its change number. These are the limits of ABI 1; expiry.py has those of ABI 2."""
     listed = "".join(f'index {{name: "by{i}" fields: ["a"]}}' for i in range(indexes))
-    return (f'message M {{ option (maroon.table) = {{key: "k" {listed}}}; string k = 1 [(maroon.max_bytes) = {key}];'
+    return ("option (maroon.abi) = 1;"
+            f'message M {{ option (maroon.table) = {{key: "k" {listed}}}; string k = 1 [(maroon.max_bytes) = {key}];'
             f"string a = 2 [(maroon.max_bytes) = {indexed}]; string b = 3 [(maroon.max_bytes) = {value - indexed - 2}]; }}")
 
 
