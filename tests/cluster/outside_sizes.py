@@ -115,7 +115,7 @@ def past_the_limit(site, mirror):
 
 
 def with_small_transactions(site, mirror):
-    """Below level 8, max-transaction-bytes lowers both limits. The nodes must never be left to fail a response that the gateway let through."""
+    """Below level 8, max-transaction-bytes lowers both limits. Nodes must never fail a response that the gateway let through."""
     assert "max-transaction-bytes" in site.wait_held(site.begin("Relay", {"length": 1}))
     limit = 54100  # nodes can just decode a Parcel
     site.ctl("set", "max-transaction-bytes", str(limit))
