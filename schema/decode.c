@@ -266,6 +266,8 @@ static bool take_elements(const struct schema_message *message, const struct sch
     const struct bytes rest = *in;
     struct bytes packed = {0}, *from = is_packed(element, wire) ? &packed : in;
     struct filling list;
+    if (d->memory == NULL)
+        return bytes_say(d->error, "%s.%s needs too much memory", message->name, field->name);
     if (from == in && wire != wire_of(element))
         return skip(in, wire) || malformed(message, d);
     if (from == &packed && !take_delimited(in, &packed))

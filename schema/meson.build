@@ -26,4 +26,4 @@ endforeach
 plugin_sources += files('plugin/ts_files.c', 'plugin/ts_layout.c', 'plugin/ts_names.c', 'plugin/ts_services.c', 'plugin/ts_tables.c',
   'plugin/ts_types.c')
 plugin_sources += custom_target('ts_sdk', output: 'ts_sdk.c', depfile: 'ts_sdk.d',
-  command: [import('python').find_installation('python3'), files('../sdk/typescript/embed.py'), '@OUTPUT@', '@DEPFILE@'])
+  command: [import('python').find_installation('python3'), files('../sdk/typescript/embed_runtime.py'), '@OUTPUT@', '@DEPFILE@'])

@@ -76,7 +76,7 @@ static void test_as_protoc_c(void **state) {
 static void test_json(void **state) {
     (void)state;
     static const char json[] = "{\"left\":7,\"numbers\":[\"1\",\"2\"],\"texts\":[\"a\"]}";
-    struct plan_owner owner = {0};
+    struct plan_owner owner = {.declared = NULL};
     struct descriptors *d = descriptors_open(shapes_set, shapes_set_bytes, &owner);
     uint8_t *ours, *theirs;
     size_t our_bytes, their_bytes;

@@ -1,4 +1,4 @@
-"""Writes the files of runtime/ as the C array TS_SDK_FILES of schema/plugin/ts.h: embed.py OUTPUT DEPFILE."""
+"""Writes the files of runtime/ as the C array TS_SDK_FILES of schema/plugin/ts.h: embed_runtime.py OUTPUT DEPFILE."""
 import sys
 from pathlib import Path
 
