@@ -38,7 +38,7 @@ struct wasm_machine {
     uint32_t global_count;
     uint32_t heap_at;
     uint32_t free_at; /* the next mrn_call_alloc is from here */
-    uint32_t method;  /* of the call under way */
+    uint32_t method;  /* of the running call */
     struct schema_memory *spans;
     struct schema *schema;
     struct machine_table *tables;

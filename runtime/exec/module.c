@@ -76,7 +76,7 @@ __attribute__((noinline, cold)) static enum mrn_code fail_request(struct mrn_con
     return mrn_fail(context, MRN_CODE_INVALID_ARGUMENT, error);
 }
 
-/* Where a call goes on; or, if `encoded`, the request with which it begins. */
+/* The saved state of a call that resumes or, if `encoded`, the request of a new call. */
 struct going_on {
     const void *saved;
     uint32_t saved_bytes, woken;

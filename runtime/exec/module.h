@@ -63,7 +63,7 @@ const uint8_t *module_encode(const struct schema_message *type, const void *from
 
 /* ---- spans.c ---- */
 
-/* The memory of the method under way. Its functions charge fuel, and may end the call. */
+/* The memory of the running method. Its functions charge fuel, and may end the call. */
 const struct schema_memory *module_memory(void);
 
 /* Memory that the method cannot reach, and that lasts until it is released or the transaction ends. It
@@ -83,7 +83,7 @@ extern const struct schema_memory module_scratch_memory;
  * takes at most SCHEMA_VALUE_MAX_BYTES. */
 const uint8_t *module_encode_spans(const struct schema_message *type, const void *from,
                                    const struct schema_memory *memory, uint32_t *ret_length_bytes);
-/* Decodes any message for the method under way. The struct need not be zeroed. */
+/* Decodes any message for the running method. The struct need not be zeroed. */
 bool module_decode(const struct schema_message *type, const uint8_t *bytes, uint32_t length_bytes,
                    void *ret_struct, char ret_error[SCHEMA_ERROR_BYTES]);
 
