@@ -36,6 +36,7 @@ CTL = bench.BUILD / "maroonctl"
 ACCOUNTS = {"C": "accounts", "Rust": "accounts_rust", "TypeScript": "accounts_ts"}
 SHOP = "shop.v1.Shop"
 CLIENTS = 64  # connections that start checkouts
+FLIGHTS = (256, 1024)  # transfers in flight. With the first, nodes still wait for each other and for the disk.
 # The language, its source file, a line of the template, and code to put before that line. MARK stands for a new
 # number, so that no cache has the code.
 EDITS = (("c", "{}.c", "    if (__builtin_add_overflow", 'if (request->value < MARK) return mrn_fail(MRN_CODE_ABORTED, "MARK");\n'),
@@ -76,7 +77,7 @@ def instructions(options: argparse.Namespace, directory: pathlib.Path) -> list[R
             ["the same, as a ratio to C", *(f"{count / counts[0]:.2f}" for count in counts)]]
 
 
-def transfers_per_second(module: pathlib.Path, seconds: int) -> dict[str, Any] | None:
+def transfers_per_second(module: pathlib.Path, flight: int, seconds: int) -> dict[str, Any] | None:
     cache = optimize(module)
     with Bench(etcd_members=1) as cluster:
         cluster.compilers = dict.fromkeys(range(3), "gcc")
@@ -84,7 +85,7 @@ def transfers_per_second(module: pathlib.Path, seconds: int) -> dict[str, Any] |
             seed_cache(cache, cluster.workdir / f"n{index}.data")
         cluster.start(nodes=3, gateways=0, etcd=1, node_keys={"durability": "disk"})
         cluster.ctl("app", "deploy", module, "--yes")
-        result: dict[str, Any] | None = cluster.client(cluster.host(), app="accounts", flight=256, seconds=seconds)
+        result: dict[str, Any] | None = cluster.client(cluster.host(), app="accounts", flight=flight, seconds=seconds)
         cluster.wait_equal(120)
     if result and result["refused"]:
         bench.not_measured("languages", f"{result['refused']} transfers of {module} failed")
@@ -97,9 +98,11 @@ def throughput(options: argparse.Namespace, directory: pathlib.Path) -> list[Row
         return []
     rows = bench.Rows(options.repeat)
     for language, module in build_accounts(directory).items():
-        rows.add(language, functools.partial(transfers_per_second, module, options.seconds or 3))
+        for flight in FLIGHTS:
+            rows.add(f"{language} {flight}", functools.partial(transfers_per_second, module, flight, options.seconds or 3))
     rows.measure()
-    return [["transfers per second, on three nodes", *(f"{rows.median(language, 'per_s') or 0:,.0f}" for language in ACCOUNTS)]]
+    return [[f"transfers per second on three nodes, {flight:,} in flight",
+             *(f"{rows.median(f'{language} {flight}', 'per_s') or 0:,.0f}" for language in ACCOUNTS)] for flight in FLIGHTS]
 
 
 def start_checkouts(address: str, request: dict[str, object], count: int) -> None:
