@@ -16,7 +16,8 @@ set -eu
 run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl
   libdpdk-dev libnuma-dev libbsd-dev libsodium-dev liburing-dev
   libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libprotobuf-dev
-  libcurl4-openssl-dev libjansson-dev libmicrohttpd-dev libwslay-dev libmimalloc-dev libexpat1-dev libmd-dev libzstd-dev"
+  libcurl4-openssl-dev libjansson-dev libmicrohttpd-dev libwslay-dev libmimalloc-dev libexpat1-dev libmd-dev libzstd-dev
+  libnghttp2-dev libgnutls28-dev zlib1g-dev libcjose-dev"
 develop_packages="clang lld"
 test_packages="$develop_packages wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 nftables ethtool openssl systemd dbus

@@ -12,11 +12,38 @@ if get_option('b_sanitize') == 'none' and cc.find_library('mimalloc', required: 
   # Optimized across files, a program does not seem to need it.
   allocator_dep = declare_dependency(link_args: '-Wl,--push-state,--no-as-needed,-lmimalloc,--pop-state')
 endif
+nghttp2_dep = dependency('libnghttp2', include_type: 'system')
+gnutls_dep = dependency('gnutls', include_type: 'system')
+zlib_dep = dependency('zlib', include_type: 'system')
+cjose_dep = dependency('cjose', include_type: 'system')
 wslay_dep = cc.find_library('wslay', has_headers: 'wslay/wslay.h')
 md_dep = dependency('libmd', include_type: 'system')
 gateway_text_sources = files('server/origins.c')
-gateway_server_sources = gateway_text_sources + files('server/main.c', 'server/listen.c', 'server/loop.c', 'server/connections.c', 'server/limits.c', 'server/results.c', 'server/waits.c', 'server/requests.c', 'server/body.c', 'server/head.c', 'server/routes.c',
-  'server/calls.c', 'server/services.c', 'server/learn.c', 'server/reads.c', 'server/answers.c', 'server/tasks.c', 'server/facts.c', 'server/telemetry.c', 'server/monitor.c')
+gateway_server_sources = gateway_text_sources + files(
+  'server/answers.c',
+  'server/body.c',
+  'server/calls.c',
+  'server/connections.c',
+  'server/facts.c',
+  'server/head.c',
+  'server/http1.c',
+  'server/learn.c',
+  'server/limits.c',
+  'server/listen.c',
+  'server/loop.c',
+  'server/main.c',
+  'server/monitor.c',
+  'server/protocols.c',
+  'server/reads.c',
+  'server/requests.c',
+  'server/response.c',
+  'server/results.c',
+  'server/routes.c',
+  'server/services.c',
+  'server/tasks.c',
+  'server/telemetry.c',
+  'server/waits.c',
+)
 gateway_learn_sources = files('server/learn.c', 'server/catalog.c')
 gateway_outside_text_sources = files('outside/judge.c', 'outside/secrets.c', 'outside/services.c')
 gateway_outside_sources = gateway_outside_text_sources + files('outside/attempts.c', 'outside/messages.c', 'outside/reports.c', 'outside/nodes.c', 'outside/outside.c', 'server/catalog.c')

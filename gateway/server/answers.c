@@ -15,12 +15,11 @@
 
 void server_respond(struct request *r, unsigned status, const char *type, void *bytes,
                     size_t length) {
-    r->response = MHD_create_response_from_buffer(length, bytes, MHD_RESPMEM_MUST_FREE);
-    r->status = status;
-    if (!r->response)
-        free(bytes);
-    else if (type)
-        MHD_add_response_header(r->response, "Content-Type", type);
+    response_clear(&r->response);
+    r->response.status = status;
+    r->response.type = type;
+    r->response.body = bytes;
+    r->response.body_bytes = length;
 }
 
 void server_respond_text(struct request *r, unsigned status, const char *type, const char *text) {
@@ -30,22 +29,23 @@ void server_respond_text(struct request *r, unsigned status, const char *type, c
 }
 
 void server_header(struct request *r, const char *name, const char *value) {
-    if (r->response)
-        MHD_add_response_header(r->response, name, value);
+    if (server_has_response(r))
+        response_add_header(&r->response, name, value);
 }
 
 /* `refused`: every retry with the same Idempotency-Key gets the same error. */
 static void respond_error(struct request *r, uint32_t code, unsigned status, const char *message,
                           size_t length, bool refused) {
-    char *text = malloc(TEXT_ESCAPED_MAX(length) + 128);
+    char *text = malloc(length + 1);
     if (!text)
         return;
-    size_t at = (size_t)snprintf(text, 64, "{\"code\":\"%s\",\"message\":\"",
-                                 code ? mrn_code_text(code) : "unknown");
-    at += text_escape(text + at, message, length);
-    memcpy(text + at, "\"}", 2);
+    if (length)
+        memcpy(text, message, length);
+    text[length] = 0;
     atomic_fetch_add(&r->server->errors, 1);
-    server_respond(r, status, "application/json", text, at + 2);
+    server_respond(r, status, NULL, text, length);
+    r->response.failed = true;
+    r->response.code = code;
     server_header(r, "Maroon-Outcome", refused ? "refused" : "none");
 }
 
@@ -184,7 +184,7 @@ static bool is_stored_error(const struct mrn_gateway_answer *a) {
 
 /* HTTP clients and proxies retry 429 by themselves, so a limit that a retry would hit again is 422. */
 static unsigned error_status(const struct mrn_gateway_answer *a) {
-    return a->permanent && a->code == MRN_CODE_RESOURCE_EXHAUSTED ? MHD_HTTP_UNPROCESSABLE_CONTENT
+    return a->permanent && a->code == MRN_CODE_RESOURCE_EXHAUSTED ? 422
                                                                   : mrn_code_http_status(a->code);
 }
 

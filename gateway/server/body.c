@@ -108,7 +108,7 @@ void server_refuse_too_large(struct request *r) {
              "the request is larger than a transaction may be: max-transaction-bytes is %" PRIu32
              "; send less, or raise it with `maroonctl set max-transaction-bytes`",
              limit_bytes);
-    server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, MHD_HTTP_CONTENT_TOO_LARGE, text);
+    server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, 413, text);
 }
 
 static void refuse_long_json(struct request *r) {
@@ -119,7 +119,7 @@ static void refuse_long_json(struct request *r) {
              "the JSON text is longer than %zu bytes, the limit when max-transaction-bytes is "
              "%" PRIu32 "; send less, or use application/proto",
              r->body_max, limit_bytes);
-    server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, MHD_HTTP_CONTENT_TOO_LARGE, text);
+    server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, 413, text);
 }
 
 bool server_refuse_body(struct request *r) {

@@ -89,9 +89,7 @@ struct preference {
     const char *name, *found; /* what follows the name */
 };
 
-static enum MHD_Result look_for(void *user, enum MHD_ValueKind kind, const char *name,
-                                const char *value) {
-    (void)kind;
+static void look_for(void *user, const char *name, const char *value) {
     struct preference *p = user;
     const char *at = strcasecmp(name, "Prefer") ? NULL : value;
     while (at && *at && !p->found) {
@@ -101,14 +99,13 @@ static enum MHD_Result look_for(void *user, enum MHD_ValueKind kind, const char 
             p->found = at + length;
         at += strcspn(at, ",");
     }
-    return MHD_YES;
 }
 
 /* "Prefer: respond-async, wait=10" (RFC 7240), also in several headers. NULL: not preferred. */
 static const char *preference(const struct request *r, const char *name) {
     struct preference p = {name, NULL};
     if (r->head.values[HEAD_PREFER])
-        MHD_get_connection_values(r->connection, MHD_HEADER_KIND, look_for, &p);
+        r->transport->each(r, TRANSPORT_HEADER, look_for, &p);
     return p.found;
 }
 
@@ -125,7 +122,7 @@ static uint64_t wait_until_ms(const struct request *r) {
 static const char *key_fault(const struct request *r, const char *key) {
     if (!*key || strlen(key) > MRN_GATEWAY_KEY_MAX_BYTES)
         return "Idempotency-Key must have 1 to 64 bytes";
-    return r->head.differ & 1u << HEAD_KEY ? "several headers Idempotency-Key that differ" : NULL;
+    return head_differs(&r->head, HEAD_KEY) ? "several headers Idempotency-Key that differ" : NULL;
 }
 
 /* Is the header's value this one? Blanks around it are not part of it. */
@@ -165,7 +162,7 @@ static bool check_headers(struct request *r, struct mrn_gateway_request *call) {
                       "Connect-Timeout-Ms must be a number of at most ten digits");
     else if (fault)
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, fault);
-    if (r->response)
+    if (server_has_response(r))
         return false;
     call->timeout_us = timeout ? strtoull(timeout, NULL, 10) * 1000 + 1 : 0;
     call->key = key;
@@ -241,7 +238,8 @@ bool server_start_call(struct request *r, const struct target *target) {
         server_refuse_crowded(r))
         return false;
     r->reads = server_is_read(r, target, &epoch_seq);
-    uint8_t *bytes = r->response ? NULL : read_body(r, target->method, &call.length_bytes);
+    uint8_t *bytes =
+        server_has_response(r) ? NULL : read_body(r, target->method, &call.length_bytes);
     if (!bytes)
         return r->routes_again;
     server_body_free(r); /* the request may wait for long */
@@ -262,7 +260,7 @@ bool server_start_call(struct request *r, const struct target *target) {
 
 /* ?owner=, as Location says it; 0 when there is none. */
 static bool owner_named(struct request *r, uint32_t *ret_mark) {
-    const char *text = MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, "owner");
+    const char *text = server_argument(r, "owner");
     size_t digits = text ? strspn(text, "0123456789abcdefABCDEF") : 0;
     *ret_mark = text ? (uint32_t)strtoul(text, NULL, 16) : 0;
     return !text || (digits && digits <= 6 && !text[digits] && *ret_mark);
@@ -307,7 +305,7 @@ bool server_start_query(struct request *r, const char *text) {
                       "owner is one to six hexadecimal digits, as Location names them");
         return false;
     }
-    if (server_refuse_crowded(r))
+    if (server_has_response(r) || server_refuse_crowded(r))
         return false;
     r->query = true;
     if (is_kept(r))

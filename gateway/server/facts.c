@@ -11,6 +11,7 @@
 #include "dataplane/net/net.h"
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
+#include "gateway/server/connections.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/results.h"
 #include "proto/wire.h"

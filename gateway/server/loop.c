@@ -7,7 +7,7 @@
 
 #include "gateway/client_system.h"
 #include "gateway/server/connections.h"
-#include "gateway/server/server.h"
+#include "gateway/server/http1.h"
 
 /* Packets have a turn after so much of a round, so the nodes work while the rest is read. A clock would cost more. */
 #define TURN_BYTES 32768
@@ -102,7 +102,7 @@ static void run_round(void) {
         loop.hangups_us = loop.now_us;
         connections_check_hangups();
         if (!loop.alone)
-            server_time_out_abandoned(loop.gateway);
+            http1_time_out_abandoned(loop.gateway);
     }
     bool draining = atomic_load(&loop.draining);
     if (draining && !loop.quiesced)

@@ -23,6 +23,8 @@
 #include "dataplane/net/telemetry.h"
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
+#include "gateway/server/connections.h"
+#include "gateway/server/http1.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/loop.h"
 #include "gateway/server/results.h"
@@ -293,11 +295,11 @@ static int serve(struct net *net, int listener, unsigned port) {
         mrn_log_warning("outside_not_started", "why=\"no memory or thread for it\"");
     struct MHD_Daemon *daemon = MHD_start_daemon(
         MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE, 0, NULL, NULL,
-        server_on_request, &server, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_NOTIFY_COMPLETED,
-        server_on_completed, NULL, MHD_OPTION_NOTIFY_CONNECTION, connections_notify, NULL,
-        MHD_OPTION_CONNECTION_LIMIT, connections_start(g->http_connections_max),
-        MHD_OPTION_CONNECTION_TIMEOUT, 120u, MHD_OPTION_CONNECTION_MEMORY_LIMIT,
-        (size_t)HEAD_CONNECTION_BYTES, MHD_OPTION_END);
+        http1_on_request, &server, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_NOTIFY_COMPLETED,
+        http1_on_completed, NULL, MHD_OPTION_UNESCAPE_CALLBACK, http1_keep_escapes, NULL,
+        MHD_OPTION_NOTIFY_CONNECTION, connections_notify, NULL, MHD_OPTION_CONNECTION_LIMIT,
+        connections_start(g->http_connections_max), MHD_OPTION_CONNECTION_TIMEOUT, 120u,
+        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP1_CONNECTION_BYTES, MHD_OPTION_END);
     if (!daemon) {
         mrn_log_error("http_refused", "why=\"no memory, thread or descriptor for it\"");
         learn_stop();

@@ -10,10 +10,6 @@
 
 #include "proto/wire_hash.h"
 
-static const char *argument(struct request *r, const char *name) {
-    return MHD_lookup_connection_value(r->connection, MHD_GET_ARGUMENT_KIND, name);
-}
-
 /* ---- GET: Connect's unary request in the query ---- */
 
 /* URL-safe base64; clients leave out the padding, or not. */
@@ -28,19 +24,19 @@ static bool decode(struct request *r, const char *text, size_t length) {
 }
 
 static bool take_message(struct request *r) {
-    const char *text = NULL, *base64 = argument(r, "base64");
-    size_t length = 0;
-    if (MHD_lookup_connection_value_n(r->connection, MHD_GET_ARGUMENT_KIND, "message", 7, &text,
-                                      &length) != MHD_YES) {
+    const char *base64 = server_argument(r, "base64");
+    const struct argument *message = server_find_argument(r, "message");
+    if (!message) {
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, "a GET needs ?message=, the request");
         return false;
     }
     server_body_free(r);
-    text = text ? text : ""; /* "?message": without "=" */
+    size_t length = message->value_bytes;
+    const char *text = message->value ? message->value : ""; /* "?message": without "=" */
     if (base64 && !strcmp(base64, "1")) {
         if (!decode(r, text, length))
             server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, "message is no URL-safe base64");
-        return !r->response;
+        return !server_has_response(r);
     }
     r->body = malloc(length + 1);
     if (r->body)
@@ -50,8 +46,9 @@ static bool take_message(struct request *r) {
 }
 
 bool server_take_query(struct request *r) {
-    const char *encoding = argument(r, "encoding"), *compression = argument(r, "compression");
-    const char *version = argument(r, "connect");
+    const char *encoding = server_argument(r, "encoding"),
+               *compression = server_argument(r, "compression");
+    const char *version = server_argument(r, "connect");
     const struct server *server = r->server;
     r->json = encoding && !strcmp(encoding, "json");
     if (version && strcmp(version, "v1") != 0)
@@ -65,7 +62,7 @@ bool server_take_query(struct request *r) {
         server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0,
                       "by this name a web page of strangers could ask, too: use POST, or name this "
                       "host in http-allowed-origins");
-    return !r->response && take_message(r);
+    return !server_has_response(r) && take_message(r);
 }
 
 bool server_is_unchanged(struct request *r) {
@@ -81,7 +78,7 @@ bool server_is_unchanged(struct request *r) {
     r->tag = strdup(tag);
     if (!known || !strstr(known, tag))
         return false;
-    server_respond_text(r, MHD_HTTP_NOT_MODIFIED, NULL, "");
+    server_respond_text(r, 304, NULL, "");
     return true;
 }
 
@@ -111,5 +108,5 @@ bool server_is_read(struct request *r, const struct target *target, uint64_t *re
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, "Maroon-Read may be: latest");
     if (cluster && of != mrn_gateway_cluster(r->server->gateway))
         *ret_epoch = 0; /* epochs of another cluster say nothing here */
-    return !r->response && !how;
+    return !server_has_response(r) && !how;
 }

@@ -6,6 +6,7 @@
 #include <strings.h>
 
 #include "common/log.h"
+#include "common/percent.h"
 #include "gateway/server/learn.h"
 
 #define PATH_BYTES 256
@@ -61,7 +62,7 @@ static void answer_preflight(struct request *r) {
     const char *headers = r->head.values[HEAD_ASKED_HEADERS];
     if (server_refuse_foreign(r))
         return;
-    server_respond_text(r, MHD_HTTP_NO_CONTENT, NULL, "");
+    server_respond_text(r, 204, NULL, "");
     server_header(r, "Access-Control-Allow-Methods", "GET, HEAD, POST");
     server_header(r, "Access-Control-Allow-Headers",
                   headers ? headers
@@ -86,11 +87,10 @@ static void start_monitor(struct request *r) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "too many watch already");
         return;
     }
-    const char *why = monitor_upgrade(r->server->monitor, r->connection, &r->response);
-    r->status = MHD_HTTP_SWITCHING_PROTOCOLS;
+    const char *why = r->transport->upgrade(r);
     if (!why)
         return;
-    server_refuse(r, MRN_CODE_UNKNOWN, MHD_HTTP_UPGRADE_REQUIRED, why);
+    server_refuse(r, MRN_CODE_UNKNOWN, 426, why);
     server_header(r, "Upgrade", "websocket");
     server_header(r, "Sec-WebSocket-Version", "13");
 }
@@ -136,8 +136,7 @@ static const char *path_of(const char *url, char path[PATH_BYTES]) {
     while (length > 1 && url[length - 1] == '/')
         length--;
     length = length < PATH_BYTES ? length : 0;
-    memcpy(path, url, length);
-    path[length] = 0;
+    percent_decode(path, url, length);
     return path;
 }
 
@@ -152,7 +151,7 @@ static bool method_is(struct request *r, const char *method, const char *methods
     else if (r->head.values[HEAD_ASKED_METHOD])
         answer_preflight(r);
     else
-        server_respond_text(r, MHD_HTTP_NO_CONTENT, NULL, "");
+        server_respond_text(r, 204, NULL, "");
     server_header(r, "Allow", methods);
     return false;
 }
@@ -179,11 +178,12 @@ static bool start_call(struct request *r, const char *method, const struct targe
            server_start_call(r, target);
 }
 
-bool server_route(struct request *r, const char *method, const char *url) {
+bool server_route(struct request *r) {
+    const char *method = r->method;
     char path[PATH_BYTES];
     struct target target;
     const char *why;
-    path_of(url, path);
+    path_of(r->url, path);
     judge_page(r);
     const struct page *page = page_find(path);
     if (page) {

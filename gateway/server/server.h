@@ -1,29 +1,4 @@
-/* maroon-gateway: HTTP in front of the gateway library: the Connect protocol's unary calls,
- * transactions by id, a WebSocket of events, health, metrics.
- *
- *   loop.c         runs libmicrohttpd
- *   requests.c     libmicrohttpd's callbacks: a request from its first header to its last byte
- *   body.c         request bodies: size limits and memory
- *   head.c         the headers that count
- *   routes.c       which path, which method, whose page
- *   calls.c        calls and questions to the cluster
- *   reads.c        calls that change nothing: GET, and what their headers ask for
- *   answers.c      what they are answered
- *   tasks.c        durable calls that are asked for by id
- *   facts.c        /v1/status, /metrics, /readyz
- *   catalog.c      the services that can be called
- *   learn.c        asks the cluster for them
- *   services.c     /v1/services, /v1/openapi.json
- *   monitor.c      /v1/monitor
- *   results.c      what came late, for whoever asks by id
- *   waits.c        who waits for it
- *   origins.c      web pages of other origins
- *   connections.c  who holds a connection, and who makes room
- *   limits.c       what was reached, told once
- *   text.c         text of clients in JSON
- *   telemetry.c    for dpdk-telemetry.py: /maroon/status counters drops latency
- *   listen.c       the port, the Unix socket
- *   main.c         start and end
+/* maroon-gateway: the HTTP server in front of the gateway library. gateway/README.md lists its files.
  *
  * Threads
  *   the library's    runs the protocol, and between its passes libmicrohttpd; its callback stores an
@@ -31,21 +6,21 @@
  *   learn's          asks which services there are
  *   outside's        calls services of others (gateway/outside/outside.h)
  *   the monitor's    serves the watchers of /v1/monitor
- * Ownership: a request is its connection's until on_completed; one that is held then is its answer's.
+ * Ownership: a request belongs to its transport (transport.h).
  * Errors: answered in Connect's form, with its codes. */
 #ifndef MAROON_GATEWAY_SERVER_H
 #define MAROON_GATEWAY_SERVER_H
 
-#include <microhttpd.h>
 #include <stdatomic.h>
 
 #include "config/config.h"
 #include "gateway/server/catalog.h"
-#include "gateway/server/connections.h"
 #include "gateway/server/head.h"
 #include "gateway/server/limits.h"
 #include "gateway/server/monitor.h"
 #include "gateway/server/origins.h"
+#include "gateway/server/response.h"
+#include "gateway/server/transport.h"
 #include <maroon/application.h>
 #include <maroon/code.h>
 #include <maroon/gateway.h>
@@ -73,9 +48,17 @@ enum request_wait {
     REQUEST_ORPHANED /* its connection ended while it was held: its answer frees it */
 };
 
+struct argument {             /* of the query, decoded and zero-terminated */
+    const char *name, *value; /* value: NULL if there is no '=' */
+    size_t name_bytes, value_bytes;
+};
+
 struct request {
     struct server *server;
-    struct MHD_Connection *connection;
+    const struct transport *transport;
+    void *connection, *upgrade; /* the transport's */
+    const char *method, *url;
+    struct argument *arguments; /* see server_arguments */
     struct head head;
     char *body;
     size_t body_bytes, body_room, body_max, discarded_bytes;
@@ -102,26 +85,34 @@ struct request {
     struct mrn_gateway_answer answer; /* bytes: malloc'ed copy */
     char *waits_for;                  /* of a durable call; malloc'ed */
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
-    struct MHD_Response *response;
-    unsigned status;
+    struct response response;
 };
 
-/* ---- requests.c: libmicrohttpd's callbacks; `user` is the server ---- */
-
-enum MHD_Result server_on_request(void *user, struct MHD_Connection *connection, const char *url,
-                                  const char *method, const char *version, const char *data,
-                                  size_t *data_bytes, void **context);
-void server_on_completed(void *user, struct MHD_Connection *connection, void **context,
-                         enum MHD_RequestTerminationCode code);
+/* ---- requests.c ---- */
 
 /* The request waits for server_resume: for a moment, if all goes well; for any time. */
-void server_hold(struct request *r);
-void server_suspend(struct request *r);
+static inline void server_hold(struct request *r) {
+    r->transport->hold(r);
+}
+static inline void server_suspend(struct request *r) {
+    r->transport->suspend(r);
+}
 /* r->answer is there. Of a held one: on the loop's thread. The request may end at any time after. */
-void server_resume(struct request *r);
+static inline void server_resume(struct request *r) {
+    r->transport->resume(r);
+}
 
-/* Makes the requests whose clients are gone time out now. On the library's thread. */
-void server_time_out_abandoned(struct mrn_gateway *gateway);
+static inline bool server_has_response(const struct request *r) {
+    return r->response.status != 0;
+}
+
+/* Returns the first header of this name, or NULL. It searches all headers; r->head has the common ones. */
+const char *server_find_header(const struct request *r, const char *name);
+/* Returns the query's arguments, followed by one whose name is NULL. Without memory, it responds and returns none. */
+const struct argument *server_arguments(struct request *r);
+/* Return the first argument of this name, or its value; NULL if there is none. */
+const struct argument *server_find_argument(struct request *r, const char *name);
+const char *server_argument(struct request *r, const char *name);
 
 /* What the cluster takes from this gateway now. */
 struct mrn_gateway_limits server_limits(const struct server *server);
@@ -145,7 +136,7 @@ void server_body_free(struct request *r);
 /* ---- routes.c ---- */
 
 /* Answers a request whose body is there; true: later, it waits. */
-bool server_route(struct request *r, const char *method, const char *url);
+bool server_route(struct request *r);
 /* What was asked for, or came, may be of a version that this gateway does not know yet. True: it looks, once, and the
  * request is suspended meanwhile. Then it goes the same way again: from its route on, if routes_again is set. */
 bool server_look(struct request *r);
@@ -183,7 +174,12 @@ bool server_is_read(struct request *r, const struct target *target, uint64_t *re
  * is made. */
 bool server_is_unchanged(struct request *r);
 
-/* ---- answers.c: each makes r->response, or leaves it NULL when there is no memory ---- */
+/* ---- protocols.c ---- */
+
+/* The last step before a response is sent. */
+void server_encode_response(struct request *r);
+
+/* ---- answers.c: each makes r->response, or none when there is no memory ---- */
 
 /* `bytes` is malloc'ed and given away. */
 void server_respond(struct request *r, unsigned status, const char *type, void *bytes,

@@ -212,8 +212,7 @@ static json_t *servers(const struct request *r) {
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.-_:[]";
     const char *host = r->head.values[HEAD_HOST];
-    const char *scheme =
-        MHD_lookup_connection_value(r->connection, MHD_HEADER_KIND, "X-Forwarded-Proto");
+    const char *scheme = server_find_header(r, "X-Forwarded-Proto");
     size_t length = host ? strspn(host, allowed) : 0;
     if (!length || host[length] || length > HOST_MAX_BYTES)
         return json_pack("[{s:s}]", "url", "/");

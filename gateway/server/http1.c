@@ -1,0 +1,260 @@
+#include "gateway/server/http1.h"
+
+#include <netinet/in.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "gateway/client_system.h"
+#include "gateway/server/connections.h"
+#include "gateway/server/loop.h"
+#include "gateway/server/server.h"
+
+/* A body that is too large is still read, so that its sender sees the response. More than this ends the connection. */
+#define DISCARD_MAX_BYTES (UINT64_C(64) << 20)
+
+/* The request's headers, libmicrohttpd's record of each and its copy of the cookies share the connection's memory with the
+ * response's headers. If those did not fit, a call would execute and its response be lost, so such a request is refused. */
+#define RECORD_BYTES 64
+#define RESPONSE_HEAD_BYTES 1536
+#define HEAD_MAX_BYTES (HTTP1_CONNECTION_BYTES / 2 - RESPONSE_HEAD_BYTES)
+
+/* ---- waiting ---- */
+
+static void hold(struct request *r) {
+    atomic_store_explicit(&r->wait, REQUEST_HELD, memory_order_relaxed);
+    r->held_until_us = loop_hold();
+}
+
+static void release(struct request *r) {
+    if (r->held_until_us)
+        loop_release();
+    r->held_until_us = 0;
+}
+
+static void suspend(struct request *r) {
+    atomic_store(&r->wait, REQUEST_SUSPENDED);
+    connections_suspend(r->connection, r, r->http_1_1);
+    MHD_suspend_connection(r->connection);
+}
+
+static void resume(struct request *r) {
+    struct MHD_Connection *connection = r->connection;
+    switch (atomic_exchange(&r->wait, REQUEST_GOES_ON)) { /* now it may end at any time */
+    case REQUEST_HELD: loop_moved(); break;
+    case REQUEST_SUSPENDED:
+        MHD_resume_connection(connection);
+        loop_wake();
+        break;
+    case REQUEST_ORPHANED: server_request_free(r); break;
+    case REQUEST_GOES_ON: break;
+    }
+}
+
+/* Suspends a held request whose time is over. */
+static bool still_waits(struct request *r) {
+    enum request_wait wait = atomic_load(&r->wait);
+    if (wait == REQUEST_HELD && !loop_is_past(r->held_until_us))
+        return true;
+    release(r);
+    if (wait == REQUEST_HELD)
+        suspend(r);
+    return wait != REQUEST_GOES_ON;
+}
+
+void http1_time_out_abandoned(struct mrn_gateway *gateway) {
+    uint32_t count;
+    void **requests = connections_abandoned(&count);
+    for (uint32_t i = 0; i < count; i++)
+        ((struct request *)requests[i])->wait_until_ms = 0;
+    if (count)
+        gateway_time_out(gateway, requests, count);
+    free(requests);
+}
+
+/* ---- what the routes may ask ---- */
+
+struct visit {
+    transport_visitor visit;
+    void *user;
+};
+
+static enum MHD_Result visit_value(void *user, enum MHD_ValueKind kind, const char *name,
+                                   const char *value) {
+    const struct visit *visit = user;
+    if (value || kind != MHD_HEADER_KIND)
+        visit->visit(visit->user, name, value);
+    return MHD_YES;
+}
+
+static void each(const struct request *r, enum transport_field kind, transport_visitor visit,
+                 void *user) {
+    MHD_get_connection_values(r->connection,
+                              kind == TRANSPORT_HEADER ? MHD_HEADER_KIND : MHD_GET_ARGUMENT_KIND,
+                              visit_value, &(struct visit){visit, user});
+}
+
+static bool peer(const struct request *r, unsigned *ret_ipv4) {
+    const struct sockaddr *address =
+        MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
+    struct sockaddr_in ipv4;
+    if (address->sa_family != AF_INET)
+        return false;
+    memcpy(&ipv4, address, sizeof ipv4);
+    *ret_ipv4 = ntohl(ipv4.sin_addr.s_addr);
+    return true;
+}
+
+static const char *upgrade(struct request *r) {
+    struct MHD_Response *response;
+    const char *why = monitor_upgrade(r->server->monitor, r->connection, &response);
+    if (why)
+        return why;
+    r->upgrade = response;
+    r->response.status = MHD_HTTP_SWITCHING_PROTOCOLS;
+    return NULL;
+}
+
+static const struct transport HTTP1 = {each, peer, hold, suspend, resume, upgrade};
+
+/* ---- receiving ---- */
+
+size_t http1_keep_escapes(void *user, struct MHD_Connection *connection, char *text) {
+    (void)user, (void)connection;
+    return strlen(text);
+}
+
+struct reading {
+    struct head *head;
+    size_t copied_bytes;
+};
+
+static enum MHD_Result read_value(void *user, enum MHD_ValueKind kind, const char *name,
+                                  size_t name_bytes, const char *value, size_t value_bytes) {
+    struct reading *reading = user;
+    reading->copied_bytes += RECORD_BYTES;
+    if (kind == MHD_HEADER_KIND && value &&
+        head_add(reading->head, name, name_bytes, value) == HEAD_COOKIE)
+        reading->copied_bytes += value_bytes;
+    return MHD_YES;
+}
+
+/* libmicrohttpd would close the connection silently, having too little memory left for any response. */
+static void refuse_directly(struct MHD_Connection *connection) {
+    static const char response[] =
+        "HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\n"
+        "Content-Length: 0\r\n\r\n";
+    (void)send(MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd,
+               response, sizeof response - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
+}
+
+/* May set a response or r->too_large, and then the body is not read. Returns false if the connection must close. */
+static bool read_head(struct request *r) {
+    struct reading reading = {&r->head, 0};
+    MHD_get_connection_values_n(r->connection,
+                                MHD_HEADER_KIND | MHD_COOKIE_KIND | MHD_GET_ARGUMENT_KIND,
+                                read_value, &reading);
+    size_t bytes = MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)
+                       ->header_size;
+    const char *length = r->head.values[HEAD_LENGTH];
+    if (bytes + reading.copied_bytes + RESPONSE_HEAD_BYTES > HTTP1_CONNECTION_BYTES) {
+        refuse_directly(r->connection);
+        return false;
+    }
+    if (bytes > HEAD_MAX_BYTES || reading.copied_bytes > HEAD_MAX_BYTES)
+        server_refuse(
+            r, MRN_CODE_UNKNOWN, 431,
+            "the path, the headers or the cookies of the request are too long or too many");
+    else if (head_differs(&r->head, HEAD_LENGTH) || (length && r->head.values[HEAD_TRANSFER]))
+        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0,
+                      "the length of the body is given twice, and a proxy may take the other one");
+    else if (length && r->head.values[HEAD_EXPECT] && !strcmp(r->method, "POST"))
+        /* A client that asks first (100-continue) need not send what is too large. */
+        r->too_large = !server_body_fits(r, strtoull(length, NULL, 10));
+    return true;
+}
+
+/* ---- sending ---- */
+
+static struct MHD_Response *take_response(struct request *r) {
+    struct MHD_Response *response = r->upgrade;
+    r->upgrade = NULL;
+    if (response)
+        return response;
+    response = MHD_create_response_from_buffer(r->response.body_bytes, r->response.body,
+                                               MHD_RESPMEM_MUST_FREE);
+    if (!response)
+        return NULL;
+    r->response.body = NULL;
+    if (r->response.type)
+        MHD_add_response_header(response, "Content-Type", r->response.type);
+    if (atomic_load(&r->server->stopping))
+        MHD_add_response_header(response, "Connection", "close");
+    return response;
+}
+
+static enum MHD_Result send_response(struct request *r) {
+    struct MHD_Response *response = server_has_response(r) ? take_response(r) : NULL;
+    if (!response)
+        return MHD_NO;
+    for (struct response_header header = {0}; response_next_header(&r->response, &header);)
+        MHD_add_response_header(response, header.name, header.value);
+    bool upgraded = r->response.status == MHD_HTTP_SWITCHING_PROTOCOLS;
+    connections_move(r->connection, upgraded ? CONNECTIONS_WATCHING : CONNECTIONS_ANSWERING);
+    enum MHD_Result result = MHD_queue_response(r->connection, r->response.status, response);
+    MHD_destroy_response(response);
+    return result;
+}
+
+enum MHD_Result http1_on_request(void *user, struct MHD_Connection *connection, const char *url,
+                                 const char *method, const char *version, const char *data,
+                                 size_t *data_bytes, void **context) {
+    struct request *r = *context;
+    if (r && r->submitted && still_waits(r))
+        return MHD_YES;
+    loop_moved();
+    if (!r) {
+        if (connections_move(connection, CONNECTIONS_RECEIVING) != CONNECTIONS_ENDED)
+            *context = r = server_request_new(user, &HTTP1, connection, method, url);
+        if (!r || !read_head(r))
+            return MHD_NO;
+        r->http_1_1 = version[sizeof "HTTP/1." - 1] != '0';
+        if (!server_has_response(r) && !r->too_large)
+            return MHD_YES;
+    }
+    if (*data_bytes) {
+        server_body_add(r, data, *data_bytes);
+        *data_bytes = 0;
+        return r->discarded_bytes < DISCARD_MAX_BYTES ? MHD_YES : MHD_NO;
+    }
+    bool first = !r->submitted;
+    if (first) {
+        enum connections_verdict verdict = connections_move(connection, CONNECTIONS_SERVING);
+        if (verdict == CONNECTIONS_ENDED)
+            return MHD_NO;
+        r->crowded = verdict == CONNECTIONS_CROWDED;
+    }
+    bool waits = server_advance(r);
+    if (first)
+        loop_take_turns();
+    return waits ? MHD_YES : send_response(r);
+}
+
+void http1_on_completed(void *user, struct MHD_Connection *connection, void **context,
+                        enum MHD_RequestTerminationCode code) {
+    (void)user, (void)code;
+    struct request *r = *context;
+    if (!r)
+        return;
+    connections_move(connection, CONNECTIONS_IDLE);
+    if (r->upgrade)
+        MHD_destroy_response(r->upgrade);
+    loop_moved();
+    loop_count(r->answer.length_bytes);
+    release(r);
+    *context = NULL;
+    if (atomic_load(&r->wait) == REQUEST_HELD)
+        atomic_store(&r->wait, REQUEST_ORPHANED);
+    else
+        server_request_free(r);
+}

@@ -1,0 +1,53 @@
+/* The interface between a transport (HTTP/1.1 or HTTP/2) and the routes.
+ *
+ *   server_request_new -> head_add... -> server_body_add... -> server_advance -> r->response is sent
+ *                                                               |       ^                  |
+ *                                                   hold or suspend -> resume      server_request_free
+ *
+ * A transport receives requests and sends responses. It knows no path, protocol or caller.
+ *
+ * Threads: the loop's, except for `resume` after `suspend`.
+ * Ownership: the transport owns a request. It must not free one that waits, even if its client has gone.
+ * Errors: a request that has no response after server_advance ran out of memory; the transport aborts it. */
+#ifndef MAROON_SERVER_TRANSPORT_H
+#define MAROON_SERVER_TRANSPORT_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+struct request;
+struct server;
+
+enum transport_field {
+    TRANSPORT_HEADER,
+    TRANSPORT_ARGUMENT /* of the query; '+' has become a space, but percent escapes remain */
+};
+
+/* Both strings are zero-terminated, and live as long as the request. `value` is NULL for an argument without '='. */
+typedef void (*transport_visitor)(void *user, const char *name, const char *value);
+
+struct transport {
+    void (*each)(const struct request *r, enum transport_field kind, transport_visitor visit,
+                 void *user);
+    /* Writes the client's IPv4 address in host byte order. Returns false for the Unix socket. */
+    bool (*peer)(const struct request *r, unsigned *ret_ipv4);
+    /* The request waits until `resume`. After `hold`, that is usually soon, and on the loop's thread. After `suspend`, any
+     * thread may resume it, at any time. */
+    void (*hold)(struct request *r);
+    void (*suspend)(struct request *r);
+    void (*resume)(struct request *r);
+    /* Turns the connection into a WebSocket of events. Returns NULL, or why the handshake is refused. */
+    const char *(*upgrade)(struct request *r);
+};
+
+/* `method` and `url` must live as long as the request. `url` is the path as it was sent, without the query. Returns NULL if
+ * there is no memory. */
+struct request *server_request_new(struct server *server, const struct transport *transport,
+                                   void *connection, const char *method, const char *url);
+void server_request_free(struct request *r);
+
+/* Call it when the request has arrived, and again after each `resume`. Returns true if the request waits. Otherwise
+ * r->response is complete. */
+bool server_advance(struct request *r);
+
+#endif
