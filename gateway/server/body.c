@@ -84,6 +84,14 @@ void server_body_add(struct request *r, const char *bytes, size_t length) {
     r->body_bytes += length;
 }
 
+void server_body_consume(struct request *r, size_t length_bytes) {
+    r->body_bytes -= length_bytes;
+    if (r->body_bytes)
+        memmove(r->body, r->body + length_bytes, r->body_bytes);
+    else
+        server_body_free(r);
+}
+
 /* Counts the members, elements and containers of a JSON text. The parser allocates memory for each,
  * and each takes at least one byte in protobuf unless it has its default value. */
 static size_t count_values(const char *text, size_t length) {

@@ -24,6 +24,11 @@ static void encode_connect_error(struct response *response) {
     response->type = "application/json";
 }
 
+bool server_is_duplex(const struct request *r) {
+    (void)r;
+    return false;
+}
+
 void server_encode_response(struct request *r) {
     if (r->response.failed)
         encode_connect_error(&r->response);

@@ -3,6 +3,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+/* Each field is stored as its kind, its name and its value. */
+enum field_kind { FIELD_HEADER = 'h', FIELD_TRAILER = 't' };
+
 static bool reserve(struct response *response, size_t more_bytes) {
     if (!response->headers) {
         response->headers = response->inline_headers;
@@ -22,29 +25,54 @@ static bool reserve(struct response *response, size_t more_bytes) {
     return true;
 }
 
-void response_add_header(struct response *response, const char *name, const char *value) {
+static void add(struct response *response, enum field_kind kind, const char *name,
+                const char *value) {
     size_t name_bytes = strlen(name) + 1, value_bytes = strlen(value) + 1;
-    if (!reserve(response, name_bytes + value_bytes)) {
+    if (!reserve(response, 1 + name_bytes + value_bytes)) {
         response->no_memory = true;
         return;
     }
     char *at = response->headers + response->header_bytes;
+    *at++ = (char)kind;
     memcpy(at, name, name_bytes);
     memcpy(at + name_bytes, value, value_bytes);
-    response->header_bytes += (uint32_t)(name_bytes + value_bytes);
+    response->header_bytes += (uint32_t)(1 + name_bytes + value_bytes);
 }
 
-bool response_next_header(const struct response *response, struct response_header *header) {
+static bool next(const struct response *response, enum field_kind kind,
+                 struct response_header *field) {
     if (!response->header_bytes)
         return false;
-    const char *at = header->name ? header->value + strlen(header->value) + 1 : response->headers;
-    if (at == response->headers + response->header_bytes)
-        return false;
-    *header = (struct response_header){at, at + strlen(at) + 1};
+    const char *at;
+    do {
+        at = field->name ? field->value + strlen(field->value) + 1 : response->headers;
+        if (at == response->headers + response->header_bytes)
+            return false;
+        *field = (struct response_header){at + 1, at + strlen(at) + 1};
+    } while (*at != (char)kind);
     return true;
 }
 
+void response_add_header(struct response *response, const char *name, const char *value) {
+    add(response, FIELD_HEADER, name, value);
+}
+
+bool response_next_header(const struct response *response, struct response_header *header) {
+    return next(response, FIELD_HEADER, header);
+}
+
+void response_add_trailer(struct response *response, const char *name, const char *value) {
+    response->has_trailers = true;
+    add(response, FIELD_TRAILER, name, value);
+}
+
+bool response_next_trailer(const struct response *response, struct response_header *trailer) {
+    return next(response, FIELD_TRAILER, trailer);
+}
+
 void response_clear(struct response *response) {
+    if (response->stream && response->stream->free)
+        response->stream->free(response->stream_state);
     free(response->body);
     if (response->headers != response->inline_headers)
         free(response->headers);

@@ -63,7 +63,8 @@ struct request {
     char *body;
     size_t body_bytes, body_room, body_max, discarded_bytes;
     size_t borrowed_bytes; /* of body_room, from the budget that large JSON bodies share */
-    bool http_1_1, no_memory;
+    bool http_1_1, http_2, tls, no_memory;
+    bool body_ended; /* for a response's stream: the client has sent everything */
     bool too_large, json, submitted, query, respond_async;
     uint64_t asked_id; /* of a query */
     uint32_t asked_mark;
@@ -127,6 +128,8 @@ void server_body_start(struct request *r);
 bool server_body_fits(struct request *r, uint64_t length_bytes);
 /* Appends to r->body. If the bytes don't fit, sets r->too_large or r->no_memory and discards them. */
 void server_body_add(struct request *r, const char *bytes, size_t length);
+/* Removes the first bytes of r->body. */
+void server_body_consume(struct request *r, size_t length_bytes);
 /* Responds with an error and returns true if the body was discarded or cannot fit a transaction. */
 bool server_refuse_body(struct request *r);
 /* Responds that the request exceeds max-transaction-bytes. */

@@ -46,6 +46,10 @@ struct request *server_request_new(struct server *server, const struct transport
                                    void *connection, const char *method, const char *url);
 void server_request_free(struct request *r);
 
+/* HTTP/2 asks this when the headers have arrived. If it is true, server_advance is called at once, and the body goes to the
+ * response's stream (response.h) as it arrives. */
+bool server_is_duplex(const struct request *r);
+
 /* Call it when the request has arrived, and again after each `resume`. Returns true if the request waits. Otherwise
  * r->response is complete. */
 bool server_advance(struct request *r);
