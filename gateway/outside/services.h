@@ -17,16 +17,16 @@
 
 #include <stdbool.h>
 #include <stdint.h>
-#include <sys/stat.h>
 
+#include "gateway/ini/ini.h"
 #include "gateway/outside/policy.h"
 #include "gateway/outside/secrets.h"
 
 #define SERVICES_MAX 100
 #define SERVICES_HEADERS_MAX 10
-#define SERVICES_TEXT_BYTES 512
+#define SERVICES_TEXT_BYTES INI_TEXT_BYTES
 #define SERVICES_NAME_BYTES 201
-#define SERVICES_PATH_BYTES 512
+#define SERVICES_PATH_BYTES INI_PATH_BYTES
 
 struct services_method {
     struct services_method *next;
@@ -51,19 +51,11 @@ struct services_entry {
     bool away; /* the caller's: its last attempt failed, and the log says so */
 };
 
-struct services_watched { /* a file that was read, and as it was */
-    char path[SERVICES_PATH_BYTES];
-    struct timespec changed;
-    off_t bytes;
-    ino_t inode;
-};
-
 struct services {
     struct services_entry *entries[SERVICES_MAX];
     uint32_t count;
     struct secrets secrets;
-    struct services_watched *watched;
-    uint32_t watched_count;
+    struct ini_files files;
     char warning[SERVICES_TEXT_BYTES]; /* about the first line that may not mean what it seems to */
 };
 

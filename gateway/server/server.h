@@ -22,6 +22,7 @@
 #include "gateway/server/response.h"
 #include "gateway/server/transport.h"
 #include <maroon/application.h>
+#include <maroon/caller.h>
 #include <maroon/code.h>
 #include <maroon/gateway.h>
 #include <protobuf-c/protobuf-c.h>
@@ -60,6 +61,7 @@ struct request {
     const char *method, *url;
     struct argument *arguments; /* see server_arguments */
     struct head head;
+    const struct mrn_gateway_caller *caller; /* NULL: anonymous; see gateway/auth/auth.h */
     char *body;
     size_t body_bytes, body_room, body_max, discarded_bytes;
     size_t borrowed_bytes; /* of body_room, from the budget that large JSON bodies share */

@@ -1,0 +1,1 @@
+gateway_server_sources += files('auth.c')

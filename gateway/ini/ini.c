@@ -1,0 +1,281 @@
+#include "gateway/ini/ini.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "common/io.h"
+
+#define FILE_MAX_BYTES 65536
+#define SECRET_MAX_BYTES 8192
+#define VALUE_MAX_BYTES 16384
+#define BLANKS " \t"
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define NO_BREAK_SPACE "\xc2\xa0"
+
+struct ini_file {
+    char path[INI_PATH_BYTES];
+    struct timespec changed;
+    off_t bytes;
+    ino_t inode;
+};
+
+bool ini_refuse(struct ini *ini, const char *format, ...) {
+    va_list arguments;
+    int at = ini->line ? snprintf(ini->error, INI_TEXT_BYTES, "%.200s:%u: ", ini->path, ini->line)
+                       : snprintf(ini->error, INI_TEXT_BYTES, "%.200s: ", ini->path);
+    va_start(arguments, format);
+    vsnprintf(ini->error + at, INI_TEXT_BYTES - (size_t)at, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+/* ---- files ---- */
+
+static void describe(const char *path, struct ini_file *w) {
+    struct stat s = {0};
+    (void)stat(path, &s); /* a missing file counts as a change */
+    snprintf(w->path, sizeof w->path, "%s", path);
+    w->changed = s.st_mtim;
+    w->bytes = s.st_size;
+    w->inode = s.st_ino;
+}
+
+static bool watch(struct ini_files *s, const char *path) {
+    struct ini_file *more = realloc(s->files, (s->count + 1) * sizeof s->files[0]);
+    if (!more)
+        return false;
+    s->files = more;
+    describe(path, &more[s->count++]);
+    return true;
+}
+
+bool ini_files_changed(const struct ini_files *s) {
+    for (uint32_t i = 0; i < s->count; i++) {
+        const struct ini_file *before = &s->files[i];
+        struct ini_file now;
+        describe(before->path, &now);
+        if (now.bytes != before->bytes || now.inode != before->inode ||
+            now.changed.tv_sec != before->changed.tv_sec ||
+            now.changed.tv_nsec != before->changed.tv_nsec)
+            return true;
+    }
+    return false;
+}
+
+void ini_files_free(struct ini_files *s) {
+    free(s->files);
+    *s = (struct ini_files){0};
+}
+
+char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes) {
+    char *text = malloc(max_bytes + 2);
+    if (!text || strlen(path) >= INI_PATH_BYTES || !watch(ini->files, path)) {
+        (void)ini_refuse(ini, "%.100s: the path is too long, or there is no memory", path);
+        free(text);
+        return NULL;
+    }
+    ssize_t got = io_read_file(path, text, max_bytes + 1);
+    int error = errno;
+    bool good = got >= 0;
+    size_t length = good ? (size_t)got : 0;
+    text[length] = '\0';
+    if (!good)
+        (void)ini_refuse(ini, "%.200s: %s", path, strerror(error));
+    else if (length > max_bytes)
+        good = ini_refuse(ini, "%.200s: longer than %zu bytes", path, max_bytes);
+    else if (strlen(text) != length)
+        good = ini_refuse(ini, "%.200s: not text; if it is UTF-16, save it as UTF-8", path);
+    else if (!strncmp(text, BYTE_ORDER_MARK, 3)) /* some editors add it */
+        memmove(text, text + 3, length - 2);
+    if (good)
+        return text;
+    free(text);
+    return NULL;
+}
+
+/* ---- values ---- */
+
+/* Returns the value of ${env:NAME} or ${file:PATH}, which the caller frees, or NULL. */
+static char *find_secret(struct ini *ini, const char *name) {
+    char *secret = NULL;
+    const char *variable = strlen(name) > 4 ? getenv(name + 4) : NULL;
+    if (!strncmp(name, "file:", 5))
+        secret = ini_read_file(ini, name + 5, SECRET_MAX_BYTES);
+    else if (strncmp(name, "env:", 4) != 0)
+        (void)ini_refuse(ini, "${%.80s}: write ${file:PATH} or ${env:NAME}", name);
+    else if (!variable)
+        (void)ini_refuse(ini, "${%.80s}: this gateway's environment has no such variable", name);
+    else if (!(secret = strdup(variable)))
+        (void)ini_refuse(ini, "no memory");
+    if (!secret)
+        return NULL;
+    secret[strcspn(secret, "\r\n")] = '\0'; /* editors end a file with a newline */
+    if (strlen(secret) >= SECRETS_LEAST_BYTES && secrets_add(ini->secrets, secret))
+        return secret;
+    (void)ini_refuse(
+        ini, "${%.80s}: a secret has at least %d bytes, or it cannot be told from other text", name,
+        SECRETS_LEAST_BYTES);
+    free(secret);
+    return NULL;
+}
+
+char *ini_expand(struct ini *ini, const char *value) {
+    char *whole = NULL, name[INI_PATH_BYTES + 8];
+    size_t length = 0;
+    FILE *out = open_memstream(&whole, &length);
+    bool good = out != NULL || ini_refuse(ini, "no memory");
+    while (good && *value) {
+        const char *at = strstr(value, "${"), *end = at ? strchr(at, '}') : NULL;
+        size_t plain = at ? (size_t)(at - value) : strlen(value);
+        good = fwrite(value, 1, plain, out) == plain &&
+               (!at || end || ini_refuse(ini, "${ without }"));
+        value += plain;
+        if (!good || !end)
+            continue;
+        snprintf(name, sizeof name, "%.*s", (int)(end - at - 2), at + 2);
+        char *secret = find_secret(ini, name);
+        good = secret && fputs(secret, out) >= 0;
+        free(secret);
+        value = end + 1;
+    }
+    if (out)
+        good &= fclose(out) == 0;
+    if (good && length < VALUE_MAX_BYTES)
+        return whole;
+    if (good)
+        (void)ini_refuse(ini, "the value is too long");
+    free(whole);
+    return NULL;
+}
+
+bool ini_number(struct ini *ini, const char *key, const char *value, uint32_t least,
+                uint32_t greatest, uint32_t *to) {
+    char *end;
+    unsigned long long number = strtoull(value, &end, 10);
+    if (!isdigit((unsigned char)*value) || *end || number < least || number > greatest)
+        return ini_refuse(ini, "%s is a number from %u to %u", key, least, greatest);
+    *to = (uint32_t)number;
+    return true;
+}
+
+bool ini_path(struct ini *ini, const char *value, char to[INI_PATH_BYTES]) {
+    struct stat s;
+    if (strlen(value) >= INI_PATH_BYTES)
+        return ini_refuse(ini, "the path is too long");
+    if (stat(value, &s))
+        return ini_refuse(ini, "%.200s: %s", value, strerror(errno));
+    memcpy(to, value, strlen(value) + 1);
+    return true;
+}
+
+/* ---- lines ---- */
+
+char *ini_trim(char *text) {
+    text += strspn(text, " \t");
+    size_t length = strlen(text);
+    while (length && strchr(BLANKS, text[length - 1]))
+        length--;
+    text[length] = '\0';
+    return text;
+}
+
+/* As in the gateway's configuration, a '#' after a blank starts a comment. Returns NULL if none does. */
+static char *find_comment(char *text) {
+    char *at = strchr(text, '#');
+    while (at && at != text && !strchr(BLANKS, at[-1]))
+        at = strchr(at + 1, '#');
+    return at;
+}
+
+/* Removes a trailing comment, and quotes around the whole value. */
+static char *plain_value(struct ini *ini, const char *key, char *value) {
+    value = ini_trim(value);
+    char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
+    for (; quote; quote = strchr(quote + 1, *value)) {
+        char next = quote[1 + strspn(quote + 1, BLANKS)];
+        if (!next || next == '#') {
+            *quote = '\0';
+            return value + 1;
+        }
+    }
+    char *comment = find_comment(value);
+    bool header = !strcmp(key, "header");
+    if (comment && header && !strchr(BLANKS, comment[1])) {
+        char *colon = strchr(value, ':');
+        if (colon && comment == colon + 1 + strspn(colon + 1, BLANKS)) /* X-Channel: #sales */
+            comment = find_comment(comment + 1);
+        else if (ini->warning && !*ini->warning)
+            snprintf(ini->warning, INI_TEXT_BYTES,
+                     "%.200s:%u: the header ends before the #, which starts a comment; if the # "
+                     "belongs to it, put quotes around \"Name: value\"",
+                     ini->path, ini->line);
+    }
+    if (comment)
+        *comment = '\0';
+    return ini_trim(value);
+}
+
+/* Text copied from a web page has no-break spaces, and concatenated files have byte order marks. */
+static char *without_invisibles(char *line) {
+    char *to = line;
+    for (const char *from = strncmp(line, BYTE_ORDER_MARK, 3) ? line : line + 3; *from; from++) {
+        bool space = !strncmp(from, NO_BREAK_SPACE, 2);
+        *to++ = space ? ' ' : *from;
+        from += space;
+    }
+    *to = '\0';
+    return line;
+}
+
+/* Returns the text between the brackets, or "" if the line is malformed. */
+static char *section_title(char *line) {
+    char *end = strchr(line, ']');
+    if (!end || !strchr("#;", end[1 + strspn(end + 1, BLANKS)]))
+        end = line + 1;
+    *end = '\0';
+    return line + 1;
+}
+
+static bool take_line(struct ini *ini, char *line, ini_on_section on_section, ini_on_key on_key,
+                      void *user) {
+    line = ini_trim(without_invisibles(line));
+    if (!*line || *line == '#' || *line == ';')
+        return true;
+    if (*line == '[')
+        return on_section(user, section_title(line));
+    char *value = strchr(line, '=');
+    if (!value) /* The line may be a secret, so the error does not show it. */
+        return ini_refuse(ini, "not of the form key = value");
+    *value++ = '\0';
+    const char *key = ini_trim(line);
+    return on_key(user, key, plain_value(ini, key, value));
+}
+
+bool ini_read(struct ini *ini, const char *path, ini_on_section on_section, ini_on_key on_key,
+              void *user) {
+    char *target =
+        realpath(path, NULL); /* Errors name the file that must be edited, not a link to it. */
+    snprintf(ini->path, sizeof ini->path, "%s", target ? target : path);
+    free(target);
+    *ini->error = '\0';
+    char *text = ini_read_file(ini, path, FILE_MAX_BYTES);
+    if (!text)
+        return false;
+    size_t length = strlen(text);
+    bool good = true;
+    for (char *line = text, *next; line && good; line = next) { /* Lines end with LF, CRLF or CR. */
+        char *end = line + strcspn(line, "\r\n");
+        next = *end ? end + 1 + (end[0] == '\r' && end[1] == '\n') : NULL;
+        *end = '\0';
+        ini->line++;
+        good = take_line(ini, line, on_section, on_key, user);
+    }
+    explicit_bzero(text, length);
+    free(text);
+    return good;
+}
