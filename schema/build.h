@@ -133,6 +133,13 @@ bool build_is_ordered(const Schema__Table *declared);
 /* The field name in `expires`, which is not terminated; NULL without the option. */
 const char *build_expires(const Schema__Table *declared, size_t *ret_bytes);
 
+/* build_access.c */
+/* Whether a method that this file serves has an access rule. */
+bool build_has_rules(const Schema__File *file);
+/* Sets and checks method->allow. */
+void build_access(struct build *build, const struct build_place *place, int32_t at,
+                  const Schema__Method *declared, bool external, struct schema_method *method);
+
 /* build_methods.c */
 void build_methods(struct build *build, const Schema__FileSet *set);
 

@@ -74,6 +74,7 @@ static void build_service(struct build *build, const struct build_place *place, 
                          service, to->name);
         if (!external)
             check_kind(build, place, (int32_t)m, to);
+        build_access(build, place, (int32_t)m, declared->method[m], external, to);
     }
 }
 
@@ -94,6 +95,7 @@ void build_methods(struct build *build, const Schema__FileSet *set) {
     if (count > SCHEMA_METHODS_MAX || outside > SCHEMA_METHODS_MAX)
         build_report(build, NULL, 0, 0, "split the application", "%zu methods are more than %d",
                      count > outside ? count : outside, SCHEMA_METHODS_MAX);
+    build->schema->has_rules = build_has_rules(set->file[last]);
     build->schema->methods = build_keep(build, count, sizeof build->schema->methods[0]);
     build->schema->outside = build_keep(build, outside, sizeof build->schema->outside[0]);
     for (size_t f = 0; f <= last; f++)

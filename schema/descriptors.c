@@ -246,6 +246,7 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
     bool *reads = keep(m, count, sizeof reads[0]);
     bool *internal = keep(m, count, sizeof internal[0]);
     bool *durable = keep(m, count, sizeof durable[0]);
+    struct schema_access *allow = keep(m, count, sizeof allow[0]);
     if (m->failed)
         return;
     for (unsigned i = 0; i < count; i++) {
@@ -255,6 +256,7 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
         reads[i] = method->options != NULL && method->options->idempotency_level == NO_SIDE_EFFECTS;
         internal[i] = method->options != NULL && method->options->internal;
         durable[i] = method->options != NULL && method->options->durable;
+        m->failed |= !schema_access_read(&m->d->memory, method->options, &allow[i]);
     }
     *service = (ProtobufCServiceDescriptor){.magic = PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
                                             .name = name_in(m, package, from->name),
@@ -271,6 +273,7 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
     to->reads = reads;
     to->internal = internal;
     to->durable = durable;
+    to->allow = allow;
     to->external = from->options != NULL && from->options->external;
 }
 

@@ -16,6 +16,8 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "schema/access.h"
+
 struct descriptors_service {
     const ProtobufCServiceDescriptor *descriptor;
     const bool *reads;    /* for each method: idempotency_level = NO_SIDE_EFFECTS */
@@ -23,6 +25,7 @@ struct descriptors_service {
     const bool *durable;  /* for each method: it may wait */
     bool last;            /* of the set's last file: its own, the others are what it imports */
     bool external;        /* somebody else's: called, not served */
+    const struct schema_access *allow; /* for each method: its access rules */
 };
 
 struct descriptors {

@@ -29,6 +29,8 @@
 #include <maroon/application.h>
 #include <maroon/module.h>
 
+#include "schema/access.h"
+
 #define SCHEMA_ERROR_BYTES 512
 #define SCHEMA_NAME_BYTES 512
 #define SCHEMA_PATH_MAX 40
@@ -221,13 +223,15 @@ struct schema_method {
     bool durable, internal;                                /* maroon/options.proto */
     const char *every;                                     /* "": not by the clock */
     uint32_t (*call)(const void *request, void *response); /* NULL until somebody knows it */
+    struct schema_access allow; /* (maroon.allow), in either ABI; levels below 8 ignore it */
 };
 
 struct schema {
     const char *file, *package; /* that the set is of: the last one in it */
     char name[64];              /* of the application: the package without its version */
     uint32_t version;
-    uint32_t abi; /* 1 or 2 */
+    uint32_t abi;   /* 1 or 2 */
+    bool has_rules; /* if so, every method that is not internal has an access rule */
     /* Those in use. What one holds is before it, but what its spans refer to need not be. */
     const struct schema_message **messages;
     uint32_t message_count;

@@ -22,6 +22,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include <maroon/caller.h>
 #include <maroon/code.h>
 #include <maroon/format.h>
 #include <maroon/log.h>
@@ -78,6 +79,53 @@ __attribute__((format(printf, 2, 3))) static inline void mrn_log(enum mrn_log_le
     uint32_t length_bytes = (uint32_t)mrn_vformat(text, sizeof text, format, arguments);
     va_end(arguments);
     mrn_call_log(level, text, length_bytes < sizeof text ? length_bytes : MRN_LOG_MAX_BYTES + 1);
+}
+
+/* ---- the caller: these functions need ABI 2, and their strings are valid until the call ends ---- */
+
+/* Internal: returns the encoded caller, followed by zeros that end its lists. */
+static inline const char *mrn_caller_encoded(void) {
+#ifdef __wasm__ /* every call starts with the module's initial memory */
+    static char bytes[MRN_CALLER_MAX_BYTES + 3];
+    static bool is_loaded;
+    if (!is_loaded)
+        (void)mrn_call_caller(bytes, MRN_CALLER_MAX_BYTES);
+    is_loaded = true;
+    return bytes;
+#else
+    char bytes[MRN_CALLER_MAX_BYTES];
+    uint32_t length_bytes = mrn_call_caller(bytes, sizeof bytes);
+    return (const char *)memcpy(mrn_call_alloc(length_bytes + 3), bytes, length_bytes);
+#endif
+}
+
+/* Internal: returns the next string of the encoding. */
+static inline const char *mrn_caller_next(const char *text) {
+    return text + strlen(text) + 1;
+}
+
+/* The caller's id, such as "acme:1234" or "key:billing", with at most MRN_CALLER_ID_MAX_BYTES bytes. It is ""
+ * for an anonymous or scheduled call. A durable call keeps its caller, and the calls that it starts inherit it. */
+static inline const char *mrn_caller(void) {
+    return mrn_caller_encoded();
+}
+
+static inline bool mrn_caller_has(const char *role) {
+    const char *text = mrn_caller_next(mrn_caller_encoded());
+    while (*text != '\0' && strcmp(text, role) != 0)
+        text = mrn_caller_next(text);
+    return *text != '\0';
+}
+
+/* The value of one of the caller's claims, or "" if the caller has no such claim. */
+static inline const char *mrn_caller_claim(const char *name) {
+    const char *text = mrn_caller_next(mrn_caller_encoded());
+    while (*text != '\0')
+        text = mrn_caller_next(text);
+    for (text++; *text != '\0'; text = mrn_caller_next(mrn_caller_next(text)))
+        if (strcmp(text, name) == 0)
+            return mrn_caller_next(text);
+    return "";
 }
 
 /* ---- for durable methods ---- */

@@ -10,6 +10,8 @@
 #include <stdint.h>
 
 #define MRN_MODULE_VERSION 1
+/* Replaces it in a shared object with access rules, so that programs that would ignore them refuse to load it. */
+#define MRN_MODULE_VERSION_WITH_RULES 2
 
 struct mrn_entry {
     const char *service, *method; /* "shop.v1.Shop", "Cancel" */
@@ -49,6 +51,10 @@ void MRN_NODE(mrn_call_log)(uint32_t level, const char *text, uint32_t text_byte
 /* Copies the message of the latest failure, such as that of mrn_task_answer, without a zero. Returns the
  * number of bytes copied; a message has at most 1,024. */
 uint32_t MRN_NODE(mrn_call_error)(char *ret_text, uint32_t room_bytes);
+/* Copies as much of the encoded caller as fits, and returns the number of bytes copied: at most 512, and 0
+ * for an anonymous caller. The encoding is a sequence of zero-terminated strings: the id, the roles, an empty
+ * string, and the name and value of each claim. */
+uint32_t MRN_NODE(mrn_call_caller)(char *ret_bytes, uint32_t room_bytes);
 #ifdef __wasm__
 /* Zeroes and frees what the node allocated from this address on; NULL: all of it. */
 void MRN_NODE(mrn_call_release)(const void *from);

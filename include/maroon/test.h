@@ -47,6 +47,15 @@
  * example: mrn_time_skip(60 * MRN_SECOND) */
 #define mrn_time_skip(time_us) mrn_test_skip(time_us)
 
+/* ---- the caller: a test starts as an anonymous one, and access rules apply as on a node ---- */
+
+/* mrn_as("acme:ann", "staff, operator"): makes the following calls as this caller, without claims. Commas
+ * separate the roles. mrn_as("", "") is anonymous. */
+#define mrn_as(id, roles) mrn_test_as(MRN_TEST_PLACE, id, roles)
+
+/* mrn_as_claim("org_id", "7"): adds a claim to the caller that mrn_as has set. */
+#define mrn_as_claim(name, value) mrn_test_as_claim(MRN_TEST_PLACE, name, value)
+
 /* ---- durable calls ---- */
 
 /* uint64_t task = mrn_begin(shop_checkout, &request): calls a durable method, which runs until it waits or
@@ -123,6 +132,8 @@ void mrn_test_add(struct mrn_test *test);
 enum mrn_code mrn_test_call(const char *place, const char *method, const void *request,
                             void *response);
 const char *mrn_test_message(void);
+void mrn_test_as(const char *place, const char *id, const char *roles);
+void mrn_test_as_claim(const char *place, const char *name, const char *value);
 void mrn_test_skip(uint64_t time_us);
 uint64_t mrn_test_begin(const char *place, const char *method, const void *request);
 enum mrn_code mrn_test_await(const char *place, const char *method, uint64_t task,
