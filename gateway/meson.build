@@ -58,3 +58,4 @@ maroon_lib = shared_library('maroon', 'net_open.c', include_directories: root_in
 import('pkgconfig').generate(maroon_lib, name: 'maroon', filebase: 'maroon',
   description: 'Client library of maroon, a durable deterministic computer for OLTP work')
 install_subdir('../include/maroon', install_dir: get_option('includedir'))
+install_subdir('../include/google', install_dir: get_option('includedir'))

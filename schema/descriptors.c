@@ -237,6 +237,20 @@ static void describe_message(struct making *m, const Schema__Message *declared, 
 
 /* ---- services ---- */
 
+static void describe_routes(struct making *m, const Schema__Service *from,
+                            struct descriptors_service *to) {
+    struct http_rules *routes = keep(m, from->n_method, sizeof routes[0]);
+    for (size_t i = 0; i < from->n_method && !m->failed; i++) {
+        struct http_rule_method method = {.descriptor = &to->descriptor->methods[i],
+                                          .options = (const void *)from->method[i]->options,
+                                          .reads = to->reads[i],
+                                          .internal = to->internal[i],
+                                          .external = to->external};
+        m->failed |= !http_rule_read(&m->d->memory, &method, &routes[i]);
+    }
+    to->routes = routes;
+}
+
 static void describe_service(struct making *m, const Schema__Service *from, const char *package,
                              struct descriptors_service *to) {
     enum { NO_SIDE_EFFECTS = 1 };
@@ -275,6 +289,7 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
     to->durable = durable;
     to->allow = allow;
     to->external = from->options != NULL && from->options->external;
+    describe_routes(m, from, to);
 }
 
 static void describe_services(struct making *m, const Schema__FileSet *set) {

@@ -17,6 +17,7 @@
 #include <protobuf-c/protobuf-c.h>
 
 #include "schema/access.h"
+#include "schema/http_rule.h"
 
 struct descriptors_service {
     const ProtobufCServiceDescriptor *descriptor;
@@ -26,6 +27,8 @@ struct descriptors_service {
     bool last;            /* of the set's last file: its own, the others are what it imports */
     bool external;        /* somebody else's: called, not served */
     const struct schema_access *allow; /* for each method: its access rules */
+
+    const struct http_rules *routes; /* for each method: its option google.api.http */
 };
 
 struct descriptors {

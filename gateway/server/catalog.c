@@ -64,6 +64,8 @@ static void add_services(struct whole *w, struct part *part,
                                        .reads = service->reads,
                                        .internal = service->internal,
                                        .durable = service->durable,
+                                       .routes = service->routes,
+                                       .allow = service->allow,
                                        .schema = service->external ? part->schema : NULL,
                                        .application = part->name,
                                        .version = application->version};

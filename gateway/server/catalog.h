@@ -14,7 +14,9 @@
 
 #define CATALOG_TEXT_BYTES 256
 
+struct http_rules;
 struct schema;
+struct schema_access;
 
 struct catalog_application { /* what one is made of */
     const char *name;
@@ -35,6 +37,9 @@ struct catalog_service {
     const char *application;
     uint64_t version;
     char code[65]; /* hexadecimal; "": it came with the nodes */
+
+    const struct http_rules *routes;   /* for each method: its REST routes */
+    const struct schema_access *allow; /* for each method: its access rules */
 };
 
 struct catalog {

@@ -29,7 +29,8 @@ static uint8_t *read_all(size_t *ret_bytes) {
 /* What only protoc and we need of options: not for the node. */
 static bool is_ours(const char *file) {
     return strcmp(file, "google/protobuf/descriptor.proto") == 0 ||
-           strcmp(file, "maroon/options.proto") == 0;
+           strcmp(file, "google/api/annotations.proto") == 0 ||
+           strcmp(file, "google/api/http.proto") == 0 || strcmp(file, "maroon/options.proto") == 0;
 }
 
 /* The files as a descriptor set, without comments and source locations. The caller frees it. */
