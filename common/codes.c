@@ -90,7 +90,8 @@ void codes_copy_open(struct codes *codes, const struct wire_hash *code,
     ret_copy->page = codes->page;
     const struct codes_entry *entry = codes_find(&codes->page, code);
     for (uint32_t i = 0; entry && i < codes->page.count; i++)
-        if (strcmp(codes->page.entries[i].application, entry->application) == 0)
+        if (strcmp(codes->page.entries[i].application, entry->application) == 0 ||
+            codes->page.entries[i].status == CODES_ACTIVE)
             ret_copy->schemas[i] = schema_duplicate(&codes->schemas[i]);
     pthread_mutex_unlock(&codes->lock);
 }

@@ -91,12 +91,12 @@ void codes_read(struct codes *codes, struct codes_page *ret_page);
 /* Returns NULL if the page does not list this code. */
 const struct codes_entry *codes_find(const struct codes_page *page, const struct wire_hash *code);
 
-/* The page, and from the same moment the schemas of one application, by position on the page. */
+/* The page, and from the same moment some of the schemas, by position on the page. */
 struct codes_copy {
     struct codes_page page;
-    struct codes_schema schemas[CODES_MAX]; /* NULL bytes: of another application, or no memory */
+    struct codes_schema schemas[CODES_MAX]; /* NULL bytes: not copied, or no memory */
 };
-/* Copies those of the application that `code` belongs to. */
+/* Copies those of the application that `code` belongs to, and of every active version. */
 void codes_copy_open(struct codes *codes, const struct wire_hash *code,
                      struct codes_copy *ret_copy);
 void codes_copy_close(struct codes_copy *copy);

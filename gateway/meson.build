@@ -49,6 +49,7 @@ gateway_outside_text_sources = files('ini/ini.c', 'outside/judge.c', 'outside/se
 gateway_outside_sources = gateway_outside_text_sources + files('outside/attempts.c', 'outside/messages.c', 'outside/reports.c', 'outside/nodes.c', 'outside/outside.c', 'server/catalog.c')
 gateway_server_sources += gateway_outside_sources
 subdir('auth')
+subdir('rest')
 subdir('transcode')
 # libmaroon: the client library for programs outside this tree; only the names of include/maroon leave it.
 maroon_lib = shared_library('maroon', 'net_open.c', include_directories: root_inc, install: true,

@@ -122,6 +122,7 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t);
 void changes_stored_requests(struct changes *c);
 void changes_waiting(struct changes *c, const struct changes_table *t); /* indexes and limits */
 void changes_clients(struct changes *c);
+void changes_routes(struct changes *c); /* c->active may be NULL */
 
 /* changes_tables.c: "+ unique index by_email", or "changed ..." if `active` has one of that name. */
 void changes_index_text(const struct schema_table *active, const struct schema_index *index,

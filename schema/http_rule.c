@@ -6,7 +6,6 @@
 
 #include "schema/places.h"
 
-#define OPTION_HTTP 72295728
 #define ERROR_BYTES 1024
 #define NAME_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_"
 #define LITERAL_CHARACTERS NAME_CHARACTERS "-.~!$&'()+,;=@"
@@ -99,7 +98,8 @@ static void read_option(const ProtobufCMessage *options, struct option *option) 
     for (unsigned i = 0; options != NULL && i < options->n_unknown_fields; i++) {
         const ProtobufCMessageUnknownField *field = &options->unknown_fields[i];
         struct bytes all = {field->data, field->data + field->len}, value;
-        if (field->tag != OPTION_HTTP || field->wire_type != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED ||
+        if (field->tag != HTTP_RULE_OPTION ||
+            field->wire_type != PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED ||
             !read_delimited(&all, &value))
             continue;
         option->count += option->count == 0;
@@ -254,8 +254,9 @@ static bool parse_template(struct parser *p) {
     if (*p->at != '/')
         return fail(p, "the path must start with `/`");
     while (accept_character(p, '/')) {
-        if (*p->at == '\0')
-            return add_segment(p, HTTP_RULE_LITERAL, "");
+        if (*p->at == '\0') /* the gateway ignores a trailing slash, but other servers may not */
+            return (!p->method->external && p->rule->segment_count > 0) ||
+                   add_segment(p, HTTP_RULE_LITERAL, "");
         if (accept_character(p, '{')) {
             if (!parse_variable(p))
                 return false;
@@ -371,6 +372,17 @@ int http_rule_compare_paths(const struct http_rule *a, const struct http_rule *b
     return a->custom_verb != NULL ? strcmp(a->custom_verb, b->custom_verb) : 0;
 }
 
+bool http_rule_clashes(const struct http_rule *a, const struct http_rule *b) {
+    return a->verb == b->verb && http_rule_compare_paths(a, b) == 0;
+}
+
+const char *http_rule_webhook(const struct schema_access *allow) {
+    const char *name = NULL;
+    for (uint32_t i = 0; i < allow->count && name == NULL; i++)
+        name = schema_rule_webhook(allow->rules[i]);
+    return name;
+}
+
 bool http_rule_is_reserved(const struct http_rule *rule) {
     /* gateway/server/routes.c answers these. An entry that ends with a slash or a dot is a prefix. */
     static const char *const RESERVED[] = {
@@ -382,8 +394,6 @@ bool http_rule_is_reserved(const struct http_rule *rule) {
         length_bytes += (size_t)snprintf(
             path + length_bytes, sizeof path - length_bytes, "/%s",
             rule->segments[i].kind == HTTP_RULE_LITERAL ? rule->segments[i].text : "*");
-    if (length_bytes > 1 && path[length_bytes - 1] == '/')
-        path[length_bytes - 1] = '\0';
     for (size_t i = 0; i < sizeof RESERVED / sizeof RESERVED[0]; i++) {
         size_t reserved_bytes = strlen(RESERVED[i]);
         if (strchr("/.", RESERVED[i][reserved_bytes - 1]) != NULL

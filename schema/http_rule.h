@@ -21,6 +21,9 @@
 
 #include <protobuf-c/protobuf-c.h>
 
+#include "schema/access.h"
+
+#define HTTP_RULE_OPTION 72295728
 #define HTTP_RULE_TEMPLATE_MAX_BYTES 512
 #define HTTP_RULE_SEGMENTS_MAX 32
 #define HTTP_RULE_FIELD_DEPTH_MAX 8 /* components of a field path such as book.id */
@@ -44,7 +47,8 @@ enum http_rule_segment_kind {
 
 struct http_rule_segment {
     enum http_rule_segment_kind kind;
-    /* Of a LITERAL. It needs no percent-encoding, and is "" only after a trailing slash. */
+    /* Of a LITERAL. It needs no percent-encoding, and is "" only in the path "/", or after the
+     * trailing slash of an external route. */
     const char *text;
 };
 
@@ -91,8 +95,14 @@ bool http_rule_read(void **memory, const struct http_rule_method *method,
 const char *http_rule_verb_name(enum http_rule_verb verb);
 
 /* Orders valid routes by path, so that the more specific of two that match a request comes first.
- * Returns 0 if they match the same paths; with the same verb, they then clash. */
+ * Returns 0 if they match the same paths. */
 int http_rule_compare_paths(const struct http_rule *a, const struct http_rule *b);
+
+/* Whether two valid routes have the same verb, and match the same paths. */
+bool http_rule_clashes(const struct http_rule *a, const struct http_rule *b);
+
+/* Returns NAME if a method with these access rules is the webhook "webhook:NAME", and otherwise NULL. */
+const char *http_rule_webhook(const struct schema_access *allow);
 
 /* Whether the gateway answers all paths of this valid route itself, such as /healthz or /v1/tx/{id}. */
 bool http_rule_is_reserved(const struct http_rule *rule);

@@ -101,6 +101,7 @@ static void check_all(struct changes *c) {
     if (c->active != NULL && c->basis->version_count > 0)
         check_package(c);
     check_tables(c);
+    changes_routes(c);
     if (c->active == NULL)
         return;
     changes_stored_requests(c);

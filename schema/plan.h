@@ -44,6 +44,9 @@ struct schema_plan_basis {
      * plan is for a rollback. With none, the plan assumes that nothing is stored. */
     struct schema_plan_version versions[SCHEMA_PLAN_VERSIONS_MAX];
     uint32_t version_count;
+    /* The active versions of the other applications, whose REST routes must not clash. */
+    const struct schema *others[SCHEMA_PLAN_VERSIONS_MAX];
+    uint32_t other_count;
     uint64_t external_calls; /* unfinished, in the cluster; they can outlive their callers */
 
     /* Returns what one row adds to the state. NULL: the plan has no sizes or row counts. */

@@ -41,6 +41,17 @@ static bool open_version(struct planning *p, uint32_t i) {
     return p->schemas[i] && p->stored;
 }
 
+/* Opens the active version of another application. Returns false without memory. */
+static bool open_other(struct planning *p, uint32_t i) {
+    const struct codes_schema *bytes = &p->copy.schemas[i];
+    struct schema_error error;
+    if (bytes->bytes)
+        p->schemas[i] = schema_open(bytes->bytes, bytes->length_bytes, &error);
+    if (p->schemas[i])
+        p->basis.others[p->basis.other_count++] = p->schemas[i];
+    return p->schemas[i] || (bytes->bytes && !error.no_memory);
+}
+
 /* NULL without memory. */
 static struct schema_plan *make_plan(struct planning *p) {
     const struct codes_page *page = &p->copy.page;
@@ -48,7 +59,7 @@ static struct schema_plan *make_plan(struct planning *p) {
         const struct codes_entry *entry = &page->entries[i];
         bool needed = entry == p->next ||
                       (entry->version > 0 && !strcmp(entry->application, p->next->application));
-        if (needed && !open_version(p, i))
+        if (needed ? !open_version(p, i) : entry->status == CODES_ACTIVE && !open_other(p, i))
             return NULL;
     }
     runtime_usage_basis(&page->usage, p->active ? p->active->place : CODES_MAX, &p->basis);

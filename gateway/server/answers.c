@@ -155,6 +155,20 @@ static void take_output(struct request *r) {
     r->output = output;
 }
 
+/* As result_json, for a route with a response_body. */
+static bool field_json(struct request *r, char **ret_json) {
+    const struct mrn_gateway_answer *a = &r->answer;
+    if (!gateway_transcode_whole(r->output, a->bytes, a->length_bytes)) {
+        if (server_look(r))
+            return false;
+        take_output(r);
+    }
+    if (gateway_transcode_out_field(r->output, r->response_field, a->bytes, a->length_bytes,
+                                    ret_json))
+        *ret_json = NULL;
+    return true;
+}
+
 /* The result, malloc'ed; NULL: it cannot be shown. False: a newer version may have its fields, the request is
  * suspended. */
 static bool result_json(struct request *r, char **ret_json) {
@@ -162,6 +176,8 @@ static bool result_json(struct request *r, char **ret_json) {
     *ret_json = NULL;
     if (!r->output)
         take_output(r);
+    if (r->response_field)
+        return field_json(r, ret_json);
     int error = r->output
                     ? gateway_transcode_out_whole(r->output, a->bytes, a->length_bytes, ret_json)
                     : MRN_ERR_MISMATCH;

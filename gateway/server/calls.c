@@ -8,6 +8,7 @@
 #include <strings.h>
 
 #include "common/clock.h"
+#include "gateway/rest/rest.h"
 #include "gateway/server/results.h"
 #include "gateway/server/waits.h"
 #include "gateway/transcode/transcode.h"
@@ -148,9 +149,9 @@ static bool check_headers(struct request *r, struct mrn_gateway_request *call) {
     const char *key = r->head.values[HEAD_KEY];
     const char *fault = key ? key_fault(r, key) : NULL;
     r->connect = version != NULL;
-    if (!r->get)
+    if (!r->get && !r->route)
         r->json = type && head_type_is(type, "application/json");
-    if (!r->get && (!type || (!r->json && !head_type_is(type, "application/proto"))))
+    if (!r->get && !r->route && (!type || (!r->json && !head_type_is(type, "application/proto"))))
         refuse_type(r, type);
     else if (coding && *coding && !value_is(coding, "identity")) {
         server_refuse(r, MRN_CODE_UNIMPLEMENTED, 0, "Content-Encoding must be identity");
@@ -192,6 +193,10 @@ bool server_target_find(struct request *r, const char *path, struct target *ret_
     if (m && s->internal[m - s->descriptor->methods])
         m = NULL;
     *ret_why = s ? "the service has no such method" : "no such service";
+    if (m && http_rule_webhook(&s->allow[m - s->descriptor->methods])) {
+        *ret_why = "the method is a webhook, which only its REST route can call";
+        m = NULL;
+    }
     if (m)
         *ret_target = (struct target){s->descriptor->name, m, s->reads[m - s->descriptor->methods]};
     return m != NULL;
@@ -205,10 +210,11 @@ static uint8_t *read_body(struct request *r, const ProtobufCMethodDescriptor *m,
     uint8_t *bytes = NULL;
     if (server_refuse_body(r))
         return NULL;
-    int error = r->json ? gateway_transcode_in(m->input, r->body, r->body_bytes, &bytes,
-                                               ret_length_bytes, text)
-                        : gateway_transcode_check(m->input, (const uint8_t *)r->body, r->body_bytes,
-                                                  &bytes, ret_length_bytes, text);
+    int error = r->route  ? rest_read_request(r, &bytes, ret_length_bytes, text)
+                : r->json ? gateway_transcode_in(m->input, r->body, r->body_bytes, &bytes,
+                                                 ret_length_bytes, text)
+                          : gateway_transcode_check(m->input, (const uint8_t *)r->body,
+                                                    r->body_bytes, &bytes, ret_length_bytes, text);
     if (!error)
         return bytes;
     r->routes_again = error == MRN_ERR_MALFORMED && server_look(r);
@@ -234,8 +240,8 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
 bool server_start_call(struct request *r, const struct target *target) {
     struct mrn_gateway_request call = {.service = target->service, .method = target->method->name};
     uint64_t epoch_seq;
-    if ((r->get && !server_take_query(r)) || !check_headers(r, &call) || server_refuse_foreign(r) ||
-        server_refuse_crowded(r))
+    if ((r->get && !r->route && !server_take_query(r)) || !check_headers(r, &call) ||
+        server_refuse_foreign(r) || server_refuse_crowded(r))
         return false;
     r->reads = server_is_read(r, target, &epoch_seq);
     uint8_t *bytes =

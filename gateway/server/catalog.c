@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "gateway/rest/table.h"
 #include "gateway/transcode/plan.h"
 #include "proto/wire.h"
 #include "schema/descriptors.h"
@@ -108,7 +109,8 @@ static bool fill(struct whole *w, const struct catalog_application *applications
     bool whole = w->services && w->outside;
     for (uint32_t i = 0; i < w->part_count && whole; i++)
         add_services(w, &w->parts[i], &applications[w->parts[i].source]);
-    return whole;
+    w->catalog.routes = whole ? rest_table_make(w->services, w->catalog.service_count) : NULL;
+    return w->catalog.routes != NULL;
 }
 
 static void end(struct whole *w) {
@@ -118,6 +120,7 @@ static void end(struct whole *w) {
         if (w->parts[i].schema)
             schema_close(w->parts[i].schema);
     }
+    free(w->catalog.routes);
     free(w->services);
     free(w->outside);
     free(w);

@@ -15,6 +15,7 @@
 #define CATALOG_TEXT_BYTES 256
 
 struct http_rules;
+struct rest_table;
 struct schema;
 struct schema_access;
 
@@ -47,6 +48,7 @@ struct catalog {
     uint32_t service_count;
     const struct catalog_service *outside; /* what its applications call, and others serve */
     uint32_t outside_count;
+    struct rest_table *routes; /* of `services` */
 };
 
 /* Makes one of copies; it is the caller's first. NULL: ret_text says why. */

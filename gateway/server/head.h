@@ -42,6 +42,11 @@ struct head {
     uint32_t differ;                /* bit HEAD_x: several that are not the same */
 };
 
+struct argument {             /* of the query, decoded and zero-terminated */
+    const char *name, *value; /* value: NULL if there is no '=' */
+    size_t name_bytes, value_bytes;
+};
+
 /* Returns which header it is, or HEAD_COUNT for one that the gateway does not use. `head` starts zeroed. */
 enum head_name head_add(struct head *head, const char *name, size_t name_bytes, const char *value);
 

@@ -45,11 +45,24 @@ static bool take_message(struct request *r) {
     return r->body != NULL;
 }
 
+bool server_refuse_rebinding(struct request *r) {
+    /* A page that an attacker's name leads here has neither our certificate nor a credential. */
+    if (r->tls || r->caller ||
+        origins_may_get(r->server->config.http_allowed_origins, r->head.values[HEAD_ORIGIN],
+                        r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]))
+        return false;
+    server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0,
+                  r->route ? "a web page could send this GET by DNS rebinding: use TLS, or name "
+                             "this host in http-allowed-origins"
+                           : "by this name a web page of strangers could ask, too: use POST, or "
+                             "name this host in http-allowed-origins");
+    return true;
+}
+
 bool server_take_query(struct request *r) {
     const char *encoding = server_argument(r, "encoding"),
                *compression = server_argument(r, "compression");
     const char *version = server_argument(r, "connect");
-    const struct server *server = r->server;
     r->json = encoding && !strcmp(encoding, "json");
     if (version && strcmp(version, "v1") != 0)
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, "connect must be v1");
@@ -57,12 +70,7 @@ bool server_take_query(struct request *r) {
         server_refuse(r, MRN_CODE_UNKNOWN, 415, "a GET needs ?encoding=json or proto");
     else if (compression && *compression && strcmp(compression, "identity") != 0)
         server_refuse(r, MRN_CODE_UNIMPLEMENTED, 0, "compression must be identity");
-    else if (!origins_may_get(server->config.http_allowed_origins, r->head.values[HEAD_ORIGIN],
-                              r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]))
-        server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0,
-                      "by this name a web page of strangers could ask, too: use POST, or name this "
-                      "host in http-allowed-origins");
-    return !server_has_response(r) && take_message(r);
+    return !server_has_response(r) && !server_refuse_rebinding(r) && take_message(r);
 }
 
 bool server_is_unchanged(struct request *r) {

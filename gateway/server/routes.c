@@ -7,6 +7,7 @@
 
 #include "common/log.h"
 #include "common/percent.h"
+#include "gateway/rest/rest.h"
 #include "gateway/server/learn.h"
 
 #define PATH_BYTES 256
@@ -58,12 +59,12 @@ void server_add_origin(struct request *r) {
 }
 
 /* A browser asks whether a page may send what it wants to. */
-static void answer_preflight(struct request *r) {
+static void answer_preflight(struct request *r, const char *methods) {
     const char *headers = r->head.values[HEAD_ASKED_HEADERS];
     if (server_refuse_foreign(r))
         return;
     server_respond_text(r, 204, NULL, "");
-    server_header(r, "Access-Control-Allow-Methods", "GET, HEAD, POST");
+    server_header(r, "Access-Control-Allow-Methods", r->route ? methods : "GET, HEAD, POST");
     server_header(r, "Access-Control-Allow-Headers",
                   headers ? headers
                           : "Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, "
@@ -113,23 +114,28 @@ static const struct page *page_find(const char *path) {
     return NULL;
 }
 
-/* A list of services must include what was just deployed, if the nodes can be asked. */
-static bool needs_newest_services(const struct request *r, const struct page *page) {
+static bool nodes_answer(const struct request *r) {
     struct mrn_gateway_facts facts;
-    if (page->show != server_services && page->show != server_openapi)
-        return false;
     mrn_gateway_facts(r->server->gateway, &facts);
     return facts.ready;
 }
 
+/* A list of services must include what was just deployed, if the nodes can be asked. */
+static bool needs_newest_services(const struct request *r, const struct page *page) {
+    return (page->show == server_services || page->show == server_openapi) && nodes_answer(r);
+}
+
 /* ---- the way ---- */
 
-/* The path as it is meant: of an absolute URI ("GET http://host/path", as to a proxy) what follows
- * the host, one slash at its begin (base URL + path), none at its end. */
-static const char *path_of(const char *url, char path[PATH_BYTES]) {
+/* Returns what follows the host of an absolute URI ("GET http://host/path", as to a proxy). */
+static const char *without_host(const char *url) {
     size_t scheme = !strncasecmp(url, "http://", 7) ? 7 : !strncasecmp(url, "https://", 8) ? 8 : 0;
-    if (scheme)
-        url += scheme + strcspn(url + scheme, "/");
+    return scheme ? url + scheme + strcspn(url + scheme, "/") : url;
+}
+
+/* The decoded path, with one leading slash and no trailing one. It is "" if it is too long for anything but a REST route. */
+static const char *path_of(const char *url, char path[PATH_BYTES]) {
+    url = without_host(url);
     while (url[0] == '/' && url[1] == '/')
         url++;
     size_t length = strlen(url);
@@ -149,7 +155,7 @@ static bool method_is(struct request *r, const char *method, const char *methods
     if (strcmp(method, "OPTIONS"))
         server_refuse(r, MRN_CODE_UNKNOWN, 405, why);
     else if (r->head.values[HEAD_ASKED_METHOD])
-        answer_preflight(r);
+        answer_preflight(r, methods);
     else
         server_respond_text(r, 204, NULL, "");
     server_header(r, "Allow", methods);
@@ -178,11 +184,22 @@ static bool start_call(struct request *r, const char *method, const struct targe
            server_start_call(r, target);
 }
 
+static bool start_route(struct request *r, const struct rest_match *match) {
+    if (!match->route && server_look(r)) /* a new version may have added the verb */
+        return r->routes_again = true;
+    r->route = match;
+    return method_is(r, r->method, match->allow, "this path does not accept the verb; see Allow") &&
+           rest_start(r, match);
+}
+
 bool server_route(struct request *r) {
     const char *method = r->method;
     char path[PATH_BYTES];
     struct target target;
     const char *why;
+    struct rest_match match;
+    r->route = NULL;
+    r->response_field = 0;
     path_of(r->url, path);
     judge_page(r);
     const struct page *page = page_find(path);
@@ -201,7 +218,10 @@ bool server_route(struct request *r) {
         return start_call(r, method, &target);
     if (!strcmp(method, "OPTIONS") && !strcmp(path, "*"))
         return method_is(r, method, "GET, HEAD, POST", "");
-    if (strchr(path + 1, '/') && server_look(r)) /* a service may just have been deployed */
+    if (rest_find(r, without_host(r->url), &match))
+        return start_route(r, &match);
+    /* A service or a route may just have been deployed. */
+    if (((*path && strchr(path + 1, '/')) || nodes_answer(r)) && server_look(r))
         return r->routes_again = true;
     if ((!learn_settled() || r->unseen) && r->looked) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,

@@ -49,11 +49,6 @@ enum request_wait {
     REQUEST_ORPHANED /* its connection ended while it was held: its answer frees it */
 };
 
-struct argument {             /* of the query, decoded and zero-terminated */
-    const char *name, *value; /* value: NULL if there is no '=' */
-    size_t name_bytes, value_bytes;
-};
-
 struct request {
     struct server *server;
     const struct transport *transport;
@@ -78,6 +73,9 @@ struct request {
     enum origins_page page;
     struct catalog *catalog; /* where `output` is */
     const ProtobufCMessageDescriptor *output;
+    const struct rest_match
+        *route;                /* NULL unless it came by a REST route; see gateway/rest/rest.h */
+    uint32_t response_field;   /* of that route: the number of its response_body, or 0 */
     bool get, reads;           /* asked by GET or HEAD; of a node, without the order */
     char *tag;                 /* ETag of the answer of a GET */
     uint32_t method_key;       /* of `output` */
@@ -170,6 +168,8 @@ void server_on_late(void *user, const struct mrn_gateway_answer *answer);
 
 /* ---- reads.c ---- */
 
+/* Answers 403 to a GET that a web page could have sent by DNS rebinding. */
+bool server_refuse_rebinding(struct request *r);
 /* Takes the request out of the query of a GET. false: the answer is made. */
 bool server_take_query(struct request *r);
 /* Is the call answered by a node, without a place in the order? Then *ret_epoch is one that the answer

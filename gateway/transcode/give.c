@@ -116,6 +116,19 @@ static bool is_absent(const ProtobufCMessage *message, const ProtobufCFieldDescr
     return f->label == PROTOBUF_C_LABEL_OPTIONAL && !presence;
 }
 
+void give_only(struct give *g, const ProtobufCMessage *message, uint32_t number) {
+    const struct plan_type *type = plan_type_of(message);
+    const ProtobufCFieldDescriptor *f =
+        protobuf_c_message_descriptor_get_field(&type->shape, number);
+    unsigned index = f ? (unsigned)(f - type->shape.fields) : 0;
+    if (f && !is_absent(message, f))
+        give_field(g, message, index);
+    else if (f && type->fields[index].type && type->fields[index].type->kind == PLAN_MESSAGE)
+        give_missing(g, type->fields[index].type);
+    else
+        json_write_text(&g->out, "null");
+}
+
 void give_members(struct give *g, const ProtobufCMessage *message, bool first) {
     const struct plan_type *type = plan_type_of(message);
     for (unsigned i = 0; i < type->shape.n_fields && !g->out.failed; i++) {

@@ -17,6 +17,9 @@ struct give {
 
 void give_message(struct give *g, const ProtobufCMessage *message);
 
+/* Writes the value of the field with this number; see gateway_transcode_out_field. */
+void give_only(struct give *g, const ProtobufCMessage *message, uint32_t number);
+
 /* ---- among the files of give ---- */
 
 /* One value that lies at `at`. */

@@ -194,6 +194,18 @@ json_t *json_read_key(const char *key) {
     return value;
 }
 
+json_t *json_read_make_string(const char *text, size_t length_bytes) {
+    if (!length_bytes || *text)
+        return json_stringn(text, length_bytes);
+    char *marked = calloc(1, length_bytes + 1);
+    if (!marked)
+        return NULL;
+    memcpy(marked + 1, text, length_bytes);
+    json_t *value = json_stringn(marked, length_bytes + 1);
+    free(marked);
+    return value;
+}
+
 const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYTES]) {
     if (json_is_integer(value)) {
         snprintf(room, JSON_READ_NUMBER_BYTES, "%lld", (long long)json_integer_value(value));

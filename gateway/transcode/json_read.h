@@ -30,4 +30,7 @@ const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYT
  * escaped. NULL: no memory. */
 json_t *json_read_key(const char *key);
 
+/* A string value of the tree with these bytes, which the caller releases. NULL: they are not UTF-8, or there is no memory. */
+json_t *json_read_make_string(const char *text, size_t length_bytes);
+
 #endif

@@ -178,6 +178,10 @@ bool gateway_schema_add(json_t *schemas, const ProtobufCMessageDescriptor *type)
     return true;
 }
 
+json_t *gateway_schema_field(json_t *schemas, const struct plan_type *type, unsigned index) {
+    return of_field(schemas, type, index);
+}
+
 json_t *gateway_schema_reference(const ProtobufCMessageDescriptor *type) {
     return reference(type->name);
 }

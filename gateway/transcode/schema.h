@@ -19,6 +19,10 @@
  * false: no memory. */
 bool gateway_schema_add(json_t *schemas, const ProtobufCMessageDescriptor *type);
 
+/* The schema of one field of a type; what it refers to is put into `schemas`. NULL: no memory. */
+struct plan_type;
+json_t *gateway_schema_field(json_t *schemas, const struct plan_type *type, unsigned index);
+
 /* What refers to such a type; NULL: no memory. */
 json_t *gateway_schema_reference(const ProtobufCMessageDescriptor *type);
 

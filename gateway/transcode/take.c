@@ -46,6 +46,11 @@ static bool has_null(const struct plan_field *field) {
     return field->is_null || (field->type && field->type->kind == PLAN_VALUE);
 }
 
+static bool is_skipped_null(const struct take *t, const struct plan_field *field,
+                            const json_t *value) {
+    return t->lenient && json_is_null(value) && !has_null(field);
+}
+
 static int take_array(struct take *t, ProtobufCMessage *message, unsigned index, json_t *array) {
     const ProtobufCFieldDescriptor *f = &message->descriptor->fields[index];
     const struct plan_field *field = &plan_type_of(message)->fields[index];
@@ -59,7 +64,7 @@ static int take_array(struct take *t, ProtobufCMessage *message, unsigned index,
     size_t *count = (size_t *)((uint8_t *)message + f->quantifier_offset);
     for (size_t i = 0; i < length; i++) {
         json_t *value = json_array_get(array, i);
-        if (take_is_newer(t, f, value))
+        if (take_is_newer(t, f, value) || is_skipped_null(t, field, value))
             continue;
         uint8_t *item = items + (*count)++ * size; /* what is counted is freed with the message */
         int error = json_is_null(value) && !has_null(field)
@@ -102,7 +107,8 @@ static int take_map(struct take *t, ProtobufCMessage *message, unsigned index, j
     const char *key;
     json_t *value;
     json_object_foreach(object, key, value) {
-        if (take_is_newer(t, &type->shape.fields[1], value))
+        if (take_is_newer(t, &type->shape.fields[1], value) ||
+            is_skipped_null(t, &type->fields[1], value))
             continue;
         ProtobufCMessage *entry = calloc(1, type->shape.sizeof_message);
         if (!entry)

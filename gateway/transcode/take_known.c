@@ -5,14 +5,22 @@
 #include "gateway/transcode/take.h"
 #include <maroon/error.h>
 
+/* Seconds since 1970, up to the end of the year 9999. */
+static bool is_unix_time(const json_t *value) {
+    return json_is_integer(value) && json_integer_value(value) >= 0 &&
+           json_integer_value(value) <= INT64_C(253402300799);
+}
+
 static int take_time(struct take *t, const char *name, const json_t *value,
                      ProtobufCMessage *message) {
     bool is_duration = plan_type_of(message)->kind == PLAN_DURATION;
     struct known_time time;
     size_t bytes;
     const char *text = json_read_string(value, &bytes);
-    if (!text || strlen(text) != bytes ||
-        !(is_duration ? known_duration_read : known_timestamp_read)(text, &time))
+    if (t->lenient && !is_duration && is_unix_time(value))
+        time = (struct known_time){.seconds = json_integer_value(value)};
+    else if (!text || strlen(text) != bytes ||
+             !(is_duration ? known_duration_read : known_timestamp_read)(text, &time))
         return take_refuse(t, name,
                            is_duration ? "must be a duration like \"1.5s\""
                                        : "must be a time like \"2000-12-31T23:59:59Z\"",

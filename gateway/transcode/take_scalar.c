@@ -147,6 +147,8 @@ int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct 
                    : take_refuse(t, f->name, "must be a number that fits 64 bits", value);
     case PROTOBUF_C_TYPE_STRING:
     case PROTOBUF_C_TYPE_BYTES:
+        if (field->is_text && !text && number && t->lenient)
+            return take_text(number, strlen(number), at);
         if (field->is_text)
             return text ? take_text(text, bytes, at)
                         : take_refuse(t, f->name, "must be a string", value);

@@ -19,22 +19,29 @@ static int pack(const ProtobufCMessage *message, uint8_t **ret_bytes, size_t *re
     return 0;
 }
 
-static int take_text(const ProtobufCMessageDescriptor *type, const char *json, size_t json_bytes,
-                     bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
+int gateway_transcode_value(const ProtobufCMessageDescriptor *type, json_t *value, bool lenient,
+                            uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
     struct take take = {plan_of(type), ret_error, 0, lenient};
     if (!take.plan)
         return MRN_ERR_NO_MEMORY;
+    ProtobufCMessage *message = NULL;
+    int error = take_message(&take, take.plan->types, type->short_name, value, &message);
+    if (!error)
+        error = pack(message, ret_bytes, ret_length_bytes);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return error;
+}
+
+static int take_text(const ProtobufCMessageDescriptor *type, const char *json, size_t json_bytes,
+                     bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
     json_t *value = json_read(json, json_bytes, ret_error, TRANSCODE_TEXT_BYTES);
     if (!value && lenient)
         snprintf(ret_error, TRANSCODE_TEXT_BYTES, "it is no JSON");
     if (!value)
         return MRN_ERR_MALFORMED;
-    ProtobufCMessage *message = NULL;
-    int error = take_message(&take, take.plan->types, type->short_name, value, &message);
+    int error =
+        gateway_transcode_value(type, value, lenient, ret_bytes, ret_length_bytes, ret_error);
     json_decref(value);
-    if (!error)
-        error = pack(message, ret_bytes, ret_length_bytes);
-    protobuf_c_message_free_unpacked(message, NULL);
     return error;
 }
 
@@ -73,7 +80,8 @@ int gateway_transcode_check(const ProtobufCMessageDescriptor *type, const uint8_
     return error;
 }
 
-static int give_text(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
+/* `number`: of the only field to write; 0: the whole message. */
+static int give_text(const ProtobufCMessageDescriptor *type, uint32_t number, const uint8_t *bytes,
                      size_t length_bytes, char **ret_json) {
     struct give give = {.plan = plan_of(type)};
     if (!give.plan)
@@ -81,7 +89,10 @@ static int give_text(const ProtobufCMessageDescriptor *type, const uint8_t *byte
     ProtobufCMessage *message = unpack_message(give.plan->types, bytes, length_bytes, 0);
     if (!message)
         return MRN_ERR_MALFORMED;
-    give_message(&give, message);
+    if (number)
+        give_only(&give, message, number);
+    else
+        give_message(&give, message);
     protobuf_c_message_free_unpacked(message, NULL);
     *ret_json = json_write_end(&give.out);
     return *ret_json ? 0 : MRN_ERR_MALFORMED;
@@ -91,7 +102,7 @@ int gateway_transcode_out(const ProtobufCMessageDescriptor *type, const uint8_t 
                           size_t length_bytes, char **ret_json) {
     return gateway_flat_out(type, bytes, length_bytes, ret_json)
                ? 0
-               : give_text(type, bytes, length_bytes, ret_json);
+               : give_text(type, 0, bytes, length_bytes, ret_json);
 }
 
 int gateway_transcode_out_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
@@ -99,8 +110,13 @@ int gateway_transcode_out_whole(const ProtobufCMessageDescriptor *type, const ui
     if (gateway_flat_out(type, bytes, length_bytes, ret_json)) /* takes what it knows only */
         return 0;
     return gateway_transcode_whole(type, bytes, length_bytes)
-               ? give_text(type, bytes, length_bytes, ret_json)
+               ? give_text(type, 0, bytes, length_bytes, ret_json)
                : MRN_ERR_MISMATCH;
+}
+
+int gateway_transcode_out_field(const ProtobufCMessageDescriptor *type, uint32_t number,
+                                const uint8_t *bytes, size_t length_bytes, char **ret_json) {
+    return give_text(type, number, bytes, length_bytes, ret_json);
 }
 
 bool gateway_transcode_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,

@@ -32,10 +32,17 @@ int gateway_transcode_in(const ProtobufCMessageDescriptor *type, const char *jso
                          char *ret_error);
 
 /* The same of what a program that we do not run has written: fields and names of enums that are not known
- * are skipped. Its refusals show no values. */
+ * are skipped, and so is null in a list or a map. A number may fill a string, or a Timestamp with seconds since 1970. Its
+ * refusals show no values. */
 int gateway_transcode_lenient(const ProtobufCMessageDescriptor *type, const char *json,
                               size_t json_bytes, uint8_t **ret_bytes, size_t *ret_length_bytes,
                               char *ret_error);
+
+/* Either of the two, for a tree that json_read has parsed. */
+struct json_t;
+int gateway_transcode_value(const ProtobufCMessageDescriptor *type, struct json_t *value,
+                            bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes,
+                            char *ret_error);
 
 /* Canonical protobuf bytes of protobuf bytes: checked against the type. Same errors. */
 int gateway_transcode_check(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
@@ -49,6 +56,11 @@ int gateway_transcode_out(const ProtobufCMessageDescriptor *type, const uint8_t 
 /* The same, but MISMATCH when the type lacks fields that the bytes have: they would be left out. */
 int gateway_transcode_out_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
                                 size_t length_bytes, char **ret_json);
+
+/* As gateway_transcode_out, but only the value of the field with this number. An absent message is written as one without
+ * fields, and any other absent field as null. */
+int gateway_transcode_out_field(const ProtobufCMessageDescriptor *type, uint32_t number,
+                                const uint8_t *bytes, size_t length_bytes, char **ret_json);
 
 /* Whether that JSON has all that the bytes have: fields that the type lacks are left out. */
 bool gateway_transcode_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,

@@ -224,6 +224,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     uint8_t *set;
     struct schema *schema = open_schema(&report, abi, &set, &set_bytes);
     check_size(&report, abi, set_bytes);
+    plugin_check_routes(&report, set, set_bytes);
     if (schema != NULL) {
         plugin_check_proto2(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});

@@ -76,6 +76,11 @@ void plugin_write_typescript(struct plugin_output *output);
 void plugin_translate_schedules(struct plugin_report *report, Schema__File *file);
 void plugin_check_proto2(struct plugin_report *report, const struct schema *schema);
 
+/* ---- routes.c ---- */
+
+/* Checks the REST routes and webhooks of the descriptor set. */
+void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_t set_bytes);
+
 /* ---- expand.c: table options that stand for something else ---- */
 
 /* Whether a table has `ordered` or `expires`, which need ABI 2. */

@@ -1,0 +1,366 @@
+/* The body, the query and the path are merged into one JSON value, which the transcoder then checks and encodes. */
+#include "gateway/rest/fill.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/percent.h"
+#include "gateway/transcode/take.h"
+#include <maroon/error.h>
+
+#define PARAMETER_NAME_BYTES 512
+
+struct fill {
+    const struct http_rule *rule;
+    const struct plan *plan;
+    json_t *root;
+    char *error;
+};
+
+/* A field, and the JSON object that holds its value. */
+struct slot {
+    const struct plan_type *type;
+    unsigned index;
+    json_t *object;
+};
+
+__attribute__((format(printf, 2, 3))) static int refuse(const struct fill *fill, const char *format,
+                                                        ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(fill->error, TRANSCODE_TEXT_BYTES, format, arguments);
+    va_end(arguments);
+    return MRN_ERR_MALFORMED;
+}
+
+/* ---- slots ---- */
+
+static unsigned index_of(const struct plan_type *type, const ProtobufCFieldDescriptor *field) {
+    return (unsigned)(protobuf_c_message_descriptor_get_field(&type->shape, field->id) -
+                      type->shape.fields);
+}
+
+/* Returns the value under either spelling. Null counts as absent. */
+static json_t *slot_get(const struct slot *slot) {
+    json_t *value = json_object_get(slot->object, slot->type->fields[slot->index].json_name);
+    if (!value || json_is_null(value))
+        value = json_object_get(slot->object, slot->type->shape.fields[slot->index].name);
+    return json_is_null(value) ? NULL : value;
+}
+
+/* Takes `value`, and returns it; NULL without memory. */
+static json_t *slot_set(const struct slot *slot, json_t *value) {
+    const char *key = slot->type->fields[slot->index].json_name;
+    return json_object_set_new(slot->object, key, value) ? NULL : value;
+}
+
+/* Returns the slot's value, after setting it to make() if it has none. */
+static json_t *slot_get_or_make(const struct slot *slot, json_t *(*make)(void)) {
+    json_t *value = slot_get(slot);
+    return value ? value : slot_set(slot, make());
+}
+
+/* Moves into the message that the slot holds. */
+static int slot_enter(struct slot *slot) {
+    slot->object = slot_get_or_make(slot, json_object);
+    slot->type = slot->type->fields[slot->index].type;
+    return slot->object ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+/* ---- values from text ---- */
+
+bool rest_is_text_value(const struct plan_type *type) {
+    if (type && type->kind == PLAN_BARE) /* a wrapper, but not Struct or ListValue */
+        return type->shape.fields[0].label != PROTOBUF_C_LABEL_REPEATED;
+    return !type || (type->kind != PLAN_MESSAGE && type->kind != PLAN_ANY);
+}
+
+/* The transcoder reads numbers from strings, so only booleans and enum numbers need another JSON type. Returns NULL if
+ * the text is not UTF-8. */
+static json_t *value_of(const struct plan_type *type, unsigned index, const char *text,
+                        size_t length_bytes) {
+    const struct plan_type *inner = type->fields[index].type;
+    ProtobufCType kind = inner && inner->kind == PLAN_BARE ? inner->shape.fields[0].type
+                                                           : type->shape.fields[index].type;
+    bool has_zero_byte = strlen(text) != length_bytes;
+    if (kind == PROTOBUF_C_TYPE_BOOL && !has_zero_byte) {
+        if (!strcmp(text, "true") || !strcmp(text, "True") || !strcmp(text, "1"))
+            return json_true();
+        if (!strcmp(text, "false") || !strcmp(text, "False") || !strcmp(text, "0"))
+            return json_false();
+    }
+    if (kind == PROTOBUF_C_TYPE_ENUM && !has_zero_byte) {
+        const char *digits = text + (*text == '-');
+        size_t count = strspn(digits, "0123456789");
+        if (count && count <= 10 && !digits[count])
+            return json_integer(strtoll(text, NULL, 10));
+    }
+    return json_read_make_string(text, length_bytes);
+}
+
+/* ---- the query ---- */
+
+static int refuse_parameter(const struct fill *fill, const struct argument *argument,
+                            const char *why) {
+    char name[81];
+    size_t length_bytes = 0;
+    for (const char *c = argument->name; *c && length_bytes + 1 < sizeof name; c++)
+        name[length_bytes++] = (char)(*c >= ' ' && *c <= '~' ? *c : '?');
+    name[length_bytes] = '\0';
+    return refuse(fill, "query parameter \"%s\": %s", name, why);
+}
+
+/* Finds the field of a path such as "filter.minTotal", which it modifies. */
+static int find_parameter(const struct fill *fill, const struct argument *argument, char *path,
+                          struct slot *ret_slot) {
+    struct slot *slot = ret_slot;
+    *slot = (struct slot){.type = fill->plan->types, .object = fill->root};
+    for (unsigned depth = 0; depth < HTTP_RULE_FIELD_DEPTH_MAX; depth++) {
+        const char *name = strsep(&path, ".");
+        slot->index = plan_field_find(slot->type, name);
+        if (slot->type->kind != PLAN_MESSAGE || slot->index == slot->type->shape.n_fields)
+            return refuse_parameter(fill, argument, "the request has no such field");
+        const ProtobufCFieldDescriptor *field = &slot->type->shape.fields[slot->index];
+        const struct http_rule *rule = fill->rule;
+        if (rule->whole_body || (depth == 0 && rule->body && rule->body->id == field->id))
+            return refuse_parameter(fill, argument, "this route takes that field from the body");
+        if (!path)
+            return 0;
+        if (field->type != PROTOBUF_C_TYPE_MESSAGE || field->label == PROTOBUF_C_LABEL_REPEATED)
+            return refuse_parameter(fill, argument, "only a single message can precede a dot");
+        int error = slot_enter(slot);
+        if (error)
+            return error;
+    }
+    return refuse_parameter(fill, argument, "it is nested too deep");
+}
+
+/* `key` is NULL unless the field is a map. */
+static int set_parameter(const struct fill *fill, const struct argument *argument,
+                         const struct slot *slot, const char *key) {
+    const struct plan_type *type = key ? slot->type->fields[slot->index].type : slot->type;
+    unsigned index = key ? 1 : slot->index;
+    bool is_list = type->shape.fields[index].label == PROTOBUF_C_LABEL_REPEATED;
+    if (!rest_is_text_value(type->fields[index].type))
+        return refuse_parameter(fill, argument,
+                                is_list || key ? "a query cannot hold a list or map of messages"
+                                               : "it is a message; name one of its fields");
+    if (!is_list && (key ? json_object_get(slot_get(slot), key) : slot_get(slot)))
+        return refuse_parameter(fill, argument, "it is given twice, but is not repeated");
+    json_t *value =
+        value_of(type, index, argument->value ? argument->value : "", argument->value_bytes);
+    if (!value)
+        return refuse_parameter(fill, argument, "its value is not valid UTF-8");
+    if (key)
+        return json_object_set_new(slot_get_or_make(slot, json_object), key, value)
+                   ? refuse_parameter(fill, argument, "its key is not valid UTF-8")
+                   : 0;
+    if (is_list)
+        return json_array_append_new(slot_get_or_make(slot, json_array), value) ? MRN_ERR_NO_MEMORY
+                                                                                : 0;
+    return slot_set(slot, value) ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+static int add_parameter(const struct fill *fill, const struct argument *argument) {
+    char name[PARAMETER_NAME_BYTES];
+    if (!argument->name_bytes && !argument->value) /* as in "?a=1&" */
+        return 0;
+    if (argument->name_bytes >= sizeof name)
+        return refuse_parameter(fill, argument, "its name is longer than 511 bytes");
+    for (size_t i = 0; i < argument->name_bytes; i++)
+        if ((unsigned char)argument->name[i] < ' ')
+            return refuse_parameter(fill, argument, "its name has a control character");
+    memcpy(name, argument->name, argument->name_bytes + 1);
+    char *key = strchr(name, '[');
+    if (key && name[argument->name_bytes - 1] == ']') {
+        name[argument->name_bytes - 1] = '\0';
+        *key++ = '\0';
+    } else {
+        key = NULL;
+    }
+    struct slot slot;
+    int error = find_parameter(fill, argument, name, &slot);
+    if (error)
+        return error;
+    bool is_map = slot.type->fields[slot.index].is_map;
+    if (key && !*key && !is_map &&
+        slot.type->shape.fields[slot.index].label == PROTOBUF_C_LABEL_REPEATED)
+        key = NULL; /* some clients write a list as "ids[]=1&ids[]=2" */
+    if (is_map != (key != NULL))
+        return refuse_parameter(fill, argument,
+                                is_map ? "it is a map; write NAME[KEY]=VALUE" : "it is not a map");
+    return set_parameter(fill, argument, &slot, key);
+}
+
+/* ---- the path ---- */
+
+/* Returns the variable's decoded text, or NULL without memory. Where slashes separate segments, %2F stays encoded. */
+static char *decode_variable(const struct http_rule_variable *variable,
+                             const struct rest_text *segments, size_t *ret_length_bytes) {
+    const struct rest_text *last = &segments[variable->first + variable->segment_count - 1];
+    const char *at = segments[variable->first].at, *end = last->at + last->length_bytes;
+    char *text = calloc(1, (size_t)(end - at) + 1);
+    *ret_length_bytes = 0;
+    while (text && at < end) {
+        char decoded[4];
+        bool escape = *at == '%' && end - at >= 3 && percent_decode(decoded, at, 3) == 1 &&
+                      !(variable->has_slashes && *decoded == '/');
+        text[(*ret_length_bytes)++] = *(escape ? decoded : at);
+        at += escape ? 3 : 1;
+    }
+    return text;
+}
+
+/* Compares two values of a scalar field by what they mean: 5 equals "5", and an enum's name its number. */
+static int compare_scalars(const struct fill *fill, const struct slot *slot, const json_t *a,
+                           const json_t *b, bool *ret_equal) {
+    const ProtobufCFieldDescriptor *field = &slot->type->shape.fields[slot->index];
+    const struct plan_field *planned = &slot->type->fields[slot->index];
+    struct take take = {.plan = fill->plan, .error = fill->error};
+    union {
+        ProtobufCBinaryData data;
+        uint64_t number;
+    } left = {0}, right = {0};
+    int error = take_scalar(&take, field, planned, a, &left);
+    if (!error)
+        error = take_scalar(&take, field, planned, b, &right);
+    if (field->type != PROTOBUF_C_TYPE_BYTES) {
+        *ret_equal = left.number == right.number;
+        return error;
+    }
+    *ret_equal = left.data.len == right.data.len &&
+                 (!left.data.len || !memcmp(left.data.data, right.data.data, left.data.len));
+    free(left.data.data);
+    free(right.data.data);
+    return error;
+}
+
+static int find_variable(const struct fill *fill, const struct http_rule_variable *variable,
+                         struct slot *ret_slot) {
+    *ret_slot = (struct slot){.type = fill->plan->types, .object = fill->root};
+    for (uint32_t i = 0; i < variable->depth; i++) {
+        int error = i ? slot_enter(ret_slot) : 0;
+        if (error)
+            return error;
+        if (!json_is_object(ret_slot->object))
+            return refuse(fill, "field \"%.80s\": must be an object",
+                          i ? variable->fields[i - 1]->name : ret_slot->type->shape.short_name);
+        ret_slot->index = index_of(ret_slot->type, variable->fields[i]);
+    }
+    return 0;
+}
+
+static int add_variable(const struct fill *fill, const struct http_rule_variable *variable,
+                        const struct rest_text *segments) {
+    struct slot slot;
+    size_t length_bytes;
+    int error = find_variable(fill, variable, &slot);
+    if (error)
+        return error;
+    char *text = decode_variable(variable, segments, &length_bytes);
+    if (!text)
+        return MRN_ERR_NO_MEMORY;
+    json_t *value = value_of(slot.type, slot.index, text, length_bytes), *given = slot_get(&slot);
+    free(text);
+    if (!value)
+        return refuse(fill, "field \"%.80s\": its value in the path is not valid UTF-8",
+                      variable->name);
+    if (!given)
+        return slot_set(&slot, value) ? 0 : MRN_ERR_NO_MEMORY;
+    bool equal;
+    error = compare_scalars(fill, &slot, value, given, &equal);
+    json_decref(value);
+    if (error || equal)
+        return error;
+    return refuse(fill, "field \"%.80s\": the body or the query contradicts the path; leave it out",
+                  variable->name);
+}
+
+/* ---- the body ---- */
+
+bool rest_takes_raw_body(const struct rest_route *route) {
+    const ProtobufCFieldDescriptor *body = route->rule->body;
+    return route->webhook && body && body->type == PROTOBUF_C_TYPE_BYTES &&
+           body->label != PROTOBUF_C_LABEL_REPEATED;
+}
+
+static size_t put_varint(uint8_t *to, uint64_t value) {
+    size_t length_bytes = 0;
+    for (; value >= 0x80; value >>= 7)
+        to[length_bytes++] = (uint8_t)(value | 0x80);
+    to[length_bytes++] = (uint8_t)value;
+    return length_bytes;
+}
+
+static int encode_raw_body(const struct rest_input *input, uint8_t **ret_bytes,
+                           size_t *ret_length_bytes) {
+    enum { HEAD_MAX_BYTES = 15 }; /* a tag and a length */
+    uint64_t number = input->match->route->rule->body->id;
+    uint8_t *bytes = malloc(HEAD_MAX_BYTES + input->body_bytes);
+    if (!bytes)
+        return MRN_ERR_NO_MEMORY;
+    *ret_bytes = bytes;
+    *ret_length_bytes = 0;
+    if (!input->body_bytes)
+        return 0;
+    size_t at = put_varint(bytes, number << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
+    at += put_varint(bytes + at, input->body_bytes);
+    memcpy(bytes + at, input->body, input->body_bytes);
+    *ret_length_bytes = at + input->body_bytes;
+    return 0;
+}
+
+/* Sets fill->root. */
+static int read_body(struct fill *fill, const struct rest_input *input) {
+    const struct http_rule *rule = fill->rule;
+    bool ignored = !rule->body && !rule->whole_body &&
+                   (rule->verb == HTTP_RULE_GET || input->match->route->webhook);
+    json_t *body = NULL;
+    if (input->body_bytes && !ignored) {
+        body = json_read(input->body, input->body_bytes, fill->error, TRANSCODE_TEXT_BYTES);
+        if (!body)
+            return MRN_ERR_MALFORMED;
+    }
+    fill->root = body && rule->whole_body ? body : json_object();
+    if (body && rule->body) {
+        struct slot slot = {fill->plan->types, index_of(fill->plan->types, rule->body), fill->root};
+        return slot_set(&slot, body) ? 0 : MRN_ERR_NO_MEMORY;
+    }
+    if (body && !rule->whole_body) {
+        bool empty = json_is_null(body) || (json_is_object(body) && !json_object_size(body));
+        json_decref(body);
+        if (!empty)
+            return refuse(fill, "this route takes no body; put the fields in the query");
+    }
+    return fill->root ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+static int add_url(const struct fill *fill, const struct rest_input *input) {
+    int error = 0;
+    for (const struct argument *argument = input->arguments; argument->name && !error; argument++)
+        error = add_parameter(fill, argument);
+    for (uint32_t i = 0; i < fill->rule->variable_count && !error; i++)
+        error = add_variable(fill, &fill->rule->variables[i], input->match->segments);
+    return error;
+}
+
+int rest_fill(const struct rest_input *input, uint8_t **ret_bytes, size_t *ret_length_bytes,
+              char ret_error[TRANSCODE_TEXT_BYTES]) {
+    const struct rest_route *route = input->match->route;
+    const ProtobufCMessageDescriptor *type =
+        route->service->descriptor->methods[route->method].input;
+    snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the gateway has no memory for the request");
+    if (rest_takes_raw_body(route))
+        return encode_raw_body(input, ret_bytes, ret_length_bytes);
+    struct fill fill = {.rule = route->rule, .plan = plan_of(type), .error = ret_error};
+    int error = fill.plan ? read_body(&fill, input) : MRN_ERR_NO_MEMORY;
+    if (!error && !route->webhook)
+        error = add_url(&fill, input);
+    if (!error)
+        error = gateway_transcode_value(type, fill.root, route->webhook != NULL, ret_bytes,
+                                        ret_length_bytes, ret_error);
+    json_decref(fill.root);
+    return error;
+}
