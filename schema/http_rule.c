@@ -107,6 +107,13 @@ static void read_option(const ProtobufCMessage *options, struct option *option) 
     }
 }
 
+bool http_rule_is_declared(const ProtobufCMessage *options, bool *ret_is_get) {
+    struct option option = {0};
+    read_option(options, &option);
+    *ret_is_get = option.rules[0].pattern == FIELD_GET;
+    return option.count > 0;
+}
+
 /* ---- templates ---- */
 
 static void *keep_copy(struct parser *p, const void *from, size_t length_bytes) {

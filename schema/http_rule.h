@@ -6,7 +6,7 @@
  *   segments: "v1", "shelves", ANY, "books", ANY    variables: name (1, 2), book.id (4, 1)
  *   custom_verb: "move"
  *
- * Nodes never read the option, so an invalid route does not invalidate a descriptor set. It has an
+ * Nodes never parse a route, so an invalid route does not invalidate a descriptor set. It has an
  * `error` instead: the plug-in reports it, and a gateway does not use the route.
  *
  * Purity: memory only.
@@ -90,6 +90,9 @@ struct http_rule_method {
 /* Allocates from the chain `memory` (places.h). Returns false if there is no memory. */
 bool http_rule_read(void **memory, const struct http_rule_method *method,
                     struct http_rules *ret_rules);
+
+/* Whether MethodOptions have the option, valid or not. Sets *ret_is_get if its first route is a GET. */
+bool http_rule_is_declared(const ProtobufCMessage *options, bool *ret_is_get);
 
 /* "GET" */
 const char *http_rule_verb_name(enum http_rule_verb verb);

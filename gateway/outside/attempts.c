@@ -8,18 +8,24 @@
 #include <time.h>
 
 #include "common/log.h"
+#include "common/text.h"
 #include "proto/parts.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
-#define CONNECT_MS 5000
 #define LEARN_NS UINT64_C(5000000000) /* gateways look for new versions every second */
 #define PAUSE_KEPT_MAX_MS 3000        /* a longer pause is spent at the nodes, if they support it */
 #define HEADER_BYTES 1024
-/* Escapes, names and indentation make JSON many times longer than the message that it encodes. */
-#define BODY_MAX_BYTES (UINT32_C(16) << 20)
+#define MISMATCH_PAUSE_MS 3000
 
 static void attempt(void *context);
+
+static void forget_token(struct outside_call *call) {
+    if (call->token)
+        explicit_bzero(call->token, strlen(call->token));
+    free(call->token);
+    call->token = NULL;
+}
 
 void outside_call_end(struct outside_call *call) {
     struct outside *o = call->of;
@@ -27,6 +33,8 @@ void outside_call_end(struct outside_call *call) {
     if (call->http)
         http_client_cancel(o->http, call->http);
     loop_timer_clear(o->loop, &call->timer);
+    oauth_cancel(&call->token_waiter);
+    forget_token(call);
     *(call->previous ? &call->previous->next : &o->calls) = call->next;
     if (call->next)
         call->next->previous = call->previous;
@@ -64,11 +72,21 @@ static void log_service(struct outside_call *call, const struct judge_verdict *v
         mrn_log_info("outside_back", "service=%s", service->name);
 }
 
-static void conclude(struct outside_call *call, struct judge_verdict *v) {
-    const struct secrets *secrets = &call->of->services->secrets;
-    secrets_hide_cut(secrets, v->message);
-    secrets_hide(secrets, call->response, call->response_bytes);
-    log_service(call, v);
+/* Masks the attempt's own token, the service's recent tokens, and the secrets of the file. */
+static void mask(struct outside_call *call, char *text) {
+    const struct services_entry *service = services_find(call->of->services, call->ask->service);
+    const struct secrets own = {&call->token,
+                                call->token && strlen(call->token) >= SECRETS_LEAST_BYTES};
+    const struct secrets *const all[] = {
+        &own, service && service->tokens ? oauth_secrets(service->tokens) : &own,
+        &call->of->services->secrets};
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
+        secrets_hide_cut(all[i], text);
+        secrets_hide(all[i], call->response, call->response_bytes);
+    }
+}
+
+static void decide(struct outside_call *call, const struct judge_verdict *v) {
     memcpy(call->last_failure, v->message, sizeof call->last_failure);
     call->may_be_done |=
         !call->state.reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
@@ -83,14 +101,35 @@ static void conclude(struct outside_call *call, struct judge_verdict *v) {
         loop_timer_set(call->of->loop, &call->timer, pause_ms, attempt, call);
 }
 
+static void conclude(struct outside_call *call, struct judge_verdict *v) {
+    mask(call, v->message);
+    log_service(call, v);
+    decide(call, v);
+}
+
+/* A 401 did no work, and may only mean that the token was revoked. The attempt is repeated with a new
+ * token, but not twice in a row. Returns whether it is. */
+static bool retry_with_new_token(struct outside_call *call, const struct http_answer *a) {
+    const struct services_entry *service = services_find(call->of->services, call->ask->service);
+    call->token_rejected = !call->token_rejected && call->token && service && service->tokens &&
+                           !a->error && a->status == 401;
+    if (!call->token_rejected)
+        return false;
+    oauth_reject(service->tokens, call->token);
+    call->attempts--;
+    call->state.attempts--;
+    loop_timer_set(call->of->loop, &call->timer, 0, attempt, call);
+    return true;
+}
+
 /* Returns a header that may go into a message, or NULL. Secrets are masked before it is cut. */
-static const char *masked_header(const struct outside_call *call, const struct http_answer *a,
+static const char *masked_header(struct outside_call *call, const struct http_answer *a,
                                  const char *name, char buffer[HEADER_BYTES]) {
     const char *value = http_answer_header(a, name);
     if (!value)
         return NULL;
     snprintf(buffer, HEADER_BYTES, "%s", value);
-    secrets_hide_cut(&call->of->services->secrets, buffer);
+    mask(call, buffer);
     return buffer;
 }
 
@@ -98,6 +137,8 @@ static void on_reply(void *context, const struct http_answer *a) {
     struct outside_call *call = context;
     char type[HEADER_BYTES], encoding[HEADER_BYTES], location[HEADER_BYTES];
     call->http = NULL;
+    if (retry_with_new_token(call, a))
+        return;
     const struct judge_reply reply = {
         .error = a->error,
         .status = a->status,
@@ -112,54 +153,21 @@ static void on_reply(void *context, const struct http_answer *a) {
         .body_bytes = a->body_bytes,
         .ended_by_close = a->ended_by_close,
         .text = a->text,
-        .wanted_type = call->proto ? "application/proto" : "application/json",
-        .body_max_bytes = BODY_MAX_BYTES,
-        .now_s = time(NULL)};
+        .wanted_type = call->format.proto ? "application/proto" : "application/json",
+        .body_max_bytes = OUTSIDE_BODY_MAX_BYTES,
+        .now_s = time(NULL),
+        .rest = call->format.rest,
+        .keyless = !call->sent_key};
     struct judge_verdict v;
     judge_reply(&reply, &call->policy, &v);
     if (v.class == JUDGE_SUCCESS)
-        call->response = messages_response(&call->messages, a->body, a->body_bytes, call->proto,
+        call->response = messages_response(&call->messages, a->body, a->body_bytes, call->format,
                                            nodes_limits(call->of->nodes, call->ask->level),
                                            &call->response_bytes, &v);
     conclude(call, &v);
 }
 
 /* ---- an attempt ---- */
-
-static int send_request(struct outside_call *call, const struct services_entry *service,
-                        const char *body, size_t body_bytes) {
-    char url[2048], timeout[64], key[SERVICES_NAME_BYTES + 96];
-    uint32_t timeout_ms = call->policy.timeout_ms;
-    const struct http_tls tls = {service->ca_file, service->certificate_file, service->key_file};
-    struct http_options options = {
-        .url = url,
-        .body = body,
-        .body_bytes = body_bytes,
-        .headers = {service->proto ? "Content-Type: application/proto"
-                                   : "Content-Type: application/json",
-                    "Connect-Protocol-Version: 1", "Accept-Encoding: identity", timeout},
-        .connect_timeout_ms = timeout_ms < CONNECT_MS ? timeout_ms : CONNECT_MS,
-        .timeout_ms = timeout_ms,
-        .answer_max_bytes = BODY_MAX_BYTES,
-        .send_once = true,
-        /* A reused connection may turn out to be dead, which would put the call in doubt. */
-        .fresh_connection = call->state.keyless,
-        .tls = &tls,
-        .done = on_reply,
-        .context = call};
-    size_t count = 4;
-    _Static_assert(SERVICES_HEADERS_MAX + 5 <= HTTP_HEADERS_MAX, "all headers fit");
-    if ((size_t)snprintf(url, sizeof url, "%s/%s/%s", service->url, service->there,
-                         call->ask->method) >= sizeof url)
-        return MRN_ERR_INVALID;
-    snprintf(timeout, sizeof timeout, "Connect-Timeout-Ms: %u", timeout_ms);
-    snprintf(key, sizeof key, "%s: %s", service->key_header, call->ask->key);
-    if (!call->state.keyless)
-        options.headers[count++] = key;
-    for (size_t i = 0; service->headers[i]; i++)
-        options.headers[count++] = service->headers[i];
-    return http_client_call(call->of->http, &options, &call->http);
-}
 
 /* The durable call has ended, and its version with it. The request waits until some version declares
  * the method again; an error would reach nobody. */
@@ -178,43 +186,146 @@ static void return_undeclared(struct outside_call *call) {
         outside_call_report(call, call->state.held ? JUDGE_KEEP_HELD : JUDGE_RETURN, &v);
 }
 
-static void send_attempt(struct outside_call *call, const struct services_entry *service) {
-    size_t body_bytes = 0;
-    char *body = messages_request(&call->messages, call->ask, call->proto, &body_bytes);
-    if (!body) {
-        return_undeclared(call);
-        return;
-    }
+static void count_attempt(struct outside_call *call) {
     call->attempts++;
     call->state.attempts++;
-    atomic_fetch_add(&call->of->counts.attempts, 1);
-    int error = send_request(call, service, body, body_bytes);
-    free(body);
-    if (!error)
+}
+
+/* Ends an attempt that sent nothing, and that a retry would not improve. */
+static void turn_away(struct outside_call *call, uint32_t code, const char *why) {
+    struct judge_verdict v = {.class = JUDGE_TURNED_AWAY, .code = code};
+    snprintf(v.message, sizeof v.message, "cannot send %.100s/%.60s: %.300s", call->ask->service,
+             call->ask->method, why);
+    text_clean_string(v.message);
+    count_attempt(call);
+    decide(call, &v);
+}
+
+static void on_token(void *context, const struct judge_verdict *failure) {
+    struct outside_call *call = context;
+    if (!failure) {
+        attempt(call);
         return;
-    struct judge_verdict v = {.class = JUDGE_TURNED_AWAY,
-                              .code = MRN_CODE_INTERNAL,
-                              .message = "cannot build the request: check the url in outside-file"};
+    }
+    struct judge_verdict v = *failure;
+    count_attempt(call);
     conclude(call, &v);
+}
+
+/* Returns false if the attempt cannot be sent now; on_token or a timer then continues the call. */
+static bool take_token(struct outside_call *call, const struct services_entry *service) {
+    forget_token(call);
+    if (!service->oauth.token_url)
+        return true;
+    call->token_waiter = (struct oauth_waiter){.done = on_token, .context = call};
+    const char *token = oauth_token(service->tokens, &call->token_waiter);
+    if (token && !(call->token = strdup(token)))
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, attempt, call);
+    return call->token != NULL;
+}
+
+static void send_request(struct outside_call *call, const struct services_entry *service,
+                         const struct outside_request *request) {
+    if (outside_request_send(call, service, request, on_reply)) {
+        turn_away(call, MRN_CODE_INTERNAL, "the URL is invalid or too long");
+        return;
+    }
+    count_attempt(call);
+    atomic_fetch_add(&call->of->counts.attempts, 1);
+}
+
+static void send_attempt(struct outside_call *call, const struct services_entry *service) {
+    struct outside_request request;
+    char why[TRANSCODE_TEXT_BYTES];
+    int error = outside_request_make(call, service, &request, why);
+    if (error == MRN_ERR_NOT_FOUND)
+        return_undeclared(call);
+    else if (error == MRN_ERR_INVALID)
+        turn_away(call, MRN_CODE_INVALID_ARGUMENT, why);
+    else if (error)
+        turn_away(call, MRN_CODE_INTERNAL, why);
+    else if (take_token(call, service))
+        send_request(call, service, &request);
+    outside_request_free(&request);
+}
+
+/* ---- choosing the protocol ---- */
+
+static void log_protocol(const struct outside_call *call, struct services_entry *service,
+                         const char *why) {
+    if (!service->told_protocol)
+        mrn_log_warning("outside_protocol_mismatch", "service=%s method=%s why=%s", service->name,
+                        call->ask->method, mrn_log_quote(why));
+    service->told_protocol = true;
+}
+
+/* Leaves the call to another gateway, or to this one after its file or its catalog has changed. */
+static void leave(struct outside_call *call, const char *why) {
+    struct judge_verdict v = {.code = MRN_CODE_UNAVAILABLE, .retry_after_ms = MISMATCH_PAUSE_MS};
+    snprintf(v.message, sizeof v.message, "%s", why);
+    outside_call_postpone(call, &v);
+}
+
+/* The error that a request in the wrong protocol gets could pass for a refusal of work that another
+ * gateway has done. Below level 8 no gateway sends REST requests, and routes are ignored as before. */
+static void send_connect(struct outside_call *call, struct services_entry *service) {
+    static const char why[] = "the method has a route, but the service has no `protocol` in "
+                              "outside-file; add protocol = rest, or protocol = connect";
+    bool unclear = call->messages.route && service->protocol == SERVICES_UNSTATED;
+    if (unclear)
+        log_protocol(call, service, why);
+    if (unclear && call->ask->level)
+        leave(call, why);
+    else
+        send_attempt(call, service);
+}
+
+/* Another version of the application may have another route. */
+static void send_rest(struct outside_call *call, struct services_entry *service) {
+    const struct http_rule *route = call->messages.route;
+    if (!call->messages.catalog)
+        return_undeclared(call);
+    else if (!call->messages.exact)
+        leave(call, "the gateway knows no version of the application that matches the request");
+    else if (!route || route->error) {
+        const char *why = route ? route->error
+                                : "the service has protocol = rest, but the method has no route; "
+                                  "add option (google.api.http) to it";
+        log_protocol(call, service, why);
+        turn_away(call, MRN_CODE_UNIMPLEMENTED, why);
+    } else
+        send_attempt(call, service);
+}
+
+static void apply_settings(struct outside_call *call, const struct services_entry *service) {
+    bool rest = service->protocol == SERVICES_REST;
+    const struct http_rule *route = call->messages.route;
+    enum http_rule_verb verb = rest && route && !route->error ? route->verb : HTTP_RULE_POST;
+    call->format = (struct messages_format){
+        .proto = service->proto, .rest = rest, .style = {service->form, service->json_names}};
+    call->policy = services_policy_of(service, call->ask->method);
+    call->sent_key = *service->key_header;
+    call->state.reads = call->messages.reads || verb == HTTP_RULE_GET;
+    call->state.keyless = !call->sent_key && verb != HTTP_RULE_PUT && verb != HTTP_RULE_DELETE;
 }
 
 static void attempt(void *context) {
     struct outside_call *call = context;
-    const struct services_entry *service = services_find(call->of->services, call->ask->service);
-    if (!service || (!*service->key_header && !call->ask->level) ||
+    struct services_entry *service = services_find(call->of->services, call->ask->service);
+    if (!service || (outside_needs_level(service) && !call->ask->level) ||
         outside_leases_expired(call->of)) {
         outside_call_give_back(call);
         return;
     }
-    call->proto = service->proto;
-    call->policy = services_policy_of(service, call->ask->method);
-    call->state.keyless = !*service->key_header;
+    apply_settings(call, service);
     call->state.age_s = age_s(call);
     enum judge_action action = judge_before(&call->state, &call->policy);
-    if (action == JUDGE_SEND)
-        send_attempt(call, service);
-    else
+    if (action != JUDGE_SEND)
         outside_call_report(call, action, NULL);
+    else if (call->format.rest)
+        send_rest(call, service);
+    else
+        send_connect(call, service);
 }
 
 /* ---- fetching the call ---- */
@@ -241,7 +352,6 @@ static void on_task(void *context, const struct mrn_gateway_answer *a) {
     bool exact = messages_find(call->ask, ended ? NULL : task, &call->messages);
     if (facts)
         maroon__v1__task_facts__free_unpacked(facts, NULL);
-    call->state.reads = call->messages.reads;
     call->lookup_ns = call->lookup_ns ? call->lookup_ns : now_ns;
     if (exact || now_ns - call->lookup_ns >= LEARN_NS)
         attempt(call);

@@ -1,5 +1,5 @@
 /* Shared by outside.c (which calls this gateway has claimed), attempts.c (one call, from its claim to
- * its last attempt) and reports.c (what the nodes are told about it).
+ * its last attempt), requests.c (the HTTP request of an attempt) and reports.c (what the nodes are told).
  *
  * Threads: the loop's, except for `counts`. */
 #ifndef MAROON_OUTSIDE_INTERNAL_H
@@ -12,12 +12,15 @@
 #include "gateway/outside/judge.h"
 #include "gateway/outside/messages.h"
 #include "gateway/outside/nodes.h"
+#include "gateway/outside/oauth.h"
 #include "gateway/outside/outside.h"
 #include "gateway/outside/services.h"
 #include "proto/tasks.pb-c.h"
 
 #define OUTSIDE_CALLS_MAX 100 /* in flight; as many as a ClaimRequest can name */
 #define OUTSIDE_RESEND_MS 100 /* after a node failed to respond */
+/* Escapes, names and indentation make JSON many times longer than the message that it encodes. */
+#define OUTSIDE_BODY_MAX_BYTES (UINT32_C(16) << 20)
 
 struct outside_report { /* the fields of an AnswerRequest */
     Maroon__V1__Outcome outcome;
@@ -39,8 +42,14 @@ struct outside_call {
     struct nodes_question *question; /* in flight */
     struct http_call *http;          /* in flight */
     struct loop_timer timer;
-    struct policy policy; /* of the last attempt, like `proto`: the file may change meanwhile */
-    bool proto;
+    struct policy
+        policy; /* of the last attempt, like the fields below it: the file may change meanwhile */
+    struct messages_format format;
+    bool sent_key;
+    char *token; /* NULL without OAuth2 */
+    struct oauth_waiter token_waiter;
+    bool
+        token_rejected; /* the last attempt got a 401, and the token was replaced for that reason */
     struct judge_call state;
     char last_failure[JUDGE_MESSAGE_BYTES]; /* under this claim or an earlier one */
     uint32_t attempts;                      /* under this claim */
@@ -86,6 +95,27 @@ void outside_call_begin(struct outside *o, uint64_t id);
 /* Frees the call without a report. */
 void outside_call_end(struct outside_call *call);
 
+/* ---- requests.c ---- */
+
+struct outside_request {
+    const char *verb; /* NULL: POST */
+    char *url, *body;
+    size_t body_bytes;
+    const char *headers[3]; /* those of the protocol */
+    size_t header_count;
+    char timeout[48]; /* one of `headers` */
+};
+
+/* Returns MRN_ERR_NOT_FOUND if no known type encodes the request, MRN_ERR_INVALID if its route cannot
+ * carry its values, or MRN_ERR_NO_MEMORY. */
+int outside_request_make(const struct outside_call *call, const struct services_entry *service,
+                         struct outside_request *ret_request, char ret_error[TRANSCODE_TEXT_BYTES]);
+/* Sets `call->http`. Errors are those of http_client_call. */
+int outside_request_send(struct outside_call *call, const struct services_entry *service,
+                         const struct outside_request *request,
+                         void (*done)(void *context, const struct http_answer *answer));
+void outside_request_free(struct outside_request *request);
+
 /* ---- reports.c ---- */
 
 /* Returns the hold that the message of a claimed call records. */
@@ -101,6 +131,8 @@ void outside_call_give_back(struct outside_call *call);
 
 /* ---- outside.c ---- */
 
+/* Returns whether calls of this service are safe only from level 8 on. */
+bool outside_needs_level(const struct services_entry *service);
 /* There is room for another call. */
 void outside_call_ended(struct outside *o);
 /* Returns whether other gateways may have claimed this gateway's calls by now. */

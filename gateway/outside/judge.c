@@ -24,6 +24,14 @@ static bool type_is(const char *type, const char *wanted) {
     return type && !strncasecmp(type, wanted, length) && strchr("; \t", type[length]);
 }
 
+/* REST services also use types such as application/problem+json. */
+static bool has_json_type(const struct judge_reply *r) {
+    static const char suffix[] = "+json";
+    size_t length = r->rest && r->type ? strcspn(r->type, "; \t") : 0;
+    return type_is(r->type, "application/json") ||
+           (length > strlen(suffix) && type_is(r->type + length - strlen(suffix), suffix));
+}
+
 static bool header_is(const char *value, const char *wanted) {
     return value && !strcasecmp(value, wanted);
 }
@@ -74,8 +82,7 @@ static bool is_json(const struct judge_reply *r) {
 /* Returns true if the attempt ended without a complete response. */
 static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *v) {
     /* The status alone classifies a long response, except that a JSON error may hold a code. */
-    if (r->error == MRN_ERR_TOO_LARGE &&
-        (is_success(r->status) || !type_is(r->type, "application/json")))
+    if (r->error == MRN_ERR_TOO_LARGE && (is_success(r->status) || !has_json_type(r)))
         return false;
     if (!r->error && (!r->ended_by_close || is_json(r)))
         return false;
@@ -94,20 +101,21 @@ static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *
 /* ---- 2xx ---- */
 
 static void judge_success(const struct judge_reply *r, struct judge_verdict *v) {
+    bool has_body = r->body_bytes > (r->rest ? strspn(r->body, " \t\r\n") : 0);
     classify(v, JUDGE_UNUSABLE, MRN_CODE_INTERNAL);
     if (r->error) {
         v->code = MRN_CODE_RESOURCE_EXHAUSTED;
         snprintf(v->message, sizeof v->message, "the response body is longer than %u bytes",
                  r->body_max_bytes);
-    } else if (r->body_bytes && r->encoding && *r->encoding && !header_is(r->encoding, "identity"))
+    } else if (has_body && r->encoding && *r->encoding && !header_is(r->encoding, "identity"))
         snprintf(v->message, sizeof v->message,
                  "the response has Content-Encoding %.100s, not identity", r->encoding);
-    else if (r->body_bytes && !type_is(r->type, r->wanted_type))
+    else if (has_body && !(r->rest ? has_json_type(r) : type_is(r->type, r->wanted_type)))
         snprintf(v->message, sizeof v->message, "the response has Content-Type %.100s, not %s",
                  r->type ? r->type : "(none)", r->wanted_type);
     else {
         classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
-        v->has_body = r->body_bytes > 0;
+        v->has_body = has_body;
     }
 }
 
@@ -128,40 +136,121 @@ static uint32_t code_of_status(long status) {
     }
 }
 
-/* Reads {"code": "...", "message": "..."}. Returns the code, or OK if the body has none. */
-static uint32_t read_error(const struct judge_reply *r, struct judge_verdict *v) {
-    json_t *body = type_is(r->type, "application/json")
-                       ? json_loadb(r->body, r->body_bytes,
-                                    JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL)
-                       : NULL;
-    const char *message = json_string_value(json_object_get(body, "message"));
-    const char *name = json_string_value(json_object_get(body, "code"));
-    uint32_t code = name ? MRN_CODE_COUNT - 1 : MRN_CODE_OK;
-    while (code && strcmp(mrn_code_text(code), name) != 0)
-        code--;
-    if (message)
-        snprintf(v->message, sizeof v->message, "%s", message);
-    else if (!code)
-        snprintf(v->message, sizeof v->message, "HTTP status %ld%s%.200s", r->status,
-                 r->location ? ", to " : "", r->location ? r->location : "");
-    json_decref(body);
-    return code;
-}
+/* What an error response says, in the terms of the outcome table. */
+struct error {
+    uint32_t code;
+    bool leaves_outcome_open, is_refusal;
+};
 
 static bool leaves_outcome_open(uint32_t code) {
     return code == MRN_CODE_UNKNOWN || code == MRN_CODE_INTERNAL || code == MRN_CODE_DATA_LOSS ||
            code == MRN_CODE_DEADLINE_EXCEEDED || code == MRN_CODE_CANCELED;
 }
 
+/* Returns OK if the body has no Connect code. */
+static uint32_t code_in(const json_t *body) {
+    const char *name = json_string_value(json_object_get(body, "code"));
+    uint32_t code = name ? MRN_CODE_COUNT - 1 : MRN_CODE_OK;
+    while (code && strcmp(mrn_code_text(code), name) != 0)
+        code--;
+    return code;
+}
+
+static void describe_status(const struct judge_reply *r, struct judge_verdict *v) {
+    snprintf(v->message, sizeof v->message, "HTTP status %ld%s%.200s", r->status,
+             r->location ? ", to " : "", r->location ? r->location : "");
+}
+
+/* Reads {"code": "...", "message": "..."}. */
+static struct error read_connect_error(const struct judge_reply *r, struct judge_verdict *v) {
+    json_t *body = type_is(r->type, "application/json")
+                       ? json_loadb(r->body, r->body_bytes,
+                                    JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL)
+                       : NULL;
+    const char *message = json_string_value(json_object_get(body, "message"));
+    uint32_t code = code_in(body);
+    if (message)
+        snprintf(v->message, sizeof v->message, "%s", message);
+    else if (!code)
+        describe_status(r, v);
+    json_decref(body);
+    return (struct error){.code = code ? code : code_of_status(r->status),
+                          .leaves_outcome_open = leaves_outcome_open(code),
+                          .is_refusal =
+                              code && (r->status == 400 || code == MRN_CODE_FAILED_PRECONDITION ||
+                                       code == MRN_CODE_NOT_FOUND)};
+}
+
+static uint32_t code_of_rest_status(long status) {
+    switch (status) {
+    case 400:
+    case 422: return MRN_CODE_INVALID_ARGUMENT;
+    case 401: return MRN_CODE_UNAUTHENTICATED;
+    case 403: return MRN_CODE_PERMISSION_DENIED;
+    case 404: return MRN_CODE_NOT_FOUND;
+    case 409: return MRN_CODE_ABORTED;
+    case 501:
+    case 505: return MRN_CODE_FAILED_PRECONDITION;
+    default: return status >= 500 ? MRN_CODE_UNAVAILABLE : MRN_CODE_FAILED_PRECONDITION;
+    }
+}
+
+/* Follows a path such as "errors.0.detail". Returns NULL unless it leads to a nonempty string. */
+static const char *string_at(const json_t *value, const char *path) {
+    while (value && *path) {
+        size_t length = strcspn(path, ".");
+        if (json_is_array(value) && strspn(path, "0123456789") == length)
+            value = json_array_get(value, strtoul(path, NULL, 10));
+        else
+            value = json_object_getn(value, path, length);
+        path += length + (path[length] == '.');
+    }
+    return json_string_length(value) ? json_string_value(value) : NULL;
+}
+
+static void read_rest_message(const struct judge_reply *r, const json_t *body, const char *path,
+                              struct judge_verdict *v) {
+    /* Stripe and Google; RFC 9457; OAuth2; JSON:API; and the plain forms that many others use. */
+    static const char *const paths[] = {
+        "error.message",   "detail",           "error_description", "message",  "error",
+        "errors.0.detail", "errors.0.message", "errors.0.title",    "errors.0", "title"};
+    const char *message = *path ? string_at(body, path) : NULL;
+    for (size_t i = 0; !message && i < sizeof paths / sizeof paths[0]; i++)
+        message = string_at(body, paths[i]);
+    size_t line_bytes = type_is(r->type, "text/plain") ? strcspn(r->body, "\r\n") : 0;
+    if (message)
+        snprintf(v->message, sizeof v->message, "%s", message);
+    else if (line_bytes)
+        snprintf(v->message, sizeof v->message, "HTTP status %ld: %.*s", r->status,
+                 line_bytes < 400 ? (int)line_bytes : 400, r->body);
+    else
+        describe_status(r, v);
+}
+
+/* A `code` in the body is the service's own, unless the service is a maroon cluster.
+ *
+ * Without a key, the service judges a retry afresh: it may refuse a second DELETE because the first one
+ * succeeded. Such a refusal speaks for the latest attempt only. */
+static struct error read_rest_error(const struct judge_reply *r, const struct policy *policy,
+                                    struct judge_verdict *v) {
+    json_t *body = has_json_type(r) ? json_loadb(r->body, r->body_bytes,
+                                                 JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL)
+                                    : NULL;
+    uint32_t code = r->outcome ? code_in(body) : MRN_CODE_OK;
+    const struct error error = {.code = code ? code : code_of_rest_status(r->status),
+                                .leaves_outcome_open = leaves_outcome_open(code),
+                                .is_refusal =
+                                    body && !r->keyless &&
+                                    (r->status == 400 || r->status == 402 || r->status == 422)};
+    read_rest_message(r, body, policy->error_message, v);
+    json_decref(body);
+    return error;
+}
+
 /* A maroon gateway that is stopping also sends 503 with Retry-After for transactions in flight. */
 static bool is_not_started(const struct judge_reply *r) {
     return r->status == 408 || r->status == 425 || r->status == 429 ||
            (r->status == 503 && r->retry_after && !r->transaction);
-}
-
-static bool is_refusal(const struct judge_reply *r, uint32_t code) {
-    return code && !header_is(r->outcome, "none") &&
-           (r->status == 400 || code == MRN_CODE_FAILED_PRECONDITION || code == MRN_CODE_NOT_FOUND);
 }
 
 /* 499 and a 409 with Retry-After mean that the request is, or was, being processed. */
@@ -173,7 +262,8 @@ static bool is_turned_away(const struct judge_reply *r) {
 
 static void judge_error(const struct judge_reply *r, const struct policy *policy,
                         struct judge_verdict *v) {
-    uint32_t named = read_error(r, v), code = named ? named : code_of_status(r->status);
+    const struct error error = r->rest ? read_rest_error(r, policy, v) : read_connect_error(r, v);
+    uint32_t code = error.code;
     long index = r->status - POLICY_STATUS_FIRST;
     uint32_t declared = index >= 0 && index < POLICY_STATUS_COUNT ? policy->statuses[index] : 0;
     if (declared == 1 + MRN_CODE_OK) {
@@ -181,11 +271,11 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
         *v->message = '\0';
     } else if (declared || header_is(r->outcome, "refused"))
         classify(v, JUDGE_REFUSED, declared ? declared - 1 : code);
-    else if (leaves_outcome_open(named))
+    else if (error.leaves_outcome_open)
         classify(v, JUDGE_UNKNOWN, code);
     else if (is_not_started(r))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
-    else if (is_refusal(r, named))
+    else if (error.is_refusal && !header_is(r->outcome, "none"))
         classify(v, JUDGE_REFUSED, code);
     else
         classify(v, is_turned_away(r) ? JUDGE_TURNED_AWAY : JUDGE_UNKNOWN, code);

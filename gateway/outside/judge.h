@@ -1,4 +1,4 @@
-/* judge: the outcome table of external calls (docs/how-to/call-external-services.md).
+/* judge: the outcome table of external calls (docs/reference/external-calls.md).
  *
  * Applications treat every error as "not done" and compensate, so a method may get an error only if
  * the service has certainly not done the work. A call is in doubt once an attempt has ended with an
@@ -43,6 +43,8 @@ struct judge_reply {
     const char *wanted_type; /* application/json or application/proto */
     uint32_t body_max_bytes; /* the limit behind MRN_ERR_TOO_LARGE */
     int64_t now_s;           /* Unix time, for a Retry-After date that comes without Date */
+    bool rest;               /* the service has protocol = rest */
+    bool keyless;            /* the request had no idempotency key */
 };
 
 struct judge_verdict {
@@ -67,8 +69,8 @@ enum judge_hold {
 };
 
 struct judge_call {
-    bool reads;   /* the method is NO_SIDE_EFFECTS */
-    bool keyless; /* the service gets no idempotency key */
+    bool reads;   /* the method is NO_SIDE_EFFECTS, or a GET */
+    bool keyless; /* a retry has no idempotency key, and is neither a PUT nor a DELETE */
     bool in_doubt;
     enum judge_hold held; /* as the nodes handed the call out */
     bool forced;          /* an operator has asked for one more attempt */

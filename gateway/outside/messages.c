@@ -65,11 +65,14 @@ bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
         if (match <= best)
             continue;
         best = match;
-        *ret_messages =
-            (struct messages){.catalog = catalog,
-                              .method = method,
-                              .bounds = task ? bounds_of(service->schema, ask) : NULL,
-                              .reads = service->reads[method - service->descriptor->methods]};
+        size_t index = (size_t)(method - service->descriptor->methods);
+        const struct http_rules *routes = &service->routes[index];
+        *ret_messages = (struct messages){.catalog = catalog,
+                                          .method = method,
+                                          .bounds = task ? bounds_of(service->schema, ask) : NULL,
+                                          .reads = service->reads[index],
+                                          .route = routes->count ? routes->list : NULL,
+                                          .exact = match == MATCH_VERSION};
     }
     if (best == MATCH_NONE)
         catalog_give(catalog);
@@ -127,18 +130,22 @@ static bool fits(const struct schema_message *bounds, const uint8_t *bytes, size
 }
 
 uint8_t *messages_response(const struct messages *messages, const char *body, size_t body_bytes,
-                           bool proto, struct messages_limits limits, size_t *ret_bytes,
-                           struct judge_verdict *v) {
+                           struct messages_format format, struct messages_limits limits,
+                           size_t *ret_bytes, struct judge_verdict *v) {
     _Static_assert(TRANSCODE_TEXT_BYTES <= SCHEMA_ERROR_BYTES, "one buffer takes both");
     const ProtobufCMessageDescriptor *type = messages->method->output;
     char why[SCHEMA_ERROR_BYTES] = "the gateway is out of memory";
     uint8_t *bytes = NULL;
     int error = 0;
     *ret_bytes = 0;
-    if (v->has_body)
-        error = proto ? gateway_transcode_check(type, (const uint8_t *)body, body_bytes, &bytes,
-                                                ret_bytes, why)
-                      : gateway_transcode_lenient(type, body, body_bytes, &bytes, ret_bytes, why);
+    if (v->has_body && format.rest)
+        error = rest_response_read(messages->route, format.style, type, body, body_bytes, &bytes,
+                                   ret_bytes, why);
+    else if (v->has_body)
+        error = format.proto
+                    ? gateway_transcode_check(type, (const uint8_t *)body, body_bytes, &bytes,
+                                              ret_bytes, why)
+                    : gateway_transcode_lenient(type, body, body_bytes, &bytes, ret_bytes, why);
     else if (!(bytes = malloc(1)))
         error = MRN_ERR_NO_MEMORY;
     if (error)

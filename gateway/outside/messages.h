@@ -7,6 +7,7 @@
 #define MAROON_OUTSIDE_MESSAGES_H
 
 #include "gateway/outside/judge.h"
+#include "gateway/outside/rest.h"
 #include "gateway/server/catalog.h"
 #include "proto/tasks.pb-c.h"
 
@@ -15,6 +16,14 @@ struct messages {
     const ProtobufCMethodDescriptor *method; /* in `catalog` */
     const struct schema_message *bounds;     /* of the response; NULL if no method will read it */
     bool reads;                              /* the method is NO_SIDE_EFFECTS */
+    const struct http_rule *route;           /* in `catalog`; NULL if the method has none */
+    bool exact;                              /* the types are those of the call's own version */
+};
+
+struct messages_format {
+    bool proto; /* Connect, with protobuf in place of JSON */
+    bool rest;
+    struct rest_style style;
 };
 
 /* Looks up the types of `ask`. `task` describes the durable call that made it, and is NULL if that
@@ -24,7 +33,7 @@ bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
                    struct messages *ret_messages);
 void messages_release(struct messages *messages);
 
-/* Returns the request body, malloc'ed, or NULL if it cannot be encoded. */
+/* Returns the body of a Connect request, malloc'ed, or NULL if it cannot be encoded. */
 char *messages_request(const struct messages *messages, const Maroon__V1__Ask *ask, bool proto,
                        size_t *ret_bytes);
 
@@ -37,7 +46,7 @@ struct messages_limits {
 /* Converts the body of a successful attempt into the bytes that the nodes store, malloc'ed. If the
  * nodes could not give them to the method, returns NULL and makes the verdict UNUSABLE. */
 uint8_t *messages_response(const struct messages *messages, const char *body, size_t body_bytes,
-                           bool proto, struct messages_limits limits, size_t *ret_bytes,
-                           struct judge_verdict *verdict);
+                           struct messages_format format, struct messages_limits limits,
+                           size_t *ret_bytes, struct judge_verdict *verdict);
 
 #endif

@@ -57,9 +57,14 @@ static uint32_t limit_of(const struct outside *o, const struct services_entry *s
 }
 
 /* Without keys, a call that another gateway may have sent must not be sent again, and only the nodes
- * know of a gateway that crashed. */
+ * know of a gateway that crashed. Only the nodes can keep a REST call from a gateway of an earlier
+ * release, which would send it to the wrong path and report the 404 as a refusal. */
+bool outside_needs_level(const struct services_entry *service) {
+    return !*service->key_header || service->protocol == SERVICES_REST;
+}
+
 static bool may_call(const struct outside *o, const struct services_entry *service) {
-    return *service->key_header || o->nodes_track_doubt;
+    return !outside_needs_level(service) || o->nodes_track_doubt;
 }
 
 /* Returns how many more calls of this service may be claimed. */
@@ -213,9 +218,10 @@ static void log_untaken(struct outside *o, const char *service) {
     const struct services_entry *listed = services_find(o->services, service);
     if (listed && !may_call(o, listed))
         mrn_log_warning("outside_needs_level",
-                        "service=%s why=\"idempotency-header = none is not safe at the cluster's "
+                        "service=%s why=\"%s is not safe at the cluster's "
                         "level, so its calls wait\" do=\"raise the level: see maroonctl level\"",
-                        service);
+                        service,
+                        *listed->key_header ? "protocol = rest" : "idempotency-header = none");
     if (*service && !listed)
         mrn_log_warning("outside_not_listed",
                         "service=%s why=\"calls wait for it, and no gateway has it in its "
@@ -287,15 +293,44 @@ void outside_call_ended(struct outside *o) {
 
 /* ---- the file ---- */
 
+/* `successors` and `services` may be NULL. */
+static void close_tokens(struct services *services, const struct services *successors) {
+    for (uint32_t i = 0; services && i < services->count; i++) {
+        struct services_entry *service = services->entries[i];
+        const struct services_entry *successor = services_find(successors, service->name);
+        oauth_close(service->tokens, successor ? successor->tokens : NULL);
+        service->tokens = NULL;
+    }
+}
+
+static struct services *open_file(struct outside *o, char ret_text[SERVICES_TEXT_BYTES]) {
+    struct services *services = services_open(o->file, ret_text);
+    for (uint32_t i = 0; services && i < services->count; i++) {
+        struct services_entry *service = services->entries[i];
+        if (!service->oauth.token_url)
+            continue;
+        service->tokens = oauth_open(o->loop, o->http, service, &services->secrets);
+        if (!service->tokens) {
+            snprintf(ret_text, SERVICES_TEXT_BYTES, "the gateway is out of memory");
+            close_tokens(services, NULL);
+            services_close(services);
+            return NULL;
+        }
+    }
+    return services;
+}
+
 static void use(struct outside *o, struct services *services) {
-    for (size_t i = 0; o->services && i < o->services->secrets.count; i++)
-        (void)secrets_add(&services->secrets, o->services->secrets.texts[i]);
-    services_close(o->services);
+    struct services *before = o->services;
+    for (size_t i = 0; before && i < before->secrets.count; i++)
+        (void)secrets_add(&services->secrets, before->secrets.texts[i]);
     o->services = services;
+    atomic_store(&o->counts.away, 0);
+    close_tokens(before, services);
+    services_close(before);
     catalog_give(o->checked);
     o->checked = NULL;
     atomic_store(&o->counts.services, services->count);
-    atomic_store(&o->counts.away, 0);
     mrn_log_info("outside_services", "file=%s services=%u", mrn_log_quote(o->file),
                  services->count);
     if (*services->warning)
@@ -352,7 +387,7 @@ static void look_at_file(void *context) {
     check_sections(o);
     if (!services_changed(o->services))
         return;
-    struct services *services = services_open(o->file, text);
+    struct services *services = open_file(o, text);
     if (services) {
         use(o, services);
         *told = '\0';
@@ -385,6 +420,7 @@ static void *run(void *context) {
     while (o->calls)
         outside_call_give_back(o->calls);
     nodes_forget(o->asks);
+    close_tokens(o->services, NULL);
     http_client_destroy(o->http);
     o->http = NULL;
     return NULL;
@@ -406,7 +442,7 @@ bool outside_start(struct mrn_gateway *gateway, const char *file) {
     o->nodes = o->http ? nodes_open(o->loop, gateway, on_begun, o) : NULL;
     if (!o->nodes)
         return false;
-    struct services *services = *file ? services_open(file, text) : NULL;
+    struct services *services = *file ? open_file(o, text) : NULL;
     if (services)
         use(o, services);
     else if (*file)

@@ -8,6 +8,7 @@
 
 #define POLICY_STATUS_FIRST 400
 #define POLICY_STATUS_COUNT 100
+#define POLICY_PATH_BYTES 128
 
 enum policy_unusable { POLICY_UNUSABLE_HOLD = 1, POLICY_UNUSABLE_EMPTY, POLICY_UNUSABLE_RETRY };
 
@@ -17,6 +18,7 @@ struct policy {
     uint32_t on_unusable; /* enum policy_unusable */
     /* For each 4xx status that the key `status` declares final, its enum mrn_code plus 1. */
     uint8_t statuses[POLICY_STATUS_COUNT];
+    char error_message[POLICY_PATH_BYTES]; /* REST: where an error has its message */
 };
 
 #endif

@@ -22,6 +22,17 @@ bool secrets_add(struct secrets *s, const char *text) {
     return true;
 }
 
+void secrets_remove(struct secrets *s, const char *text) {
+    for (size_t i = 0; i < s->count; i++) {
+        if (strcmp(s->texts[i], text) != 0)
+            continue;
+        explicit_bzero(s->texts[i], strlen(s->texts[i]));
+        free(s->texts[i]);
+        memmove(s->texts + i, s->texts + i + 1, (--s->count - i) * sizeof s->texts[0]);
+        return;
+    }
+}
+
 void secrets_end(struct secrets *s) {
     for (size_t i = 0; i < s->count; i++) {
         explicit_bzero(s->texts[i], strlen(s->texts[i]));

@@ -19,6 +19,8 @@ struct secrets {
 
 /* false: no memory. */
 bool secrets_add(struct secrets *secrets, const char *text);
+/* Erases a secret, if it is known. */
+void secrets_remove(struct secrets *secrets, const char *text);
 void secrets_end(struct secrets *secrets);
 
 /* Writes stars over each secret in `bytes`. Their length stays, so also messages in protobuf stay

@@ -10,7 +10,9 @@
 #define BLANKS " \t"
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 #define KEY_HEADER "Idempotency-Key"
-#define POLICY_KEYS "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, on-unusable, status"
+#define POLICY_KEYS                                                                    \
+    "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, on-unusable, status, " \
+    "error-message"
 
 struct reading {
     struct services *services;
@@ -46,10 +48,15 @@ static bool take_header(struct reading *r, const char *value) {
     return r->service->headers[count] != NULL;
 }
 
+/* Returns where the host starts, or 0 if the URL is not http or https with a host. */
+static size_t host_offset(const char *url) {
+    size_t scheme = !strncmp(url, "http://", 7) ? 7 : !strncmp(url, "https://", 8) ? 8 : 0;
+    return url[scheme] && url[scheme] != '/' ? scheme : 0;
+}
+
 static bool take_url(struct reading *r, const char *value) {
-    size_t scheme = !strncmp(value, "http://", 7) ? 7 : !strncmp(value, "https://", 8) ? 8 : 0;
-    size_t length = strlen(value);
-    if (!scheme || !value[scheme] || value[scheme] == '/')
+    size_t scheme = host_offset(value), length = strlen(value);
+    if (!scheme)
         return refuse(r, "url = https://HOST[:PORT][/PATH], or http://");
     if (strcspn(value + scheme, "@?# \t") < length - scheme)
         return refuse(r, "a url has no user, no query and no blanks: secrets belong in a header");
@@ -76,6 +83,80 @@ static bool take_key_header(struct reading *r, const char *value) {
     snprintf(r->service->key_header, sizeof r->service->key_header, "%s",
              strcasecmp(value, "none") ? value : "");
     return true;
+}
+
+static bool take_protocol(struct reading *r, const char *value) {
+    r->service->protocol = !strcmp(value, "rest")      ? SERVICES_REST
+                           : !strcmp(value, "connect") ? SERVICES_CONNECT
+                                                       : SERVICES_UNSTATED;
+    return r->service->protocol != SERVICES_UNSTATED || refuse(r, "protocol is connect or rest");
+}
+
+static bool take_encoding(struct reading *r, const char *value) {
+    r->service->proto = !strcmp(value, "proto");
+    r->service->form = !strcmp(value, "form");
+    return r->service->proto || r->service->form || !strcmp(value, "json") ||
+           refuse(r, "encoding is json or proto, or form with protocol = rest");
+}
+
+static bool take_field_names(struct reading *r, const char *value) {
+    r->service->json_names = !strcmp(value, "json");
+    return r->service->json_names || !strcmp(value, "proto") ||
+           refuse(r, "field-names is proto or json");
+}
+
+static bool take_error_message(struct reading *r, const char *value, struct policy *policy) {
+    size_t length = strlen(value);
+    if (!length || length >= POLICY_PATH_BYTES || *value == '.' || value[length - 1] == '.' ||
+        strstr(value, "..") || strpbrk(value, BLANKS "[]"))
+        return refuse(r, "error-message is a path in the error's JSON, such as errors.0.detail");
+    memcpy(policy->error_message, value, length + 1);
+    return true;
+}
+
+/* ---- OAuth2 ---- */
+
+static void erase(char *text) {
+    if (text)
+        explicit_bzero(text, strlen(text));
+    free(text);
+}
+
+static bool take_text(struct reading *r, const char *key, const char *value, char **to) {
+    if (!*value)
+        return refuse(r, "%s is empty", key);
+    erase(*to);
+    *to = ini_expand(&r->ini, value);
+    return *to != NULL;
+}
+
+/* `key` starts with "oauth-". */
+static bool take_oauth(struct reading *r, const char *key, const char *value) {
+    struct services_oauth *oauth = &r->service->oauth;
+    if (!strcmp(key, "oauth-token-url")) {
+        if (!host_offset(value) || strpbrk(value, "@#$" BLANKS))
+            return refuse(r,
+                          "oauth-token-url = https://HOST[:PORT]/PATH, without a user or a secret");
+        return take_text(r, key, value, &oauth->token_url);
+    }
+    if (!strcmp(key, "oauth-client-id"))
+        return take_text(r, key, value, &oauth->client_id);
+    if (!strcmp(key, "oauth-client-secret"))
+        return take_text(r, key, value, &oauth->client_secret) &&
+               (strlen(oauth->client_secret) >= SECRETS_LEAST_BYTES ||
+                refuse(r, "oauth-client-secret needs at least %d bytes, or it cannot be masked",
+                       SECRETS_LEAST_BYTES));
+    if (!strcmp(key, "oauth-scope"))
+        return take_text(r, key, value, &oauth->scope);
+    if (!strcmp(key, "oauth-audience"))
+        return take_text(r, key, value, &oauth->audience);
+    if (strcmp(key, "oauth-auth") != 0)
+        return refuse(r,
+                      "unknown key \"%.60s\": there are oauth-token-url, oauth-client-id, "
+                      "oauth-client-secret, oauth-scope, oauth-audience, oauth-auth",
+                      key);
+    oauth->in_body = !strcmp(value, "body");
+    return oauth->in_body || !strcmp(value, "basic") || refuse(r, "oauth-auth is basic or body");
 }
 
 /* ---- keys ---- */
@@ -134,6 +215,8 @@ static bool take_policy(struct reading *r, const char *key, const char *value, b
         return take_on_unusable(r, value, policy);
     if (!strcmp(key, "status"))
         return take_statuses(r, value, policy);
+    if (!strcmp(key, "error-message"))
+        return take_error_message(r, value, policy);
     *ret_known = false;
     return true;
 }
@@ -165,14 +248,19 @@ static bool take_key(void *user, const char *key, const char *value) {
         return ini_path(&r->ini, value, r->service->certificate_file);
     if (!strcmp(key, "key-file"))
         return ini_path(&r->ini, value, r->service->key_file);
-    if (strcmp(key, "encoding") != 0)
-        return refuse(
-            r,
-            "unknown key \"%.60s\": there are url, service, header, encoding, at-once, ca-file, "
-            "certificate-file, key-file, idempotency-header, " POLICY_KEYS,
-            key);
-    r->service->proto = !strcmp(value, "proto");
-    return r->service->proto || !strcmp(value, "json") || refuse(r, "encoding is json or proto");
+    if (!strcmp(key, "protocol"))
+        return take_protocol(r, value);
+    if (!strcmp(key, "encoding"))
+        return take_encoding(r, value);
+    if (!strcmp(key, "field-names"))
+        return take_field_names(r, value);
+    if (!strncmp(key, "oauth-", 6))
+        return take_oauth(r, key, value);
+    return refuse(r,
+                  "unknown key \"%.60s\": there are url, protocol, service, header, encoding, "
+                  "field-names, oauth-*, at-once, ca-file, certificate-file, "
+                  "key-file, idempotency-header, " POLICY_KEYS,
+                  key);
 }
 
 /* ---- lines ---- */
@@ -234,12 +322,38 @@ static bool take_section(void *user, char *title) {
     return begin_method(r, ini_trim(slash + 1));
 }
 
-static bool has_header(const struct services_entry *service, const char *name) {
+bool services_has_header(const struct services_entry *service, const char *name) {
     size_t length = strlen(name);
     for (size_t i = 0; service->headers[i]; i++)
         if (!strncasecmp(service->headers[i], name, length) && service->headers[i][length] == ':')
             return true;
     return false;
+}
+
+static bool check_protocol(struct reading *r, const struct services_entry *service) {
+    bool rest = service->protocol == SERVICES_REST;
+    if (rest && (service->proto || strcmp(service->there, service->name) != 0))
+        return refuse(r, "%s: encoding = proto and `service` do not apply to protocol = rest",
+                      service->name);
+    if (!rest && (service->form || service->json_names || *service->policy.error_message))
+        return refuse(r, "%s: encoding = form, field-names and error-message need protocol = rest",
+                      service->name);
+    return true;
+}
+
+static bool check_oauth(struct reading *r, const struct services_entry *service) {
+    const struct services_oauth *oauth = &service->oauth;
+    if (!oauth->token_url && !oauth->client_id && !oauth->client_secret && !oauth->scope &&
+        !oauth->audience && !oauth->in_body)
+        return true;
+    if (!oauth->token_url || !oauth->client_id || !oauth->client_secret)
+        return refuse(r,
+                      "%s: OAuth2 needs oauth-token-url, oauth-client-id and oauth-client-secret",
+                      service->name);
+    if (services_has_header(service, "Authorization"))
+        return refuse(r, "%s: OAuth2 sets the header Authorization; remove it from `header`",
+                      service->name);
+    return true;
 }
 
 static bool check_services(struct reading *r) {
@@ -248,11 +362,13 @@ static bool check_services(struct reading *r) {
         r->ini.line = service->line;
         if (!service->url)
             return refuse(r, "%s has no url", service->name);
-        if (has_header(service, service->key_header))
+        if (services_has_header(service, service->key_header))
             return refuse(r, "%s: %s is its idempotency-header, and cannot be set with `header`",
                           service->name, service->key_header);
         if (!*service->certificate_file != !*service->key_file)
             return refuse(r, "%s: certificate-file and key-file go together", service->name);
+        if (!check_protocol(r, service) || !check_oauth(r, service))
+            return false;
     }
     return true;
 }
@@ -285,10 +401,13 @@ static void entry_free(struct services_entry *service) {
         next = m->next;
         free(m);
     }
-    for (size_t i = 0; service->headers[i]; i++) {
-        explicit_bzero(service->headers[i], strlen(service->headers[i]));
-        free(service->headers[i]);
-    }
+    for (size_t i = 0; service->headers[i]; i++)
+        erase(service->headers[i]);
+    erase(service->oauth.token_url);
+    erase(service->oauth.client_id);
+    erase(service->oauth.client_secret);
+    erase(service->oauth.scope);
+    erase(service->oauth.audience);
     free(service->url);
     free(service);
 }
@@ -318,6 +437,8 @@ static void fill_unset(struct policy *policy, const struct policy *from) {
     }
     if (!policy->on_unusable)
         policy->on_unusable = from->on_unusable;
+    if (!*policy->error_message)
+        memcpy(policy->error_message, from->error_message, sizeof policy->error_message);
     for (size_t i = 0; i < POLICY_STATUS_COUNT; i++)
         if (!policy->statuses[i])
             policy->statuses[i] = from->statuses[i];

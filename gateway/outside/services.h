@@ -28,6 +28,20 @@
 #define SERVICES_NAME_BYTES 201
 #define SERVICES_PATH_BYTES INI_PATH_BYTES
 
+#define SERVICES_USER_AGENT "User-Agent: maroon"
+
+enum services_protocol {
+    SERVICES_UNSTATED, /* Connect, unless the service has routes */
+    SERVICES_CONNECT,
+    SERVICES_REST
+};
+
+struct services_oauth { /* all NULL if the service does not use OAuth2 */
+    char *token_url, *client_id, *client_secret;
+    char *scope, *audience; /* optional */
+    bool in_body;           /* the credentials go in the form, not in a Basic header */
+};
+
 struct services_method {
     struct services_method *next;
     char name[SERVICES_NAME_BYTES];
@@ -43,12 +57,17 @@ struct services_entry {
     char *headers[SERVICES_HEADERS_MAX + 1]; /* "Name: value", with its secrets; NULL ends */
     char key_header[SERVICES_NAME_BYTES];    /* carries the idempotency key; "": none does */
     bool proto;                              /* messages as protobuf, not JSON */
+    enum services_protocol protocol;
+    bool form, json_names; /* REST: as in struct rest_style */
+    struct services_oauth oauth;
     char ca_file[SERVICES_PATH_BYTES], certificate_file[SERVICES_PATH_BYTES],
         key_file[SERVICES_PATH_BYTES];
     uint32_t at_once;
     struct policy policy;
     struct services_method *methods;
-    bool away; /* the caller's: its last attempt failed, and the log says so */
+    bool away;            /* the caller's: its last attempt failed, and the log says so */
+    struct oauth *tokens; /* the caller's; NULL without OAuth2 */
+    bool told_protocol;   /* the caller's: the log says that `protocol` does not fit the .proto */
 };
 
 struct services {
@@ -68,6 +87,9 @@ bool services_changed(const struct services *services);
 
 /* NULL: it is not listed. */
 struct services_entry *services_find(const struct services *services, const char *name);
+
+/* Whether the key `header` sets this header. */
+bool services_has_header(const struct services_entry *service, const char *name);
 
 /* What holds for calls of this method. */
 struct policy services_policy_of(const struct services_entry *service, const char *method);

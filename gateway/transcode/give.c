@@ -46,13 +46,17 @@ void give_value(struct give *g, const ProtobufCFieldDescriptor *f, const struct 
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32: give_whole(g, "%" PRIu32, *(const uint32_t *)at); return;
     case PROTOBUF_C_TYPE_UINT64:
-    case PROTOBUF_C_TYPE_FIXED64: give_whole(g, "\"%" PRIu64 "\"", *(const uint64_t *)at); return;
+    case PROTOBUF_C_TYPE_FIXED64:
+        give_whole(g, g->bare_integers ? "%" PRIu64 : "\"%" PRIu64 "\"", *(const uint64_t *)at);
+        return;
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32: give_whole(g, "%" PRId32, *(const int32_t *)at); return;
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_SFIXED64: give_whole(g, "\"%" PRId64 "\"", *(const int64_t *)at); return;
+    case PROTOBUF_C_TYPE_SFIXED64:
+        give_whole(g, g->bare_integers ? "%" PRId64 : "\"%" PRId64 "\"", *(const int64_t *)at);
+        return;
     case PROTOBUF_C_TYPE_BOOL:
         json_write_text(&g->out, *(const protobuf_c_boolean *)at ? "true" : "false");
         return;
@@ -104,7 +108,7 @@ void give_field(struct give *g, const ProtobufCMessage *message, unsigned index)
     json_write_text(&g->out, "]");
 }
 
-static bool is_absent(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *f) {
+bool give_is_absent(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *f) {
     const uint8_t *base = (const uint8_t *)message;
     uint32_t presence = *(const uint32_t *)(base + f->quantifier_offset);
     if (f->label == PROTOBUF_C_LABEL_REPEATED)
@@ -121,7 +125,7 @@ void give_only(struct give *g, const ProtobufCMessage *message, uint32_t number)
     const ProtobufCFieldDescriptor *f =
         protobuf_c_message_descriptor_get_field(&type->shape, number);
     unsigned index = f ? (unsigned)(f - type->shape.fields) : 0;
-    if (f && !is_absent(message, f))
+    if (f && !give_is_absent(message, f))
         give_field(g, message, index);
     else if (f && type->fields[index].type && type->fields[index].type->kind == PLAN_MESSAGE)
         give_missing(g, type->fields[index].type);
@@ -132,9 +136,11 @@ void give_only(struct give *g, const ProtobufCMessage *message, uint32_t number)
 void give_members(struct give *g, const ProtobufCMessage *message, bool first) {
     const struct plan_type *type = plan_type_of(message);
     for (unsigned i = 0; i < type->shape.n_fields && !g->out.failed; i++) {
-        if (is_absent(message, &type->shape.fields[i]))
+        if (give_is_absent(message, &type->shape.fields[i]))
             continue;
-        const char *name = type->fields[i].json_name;
+        const char *name = g->name_of ? g->name_of(g, message, i) : type->fields[i].json_name;
+        if (!name)
+            continue;
         json_write_text(&g->out, first ? "\"" : ",\"");
         json_write_text(&g->out, name);
         json_write_text(&g->out, "\":");
@@ -147,7 +153,7 @@ void give_members(struct give *g, const ProtobufCMessage *message, bool first) {
 static void give_any_value(struct give *g, const ProtobufCMessage *message) {
     unsigned index = 0;
     while (index < message->descriptor->n_fields &&
-           is_absent(message, &message->descriptor->fields[index]))
+           give_is_absent(message, &message->descriptor->fields[index]))
         index++;
     double number = index == 1 ? *(const double *)plan_member(message, 1) : 0;
     if (index == message->descriptor->n_fields)

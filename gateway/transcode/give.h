@@ -13,12 +13,19 @@ struct give {
     const struct plan *plan;
     struct json_write out;
     int depth; /* messages around, as unpack counts them */
+    /* For APIs that do not follow protobuf's JSON mapping. */
+    bool bare_integers; /* 64-bit integers have no quotes */
+    /* If set, returns the name of a field that is present, or NULL to omit the field. */
+    const char *(*name_of)(const struct give *g, const ProtobufCMessage *message, unsigned index);
 };
 
 void give_message(struct give *g, const ProtobufCMessage *message);
 
 /* Writes the value of the field with this number; see gateway_transcode_out_field. */
 void give_only(struct give *g, const ProtobufCMessage *message, uint32_t number);
+
+/* Whether the field has presence, and is not set. */
+bool give_is_absent(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *f);
 
 /* ---- among the files of give ---- */
 

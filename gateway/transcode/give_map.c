@@ -51,7 +51,8 @@ static struct entry *sort_entries(const ProtobufCMessage *const *messages, size_
 /* A key is a string, whatever its type. */
 static void give_key(struct give *g, const ProtobufCMessage *entry) {
     const ProtobufCFieldDescriptor *f = &entry->descriptor->fields[0];
-    bool quoted = f->type == PROTOBUF_C_TYPE_BYTES || plan_value_bytes(f->type) == 8;
+    bool quoted =
+        f->type == PROTOBUF_C_TYPE_BYTES || (plan_value_bytes(f->type) == 8 && !g->bare_integers);
     if (!quoted)
         json_write_text(&g->out, "\"");
     give_field(g, entry, 0);

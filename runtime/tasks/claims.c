@@ -9,6 +9,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/tasks.h"
+#include "schema/external_routes.h"
 
 #define LEASE_US (10 * UINT64_C(1000000))
 #define PAUSED_US (60 * UINT64_C(1000000)) /* until a call that is paused is looked at again */
@@ -137,7 +138,31 @@ static void renew(const struct maroon_claim_request *request, uint64_t now_us,
     }
 }
 
-/* Older gateways would fail a long request, and misread the types of ABI 2. */
+/* `schema` may be NULL. */
+static bool has_routes(const struct schema *schema, uint64_t service) {
+    for (uint32_t i = 0; schema != NULL && i < schema->outside_count; i++)
+        if (wire_name_id(schema->outside[i].service, strlen(schema->outside[i].service)) ==
+                service &&
+            schema_external_route(schema, i) != SCHEMA_ROUTE_NONE)
+            return true;
+    return false;
+}
+
+/* Stands in for the version of a call that has ended, or that no deployment made. */
+static bool has_active_routes(const struct runtime *runtime, uint64_t service) {
+    for (uint32_t i = 0; i < runtime->rows.application_count; i++)
+        if (has_routes(runtime->rows.applications[i].schema, service))
+            return true;
+    for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++) {
+        uint32_t active = runtime_catalogue(runtime)->applications[i].active;
+        if (active != 0 && has_routes(runtime->deployment->codes[active - 1], service))
+            return true;
+    }
+    return false;
+}
+
+/* Older gateways would fail a long request, and misread the types of ABI 2. They would also ignore a
+ * route, and report the service's 404 as a refusal. */
 static bool needs_long_messages(const struct runtime *runtime, const struct maroon_outside *ask) {
     struct maroon_task task;
     if (!tasks_has_large_calls(runtime))
@@ -147,7 +172,8 @@ static bool needs_long_messages(const struct runtime *runtime, const struct maro
     const struct schema *schema = tasks_read(runtime, ask->task, &task) && task.code != 0
                                       ? runtime->deployment->codes[task.code - 1]
                                       : NULL;
-    return schema != NULL && schema->abi == 2;
+    return schema != NULL ? schema->abi == 2 || has_routes(schema, ask->service)
+                          : has_active_routes(runtime, ask->service);
 }
 
 static void take(const struct maroon_claim_request *request, uint64_t service, uint64_t now_us,
@@ -273,6 +299,13 @@ static const struct schema_method *outside_method(const struct maroon_task *task
     return ask->method < schema->outside_count ? &schema->outside[ask->method] : NULL;
 }
 
+/* A GET is a read, whatever its idempotency_level. */
+static bool is_get(const struct maroon_task *task, const struct maroon_outside *ask) {
+    struct method_entry method;
+    return tasks_method(runtime_here(), task, &method) &&
+           schema_external_route(method.application->schema, ask->method) == SCHEMA_ROUTE_GET;
+}
+
 /* To read an answer and to write it anew. */
 static bool has_memory(const struct mrn_context *context, const struct schema_message *response) {
     uint64_t left_bytes = context->arena_bytes - context->arena_used_bytes;
@@ -338,7 +371,7 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
     const struct schema_method *method = outside_method(task, ask);
     char error[SCHEMA_ERROR_BYTES], text[REASON_STORED_BYTES];
     bool fits = answer.code != MRN_CODE_OK || method == NULL || fit(method, &answer, error);
-    if (!fits && !tasks_is_legacy(runtime) && !method->reads) {
+    if (!fits && !tasks_is_legacy(runtime) && !method->reads && !is_get(task, ask)) {
         hold_misfit(ask, answer, error);
         return;
     }

@@ -1,0 +1,121 @@
+/* Builds and sends the HTTP request of one attempt, in the protocol of its service. */
+#include "gateway/outside/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <maroon/error.h>
+
+#define CONNECT_MS 5000
+#define OWN_HEADERS_MAX 6
+
+_Static_assert(SERVICES_HEADERS_MAX + OWN_HEADERS_MAX <= HTTP_HEADERS_MAX, "all headers fit");
+
+static void add_header(struct outside_request *request, const char *header) {
+    request->headers[request->header_count++] = header;
+}
+
+static int make_connect(const struct outside_call *call, const struct services_entry *service,
+                        struct outside_request *request) {
+    request->body =
+        messages_request(&call->messages, call->ask, service->proto, &request->body_bytes);
+    if (!request->body)
+        return MRN_ERR_NOT_FOUND;
+    snprintf(request->timeout, sizeof request->timeout, "Connect-Timeout-Ms: %u",
+             call->policy.timeout_ms);
+    add_header(request, service->proto ? "Content-Type: application/proto"
+                                       : "Content-Type: application/json");
+    add_header(request, "Connect-Protocol-Version: 1");
+    add_header(request, request->timeout);
+    if (asprintf(&request->url, "%s/%s/%s", service->url, service->there, call->ask->method) >= 0)
+        return 0;
+    request->url = NULL;
+    return MRN_ERR_NO_MEMORY;
+}
+
+static int make_rest(const struct outside_call *call, const struct services_entry *service,
+                     struct outside_request *request, char *ret_error) {
+    const struct http_rule *route = call->messages.route;
+    struct rest_request rest;
+    int error =
+        rest_request_make(route, call->format.style, call->messages.method->input,
+                          call->ask->request.data, call->ask->request.len, &rest, ret_error);
+    if (error)
+        return error;
+    request->verb = http_rule_verb_name(route->verb);
+    request->body = rest.body;
+    /* A header without a value stops libcurl from adding its own. */
+    add_header(request, !rest.body      ? "Content-Type:"
+                        : service->form ? "Content-Type: application/x-www-form-urlencoded"
+                                        : "Content-Type: application/json");
+    if (!services_has_header(service, "Accept"))
+        add_header(request, "Accept: application/json");
+    if (!services_has_header(service, "User-Agent"))
+        add_header(request, SERVICES_USER_AGENT);
+    /* Servers answer 411 to a POST without Content-Length. */
+    bool needs_length =
+        !rest.body && route->verb != HTTP_RULE_GET && route->verb != HTTP_RULE_DELETE;
+    if (needs_length)
+        request->body = strdup("");
+    request->body_bytes = request->body ? strlen(request->body) : 0;
+    if (asprintf(&request->url, "%s%s", service->url, rest.target) < 0)
+        request->url = NULL;
+    free(rest.target);
+    return request->url && (request->body || !needs_length) ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+int outside_request_make(const struct outside_call *call, const struct services_entry *service,
+                         struct outside_request *ret_request,
+                         char ret_error[TRANSCODE_TEXT_BYTES]) {
+    *ret_request = (struct outside_request){0};
+    snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the gateway is out of memory");
+    int error = call->format.rest ? make_rest(call, service, ret_request, ret_error)
+                                  : make_connect(call, service, ret_request);
+    if (error)
+        outside_request_free(ret_request);
+    return error;
+}
+
+void outside_request_free(struct outside_request *request) {
+    free(request->url);
+    free(request->body);
+    request->url = request->body = NULL;
+}
+
+int outside_request_send(struct outside_call *call, const struct services_entry *service,
+                         const struct outside_request *request,
+                         void (*done)(void *context, const struct http_answer *answer)) {
+    char key[SERVICES_NAME_BYTES + 96], bearer[OAUTH_TOKEN_MAX_BYTES + 32];
+    uint32_t timeout_ms = call->policy.timeout_ms;
+    const struct http_tls tls = {service->ca_file, service->certificate_file, service->key_file};
+    struct http_options options = {
+        .url = request->url,
+        .method = request->verb,
+        .body = request->body,
+        .body_bytes = request->body_bytes,
+        .headers = {"Accept-Encoding: identity"},
+        .connect_timeout_ms = timeout_ms < CONNECT_MS ? timeout_ms : CONNECT_MS,
+        .timeout_ms = timeout_ms,
+        .answer_max_bytes = OUTSIDE_BODY_MAX_BYTES,
+        .send_once = true,
+        /* A reused connection may turn out to be dead, which would put the call in doubt. */
+        .fresh_connection = !*service->key_header,
+        .tls = &tls,
+        .done = done,
+        .context = call};
+    size_t count = 1;
+    for (size_t i = 0; i < request->header_count; i++)
+        options.headers[count++] = request->headers[i];
+    if (*service->key_header) {
+        snprintf(key, sizeof key, "%s: %s", service->key_header, call->ask->key);
+        options.headers[count++] = key;
+    }
+    if (call->token) {
+        snprintf(bearer, sizeof bearer, "Authorization: Bearer %s", call->token);
+        options.headers[count++] = bearer;
+    }
+    for (size_t i = 0; service->headers[i]; i++)
+        options.headers[count++] = service->headers[i];
+    return http_client_call(call->of->http, &options, &call->http);
+}

@@ -1,0 +1,276 @@
+/* Builds the path, query and body of a REST request. Every part is written as JSON first, so that a
+ * value has the same text wherever it goes. */
+#include "gateway/outside/rest.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+
+#include "gateway/outside/form.h"
+#include "gateway/transcode/give.h"
+#include "gateway/transcode/unpack.h"
+#include <maroon/error.h>
+
+struct member {
+    const ProtobufCMessage *message;
+    unsigned index;
+};
+
+struct builder {
+    struct give give; /* the first member */
+    const struct http_rule *route;
+    struct rest_style style;
+    const ProtobufCMessageDescriptor *type;
+    ProtobufCMessage *message;
+    struct member used[HTTP_RULE_SEGMENTS_MAX + 1]; /* already in the path or the body */
+    uint32_t used_count;
+    struct json_write target, body;
+    char *error;
+};
+
+/* Always returns false. */
+__attribute__((format(printf, 2, 3))) static bool refuse(struct builder *b, const char *format,
+                                                         ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(b->error, TRANSCODE_TEXT_BYTES, format, arguments);
+    va_end(arguments);
+    return false;
+}
+
+/* ---- JSON ---- */
+
+unsigned rest_field_find(struct rest_style style, const struct plan_type *type, const char *name) {
+    unsigned index = 0;
+    while (index < type->shape.n_fields && strcmp(rest_field_name(style, type, index), name) != 0)
+        index++;
+    return index;
+}
+
+static bool is_unspecified(const ProtobufCEnumDescriptor *type, int number) {
+    static const char suffix[] = "UNSPECIFIED";
+    const ProtobufCEnumValue *value =
+        number ? NULL : protobuf_c_enum_descriptor_get_value(type, number);
+    size_t length = value ? strlen(value->name) : 0;
+    return length >= strlen(suffix) && !strcasecmp(value->name + length - strlen(suffix), suffix);
+}
+
+/* Zero and false are never empty: without `amount=0` or `capture=false`, a service would apply its own
+ * default, such as a full refund. */
+static bool is_empty(const ProtobufCMessage *message, unsigned index) {
+    const ProtobufCFieldDescriptor *field = &message->descriptor->fields[index];
+    const void *value = plan_member(message, index);
+    if (field->label == PROTOBUF_C_LABEL_REPEATED)
+        return !*(const size_t *)((const uint8_t *)message + field->quantifier_offset);
+    if (field->label != PROTOBUF_C_LABEL_NONE || field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)
+        return false;
+    if (field->type == PROTOBUF_C_TYPE_ENUM)
+        return is_unspecified(field->descriptor, *(const int *)value);
+    return field->type == PROTOBUF_C_TYPE_BYTES && !((const ProtobufCBinaryData *)value)->len;
+}
+
+static const char *name_of(const struct give *give, const ProtobufCMessage *message,
+                           unsigned index) {
+    const struct builder *b = (const struct builder *)give;
+    for (uint32_t i = 0; i < b->used_count; i++)
+        if (b->used[i].message == message && b->used[i].index == index)
+            return NULL;
+    return is_empty(message, index) ? NULL
+                                    : rest_field_name(b->style, plan_type_of(message), index);
+}
+
+/* Returns a field as JSON, or the whole request if `member` is NULL. */
+static char *json_of(struct builder *b, const struct member *member) {
+    b->give.out = (struct json_write){0};
+    if (!member)
+        give_message(&b->give, b->message);
+    else if (!give_is_absent(member->message, &member->message->descriptor->fields[member->index]))
+        give_field(&b->give, member->message, member->index);
+    else
+        json_write_text(&b->give.out,
+                        plan_type_of(member->message)->fields[member->index].type ? "{}" : "null");
+    char *text = json_write_end(&b->give.out);
+    if (!text)
+        (void)refuse(b, "the request has a value that JSON cannot hold, such as invalid UTF-8");
+    return text;
+}
+
+static json_t *tree_of(struct builder *b, const struct member *member) {
+    char *text = json_of(b, member);
+    json_t *tree = text ? json_read(text, strlen(text), b->error, TRANSCODE_TEXT_BYTES) : NULL;
+    if (text && !tree)
+        (void)refuse(b, "the request is not valid JSON; check that its json_name options differ");
+    free(text);
+    return tree;
+}
+
+/* ---- the path ---- */
+
+/* Proxies may decode %2F and %5C before they resolve dot segments, so those count as separators. */
+static bool has_dot_segment(const char *text, size_t length_bytes) {
+    size_t start = 0;
+    for (size_t i = 0; i <= length_bytes; i++) {
+        if (i < length_bytes && text[i] && !strchr("/\\;", text[i]))
+            continue;
+        if (i > start && i - start <= 2 && text[start] == '.' && text[i - 1] == '.')
+            return true;
+        start = i + 1;
+    }
+    return false;
+}
+
+/* Writes a value that must match the variable's segments, such as "shelves/7" for shelves/ANY. */
+static bool write_segments(struct builder *b, const struct http_rule_variable *variable,
+                           const char *text, size_t length_bytes) {
+    const struct http_rule_segment *segment = b->route->segments + variable->first;
+    const struct http_rule_segment *last = segment + variable->segment_count - 1;
+    for (const char *end = text + length_bytes;;) {
+        const char *slash = variable->has_slashes ? memchr(text, '/', (size_t)(end - text)) : NULL;
+        size_t bytes = (size_t)((slash ? slash : end) - text);
+        if (!bytes || (segment->kind == HTTP_RULE_LITERAL &&
+                       (strlen(segment->text) != bytes || memcmp(segment->text, text, bytes) != 0)))
+            return false;
+        json_write_text(&b->target, "/");
+        if (segment->kind == HTTP_RULE_LITERAL)
+            json_write_text(&b->target, segment->text);
+        else
+            form_escape(&b->target, text, bytes);
+        if (!slash)
+            return segment == last;
+        if (segment == last && segment->kind != HTTP_RULE_REST)
+            return false;
+        segment += segment != last;
+        text = slash + 1;
+    }
+}
+
+/* Returns false if the field, or a message around it, is not set. */
+static bool find_member(const struct builder *b, const struct http_rule_variable *variable,
+                        struct member *ret_member) {
+    const ProtobufCMessageDescriptor *type = b->type;
+    const ProtobufCMessage *message = b->message;
+    for (uint32_t i = 0;; i++) {
+        unsigned index = (unsigned)(variable->fields[i] - type->fields);
+        *ret_member = (struct member){message, index};
+        if (!message || give_is_absent(message, &message->descriptor->fields[index]))
+            return false;
+        if (i + 1 == variable->depth)
+            return !is_empty(message, index);
+        message = *(const ProtobufCMessage *const *)plan_member(message, index);
+        type = variable->fields[i]->descriptor;
+    }
+}
+
+static bool write_variable(struct builder *b, const struct http_rule_variable *variable) {
+    struct member *member = &b->used[b->used_count++];
+    if (!find_member(b, variable, member))
+        return refuse(b, "the field %.100s is in the path, and cannot be empty", variable->name);
+    json_t *value = tree_of(b, member);
+    if (!value)
+        return false;
+    char room[JSON_READ_NUMBER_BYTES];
+    size_t length_bytes;
+    const char *text = form_text_of(value, room, &length_bytes);
+    bool written = false;
+    if (has_dot_segment(text, length_bytes))
+        (void)refuse(b, "the field %.100s is in the path, and cannot have a segment . or ..",
+                     variable->name);
+    else
+        written = write_segments(b, variable, text, length_bytes) ||
+                  refuse(b, "the field %.100s is empty, or does not match the path %.100s",
+                         variable->name, b->route->path);
+    json_decref(value);
+    return written;
+}
+
+static bool write_path(struct builder *b) {
+    const struct http_rule *route = b->route;
+    for (uint32_t i = 0, next = 0; i < route->segment_count;) {
+        if (next < route->variable_count && route->variables[next].first == i) {
+            if (!write_variable(b, &route->variables[next]))
+                return false;
+            i += route->variables[next++].segment_count;
+        } else {
+            json_write_text(&b->target, "/");
+            json_write_text(&b->target, route->segments[i++].text);
+        }
+    }
+    if (route->custom_verb) {
+        json_write_text(&b->target, ":");
+        json_write_text(&b->target, route->custom_verb);
+    }
+    return true;
+}
+
+/* ---- the query and the body ---- */
+
+static bool write_pairs(struct builder *b, const struct member *member, struct json_write *out) {
+    const struct plan_type *type = plan_type_of(b->message);
+    const struct plan_field *field = member ? &type->fields[member->index] : NULL;
+    const struct form_layout layout = {.style = b->style, .in_url = out == &b->target};
+    json_t *tree = tree_of(b, member);
+    if (!tree)
+        return false;
+    const char *error =
+        form_write(out, layout, tree, field ? field->type : type, field && field->is_map);
+    json_decref(tree);
+    return !error || refuse(b, "%s", error);
+}
+
+static bool write_body(struct builder *b, const struct member *member) {
+    if (b->style.form)
+        return write_pairs(b, member, &b->body);
+    char *text = json_of(b, member);
+    bool written = text != NULL;
+    if (written)
+        json_write_text(&b->body, text);
+    free(text);
+    return written;
+}
+
+static bool write_request(struct builder *b) {
+    if (!write_path(b))
+        return false;
+    if (b->route->whole_body)
+        return write_body(b, NULL);
+    if (!b->route->body)
+        return write_pairs(b, NULL, &b->target);
+    const struct member body = {b->message, (unsigned)(b->route->body - b->type->fields)};
+    b->used[b->used_count++] = body;
+    if (!write_pairs(b, NULL, &b->target))
+        return false;
+    b->used_count = 0; /* the field is sent whole, even if the path has a part of it */
+    return write_body(b, &body);
+}
+
+int rest_request_make(const struct http_rule *route, struct rest_style style,
+                      const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
+                      size_t length_bytes, struct rest_request *ret_request,
+                      char ret_error[TRANSCODE_TEXT_BYTES]) {
+    struct builder b = {.give = {.plan = plan_of(type), .bare_integers = true, .name_of = name_of},
+                        .route = route,
+                        .style = style,
+                        .type = type,
+                        .error = ret_error};
+    *ret_request = (struct rest_request){0};
+    b.message = b.give.plan ? unpack_message(b.give.plan->types, bytes, length_bytes, 0) : NULL;
+    bool written =
+        b.message ? write_request(&b) : refuse(&b, "the request is not a valid %.200s", type->name);
+    protobuf_c_message_free_unpacked(b.message, NULL);
+    char *target = json_write_end(&b.target), *body = json_write_end(&b.body);
+    if (!written || !target || !body) {
+        free(target);
+        free(body);
+        if (written)
+            (void)refuse(&b, "the gateway is out of memory");
+        return written ? MRN_ERR_NO_MEMORY : MRN_ERR_INVALID;
+    }
+    ret_request->target = target;
+    if (route->whole_body || route->body)
+        ret_request->body = body;
+    else
+        free(body);
+    return 0;
+}
