@@ -52,6 +52,7 @@ gateway_server_sources += gateway_outside_sources
 subdir('auth')
 subdir('rest')
 subdir('transcode')
+subdir('grpc')
 # libmaroon: the client library for programs outside this tree; only the names of include/maroon leave it.
 maroon_lib = shared_library('maroon', 'net_open.c', include_directories: root_inc, install: true,
   version: meson.project_version(), soversion: '0', link_whole: gateway_lib,

@@ -46,12 +46,35 @@ static void respond_error(struct request *r, uint32_t code, unsigned status, con
     server_respond(r, status, NULL, text, length);
     r->response.failed = true;
     r->response.code = code;
+    r->reason = NULL;
     server_header(r, "Maroon-Outcome", refused ? "refused" : "none");
 }
 
+/* Clients match on reasons: docs/reference/http-api.md lists them, and they must not change. */
+static const char *reason_of(unsigned status) {
+    switch (status) {
+    case 400: return "INVALID_REQUEST";
+    case 401: return "UNAUTHENTICATED";
+    case 403: return "ACCESS_DENIED";
+    case 404: return "NOT_FOUND";
+    case 405: return "HTTP_METHOD_NOT_ALLOWED";
+    case 408:
+    case 504: return "TIMEOUT";
+    case 413: return "REQUEST_TOO_LARGE";
+    case 415: return "UNSUPPORTED_CONTENT_TYPE";
+    case 426: return "UPGRADE_REQUIRED";
+    case 429: return "RATE_LIMITED";
+    case 431: return "HEADERS_TOO_LARGE";
+    case 501: return "UNSUPPORTED";
+    case 503: return "NOT_AVAILABLE";
+    default: return status < 500 ? "INVALID_REQUEST" : "INTERNAL"; /* all other statuses */
+    }
+}
+
 void server_refuse(struct request *r, enum mrn_code code, unsigned status, const char *message) {
-    respond_error(r, code, status ? status : mrn_code_http_status(code), message, strlen(message),
-                  false);
+    status = status ? status : mrn_code_http_status(code);
+    respond_error(r, code, status, message, strlen(message), false);
+    r->reason = reason_of(status);
 }
 
 void server_refuse_for_now(struct request *r, enum mrn_code code, const char *message) {
@@ -60,6 +83,11 @@ void server_refuse_for_now(struct request *r, enum mrn_code code, const char *me
 }
 
 /* ---- of a transaction ---- */
+
+/* A transaction that times out in the window has no id yet, and is still sent. */
+bool server_may_have_sent(const struct request *r) {
+    return !r->query && (r->answer.id != MRN_GATEWAY_ID_NONE || r->answer.error == MRN_ERR_TIMEOUT);
+}
 
 /* In every answer: printf would take longer than the header does. */
 static void add_number(struct request *r, const char *name, uint64_t number) {
@@ -101,6 +129,7 @@ static void answer_error(struct request *r) {
         /* Clients of Connect repeat what was `unavailable`, and nothing else. */
         server_refuse_for_now(r, r->connect ? MRN_CODE_UNAVAILABLE : MRN_CODE_RESOURCE_EXHAUSTED,
                               "too many transactions are in flight; try again");
+        r->reason = "OVERLOADED";
         break;
     case MRN_ERR_TOO_LARGE: server_refuse_too_large(r); break;
     case MRN_ERR_TIMEOUT:
@@ -124,12 +153,14 @@ static void answer_error(struct request *r) {
                               has_id ? "the gateway stops; the transaction goes on, ask for it by "
                                        "its id at another one"
                                      : "the gateway stops");
+        r->reason = "GATEWAY_STOPPING";
         break;
     default: /* of enum mrn_error the few that the library gives */
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
                               "no node can be reached, or none grants a key range");
     }
     if (has_id) {
+        r->reason = r->answer.error == MRN_ERR_TIMEOUT ? "TIMEOUT" : "OUTCOME_UNKNOWN";
         server_add_id(r);
         add_location(r);
     }
@@ -204,6 +235,19 @@ static unsigned error_status(const struct mrn_gateway_answer *a) {
                                                                   : mrn_code_http_status(a->code);
 }
 
+/* Returns NULL if the error is the method's own. */
+static const char *reason_of_result(const struct mrn_gateway_answer *a) {
+    if (!a->code)
+        return "RESULT_NOT_JSON";
+    if (a->code == UINT32_MAX)
+        return "RESULT_EXPIRED";
+    if (a->code == MRN_CODE_RESOURCE_EXHAUSTED && (a->permanent || !a->epoch_seq))
+        return "LIMIT_EXCEEDED";
+    if (a->epoch_seq || a->id == MRN_GATEWAY_ID_NONE)
+        return NULL;
+    return a->code == MRN_CODE_UNKNOWN ? "OUTCOME_UNKNOWN" : "NOT_EXECUTED";
+}
+
 static bool answer_call(struct request *r) {
     const struct mrn_gateway_answer *a = &r->answer;
     char *json = NULL;
@@ -227,11 +271,9 @@ static bool answer_call(struct request *r) {
         server_respond(r, 200, "application/proto", (void *)(uintptr_t)a->bytes, a->length_bytes);
         r->answer.bytes = NULL;
     }
+    if (r->response.failed)
+        r->reason = reason_of_result(a);
     server_add_id(r);
-    if (r->tag) { /* a browser may keep it, and asks whether it is still so */
-        server_header(r, "ETag", r->tag);
-        server_header(r, "Cache-Control", "private, no-cache");
-    }
     if (a->code == MRN_CODE_UNKNOWN && !a->epoch_seq) /* in doubt */
         add_location(r);
     return false;

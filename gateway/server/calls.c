@@ -15,8 +15,6 @@
 #include "proto/wire.h"
 #include <maroon/error.h>
 
-#define BLANKS " \t"
-#define TIMEOUT_DIGITS_MAX 10 /* of Connect-Timeout-Ms */
 #define SERVICE_BYTES 128
 
 /* ---- the library calls back ---- */
@@ -73,19 +71,6 @@ void server_on_late(void *user, const struct mrn_gateway_answer *answer) {
 
 /* ---- headers ---- */
 
-/* A browser lets a page send text/plain, forms, or nothing at all to other origins without asking:
- * only what it asks for first is a call. */
-static void refuse_type(struct request *r, const char *type) {
-    const char *why = "Content-Type must be application/json or application/proto";
-    if (type && !strncasecmp(type, "application/grpc", 16))
-        why = "neither gRPC nor gRPC-Web is spoken here: use the Connect protocol over HTTP/1.1, "
-              "with application/json or application/proto";
-    else if (type && !strncasecmp(type, "application/connect+", 20))
-        why = "streams are not spoken here: unary calls are application/json or application/proto";
-    server_refuse(r, MRN_CODE_UNKNOWN, 415, why);
-    server_header(r, "Accept-Post", "application/json, application/proto");
-}
-
 struct preference {
     const char *name, *found; /* what follows the name */
 };
@@ -126,46 +111,16 @@ static const char *key_fault(const struct request *r, const char *key) {
     return head_differs(&r->head, HEAD_KEY) ? "several headers Idempotency-Key that differ" : NULL;
 }
 
-/* Is the header's value this one? Blanks around it are not part of it. */
-static bool value_is(const char *value, const char *wanted) {
-    size_t length = strlen(wanted);
-    value += strspn(value, BLANKS);
-    return !strncasecmp(value, wanted, length) && !value[length + strspn(value + length, BLANKS)];
-}
-
-static bool is_number(const char *value) {
-    value += strspn(value, BLANKS);
-    size_t digits = strspn(value, "0123456789");
-    return digits && digits <= TIMEOUT_DIGITS_MAX &&
-           !value[digits + strspn(value + digits, BLANKS)];
-}
-
 /* Returns false, with the answer made, when a header asks for what is not done here. */
 static bool check_headers(struct request *r, struct mrn_gateway_request *call) {
-    const char *type = r->head.values[HEAD_TYPE];
-    const char *coding = r->head.values[HEAD_ENCODING];
-    const char *timeout = r->head.values[HEAD_TIMEOUT];
-    const char *version = r->head.values[HEAD_VERSION];
     const char *key = r->head.values[HEAD_KEY];
     const char *fault = key ? key_fault(r, key) : NULL;
-    r->connect = version != NULL;
-    if (!r->get && !r->route)
-        r->json = type && head_type_is(type, "application/json");
-    if (!r->get && !r->route && (!type || (!r->json && !head_type_is(type, "application/proto"))))
-        refuse_type(r, type);
-    else if (coding && *coding && !value_is(coding, "identity")) {
-        server_refuse(r, MRN_CODE_UNIMPLEMENTED, 0, "Content-Encoding must be identity");
-        server_header(r, "Accept-Encoding", "identity");
-    } else if (version && !value_is(version, "1"))
-        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, "Connect-Protocol-Version must be 1");
-    else if (timeout && !is_number(timeout))
-        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0,
-                      "Connect-Timeout-Ms must be a number of at most ten digits");
-    else if (fault)
-        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, fault);
-    if (server_has_response(r))
+    if (!server_check_protocol(r, &call->timeout_us))
         return false;
-    call->timeout_us = timeout ? strtoull(timeout, NULL, 10) * 1000 + 1 : 0;
+    if (fault) {
+        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, fault);
+        return false;
+    }
     call->key = key;
     call->key_bytes = key ? strlen(key) : 0;
     call->answer_when_sent = r->respond_async = preference(r, "respond-async") != NULL;
@@ -208,7 +163,7 @@ static uint8_t *read_body(struct request *r, const ProtobufCMethodDescriptor *m,
                           size_t *ret_length_bytes) {
     char text[TRANSCODE_TEXT_BYTES] = "";
     uint8_t *bytes = NULL;
-    if (server_refuse_body(r))
+    if (!server_decode_body(r))
         return NULL;
     int error = r->route  ? rest_read_request(r, &bytes, ret_length_bytes, text)
                 : r->json ? gateway_transcode_in(m->input, r->body, r->body_bytes, &bytes,
@@ -250,6 +205,7 @@ bool server_start_call(struct request *r, const struct target *target) {
         return r->routes_again;
     server_body_free(r); /* the request may wait for long */
     call.bytes = bytes;
+    r->service = target->service;
     r->output = target->method->output;
     r->method_key = wire_method_key(wire_name_id(call.service, strlen(call.service)),
                                     wire_name_id(call.method, strlen(call.method)));

@@ -20,6 +20,7 @@ struct part { /* of one application */
     struct plan_owner plans;
     struct descriptors *descriptors;
     struct schema *schema; /* only if the application calls external services */
+    void *set;             /* a copy of the descriptor set, for reflection */
     char name[64];
     uint64_t version;
     uint32_t source; /* its position in the list that the catalog was made from */
@@ -68,6 +69,8 @@ static void add_services(struct whole *w, struct part *part,
                                        .routes = service->routes,
                                        .allow = service->allow,
                                        .schema = service->external ? part->schema : NULL,
+                                       .set = part->set,
+                                       .set_bytes = application->schema_bytes,
                                        .application = part->name,
                                        .version = application->version};
         for (uint32_t b = 0; application->code && b < 32; b++)
@@ -101,6 +104,10 @@ static bool fill(struct whole *w, const struct catalog_application *applications
         part->plans.declared = part->descriptors;
         services += part->descriptors->service_count;
         w->part_count++;
+        part->set = malloc(from->schema_bytes + 1);
+        if (!part->set)
+            return false;
+        memcpy(part->set, from->schema, from->schema_bytes);
     }
     w->services = calloc(services + 1, sizeof w->services[0]);
     w->outside = calloc(services + 1, sizeof w->outside[0]);
@@ -117,6 +124,7 @@ static void end(struct whole *w) {
     for (uint32_t i = 0; i < w->part_count; i++) {
         plan_owner_end(&w->parts[i].plans);
         descriptors_close(w->parts[i].descriptors);
+        free(w->parts[i].set);
         if (w->parts[i].schema)
             schema_close(w->parts[i].schema);
     }

@@ -35,6 +35,8 @@ struct catalog_service {
     const bool *internal;        /* for each method: its application alone may call it */
     const bool *durable;         /* for each method: it may wait, for days */
     const struct schema *schema; /* of an external service's application; NULL if it has none */
+    const void *set;             /* the descriptor set of its application */
+    size_t set_bytes;
     const char *application;
     uint64_t version;
     char code[65]; /* hexadecimal; "": it came with the nodes */

@@ -8,7 +8,11 @@
 #include <string.h>
 #include <strings.h>
 
+#include "gateway/grpc/gzip.h"
 #include "proto/wire_hash.h"
+
+#define GZIP_TAG_END "-gzip\""
+#define TAG_BYTES 32
 
 /* ---- GET: Connect's unary request in the query ---- */
 
@@ -68,13 +72,28 @@ bool server_take_query(struct request *r) {
         server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, "connect must be v1");
     else if (!r->json && (!encoding || strcmp(encoding, "proto") != 0))
         server_refuse(r, MRN_CODE_UNKNOWN, 415, "a GET needs ?encoding=json or proto");
-    else if (compression && *compression && strcmp(compression, "identity") != 0)
-        server_refuse(r, MRN_CODE_UNIMPLEMENTED, 0, "compression must be identity");
-    return !server_has_response(r) && !server_refuse_rebinding(r) && take_message(r);
+    else if (gzip_coding(compression) == CODING_UNSUPPORTED)
+        server_refuse(r, MRN_CODE_UNIMPLEMENTED, 0, "compression must be gzip or identity");
+    return !server_has_response(r) && !server_refuse_rebinding(r) && take_message(r) &&
+           (gzip_coding(compression) != CODING_GZIP || server_inflate_body(r));
+}
+
+/* A compressed response is another representation, and has its own ETag. */
+static void write_gzip_tag(const char *tag, char ret_tag[TAG_BYTES]) {
+    snprintf(ret_tag, TAG_BYTES, "%.*s" GZIP_TAG_END, (int)strlen(tag) - 1, tag);
+}
+
+/* A browser may keep the response, and asks whether it is still current. */
+void server_add_tag(struct request *r, bool compressed) {
+    char gzip_tag[TAG_BYTES];
+    write_gzip_tag(r->tag, gzip_tag);
+    server_header(r, "ETag", compressed ? gzip_tag : r->tag);
+    server_header(r, "Cache-Control", "private, no-cache");
+    server_header(r, "Vary", "Accept-Encoding");
 }
 
 bool server_is_unchanged(struct request *r) {
-    char tag[24];
+    char tag[TAG_BYTES], gzip_tag[TAG_BYTES];
     const char *known = r->head.values[HEAD_MATCH];
     if (!r->get)
         return false;
@@ -82,9 +101,12 @@ bool server_is_unchanged(struct request *r) {
     uint64_t number;
     memcpy(&number, hash.bytes, sizeof number);
     snprintf(tag, sizeof tag, "\"%016" PRIx64 "%c\"", number, r->json ? 'j' : 'p');
+    write_gzip_tag(tag, gzip_tag);
+    bool has_gzip =
+        known && strstr(known, gzip_tag) && gzip_is_accepted(r->head.values[HEAD_ACCEPT_ENCODING]);
     free(r->tag);
-    r->tag = strdup(tag);
-    if (!known || !strstr(known, tag))
+    r->tag = strdup(has_gzip ? gzip_tag : tag);
+    if (!has_gzip && (!known || !strstr(known, tag)))
         return false;
     server_respond_text(r, 304, NULL, "");
     return true;

@@ -45,6 +45,7 @@ bool server_advance(struct request *r) {
         r->submitted = true;
         atomic_fetch_add(&r->server->requests, 1);
         loop_count(r->body_bytes);
+        server_choose_protocol(r);
         if (!server_has_response(r) && server_route(r))
             return true;
     } else if (r->routes_again) {

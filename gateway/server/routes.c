@@ -7,6 +7,7 @@
 
 #include "common/log.h"
 #include "common/percent.h"
+#include "gateway/grpc/grpc.h"
 #include "gateway/rest/rest.h"
 #include "gateway/server/learn.h"
 
@@ -29,6 +30,7 @@ bool server_refuse_foreign(struct request *r) {
              "that may",
              origin ? ": " : "", origin ? origin : "");
     server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0, text);
+    r->reason = "ORIGIN_NOT_ALLOWED";
     mrn_log_warning("origin_refused", "origin=%s do=\"http-allowed-origins names pages that may\"",
                     mrn_log_quote(origin ? origin : "unknown"));
     return true;
@@ -55,7 +57,7 @@ void server_add_origin(struct request *r) {
                   "Maroon-Tx-Id, Maroon-Epoch, Maroon-Cluster, ETag, Location, Retry-After, "
                   "Maroon-Outcome, Preference-Applied, Allow, "
                   "Accept-Post, Accept-Encoding, Content-Encoding, Connect-Accept-Encoding, "
-                  "Connect-Content-Encoding");
+                  "Connect-Content-Encoding, Grpc-Status, Grpc-Message, Grpc-Encoding");
 }
 
 /* A browser asks whether a page may send what it wants to. */
@@ -216,6 +218,8 @@ bool server_route(struct request *r) {
                server_start_query(r, path + 7);
     if (server_target_find(r, path, &target, &why))
         return start_call(r, method, &target);
+    if (grpc_is_standard(path))
+        return method_is(r, method, "POST", "calls are POST") && grpc_serve_standard(r, path);
     if (!strcmp(method, "OPTIONS") && !strcmp(path, "*"))
         return method_is(r, method, "GET, HEAD, POST", "");
     if (rest_find(r, without_host(r->url), &match))

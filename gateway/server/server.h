@@ -49,6 +49,8 @@ enum request_wait {
     REQUEST_ORPHANED /* its connection ended while it was held: its answer frees it */
 };
 
+enum request_protocol { PROTOCOL_CONNECT = 0, PROTOCOL_GRPC, PROTOCOL_GRPC_WEB };
+
 struct request {
     struct server *server;
     const struct transport *transport;
@@ -68,8 +70,13 @@ struct request {
     _Atomic uint64_t wait_until_ms; /* 0: it does not wait */
     uint64_t ask_ms;                /* waits.c, as next_waiting */
     struct request *next_waiting;
-    bool connect; /* asked by a client of the Connect protocol */
-    bool crowded; /* http-connections-max others are served */
+    enum request_protocol protocol;
+    bool decoded,
+        framed;         /* the request's body is a bare message; the response's has gRPC's frames */
+    const char *reason; /* ErrorInfo.reason of the gateway's error; NULL for a method's */
+    const char *service; /* of the call, in `catalog` */
+    bool connect;        /* asked by a client of Connect or gRPC */
+    bool crowded;        /* http-connections-max others are served */
     enum origins_page page;
     struct catalog *catalog; /* where `output` is */
     const ProtobufCMessageDescriptor *output;
@@ -175,12 +182,27 @@ bool server_take_query(struct request *r);
 /* Is the call answered by a node, without a place in the order? Then *ret_epoch is one that the answer
  * must have seen, or 0. A header that cannot be makes the answer. */
 bool server_is_read(struct request *r, const struct target *target, uint64_t *ret_epoch);
+/* Adds the caching headers of a GET's response. */
+void server_add_tag(struct request *r, bool compressed);
 /* The answer of a GET can be kept, and asked for again if it has changed. true: it has not, the answer
  * is made. */
 bool server_is_unchanged(struct request *r);
 
 /* ---- protocols.c ---- */
 
+/* The first step of a request: sets r->protocol. */
+void server_choose_protocol(struct request *r);
+
+/* These three return false after they have made an error response. */
+/* Checks the content type, the encoding and the timeout of a call, and sets r->json. The timeout is 0 if there is none. */
+bool server_check_protocol(struct request *r, uint64_t *ret_timeout_us);
+/* Applies the size limits to r->body, and removes its Content-Encoding and gRPC frame. It may be called again. */
+bool server_decode_body(struct request *r);
+/* Replaces r->body with what it inflates to, within the size limits. */
+bool server_inflate_body(struct request *r);
+
+/* Compresses the response's body if it is long and the client accepts gzip. Returns whether it did. */
+bool server_compress_body(struct request *r);
 /* The last step before a response is sent. */
 void server_encode_response(struct request *r);
 
@@ -191,13 +213,15 @@ void server_respond(struct request *r, unsigned status, const char *type, void *
                     size_t length);
 void server_respond_text(struct request *r, unsigned status, const char *type, const char *text);
 /* Connect's error object. status 0: the code's own. One that no code has (405, 415) goes with `unknown`,
- * which is what Connect's clients make of it. */
+ * which is what Connect's clients make of it. The status selects r->reason; set a more specific one afterwards. */
 void server_refuse(struct request *r, enum mrn_code code, unsigned status, const char *message);
 /* The same, and it may be sent again. */
 void server_refuse_for_now(struct request *r, enum mrn_code code, const char *message);
 void server_header(struct request *r, const char *name, const char *value);
 /* Of what r->answer says. true: later, its connection is suspended. */
 bool server_answer(struct request *r);
+/* Whether the request's transaction may have reached a node, so that a retry could execute the call twice. */
+bool server_may_have_sent(const struct request *r);
 /* Headers that name the transaction, the epoch and its cluster. */
 void server_add_id(struct request *r);
 

@@ -36,7 +36,7 @@ def get(address, query, method="Look"):
 def told(answer):
     """The error; it is JSON whatever the request was, with nothing but what the specification names."""
     error = answer.json()
-    assert answer.headers["content-type"] == "application/json" and set(error) == {"code", "message"}, answer
+    assert answer.headers["content-type"] == "application/json" and set(error) - {"details"} == {"code", "message"}, answer
     return answer.status, error["code"], error["message"]
 
 
@@ -67,7 +67,7 @@ def check_refusals(address):
             ("POST", f"/{SERVICE}/Unimplemented", JSON, (404, "unimplemented")),
             ("POST", "/answers.v1.Unknown/Give", PROTO, (404, "unimplemented")),
             ("POST", give, {**JSON, "content-encoding": "foo"}, (501, "unimplemented")),
-            ("GET", look + "&encoding=json&compression=gzip", {}, (501, "unimplemented")),
+            ("GET", look + "&encoding=json&compression=br", {}, (501, "unimplemented")),
             ("GET", look + "&encoding=json&connect=v2", {}, (400, "invalid_argument")),
             ("GET", f"/{SERVICE}/Look?encoding=json", {}, (400, "invalid_argument")),
             ("GET", f"/{SERVICE}/Look?encoding=json&base64=1&message=!", {}, (400, "invalid_argument")),

@@ -43,7 +43,7 @@ def check_refusals(address):
     assert post("/bank.v2.Bank/Deposit", b"{}")[:2] == (404, "unimplemented")
     assert post("/nonsense", b"{}")[:2] == (404, "unimplemented")
     assert post(deposit, b"{}", {"content-type": "text/plain"})[0] == 415
-    assert post(deposit, b"{}", {**JSON, "content-encoding": "gzip"})[:2] == (501, "unimplemented")
+    assert post(deposit, b"{}", {**JSON, "content-encoding": "br"})[:2] == (501, "unimplemented")
     assert post(deposit, b"{}", {**JSON, "connect-protocol-version": "2"})[:2] == (400, "invalid_argument")
     assert post(deposit, b"{}", {**JSON, "connect-timeout-ms": "soon"})[:2] == (400, "invalid_argument")
     assert post(deposit, b"{}", {**JSON, "idempotency-key": "x" * 65})[:2] == (400, "invalid_argument")

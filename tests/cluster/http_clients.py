@@ -143,7 +143,7 @@ def check_services(address):
 
 
 def check_other_protocols(address):
-    for kind in ("application/grpc", "application/grpc+proto", "application/grpc-web+proto"):
+    for kind in ("application/grpc", "application/grpc+proto"):
         answer = http.request(address, DEPOSIT, "POST", b"\0\0\0\0\0", {"content-type": kind})
         assert answer.status == 415 and "Connect protocol over HTTP/1.1" in answer.json()["message"], answer
     answer = http.request(address, DEPOSIT, "POST", b"\0\0\0\0\0", {"content-type": "application/connect+json"})
@@ -155,8 +155,8 @@ def check_connect(address):
     """Unary calls, as the Connect protocol's public specification has them."""
     get = http.request(address, "/bank.v1.Bank/Total?connect=v1&encoding=json&message=%7B%7D")
     assert get.status == 405 and get.headers["allow"] == "POST" and "without side effects" in get.json()["message"], get
-    zipped = http.request(address, DEPOSIT, "POST", b"x", {**JSON, "content-encoding": "gzip"})
-    assert zipped.json()["code"] == "unimplemented" and zipped.headers["accept-encoding"] == "identity", zipped.headers
+    zipped = http.request(address, DEPOSIT, "POST", b"x", {**JSON, "content-encoding": "br"})
+    assert zipped.json()["code"] == "unimplemented" and zipped.headers["accept-encoding"] == "gzip, identity", zipped.headers
     plain = http.request(address, DEPOSIT, "POST", b'{"account":"3","amount":"1"}', {
         **JSON, "content-encoding": "identity", "connect-protocol-version": "1", "connect-timeout-ms": "9999999999",
         "accept-encoding": "gzip"})

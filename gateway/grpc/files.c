@@ -1,0 +1,167 @@
+#include "gateway/grpc/files.h"
+
+#include <stdlib.h>
+
+#define WELL_KNOWN "google/protobuf/"
+
+struct renaming {
+    struct bytes from, to;
+};
+
+struct source { /* one descriptor set */
+    const struct catalog *catalog;
+    const struct catalog_service
+        *service; /* one that it declares; NULL for the gateway's own set */
+    struct renaming *renamings;
+    size_t renaming_count;
+};
+
+const struct file *files_find(const struct files *files, struct bytes name) {
+    for (size_t i = 0; i < files->count; i++)
+        if (pb_equal(files->list[i].name, name))
+            return &files->list[i];
+    return NULL;
+}
+
+void files_write_name(struct buffer *out, struct bytes file, struct bytes declaration) {
+    struct bytes package = pb_find(file, FILE_PACKAGE).bytes;
+    buffer_add(out, package);
+    buffer_add_text(out, pb_length(package) ? "." : "");
+    buffer_add(out, pb_find(declaration, DESCRIPTOR_NAME).bytes);
+}
+
+/* ---- rewriting a file ---- */
+
+static bool is_public(const struct catalog_service *service, struct bytes method) {
+    struct bytes name = pb_find(method, DESCRIPTOR_NAME).bytes;
+    for (unsigned i = 0; i < service->descriptor->n_methods; i++)
+        if (pb_equal(name, pb_text(service->descriptor->methods[i].name)))
+            return !service->internal[i];
+    return false;
+}
+
+/* Writes a service with its public methods, if it has any and this source serves it. */
+static void put_service(struct buffer *out, const struct source *source, struct bytes file,
+                        struct bytes declaration) {
+    struct buffer name = {0}, kept = {0};
+    files_write_name(&name, file, declaration);
+    buffer_add(&name, pb_bytes("", 1));
+    out->failed |= name.failed;
+    const struct catalog_service *service =
+        name.failed ? NULL : catalog_find(source->catalog, (const char *)name.bytes);
+    free(name.bytes);
+    if (!service || service->set != source->service->set)
+        return;
+    bool has_methods = false;
+    for (struct pb_field field; pb_next(&declaration, &field);)
+        if (field.number != SERVICE_METHOD || is_public(service, field.bytes)) {
+            has_methods |= field.number == SERVICE_METHOD;
+            buffer_add(&kept, field.whole);
+        }
+    if (has_methods)
+        pb_put_message(out, FILE_SERVICE, &kept);
+    free(kept.bytes);
+}
+
+static struct bytes renamed(const struct source *source, struct bytes name) {
+    for (size_t i = 0; i < source->renaming_count; i++)
+        if (pb_equal(source->renamings[i].from, name))
+            return source->renamings[i].to;
+    return name;
+}
+
+static struct buffer rewrite(const struct source *source, struct bytes file, struct bytes name) {
+    struct buffer out = {0};
+    struct bytes rest = file;
+    pb_put_bytes(&out, DESCRIPTOR_NAME, name);
+    for (struct pb_field field; pb_next(&rest, &field);)
+        if (field.number == FILE_DEPENDENCY)
+            pb_put_bytes(&out, FILE_DEPENDENCY, renamed(source, field.bytes));
+        else if (field.number == FILE_SERVICE && source->service)
+            put_service(&out, source, file, field.bytes);
+        else if (field.number != DESCRIPTOR_NAME && field.number != FILE_SOURCE_INFO)
+            buffer_add(&out, field.whole);
+    return out;
+}
+
+/* ---- merging the sets ---- */
+
+/* Clients know the well-known files by their names. The gateway's own files only fill gaps. */
+static bool keeps_name(const struct source *source, struct bytes name) {
+    return !source->service || (pb_length(name) > strlen(WELL_KNOWN) &&
+                                !memcmp(name.at, WELL_KNOWN, strlen(WELL_KNOWN)));
+}
+
+/* Returns the file as it is served, or NULL if there is no memory. */
+static const struct file *add_file(struct files *files, const struct source *source,
+                                   struct bytes file, struct bytes name) {
+    struct buffer descriptor = rewrite(source, file, name);
+    const struct file *taken;
+    while (!descriptor.failed && (taken = files_find(files, name))) {
+        if (keeps_name(source, name) ||
+            pb_equal(buffer_bytes(&taken->descriptor), buffer_bytes(&descriptor))) {
+            free(descriptor.bytes);
+            return taken;
+        }
+        struct buffer longer = {0};
+        buffer_add_text(&longer, source->service->application);
+        buffer_add_text(&longer, "/");
+        buffer_add(&longer, name);
+        free(descriptor.bytes);
+        descriptor = rewrite(source, file, buffer_bytes(&longer));
+        descriptor.failed |= longer.failed;
+        free(longer.bytes);
+        name = pb_find(buffer_bytes(&descriptor), DESCRIPTOR_NAME).bytes;
+    }
+    if (descriptor.failed) {
+        free(descriptor.bytes);
+        return NULL;
+    }
+    files->list[files->count] =
+        (struct file){descriptor, pb_find(buffer_bytes(&descriptor), DESCRIPTOR_NAME).bytes};
+    return &files->list[files->count++];
+}
+
+/* A set lists each file after those that it imports. */
+static bool add_set(struct files *files, struct source source, struct bytes set) {
+    size_t count = 0;
+    for (struct bytes rest = set, file; pb_next_of(&rest, SET_FILE, &file);)
+        count++;
+    struct file *grown = realloc(files->list, (files->count + count + 1) * sizeof *grown);
+    if (!grown)
+        return false;
+    files->list = grown;
+    source.renamings = calloc(count + 1, sizeof *source.renamings);
+    bool complete = source.renamings != NULL;
+    for (struct bytes file; complete && pb_next_of(&set, SET_FILE, &file);) {
+        struct bytes name = pb_find(file, DESCRIPTOR_NAME).bytes;
+        const struct file *added = add_file(files, &source, file, name);
+        complete = added != NULL;
+        if (added && !pb_equal(added->name, name))
+            source.renamings[source.renaming_count++] = (struct renaming){name, added->name};
+    }
+    free(source.renamings);
+    return complete;
+}
+
+bool files_open(struct files *ret_files, const struct catalog *catalog, struct bytes own) {
+    bool complete = true;
+    *ret_files = (struct files){0};
+    for (uint32_t i = 0; complete && i < catalog->service_count; i++) {
+        const struct catalog_service *service = &catalog->services[i];
+        if (!i || service->set != service[-1].set)
+            complete = add_set(ret_files, (struct source){.catalog = catalog, .service = service},
+                               pb_bytes(service->set, service->set_bytes));
+    }
+    if (complete && add_set(ret_files, (struct source){.catalog = catalog}, own))
+        return true;
+    files_close(ret_files);
+    return false;
+}
+
+void files_close(struct files *files) {
+    for (size_t i = 0; i < files->count; i++)
+        free(files->list[i].descriptor.bytes);
+    free(files->list);
+    *files = (struct files){0};
+}
