@@ -367,6 +367,8 @@ static void print_undo(const json_t *answer) {
 static void print_family(const json_t *answer) {
     const json_t *child;
     size_t place;
+    if (*ctl_said(answer, "caller"))
+        printf("caller      %s\n", ctl_said(answer, "caller"));
     if (ctl_number(answer, "parent"))
         printf("parent      %s%s\n", ctl_text(answer, "parent"),
                json_is_true(json_object_get(answer, "parentWaits"))

@@ -40,6 +40,8 @@ void gateway_call_free(struct call *call) {
     free(call->task);
     free(call->looks);
     free(call->parts);
+    if (call->caller)
+        free(call->caller);
     free(call);
 }
 
@@ -61,7 +63,7 @@ static void put_ready(struct mrn_gateway *g, const struct mrn_gateway_answer *an
     pthread_mutex_unlock(&g->mutex);
 }
 
-/* `permanent` took the place of padding, so programs built before it keep working. */
+/* The three flags took the place of padding, so programs built before it keep working. */
 static_assert(offsetof(struct mrn_gateway_answer, epoch_seq) == 24, "the layout is public");
 
 /* Replaces a stored reason with its text, which lives in `buffer`. */
@@ -96,6 +98,11 @@ void mrn_gateway_on_late(struct mrn_gateway *g, mrn_gateway_callback callback, v
     g->late_user = user;
 }
 
+void mrn_gateway_on_late_as(struct mrn_gateway *g, mrn_gateway_late_callback callback, void *user) {
+    g->late_as = callback;
+    g->late_user = user;
+}
+
 static void tell_late(struct mrn_gateway *g, const struct call *call,
                       const struct mrn_gateway_answer *answer) {
     struct mrn_gateway_answer told = *answer;
@@ -104,7 +111,11 @@ static void tell_late(struct mrn_gateway *g, const struct call *call,
     told.user = g->late_user;
     told.owner_mark = retired_mark(g->owner);
     told.method_key = wire_method_key(call->service, call->method);
-    g->late(g->late_user, &told);
+    told.has_caller = call->caller != NULL;
+    if (g->late_as)
+        g->late_as(g->late_user, &told, call->caller ? call->caller->bytes : "");
+    else
+        g->late(g->late_user, &told);
 }
 
 void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error) {
@@ -167,7 +178,8 @@ static void set_key(struct call *call, const struct mrn_gateway_request *request
     memcpy(call->hash, hash.bytes, sizeof call->hash);
 }
 
-static int submit(struct mrn_gateway *g, const struct mrn_gateway_request *request, bool system,
+static int submit(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                  const struct mrn_gateway_request *request, bool system,
                   mrn_gateway_callback callback, void *user) {
     if (request->length_bytes > atomic_load(&g->transaction_bytes) ||
         request->key_bytes > MRN_GATEWAY_KEY_MAX_BYTES)
@@ -189,17 +201,23 @@ static int submit(struct mrn_gateway *g, const struct mrn_gateway_request *reque
     call->system = system;
     if (request->key && !system)
         set_key(call, request);
-    return gateway_call_enqueue(g, call);
+    return gateway_call_enqueue_as(g, caller, call);
 }
 
 int mrn_gateway_submit(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                        mrn_gateway_callback callback, void *user) {
-    return submit(g, request, false, callback, user);
+    return submit(g, NULL, request, false, callback, user);
+}
+
+int mrn_gateway_submit_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user) {
+    return submit(g, caller, request, false, callback, user);
 }
 
 int gateway_submit_system(struct mrn_gateway *g, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user) {
-    return submit(g, request, true, callback, user);
+    return submit(g, NULL, request, true, callback, user);
 }
 
 uint32_t mrn_gateway_method_key(const char *service, const char *method) {
@@ -209,6 +227,12 @@ uint32_t mrn_gateway_method_key(const char *service, const char *method) {
 
 int mrn_gateway_query(struct mrn_gateway *g, uint64_t id, uint32_t owner_mark,
                       mrn_gateway_callback callback, void *user) {
+    return mrn_gateway_query_as(g, NULL, id, owner_mark, callback, user);
+}
+
+int mrn_gateway_query_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                         uint64_t id, uint32_t owner_mark, mrn_gateway_callback callback,
+                         void *user) {
     struct call *call = calloc(1, sizeof *call);
     if (!call)
         return MRN_ERR_NO_MEMORY;
@@ -219,7 +243,7 @@ int mrn_gateway_query(struct mrn_gateway *g, uint64_t id, uint32_t owner_mark,
     call->user = user;
     call->since_us = gateway_clock_us();
     call->timeout_us = g->config.request_timeout_us;
-    return gateway_call_enqueue(g, call);
+    return gateway_call_enqueue_as(g, caller, call);
 }
 
 void mrn_gateway_shed(struct mrn_gateway *g, uint64_t after_us) {
@@ -274,24 +298,31 @@ static void shed_late(struct mrn_gateway *g) {
     }
 }
 
+static int submit_to_core(struct mrn_gateway *g, struct call *call) {
+    if (call->system)
+        return gateway_core_submit_system(g->core, g->now_us, call->service, call->method,
+                                          call->bytes, call->length_bytes, call, &call->id);
+    int error = call->caller ? gateway_callers_error(g) : 0;
+    if (error)
+        return error;
+    return gateway_core_submit_as(g->core, g->now_us, call->caller, call->service, call->method,
+                                  call->bytes, call->length_bytes, call->has_key ? call->key : NULL,
+                                  call->hash, call, &call->id);
+}
+
 static void submit_waiting(struct mrn_gateway *g) {
     while (g->waiting.first) {
         struct call *call = g->waiting.first;
         struct gateway_core_done refused;
-        if (gateway_core_refuse(g->core, call->length_bytes, call->has_key, &refused)) {
+        if (gateway_core_refuse(g->core, call->length_bytes + caller_prefix_bytes(call->caller),
+                                call->has_key, &refused)) {
             refused.id = MRN_GATEWAY_ID_NONE;
             refused.user = call;
             gateway_list_push(&g->outstanding, gateway_list_remove(&g->waiting, call));
             gateway_calls_done(g, &refused);
             continue;
         }
-        int error =
-            call->system
-                ? gateway_core_submit_system(g->core, g->now_us, call->service, call->method,
-                                             call->bytes, call->length_bytes, call, &call->id)
-                : gateway_core_submit(g->core, g->now_us, call->service, call->method, call->bytes,
-                                      call->length_bytes, call->has_key ? call->key : NULL,
-                                      call->hash, call, &call->id);
+        int error = submit_to_core(g, call);
         g->waiting_error = error;
         if (error == MRN_ERR_FULL || error == MRN_ERR_UNAVAILABLE)
             return;
@@ -314,13 +345,18 @@ static void run_queries(struct mrn_gateway *g) {
         return;
     if (!call->repeat_us)
         call->since_us = g->now_us; /* one at a time: its turn begins */
-    if (g->now_us - call->since_us > QUERY_TIMEOUT_US) {
-        gateway_call_fail(g, gateway_list_remove(&g->queries, call), MRN_ERR_TIMEOUT);
+    int error = call->caller ? gateway_callers_error(g) : 0;
+    if (g->now_us - call->since_us > QUERY_TIMEOUT_US)
+        error = MRN_ERR_TIMEOUT;
+    if (error && error != MRN_ERR_UNAVAILABLE) {
+        gateway_call_fail(g, gateway_list_remove(&g->queries, call), error);
         gateway_call_free(call);
         return;
     }
     call->repeat_us = g->now_us + QUERY_REPEAT_US;
-    gateway_core_query(g->core, g->now_us, call->id, call->owner_mark);
+    /* Even while the level is unknown: older nodes drop the frame, and the core must not answer this
+     * call from an earlier caller's query. */
+    gateway_core_query_as(g->core, g->now_us, call->caller, call->id, call->owner_mark);
 }
 
 void gateway_calls_run(struct mrn_gateway *g) {
@@ -396,7 +432,7 @@ void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *d
         observe(g, &event);
     }
     struct call *call = done->user;
-    if (call->answered && g->late && !call->system)
+    if (call->answered && (g->late || g->late_as) && !call->system)
         tell_late(g, call, &answer);
     if (done->code == WIRE_CODE_BEGUN) {
         gateway_calls_begun(g, call, done);
@@ -419,6 +455,8 @@ void gateway_calls_state(struct mrn_gateway *g, const struct gateway_core_state 
 void gateway_calls_tell_state(struct mrn_gateway *g, struct call *call,
                               const struct gateway_core_state *state) {
     struct mrn_gateway_answer answer = {.id = state->id,
+                                        .has_caller = state->has_caller,
+                                        .withheld = state->withheld,
                                         .epoch_seq = state->epoch_seq,
                                         .outcome = state->outcome,
                                         .code = state->code,

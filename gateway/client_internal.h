@@ -40,6 +40,7 @@ struct call {
     uint8_t key[16], hash[16];
     mrn_gateway_callback callback;
     void *user;
+    struct mrn_gateway_caller *caller; /* NULL: anonymous */
     struct gateway_read read;
     void *answer_memory;       /* of a long one */
     struct gateway_task *task; /* of `lasting` */
@@ -61,8 +62,10 @@ struct ready { /* an answer for mrn_gateway_poll */
 
 struct mrn_gateway {
     struct mrn_gateway_config config;
-    mrn_gateway_callback late; /* mrn_gateway_on_late */
+    mrn_gateway_callback late;         /* mrn_gateway_on_late */
+    mrn_gateway_late_callback late_as; /* mrn_gateway_on_late_as */
     void *late_user;
+    _Atomic enum mrn_gateway_callers callers;
     struct net *net;
     struct port port;
     struct gateway_core *core;
@@ -125,6 +128,14 @@ void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error);
 void gateway_call_free(struct call *call);
 /* Takes the call to the thread, or frees it. */
 int gateway_call_enqueue(struct mrn_gateway *g, struct call *call);
+
+/* ---- client_callers.c ---- */
+/* Like gateway_call_enqueue, and gives the call a copy of the caller, which may be NULL. */
+int gateway_call_enqueue_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                            struct call *call);
+void gateway_callers_listen(struct mrn_gateway *g, uint8_t vector_flags, bool from_leader);
+/* Returns 0 if a call with a caller may be sent, UNAVAILABLE if that is not known yet, or NO_CALLERS. */
+int gateway_callers_error(struct mrn_gateway *g);
 
 /* ---- client_reads.c ---- */
 void gateway_calls_reads_open(struct mrn_gateway *g);

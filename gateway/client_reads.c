@@ -70,6 +70,16 @@ void gateway_calls_reads_open(struct mrn_gateway *g) {
 }
 
 void gateway_calls_reads_start(struct mrn_gateway *g, struct call *call) {
+    int error = call->caller ? gateway_callers_error(g) : 0;
+    if (error == MRN_ERR_UNAVAILABLE) { /* until the level is known */
+        call->repeat_us = g->now_us;
+        return;
+    }
+    if (error) {
+        gateway_call_fail(g, gateway_list_remove(&g->reading, call), error);
+        gateway_call_free(call);
+        return;
+    }
     gateway_reads_begin(&g->reads, g->now_us, g->leader, &call->read);
 }
 
@@ -94,8 +104,10 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
     uint64_t configuration_id = net_session_configuration(g->port.sessions);
     uint64_t before = atomic_load_explicit(&g->configuration_id, memory_order_relaxed);
     if (configuration_id && configuration_id != before) {
-        if (before)
+        if (before) {
             gateway_reads_forget(&g->reads);
+            atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
+        }
         atomic_store(&g->configuration_id, configuration_id);
     }
     for (uint8_t i = 0; i < g->config.node_count; i++)
@@ -114,6 +126,7 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
     if (frame->kind == WIRE_VECTOR) {
         memcpy(&vector, frame->payload, sizeof vector);
         gateway_reads_node_has(&g->reads, node, vector.exec_seq);
+        gateway_callers_listen(g, frame->flags, vector.is_leader);
         if (vector.is_leader)
             g->leader = node;
         if (node == g->leader)
@@ -128,6 +141,12 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
 
 int mrn_gateway_read(struct mrn_gateway *g, const struct mrn_gateway_read *read,
                      mrn_gateway_callback callback, void *user) {
+    return mrn_gateway_read_as(g, NULL, read, callback, user);
+}
+
+int mrn_gateway_read_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_read *read, mrn_gateway_callback callback,
+                        void *user) {
     if (read->length_bytes > atomic_load(&g->transaction_bytes))
         return MRN_ERR_TOO_LARGE;
     struct call *call = calloc(1, sizeof *call + read->length_bytes);
@@ -151,7 +170,7 @@ int mrn_gateway_read(struct mrn_gateway *g, const struct mrn_gateway_read *read,
                                        .bytes = call->bytes,
                                        .from_seq = read->epoch_seq,
                                        .user = call};
-    return gateway_call_enqueue(g, call);
+    return gateway_call_enqueue_as(g, caller, call);
 }
 
 uint64_t mrn_gateway_cluster(struct mrn_gateway *g) {

@@ -16,6 +16,10 @@ int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_
 int gateway_await(struct mrn_gateway *gateway, uint64_t id, uint64_t timeout_us,
                   mrn_gateway_callback callback, void *user);
 
+/* The same on behalf of a caller, as mrn_gateway_query_as. */
+int gateway_await_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                     uint64_t id, uint64_t timeout_us, mrn_gateway_callback callback, void *user);
+
 /* Makes every unanswered call whose `user` is among `users` time out within milliseconds. A
  * transaction that was sent still executes; one that was not is dropped. Sorts `users`. Only on
  * the library's thread, from a guest. */

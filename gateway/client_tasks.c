@@ -37,6 +37,8 @@ static void done(void *context, struct gateway_task *task, const struct gateway_
     struct mrn_gateway_event event = {MRN_GATEWAY_EXECUTED, task->id, d->epoch_seq,
                                       g->now_us - call->since_us, d->code};
     struct mrn_gateway_answer answer = {.id = task->id,
+                                        .has_caller = d->has_caller,
+                                        .withheld = d->withheld,
                                         .epoch_seq = d->epoch_seq,
                                         .logical_time_us = d->logical_time_us,
                                         .latency_us = event.latency_us,
@@ -63,6 +65,8 @@ void gateway_calls_tasks_open(struct mrn_gateway *g) {
 static void wait_for(struct mrn_gateway *g, struct call *call, uint64_t id, bool own) {
     call->id = call->task->id = id;
     call->task->read.user = call;
+    call->task->read.caller = call->caller;
+    call->task->observes = call->awaits;
     gateway_list_push(&g->lasting, call);
     gateway_tasks_begin(&g->tasks, g->now_us, call->task, own);
 }
@@ -121,8 +125,8 @@ bool gateway_calls_look(struct mrn_gateway *g, struct call *call,
     uint64_t id = state->id;
     bool begun = state->outcome == WIRE_TX_EXECUTED &&
                  is_begun(state->code, state->bytes, state->length_bytes, &id);
-    if (!begun && (state->outcome == WIRE_TX_EXECUTED || state->outcome == WIRE_TX_PENDING ||
-                   state->outcome == WIRE_TX_COMMITTED))
+    if (!begun && (state->withheld || state->outcome == WIRE_TX_EXECUTED ||
+                   state->outcome == WIRE_TX_PENDING || state->outcome == WIRE_TX_COMMITTED))
         return false;
     call->looks = calloc(1, sizeof *call->looks);
     if (!call->looks)
@@ -141,7 +145,8 @@ bool gateway_calls_look(struct mrn_gateway *g, struct call *call,
                               .method = wire_name_id(TASK_LOOK, sizeof TASK_LOOK - 1),
                               .length_bytes = task_key_write(id, call->looks->key),
                               .bytes = call->looks->key,
-                              .user = call};
+                              .user = call,
+                              .caller = call->caller};
     gateway_list_push(&g->reading, call);
     gateway_calls_reads_start(g, call);
     return true;
@@ -169,6 +174,10 @@ static void answer_query(struct mrn_gateway *g, struct call *call,
             .bytes = ended ? task.bytes : d->bytes,
             .length_bytes = ended ? task.length_bytes : d->length_bytes};
     }
+    state.has_caller = task.has_caller;
+    state.withheld = task.withheld;
+    if (task.withheld)
+        state.outcome = WIRE_TX_EXPIRED;
     gateway_calls_tell_state(g, gateway_list_remove(&g->reading, call), &state);
 }
 
@@ -187,6 +196,11 @@ void gateway_calls_looked(struct mrn_gateway *g, struct call *call,
 
 int gateway_await(struct mrn_gateway *g, uint64_t id, uint64_t timeout_us,
                   mrn_gateway_callback callback, void *user) {
+    return gateway_await_as(g, NULL, id, timeout_us, callback, user);
+}
+
+int gateway_await_as(struct mrn_gateway *g, const struct mrn_gateway_caller *caller, uint64_t id,
+                     uint64_t timeout_us, mrn_gateway_callback callback, void *user) {
     struct call *call = calloc(1, sizeof *call);
     struct gateway_task *task = calloc(1, sizeof *task);
     if (!call || !task) {
@@ -201,7 +215,7 @@ int gateway_await(struct mrn_gateway *g, uint64_t id, uint64_t timeout_us,
     call->user = user;
     call->since_us = gateway_clock_us();
     call->timeout_us = timeout_us;
-    return gateway_call_enqueue(g, call);
+    return gateway_call_enqueue_as(g, caller, call);
 }
 
 bool gateway_heard_newer(struct mrn_gateway *g) {

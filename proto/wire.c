@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/caller.h"
 #include "proto/retired.h"
 
 /* ---- what each kind's payload must look like ---- */
@@ -122,6 +123,19 @@ static enum wire_drop check_tx_query(const struct wire_frame *frame) {
     return allowed(q->owner_mark <= RETIRED_MARK_MAX);
 }
 
+static enum wire_drop check_tx_query_as(const struct wire_frame *frame) {
+    const struct wire_tx_query_as *q = (const void *)frame->payload;
+    return allowed(q->query.owner_mark <= RETIRED_MARK_MAX && q->nonce != 0);
+}
+
+static enum wire_drop check_read_as(const struct wire_frame *frame) {
+    const char *caller;
+    uint32_t caller_bytes;
+    return allowed(caller_read_prefix(frame->payload + sizeof(struct wire_read),
+                                      frame->length_bytes - sizeof(struct wire_read), &caller,
+                                      &caller_bytes) != 0);
+}
+
 static enum wire_drop check_tx_state(const struct wire_frame *frame) {
     const struct wire_tx_state *s = (const void *)frame->payload;
     return allowed(s->outcome <= WIRE_TX_EXPIRED);
@@ -191,6 +205,8 @@ static const struct shape shapes[] = {
     [WIRE_READ_RESULT] = {sizeof(struct wire_read_result), WIRE_PACKET_MAX_BYTES,
                           check_read_result},
     [WIRE_LIMITS] = {EXACT(wire_limits), check_limits},
+    [WIRE_READ_AS] = {sizeof(struct wire_read), WIRE_READ_MAX_BYTES, check_read_as},
+    [WIRE_TX_QUERY_AS] = {EXACT(wire_tx_query_as), check_tx_query_as},
 };
 #define SHAPE_COUNT (sizeof shapes / sizeof shapes[0])
 

@@ -162,6 +162,9 @@ struct wire_hello {
 /* Its digest is made the way that is faster for long bodies (wire_digest.h); in any part. From
  * FEATURE_FOLDED_BODIES on; before, it is refused. */
 #define WIRE_BODY_FOLDED 4
+/* A caller (caller_write_prefix in caller.h) precedes the payload; only in a transaction's first
+ * part. Refused below FEATURE_CALLERS, and dropped by builds that do not know it. */
+#define WIRE_BODY_CALLER 8
 
 /* In place of a result's code (enum mrn_code), from level 5 on: a durable call has begun, and waits.
  * The bytes are its id, 8 of them, little-endian. Its end is a result of that id. */
@@ -198,7 +201,8 @@ struct wire_body { /* then the body's bytes */
 
 /* To a gateway: the step to FEATURE_FOLDED_BODIES is executed. */
 #define WIRE_VECTOR_FOLDS 1
-struct wire_vector { /* then `count` entries */
+#define WIRE_VECTOR_CALLERS 2 /* the same for FEATURE_CALLERS */
+struct wire_vector {          /* then `count` entries */
     uint64_t commit_seq;
     uint64_t exec_seq;
     uint64_t acknowledged_seq; /* epochs up to here are held and stable at the sender */
@@ -305,6 +309,9 @@ struct wire_recovered {
     uint64_t incarnations[WIRE_NODES_MAX];
 };
 
+#define WIRE_RESULT_HAS_CALLER 1 /* the call was not anonymous */
+/* With HAS_CALLER: the answer to the TX_QUERY_AS whose nonce replaces logical_time_us. */
+#define WIRE_RESULT_AUTHORIZED 2
 struct wire_result { /* then a piece of the result's bytes, from offset_bytes */
     uint64_t id;
     uint64_t epoch_seq;
@@ -338,6 +345,16 @@ struct wire_tx_query {
     uint32_t length_bytes; /* of result wanted; 0: all from offset_bytes */
 };
 
+/* Several callers may ask for one id through one gateway, so an answer that depends on the caller
+ * echoes the nonce. From FEATURE_CALLERS on. */
+#define WIRE_QUERY_NONCE_MAX UINT32_C(0x7fffffff)
+struct wire_tx_query_as {
+    struct wire_tx_query query;
+    uint32_t nonce : 31;       /* not 0 */
+    uint32_t is_operator : 1;  /* the caller has CALLER_ROLE_OPERATOR */
+    uint8_t caller_digest[16]; /* caller_digest in caller.h */
+};
+
 enum wire_tx_outcome {
     WIRE_TX_UNKNOWN = 0,
     WIRE_TX_PENDING = 1,
@@ -348,6 +365,9 @@ enum wire_tx_outcome {
     WIRE_TX_EXPIRED = 6 /* executed, its result no longer kept */
 };
 
+/* With EXPIRED: the result is kept, but it is another caller's. The query's nonce replaces epoch_seq;
+ * that of a TX_QUERY is 0. */
+#define WIRE_TX_STATE_WITHHELD 1
 struct wire_tx_state {
     uint64_t id;
     uint64_t epoch_seq;       /* 0: not in an epoch known here */
@@ -417,7 +437,7 @@ struct wire_pong {
 
 /* A call that changes nothing, answered by one node from its state as its newest executed epoch left
  * it (protocol.md §8). Several nodes may be asked under one nonce: equal epochs give equal
- * answers. */
+ * answers. In a READ_AS the request's bytes start with a caller (caller_write_prefix in caller.h). */
 struct wire_read {            /* then the request's bytes, at most WIRE_READ_MAX_BYTES */
     uint64_t nonce;           /* echoed */
     uint64_t from_seq;        /* the state must have this epoch */
@@ -514,6 +534,7 @@ WIRE_SIZE(wire_result, 40);
 WIRE_SIZE(wire_sealed, 16);
 WIRE_SIZE(wire_not_owner, 20);
 WIRE_SIZE(wire_tx_query, 20);
+WIRE_SIZE(wire_tx_query_as, 40);
 WIRE_SIZE(wire_tx_state, 20);
 WIRE_SIZE(wire_range_request, 24);
 WIRE_SIZE(wire_range_grant, 40);
@@ -593,7 +614,8 @@ static inline enum wire_drop wire_body_check(const void *body, size_t length_byt
     if (length_bytes < sizeof header || length_bytes > WIRE_BODY_MAX_BYTES)
         return WIRE_DROP_FRAME_LENGTH;
     memcpy(&header, body, sizeof header);
-    if (header.flags & ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED) ||
+    if (header.flags &
+            ~(WIRE_BODY_EXTENDED | WIRE_BODY_SYSTEM | WIRE_BODY_FOLDED | WIRE_BODY_CALLER) ||
         header.low_water > WIRE_RANGE_OFFSETS)
         return WIRE_DROP_FRAME_VALUE;
     if (header.flags & WIRE_BODY_EXTENDED &&

@@ -19,6 +19,7 @@
 #include "runtime/state/state.h"
 #include "runtime/state/table.h"
 #include "runtime/tables/rows.h"
+#include <maroon/caller.h>
 
 #define REGION_TABLES_OFFSET 256  /* of table heads, in page 0 */
 #define REGION_TABLES_MAX 144     /* applications' tables together, those of the system included */
@@ -62,6 +63,10 @@ struct range_record {
     uint32_t chunk_count;
     uint16_t head_at, tail_at; /* in the chunk's room */
 };
+
+/* In result_record.code: the bytes start with the keyed hash of the caller, which length_bytes
+ * includes. */
+#define RESULT_HAS_CALLER (UINT32_C(1) << 31)
 
 /* A kept result in a chain of chunks: this, then its bytes; either may go on in the next chunk. */
 struct result_record {
@@ -120,6 +125,9 @@ struct mrn_context {
     uint8_t *response; /* 4 bytes of code, hashed with the bytes, then the bytes */
     uint32_t response_bytes, response_max_bytes;
     uint32_t transaction_max_bytes; /* as the buffers are made for */
+    bool local_read;                /* runtime_read, which sees the durable calls of every caller */
+    uint32_t caller_bytes;          /* runtime/exec/callers.h */
+    char caller[MRN_CALLER_MAX_BYTES];
 };
 
 enum execute_phase { EXECUTE_DUE, EXECUTE_BODIES, EXECUTE_WOKEN };
@@ -302,13 +310,19 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level);
 void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
                           struct range_record *range, struct result_record record,
                           const void *bytes);
+/* The same for a call that has a caller. */
+void runtime_results_keep_as(struct runtime *runtime, uint64_t range_offset,
+                             struct range_record *range, struct result_record record,
+                             uint64_t caller_hash, const void *bytes);
 /* Raises the low-water mark and drops what is below it. */
 void runtime_results_low_water(struct runtime *runtime, uint64_t range_offset, uint32_t low_water);
 void runtime_results_drop_all(struct runtime *runtime, uint64_t range_offset);
-/* 1 and *ret_record and bytes, 0 when not kept. */
+/* 1 and *ret_record and bytes, 0 when not kept. With RESULT_HAS_CALLER it also sets *ret_caller_hash,
+ * and the length excludes that hash. */
 int runtime_results_find(const struct runtime *runtime, const struct range_record *range,
                          uint32_t offset, uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
-                         struct result_record *ret_record, uint32_t *ret_copied);
+                         struct result_record *ret_record, uint64_t *ret_caller_hash,
+                         uint32_t *ret_copied);
 const char *runtime_results_check(const struct runtime *runtime);
 
 /* ---- keys.c ---- */

@@ -150,14 +150,17 @@ enum runtime_outcome runtime_result_find(const struct runtime *runtime, uint64_t
     if (offset >= record->executed)
         return RUNTIME_UNKNOWN;
     struct result_record found;
+    uint64_t caller_hash = 0;
     if (offset < record->results_from ||
         !runtime_results_find(runtime, record, offset, offset_bytes, buffer, room_bytes, &found,
-                              ret_copied))
+                              &caller_hash, ret_copied))
         return RUNTIME_EXPIRED;
     *ret_result = (struct runtime_result){.id = id,
                                           .epoch_seq = found.epoch_seq,
                                           .logical_time_us = found.logical_time_us,
-                                          .code = found.code,
+                                          .code = found.code & ~RESULT_HAS_CALLER,
+                                          .has_caller = (found.code & RESULT_HAS_CALLER) != 0,
+                                          .caller_hash = caller_hash,
                                           .method_key = found.method_key,
                                           .length_bytes = found.length_bytes};
     return RUNTIME_EXECUTED;

@@ -43,7 +43,8 @@
  * Idempotency keys: the first transaction under a key is executed and its result kept with the key
  * for idempotency_span_us of logical time; a repeat with the same request hash gets that code and
  * those bytes and executes nothing; with another hash it is failed_precondition. No free slot or
- * bytes: resource_exhausted, no effect, nothing remembered.
+ * bytes: resource_exhausted, no effect, nothing remembered. Each caller has its own keys
+ * (runtime/exec/callers.h).
  *
  * Invariants (runtime_check):
  *   I1 per range low_water, results_from <= executed <= 2^30.
@@ -188,6 +189,8 @@ struct runtime_result {
     /* The end of a durable call that began in another transaction, or by itself: nobody may wait for
      * it. `owner` is that of the range now, 0: nobody's. */
     bool ended;
+    bool has_caller;      /* the call was not anonymous */
+    uint64_t caller_hash; /* from runtime_result_find, for runtime_result_is_visible */
 };
 
 typedef void (*runtime_result_callback)(void *user, const struct runtime_result *result);
@@ -274,6 +277,18 @@ enum runtime_outcome {
 enum runtime_outcome runtime_result_find(const struct runtime *runtime, uint64_t id,
                                          uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
                                          struct runtime_result *ret_result, uint32_t *ret_copied);
+
+/* Who asks for a result: a caller, or a gateway on its own behalf. */
+struct runtime_viewer {
+    const uint8_t *caller_digest; /* caller_digest in proto/caller.h; NULL: a gateway */
+    bool is_operator;
+    uint64_t owner; /* the gateway's token */
+};
+
+/* Whether the viewer may see a result that runtime_result_find has just found. A result with a caller
+ * is for that caller, for operators, and for the gateway that submitted the transaction. */
+bool runtime_result_is_visible(const struct runtime *runtime, const struct runtime_result *result,
+                               const struct runtime_viewer *viewer);
 
 struct runtime_facts {
     uint64_t exec_seq, term, logical_time_us, configuration_id;

@@ -210,6 +210,8 @@ static json_t *show_json(const struct mailbox_status *status, const struct quest
     (void)json_object_set_new(root, "undo", undo);
     (void)json_object_set_new(root, "outside", ask_keys_json(facts->asks, facts->n_asks));
     (void)json_object_set_new(root, "moreOutside", json_boolean(facts->more_asks));
+    if (facts->caller[0])
+        set_text(root, "caller", facts->caller);
     set_family(root, facts);
     maroon__v1__task_facts__free_unpacked(facts, NULL);
     return root;

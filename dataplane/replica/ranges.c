@@ -395,6 +395,8 @@ static void progress_tell(struct replica *r, struct range *g) {
     a->outcome = replica_relay_offered(r);
     uint32_t level = MUTANT(level_folds_early) ? r->level_wanted : r->exec_level;
     a->frame_flags = level_has(level, FEATURE_FOLDED_BODIES) ? WIRE_VECTOR_FOLDS : 0;
+    if (level_has(r->exec_level, FEATURE_CALLERS))
+        a->frame_flags |= WIRE_VECTOR_CALLERS;
 }
 
 /* Bodies of a range that was never opened and whose gateway has fallen silent hold their slots for

@@ -131,12 +131,12 @@ void stage_put_piece(struct stage *s, struct ingress *to, struct answer *answer,
 }
 
 static void put_result(struct stage *s, uint32_t gateway, const struct runtime_result *result,
-                       const uint8_t *bytes, uint32_t from, uint32_t length) {
+                       uint8_t flags, const uint8_t *bytes, uint32_t from, uint32_t length) {
     uint32_t end = from + length;
     struct ingress *to = stage_ingress_of(s, gateway, wire_tx_range(result->id));
     struct answer answer; /* nobody reads what is not set: the rest of a short result's room */
     answer.kind = ANSWER_RESULT;
-    answer.frame_kind = 0;
+    answer.frame_flags = flags;
     answer.gateway = gateway;
     answer.result.owner = result->owner;
     do {
@@ -165,7 +165,8 @@ static void answer_first(struct stage *s, const struct runtime_result *result) {
     stage_watch_executed(result->id);
     uint32_t ahead =
         result->length_bytes < RESULT_AHEAD_BYTES ? result->length_bytes : RESULT_AHEAD_BYTES;
-    put_result(s, GATEWAY_NONE, result, result->bytes, 0, ahead);
+    put_result(s, GATEWAY_NONE, result, result->has_caller ? WIRE_RESULT_HAS_CALLER : 0,
+               result->bytes, 0, ahead);
 }
 
 /* Calls can take a millisecond, and an epoch has thousands: heartbeats and votes go on in between. The clock takes
@@ -247,6 +248,16 @@ void stage_execute_begin(struct stage *s) {
                                                   .stats = mailbox_call_stats(mailbox)});
 }
 
+static bool may_see(const struct stage *s, const struct asker *asker,
+                    const struct runtime_result *result) {
+    struct runtime_viewer viewer = {.is_operator = asker->is_operator};
+    if (asker->nonce)
+        viewer.caller_digest = asker->caller_digest;
+    else
+        memcpy(&viewer.owner, asker->owner, sizeof viewer.owner);
+    return runtime_result_is_visible(s->execute.runtime, result, &viewer);
+}
+
 static void stage_execute_result(struct stage *s, const struct order *order) {
     struct runtime_result result;
     uint32_t copied = 0, length = order->length_bytes;
@@ -255,11 +266,16 @@ static void stage_execute_result(struct stage *s, const struct order *order) {
     enum runtime_outcome outcome =
         runtime_result_find(s->execute.runtime, order->id, order->offset_bytes,
                             s->execute.result_buffer, length, &result, &copied);
-    if (outcome == RUNTIME_EXECUTED) {
+    if (outcome == RUNTIME_EXECUTED && may_see(s, &order->asker, &result)) {
+        uint8_t flags = result.has_caller ? WIRE_RESULT_HAS_CALLER : 0;
+        if (result.has_caller && order->asker.nonce) {
+            flags |= WIRE_RESULT_AUTHORIZED;
+            result.logical_time_us = order->asker.nonce;
+        }
         result.owner = order->owner_mark; /* the replica let none ask for another's */
         if (order->offset_bytes <= result.length_bytes && (copied || !result.length_bytes))
-            put_result(s, order->gateway, &result, s->execute.result_buffer, order->offset_bytes,
-                       copied);
+            put_result(s, order->gateway, &result, flags, s->execute.result_buffer,
+                       order->offset_bytes, copied);
         atomic_fetch_add_explicit(&s->status->results_resent, 1, memory_order_relaxed);
         return;
     }
@@ -268,10 +284,13 @@ static void stage_execute_result(struct stage *s, const struct order *order) {
                                   : outcome == RUNTIME_SEALED ? WIRE_TX_SEALED
                                                               : WIRE_TX_COMMITTED,
                                   order->owner_mark & RETIRED_MARK_MAX};
-    struct answer answer = {.kind = ANSWER_FRAME,
-                            .frame_kind = WIRE_TX_STATE,
-                            .length_bytes = sizeof state,
-                            .gateway = order->gateway};
+    struct answer answer = {
+        .kind = ANSWER_TX_STATE, .length_bytes = sizeof state, .gateway = order->gateway};
+    if (outcome == RUNTIME_EXECUTED) {
+        answer.frame_flags = WIRE_TX_STATE_WITHHELD;
+        state.outcome = WIRE_TX_EXPIRED;
+        state.epoch_seq = order->asker.nonce;
+    }
     memcpy(answer.payload, &state, sizeof state);
     (void)queue_put(&stage_ingress_of(s, order->gateway, wire_tx_range(order->id))->results,
                     &answer); /* lost like a packet: asked again */

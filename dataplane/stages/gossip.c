@@ -118,6 +118,10 @@ static void want_result(struct stage *s, const struct replica_action *a) {
                           .owner_mark = retired_mark(a->owner),
                           .offset_bytes = a->offset_bytes,
                           .length_bytes = a->length_bytes};
+    if (s->gossip.asker)
+        order.asker = *s->gossip.asker;
+    else /* a body that was sent again */
+        memcpy(order.asker.owner, &a->owner, sizeof order.asker.owner);
     if (queue_room(&s->orders) > s->setup.config->deliver_max)
         put_order(s, &order);
     else
@@ -316,7 +320,10 @@ static void take_ask(struct stage *s, const struct ask *a) {
         event.query.gateway = a->gateway;
         event.query.offset_bytes = a->query.offset_bytes;
         event.query.length_bytes = a->query.length_bytes;
-        break;
+        s->gossip.asker = &a->asker;
+        stage_step(s, &event);
+        s->gossip.asker = NULL;
+        return;
     case ASK_RENEW:
         event.kind = REPLICA_EVENT_RANGE_HELLO;
         event.range_hello.range = a->renew.range;

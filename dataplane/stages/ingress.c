@@ -155,22 +155,42 @@ static void take_close(struct ingress *in, const struct net_peer *peer, uint32_t
         port_drop(&in->port, WIRE_DROP_FRAME_VALUE);
 }
 
-static void take_question(struct ingress *in, uint32_t number, const struct wire_frame *frame) {
+static void take_query_as(struct ingress *in, uint32_t number, const struct wire_frame *frame) {
+    struct wire_tx_query_as query;
+    memcpy(&query, frame->payload, sizeof query);
+    struct ask ask = {.kind = ASK_QUERY,
+                      .gateway = number,
+                      .query = query.query,
+                      .asker = {.nonce = query.nonce, .is_operator = query.is_operator}};
+    memcpy(ask.asker.caller_digest, query.caller_digest, sizeof query.caller_digest);
+    put(in, &ask);
+}
+
+static void take_question(struct ingress *in, const struct net_peer *peer, uint32_t number,
+                          const struct wire_frame *frame) {
     struct ask ask = {ASK_QUERY, number, {{0}}};
     if (frame->kind == WIRE_RANGE_REQUEST) {
         ask.kind = ASK_RANGE_REQUEST;
         memcpy(&ask.request, frame->payload, sizeof ask.request);
-    } else
+    } else {
         memcpy(&ask.query, frame->payload, sizeof ask.query);
+        ask.asker = (struct asker){0};
+        memcpy(ask.asker.owner, &peer->incarnation, sizeof ask.asker.owner);
+    }
     put(in, &ask);
 }
 
 static void take_read(struct ingress *in, uint32_t number, const struct wire_frame *frame) {
     struct read read;
     read.gateway = number;
-    read.length_bytes = frame->length_bytes - (uint32_t)sizeof read.head;
+    read.length_bytes = (uint16_t)(frame->length_bytes - sizeof read.head);
+    read.prefix_bytes = 0;
     memcpy(&read.head, frame->payload, sizeof read.head);
     memcpy(read.bytes, frame->payload + sizeof read.head, read.length_bytes);
+    if (frame->kind == WIRE_READ_AS) {
+        memcpy(&read.prefix_bytes, read.bytes, sizeof read.prefix_bytes);
+        read.prefix_bytes += sizeof read.prefix_bytes;
+    }
     if (!queue_put(&in->reads, &read))
         port_drop(&in->port, WIRE_DROP_RING_FULL);
 }
@@ -191,9 +211,11 @@ static void take_frame(void *context, struct net_received *received,
     else if (frame->kind == WIRE_RANGE_CLOSE)
         take_close(in, peer, number, frame);
     else if (frame->kind == WIRE_RANGE_REQUEST || frame->kind == WIRE_TX_QUERY)
-        take_question(in, number, frame);
-    else if (frame->kind == WIRE_READ)
+        take_question(in, peer, number, frame);
+    else if (frame->kind == WIRE_READ || frame->kind == WIRE_READ_AS)
         take_read(in, number, frame);
+    else if (frame->kind == WIRE_TX_QUERY_AS)
+        take_query_as(in, number, frame);
     else
         port_drop(&in->port, WIRE_DROP_FRAME_ROLE);
 }
@@ -263,8 +285,8 @@ static inline void send_piece(struct ingress *in, const struct answer *a, const 
         send(in, peer, WIRE_READ_RESULT, &a->result.read, sizeof a->result.read, bytes,
              a->length_bytes);
     else if (peer) {
-        outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_RESULT, 0, &a->result.head,
-                     sizeof a->result.head, bytes, a->length_bytes);
+        outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_RESULT, a->frame_flags,
+                     &a->result.head, sizeof a->result.head, bytes, a->length_bytes);
         in->results_sent++;
     }
 }
@@ -291,6 +313,11 @@ static void send_answer(struct ingress *in, const struct answer *a) {
             outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_VECTOR, a->frame_flags,
                          &a->progress.vector, sizeof a->progress.vector, &a->progress.entry,
                          sizeof a->progress.entry);
+        break;
+    case ANSWER_TX_STATE:
+        if (peer)
+            outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_TX_STATE, a->frame_flags,
+                         a->payload, a->length_bytes, NULL, 0);
         break;
     case ANSWER_GRANT: send_grant(in, &a->grant); break;
     case ANSWER_RESULT:

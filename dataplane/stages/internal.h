@@ -43,6 +43,7 @@
 #include "dataplane/stages/stage.h"
 #include "dataplane/stages/storage.h"
 #include "dataplane/stages/trail.h"
+#include "proto/caller.h"
 #include "proto/retired.h"
 #include "proto/wire_digest.h"
 #include "runtime/runtime.h"
@@ -82,11 +83,24 @@ struct refused { /* a HELLO */
     char cluster[WIRE_CLUSTER_BYTES];
 };
 
+/* Who asks for a result: a caller, or a gateway on its own behalf. */
+struct asker {
+    uint32_t nonce : 31; /* of the TX_QUERY_AS; 0: a gateway */
+    uint32_t is_operator : 1;
+    union {
+        uint8_t caller_digest[CALLER_DIGEST_BYTES];
+        uint8_t owner[sizeof(uint64_t)]; /* the gateway's token */
+    };
+};
+
 struct ask {
     uint32_t kind, gateway;
     union {
         struct replica_event_body body;
-        struct wire_tx_query query;
+        struct {
+            struct wire_tx_query query;
+            struct asker asker;
+        };
         struct wire_range_renew renew;
         struct wire_range_request request;
         struct wire_range_close close;
@@ -115,18 +129,27 @@ static inline void parcel_address(struct parcel *parcel, const struct net_receiv
 
 /* To execute: a READ. */
 struct read {
-    uint32_t gateway, length_bytes;
+    uint32_t gateway;
+    uint16_t length_bytes;
+    uint16_t prefix_bytes; /* of `bytes`: the caller of a READ_AS, which was checked; else 0 */
     struct wire_read head;
     uint8_t bytes[WIRE_READ_MAX_BYTES];
 };
 
 /* To ingress, for a gateway. */
-enum answer_kind { ANSWER_FRAME = 1, ANSWER_PROGRESS, ANSWER_GRANT, ANSWER_RESULT, ANSWER_READ };
+enum answer_kind {
+    ANSWER_FRAME = 1,
+    ANSWER_PROGRESS,
+    ANSWER_GRANT,
+    ANSWER_RESULT,
+    ANSWER_READ,
+    ANSWER_TX_STATE
+};
 struct answer {
     uint8_t kind;
     union {
         uint8_t frame_kind;  /* FRAME: enum wire_kind */
-        uint8_t frame_flags; /* PROGRESS */
+        uint8_t frame_flags; /* PROGRESS, RESULT, TX_STATE */
     };
     uint16_t length_bytes; /* FRAME: of the payload. RESULT, READ: of the piece */
     uint32_t gateway;      /* GATEWAY_NONE: whoever has the range (RESULT), the owner (GRANT) */
@@ -163,6 +186,7 @@ struct order {
     uint64_t seq; /* EPOCH: the rest is in stage.deliveries[delivery] */
     uint64_t id;  /* RESULT */
     uint32_t owner_mark, offset_bytes, length_bytes;
+    struct asker asker;
 };
 
 /* From execute. The path of a SNAPSHOT or RESTORE is the next one in `done_paths`. */
@@ -245,6 +269,7 @@ struct gossip {
     struct worker *worker;
     struct port port;
     struct replica *replica;
+    const struct asker *asker; /* of the query that the replica is handling; otherwise NULL */
     void *replica_memory;
     void *rooms[ROOMS_MAX]; /* more of it, each at least doubling some part */
     uint32_t room_count;

@@ -52,16 +52,20 @@ static void answer_of_node(struct stage *s, const struct read *read) {
     struct execute *x = &s->execute;
     struct wire_read_result head = {.epoch_seq = runtime_exec_seq(x->runtime)};
     uint32_t length_bytes;
-    head.code = (uint8_t)served_answer(&x->served, read->head.method, read->bytes,
-                                       read->length_bytes, x->result_buffer, &length_bytes);
+    head.code = (uint8_t)served_answer(
+        &x->served, read->head.method, read->bytes + read->prefix_bytes,
+        read->length_bytes - read->prefix_bytes, x->result_buffer, &length_bytes);
     head.total_bytes = length_bytes;
     answer(s, read, head, x->result_buffer);
 }
 
 static void answer_of_state(struct stage *s, const struct read *read) {
     struct runtime_result result;
-    int error = runtime_read(s->execute.runtime, read->head.service, read->head.method, read->bytes,
-                             read->length_bytes, &result);
+    uint32_t caller_at = read->prefix_bytes ? sizeof read->prefix_bytes : 0;
+    int error = runtime_read_as(s->execute.runtime, (const char *)read->bytes + caller_at,
+                                read->prefix_bytes - caller_at, read->head.service,
+                                read->head.method, read->bytes + read->prefix_bytes,
+                                read->length_bytes - read->prefix_bytes, &result);
     if (error || result.length_bytes > RESULT_AHEAD_BYTES) {
         bool others_may = error == MRN_ERR_CLOSED || error == MRN_ERR_AGAIN;
         refuse(s, read, others_may ? WIRE_READ_BEHIND : WIRE_READ_ORDERED);

@@ -10,28 +10,42 @@ static uint32_t mark_of(const struct gateway_core *c, uint64_t id) {
     return mark;
 }
 
+/* `for_caller`: on behalf of the caller of gateway_core_query_as, if it has one. */
+static void query_send(struct gateway_core *c, uint8_t node, const struct wire_tx_query *query,
+                       bool for_caller) {
+    if (!for_caller || !c->query.nonce) {
+        c->shell.send(c->shell.context, node, WIRE_TX_QUERY, 0, query, sizeof *query, NULL, 0);
+        return;
+    }
+    struct wire_tx_query_as as = {.query = *query,
+                                  .nonce = c->query.nonce & WIRE_QUERY_NONCE_MAX,
+                                  .is_operator = c->query.is_operator};
+    memcpy(as.caller_digest, c->query.caller_digest, sizeof as.caller_digest);
+    c->shell.send(c->shell.context, node, WIRE_TX_QUERY_AS, 0, &as, sizeof as, NULL, 0);
+}
+
 static void ask(struct gateway_core *c, uint64_t id, uint32_t owner_mark, uint32_t offset_bytes,
-                uint32_t turn) {
+                uint32_t turn, bool for_caller) {
     struct wire_tx_query query = {id, owner_mark, offset_bytes, PIECES_AHEAD_BYTES};
     uint32_t turns = turn % c->config.node_count;
     uint8_t node = c->leader != 255 && turn % 2 == 0 ? c->leader : (uint8_t)turns;
-    c->shell.send(c->shell.context, node, WIRE_TX_QUERY, 0, &query, sizeof query, NULL, 0);
+    query_send(c, node, &query, for_caller);
     c->queries++;
 }
 
-static void ask_all(struct gateway_core *c, uint64_t id, uint32_t owner_mark) {
+static void ask_all(struct gateway_core *c, uint64_t id, uint32_t owner_mark, bool for_caller) {
     struct wire_tx_query query = {id, owner_mark, 0, PIECES_AHEAD_BYTES};
     for (uint8_t i = 0; i < c->config.node_count; i++)
-        c->shell.send(c->shell.context, i, WIRE_TX_QUERY, 0, &query, sizeof query, NULL, 0);
+        query_send(c, i, &query, for_caller);
     c->queries++;
 }
 
 void gateway_results_ask_leader(struct gateway_core *c, uint64_t id) {
-    ask(c, id, mark_of(c, id), 0, 0);
+    ask(c, id, mark_of(c, id), 0, 0, false);
 }
 
 void gateway_results_ask_all(struct gateway_core *c, uint64_t id) {
-    ask_all(c, id, mark_of(c, id));
+    ask_all(c, id, mark_of(c, id), false);
 }
 
 struct part *gateway_results_part(const struct gateway_core *c, uint64_t id) {
@@ -106,7 +120,7 @@ static enum taken assembly_take(struct gateway_core *c, struct assembly *a, uint
     if (a->have == a->total)
         return TAKEN_ALL;
     if (a->have / PIECES_AHEAD_BYTES != before / PIECES_AHEAD_BYTES)
-        ask(c, a->id, a->owner_mark, a->have, 0);
+        ask(c, a->id, a->owner_mark, a->have, 0, a == &c->asked);
     return TAKEN_PIECE;
 }
 
@@ -117,13 +131,34 @@ static void assembly_tick(struct gateway_core *c, struct assembly *a, uint64_t n
         return;
     a->at_us =
         now_us + (RESEND_MIN_US << (a->turn < PIECES_DOUBLINGS ? a->turn : PIECES_DOUBLINGS));
-    ask(c, a->id, a->owner_mark, a->have, a->turn++);
+    ask(c, a->id, a->owner_mark, a->have, a->turn++, a == &c->asked);
 }
 
-static enum wire_drop asked_result(struct gateway_core *c, uint64_t now_us,
+static bool is_queried(const struct gateway_core *c, uint64_t now_us, uint64_t id,
+                       uint32_t owner_mark) {
+    return id == c->query.id && owner_mark == c->query.owner_mark && now_us < c->query.until_us;
+}
+
+static void query_withhold(struct gateway_core *c) {
+    struct gateway_core_state state = {
+        .id = c->query.id, .outcome = WIRE_TX_EXPIRED, .has_caller = true, .withheld = true};
+    c->query.id = c->asked.id = NO_ID;
+    c->shell.state(c->shell.context, &state);
+}
+
+/* A caller's result also arrives because this gateway submitted it, and in answer to earlier queries.
+ * It counts only if a node has checked it against this query's caller. */
+static enum wire_drop asked_result(struct gateway_core *c, uint64_t now_us, uint8_t flags,
                                    const struct wire_result *r, const uint8_t *piece,
                                    uint32_t bytes) {
-    if (r->id != c->query.id || r->owner_mark != c->query.owner_mark || now_us >= c->query.until_us)
+    bool has_caller = (flags & WIRE_RESULT_HAS_CALLER) != 0;
+    if (!is_queried(c, now_us, r->id, r->owner_mark))
+        return WIRE_DROP_STALE;
+    if (has_caller && !c->query.nonce) {
+        query_withhold(c);
+        return WIRE_DROP_NONE;
+    }
+    if (has_caller && (!(flags & WIRE_RESULT_AUTHORIZED) || r->logical_time_us != c->query.nonce))
         return WIRE_DROP_STALE;
     bool whole = bytes == r->total_bytes;
     if (!whole) {
@@ -138,7 +173,8 @@ static enum wire_drop asked_result(struct gateway_core *c, uint64_t now_us,
                                        .code = r->code,
                                        .method_key = r->method_key,
                                        .bytes = whole ? piece : c->asked.bytes,
-                                       .length_bytes = r->total_bytes};
+                                       .length_bytes = r->total_bytes,
+                                       .has_caller = has_caller};
     c->shell.state(c->shell.context, &state);
     return WIRE_DROP_NONE;
 }
@@ -160,8 +196,8 @@ enum wire_drop gateway_results_frame(struct gateway_core *c, uint64_t now_us,
         piece = (const uint8_t *)too_long;
     }
     struct part *p = own_part(c, r.id, r.owner_mark);
-    if (!p)
-        return asked_result(c, now_us, &r, piece, bytes);
+    if (!p || frame->flags & WIRE_RESULT_AUTHORIZED)
+        return asked_result(c, now_us, frame->flags, &r, piece, bytes);
     if (bytes == r.total_bytes) {
         finish(c, now_us, p, &r, r.code, piece);
         return WIRE_DROP_NONE;
@@ -186,6 +222,11 @@ enum wire_drop gateway_results_state(struct gateway_core *c, uint64_t now_us, ui
                                      const struct wire_frame *frame) {
     struct wire_tx_state t;
     memcpy(&t, frame->payload, sizeof t);
+    if (frame->flags & WIRE_TX_STATE_WITHHELD) {
+        if (is_queried(c, now_us, t.id, t.owner_mark) && t.epoch_seq == c->query.nonce)
+            query_withhold(c);
+        return WIRE_DROP_NONE;
+    }
     struct part *p = own_part(c, t.id, t.owner_mark);
     if (p && t.outcome == WIRE_TX_EXPIRED) {
         struct wire_result r = {.id = t.id, .epoch_seq = t.epoch_seq};
@@ -203,7 +244,7 @@ enum wire_drop gateway_results_state(struct gateway_core *c, uint64_t now_us, ui
         uint32_t *received = &segment_of(c, wire_tx_range(t.id))->received[node];
         *received = *received < wire_tx_offset(t.id) ? *received : wire_tx_offset(t.id);
     }
-    if (t.id != c->query.id || t.owner_mark != c->query.owner_mark || now_us >= c->query.until_us)
+    if (!is_queried(c, now_us, t.id, t.owner_mark))
         return WIRE_DROP_NONE;
     /* Whoever's: one that is behind does not know that the range went on. */
     if (t.outcome == WIRE_TX_EXPIRED || (t.outcome == WIRE_TX_SEALED && t.owner_mark)) {
@@ -220,22 +261,40 @@ enum wire_drop gateway_results_state(struct gateway_core *c, uint64_t now_us, ui
 }
 
 /* Each node is asked: one that is behind does not know what others have executed. */
-void gateway_core_query(struct gateway_core *c, uint64_t now_us, uint64_t id, uint32_t owner_mark) {
+void gateway_core_query_as(struct gateway_core *c, uint64_t now_us,
+                           const struct mrn_gateway_caller *caller, uint64_t id,
+                           uint32_t owner_mark) {
+    uint8_t digest[CALLER_DIGEST_BYTES] = {0};
+    bool has_caller = caller_prefix_bytes(caller) != 0, is_operator = false;
+    if (has_caller) {
+        caller_digest(caller->bytes, digest);
+        is_operator = caller_has_role(caller->bytes, caller->length_bytes, CALLER_ROLE_OPERATOR);
+    }
     if (!owner_mark || owner_mark == own_mark(c))
         (void)gateway_ranges_gave(c, id, &owner_mark);
-    if (c->query.id != id || c->query.owner_mark != owner_mark) {
+    if (c->query.id != id || c->query.owner_mark != owner_mark ||
+        c->query.is_operator != is_operator ||
+        memcmp(c->query.caller_digest, digest, sizeof digest) != 0) {
         c->asked.id = NO_ID;
         memset(&c->query, 0, sizeof c->query);
         c->query.id = id;
         c->query.owner_mark = owner_mark;
         c->query.since_us = now_us;
+        c->query.is_operator = is_operator;
+        memcpy(c->query.caller_digest, digest, sizeof digest);
+        if (has_caller)
+            c->query.nonce = c->last_nonce = c->last_nonce % WIRE_QUERY_NONCE_MAX + 1;
     }
     c->query.until_us = now_us + QUERY_KEEP_US;
     if (c->asked.id == id) {
-        ask(c, id, owner_mark, c->asked.have, (uint32_t)c->queries);
+        ask(c, id, owner_mark, c->asked.have, (uint32_t)c->queries, true);
         return;
     }
-    ask_all(c, id, owner_mark);
+    ask_all(c, id, owner_mark, true);
+}
+
+void gateway_core_query(struct gateway_core *c, uint64_t now_us, uint64_t id, uint32_t owner_mark) {
+    gateway_core_query_as(c, now_us, NULL, id, owner_mark);
 }
 
 static void query_tick(struct gateway_core *c, uint64_t now_us) {

@@ -82,7 +82,8 @@ void gateway_core_allow(struct gateway_core *c, uint32_t transaction_max_bytes,
 /* ---- submitting ---- */
 
 static void part_fill(struct part *p, struct wire_body_header header, const uint8_t *key,
-                      const uint8_t *hash, const uint8_t *payload, uint32_t bytes) {
+                      const uint8_t *hash, const struct mrn_gateway_caller *caller,
+                      const uint8_t *payload, uint32_t bytes) {
     header.flags |= key ? WIRE_BODY_EXTENDED : 0;
     memcpy(p->bytes, &header, sizeof header);
     uint32_t at = sizeof header;
@@ -91,6 +92,8 @@ static void part_fill(struct part *p, struct wire_body_header header, const uint
         memcpy(p->bytes + at + 16, hash, 16);
         at += sizeof(struct wire_body_extension);
     }
+    if (header.flags & WIRE_BODY_CALLER)
+        at += caller_write_prefix(caller, p->bytes + at);
     memcpy(p->bytes + at, payload, bytes);
     p->length_bytes = (uint16_t)(at + bytes);
     p->parts_following = header.parts_following;
@@ -106,14 +109,17 @@ static void part_new(struct part *p, uint64_t now_us, void *user, bool first) {
 }
 
 static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_header header,
-                  const void *payload, uint32_t length_bytes, const uint8_t *key,
-                  const uint8_t *request_hash, void *user, uint64_t *ret_id) {
+                  const struct mrn_gateway_caller *caller, const void *payload,
+                  uint32_t length_bytes, const uint8_t *key, const uint8_t *request_hash,
+                  void *user, uint64_t *ret_id) {
     if (length_bytes > c->config.transaction_max_bytes)
         return MRN_ERR_TOO_LARGE;
     if (c->left)
         return MRN_ERR_UNAVAILABLE;
     uint32_t room = WIRE_BODY_SENT_BYTES - (uint32_t)sizeof(struct wire_body_header);
     uint32_t first = room - (key ? (uint32_t)sizeof(struct wire_body_extension) : 0);
+    if (header.flags & WIRE_BODY_CALLER)
+        first -= caller_prefix_bytes(caller);
     uint32_t parts = length_bytes <= first ? 1 : 1 + (length_bytes - first + room - 1) / room;
     if (parts > c->config.parts_max)
         return MRN_ERR_TOO_LARGE;
@@ -132,10 +138,10 @@ static int submit(struct gateway_core *c, uint64_t now_us, struct wire_body_head
         uint32_t bytes = i ? room : first;
         bytes = bytes < length_bytes ? bytes : length_bytes;
         header.parts_following = (uint16_t)(parts - 1 - i);
-        part_fill(p, header, i ? NULL : key, request_hash, at, bytes);
+        part_fill(p, header, i ? NULL : key, request_hash, caller, at, bytes);
         cache_fetch(part_at(c, c->end + PARTS_AHEAD)->bytes, p->length_bytes);
         part_new(p, now_us, i ? NULL : user, i == 0);
-        header.flags = 0; /* nodes refuse WIRE_BODY_SYSTEM on any part but the first */
+        header.flags = 0; /* nodes refuse SYSTEM and CALLER on any part but the first */
         at += bytes;
         length_bytes -= bytes;
     }
@@ -150,7 +156,20 @@ int gateway_core_submit(struct gateway_core *c, uint64_t now_us, uint32_t servic
                         const void *payload, uint32_t length_bytes, const uint8_t *key,
                         const uint8_t *request_hash, void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {.service = service, .method = method};
-    return submit(c, now_us, header, payload, length_bytes, key, request_hash, user, ret_id);
+    return submit(c, now_us, header, NULL, payload, length_bytes, key, request_hash, user, ret_id);
+}
+
+int gateway_core_submit_as(struct gateway_core *c, uint64_t now_us,
+                           const struct mrn_gateway_caller *caller, uint32_t service,
+                           uint32_t method, const void *payload, uint32_t length_bytes,
+                           const uint8_t *key, const uint8_t *request_hash, void *user,
+                           uint64_t *ret_id) {
+    const struct wire_body_header header = {.service = service,
+                                            .method = method,
+                                            .flags =
+                                                caller_prefix_bytes(caller) ? WIRE_BODY_CALLER : 0};
+    return submit(c, now_us, header, caller, payload, length_bytes, key, request_hash, user,
+                  ret_id);
 }
 
 int gateway_core_submit_system(struct gateway_core *c, uint64_t now_us, uint32_t service,
@@ -158,7 +177,7 @@ int gateway_core_submit_system(struct gateway_core *c, uint64_t now_us, uint32_t
                                void *user, uint64_t *ret_id) {
     const struct wire_body_header header = {
         .service = service, .method = method, .flags = WIRE_BODY_SYSTEM};
-    return submit(c, now_us, header, payload, length_bytes, NULL, NULL, user, ret_id);
+    return submit(c, now_us, header, NULL, payload, length_bytes, NULL, NULL, user, ret_id);
 }
 
 bool gateway_core_keep_id(struct gateway_core *c, uint64_t id) {

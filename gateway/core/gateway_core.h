@@ -32,6 +32,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "proto/caller.h"
 #include "proto/wire.h"
 
 /* answered results that nodes go on keeping, for queries by id */
@@ -71,6 +72,8 @@ struct gateway_core_state { /* what became of an id that was asked for */
     uint32_t code, method_key;
     const uint8_t *bytes; /* of the whole result */
     uint32_t length_bytes;
+    bool has_caller; /* the call was not anonymous */
+    bool withheld;   /* with EXPIRED: the result is another caller's */
 };
 
 enum gateway_core_event_kind {
@@ -121,6 +124,14 @@ int gateway_core_submit(struct gateway_core *core, uint64_t now_us, uint32_t ser
                         const uint8_t *key, const uint8_t *request_hash, void *user,
                         uint64_t *ret_id);
 
+/* The same on behalf of a caller (NULL: anonymous). For any other, a node must have said
+ * WIRE_VECTOR_CALLERS. */
+int gateway_core_submit_as(struct gateway_core *core, uint64_t now_us,
+                           const struct mrn_gateway_caller *caller, uint32_t service,
+                           uint32_t method, const void *payload, uint32_t length_bytes,
+                           const uint8_t *key, const uint8_t *request_hash, void *user,
+                           uint64_t *ret_id);
+
 /* The same for what the gateway does by itself (WIRE_BODY_SYSTEM): never for what a client sends. */
 int gateway_core_submit_system(struct gateway_core *core, uint64_t now_us, uint32_t service,
                                uint32_t method, const void *payload, uint32_t length_bytes,
@@ -136,6 +147,12 @@ bool gateway_core_keep_id(struct gateway_core *core, uint64_t id);
  * what became of another's is not told. 0: this gateway's, if it gave the id; else whoever's. */
 void gateway_core_query(struct gateway_core *core, uint64_t now_us, uint64_t id,
                         uint32_t owner_mark);
+
+/* The same on behalf of a caller (NULL: anonymous, as gateway_core_query). The result of another
+ * caller is withheld, even if this gateway submitted it. */
+void gateway_core_query_as(struct gateway_core *core, uint64_t now_us,
+                           const struct mrn_gateway_caller *caller, uint64_t id,
+                           uint32_t owner_mark);
 
 /* Takes one checked frame from node `node`. Returns WIRE_DROP_NONE, or why it was refused. */
 enum wire_drop gateway_core_frame(struct gateway_core *core, uint64_t now_us, uint8_t node,

@@ -58,6 +58,16 @@ static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_se
     return best;
 }
 
+static void send_as(struct gateway_reads *r, const struct gateway_read *read,
+                    const struct wire_read *head) {
+    uint8_t payload[sizeof *head + CALLER_PREFIX_MAX_BYTES];
+    memcpy(payload, head, sizeof *head);
+    uint32_t payload_bytes =
+        (uint32_t)sizeof *head + caller_write_prefix(read->caller, payload + sizeof *head);
+    r->shell.send(r->shell.context, read->own.node, WIRE_READ_AS, payload, payload_bytes,
+                  read->bytes, read->length_bytes);
+}
+
 static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
                 struct gateway_read *read) {
     uint8_t before = read->own.try_count ? read->own.node : (uint8_t)255;
@@ -72,8 +82,11 @@ static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
     read->own.node = node;
     read->own.try_count++;
     read->own.sent_us = now_us;
-    r->shell.send(r->shell.context, node, WIRE_READ, &head, sizeof head, read->bytes,
-                  read->length_bytes);
+    if (caller_prefix_bytes(read->caller))
+        send_as(r, read, &head);
+    else
+        r->shell.send(r->shell.context, node, WIRE_READ, &head, sizeof head, read->bytes,
+                      read->length_bytes);
 }
 
 static uint32_t slot_of(uint64_t nonce) {
@@ -86,7 +99,8 @@ void gateway_reads_begin(struct gateway_reads *r, uint64_t now_us, uint8_t leade
     r->wanted = true;
     if (read->from_seq < r->newest_seq)
         read->from_seq = r->newest_seq;
-    if (read->length_bytes > WIRE_READ_MAX_BYTES || r->count == GATEWAY_READS_MAX) {
+    if (read->length_bytes > WIRE_READ_MAX_BYTES - caller_prefix_bytes(read->caller) ||
+        r->count == GATEWAY_READS_MAX) {
         order(r, read, r->count == GATEWAY_READS_MAX);
         return;
     }

@@ -17,6 +17,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/caller.h"
 #include "proto/wire.h"
 
 #define GATEWAY_READS_MAX 1024 /* at once; a power of two */
@@ -26,7 +27,8 @@ struct gateway_read {
     const void *bytes;
     uint64_t from_seq; /* at least: an epoch that the answer must have seen */
     void *user;
-    struct { /* the module's */
+    const struct mrn_gateway_caller *caller; /* NULL: anonymous */
+    struct {                                 /* the module's */
         uint64_t nonce, since_us, sent_us, epoch_seq;
         uint32_t have_bytes;
         uint8_t *memory; /* of a long answer */

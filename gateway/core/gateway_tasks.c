@@ -87,16 +87,20 @@ bool gateway_tasks_frame(struct gateway_tasks *t, uint64_t now_us, const struct 
                                             .method_key = r.method_key,
                                             .epoch_seq = r.epoch_seq,
                                             .logical_time_us = r.logical_time_us,
-                                            .bytes = frame->payload + sizeof r};
+                                            .bytes = frame->payload + sizeof r,
+                                            .has_caller =
+                                                (frame->flags & WIRE_RESULT_HAS_CALLER) != 0};
     bool taken = false;
     if (r.code == WIRE_CODE_BEGUN) /* its transaction's, once more */
+        return false;
+    if (frame->flags & WIRE_RESULT_AUTHORIZED) /* a query's */
         return false;
     for (struct gateway_task *task = *place_of(t, r.id), *next; task; task = next) {
         next = task->own.in_place; /* several wait for it: they came with one key */
         if (task->id != r.id)
             continue;
         taken = true;
-        if (bytes == r.total_bytes)
+        if (bytes == r.total_bytes && !(done.has_caller && task->observes))
             finish(t, task, &done);
         else if (!task->own.looks) { /* the rest is read at once */
             unpause(t, task);
@@ -126,6 +130,8 @@ void gateway_tasks_looked(struct gateway_tasks *t, uint64_t now_us, struct gatew
                                       .bytes = state.bytes};
     if (state.stage == TASK_UNKNOWN)
         done = (struct gateway_tasks_done){.code = GATEWAY_CORE_EXPIRED, .epoch_seq = d->epoch_seq};
+    done.has_caller = state.has_caller;
+    done.withheld = state.withheld;
     finish(t, task, &done);
 }
 

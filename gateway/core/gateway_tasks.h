@@ -23,7 +23,10 @@
 
 struct gateway_task {
     uint64_t id;
-    struct gateway_read read; /* its `user` is the caller's; the rest the module's */
+    /* The call was not submitted for this waiter. If it has a caller, its end counts only in a Look,
+     * which nodes check against read.caller. */
+    bool observes;
+    struct gateway_read read; /* the user sets `user` and `caller`; the rest is the module's */
     struct {                  /* the module's */
         struct gateway_task *in_place, *next, *previous;
         uint64_t due_us;
@@ -38,6 +41,7 @@ struct gateway_tasks_done {
     uint32_t length_bytes, method_key;
     uint64_t epoch_seq, logical_time_us;
     const uint8_t *bytes;
+    bool has_caller, withheld; /* as in struct gateway_core_state */
 };
 
 struct gateway_tasks {

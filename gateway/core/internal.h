@@ -116,7 +116,11 @@ struct gateway_core {
         uint32_t owner_mark;
         uint32_t answered, outcome; /* nodes, a bit each; the best they said */
         bool sealed;                /* said one of them, of whoever's */
+        uint32_t nonce;             /* 0: it is anonymous */
+        bool is_operator;
+        uint8_t caller_digest[CALLER_DIGEST_BYTES];
     } query;
+    uint32_t last_nonce;
     uint64_t submitted, answered, resent, resubmitted, window_full, sealed, queries, range_held_by;
     uint64_t lost, doubt, undelivered;
     uint32_t range_outcome, undelivered_bytes;

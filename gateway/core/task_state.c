@@ -38,6 +38,8 @@ static void take_number(struct task_state *s, uint32_t field, uint64_t value) {
     case 7: s->begun_us = value; break;
     case 8: s->changed_us = value; break;
     case 9: s->long_response_bytes = (uint32_t)value; break;
+    case 10: s->has_caller = value != 0; break;
+    case 11: s->withheld = value != 0; break;
     default: break; /* of a later build */
     }
 }
@@ -110,5 +112,6 @@ uint32_t task_state_head_write(const struct task_state *s,
     uint32_t length = write_field(1 << 3 | VARINT, s->id, ret_bytes);
     length += write_field(2 << 3 | VARINT, TASK_ENDED, ret_bytes + length);
     length += write_field(6 << 3 | VARINT, s->method_key, ret_bytes + length);
+    length += write_field(10 << 3 | VARINT, s->has_caller, ret_bytes + length);
     return length + write_field(5 << 3 | DELIMITED, s->long_response_bytes, ret_bytes + length);
 }

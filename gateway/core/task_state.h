@@ -15,7 +15,7 @@
 #define TASK_PART "Part"
 #define TASK_KEY_MAX_BYTES 11
 #define TASK_PART_REQUEST_MAX_BYTES 17
-#define TASK_STATE_HEAD_MAX_BYTES 25
+#define TASK_STATE_HEAD_MAX_BYTES 27
 
 enum task_stage { /* enum Stage of the .proto */
                   TASK_UNKNOWN = 0,
@@ -31,6 +31,7 @@ struct task_state {
     const uint8_t *bytes; /* of an ended one: response, or message */
     uint32_t length_bytes;
     uint32_t long_response_bytes; /* if not 0, the call has succeeded, whatever `stage` says */
+    bool has_caller, withheld;
 };
 
 /* Returns its length. */

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "gateway/client_system.h"
+#include "proto/caller.h"
 #include "proto/parts.h"
 #include <maroon/error.h>
 
@@ -143,6 +144,18 @@ struct messages_limits nodes_limits(struct nodes *n, uint32_t level) {
                                     .transaction_bytes = limits.transaction_bytes};
 }
 
+/* Show hides a durable call that has a caller from anonymous reads. */
+static int read_as_operator(struct nodes *n, const struct mrn_gateway_read *read,
+                            struct nodes_question *q) {
+    struct mrn_gateway_caller caller;
+    bool has_callers = mrn_gateway_callers(n->gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED;
+    if (!has_callers || strcmp(read->method, "Show") != 0)
+        return mrn_gateway_read(n->gateway, read, on_answer, q);
+    (void)mrn_gateway_caller_init(&caller, "gateway");
+    (void)mrn_gateway_caller_add_role(&caller, CALLER_ROLE_OPERATOR);
+    return mrn_gateway_read_as(n->gateway, &caller, read, on_answer, q);
+}
+
 static struct nodes_question *ask(struct nodes *n, bool reads, const char *method,
                                   const ProtobufCMessage *request, nodes_callback callback,
                                   void *context) {
@@ -165,7 +178,7 @@ static struct nodes_question *ask(struct nodes *n, bool reads, const char *metho
             .bytes = bytes,
             .length_bytes = length,
             .timeout_us = strcmp(method, "Answer") ? CALL_US : ANSWER_US};
-        error = reads ? mrn_gateway_read(n->gateway, &read, on_answer, q)
+        error = reads ? read_as_operator(n, &read, q)
                       : gateway_submit_system(n->gateway, &call, on_answer, q);
     }
     free(bytes);

@@ -18,6 +18,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include <maroon/caller.h>
+
 #define MRN_GATEWAY_NODES_MAX 7
 #define MRN_GATEWAY_RANGE_NONE UINT64_MAX
 #define MRN_GATEWAY_ID_NONE UINT64_MAX
@@ -74,6 +76,8 @@ struct mrn_gateway_answer {
     uint64_t id;         /* MRN_GATEWAY_ID_NONE: it has none */
     uint32_t owner_mark; /* under whom the id was given, for mrn_gateway_query */
     bool permanent;      /* the call hit a limit or a trap, and a retry would hit it again */
+    bool has_caller;     /* of a query: the result or durable call is not an anonymous call's */
+    bool withheld;       /* of a query: it is another caller's. The outcome is WIRE_TX_EXPIRED */
     uint64_t epoch_seq, logical_time_us, latency_us;
     int error;        /* 0: see code. MRN_ERR_TIMEOUT with an id: sent, no result yet; it goes on,
                          and mrn_gateway_query tells more. Any other, or no id: never sent */
@@ -183,6 +187,48 @@ uint32_t mrn_gateway_method_key(const char *service, const char *method);
  * back once: error TIMEOUT when no node answers. Returns as mrn_gateway_submit. */
 int mrn_gateway_query(struct mrn_gateway *gateway, uint64_t id, uint32_t owner_mark,
                       mrn_gateway_callback callback, void *user);
+
+/* ---- Calls on behalf of a caller (maroon/caller.h) ----
+ *
+ * These functions work like those without `_as`, which make anonymous calls. A caller that is NULL or
+ * zeroed is anonymous too. The caller is copied, and does not count towards the request's size.
+ *
+ * Nodes check the caller against the method's access rule, and answer MRN_CODE_UNAUTHENTICATED or
+ * MRN_CODE_PERMISSION_DENIED. Each caller id has its own idempotency keys.
+ *
+ * Callers need cluster level 8. Below it the error is MRN_ERR_NO_CALLERS, and nothing is sent. It is
+ * returned if the level is known, and otherwise comes as the answer's error. */
+
+int mrn_gateway_submit_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                          const struct mrn_gateway_request *request, mrn_gateway_callback callback,
+                          void *user);
+
+int mrn_gateway_read_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_read *read, mrn_gateway_callback callback,
+                        void *user);
+
+/* A result or durable call that has a caller is withheld unless `caller` has the same id or the role
+ * "operator". That also holds for mrn_gateway_query, and for transactions of this gateway. */
+int mrn_gateway_query_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                         uint64_t id, uint32_t owner_mark, mrn_gateway_callback callback,
+                         void *user);
+
+/* Replaces mrn_gateway_on_late. `caller_id` is "" for an anonymous call, and is valid until the callback
+ * returns. */
+typedef void (*mrn_gateway_late_callback)(void *user, const struct mrn_gateway_answer *answer,
+                                          const char *caller_id);
+void mrn_gateway_on_late_as(struct mrn_gateway *gateway, mrn_gateway_late_callback callback,
+                            void *user);
+
+enum mrn_gateway_callers {
+    MRN_GATEWAY_CALLERS_UNKNOWN, /* the leader has not been heard yet */
+    MRN_GATEWAY_CALLERS_UNSUPPORTED,
+    MRN_GATEWAY_CALLERS_SUPPORTED
+};
+/* Whether the cluster's level has callers. Takes no lock. */
+enum mrn_gateway_callers mrn_gateway_callers(struct mrn_gateway *gateway);
+
+/* ---- Monitoring and shutdown ---- */
 
 #define MRN_GATEWAY_BUCKETS 40   /* of latency: bucket i counts those of bit length i (us) */
 #define MRN_GATEWAY_DROPS_MAX 48 /* more than there are reasons */

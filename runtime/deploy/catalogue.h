@@ -76,7 +76,8 @@ struct tasks_head {
     uint64_t paused;                   /* 1: none goes on */
     uint32_t codes[RUNTIME_CODES_MAX]; /* living calls that go on with this code */
     uint64_t held;                     /* external calls; 0 below level 8 */
-    uint64_t later[3];                 /* 0: for levels to come */
+    uint64_t callers_since_us; /* service time of the first call with a caller, + 1; 0: none */
+    uint64_t later[2];         /* 0: for levels to come */
 };
 
 struct catalogue {

@@ -3,6 +3,8 @@
 #include <string.h>
 
 #include "common/cache.h"
+#include "common/mutant.h"
+#include "runtime/exec/callers.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -39,9 +41,28 @@ static uint16_t flags_known(const struct runtime *runtime) {
            (runtime_has(runtime, FEATURE_FOLDED_BODIES) ? WIRE_BODY_FOLDED : 0);
 }
 
-/* Reads header and extension; *ret_at is where the payload begins. */
-static const char *request_head(const struct runtime_body *body, uint16_t known_flags,
-                                struct request *request, uint32_t *ret_at) {
+/* For a first part with flags beyond flags_known. Only a caller may be among them; it becomes the
+ * context's. */
+static __attribute__((noinline)) const char *request_caller(struct runtime *runtime,
+                                                            const struct runtime_body *body,
+                                                            uint16_t flags, uint32_t *at) {
+    const char *caller;
+    uint32_t caller_bytes;
+    if (flags != WIRE_BODY_CALLER || !runtime_has(runtime, FEATURE_CALLERS))
+        return "a body has unknown flags";
+    uint32_t prefix_bytes = caller_read_prefix((const uint8_t *)body->bytes + *at,
+                                               body->length_bytes - *at, &caller, &caller_bytes);
+    if (prefix_bytes == 0)
+        return "a body has an invalid caller";
+    runtime_caller_begin(&runtime->context, caller, caller_bytes);
+    runtime_callers_note(runtime);
+    *at += prefix_bytes;
+    return NULL;
+}
+
+/* Reads header, extension and caller; *ret_at is where the payload begins. */
+static const char *request_head(struct runtime *runtime, const struct runtime_body *body,
+                                uint16_t known_flags, struct request *request, uint32_t *ret_at) {
     uint32_t at = sizeof request->header;
     if (body->length_bytes < at) {
         memset(&request->header, 0, sizeof request->header);
@@ -56,8 +77,14 @@ static const char *request_head(const struct runtime_body *body, uint16_t known_
         request->keyed = memcmp(request->extension.idempotency_key, none, sizeof none) != 0;
         at += (uint32_t)sizeof request->extension;
     }
-    if (request->header.flags & ~known_flags)
-        return "a body has unknown flags";
+    if (request->header.flags & ~known_flags) {
+        uint32_t end = at;
+        const char *wrong =
+            request_caller(runtime, body, request->header.flags & ~known_flags, &end);
+        if (wrong != NULL)
+            return wrong;
+        at = end;
+    }
     if (request->header.low_water > wire_tx_offset(body->id))
         return "the low-water mark is above the body's own offset";
     *ret_at = at;
@@ -110,7 +137,7 @@ static void request_make(struct runtime *runtime, const struct runtime_body *bod
     request->bytes = NULL;
     request->length_bytes = 0;
     request->part_count = 1;
-    request->malformed = request_head(bodies, known_flags, request, &at);
+    request->malformed = request_head(runtime, bodies, known_flags, request, &at);
     uint32_t claimed = 1 + (uint32_t)request->header.parts_following;
     while (request->part_count < claimed && request->part_count < count &&
            bodies[request->part_count].id == bodies[0].id + request->part_count &&
@@ -218,8 +245,17 @@ static inline void transaction_end(struct runtime *runtime, enum mrn_code code) 
 }
 
 static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
-                                     const struct request *request) {
+                                     struct request *request) {
     struct runtime *runtime = execution->runtime;
+    const struct method_entry *method =
+        runtime_method_find(runtime, request->header.service, request->header.method);
+    if (request->keyed && runtime->context.caller_bytes > 0)
+        runtime_callers_scope_key(runtime, method, &request->extension);
+    if (method != NULL && runtime_has_rules(method) &&
+        !runtime_rules_admit(&runtime->context, method) &&
+        !(MUTANT(rule_after_key) && request->keyed &&
+          runtime_keys_find(runtime, request->extension.idempotency_key) != NULL))
+        return runtime_rules_refuse(&runtime->context, method);
     if (request->keyed) {
         const struct key_record *record =
             runtime_keys_find(runtime, request->extension.idempotency_key);
@@ -234,8 +270,6 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
             return refuse(runtime, MRN_CODE_RESOURCE_EXHAUSTED, keys_full(runtime));
         }
     }
-    const struct method_entry *method =
-        runtime_method_find(runtime, request->header.service, request->header.method);
     if (method == NULL)
         return refuse(runtime, MRN_CODE_UNIMPLEMENTED, "no such service or method");
     bool tasks = method->schema != NULL && runtime->deployment != NULL;
@@ -262,7 +296,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
 }
 
 static enum mrn_code execute_request(struct execution *execution, uint64_t id,
-                                     const struct request *request) {
+                                     struct request *request) {
     struct runtime *runtime = execution->runtime;
     runtime->context.response_bytes = 0;
     if (request->malformed != NULL) {
@@ -288,7 +322,8 @@ struct interval {
 /* `method_key`: 0 for what is no call, which is "rejected" where states are named. */
 static inline __attribute__((always_inline)) void finish(struct execution *execution,
                                                          struct interval *interval, uint64_t id,
-                                                         uint32_t method_key, enum mrn_code code) {
+                                                         uint32_t method_key, enum mrn_code code,
+                                                         bool has_caller) {
     struct runtime *runtime = execution->runtime;
     struct runtime_result *result = &interval->result;
     struct mrn_context *context = &runtime->context;
@@ -302,18 +337,27 @@ static inline __attribute__((always_inline)) void finish(struct execution *execu
     result->method_key = method_key;
     result->length_bytes = context->response_bytes;
     result->bytes = context->response + sizeof value;
-    runtime_results_keep(runtime, interval->range_offset, interval->range,
-                         (struct result_record){.offset = wire_tx_offset(id),
-                                                .code = value,
-                                                .epoch_seq = result->epoch_seq,
-                                                .logical_time_us = result->logical_time_us,
-                                                .length_bytes = result->length_bytes,
-                                                .method_key = method_key},
-                         result->bytes);
+    const struct result_record record = {.offset = wire_tx_offset(id),
+                                         .code = value,
+                                         .epoch_seq = result->epoch_seq,
+                                         .logical_time_us = result->logical_time_us,
+                                         .length_bytes = result->length_bytes,
+                                         .method_key = method_key};
+    if (has_caller) {
+        runtime_results_keep_as(runtime, interval->range_offset, interval->range, record,
+                                runtime_caller_hash(runtime), result->bytes);
+        runtime_caller_end(context);
+        result->has_caller = true;
+    } else {
+        runtime_results_keep(runtime, interval->range_offset, interval->range, record,
+                             result->bytes);
+    }
     execution->progress.transaction_count++;
     runtime->counters.by_code[value < MRN_CODE_COUNT ? value : MRN_CODE_OK]++;
     if (execution->callback != NULL)
         execution->callback(execution->user, result);
+    if (has_caller)
+        result->has_caller = false;
 }
 
 /* The transaction that begins at bodies[0]; `count`: bodies left in the epoch. Returns the number of its
@@ -328,12 +372,14 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
     if (request.malformed == NULL && request.header.low_water > interval->range->low_water)
         runtime_results_low_water(runtime, interval->range_offset, request.header.low_water);
     enum mrn_code code = execute_request(execution, bodies->id, &request);
-    if (runtime->state.failed)
+    if (runtime->state.failed) {
+        runtime_caller_end(&runtime->context);
         return 0;
+    }
     report_count(report_stats(runtime, 0, request.header.service, request.header.method), code);
     finish(execution, interval, bodies->id,
            request.malformed ? 0 : wire_method_key(request.header.service, request.header.method),
-           code);
+           code, runtime->context.caller_bytes > 0);
     interval->range->executed += request.part_count;
     return request.part_count;
 }
@@ -348,6 +394,8 @@ static const struct method_entry *plain_method(const struct runtime *runtime,
         runtime_method_find(runtime, header->service, header->method);
     if (method == NULL || method->schema == NULL || runtime->deployment == NULL)
         return method;
+    if (runtime_has_rules(method) && !runtime_rules_admit(&runtime->context, method))
+        return NULL;
     return door_open(method, header->flags) && !method->schema->durable ? method : NULL;
 }
 
@@ -384,7 +432,7 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
         if (runtime->state.failed)
             break;
         report_count(stats, code);
-        finish(execution, interval, id, method_key, code);
+        finish(execution, interval, id, method_key, code, false);
         interval->range->executed++;
     }
     return (uint32_t)(body - bodies);

@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/mutant.h"
+#include "runtime/exec/callers.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
 
@@ -20,8 +22,9 @@ static const struct method_entry *find_method(struct runtime *runtime, uint32_t 
     return current != NULL ? current : runtime_method_find(runtime, service, method);
 }
 
-int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, const void *request,
-                 size_t request_bytes, struct runtime_result *ret_result) {
+int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
+                    uint32_t service, uint32_t method, const void *request, size_t request_bytes,
+                    struct runtime_result *ret_result) {
     const struct region_header *header = region(runtime);
     const struct method_entry *found = find_method(runtime, service, method);
     struct mrn_context *context = &runtime->context;
@@ -29,13 +32,20 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
     assert(!runtime->paused);
     if (runtime->stopped)
         return MRN_ERR_CLOSED;
-    if (!runtime_deployment_ready(runtime))
+    if (!runtime_deployment_ready(runtime) ||
+        (caller_bytes > 0 && !runtime_has(runtime, FEATURE_CALLERS)))
         return MRN_ERR_AGAIN;
     if (!changes_nothing(found) || request_bytes > runtime->rules.max_transaction_bytes)
         return MRN_ERR_UNSUPPORTED;
     memcpy(&seed, header->epoch_hash.bytes, sizeof seed);
     runtime_context_begin(context, found, 0, header->logical_time_us, seed);
-    enum mrn_code code = runtime_handle(context, request, request_bytes);
+    if (caller_bytes > 0)
+        runtime_caller_begin(context, caller, caller_bytes);
+    bool admitted = !runtime_has_rules(found) || runtime_rules_admit(context, found) ||
+                    MUTANT(rule_unchecked_in_read);
+    enum mrn_code code = admitted ? runtime_handle(context, request, request_bytes)
+                                  : runtime_rules_refuse(context, found);
+    runtime_caller_end(context);
     *ret_result = (struct runtime_result){.epoch_seq = header->exec_seq,
                                           .logical_time_us = header->logical_time_us,
                                           .code = (uint32_t)code,
@@ -43,4 +53,13 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
                                           .length_bytes = context->response_bytes,
                                           .bytes = context->response + sizeof(uint32_t)};
     return 0;
+}
+
+int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, const void *request,
+                 size_t request_bytes, struct runtime_result *ret_result) {
+    runtime->context.local_read = true;
+    int error =
+        runtime_read_as(runtime, NULL, 0, service, method, request, request_bytes, ret_result);
+    runtime->context.local_read = false;
+    return error;
 }

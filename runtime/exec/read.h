@@ -11,7 +11,16 @@
 /* `service`, `method`: wire_name_id of each. 0 and *ret_result: epoch and logical time are the
  * state's, id and owner 0; the bytes live until the runtime is called again. UNSUPPORTED: only the
  * order answers this (no such method, it may write, or the request is too large). AGAIN: this node
- * still makes the machine code of an application. CLOSED: the runtime is stopped. */
+ * still makes the machine code of an application. CLOSED: the runtime is stopped.
+ *
+ * `caller` is a valid encoded caller (proto/caller.h), which the method's access rule may refuse. AGAIN
+ * also if it is not anonymous and this state is below FEATURE_CALLERS. */
+int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
+                    uint32_t service, uint32_t method, const void *request, size_t request_bytes,
+                    struct runtime_result *ret_result);
+
+/* An anonymous read that sees the durable calls of every caller: for the admin interface and local
+ * tools, never for a gateway. */
 int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, const void *request,
                  size_t request_bytes, struct runtime_result *ret_result);
 

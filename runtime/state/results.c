@@ -244,11 +244,11 @@ static void chain_append(struct runtime *runtime, struct range_record *range, co
     }
 }
 
-/* Wherever it goes, and whatever has to go for it. */
+/* Wherever it goes, and whatever has to go for it. `caller_hash` may be NULL. */
 __attribute__((noinline)) static void keep_any(struct runtime *runtime, uint64_t range_offset,
                                                struct range_record *range,
                                                const struct result_record *record,
-                                               const void *bytes) {
+                                               const uint64_t *caller_hash, const void *bytes) {
     /* one is too many, or most are when fewer are kept since: they go by and by */
     for (int i = 0; i < 4 && range->kept_count >= runtime->rules.results_kept; i++) {
         struct result_record oldest;
@@ -261,7 +261,10 @@ __attribute__((noinline)) static void keep_any(struct runtime *runtime, uint64_t
     if (chunks_free(runtime) < count)
         make_room(runtime, range_offset, count);
     chain_append(runtime, range, record, sizeof *record);
-    chain_append(runtime, range, bytes, record->length_bytes);
+    uint32_t hash_bytes = caller_hash != NULL ? sizeof *caller_hash : 0;
+    if (caller_hash != NULL)
+        chain_append(runtime, range, caller_hash, hash_bytes);
+    chain_append(runtime, range, bytes, record->length_bytes - hash_bytes);
 }
 
 void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
@@ -277,15 +280,26 @@ void runtime_results_keep(struct runtime *runtime, uint64_t range_offset,
         copy_bytes(to + 1, bytes, record.length_bytes);
     } else {
         const struct result_record whole = record; /* only here does it need a place in memory */
-        keep_any(runtime, range_offset, range, &whole, bytes);
+        keep_any(runtime, range_offset, range, &whole, NULL, bytes);
     }
+    range->kept_count++;
+    region_change(runtime)->results_kept++;
+}
+
+void runtime_results_keep_as(struct runtime *runtime, uint64_t range_offset,
+                             struct range_record *range, struct result_record record,
+                             uint64_t caller_hash, const void *bytes) {
+    record.code |= RESULT_HAS_CALLER;
+    record.length_bytes += (uint32_t)sizeof caller_hash;
+    keep_any(runtime, range_offset, range, &record, &caller_hash, bytes);
     range->kept_count++;
     region_change(runtime)->results_kept++;
 }
 
 int runtime_results_find(const struct runtime *runtime, const struct range_record *range,
                          uint32_t offset, uint32_t offset_bytes, void *buffer, uint32_t room_bytes,
-                         struct result_record *ret_record, uint32_t *ret_copied) {
+                         struct result_record *ret_record, uint64_t *ret_caller_hash,
+                         uint32_t *ret_copied) {
     struct chain_cursor cursor = {range->head_chunk, range->head_at};
     for (uint32_t i = 0; i < range->kept_count; i++) {
         struct result_record record;
@@ -295,6 +309,10 @@ int runtime_results_find(const struct runtime *runtime, const struct range_recor
         if (record.offset < offset) {
             chain_read(runtime, &cursor, NULL, record.length_bytes);
             continue;
+        }
+        if (record.code & RESULT_HAS_CALLER) {
+            chain_read(runtime, &cursor, ret_caller_hash, sizeof *ret_caller_hash);
+            record.length_bytes -= (uint32_t)sizeof *ret_caller_hash;
         }
         uint32_t skip = offset_bytes < record.length_bytes ? offset_bytes : record.length_bytes;
         uint32_t left = record.length_bytes - skip;
@@ -342,7 +360,9 @@ static const char *chain_check(const struct runtime *runtime, const struct range
         chain_read(runtime, &cursor, &record, sizeof record);
         bytes -= sizeof record;
         if (record.length_bytes > bytes || record.offset < previous ||
-            record.offset >= range->executed || record.code >= WIRE_CODE_COUNT)
+            record.offset >= range->executed ||
+            (record.code & ~RESULT_HAS_CALLER) >= WIRE_CODE_COUNT ||
+            ((record.code & RESULT_HAS_CALLER) && record.length_bytes < sizeof(uint64_t)))
             return "results: record out of order or of bounds";
         chain_read(runtime, &cursor, NULL, record.length_bytes);
         bytes -= record.length_bytes;

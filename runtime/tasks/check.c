@@ -1,10 +1,12 @@
 /* What must hold of the rows of durable calls. */
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
+    uint64_t caller_pieces;
     uint32_t codes[RUNTIME_CODES_MAX];
 };
 
@@ -21,6 +23,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
         return;
     uint32_t length_bytes = task->request_bytes + task->saved_bytes;
     sums->pieces += pieces_room(length_bytes) / pieces_room(1);
+    sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->keys += task->key_low != 0 || task->key_high != 0;
     sums->held += task->stage == MAROON_STAGE_PAUSED;
     sums->blocked += task->turn == TURN_BLOCKED;
@@ -103,6 +106,8 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
         runtime_generations_at(tasks, i, &task);
         if (task.code > RUNTIME_CODES_MAX)
             return "tasks: a call of no code";
+        if (!tasks_caller_is_valid(runtime, &task))
+            return "tasks: a call has an invalid caller";
         add(runtime, sums, &task);
     }
     const struct tasks_head *head = tasks_head(runtime);
@@ -133,6 +138,8 @@ const char *tasks_check(const struct runtime *runtime) {
     if (sums.blocked * pieces_room(RUNTIME_BLOCKED_BYTES) !=
         count_pieces(runtime, PIECE_BLOCKED) * pieces_room(1))
         return "tasks: blocked calls and their reasons do not match";
+    if (sums.caller_pieces != count_pieces(runtime, PIECE_CALLER))
+        return "tasks: a stored caller has no call";
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
     broken = tasks_children_check(runtime);

@@ -5,6 +5,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
@@ -133,6 +134,12 @@ enum mrn_code tasks_look(const struct maroon_task_key *request,
     response->id = request->id;
     if (!maroon_task_get(request->id, &task) || !is_call(&task))
         return MRN_CODE_OK;
+    if (tasks_caller_bytes(&task) > 0) {
+        response->has_caller = true;
+        response->withheld = !tasks_is_visible(runtime, &task);
+        if (response->withheld)
+            return MRN_CODE_OK;
+    }
     response->stage = (enum maroon_stage)task.stage;
     response->method_key = wire_method_key(task.service, task.method);
     response->begun_us = task.begun_us;
@@ -170,12 +177,14 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
     bool stored = maroon_task_get(request->id, &task) && is_call(&task);
     if (!stored && show_forgotten(request->id, response))
         return MRN_CODE_OK;
-    if (!stored)
+    if (!stored || !tasks_is_visible(runtime_here(), &task))
         return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND,
                         "there is no such call, or its end is no longer remembered");
     response->has_line = true;
     line_of(runtime_here(), &task, &response->line);
     response->saved_bytes = task.saved_bytes;
+    if (tasks_caller_bytes(&task) > 0)
+        tasks_caller_id(runtime_here(), &task, response->caller);
     response->late = task.late;
     response->skipped = task.skipped;
     response->undo_total = task.undos;
@@ -204,7 +213,7 @@ enum mrn_code tasks_list(const struct maroon_list_request *request,
             response->after = task.id - 1;
             break;
         }
-        if (tasks_fits(runtime, request, &task))
+        if (tasks_fits(runtime, request, &task) && tasks_is_visible(runtime, &task))
             line_of(runtime, &task, &response->tasks[response->tasks_count++]);
     }
     return MRN_CODE_OK;

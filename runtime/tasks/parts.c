@@ -5,6 +5,7 @@
 
 #include "proto/parts.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/callers.h"
 #include "runtime/tasks/tasks.h"
 
 #define BESIDE_BYTES 1024 /* the other fields of a response that carries a part */
@@ -43,7 +44,8 @@ enum mrn_code tasks_part(const struct maroon_part_request *request,
         return read_part(ask.text, PIECE_ASK, ask.names_bytes, ask.request_bytes,
                          request->offset_bytes, response);
     if (request->ask == 0 && maroon_task_get(request->task, &task) &&
-        task.stage == MAROON_STAGE_ENDED && task.result == MRN_CODE_OK)
+        task.stage == MAROON_STAGE_ENDED && task.result == MRN_CODE_OK &&
+        tasks_is_visible(runtime_here(), &task))
         return read_part(task.id, PIECE_TASK, 0, task.saved_bytes, request->offset_bytes, response);
     return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND, "the message is no longer stored");
 }

@@ -3,8 +3,10 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 
@@ -167,6 +169,7 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     struct runtime *runtime = execution->runtime;
     struct runtime_step step;
     tasks_step(execution, id, woken, &step);
+    runtime_caller_end(&runtime->context);
     tasks_set_aside(runtime, id);
     if (runtime->stepped != NULL)
         runtime->stepped(runtime->stepped_user, &step);
@@ -273,6 +276,8 @@ static void forget(void *user) {
     struct maroon_task task;
     (void)maroon_task_get(*(const uint64_t *)user, &task);
     pieces_cut(task.id, PIECE_TASK, task.saved_bytes, 0);
+    if (tasks_caller_bytes(&task) > 0)
+        pieces_cut(task.id, PIECE_CALLER, tasks_caller_stored_bytes(&task), 0);
     if (task.key_low != 0 || task.key_high != 0)
         (void)maroon_joined_delete(task.key_low, task.key_high);
     tasks_child_unlink(module_current->runtime, task.id);

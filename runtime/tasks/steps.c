@@ -7,6 +7,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
@@ -110,6 +111,8 @@ static void store_first(struct runtime *runtime, struct task_step *step) {
             "a lower one");
     if (step->key != NULL)
         join_key(step);
+    if (runtime->context.caller_bytes > 0)
+        tasks_caller_store(runtime, task);
     pieces_write(task->id, PIECE_TASK, 0, step->request, task->request_bytes);
     count_living(runtime, task, 1);
 }
@@ -232,6 +235,8 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
                                .stage = MAROON_STAGE_WAITING,
                                .request_bytes = request_bytes,
                                .cluster = tasks_cluster(runtime)};
+    if (runtime->context.caller_bytes > 0)
+        tasks_caller_store(runtime, &task);
     pieces_write(task.id, PIECE_TASK, 0, request, request_bytes);
     count_living(runtime, &task, 1);
     tasks_reserve(runtime, &task, pieces_room(MESSAGE_MAX_BYTES));
@@ -372,6 +377,11 @@ void tasks_tell(struct execution *execution, uint64_t id) {
                                     .length_bytes = task.saved_bytes,
                                     .bytes = bytes,
                                     .ended = true};
+    if (tasks_caller_bytes(&task) > 0) {
+        result.has_caller = true;
+        if (result.owner != tasks_caller_gateway(runtime, &task))
+            result.owner = 0; /* a pinned range has passed to another gateway */
+    }
     execution->callback(execution->user, &result);
 }
 
@@ -527,6 +537,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
                                       .waited_us =
                                           execution->epoch->logical_time_us - step->task.changed_us,
                                       .undoes = step->task.stage == MAROON_STAGE_UNDOING};
+    if (tasks_caller_bytes(&step->task) > 0)
+        tasks_caller_load(runtime, &step->task);
     if (step_other(execution, &step->task, woken))
         return;
     context->response_bytes = 0;

@@ -126,10 +126,11 @@ uint32_t tasks_copy_message(char *ret_text, size_t room_bytes, const void *bytes
 
 #define PIECE_KIND_SHIFT 24 /* in struct maroon_piece.place */
 enum piece_kind {
-    PIECE_TASK,   /* request, then memory, or the answer */
-    PIECE_ASK,    /* the bytes of a deferred call */
-    PIECE_ANSWER, /* of an outside call */
-    PIECE_BLOCKED /* why the runtime paused a call (blocked.h) */
+    PIECE_TASK,    /* request, then memory, or the answer */
+    PIECE_ASK,     /* the bytes of a deferred call */
+    PIECE_ANSWER,  /* of an outside call */
+    PIECE_BLOCKED, /* why the runtime paused a call (blocked.h) */
+    PIECE_CALLER   /* callers.h */
 };
 
 /* `of` is a number that nobody else has with this kind. Stops the call when the state is full. */
@@ -159,7 +160,7 @@ void tasks_parts_drop(struct maroon_outside *ask);
 
 /* ---- steps.c ---- */
 
-/* One step of a stored call; `woken`: what its wait returns. */
+/* One step of a stored call; `woken`: what its wait returns. Leaves its caller in the context. */
 void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
                 struct runtime_step *ret_step);
 /* The method that a call goes on with, in its own code. False: it is gone. */
@@ -198,7 +199,8 @@ void tasks_check_room(const struct runtime *runtime);
 /* Of the cluster that this is: with a call's id it is like no other. */
 uint64_t tasks_cluster(const struct runtime *runtime);
 
-/* A call that begins by itself, within module_enter or module_system. Returns its id. */
+/* A call that begins by itself, within module_enter or module_system. It inherits the context's
+ * caller. Returns its id. */
 uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method, uint32_t code,
                      const void *request, uint32_t request_bytes, uint64_t turn);
 

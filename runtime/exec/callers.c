@@ -1,0 +1,138 @@
+#include "runtime/exec/callers.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/mutant.h"
+#include "runtime/upcalls.h"
+#include "schema/access.h"
+
+void runtime_caller_begin(struct mrn_context *context, const char *bytes, uint32_t length_bytes) {
+    assert(length_bytes <= sizeof context->caller);
+    if (length_bytes > 0)
+        memcpy(context->caller, bytes, length_bytes);
+    context->caller_bytes = length_bytes;
+}
+
+/* ---- access rules ---- */
+
+bool runtime_rules_admit(const struct mrn_context *context, const struct method_entry *method) {
+    const struct schema_access *allow = &method->schema->allow;
+    if (!runtime_has(context->runtime, FEATURE_CALLERS))
+        return true;
+    for (uint32_t i = 0; i < allow->count; i++)
+        if (caller_matches_rule(context->caller, context->caller_bytes, allow->rules[i]))
+            return true;
+    return false;
+}
+
+enum mrn_code runtime_rules_refuse(struct mrn_context *context, const struct method_entry *method) {
+    const struct schema_method *schema = method->schema;
+    char rules[400] = "", message[REASON_STORED_BYTES];
+    size_t at = 0;
+    for (uint32_t i = 0; i < schema->allow.count; i++) {
+        const char *rule = schema->allow.rules[i];
+        if (at + strlen(rule) + sizeof " or \"\" or others" > sizeof rules) {
+            snprintf(rules + at, sizeof rules - at, "%sothers", at > 0 ? " or " : "");
+            break;
+        }
+        at +=
+            (size_t)snprintf(rules + at, sizeof rules - at, "%s\"%s\"", at > 0 ? " or " : "", rule);
+    }
+    if (context->caller_bytes == 0) {
+        snprintf(message, sizeof message,
+                 "%.120s/%.70s allows only %s, and the call is anonymous; send a credential to a "
+                 "gateway that has an auth-file",
+                 schema->service, schema->name, rules);
+        return mrn_fail(context, MRN_CODE_UNAUTHENTICATED, message);
+    }
+    snprintf(message, sizeof message,
+             "%.120s/%.70s allows only %s, which does not include the caller %.63s",
+             schema->service, schema->name, rules, context->caller);
+    return mrn_fail(context, MRN_CODE_PERMISSION_DENIED, message);
+}
+
+/* ---- idempotency keys ---- */
+
+void runtime_callers_note(struct runtime *runtime) {
+    if (runtime_catalogue(runtime)->tasks.callers_since_us == 0)
+        runtime_catalogue_change(runtime)->tasks.callers_since_us = tasks_key_time_us(runtime) + 1;
+}
+
+static bool is_known(const struct runtime *runtime, const uint8_t key[16]) {
+    struct maroon_joined joined;
+    return runtime_keys_find(runtime, key) != NULL || tasks_joined(runtime, key, &joined) != NULL;
+}
+
+/* Whether the transaction may be the retry of an anonymous call, sent before its client had a
+ * credential. Such a record holds no caller's result, and anyone who knew its key and request could
+ * read it. A method that admits anonymous calls explicitly keeps getting them beside authenticated
+ * ones, so only its older records count: a stranger must not preempt a caller's key. */
+static bool retries_anonymous_call(const struct runtime *runtime, const struct method_entry *method,
+                                   const struct wire_body_extension *extension) {
+    uint64_t since_us = runtime_catalogue(runtime)->tasks.callers_since_us;
+    if (tasks_key_time_us(runtime) >= since_us + runtime->span_us)
+        return false;
+    const struct key_record *record = runtime_keys_find(runtime, extension->idempotency_key);
+    struct maroon_joined joined;
+    struct maroon_task task;
+    const void *request_hash;
+    bool older;
+    if (record != NULL) {
+        request_hash = record->request_hash;
+        older = record->logical_time_us < since_us;
+    } else if (tasks_joined(runtime, extension->idempotency_key, &joined) != NULL &&
+               tasks_read(runtime, joined.task, &task)) {
+        request_hash = &joined.hash_low;
+        /* Converted to service time, a call from before a jump of the clock seems older. */
+        older = task.begun_us < since_us + runtime_catalogue(runtime)->tasks.leaped_us;
+    } else {
+        return false;
+    }
+    if (memcmp(request_hash, extension->request_hash, sizeof extension->request_hash) != 0)
+        return false;
+    return older || method == NULL || method->schema == NULL ||
+           !schema_access_has(&method->schema->allow, SCHEMA_ALLOW_ANYONE);
+}
+
+void runtime_callers_scope_key(const struct runtime *runtime, const struct method_entry *method,
+                               struct wire_body_extension *extension) {
+    /* An anonymous key is the hash of at most 64 bytes that a client chose. This input is longer,
+     * so no client can produce a caller's key. */
+    struct {
+        uint8_t key[sizeof extension->idempotency_key];
+        char id[MRN_CALLER_ID_MAX_BYTES + 1];
+    } input = {{0}, {0}};
+    if (MUTANT(key_unscoped))
+        return;
+    memcpy(input.key, extension->idempotency_key, sizeof input.key);
+    memcpy(input.id, runtime->context.caller, strlen(runtime->context.caller));
+    struct wire_hash scoped = wire_hash_blake2b(&input, sizeof input);
+    if (!retries_anonymous_call(runtime, method, extension) || is_known(runtime, scoped.bytes))
+        memcpy(extension->idempotency_key, scoped.bytes, sizeof extension->idempotency_key);
+}
+
+/* ---- results ---- */
+
+static uint64_t keyed_hash(const struct runtime *runtime, const uint8_t *digest) {
+    return wire_hash_body(&runtime->digest_key, 0, digest, CALLER_DIGEST_BYTES).low;
+}
+
+uint64_t runtime_caller_hash(const struct runtime *runtime) {
+    uint8_t digest[CALLER_DIGEST_BYTES];
+    caller_digest(runtime->context.caller, digest);
+    return keyed_hash(runtime, digest);
+}
+
+bool runtime_result_is_visible(const struct runtime *runtime, const struct runtime_result *result,
+                               const struct runtime_viewer *viewer) {
+    if (!result->has_caller || viewer->is_operator || MUTANT(result_not_withheld))
+        return true;
+    if (viewer->caller_digest != NULL)
+        return keyed_hash(runtime, viewer->caller_digest) == result->caller_hash;
+    /* A seal drops the results of a range, so those that are kept were submitted by this owner. */
+    const struct range_record *range =
+        runtime_state_at(&runtime->state, runtime_range_place(runtime, wire_tx_range(result->id)));
+    return range->owner == viewer->owner;
+}
