@@ -21,7 +21,7 @@ const struct mrn_application *const *applications_list(uint32_t *ret_count);
  * with a sentence, of any characters, in ret_error. */
 bool applications_choose(const char *words, char ret_error[APPLICATIONS_ERROR_BYTES]);
 
-/* The same for a node or a gateway, which refuse ABI 2 here: such applications must be deployed. */
+/* The same for a node or a gateway, which refuse ABI 2 and access rules here: such applications must be deployed. */
 bool applications_choose_served(const char *words, char ret_error[APPLICATIONS_ERROR_BYTES]);
 
 /* Makes one WebAssembly file the whole list, for tests. Returns NULL with a message in ret_error. */

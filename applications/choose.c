@@ -72,7 +72,7 @@ static const char *take_export(const struct mrn_export *found,
 static const char *take_module(const struct mrn_module *found,
                                const struct mrn_application **ret_application) {
     static char error[SCHEMA_ERROR_BYTES];
-    if (found->version != MRN_MODULE_VERSION)
+    if (found->version != MRN_MODULE_VERSION && found->version != MRN_MODULE_VERSION_WITH_RULES)
         return "it was made by a protoc-gen-maroon of another version: make it anew";
     *ret_application = applications_of_module(found, error);
     if (!*ret_application)
@@ -163,6 +163,18 @@ bool applications_choose(const char *words, char ret_error[APPLICATIONS_ERROR_BY
 bool applications_choose_served(const char *words, char ret_error[APPLICATIONS_ERROR_BYTES]) {
     if (!applications_choose(words, ret_error))
         return false;
+    for (uint32_t i = 0; i < schema_count; i++) {
+        const struct mrn_application *application = schemas[i].application;
+        if (application->schema ? application->schema->has_rules
+                                : schema_set_has_rules(schemas[i].bytes, schemas[i].length_bytes)) {
+            snprintf(
+                ret_error, APPLICATIONS_ERROR_BYTES,
+                "applications: %.64s has access rules, which this key does not support; remove "
+                "it from the key and deploy it as a module with `maroonctl app deploy`",
+                application->name);
+            return false;
+        }
+    }
     for (uint32_t i = 0; i < chosen_count; i++)
         if (chosen[i]->schema && chosen[i]->schema->abi > 1) {
             snprintf(ret_error, APPLICATIONS_ERROR_BYTES,

@@ -1,10 +1,13 @@
 #include "ctl/app_calls.h"
 
 #include <inttypes.h>
+#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
+
+#include <maroon/caller.h>
 
 #include "ctl/app_epochs.h"
 #include "proto/reasons.h"
@@ -25,6 +28,7 @@ struct app_calls {
     clock_t cpu_deadline; /* 0: none */
     uint32_t serve_count;
     bool cpu_exceeded;
+    struct mrn_gateway_caller caller;
     char message[REASON_TEXT_BYTES];
     char error[SCHEMA_ERROR_BYTES + 64];
 };
@@ -146,6 +150,57 @@ const char *app_calls_skip(struct app_calls *calls, uint64_t time_us) {
     return pass(calls, until_us);
 }
 
+/* ---- the caller ---- */
+
+__attribute__((format(printf, 2, 3))) static const char *refuse_caller(struct app_calls *calls,
+                                                                       const char *format, ...) {
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(calls->error, sizeof calls->error, format, arguments);
+    va_end(arguments);
+    calls->caller = (struct mrn_gateway_caller){0};
+    return calls->error;
+}
+
+static const char *refuse_large_caller(struct app_calls *calls) {
+    return refuse_caller(calls, "the caller's id, roles and claims exceed %d bytes together",
+                         MRN_CALLER_MAX_BYTES);
+}
+
+const char *app_calls_as(struct app_calls *calls, const char *id, const char *roles) {
+    static const char SEPARATORS[] = ", ";
+    char role[SCHEMA_ROLE_MAX_BYTES + 2]; /* a longer one stays invalid */
+    calls->caller = (struct mrn_gateway_caller){0};
+    if (*id && mrn_gateway_caller_init(&calls->caller, id))
+        return refuse_caller(calls, "the caller's id \"%.80s\" must be at most %d bytes of UTF-8",
+                             id, MRN_CALLER_ID_MAX_BYTES);
+    for (size_t length; *(roles += strspn(roles, SEPARATORS)); roles += length) {
+        length = strcspn(roles, SEPARATORS);
+        snprintf(role, sizeof role, "%.*s", (int)length, roles);
+        if (!*id)
+            return refuse_caller(calls, "an anonymous caller cannot have roles; give it an id");
+        if (!schema_role_is_valid(role))
+            return refuse_caller(calls,
+                                 "\"%s\" is not a role; use 1 to %d letters, digits and characters "
+                                 "of \"_-.:/\", other than anyone, authenticated and webhook:NAME",
+                                 role, SCHEMA_ROLE_MAX_BYTES);
+        if (mrn_gateway_caller_add_role(&calls->caller, role))
+            return refuse_large_caller(calls);
+    }
+    return NULL;
+}
+
+const char *app_calls_add_claim(struct app_calls *calls, const char *name, const char *value) {
+    if (calls->caller.length_bytes == 0)
+        return refuse_caller(calls, "an anonymous caller cannot have claims; give it an id");
+    int error = mrn_gateway_caller_add_claim(&calls->caller, name, value);
+    if (error == MRN_ERR_TOO_LARGE)
+        return refuse_large_caller(calls);
+    return error ? refuse_caller(calls, "the claim \"%.80s\" is unnamed, set twice or not UTF-8",
+                                 name)
+                 : NULL;
+}
+
 /* ---- calls ---- */
 
 static void record_call(struct app_calls *calls, uint64_t id, uint32_t method) {
@@ -173,7 +228,8 @@ const char *app_calls_begin(struct app_calls *calls, uint32_t method, struct app
         .service = called->service,
         .method = called->name,
         .bytes = request.bytes,
-        .length_bytes = (uint32_t)request.length_bytes};
+        .length_bytes = (uint32_t)request.length_bytes,
+        .identity = &calls->caller};
     const char *error = explain(calls, app_epochs_call(calls->epochs, &transaction, ret_id));
     if (error)
         return error;

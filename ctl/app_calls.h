@@ -44,6 +44,11 @@ const char *app_calls_encode(struct app_calls *calls, const struct schema_messag
 const char *app_calls_skip(struct app_calls *calls, uint64_t time_us);
 uint64_t app_calls_now_us(const struct app_calls *calls);
 
+/* Sets the caller of the following calls, without claims. `roles` is a comma-separated list. An empty `id`
+ * is anonymous, as all calls are at first. After an error of either function the caller is anonymous. */
+const char *app_calls_as(struct app_calls *calls, const char *id, const char *roles);
+const char *app_calls_add_claim(struct app_calls *calls, const char *name, const char *value);
+
 /* Runs a call until it waits or ends. */
 const char *app_calls_begin(struct app_calls *calls, uint32_t method, struct app_bytes request,
                             uint64_t *ret_id);

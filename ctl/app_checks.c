@@ -224,6 +224,16 @@ const char *mrn_test_message(void) {
     return last_message;
 }
 
+void mrn_test_as(const char *place, const char *id, const char *roles) {
+    last_place = place;
+    check_made(place, "mrn_as", app_calls_as(all_calls, id ? id : "", roles ? roles : ""));
+}
+
+void mrn_test_as_claim(const char *place, const char *name, const char *value) {
+    last_place = place;
+    check_made(place, "mrn_as_claim", app_calls_add_claim(all_calls, name, value));
+}
+
 void mrn_test_skip(uint64_t time_us) {
     begin_call(last_place, "running the calls that are due");
     finish_call(last_place, "mrn_time_skip", app_calls_skip(all_calls, time_us));

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "ctl/app_logs.h"
+#include "proto/caller.h"
 #include "runtime/reporting.h"
 #include "runtime/runtime.h"
 
@@ -137,7 +138,8 @@ int app_epochs_open(const struct mrn_application *application, struct app_epochs
     config.application_count = 1;
     epochs->epoch_us = BEGIN_US;
     epochs->request_max_bytes = config.max_transaction_bytes;
-    epochs->buffer = malloc(sizeof(struct wire_body_header) + epochs->request_max_bytes);
+    epochs->buffer = malloc(sizeof(struct wire_body_header) + CALLER_PREFIX_MAX_BYTES +
+                            epochs->request_max_bytes);
     int error = epochs->buffer ? runtime_open(&config, &epochs->runtime) : MRN_ERR_NO_MEMORY;
     if (!error)
         error = begin(epochs);
@@ -174,12 +176,16 @@ int app_epochs_call(struct app_epochs *epochs, const struct app_transaction *tra
         .low_water = offset}; /* all answers before are here */
     if (transaction->length_bytes > epochs->request_max_bytes)
         return MRN_ERR_TOO_LARGE;
+    uint32_t caller_bytes =
+        caller_write_prefix(transaction->identity, epochs->buffer + sizeof header);
+    uint32_t request_at = (uint32_t)sizeof header + caller_bytes;
+    if (caller_bytes > 0)
+        header.flags |= WIRE_BODY_CALLER;
     memcpy(epochs->buffer, &header, sizeof header);
     if (transaction->length_bytes > 0)
-        memcpy(epochs->buffer + sizeof header, transaction->bytes, transaction->length_bytes);
+        memcpy(epochs->buffer + request_at, transaction->bytes, transaction->length_bytes);
     *ret_id = wire_tx_id(range, offset);
-    struct runtime_body body = {*ret_id, epochs->buffer,
-                                (uint32_t)sizeof header + transaction->length_bytes};
+    struct runtime_body body = {*ret_id, epochs->buffer, request_at + transaction->length_bytes};
     if (transaction->caller == APP_GATEWAY)
         return execute(epochs, 0, NULL, &body);
     int error = execute(epochs, epochs->now_us, NULL, &body);

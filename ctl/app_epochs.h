@@ -13,6 +13,7 @@
 
 struct app_epochs;
 struct mrn_application;
+struct mrn_gateway_caller;
 struct runtime;
 
 struct app_result {
@@ -34,6 +35,7 @@ struct app_transaction {
     const char *service, *method;
     const void *bytes;
     uint32_t length_bytes;
+    const struct mrn_gateway_caller *identity; /* NULL: anonymous */
 };
 
 /* With empty tables, and the newest rules that this program knows. */

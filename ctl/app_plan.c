@@ -16,7 +16,8 @@ struct schema *app_schema(const char *object) {
     char *path = realpath(object, NULL);
     void *loaded = path ? dlopen(path, RTLD_NOW | RTLD_LOCAL) : NULL;
     const struct mrn_module *module = loaded ? dlsym(loaded, "mrn_module") : NULL;
-    struct schema *schema = module && module->version == MRN_MODULE_VERSION
+    struct schema *schema = module && (module->version == MRN_MODULE_VERSION ||
+                                       module->version == MRN_MODULE_VERSION_WITH_RULES)
                                 ? schema_open(module->schema, module->schema_bytes, &error)
                                 : NULL;
     free(path);

@@ -265,6 +265,25 @@ static bool op_cancel(struct sandbox *sandbox, const json_t *command, json_t *re
            succeeded(sandbox, app_calls_cancel(sandbox->calls, id));
 }
 
+static bool op_as(struct sandbox *sandbox, const json_t *command, json_t *reply) {
+    static const char CLAIM[] = "claim:";
+    const char *id, *roles, *member, *text;
+    json_t *value;
+    (void)reply;
+    bool valid = read_text(sandbox, command, "id", &id) &&
+                 read_text(sandbox, command, "roles", &roles) &&
+                 succeeded(sandbox, app_calls_as(sandbox->calls, id, roles));
+    json_object_foreach((json_t *)(uintptr_t)command, member, value) {
+        if (valid && !strncmp(member, CLAIM, strlen(CLAIM)))
+            valid = read_text(sandbox, command, member, &text) &&
+                    succeeded(sandbox,
+                              app_calls_add_claim(sandbox->calls, member + strlen(CLAIM), text));
+    }
+    if (!valid)
+        (void)app_calls_as(sandbox->calls, "", "");
+    return valid;
+}
+
 static bool op_skip(struct sandbox *sandbox, const json_t *command, json_t *reply) {
     uint64_t time_us;
     (void)reply;
@@ -434,7 +453,7 @@ static operation find_operation(const json_t *command) {
         {"waits", op_waits},     {"cancel", op_cancel}, {"skip", op_skip},
         {"time", op_time},       {"mock", op_mock},     {"intercept", op_intercept},
         {"respond", op_respond}, {"asked", op_asked},   {"request", op_request},
-        {"log", op_log},         {"reset", op_reset},
+        {"log", op_log},         {"reset", op_reset},   {"as", op_as},
     };
     for (size_t i = 0; i < sizeof OPERATIONS / sizeof *OPERATIONS; i++)
         if (is_op(command, OPERATIONS[i].name))

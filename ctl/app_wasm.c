@@ -47,7 +47,7 @@ static bool check(const char *path, const char *name) {
     if (!right)
         fprintf(stderr, "maroonctl: %s: %s%s\n", name, error,
                 strstr(error, "uses floating point") || strstr(error, "mrn_call_release") ||
-                        strstr(error, "mrn_call_error")
+                        strstr(error, "mrn_call_error") || strstr(error, "mrn_call_caller")
                     ? "; this needs ABI 2: add `option (maroon.abi) = 2;` to the .proto file"
                     : "");
     return right;
@@ -70,8 +70,9 @@ void app_wasm_explain_abi(const void *file, size_t file_bytes) {
             "maroonctl: the module uses ABI 2, because %s%s\n"
             "maroonctl: to deploy it below level 8, set `option (maroon.abi) = 1;` in the .proto "
             "file; the build then lists what to change\n",
-            schema != NULL ? "its .proto file has (maroon.abi) = 2, `ordered` or `expires`"
-                           : "ABI 1 refuses its schema: ",
+            schema != NULL
+                ? "its .proto file has (maroon.abi) = 2, (maroon.allow), `ordered` or `expires`"
+                : "ABI 1 refuses its schema: ",
             schema != NULL ? "" : error.text);
     schema_close(schema);
 }

@@ -284,6 +284,9 @@ static bool accept_plan(const json_t *plan) {
         fprintf(stderr, "maroonctl: warning: the nodes run an older release, so this plan was not "
                         "checked for damage to stored values or waiting calls, another package or "
                         "a full state; upgrade the nodes to get these checks\n");
+    if (!refused && json_is_true(json_object_get(plan, "widensAccess")))
+        fprintf(stderr, "maroonctl: warning: this version admits callers that the active one "
+                        "refuses; see WIDER ACCESS in the plan\n");
     return !refused;
 }
 
@@ -383,11 +386,25 @@ static int activate(const struct ctl_options *options, const char *code) {
     return order_activation(options, code, replaces) ? say_active(options, name, code) : 1;
 }
 
+/* A node below level 8 would accept such a module, and serve its methods to every caller. */
+static bool has_unsafe_rules(const char *path, const struct file *file) {
+    struct schema_error error;
+    struct schema *schema = wasm_schema_open(file->bytes, file->count, &error);
+    bool unsafe = schema && schema->has_rules && wasm_abi(file->bytes, file->count) == 1;
+    if (unsafe)
+        fprintf(stderr,
+                "maroonctl: %s has access rules but uses ABI 1, for which older nodes ignore them; "
+                "build it again with the current protoc-gen-maroon\n",
+                path);
+    schema_close(schema);
+    return unsafe;
+}
+
 static bool deploy_file(const struct ctl_options *options, const char *path) {
     struct file file;
     if (!read_file(path, &file))
         return false;
-    bool there = upload(options, &file);
+    bool there = !has_unsafe_rules(path, &file) && upload(options, &file);
     free(file.bytes);
     return there && activate(options, file.code) == 0;
 }

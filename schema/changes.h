@@ -123,6 +123,10 @@ void changes_stored_requests(struct changes *c);
 void changes_waiting(struct changes *c, const struct changes_table *t); /* indexes and limits */
 void changes_clients(struct changes *c);
 void changes_routes(struct changes *c); /* c->active may be NULL */
+void changes_access(struct changes *c); /* also for a first version */
+
+/* changes_clients.c: "Shop.Cancel" */
+void changes_method_name(const struct schema_method *method, char ret_name[SCHEMA_SUBJECT_BYTES]);
 
 /* changes_tables.c: "+ unique index by_email", or "changed ..." if `active` has one of that name. */
 void changes_index_text(const struct schema_table *active, const struct schema_index *index,

@@ -174,7 +174,7 @@ static void compare_messages(struct changes *c, const struct schema_message *act
 
 /* ---- methods ---- */
 
-static void name_method(const struct schema_method *method, char ret_name[SCHEMA_SUBJECT_BYTES]) {
+void changes_method_name(const struct schema_method *method, char ret_name[SCHEMA_SUBJECT_BYTES]) {
     snprintf(ret_name, SCHEMA_SUBJECT_BYTES, "%.60s.%.60s", changes_short_name(method->service),
              method->name);
 }
@@ -201,7 +201,7 @@ static void compare_kinds(struct changes *c, const char *name, const struct sche
 static void compare_methods(struct changes *c, const struct schema_method *a,
                             const struct schema_method *n) {
     char name[SCHEMA_SUBJECT_BYTES];
-    name_method(a, name);
+    changes_method_name(a, name);
     if (n == NULL) {
         const char *note = a->durable
                                ? "calls of it are refused; clients of waiting calls lose this "
@@ -225,13 +225,13 @@ static void compare_outside(struct changes *c) {
     char name[SCHEMA_SUBJECT_BYTES];
     for (uint32_t i = 0; i < c->active->outside_count; i++) {
         const struct schema_method *a = &c->active->outside[i];
-        name_method(a, name);
+        changes_method_name(a, name);
         if (changes_find_method(c->next->outside, c->next->outside_count, a) == NULL)
             changes_add(c, 0, name, "", "- outside call");
     }
     for (uint32_t i = 0; i < c->next->outside_count; i++) {
         const struct schema_method *n = &c->next->outside[i];
-        name_method(n, name);
+        changes_method_name(n, name);
         if (changes_find_method(c->active->outside, c->active->outside_count, n) == NULL)
             changes_add(c, 0, name, "gateways must know where it is", "+ outside call");
     }
@@ -247,7 +247,7 @@ void changes_clients(struct changes *c) {
             changes_find_method(next->methods, next->method_count, &active->methods[i]));
     for (uint32_t i = 0; i < next->method_count; i++) {
         const struct schema_method *n = &next->methods[i];
-        name_method(n, name);
+        changes_method_name(n, name);
         if (changes_find_method(active->methods, active->method_count, n) != NULL)
             continue;
         changes_add(c, 0, name, "", "+ %smethod",

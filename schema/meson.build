@@ -9,17 +9,17 @@ schema_lib = static_library('schema', 'build.c', 'build_methods.c', 'build_table
   'index_extended.c', 'external_routes.c', 'http_rule.c', 'access.c', 'build_access.c',
   'join.c', 'layout.c', 'names.c', 'plan.c', 'stored.c', schema_proto[1],
   'build_library.c', 'join_types.c', 'merge.c', 'slots.c', 'cycles.c', 'heap.c', 'maps.c', 'descriptors.c', 'places.c',
-  'changes.c', 'changes_clients.c', 'changes_routes.c', 'changes_size.c', 'changes_stored.c', 'changes_tables.c', 'changes_waiting.c', 'plan_text.c',
+  'changes.c', 'changes_access.c', 'changes_clients.c', 'changes_routes.c', 'changes_size.c', 'changes_stored.c', 'changes_tables.c', 'changes_waiting.c', 'plan_text.c',
   include_directories: root_inc, dependencies: protobuf_c_dep)
 schema_dep = declare_dependency(link_with: [schema_lib, schema_proto_lib], include_directories: root_inc, dependencies: protobuf_c_dep)
 
-plugin_sources = files('plugin/c_files.c', 'plugin/cron.c', 'plugin/expand.c', 'plugin/proto2.c', 'plugin/rejected.c', 'plugin/report.c', 'plugin/reserved.c', 'plugin/unreadable.c',
+plugin_sources = files('plugin/access.c', 'plugin/c_files.c', 'plugin/cron.c', 'plugin/expand.c', 'plugin/proto2.c', 'plugin/rejected.c', 'plugin/report.c', 'plugin/reserved.c', 'plugin/unreadable.c',
   'plugin/header.c', 'plugin/main.c', 'plugin/main_source.c', 'plugin/names.c', 'plugin/routes.c', 'plugin/rows.c', 'plugin/waits.c') + [schema_proto[1]]
 
 plugin_sources += files('plugin/rust_comments.c', 'plugin/rust_fields.c', 'plugin/rust_files.c', 'plugin/rust_names.c',
   'plugin/rust_services.c', 'plugin/rust_tables.c', 'plugin/rust_types.c')
 # The Rust SDK; plugin/rust_files.c has the same list.
-foreach name : ['call', 'flat', 'heap', 'mod', 'status', 'sys', 'table', 'task', 'test', 'test_image', 'test_line', 'time', 'value']
+foreach name : ['call', 'caller', 'flat', 'heap', 'mod', 'status', 'sys', 'table', 'task', 'test', 'test_image', 'test_line', 'time', 'value']
   plugin_sources += custom_target('rust_sdk_' + name, input: '../sdk/rust' / name + '.rs', output: 'rust_sdk_' + name + '.c', capture: true,
     command: [import('python').find_installation('python3'), files('../common/embed.py'), 'rust_sdk_' + name, '@INPUT@'])
 endforeach

@@ -102,10 +102,11 @@ static void check_all(struct changes *c) {
         check_package(c);
     check_tables(c);
     changes_routes(c);
-    if (c->active == NULL)
-        return;
-    changes_stored_requests(c);
-    changes_clients(c);
+    if (c->active != NULL) {
+        changes_stored_requests(c);
+        changes_clients(c);
+    }
+    changes_access(c);
 }
 
 struct schema_plan *schema_plan_open(const struct schema_plan_basis *basis,

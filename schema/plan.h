@@ -19,7 +19,8 @@ enum schema_mark {
     SCHEMA_NEEDS_PACKAGE = 2,  /* each of these three needs its --allow flag */
     SCHEMA_NEEDS_STORED_VALUES = 4,
     SCHEMA_NEEDS_WAITING_CALLS = 8,
-    SCHEMA_REFUSED = 16 /* no flag allows it; the note gives the fix */
+    SCHEMA_REFUSED = 16,      /* no flag allows it; the note gives the fix */
+    SCHEMA_WIDENS_ACCESS = 32 /* a method admits callers that the active version refuses */
 };
 #define SCHEMA_NEEDS_ANY \
     (SCHEMA_NEEDS_PACKAGE | SCHEMA_NEEDS_STORED_VALUES | SCHEMA_NEEDS_WAITING_CALLS)

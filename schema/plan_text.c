@@ -99,8 +99,14 @@ static void print_change(const struct schema_change *change, FILE *out, int subj
 void schema_plan_print(const struct schema_plan *plan, FILE *out) {
     int subject_width = width_of(plan, true), what_width = width_of(plan, false);
     const char *clients = "old ones keep working";
-    for (uint32_t i = 0; i < plan->count; i++)
+    uint32_t widened = 0;
+    for (uint32_t i = 0; i < plan->count; i++) {
         print_change(&plan->changes[i], out, subject_width, what_width);
+        widened += (plan->changes[i].marks & SCHEMA_WIDENS_ACCESS) != 0;
+    }
+    if (widened > 0)
+        fprintf(out, "! %-*s WIDER for %u method%s\n", subject_width, "access", widened,
+                widened == 1 ? "" : "s");
     if (plan->marks & SCHEMA_REFUSED)
         clients = "notice nothing: this version cannot become active";
     else if (plan->marks & SCHEMA_BREAKS_CLIENTS)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include <maroon/caller.h>
 #include <maroon/log.h>
 #include <maroon/module.h>
 
@@ -81,6 +82,16 @@ static uint32_t call_error(RUN, uint32_t ret_text, uint32_t room_bytes) {
     uint32_t length_bytes =
         mrn_call_error(text, room_bytes < sizeof text ? room_bytes : (uint32_t)sizeof text);
     memcpy(machine_write(run, ret_text, length_bytes), text, length_bytes);
+    return length_bytes;
+}
+
+static uint32_t call_caller(RUN, uint32_t ret_bytes, uint32_t room_bytes) {
+    char bytes[MRN_CALLER_MAX_BYTES];
+    (void)room;
+    machine_pay(run, WASM_READ_FUEL);
+    uint32_t length_bytes =
+        mrn_call_caller(bytes, room_bytes < sizeof bytes ? room_bytes : (uint32_t)sizeof bytes);
+    memcpy(machine_write(run, ret_bytes, length_bytes), bytes, length_bytes);
     return length_bytes;
 }
 
@@ -304,6 +315,7 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_call_log] = (function)call_log,
     [IMPORT_mrn_call_release] = (function)call_release,
     [IMPORT_mrn_call_error] = (function)call_error,
+    [IMPORT_mrn_call_caller] = (function)call_caller,
     [IMPORT_mrn_row_get] = (function)row_get,
     [IMPORT_mrn_row_save] = (function)row_save,
     [IMPORT_mrn_row_insert] = (function)row_insert,

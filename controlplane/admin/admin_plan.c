@@ -98,6 +98,8 @@ static char *plan_body(const struct planning *p, const struct schema_plan *plan,
     admin_number(root, "execSeq", p->copy.page.usage.exec_seq);
     admin_number(root, "waitingCalls", p->waiting_calls);
     admin_number(root, "stateBytesAfter", plan->after_bytes);
+    if (plan->marks & SCHEMA_WIDENS_ACCESS)
+        (void)json_object_set_new(root, "widensAccess", json_true());
     if (p->active) {
         dump_name_text(&p->active->hash, code);
         (void)json_object_set_new(root, "replaces", json_string(code));

@@ -45,6 +45,17 @@ static bool methods_differ(const struct schema *schema, struct runtime_order_out
     return true;
 }
 
+/* Access rules need ABI 2, so that the same file is never served without them at a lower level. */
+static bool rules_allowed(const struct runtime *runtime, const struct schema *schema,
+                          struct runtime_order_outcome *outcome) {
+    char reason[REASON_STORED_BYTES];
+    if (!schema->has_rules || schema->abi >= 2 || !runtime_has(runtime, FEATURE_CALLERS))
+        return true;
+    reason_print(reason, REASON_RULES_NEED_ABI_2, "%s", "");
+    runtime_order_refuse(outcome, MRN_CODE_FAILED_PRECONDITION, "%s", reason);
+    return false;
+}
+
 /* Returns how many more table numbers the version needs: one for each new table, and one for
  * each table whose layout changes. */
 static uint32_t tables_wanted(const struct runtime *runtime, uint32_t application) {
@@ -136,10 +147,12 @@ int runtime_activation_check(struct runtime *runtime, const struct wire_order_ac
                                          : "no version is active that it could replace");
         return 0;
     }
+    const struct schema *schema = runtime->deployment->codes[code];
+    if (!rules_allowed(runtime, schema, outcome))
+        return 0;
     int error = runtime_staged_ready(runtime, code, false, rows_max);
     if (error != 0)
         return error;
-    const struct schema *schema = runtime->deployment->codes[code];
     if (names_free(runtime, place, schema, outcome) && methods_differ(schema, outcome))
         runtime_staged_check(runtime, code, outcome);
     if (outcome->code == MRN_CODE_OK)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
@@ -277,6 +278,15 @@ const struct row_application *module_enter(const struct row_application *applica
 
 uint64_t mrn_call_id(void) {
     return current->context->id;
+}
+
+uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
+    uint32_t length_bytes;
+    const char *bytes = runtime_caller(current->context, &length_bytes);
+    if (length_bytes > room_bytes)
+        length_bytes = room_bytes;
+    memcpy(ret_bytes, bytes, length_bytes);
+    return length_bytes;
 }
 
 uint64_t mrn_call_time_us(void) {

@@ -108,6 +108,13 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
         plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
     if (!language->has_abi_1 || declared >= 2)
         return 2;
+    if (plugin_has_rules(report)) {
+        if (declared == 1)
+            plugin_diagnose(report, PLUGIN_ERROR, "",
+                            "(maroon.allow) needs ABI 2, because nodes below level 8 would ignore "
+                            "the rules; remove `option (maroon.abi) = 1`");
+        return 2;
+    }
     if (declared == 1)
         return 1;
     if (plugin_has_table_options(report))
@@ -227,6 +234,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     plugin_check_routes(&report, set, set_bytes);
     if (schema != NULL) {
         plugin_check_proto2(&report, schema);
+        plugin_check_access(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
     }
     /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */

@@ -14,11 +14,11 @@ static const char WASM_HEAD[] =
     "MRN_QUOTE_ALL(MRN_SCHEMA) "
     "\"\\n\");\n\n";
 
-static const char NATIVE_END[] =
+static const char NATIVE_END[] = /* a format, which takes the version */
     "};\n\nstatic const unsigned char mrn_schema[] = {MRN_SCHEMA};\n\n"
     "extern const struct mrn_module mrn_module;\n"
     "__attribute__((visibility(\"default\"))) const struct mrn_module mrn_module = {\n"
-    "    MRN_MODULE_VERSION, sizeof mrn_entries / sizeof mrn_entries[0], mrn_entries, mrn_schema, "
+    "    %s, sizeof mrn_entries / sizeof mrn_entries[0], mrn_entries, mrn_schema, "
     "sizeof mrn_schema};\n"
     "\n#endif\n";
 
@@ -82,5 +82,6 @@ void plugin_main_source(struct plugin_text *text, const char *base, const uint8_
     for (uint32_t i = 0; i < schema->method_count; i++)
         fprintf(out, "    {\"%s\", \"%s\", mrn_entry_%u},\n", schema->methods[i].service,
                 schema->methods[i].name, i);
-    fputs(NATIVE_END, out);
+    fprintf(out, NATIVE_END,
+            schema->has_rules ? "MRN_MODULE_VERSION_WITH_RULES" : "MRN_MODULE_VERSION");
 }

@@ -81,6 +81,12 @@ void plugin_check_proto2(struct plugin_report *report, const struct schema *sche
 /* Checks the REST routes and webhooks of the descriptor set. */
 void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_t set_bytes);
 
+/* ---- access.c: access rules ---- */
+
+/* Whether a served or external method has (maroon.allow), which needs ABI 2. */
+bool plugin_has_rules(const struct plugin_report *report);
+void plugin_check_access(struct plugin_report *report, const struct schema *schema);
+
 /* ---- expand.c: table options that stand for something else ---- */
 
 /* Whether a table has `ordered` or `expires`, which need ABI 2. */

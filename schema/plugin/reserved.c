@@ -23,7 +23,7 @@ static const char *const EVERYWHERE[] = {
     "INT@(8|16|32|64|PTR|MAX|_@(LEAST|FAST)@(8|16|32|64))_@(MIN|MAX)",
     "UINT@(8|16|32|64|PTR|MAX|_@(LEAST|FAST)@(8|16|32|64))_MAX",
     "@(SIZE_MAX|@(PTRDIFF|SIG_ATOMIC|WCHAR|WINT)_@(MIN|MAX))",
-    "@(mrn_*|MRN_*|MAROON_@(APP|CODE|MODULE|TEST|VALUES|WASM_*)_H)"};
+    "@(mrn_*|MRN_*|MAROON_@(APP|CALLER|CODE|MODULE|TEST|VALUES|WASM_*)_H)"};
 
 /* Types and functions that the generated header sees. They conflict only at file scope. */
 static const char *const AT_FILE_SCOPE[] = {

@@ -11,8 +11,8 @@
 /* sdk/rust/NAME.rs, which schema/meson.build embeds. */
 /* clang-format off */
 #define SDK_FILES(X) \
-    X(call) X(flat) X(heap) X(mod) X(status) X(sys) X(table) X(task) X(test) X(test_image) \
-    X(test_line) X(time) X(value)
+    X(call) X(caller) X(flat) X(heap) X(mod) X(status) X(sys) X(table) X(task) X(test) \
+    X(test_image) X(test_line) X(time) X(value)
 /* clang-format on */
 #define DECLARE(name) extern const unsigned char rust_sdk_##name[];
 SDK_FILES(DECLARE)

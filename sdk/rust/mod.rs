@@ -4,6 +4,7 @@
 //! Every call starts from the module's initial memory, so statics do not last between calls.
 
 mod call;
+mod caller;
 #[doc(hidden)]
 pub mod flat;
 mod heap;
@@ -22,6 +23,7 @@ mod value;
 
 pub(crate) use call::log;
 pub use call::{id, now, random, write_log, Level, Method};
+pub use caller::{caller, Caller};
 pub use flat::Message;
 pub use status::{Code, Result, Status};
 pub use table::{Change, Scan};

@@ -25,6 +25,7 @@ imports! {
     fn mrn_call_fail(code: u32, message: *const u8);
     fn mrn_call_stop(code: u32, message: *const u8) -> !;
     fn mrn_call_error(text: *mut u8, room_bytes: u32) -> u32;
+    fn mrn_call_caller(bytes: *mut u8, room_bytes: u32) -> u32;
     fn mrn_call_log(level: u32, text: *const u8, text_bytes: u32);
     fn mrn_row_get(table: u32, key: *const u8, row: *mut u8) -> u32;
     fn mrn_row_save(table: u32, row: *mut u8);
@@ -44,6 +45,7 @@ imports! {
     fn mrn_task_on_failure(method: u32, request: *const u8);
 }
 
+pub const CALLER_MAX_BYTES: usize = 512;
 pub const MESSAGE_MAX_BYTES: usize = 1024;
 pub const OUTSIDE: u32 = 0x10000;
 pub const SCAN_DOWN: u32 = 1;

@@ -165,6 +165,17 @@ impl Sandbox {
         self.reply()
     }
 
+    /// Makes the following calls as this caller. An empty id is anonymous, as a test is at first.
+    #[track_caller]
+    pub fn act_as(&mut self, id: &str, roles: &[&str], claims: &[(&str, &str)]) {
+        let (id, roles) = (quote(id), quote(&roles.join(",")));
+        let mut members = format!(r#""op":"as","id":{id},"roles":{roles}"#);
+        for (name, value) in claims {
+            members += &format!(",{}:{}", quote(&format!("claim:{name}")), quote(value));
+        }
+        self.command(&members);
+    }
+
     /// Calls a method, which may be internal. For a durable method, this is `begin` and `finish`.
     #[track_caller]
     pub fn call<Q: Message, R: Message>(&mut self, method: Method<Q, R>, request: &Q) -> Result<R> {

@@ -48,7 +48,7 @@ install_file() {
 for file in "$here"/builder/*.mjs; do install_file "$file" "$(basename "$file")"; done
 install_file "$source/LICENSE" LICENSE.quickjs
 
-stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/module.h; } | digest)
+stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/caller.h "$here"/../../include/maroon/module.h; } | digest)
 [ -f "$out/engine.wasm" ] && [ "$(cat "$out/engine.stamp" 2>/dev/null)" = "$stamp" ] && exit 0
 
 # arena.c comes last, so that the JavaScript heap lies above all other data and an image ends with it.

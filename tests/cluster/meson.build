@@ -52,6 +52,7 @@ foreach name, scenario : {
   'exactly_once': ['exactly_once.py', 180, []],
   'logs': ['logs.py', 600, []],
   'logs_author': ['logs_author.py', 600, []],
+  'access_rules': ['access_rules.py', 900, []],
   'logs_level': ['logs_level.py', 900, []],
   'ordinary_data': ['ordinary_data.py', 900, []],
   'ordinary_data_released': ['ordinary_data.py', 900, ['--released']],

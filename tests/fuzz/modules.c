@@ -120,6 +120,11 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     return room_bytes;
 }
 
+uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
+    memset(ret_bytes, 'c', room_bytes);
+    return room_bytes;
+}
+
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
     *ret_place = flags;
     return limit_us % 8 == 7;

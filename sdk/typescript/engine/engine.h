@@ -12,7 +12,7 @@
 #include "layout.h"
 
 /* Raise it, here and in runtime/native.ts, when the engine and the SDK of the last release no longer fit. */
-#define ENGINE_VERSION 1
+#define ENGINE_VERSION 2
 
 #define EXPORT(name) __attribute__((export_name(#name))) name
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))

@@ -1,6 +1,7 @@
 /* The runtime, and the functions for the SDK that belong to neither tables nor waits. */
 #include <stdlib.h>
 
+#include <maroon/caller.h>
 #include <maroon/log.h>
 
 #include "engine.h"
@@ -36,6 +37,13 @@ static JSValue native_serve(NATIVE_PARAMETERS) {
 
 static JSValue native_id(NATIVE_PARAMETERS) {
     return call_allows(NEED_CALL, "id", NULL) ? JS_NewBigUint64(ctx, mrn_call_id()) : JS_EXCEPTION;
+}
+
+static JSValue native_caller(NATIVE_PARAMETERS) {
+    char bytes[MRN_CALLER_MAX_BYTES];
+    if (!call_allows(NEED_CALL, "caller", NULL))
+        return JS_EXCEPTION;
+    return text_decode((const uint8_t *)bytes, mrn_call_caller(bytes, sizeof bytes));
 }
 
 static JSValue native_random(NATIVE_PARAMETERS) {
@@ -141,6 +149,7 @@ void engine_open(void) {
     engine_define(native, "define", native_define, 1, 0);
     engine_define(native, "serve", native_serve, 3, 0);
     engine_define(native, "id", native_id, 0, 0);
+    engine_define(native, "caller", native_caller, 0, 0);
     engine_define(native, "random", native_random, 0, 0);
     engine_define(native, "log", native_log, 2, 0);
     engine_define(native, "encodeText", native_encode_text, 1, 0);

@@ -1,6 +1,7 @@
 // The SDK for applications. The generated index.ts exports it too, unless the schema uses the same name.
 import { native } from "./native";
 
+export { type Caller, caller } from "./caller";
 export { Code, Failure } from "./common";
 export type { Init, JsonObject, JsonValue } from "./common";
 export type { Callable, Compensation, Startable } from "./methods";

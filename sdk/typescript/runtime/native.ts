@@ -1,7 +1,7 @@
 // The engine's functions. Tables, indexes and methods are named by their positions in the layout.
 import type { Layout } from "./layout";
 
-const ENGINE_VERSION = 1;
+const ENGINE_VERSION = 2;
 
 /** The position of a scan. */
 export type Cursor = { readonly cursor: unique symbol };
@@ -26,6 +26,8 @@ interface Native {
   ): void;
 
   id(): bigint;
+  /** Returns the encoded caller (maroon/module.h), with its zeros. */
+  caller(): string;
   random(): number;
   log(level: number, text: string): void;
   encodeText(text: string): Uint8Array;

@@ -40,6 +40,8 @@ export interface Mock<Request, Response> {
 }
 
 export interface Sandbox {
+  /** Makes the following calls as this caller. An empty id is anonymous, as a test is at first. */
+  actAs(id: string, details?: { roles?: readonly string[]; claims?: Readonly<Record<string, string>> }): Promise<void>;
   /** Advances the time, and runs the timers and scheduled methods that become due. */
   skip(delayMs: number): Promise<void>;
   now(): Promise<Date>;
@@ -85,6 +87,10 @@ class Session {
   }
 
   readonly sandbox: Sandbox = {
+    actAs: async (id, { roles = [], claims = {} } = {}) => {
+      const members = Object.fromEntries(Object.entries(claims).map(([name, value]) => [`claim:${name}`, value]));
+      await this.send({ op: "as", id, roles: roles.join(), ...members });
+    },
     skip: async (delayMs) => {
       if (!(delayMs >= 0 && Number.isFinite(delayMs))) throw new RangeError(`skip: expected milliseconds from 0 on, got ${delayMs}`);
       await this.send({ op: "skip", us: Math.round(delayMs * 1000) });

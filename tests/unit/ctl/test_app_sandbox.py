@@ -14,19 +14,23 @@ LARGE = "é" * ((1 << 19) - 50)  # just under 1 MiB
 
 PROTO = """syntax = "proto3";
 package relay.v1;
+import "google/api/annotations.proto";
 import "maroon/options.proto";
 
 message Note { uint64 number = 1; string text = 2; }
 message Total { option (maroon.table) = {key: "id"}; uint64 id = 1; uint64 sum = 2; }
 
 service Relay {
-  rpc Add(Note) returns (Note);
-  rpc Forward(Note) returns (Note) { option (maroon.durable) = true; }
-  rpc Delegate(Note) returns (Note) { option (maroon.durable) = true; }
+  rpc Add(Note) returns (Note) { option (maroon.allow) = "anyone"; }
+  rpc Forward(Note) returns (Note) { option (maroon.allow) = "anyone"; option (maroon.durable) = true; }
+  rpc Delegate(Note) returns (Note) { option (maroon.allow) = "anyone"; option (maroon.durable) = true; }
+  rpc Caller(Note) returns (Note) { option (maroon.allow) = "staff"; option (maroon.allow) = "operator"; }
+  rpc Recall(Note) returns (Note) { option (maroon.allow) = "authenticated"; option (maroon.durable) = true; }
+  rpc Inside(Note) returns (Note) { option (maroon.internal) = true; }
 }
 service Peer {
   option (maroon.external) = true;
-  rpc Send(Note) returns (Note);
+  rpc Send(Note) returns (Note) { option (google.api.http) = {post: "/notes/{number}" body: "*"}; }
 }
 """
 
@@ -52,6 +56,53 @@ enum mrn_code relay_forward(struct mrn_task *task, const struct relay_note *requ
 
 enum mrn_code relay_delegate(struct mrn_task *task, const struct relay_note *request, struct relay_note *response) {
     return relay_forward_answer(task, relay_forward_ask(task, request), response);
+}
+
+/* Returns the id, whether `text` is a role, and the claim of that name. */
+enum mrn_code relay_caller(const struct relay_note *request, struct relay_note *response) {
+    response->number = mrn_caller_has(mrn_text(request->text));
+    response->text = mrn_format("%s/%s", mrn_caller(), mrn_caller_claim(mrn_text(request->text)));
+    return MRN_CODE_OK;
+}
+
+enum mrn_code relay_inside(const struct relay_note *request, struct relay_note *response) {
+    return relay_caller(request, response);
+}
+
+/* With `number`, it keeps the id across the wait. The child call is not checked against its rule. */
+enum mrn_code relay_recall(struct mrn_task *task, const struct relay_note *request, struct relay_note *response) {
+    const char *before = request->number ? mrn_caller() : NULL;
+    mrn_sleep(task, MRN_SECOND);
+    if (before && strcmp(before, mrn_caller()) != 0)
+        return MRN_CODE_DATA_LOSS;
+    enum mrn_code code = relay_caller_answer(task, relay_caller_ask(task, request), response);
+    response->text = mrn_format("%s %s", mrn_caller(), mrn_text(response->text));
+    return code;
+}
+"""
+
+C_TESTS = """#include "relay.h"
+
+#include <maroon/test.h>
+
+MRN_TEST(callers) {
+    struct relay_note request = {.number = 1, .text = MRN_STRING("org")}, response;
+    mrn_check_code(mrn_call(relay_caller, &request, &response), MRN_CODE_UNAUTHENTICATED);
+    mrn_as("acme:ann", "guest, operator");
+    mrn_as_claim("org", "7");
+    mrn_call_ok(relay_caller, &request, &response);
+    mrn_check_equal(response.text, "acme:ann/7");
+    uint64_t task = mrn_begin(relay_recall, &request);
+    mrn_as("acme:bob", "");
+    mrn_check_code(mrn_call(relay_caller, &request, &response), MRN_CODE_PERMISSION_DENIED);
+    mrn_check_code(mrn_await(relay_recall, mrn_begin(relay_recall, &request), &response), MRN_CODE_OK);
+    mrn_check_equal(response.text, "acme:bob acme:bob/");
+    mrn_check_code(mrn_await(relay_recall, task, &response), MRN_CODE_OK);
+    mrn_check_equal(response.text, "acme:ann acme:ann/7");
+}
+
+MRN_TEST(misuse) {
+    mrn_as("", "staff");
 }
 """
 
@@ -167,12 +218,44 @@ def test_cancel(box):
     assert "cannot cancel" in box("cancel", call=call)["error"] and box("asked", method=0) == {"count": 0}
 
 
+def test_callers(box):
+    def ask(text, method="relay_caller"):
+        reply = box("call", method=method, request=image(0, text))
+        return reply["code"] or note(reply["response"])
+
+    denied, unauthenticated = 7, 16
+    assert ask("") == ask("", "relay_recall") == unauthenticated and ask("staff", "relay_inside") == (0, "/")
+    assert box("as", id="acme:é", roles="staff,b", **{"claim:a": "", "claim:b": "c", "claim:c": "d"}) == {}
+    assert [ask(text) for text in ("staff", "a", "b", "c", "d", "", "acme:é")] == [
+        (1, "acme:é/"), (0, "acme:é/"), (1, "acme:é/c"), (0, "acme:é/d"), (0, "acme:é/"), (0, "acme:é/"), (0, "acme:é/")]
+    assert ask("b", "relay_inside") == (1, "acme:é/c") and ask("b", "relay_recall") == (1, "acme:é acme:é/c")
+    assert box.add(1, LARGE) == (1, LARGE), "the caller leaves room for a large request"
+    assert box("as", id="webhook:pay") == {} and ask("", "relay_recall") == denied
+    longest_id, longest_value = "i" * 63, "v" * (512 - 64 - 6 - 1 - 2 - 1)
+    assert box("as", id=longest_id, roles="staff", **{"claim:n": longest_value}) == {}
+    assert ask("n", "relay_recall") == (0, f"{longest_id} {longest_id}/{longest_value}")
+    for members, error in (({"id": "i" * 64}, "at most 63 bytes"), ({"roles": "staff"}, "anonymous"), ({"claim:a": "b"}, "anonymous"),
+                           ({"id": "a", "roles": "staff,anyone"}, "not a role"), ({"id": "a", "roles": "r" * 64}, "not a role"),
+                           ({"id": "a", "roles": "staff", "claim:": "b"}, "unnamed"), ({"id": "a", "claim:a": 1}, "must be a string"),
+                           ({"id": longest_id, "roles": "staff", "claim:n": longest_value + "v"}, "exceed 512 bytes")):
+        assert box("as", id="a", roles="staff") == {}
+        assert error in box("as", **members)["error"] and ask("") == unauthenticated, members
+    box("as", id="a", roles="staff")  # the next reset forgets it
+
+
+def test_c_library(folder):
+    (folder / "relay_test.c").write_text(C_TESTS)
+    for flags in ([], ["--native"]):
+        output = subprocess.run([CTL, "app", "test", *flags, folder], stdout=subprocess.PIPE, text=True, check=False).stdout
+        assert "ok      callers" in output and "mrn_as: an anonymous caller cannot have roles" in output and "1 of 2" in output, output
+
+
 def test_bad_input(box):
     call = box("begin", method=0, request="")["call"]
     for line in (b"", b"[]", b"{", b"\xff", b"{}", b'{"op":1}', b'{"op":"hold"}', b"[" * 100000):
         assert list(box.line(line)) == ["error"], line
     for op, members in (
-            ("call", {"method": 3}), ("call", {"method": -1}), ("call", {"method": "peer_send"}), ("call", {"method": 0, "request": 1}),
+            ("call", {"method": 6}), ("call", {"method": -1}), ("call", {"method": "peer_send"}), ("call", {"method": 0, "request": 1}),
             ("call", {"method": 0, "request": "00"}), ("call", {"method": 0, "request": struct.pack("<QQQ", 1, 24, 1).hex()}),
             ("call", {"method": 0, "request": struct.pack("<QQQ", 1, 2**64 - 1, 2).hex()}),
             ("call", {"method": 0, "request": struct.pack("<QQQB", 1, 24, 1, 255).hex()}),
@@ -200,11 +283,12 @@ def main():
         box = Sandbox(module)
         assert box.greeting == {"protocol": 1, "application": "relay", "durable": True}, box.greeting
         for test in (test_calls_and_log, test_fixed_mocks_and_time, test_mock_functions, test_cancel, test_nesting_is_bounded,
-                     test_bad_input, test_large_external_call, test_await_follows_children):
+                     test_bad_input, test_large_external_call, test_await_follows_children, test_callers):
             for crash in (False, True):
                 assert box("reset", crash=crash) == {}
                 test(box)
         assert box.close() == 0
+        test_c_library(work / "relay")
 
         cached = {path: path.stat().st_mtime_ns for path in (work / "cache/maroon/code").glob("*.so")}
         box = Sandbox(module)

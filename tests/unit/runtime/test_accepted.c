@@ -96,7 +96,8 @@ static void test_imports(void **state) {
                                  "mrn_task_call ii:i\n"  /* likewise: test_children.c */
                                  "mrn_call_release i:\n" /* ABI 2 only */
                                  "mrn_call_error ii:i\n"
-                                 "mrn_text_convert iiiii:i\n");
+                                 "mrn_text_convert iiiii:i\n"
+                                 "mrn_call_caller ii:i\n");
 }
 
 /* ---- instructions ---- */

@@ -260,10 +260,54 @@ message Other {
     expect(lines, ("other.proto:4", "an option here is a group"))
 
 
+def access_rules():
+    def rpc(name, *rules, other=""):
+        return f"rpc {name}(M) returns (M) {{ " + "".join(f'option (maroon.allow) = "{rule}"; ' for rule in rules) + other + "}"
+
+    check_annotated(f"""message M {{}}
+service S {{
+  {rpc("A", "staff", "orders:read", "Orders.Write", "r" * 63, "author", "admin")}
+  {rpc("B")}  // every public method needs a rule; add one
+  {rpc("C", other='option (maroon.every) = "@daily";')}  // if only the schedule calls the method
+  {rpc("D", other="option (maroon.internal) = true;")}
+  {rpc("E", "staff", other="option (maroon.internal) = true;")}  // clients cannot call an internal method
+  {rpc("F", "webhook:pay", other="option (maroon.durable) = true;")}  // a webhook cannot call a durable method | POST route
+  {rpc("G", "", "*", "r" * 64, "é", "a" + chr(92) + "0b")}  // not a rule | not a rule | not a rule | not a rule | not a rule
+  {rpc("H", "staff, operator")}  // repeat the option for each role
+  {rpc("I", "webhook:", "webhook:a/b", "webhook:" + "w" * 56)}  // is invalid | is invalid | is invalid | only rule | POST route
+  {rpc("J", "Anyone", "anynoe", "any_one", "unauthenticated")}  // write "anyone" | write "anyone" | write "anyone" | write "anyone"
+  {rpc("K", "authenticate", "autheticatd", "AUTHENTICATED")}  // write "authenticated" | write "authenticated" | write "authenticated"
+  {rpc("L", "webhook", "webhooks:pay", "Webhook:pay")}  // write "webhook:NAME" | write "webhook:NAME" | write "webhook:NAME"
+  {rpc("N", *(f"role{number}" for number in range(33)))}  // has 33 rules, and the limit is 32
+  {rpc("O", *(f"role{number}" for number in range(32)))}
+}}
+service Other {{
+  option (maroon.external) = true;
+  {rpc("P", "staff")}  // the service is external
+  {rpc("Q")}
+}}""")
+    accepted, lines = generate(f"""message M {{}} service S {{
+  {rpc("A", "anyone", "staff")}
+  {rpc("B", "authenticated", "staff")}
+  {rpc("C", "everyone")} }}""")
+    assert accepted and '"call_v2"' in pathlib.Path("in_main.c").read_text()
+    expect(lines, ("in.proto:2", 'warning: shop.v1.S.A: (maroon.allow) = "staff" restricts nothing'),
+           ("in.proto:3", 'remove it or "authenticated"'), ("in.proto:4", "admits only callers with a role of that name"))
+    accepted, lines = generate(f"{ABI_1} message M {{}} service S {{ {rpc('A', 'staff')}\n{rpc('B')} }}")
+    assert not accepted
+    expect(lines, ("in.proto", "(maroon.allow) needs ABI 2"), ("in.proto:2", "every public method needs a rule"))
+    # The rules of an imported service that is not served do not count.
+    other = f'syntax = "proto3"; import "maroon/options.proto"; message M {{}} service T {{ {rpc("A", "staff")} }}'
+    assert generate('import "other.proto";' + SERVICE, other) == (True, []) and '"call"' in pathlib.Path("in_main.c").read_text()
+    assert generate('message Caller { option (maroon.table) = {key: "caller"}; uint32 caller = 1; }'
+                    "service S { rpc Caller(.shop.v1.Caller) returns (.shop.v1.Caller); }") == (True, [])
+    compiles()
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
         for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, names,
-                     unreadable_options):
+                     access_rules, unreadable_options):
             test()
 
 

@@ -11,7 +11,7 @@ import tempfile
 import unittest
 
 PRINT_PLAN, INCLUDE = sys.argv[1:3]
-CLIENTS, PACKAGE, STORED, WAITING, REFUSED = 1, 2, 4, 8, 16
+CLIENTS, PACKAGE, STORED, WAITING, REFUSED, WIDER = 1, 2, 4, 8, 16, 32
 FOLDER = tempfile.TemporaryDirectory()
 TEMPLATE = """syntax = "proto3"; package {package};
 import "maroon/options.proto"; import "google/protobuf/timestamp.proto"; import "google/protobuf/duration.proto";
@@ -358,6 +358,41 @@ class Rules(unittest.TestCase):
                  "google.protobuf.Struct -> shop"),
                 ("reply", "repeated Reply a = 1; bool b = 2;", "message R { repeated R a = 1; } repeated R a = 1; bool b = 2;", "- b")):
             self.check_8(CLIENTS if line else 0, f"! .*{line}" if line else "keep working", wide(**{where: before}), wide(**{where: after}))
+
+    def test_access(self):
+        def allowing(rules, package="shop.v1", abi=2):
+            """None: Buy does not exist."""
+            options = "".join("option (maroon.internal) = true;" if rule == "-" else f'option (maroon.allow) = "{rule}";'
+                              for rule in (rules or "").split())
+            buy = f"rpc Buy(M) returns (M) {{ {options} }}" if rules is not None else ""
+            other = "rpc Other(M) returns (M) { option (maroon.internal) = true; }"
+            return (f'syntax = "proto3"; package {package}; import "maroon/options.proto"; message M {{}}'
+                    f"service Shop {{ {buy} {other} }} // ABI {abi}", 0)
+
+        many = " ".join(f"{'r' * 60}{number}" for number in range(31))
+        for before, after, marks, line in (
+                ("staff a", "a staff", 0, "MiB\n clients old"),
+                ("staff", "staff a", WIDER, "! Shop.Buy allow staff -> staff, a WIDER ACCESS: now admits a\n! access WIDER for 1 method"),
+                ("staff a", "staff", CLIENTS, "! Shop.Buy allow staff, a -> staff no longer admits a\n clients"),
+                ("staff", "a", WIDER | CLIENTS, "now admits a; no longer admits staff"),
+                ("staff", "authenticated", WIDER, "now admits authenticated\n"),
+                ("authenticated", "anyone", WIDER, "now admits anyone\n"),
+                ("authenticated", "webhook:pay", WIDER | CLIENTS, "now admits webhook:pay;"),
+                ("anyone", "webhook:pay", CLIENTS, "no longer admits anyone"),
+                ("", "authenticated", CLIENTS, r"allow \(no rule\) -> authenticated no longer admits some callers"),
+                ("", "anyone", WIDER, "now admits anyone"),
+                ("authenticated", "", WIDER, "now admits every caller that a gateway accepts"),
+                ("anyone", "", CLIENTS, "no longer admits some callers"),
+                ("-", "staff", WIDER, r"allow \(internal\) -> staff WIDER"),
+                ("staff", "-", CLIENTS, r"\+ internal calls from outside are refused\n clients"),
+                (None, "staff", 0, r"\+ method\n Shop.Buy allow staff\n"),
+                (None, "anyone", WIDER, "allow anyone WIDER ACCESS: a new method"),
+                (many, many + " last", WIDER, r"\.\.\. WIDER ACCESS: now admits last\n")):
+            self.check_8(marks, line, allowing(before), allowing(after))
+        unprotected = allowing("", abi=1)
+        self.check_8(WIDER, r"allow staff -> \(no rule\) WIDER", unprotected, allowing("staff"), unprotected)
+        self.check_8(WIDER | CLIENTS, "allow staff -> a WIDER", allowing("staff"), allowing("a", package="shop.v2"))
+        self.check(REFUSED | CLIENTS, r"rules in ABI 1 .*\[refused\]", unprotected, allowing("staff", abi=1))
 
 
 if __name__ == "__main__":

@@ -145,3 +145,10 @@ void mrn_task_on_failure(uint32_t method, const void *request) {
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     return (uint32_t)snprintf(ret_text, room_bytes, "%s", node_message);
 }
+
+uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
+    static const char CALLER[] = "acme:ann\0staff\0";
+    uint32_t length_bytes = room_bytes < sizeof CALLER ? room_bytes : (uint32_t)sizeof CALLER;
+    memcpy(ret_bytes, CALLER, length_bytes);
+    return length_bytes;
+}

@@ -66,6 +66,12 @@ impl Values for App {
     fn r#type(request: Check) -> Result<String> {
         inside::run(&request.name, request.number)
     }
+
+    fn caller(Caller { name, .. }: Caller) -> Result<String> {
+        let caller = maroon::caller();
+        let roles = caller.roles().collect::<Vec<_>>().join("+");
+        Ok(format!("{} [{roles}] {} {:?}", caller.id(), caller.has(&name), caller.claim(&name)))
+    }
 }
 
 fn numbers(responses: Vec<Check>) -> String {
@@ -130,6 +136,12 @@ impl Waits for App {
                 let slow = waits::child::ask(task, &check("", 1_000_000));
                 let failing = waits::child::ask(task, &check("no luck", 1));
                 Ok(numbers(task.join([slow, failing])?))
+            }
+            "caller" => {
+                let before = maroon::caller();
+                task.sleep(seconds(number));
+                assert_eq!(before, maroon::caller());
+                values::caller(task, &Caller { name: "b".into(), ..Default::default() })
             }
             "race" => race(task),
             "churn" => Ok(churn(task, number)),

@@ -286,3 +286,20 @@ fn a_long_call_reuses_its_memory() -> Result<()> {
 fn an_own_method_cannot_be_mocked() {
     Sandbox::new().mock(values::ECHO, Ok(text("")));
 }
+
+#[test]
+fn callers_are_checked_kept_and_inherited() -> Result<()> {
+    let app = &mut Sandbox::with_crashes();
+    let about = |name: &str| Caller { name: name.into(), ..Default::default() };
+    assert_eq!(app.call(values::CALLER, &about("")).unwrap_err().code(), Code::Unauthenticated);
+    assert_eq!(app.call(waits::LOOP, &check("caller", 1))?, " [] false None");
+    app.act_as("acme:é", &["staff", "b"], &[("a", ""), ("b", "c"), ("c", "\"")]);
+    assert_eq!(app.call(values::CALLER, &about("a"))?, r#"acme:é [staff+b] false Some("")"#);
+    assert_eq!(app.call(values::CALLER, &about("c"))?, r#"acme:é [staff+b] false Some("\"")"#);
+    assert_eq!(app.call(values::CALLER, &about("staff"))?, "acme:é [staff+b] true None");
+    let call = app.begin(waits::LOOP, &check("caller", 1));
+    app.act_as("key:billing", &[], &[]);
+    assert_eq!(app.call(values::CALLER, &about("")).unwrap_err().code(), Code::PermissionDenied);
+    assert_eq!(app.finish(call)?, r#"acme:é [staff+b] true Some("c")"#);
+    Ok(())
+}

@@ -1,4 +1,4 @@
-import { Code, Failure, id, kinds, remote, signals, signalsTable, sleep, sleepUntil } from "../gen";
+import { caller, Code, Failure, id, kinds, remote, signals, signalsTable, sleep, sleepUntil } from "../gen";
 
 function mark(name: string, value = 1): void {
   signalsTable.save({ ...signalsTable.getOrDefault(name), value });
@@ -44,6 +44,15 @@ export const waits = {
     await commitPoints[name]!();
     mark("last step");
     throw new Failure(Code.Aborted, "the end");
+  },
+  describeCaller(name: string) {
+    const current = caller();
+    return [current.id, current.roles, current.has(name), current.claim(name) ?? null];
+  },
+  async callerAcrossWaits(name: string) {
+    const before = caller();
+    await sleep(1000);
+    return [before.id, caller().id, await kinds.run({ name: "describeCaller", argument: name })];
   },
   async all() {
     const results = await Promise.all([

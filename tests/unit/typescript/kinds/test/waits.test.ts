@@ -163,3 +163,17 @@ test("the heap stays intact across waits and collections", async (t) => {
   const steps = process.env["SOAK"] ? 3000 : 40;
   assert.equal(await wait("churn", steps), await churn(steps, async () => undefined));
 });
+
+test("a call keeps its caller, and passes it to child calls", async (t) => {
+  const { kinds, begin, sandbox } = await open(t, { crash: true });
+  const describe = (argument: string) => kinds.read({ name: "describeCaller", argument });
+  assert.deepEqual(await describe(""), ["", [], false, null]);
+  await sandbox.actAs("acme:é", { roles: ["staff", "b"], claims: { a: "", b: "c", c: "€" } });
+  assert.deepEqual(await describe("a"), ["acme:é", ["staff", "b"], false, ""]);
+  assert.deepEqual(await describe("c"), ["acme:é", ["staff", "b"], false, "€"]);
+  const call = await begin("callerAcrossWaits", "b");
+  await sandbox.actAs("key:billing");
+  assert.deepEqual(await describe("b"), ["key:billing", [], false, null]);
+  assert.deepEqual(await call.result(), ["acme:é", "acme:é", ["acme:é", ["staff", "b"], true, "c"]]);
+  await assert.rejects(sandbox.actAs("", { roles: ["staff"] }), /anonymous caller cannot have roles/);
+});

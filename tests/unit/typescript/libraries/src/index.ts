@@ -1,6 +1,6 @@
 import { Decimal } from "decimal.js";
 import { z } from "zod";
-import { type Init, type Invoice, type JsonObject, sleep } from "../gen";
+import { type Caller, caller as currentCaller, type Init, type Invoice, type JsonObject, sleep } from "../gen";
 
 const Order = z.object({
   email: z.email(),
@@ -25,4 +25,8 @@ export async function bill(request: JsonObject): Promise<Init<Invoice>> {
     await sleep(1000);
   }
   return { total: total.times("1.19").div(3).toFixed(10, Decimal.ROUND_HALF_EVEN) };
+}
+
+export function caller({ name }: Caller): Caller {
+  return { name: name + currentCaller().id };
 }

@@ -29,3 +29,12 @@ test("the errors of libraries lead to the author's line", async (t) => {
   const message = /Invalid argument: x\n {4}at \S+ \(node_modules\/decimal\.js\/.*\n {4}at bill \(src\/index\.ts:\d+:/;
   await assert.rejects(billing.bill({ ...order, lines: [{ price: "x" }] }), { code: Code.Internal, message });
 });
+
+test("access rules apply in the sandbox", async (t) => {
+  const { billing, sandbox } = await start(t);
+  await assert.rejects(billing.caller({}), { code: Code.Unauthenticated });
+  await sandbox.actAs("acme:ann", { roles: ["guest"] });
+  await assert.rejects(billing.caller({}), { code: Code.PermissionDenied });
+  await sandbox.actAs("acme:ann", { roles: ["staff"] });
+  assert.deepEqual(await billing.caller({ name: "I am " }), { name: "I am acme:ann" });
+});
