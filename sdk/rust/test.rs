@@ -171,7 +171,7 @@ impl Sandbox {
         let (id, roles) = (quote(id), quote(&roles.join(",")));
         let mut members = format!(r#""op":"as","id":{id},"roles":{roles}"#);
         for (name, value) in claims {
-            members += &format!(",{}:{}", quote(&format!("claim:{name}")), quote(value));
+            members.extend([",", &quote(&format!("claim:{name}")), ":", &quote(value)]);
         }
         self.command(&members);
     }

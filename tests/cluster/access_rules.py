@@ -31,15 +31,24 @@ def build(solo, name, rule):
     return module
 
 
-def build_as_abi_1(solo):
-    """Rebuilds the latest version as a plug-in would that passes unknown options on."""
-    folder, module = solo.workdir / "vault", solo.workdir / "legacy.wasm"
-    text, marks = re.subn(r",232,224,24,2\n", "\n", (folder / "vault_main.c").read_text().replace(" \\\n    ", " ").replace(", ", ","))
-    assert marks == 1, "SCHEMA_ABI_2_MARK ends the schema"
-    (folder / "legacy.c").write_text(text.replace("_v2", ""))
-    solo.ctl("app", "wasm", module, folder / "vault.c", folder / "legacy.c")
-    (folder / "legacy.c").unlink()
+def rebuild(solo, name, edit):
+    """Builds the latest version again, after a change to its generated source."""
+    folder, module = solo.workdir / "vault", solo.workdir / f"{name}.wasm"
+    (folder / "edited.c").write_text(edit((folder / "vault_main.c").read_text()))
+    solo.ctl("app", "wasm", module, folder / "vault.c", folder / "edited.c")
     return module
+
+
+def as_abi_1(source):
+    """Returns what a plug-in writes that passes unknown options on."""
+    source, marks = re.subn("".join(rf",[\s\\]*{byte}" for byte in (232, 224, 24, 2)) + "\n", "\n", source)
+    assert marks == 1, "SCHEMA_ABI_2_MARK ends the schema"
+    return source.replace("_v2", "")
+
+
+def with_small_memory(source):
+    """A released node refuses the usual 64 MiB before it looks at the ABI. `app wasm` chooses the size by this name."""
+    return source.replace("mrn_call_method_v2", "mrn_call_method")
 
 
 def listing(solo):
@@ -90,19 +99,20 @@ def run(cluster):
     failed = solo.ctl("app", "build", write(solo, None, 'mrn_caller_has("staff")'), check=False)
     assert failed.returncode != 0 and "add `option (maroon.abi) = 2;`" in failed.stderr, failed
     unprotected, protected = build(solo, "unprotected", None), build(solo, "protected", "staff")
-    legacy = build_as_abi_1(solo)
+    legacy, small = rebuild(solo, "legacy", as_abi_1), rebuild(solo, "small", with_small_memory)
     shared_object = solo.workdir / "vault.so"
     subprocess.run(["cc", "-fPIC", "-shared", f"-I{c.ROOT}/include", "-o", shared_object, "vault.c", "vault_main.c"],
                    cwd=solo.workdir / "vault", check=True)
 
-    refused_by_key(old_node, protected, "it has no function call(")
+    refused_by_key(old_node, small, "it has no function call(")
     refused_by_key(old_node, shared_object, "another version")
     for application in (protected, legacy, shared_object):
         refused_by_key(c.NODE, application, "vault has access rules")
 
     assert "(maroon.allow)" in solo.ctl("app", "deploy", protected, "--yes", check=False).stderr
     assert "has access rules but uses ABI 1" in solo.ctl("app", "deploy", legacy, "--yes", check=False).stderr
-    assert "it has no function call(" in upload(solo, protected) and listing(solo)["applications"] == []
+    assert "its memory" in upload(solo, protected)
+    assert "it has no function call(" in upload(solo, small) and listing(solo)["applications"] == []
     legacy_code = upload(solo, legacy)
     activate(solo, legacy_code)
     assert active(solo) == legacy_code, "level 7 accepts the module, as it always has"
