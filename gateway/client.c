@@ -217,11 +217,13 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
         if (!sleep_us)
             return look_out(g, guest);
     }
-    const int fds[] = {g->sleeper.fd, guest ? guest->fd : -1};
+    int fds[1 + sizeof guest->fds / sizeof guest->fds[0]] = {g->sleeper.fd};
+    if (guest)
+        memcpy(fds + 1, guest->fds, sizeof guest->fds);
     bool woken = false;
     sleeper_begin(&g->sleeper);
     if (!has_news(g, guest))
-        woken = net_wait(g->net, 0, sleep_us, fds, guest ? 2 : 1);
+        woken = net_wait(g->net, 0, sleep_us, fds, guest ? sizeof fds / sizeof fds[0] : 1);
     sleeper_end(&g->sleeper, woken);
     return 0;
 }

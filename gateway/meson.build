@@ -20,13 +20,19 @@ wslay_dep = cc.find_library('wslay', has_headers: 'wslay/wslay.h')
 md_dep = dependency('libmd', include_type: 'system')
 gateway_text_sources = files('server/origins.c')
 gateway_server_sources = gateway_text_sources + files(
+  'server/accept.c',
   'server/answers.c',
   'server/body.c',
+  'server/buffers.c',
   'server/calls.c',
   'server/connections.c',
   'server/facts.c',
   'server/head.c',
   'server/http1.c',
+  'server/http2.c',
+  'server/http2_head.c',
+  'server/http2_link.c',
+  'server/http2_streams.c',
   'server/learn.c',
   'server/limits.c',
   'server/listen.c',
@@ -42,6 +48,8 @@ gateway_server_sources = gateway_text_sources + files(
   'server/services.c',
   'server/tasks.c',
   'server/telemetry.c',
+  'server/tls.c',
+  'server/tls_hello.c',
   'server/waits.c',
 )
 gateway_learn_sources = files('server/learn.c', 'server/catalog.c')

@@ -1,8 +1,8 @@
 /* Request bodies: size limits and memory.
  *
  * max-transaction-bytes limits the protobuf encoding of a request. Its JSON text can be many times
- * longer because of escapes, field names and indentation. Every connection may buffer a body of
- * the usual size; JSON beyond that borrows from one budget that all connections share. */
+ * longer because of escapes, field names and indentation. buffers.h limits the memory of all
+ * bodies together. */
 #include "gateway/server/server.h"
 
 #include <inttypes.h>
@@ -13,9 +13,6 @@
 #define ENVELOPE_BYTES 4096 /* JSON around a base64 payload */
 #define JSON_FACTOR 16
 #define JSON_MAX_BYTES (UINT64_C(32) << 20) /* the largest transaction as fully escaped base64 */
-#define BUDGET_BYTES (UINT64_C(128) << 20)
-
-static size_t borrowed_bytes; /* of BUDGET_BYTES */
 
 static size_t usual_bytes(const struct request *r) {
     return (size_t)server_limits(r->server).transaction_bytes / 3 * 4 + ENVELOPE_BYTES;
@@ -31,8 +28,26 @@ static bool is_json(const struct request *r) {
     return type && head_type_is(type, "application/json");
 }
 
+static void evict_body(struct charge *charge) {
+    struct request *r = (void *)((char *)charge - offsetof(struct request, body_charge));
+    r->no_memory = true;
+    r->discarded_bytes += r->body_bytes;
+    server_body_free(r);
+}
+
+static void evict_response(struct charge *charge) {
+    struct request *r = (void *)((char *)charge - offsetof(struct request, response_charge));
+    r->transport->abort(r);
+}
+
 void server_body_start(struct request *r) {
     r->body_max = usual_bytes(r);
+    r->body_charge.evict = evict_body;
+    r->response_charge.evict = evict_response;
+}
+
+void server_charge_response(struct request *r) {
+    buffers_force(&r->response_charge, r->response.body_bytes);
 }
 
 bool server_body_fits(struct request *r, uint64_t length_bytes) {
@@ -43,9 +58,9 @@ bool server_body_fits(struct request *r, uint64_t length_bytes) {
 
 void server_body_free(struct request *r) {
     free(r->body);
-    borrowed_bytes -= r->borrowed_bytes;
+    buffers_release(&r->body_charge);
     r->body = NULL;
-    r->body_bytes = r->body_room = r->borrowed_bytes = 0;
+    r->body_bytes = r->body_room = 0;
 }
 
 static bool grow(struct request *r, size_t needed_bytes) {
@@ -55,12 +70,10 @@ static bool grow(struct request *r, size_t needed_bytes) {
     if (room > ENVELOPE_BYTES) {
         size_t usual = usual_bytes(r), most = needed_bytes <= usual ? usual : r->body_max;
         room = room < most ? room : most;
-        size_t borrowed = room > usual ? room - usual : 0;
-        if (borrowed_bytes - r->borrowed_bytes + borrowed > BUDGET_BYTES)
+        if (!buffers_reserve(&r->body_charge, room, room > usual))
             return false;
-        borrowed_bytes = borrowed_bytes - r->borrowed_bytes + borrowed;
-        r->borrowed_bytes = borrowed;
-    }
+    } else
+        buffers_force(&r->body_charge, room); /* small requests work even when memory is short */
     char *grown = realloc(r->body, room);
     if (!grown)
         return false;
@@ -119,6 +132,11 @@ void server_refuse_too_large(struct request *r) {
     server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, 413, text);
 }
 
+void server_refuse_long_head(struct request *r) {
+    server_refuse(r, MRN_CODE_UNKNOWN, 431,
+                  "the path, the headers or the cookies of the request are too long or too many");
+}
+
 static void refuse_long_json(struct request *r) {
     char text[200];
     uint32_t limit_bytes = server_limits(r->server).transaction_bytes;
@@ -134,11 +152,12 @@ bool server_refuse_body(struct request *r) {
     if (r->too_large && r->json)
         refuse_long_json(r);
     else if (r->no_memory && !r->too_large)
-        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
-                              "too many large requests are being received; try again");
-    else if (r->too_large ||
-             (r->borrowed_bytes && count_values(r->body, r->body_bytes) >
-                                       server_limits(r->server).transaction_bytes + ENVELOPE_BYTES))
+        server_refuse_for_now(
+            r, MRN_CODE_UNAVAILABLE,
+            "too many large bodies are being transferred (http-buffer-bytes); try again");
+    else if (r->too_large || (r->body_charge.is_long &&
+                              count_values(r->body, r->body_bytes) >
+                                  server_limits(r->server).transaction_bytes + ENVELOPE_BYTES))
         server_refuse_too_large(r);
     else
         return false;

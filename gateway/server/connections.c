@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -16,22 +17,15 @@
 #define YOUNG_AT_END_MS 100
 #define HANGUPS_MAX 256 /* at once; epoll goes round */
 
-struct connection {
-    struct connection *next, *previous;
-    int socket;
-    enum connections_state state;
-    uint64_t since_ms;
-    bool ended;     /* it was closed here, and is in no list */
-    bool may_probe; /* cleared once the probe is sent */
-    void *request;  /* while it is suspended */
-};
-
 static struct {
     uint32_t max, open;
+    uint32_t sockets; /* includes the ended ones */
+    uint32_t by_protocol[CONNECTIONS_PROTOCOLS];
+    uint64_t refusals[CONNECTIONS_REFUSALS];
     struct connection lists[CONNECTIONS_STATES]; /* heads; oldest first */
     uint32_t counts[CONNECTIONS_STATES];
     uint64_t closed;
-    int hangups; /* an epoll set of all sockets, for their ends; -1: they time out instead */
+    int hangups; /* an epoll set of HTTP/1.1 sockets, for their ends; -1: they time out instead */
 } all;
 
 static void unlink_it(struct connection *c) {
@@ -112,15 +106,17 @@ static void make_room(void) {
     }
 }
 
-static void open_it(struct MHD_Connection *connection, void **context) {
-    struct connection *c = calloc(1, sizeof *c);
-    if (!c) /* it is served, and not counted */
-        return;
-    *context = c;
-    c->socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-    c->since_ms = clock_now_ms();
-    (void)epoll_ctl(all.hangups, EPOLL_CTL_ADD, c->socket,
-                    &(struct epoll_event){.events = EPOLLRDHUP, .data.ptr = c});
+bool connections_have_space(void) {
+    return all.sockets < all.max + CONNECTIONS_RESERVE;
+}
+
+void connections_add(struct connection *c, int socket, enum connections_protocol protocol) {
+    *c = (struct connection){.socket = socket, .protocol = protocol, .since_ms = clock_now_ms()};
+    if (protocol == CONNECTIONS_HTTP1)
+        (void)epoll_ctl(all.hangups, EPOLL_CTL_ADD, socket,
+                        &(struct epoll_event){.events = EPOLLRDHUP, .data.ptr = c});
+    all.sockets++;
+    all.by_protocol[protocol]++;
     all.open++;
     bool full = all.open > all.max;
     if (full)
@@ -130,31 +126,18 @@ static void open_it(struct MHD_Connection *connection, void **context) {
         limits_reached(LIMITS_CONNECTIONS, all.max);
 }
 
-void connections_notify(void *user, struct MHD_Connection *connection, void **context,
-                        enum MHD_ConnectionNotificationCode code) {
-    (void)user;
-    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        open_it(connection, context);
-        return;
-    }
-    struct connection *c = *context;
-    if (!c)
-        return;
+void connections_remove(struct connection *c) {
     if (!c->ended) {
         unlink_it(c);
         all.open--;
     }
-    (void)epoll_ctl(all.hangups, EPOLL_CTL_DEL, c->socket, NULL);
-    free(c);
-    *context = NULL;
+    all.sockets--;
+    all.by_protocol[c->protocol]--;
+    if (c->protocol == CONNECTIONS_HTTP1)
+        (void)epoll_ctl(all.hangups, EPOLL_CTL_DEL, c->socket, NULL);
 }
 
-enum connections_verdict connections_move(struct MHD_Connection *connection,
-                                          enum connections_state state) {
-    struct connection *c =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
-    if (!c)
-        return CONNECTIONS_TAKEN;
+enum connections_verdict connections_move(struct connection *c, enum connections_state state) {
     enum connections_verdict verdict = CONNECTIONS_ENDED;
     c->request = NULL;
     if (!c->ended) {
@@ -168,10 +151,16 @@ enum connections_verdict connections_move(struct MHD_Connection *connection,
     return verdict;
 }
 
-void connections_suspend(struct MHD_Connection *connection, void *request, bool may_probe) {
-    struct connection *c =
-        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
-    if (!c || c->ended || c->request)
+void connections_send(const struct connection *c, const char *text) {
+    size_t length = strlen(text);
+    ssize_t sent = c->tls ? gnutls_record_send(c->tls, text, length)
+                          : send(c->socket, text, length, MSG_DONTWAIT | MSG_NOSIGNAL);
+    if (sent != (ssize_t)length && (sent > 0 || c->tls))
+        (void)shutdown(c->socket, SHUT_RDWR); /* no response can follow a partial one */
+}
+
+void connections_suspend(struct connection *c, void *request, bool may_probe) {
+    if (c->ended || c->request)
         return;
     c->request = request;
     c->may_probe = may_probe;
@@ -186,7 +175,7 @@ static void check_suspended(struct connection *c, uint32_t events) {
         change_state(c, CONNECTIONS_HALF_CLOSED);
     else if (c->may_probe && clock_now_ms() - c->since_ms >= HANGUP_PROBE_MS) {
         c->may_probe = false;
-        hangup_probe(c->socket);
+        connections_send(c, "HTTP/1.1 100 Continue\r\n\r\n");
     }
 }
 
@@ -217,11 +206,33 @@ void **connections_abandoned(uint32_t *ret_count) {
 uint32_t connections_end_idle(void) {
     struct connection *idle = &all.lists[CONNECTIONS_IDLE];
     uint64_t now = clock_now_ms();
-    while (idle->next != idle && now - idle->next->since_ms >= YOUNG_AT_END_MS)
-        end(idle->next);
+    for (struct connection *c = idle->next, *next; c != idle; c = next) {
+        next = c->next;
+        if (c->protocol != CONNECTIONS_HTTP2 && now - c->since_ms >= YOUNG_AT_END_MS)
+            end(c);
+    }
     return all.open - all.counts[CONNECTIONS_WATCHING];
 }
 
 void connections_facts(struct connections_facts *ret_facts) {
-    *ret_facts = (struct connections_facts){all.open, all.counts[CONNECTIONS_IDLE], all.closed};
+    *ret_facts = (struct connections_facts){
+        .open = all.open, .idle = all.counts[CONNECTIONS_IDLE], .closed = all.closed};
+    memcpy(ret_facts->by_protocol, all.by_protocol, sizeof all.by_protocol);
+    memcpy(ret_facts->refusals, all.refusals, sizeof all.refusals);
+}
+
+void connections_count_refusal(enum connections_refusal reason) {
+    all.refusals[reason]++;
+}
+
+const char *connections_protocol_name(enum connections_protocol protocol) {
+    static const char *const names[CONNECTIONS_PROTOCOLS] = {"unknown", "http1", "http2"};
+    return names[protocol];
+}
+
+const char *connections_refusal_name(enum connections_refusal reason) {
+    static const char *const names[CONNECTIONS_REFUSALS] = {"tls_required",     "tls_unexpected",
+                                                            "handshake_failed", "handshake_timeout",
+                                                            "protocol_error",   "stream_refused"};
+    return names[reason];
 }

@@ -10,18 +10,21 @@
  * HALF_CLOSED, RECEIVING, ANSWERING. A few more than `max` are accepted, so that /healthz is always
  * answered; calls on them are refused while `max` others are SERVING or WATCHING.
  *
+ * An HTTP/2 connection is SERVING while any of its streams is, and is never HALF_CLOSED or ABANDONED.
+ *
  * Threads: start: main's, before all else; the rest: the loop's.
- * Ownership: sockets are libmicrohttpd's; they are only shut down here. libmicrohttpd sends no
- * answer once it has read the end, so a request that still arrives on a closed one may not be
- * executed: connections_move says so. */
+ * Ownership: a connection and its socket belong to its transport. To close one, this module sets
+ * `ended` and shuts the socket down, which wakes the transport. A request that still arrives on it
+ * must not be executed, because it would get no response. */
 #ifndef MAROON_SERVER_CONNECTIONS_H
 #define MAROON_SERVER_CONNECTIONS_H
 
-#include <microhttpd.h>
+#include <gnutls/gnutls.h>
 #include <stdbool.h>
 #include <stdint.h>
 
 #define CONNECTIONS_RESERVE 64 /* above max */
+#define CONNECTIONS_IDLE_S 120
 
 enum connections_state {
     CONNECTIONS_IDLE = 0, /* also before the first request, and during headers */
@@ -34,30 +37,70 @@ enum connections_state {
     CONNECTIONS_STATES
 };
 
+enum connections_protocol {
+    CONNECTIONS_UNKNOWN = 0, /* before the first bytes, and after the last */
+    CONNECTIONS_HTTP1,
+    CONNECTIONS_HTTP2,
+    CONNECTIONS_PROTOCOLS
+};
+
+enum connections_refusal {
+    CONNECTIONS_TLS_REQUIRED = 0,
+    CONNECTIONS_TLS_UNEXPECTED,
+    CONNECTIONS_HANDSHAKE_FAILED,
+    CONNECTIONS_HANDSHAKE_TIMEOUT,
+    CONNECTIONS_PROTOCOL_ERROR, /* of HTTP/2, including floods */
+    CONNECTIONS_STREAM_REFUSED,
+    CONNECTIONS_REFUSALS
+};
+
+struct connection {
+    struct connection *next, *previous;
+    int socket;
+    gnutls_session_t tls; /* of HTTP/1.1; its transport sets it */
+    enum connections_protocol protocol;
+    enum connections_state state;
+    uint64_t since_ms;
+    bool ended;     /* it was closed here, and is in no list */
+    bool may_probe; /* cleared once the probe is sent */
+    void *request;  /* while it is suspended */
+};
+
 struct connections_facts {
     uint32_t open, idle;
     uint64_t closed; /* to make room */
+    uint32_t by_protocol[CONNECTIONS_PROTOCOLS];
+    uint64_t refusals[CONNECTIONS_REFUSALS];
 };
 
-/* Returns how many the library may let in. Fewer than asked for when the system gives fewer
+/* Returns how many sockets may be open. Fewer than asked for when the system gives fewer
  * descriptors; the log says so. */
 uint32_t connections_start(uint32_t max);
 
-/* MHD_OPTION_NOTIFY_CONNECTION. */
-void connections_notify(void *user, struct MHD_Connection *connection, void **context,
-                        enum MHD_ConnectionNotificationCode code);
+/* Whether another socket may be accepted. */
+bool connections_have_space(void);
+/* `c` starts IDLE. Others may be closed to make room. */
+void connections_add(struct connection *c, int socket, enum connections_protocol protocol);
+void connections_remove(struct connection *c);
+
+void connections_count_refusal(enum connections_refusal reason);
+/* Labels for metrics. */
+const char *connections_protocol_name(enum connections_protocol protocol);
+const char *connections_refusal_name(enum connections_refusal reason);
+
+/* Sends a short text on an HTTP/1.1 connection, bypassing libmicrohttpd. */
+void connections_send(const struct connection *c, const char *text);
 
 enum connections_verdict {
     CONNECTIONS_TAKEN = 0,
     CONNECTIONS_CROWDED, /* more than `max` are served, this one included */
     CONNECTIONS_ENDED    /* it was closed here, and does not move */
 };
-enum connections_verdict connections_move(struct MHD_Connection *connection,
-                                          enum connections_state state);
+enum connections_verdict connections_move(struct connection *c, enum connections_state state);
 
 /* Records that `request` is suspended, until the connection's next move. may_probe: the client
  * speaks HTTP/1.1, so it accepts an interim response. */
-void connections_suspend(struct MHD_Connection *connection, void *request, bool may_probe);
+void connections_suspend(struct connection *c, void *request, bool may_probe);
 
 /* Checks for clients that have hung up; call it regularly. libmicrohttpd does not watch suspended
  * connections, and misses a FIN that arrives together with the last bytes of a request. */
@@ -66,8 +109,8 @@ void connections_check_hangups(void);
 /* Returns the abandoned requests as an array that the caller frees; NULL if there are none. */
 void **connections_abandoned(uint32_t *ret_count);
 
-/* For the end: closes those that were idle for a moment; returns how many others are left, watchers
- * aside. */
+/* For the end: closes those that were idle for a moment, except HTTP/2, which says goodbye first;
+ * returns how many others are left, watchers aside. */
 uint32_t connections_end_idle(void);
 
 void connections_facts(struct connections_facts *ret_facts);

@@ -14,6 +14,7 @@
 #include "gateway/server/connections.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/results.h"
+#include "gateway/server/tls.h"
 #include "proto/wire.h"
 
 #define LATENCY_BUCKETS 24 /* up to 8 s */
@@ -50,6 +51,18 @@ static void limits(struct metric metric) {
     for (int i = 0; i < LIMITS_COUNT; i++)
         metric_series(metric, "limit", limits_name((enum limits_kind)i),
                       limits_count((enum limits_kind)i));
+}
+
+static void protocols(struct metric metric, const struct connections_facts *f) {
+    for (int i = 0; i < CONNECTIONS_PROTOCOLS; i++)
+        metric_series(metric, "protocol", connections_protocol_name((enum connections_protocol)i),
+                      f->by_protocol[i]);
+}
+
+static void refusals(struct metric metric, const struct connections_facts *f) {
+    for (int i = 0; i < CONNECTIONS_REFUSALS; i++)
+        metric_series(metric, "reason", connections_refusal_name((enum connections_refusal)i),
+                      f->refusals[i]);
 }
 
 static void outside_calls(struct metric metric, const struct outside_facts *f) {

@@ -1,29 +1,34 @@
-/* The HTTP/1.1 transport: libmicrohttpd's callbacks.
+/* The HTTP/1.1 transport, on libmicrohttpd. One daemon serves plain connections, and a second one TLS. Neither listens.
  *
- * Threads: the loop's.
- * Ownership: a request belongs to its connection until http1_on_completed. One that is held at that moment is freed when it
- * is resumed. */
+ * Threads: the loop's; http1_start: main's, before the loop runs.
+ * Ownership: a request belongs to its connection until libmicrohttpd has completed it. One that is held at that moment is freed
+ * when it is resumed. */
 #ifndef MAROON_SERVER_HTTP1_H
 #define MAROON_SERVER_HTTP1_H
 
-#include <microhttpd.h>
+#include <stdbool.h>
+#include <stdint.h>
 
-#include <maroon/gateway.h>
+#include "gateway/server/accept.h"
 
-/* libmicrohttpd's memory for each connection. It zeroes half of it for each request. */
-#define HTTP1_CONNECTION_BYTES 24576
+struct mrn_gateway;
+struct server;
 
-/* `user` is the server. */
-enum MHD_Result http1_on_request(void *user, struct MHD_Connection *connection, const char *url,
-                                 const char *method, const char *version, const char *data,
-                                 size_t *data_bytes, void **context);
-void http1_on_completed(void *user, struct MHD_Connection *connection, void **context,
-                        enum MHD_RequestTerminationCode code);
+bool http1_start(struct server *server, uint32_t sockets_max);
+/* Returns the descriptor that is readable when that daemon has work, or -1. */
+int http1_descriptor(bool tls);
+/* Takes the socket. */
+void http1_add(const struct accepted *accepted);
 
-/* Leaves percent escapes in the path and the query, because a path must be split before it is decoded. */
-size_t http1_keep_escapes(void *user, struct MHD_Connection *connection, char *text);
-
+void http1_run(void);
+/* Work of which the descriptors do not tell. A held request counts as work. */
+bool http1_has_work(void);
+/* Enforces the deadline of handshakes; call it regularly. */
+void http1_tick(void);
 /* Makes the requests whose clients are gone time out now. */
 void http1_time_out_abandoned(struct mrn_gateway *gateway);
+
+/* Closes all connections, after all requests have been resumed. */
+void http1_stop(void);
 
 #endif

@@ -24,6 +24,9 @@ static const struct {
         {"http-results-bytes",
          "results that were to be fetched later are forgotten before http-results-s"},
     [LIMITS_WATCHERS] = {"monitor-watchers", "more WebSockets of /v1/monitor are refused"},
+    [LIMITS_BUFFERS] = {"http-buffer-bytes",
+                        "large requests get 503, and responses that clients do not read are "
+                        "dropped: raise the key if the clients are legitimate"},
 };
 
 static struct { _Atomic uint64_t count, quiet_until_s; } reached[LIMITS_COUNT];

@@ -16,6 +16,7 @@ enum limits_kind {
     LIMITS_REQUEST,         /* max-transaction-bytes */
     LIMITS_RESULTS,         /* http-results-bytes */
     LIMITS_WATCHERS,        /* of /v1/monitor */
+    LIMITS_BUFFERS,         /* http-buffer-bytes */
     LIMITS_COUNT
 };
 

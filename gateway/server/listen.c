@@ -12,7 +12,6 @@
 
 #include "common/hangup.h"
 #include "common/log.h"
-#include "gateway/server/loop.h"
 
 static const char *advice(int error) {
     switch (error) {
@@ -93,15 +92,9 @@ int server_listen_local(const struct config *config) {
     return -1;
 }
 
-void server_accept_local(int listener) {
-    int fd;
-    while ((fd = accept4(listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK)) >= 0)
-        loop_add(fd);
-}
-
 void server_close_local(const struct config *config, int listener) {
     if (listener < 0)
         return;
     (void)unlink(config->http_socket);
-    close(listener);
+    (void)shutdown(listener, SHUT_RDWR); /* the loop may still use the descriptor */
 }

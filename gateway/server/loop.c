@@ -1,33 +1,30 @@
 #include "gateway/server/loop.h"
 
 #include <stdatomic.h>
-#include <stdlib.h>
-#include <sys/un.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #include "gateway/client_system.h"
+#include "gateway/server/accept.h"
 #include "gateway/server/connections.h"
 #include "gateway/server/http1.h"
+#include "gateway/server/http2.h"
+#include "gateway/server/server.h"
 
-/* Packets have a turn after so much of a round, so the nodes work while the rest is read. A clock would cost more. */
-#define TURN_BYTES 32768
 #define STEP_BYTES 1024 /* of a body take as long as a request without one */
-#define HANGUPS_US 100000
+#define TICK_US 100000
+#define LISTENERS_US 250
+#define EVENTS_MAX 64
 #define ROUNDS_MAX 3
 #define LOADED_HELD 8
 
-struct added {
-    struct added *next;
-    int socket;
-};
-
 static struct {
-    struct MHD_Daemon *daemon;
     struct mrn_gateway *gateway;
     struct gateway_guest guest;
-    _Atomic(struct added *) added;
-    uint64_t now_us; /* of this round, or of the packets' turn within it */
-    uint64_t hangups_us;
+    int epoll;
+    uint32_t watched; /* sockets in it, besides the listeners */
+    uint64_t now_us;  /* of this round, or of the packets' turn within it */
+    uint64_t ticked_us, polled_us;
     size_t turn_bytes; /* dealt with since packets last had their turn */
     uint32_t held;
     _Atomic bool woken, draining;
@@ -57,7 +54,7 @@ void loop_count(size_t body_bytes) {
 }
 
 void loop_take_turns(void) {
-    if (loop.alone || loop.turn_bytes < TURN_BYTES)
+    if (loop.alone || loop.turn_bytes < LOOP_TURN_BYTES)
         return;
     gateway_pass(loop.gateway);
     loop.turn_bytes = 0;
@@ -69,27 +66,56 @@ void loop_wake(void) {
     gateway_wake(loop.gateway);
 }
 
-void loop_add(int socket) {
-    struct added *added = malloc(sizeof *added);
-    if (!added) {
-        close(socket);
-        return;
-    }
-    *added = (struct added){atomic_load(&loop.added), socket};
-    while (!atomic_compare_exchange_weak(&loop.added, &added->next, added))
-        continue;
-    loop_wake();
+bool loop_watch_listener(int socket, struct loop_watcher *watcher) {
+    return !epoll_ctl(loop.epoll, EPOLL_CTL_ADD, socket,
+                      &(struct epoll_event){.events = EPOLLIN, .data.ptr = watcher});
 }
 
-static void take_added(void) {
-    struct sockaddr_un address = {.sun_family = AF_UNIX};
-    struct added *added = atomic_load(&loop.added) ? atomic_exchange(&loop.added, NULL) : NULL;
-    for (struct added *next; added; added = next) {
-        next = added->next;
-        (void)MHD_add_connection(loop.daemon, added->socket, (struct sockaddr *)&address,
-                                 sizeof address);
-        free(added);
+void loop_unwatch_listener(int socket) {
+    (void)epoll_ctl(loop.epoll, EPOLL_CTL_DEL, socket, NULL);
+}
+
+bool loop_watch(int socket, struct loop_watcher *watcher, uint32_t events) {
+    bool added = !epoll_ctl(loop.epoll, EPOLL_CTL_ADD, socket,
+                            &(struct epoll_event){.events = events, .data.ptr = watcher});
+    loop.watched += added;
+    return added;
+}
+
+void loop_rewatch(int socket, struct loop_watcher *watcher, uint32_t events) {
+    (void)epoll_ctl(loop.epoll, EPOLL_CTL_MOD, socket,
+                    &(struct epoll_event){.events = events, .data.ptr = watcher});
+}
+
+void loop_unwatch(int socket) {
+    (void)epoll_ctl(loop.epoll, EPOLL_CTL_DEL, socket, NULL);
+    loop.watched--;
+}
+
+static void poll_sockets(void) {
+    if (!loop.watched && loop.held && loop.now_us - loop.polled_us < LISTENERS_US)
+        return;
+    loop.polled_us = loop.now_us;
+    struct epoll_event events[EVENTS_MAX];
+    int count = epoll_wait(loop.epoll, events, EVENTS_MAX, 0);
+    for (int i = 0; i < count; i++) {
+        struct loop_watcher *watcher = events[i].data.ptr;
+        watcher->ready(watcher, events[i].events);
+        loop.moved = true;
     }
+}
+
+static void tick(void) {
+    loop.ticked_us = loop.now_us;
+    connections_check_hangups();
+    accept_tick();
+    http1_tick();
+    http2_tick();
+    buffers_tick();
+    if (loop.alone)
+        return;
+    http1_time_out_abandoned(loop.gateway);
+    http2_time_out_abandoned(loop.gateway);
 }
 
 static void run_round(void) {
@@ -97,18 +123,18 @@ static void run_round(void) {
     loop.moved = false;
     if (atomic_load(&loop.woken))
         (void)atomic_exchange(&loop.woken, false);
-    take_added();
-    if (loop.now_us - loop.hangups_us >= HANGUPS_US) {
-        loop.hangups_us = loop.now_us;
-        connections_check_hangups();
-        if (!loop.alone)
-            http1_time_out_abandoned(loop.gateway);
-    }
+    if (loop.now_us - loop.ticked_us >= TICK_US)
+        tick();
     bool draining = atomic_load(&loop.draining);
-    if (draining && !loop.quiesced)
-        (void)MHD_quiesce_daemon(loop.daemon);
+    if (draining && !loop.quiesced) {
+        accept_drain();
+        http2_drain();
+    }
     loop.quiesced = draining;
-    (void)MHD_run(loop.daemon);
+    poll_sockets();
+    http2_run();
+    http1_run();
+    accept_resume();
     if (draining)
         atomic_store(&loop.left, connections_end_idle());
 }
@@ -126,19 +152,31 @@ static void run_rounds(void) {
 /* To the library a held request is work that is left, so it cannot say then whether there is more. That waits for
  * the next pass, which comes within a millisecond while a call is under way. */
 static bool has_work(void) {
-    MHD_UNSIGNED_LONG_LONG ms;
-    return loop.moved || atomic_load(&loop.woken) ||
-           (!loop.held && MHD_get_timeout(loop.daemon, &ms) == MHD_YES && !ms);
+    return loop.moved || atomic_load(&loop.woken) || http2_has_work() ||
+           (!loop.held && http1_has_work());
 }
 
-void loop_start(struct MHD_Daemon *daemon, struct mrn_gateway *gateway) {
-    loop.daemon = daemon;
-    loop.gateway = gateway;
-    loop.guest = (struct gateway_guest){
-        .fd = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd,
-        .run = run_rounds,
-        .has_work = has_work};
-    gateway_host(gateway, &loop.guest);
+bool loop_start(struct server *server, int listener, int local_listener) {
+    loop.gateway = server->gateway;
+    loop.epoll = epoll_create1(EPOLL_CLOEXEC);
+    buffers_start(server->config.http_buffer_bytes);
+    if (loop.epoll < 0 ||
+        !http1_start(server, connections_start(server->config.http_connections_max)) ||
+        !http2_start(server) || !accept_start(listener, local_listener))
+        return false;
+    loop.guest =
+        (struct gateway_guest){.fds = {loop.epoll, http1_descriptor(false), http1_descriptor(true)},
+                               .run = run_rounds,
+                               .has_work = has_work};
+    gateway_host(loop.gateway, &loop.guest);
+    return true;
+}
+
+void loop_stop(void) {
+    http2_stop();
+    http1_stop();
+    accept_stop();
+    close(loop.epoll);
 }
 
 bool loop_drain(void) {

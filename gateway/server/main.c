@@ -13,7 +13,6 @@
 #include <unistd.h>
 
 #include "applications/applications.h"
-#include "common/clock.h"
 #include "common/log.h"
 #include "common/log_relay.h"
 #include "config/version.h"
@@ -23,11 +22,10 @@
 #include "dataplane/net/telemetry.h"
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
-#include "gateway/server/connections.h"
-#include "gateway/server/http1.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/loop.h"
 #include "gateway/server/results.h"
+#include "gateway/server/tls.h"
 #include "gateway/server/waits.h"
 #include "gateway/transcode/names.h"
 #include "preflight/preflight.h"
@@ -181,29 +179,16 @@ static bool taken_for_good(const struct mrn_gateway_facts *f, uint32_t step_ms) 
     return waited_ms >= TAKEN_PATIENCE_MS;
 }
 
-/* Takes connections of http-socket until the time is over; true: a signal came. */
-static bool accept_until(uint64_t end_ms) {
-    for (uint64_t now; (now = clock_now_ms()) < end_ms;) {
-        struct pollfd fds[] = {{.fd = wake_pipe[0], .events = POLLIN},
-                               {.fd = local_listener, .events = POLLIN}}; /* -1: left out */
-        if (poll(fds, 2, (int)(end_ms - now)) <= 0)
-            continue;
-        if (fds[0].revents)
-            return true;
-        server_accept_local(local_listener);
-    }
-    return false;
-}
-
 /* Until a signal, or until the pinned range turns out to be another live gateway's: then true. */
 static bool wait_for_end(void) {
     const uint32_t step_ms = 200;
     for (;;) {
         struct mrn_gateway_facts f;
-        if (accept_until(clock_now_ms() + step_ms))
+        if (poll(&(struct pollfd){.fd = wake_pipe[0], .events = POLLIN}, 1, (int)step_ms) > 0)
             return false;
         waits_run(false);
         results_expire();
+        tls_reload();
         mrn_gateway_facts(server.gateway, &f);
         limits_tell_cluster(&server.config, server.gateway);
         tell_refused(&f);
@@ -293,14 +278,7 @@ static int serve(struct net *net, int listener, unsigned port) {
         mrn_log_warning("services_not_learned", "why=\"no thread for it\"");
     if (!outside_start(server.gateway, g->outside_file))
         mrn_log_warning("outside_not_started", "why=\"no memory or thread for it\"");
-    struct MHD_Daemon *daemon = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE, 0, NULL, NULL,
-        http1_on_request, &server, MHD_OPTION_LISTEN_SOCKET, listener, MHD_OPTION_NOTIFY_COMPLETED,
-        http1_on_completed, NULL, MHD_OPTION_UNESCAPE_CALLBACK, http1_keep_escapes, NULL,
-        MHD_OPTION_NOTIFY_CONNECTION, connections_notify, NULL, MHD_OPTION_CONNECTION_LIMIT,
-        connections_start(g->http_connections_max), MHD_OPTION_CONNECTION_TIMEOUT, 120u,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP1_CONNECTION_BYTES, MHD_OPTION_END);
-    if (!daemon) {
+    if (!loop_start(&server, listener, local_listener)) {
         mrn_log_error("http_refused", "why=\"no memory, thread or descriptor for it\"");
         learn_stop();
         outside_stop();
@@ -310,7 +288,6 @@ static int serve(struct net *net, int listener, unsigned port) {
         monitor_free(server.monitor);
         return 1;
     }
-    loop_start(daemon, server.gateway);
     char text[NET_TEXT_BYTES];
     net_describe(net, text, sizeof text);
     mrn_log_info("started", "version=%s http=%s:%u nodes=%u %s", config_version(), g->http_address,
@@ -333,7 +310,8 @@ static int serve(struct net *net, int listener, unsigned port) {
     loop_run();
     wait_answered(STOP_ANSWERS_MS, true);
     monitor_stop(server.monitor);
-    MHD_stop_daemon(daemon);
+    loop_stop();
+    tls_stop();
     mrn_gateway_close(server.gateway); /* asked until here */
     outside_free();
     monitor_free(server.monitor);
@@ -377,6 +355,10 @@ int main(int argc, char **argv) {
     }
     if (!outside_check(g->outside_file, text)) {
         fprintf(stderr, "maroon-gateway: outside-file: %s\n", text);
+        return 2;
+    }
+    if (!tls_start(g, text)) {
+        fprintf(stderr, "maroon-gateway: %s\n", text);
         return 2;
     }
     if (g->action == CONFIG_CHECK) {

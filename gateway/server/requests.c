@@ -37,6 +37,7 @@ void server_request_free(struct request *r) {
     free((void *)(uintptr_t)r->answer.bytes);
     response_clear(&r->response);
     server_body_free(r);
+    buffers_release(&r->response_charge);
     free(r);
 }
 

@@ -1,7 +1,7 @@
 /* maroon-gateway: the HTTP server in front of the gateway library. gateway/README.md lists its files.
  *
  * Threads
- *   the library's    runs the protocol, and between its passes libmicrohttpd; its callback stores an
+ *   the library's    runs the protocol, and between its passes the transports; its callback stores an
  *                    answer and resumes the request, which is held or suspended while it is in flight
  *   learn's          asks which services there are
  *   outside's        calls services of others (gateway/outside/outside.h)
@@ -14,6 +14,7 @@
 #include <stdatomic.h>
 
 #include "config/config.h"
+#include "gateway/server/buffers.h"
 #include "gateway/server/catalog.h"
 #include "gateway/server/head.h"
 #include "gateway/server/limits.h"
@@ -61,7 +62,7 @@ struct request {
     const struct mrn_gateway_caller *caller; /* NULL: anonymous; see gateway/auth/auth.h */
     char *body;
     size_t body_bytes, body_room, body_max, discarded_bytes;
-    size_t borrowed_bytes; /* of body_room, from the budget that large JSON bodies share */
+    struct charge body_charge, response_charge;
     bool http_1_1, http_2, tls, no_memory;
     bool body_ended; /* for a response's stream: the client has sent everything */
     bool too_large, json, submitted, query, respond_async;
@@ -142,6 +143,10 @@ bool server_refuse_body(struct request *r);
 /* Responds that the request exceeds max-transaction-bytes. */
 void server_refuse_too_large(struct request *r);
 void server_body_free(struct request *r);
+/* Responds that the path and the headers are too long. */
+void server_refuse_long_head(struct request *r);
+/* Counts r->response.body against http-buffer-bytes, until the next call or the end of the request. */
+void server_charge_response(struct request *r);
 
 /* ---- routes.c ---- */
 
@@ -251,8 +256,6 @@ void server_openapi(struct request *r);
 int server_listen(const struct config *config, unsigned *ret_port);
 /* The same for http-socket. */
 int server_listen_local(const struct config *config);
-/* Takes the connections that wait on it; main's thread. */
-void server_accept_local(int listener);
 /* Nobody comes in by it any more, and its file is gone. */
 void server_close_local(const struct config *config, int listener);
 

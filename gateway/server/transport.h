@@ -15,6 +15,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* A body that is too large is still read, so that its sender sees the response, but no further than this. */
+#define TRANSPORT_DISCARD_MAX_BYTES ((size_t)64 << 20)
+
 struct request;
 struct server;
 
@@ -38,6 +41,8 @@ struct transport {
     void (*resume)(struct request *r);
     /* Turns the connection into a WebSocket of events. Returns NULL, or why the handshake is refused. */
     const char *(*upgrade)(struct request *r);
+    /* Gives up a response that is being sent, to free its memory. */
+    void (*abort)(struct request *r);
 };
 
 /* `method` and `url` must live as long as the request. `url` is the path as it was sent, without the query. Returns NULL if
