@@ -70,8 +70,7 @@ def activate(solo, code, replaces=""):
     """Returns the outcome of the admin command."""
     nonce = next(NONCES)
     http.request(solo.admin, f"/v1/applications/prepare?code={code}&nonce={nonce}", "POST")
-    if not replaces:
-        wait_until(lambda: any(version["code"] == code and version["ready"] for version in listing(solo)["applications"]), 300, "compiled")
+    wait_until(lambda: any(version["code"] == code and version["ready"] for version in listing(solo)["applications"]), 300, "it is ready")
     nonce = next(NONCES)
     answer = http.request(solo.admin, f"/v1/applications/activate?code={code}&nonce={nonce}{replaces and '&replaces=' + replaces}", "POST")
     assert answer.status == 202, answer
