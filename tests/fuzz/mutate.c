@@ -76,6 +76,8 @@ static uint32_t payload_bytes(struct mutator *m, enum wire_kind kind) {
     case WIRE_LIMITS: return sizeof(struct wire_limits);
     case WIRE_PING: return sizeof(struct wire_ping);
     case WIRE_PONG: return sizeof(struct wire_pong);
+    case WIRE_TX_QUERY_AS: return sizeof(struct wire_tx_query_as);
+    case WIRE_READ_AS:
     case WIRE_READ: return (uint32_t)(sizeof(struct wire_read) + mutate_random(m) % 1000);
     case WIRE_READ_RESULT:
         return (uint32_t)(sizeof(struct wire_read_result) + mutate_random(m) % 100);

@@ -20,6 +20,7 @@
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
 #include "gateway/server/catalog.h"
+#include "proto/caller.h"
 #include "proto/tasks.pb-c.h"
 #include "proto/wire_served.h"
 #include <maroon/code.h>
@@ -124,6 +125,18 @@ static int take_answer(const Maroon__V1__AnswerRequest *request, mrn_gateway_cal
     response.late = nodes.late;
     pthread_cond_broadcast(&nodes.cond);
     return reply(callback, user, &response);
+}
+
+enum mrn_gateway_callers mrn_gateway_callers(struct mrn_gateway *gateway) {
+    (void)gateway;
+    return MRN_GATEWAY_CALLERS_SUPPORTED;
+}
+
+int mrn_gateway_read_as(struct mrn_gateway *gateway, const struct mrn_gateway_caller *caller,
+                        const struct mrn_gateway_read *read, mrn_gateway_callback callback,
+                        void *user) {
+    assert_true(caller_has_role(caller->bytes, caller->length_bytes, CALLER_ROLE_OPERATOR));
+    return mrn_gateway_read(gateway, read, callback, user);
 }
 
 int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read *read,

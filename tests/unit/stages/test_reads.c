@@ -37,6 +37,13 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
     return read_error;
 }
 
+int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
+                    uint32_t service, uint32_t method, const void *request, size_t request_bytes,
+                    struct runtime_result *ret_result) {
+    (void)caller, (void)caller_bytes;
+    return runtime_read(runtime, service, method, request, request_bytes, ret_result);
+}
+
 uint32_t runtime_clock_methods(struct runtime *runtime, struct runtime_clock_method *ret_methods,
                                uint32_t max, uint64_t *ret_logical_time_us) {
     (void)runtime, (void)ret_methods, (void)max, (void)ret_logical_time_us;
