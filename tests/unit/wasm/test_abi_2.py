@@ -112,6 +112,22 @@ def text(bench):
     assert int(cut.outcome) == int.from_bytes("aé’".encode("utf-16-le"), "little"), cut
 
 
+def caller(bench):
+    """node.c has a caller of 16 bytes."""
+    declaration = '(import "maroon" "mrn_call_caller" (func $caller (param i32 i32) (result i32))) (memory 1)'
+    outside = "the method uses memory that it does not have"
+
+    def copy(at, room_bytes):
+        return f"(i64.extend_i32_u (call $caller (i32.const {at}) (i32.const {room_bytes})))"
+    run = cases(copy(128, 0), copy(128, -1), copy(65536 - 16, 512), copy(65536 - 15, 512), copy(-1, 512),
+                f"(drop {copy(128, 4)}) (i64.load (i32.const 128))",
+                f"(drop {copy(128, 512)}) (drop {copy(128, 512)}) (i64.const 0)")
+    calls = run_everywhere(bench, bench.assemble("caller", declaration + run, abi=2), *((case, 0) for case in range(7)))
+    assert [call.outcome for call in calls] == ["0", "16", "16", outside, outside, str(int.from_bytes(b"acme", "little")), "0"], calls
+    assert 200 < calls[6].fuel - calls[1].fuel < 220, calls
+    assert "mrn_call_caller" in bench.check([bench.assemble("caller_1", declaration + run, abi=1)])[0]
+
+
 def floats(bench):
     signalling = "(f64.const -nan:0x1234)"
     pause = "(drop (call $wait (i64.const 0) (i32.const 0)))"
@@ -218,6 +234,7 @@ def main():
         fuel(bench)
         sizes(bench)
         text(bench)
+        caller(bench)
         floats(bench)
         if {"gcc", "tcc"} <= set(COMPILERS):
             large_modules(bench)
