@@ -5,6 +5,7 @@
 #   install-deps.sh test   the same, and what the tests need (default)
 #   install-deps.sh typescript  what builds the TypeScript engine, and Node.js
 #   install-deps.sh rust   the distribution's Rust toolchain, with the WebAssembly target (see rust.sh)
+#   install-deps.sh browser  Chromium, for one of the long tests
 #   install-deps.sh package  what builds run, and what makes and tries the Debian package
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
 #   install-deps.sh peers  the databases that `make bench-peers` measures beside maroon; their services stay off, also after a reboot
@@ -46,6 +47,7 @@ package) packages="$run_packages $package_packages" ;;
 test) packages="$run_packages $test_packages $rust_packages" ;;
 rust) packages=$rust_packages ;;
 typescript) packages=$typescript_packages ;;
+browser) packages=chromium ;;
 peers) packages=$peer_packages ;;
 compose)
     packages=$compose_packages
@@ -54,7 +56,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|rust|typescript|package|compose|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|rust|typescript|browser|package|compose|peers" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 

@@ -72,7 +72,6 @@ bool rest_start(struct request *r, const struct rest_match *match) {
         return false;
     }
     r->route = match;
-    r->protocol = PROTOCOL_CONNECT; /* whatever the content type */
     r->json = true;
     r->get = route->rule->verb == HTTP_RULE_GET;
     if (route->webhook ? refuse_webhook(r, route)

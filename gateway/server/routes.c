@@ -222,7 +222,7 @@ bool server_route(struct request *r) {
         return method_is(r, method, "POST", "calls are POST") && grpc_serve_standard(r, path);
     if (!strcmp(method, "OPTIONS") && !strcmp(path, "*"))
         return method_is(r, method, "GET, HEAD, POST", "");
-    if (rest_find(r, without_host(r->url), &match))
+    if (r->protocol == PROTOCOL_CONNECT && rest_find(r, without_host(r->url), &match))
         return start_route(r, &match);
     /* A service or a route may just have been deployed. */
     if (((*path && strchr(path + 1, '/')) || nodes_answer(r)) && server_look(r))

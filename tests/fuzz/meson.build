@@ -8,6 +8,13 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
               '@INPUT@', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
   test('fuzz_packet', find_program('env'), depends: fuzz_packet, args: [fuzz_packet, '-runs=10000000', '-max_total_time=10', '-max_len=9000', '-print_final_stats=1'], suite: ['fuzz', 'long'],
     timeout: 180)
+
+  fuzz_grpc = custom_target('fuzz_grpc', input: ['fuzz_grpc.c', '../../common/text.c', grpc_parser_sources, grpc_own_files], output: 'fuzz_grpc',
+    command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
+              '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '@INPUT@', '-lsodium', '-lz', '-o', '@OUTPUT@'],
+    build_by_default: true)
+  test('fuzz_grpc', find_program('env'), depends: fuzz_grpc, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_grpc, '-max_total_time=3', '-max_len=5000', '-dict=' + meson.current_source_dir() / 'fuzz_grpc.dict'])
 endif
 
 # A whole node, in one process: no privileges, no DPDK ports.

@@ -10,14 +10,22 @@ SCRIPTS = ROOT / "tests/cluster/clients"
 SKIPPED = 77
 
 
-def prepare(workdir):
-    """Copies the scripts into a directory where they find their packages, and returns it. Skips the test if npm cannot install them."""
-    cache = os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon"
-    packages = pathlib.Path(cache) / "clients-npm"
-    install = ["sh", ROOT / "tests/store/install.sh", packages, SCRIPTS]
-    if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}, check=False).returncode != 0:
+def cache():
+    return pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
+
+
+def install(name, source):
+    """Installs the packages of source/package.json in the cache, and returns their node_modules. Skips the test if npm cannot."""
+    command = ["sh", ROOT / "tests/store/install.sh", cache() / name, source]
+    if subprocess.run(command, env={**os.environ, "STORE_INSTALL_S": "300"}, check=False).returncode != 0:
         sys.exit(SKIPPED)
+    return cache() / name / "node_modules"
+
+
+def prepare(workdir):
+    """Copies the scripts into a directory where they find their packages, and returns it."""
+    packages = install("clients-npm", SCRIPTS)
     directory = pathlib.Path(workdir) / "clients"
     shutil.copytree(SCRIPTS, directory)
-    (directory / "node_modules").symlink_to(packages / "node_modules")
+    (directory / "node_modules").symlink_to(packages)
     return directory

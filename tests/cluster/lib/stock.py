@@ -1,0 +1,56 @@
+"""Deploys the application of tests/cluster/stock, and prepares other people's clients for it."""
+import shutil
+import subprocess
+
+from . import cluster as c
+from . import clients, http
+from .process import Process, wait_until
+
+SERVICE = "stock.v1.Stock"
+SOURCE = c.ROOT / "tests/cluster/stock"
+
+
+def deploy(solo):
+    folder = solo.write("stock", "", "")
+    shutil.copytree(SOURCE, folder, dirs_exist_ok=True)
+    solo.ctl("app", "build", "stock")
+    solo.ctl("app", "deploy", "stock/stock.wasm", "--yes")
+    assert solo.call(SERVICE, "Look", {}).status == 200
+
+
+def generate(scripts):
+    """Writes connect-es's code for the application and for the gateway's own services into scripts/gen."""
+    (scripts / "gen").mkdir()
+    subprocess.run(["protoc", f"--plugin={scripts}/node_modules/.bin/protoc-gen-es", f"--es_out={scripts}/gen",
+                    "--es_opt=target=js,import_extension=js", f"-I{SOURCE}", f"-I{c.ROOT}/include", f"-I{c.ROOT}/gateway/grpc/proto",
+                    "stock.proto", "common.proto", "maroon/options.proto", "google/api/annotations.proto", "google/api/http.proto",
+                    "google/rpc/error_details.proto", "google/rpc/status.proto", "grpc/health/v1/health.proto",
+                    "grpc/reflection/v1/reflection.proto", "grpc/reflection/v1alpha/reflection.proto"], check=True)
+    (scripts / "gen/package.json").write_text('{"type": "module"}')
+
+
+def add_gateway(cluster, solo, number, *flags):
+    """Starts another gateway for the node, with the key range `number`. Returns it and its port."""
+    first = int(solo.address.split(":")[1])
+    gateway = Process(f"gateway{number}", [c.absolute(c.GATEWAY), "--key-range", number, "--http-port", first + number, "--node-urls",
+                                           f"/ip4/127.0.0.1/udp/{first}", *flags], cluster.workdir)
+    cluster.others.append(gateway.start())
+    return gateway, first + number
+
+
+def wait_ready(gateway, port):
+    wait_until(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, 300, "the gateway is ready", alive=[gateway])
+
+
+def find_grpcurl():
+    """Returns the path of grpcurl, which Debian does not have, or None. May download it, so call it before scenario.main."""
+    prefix = clients.cache() / "grpcurl"
+    found = shutil.which("grpcurl") or shutil.which(prefix / "bin/grpcurl")
+    if not found and shutil.which("micromamba"):
+        prefix.parent.mkdir(parents=True, exist_ok=True)
+        create = '[ -x "$0/bin/grpcurl" ] || timeout 300 micromamba create -q -y -p "$0" -c conda-forge grpcurl'
+        subprocess.run(["flock", f"{prefix}.lock", "sh", "-c", create, prefix], check=False)
+        found = shutil.which(prefix / "bin/grpcurl")
+    if not found:
+        print("skipping the checks with grpcurl: it is not on PATH, and micromamba could not install it")
+    return found
