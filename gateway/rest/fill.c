@@ -37,11 +37,6 @@ __attribute__((format(printf, 2, 3))) static int refuse(const struct fill *fill,
 
 /* ---- slots ---- */
 
-static unsigned index_of(const struct plan_type *type, const ProtobufCFieldDescriptor *field) {
-    return (unsigned)(protobuf_c_message_descriptor_get_field(&type->shape, field->id) -
-                      type->shape.fields);
-}
-
 /* Returns the value under either spelling. Null counts as absent. */
 static json_t *slot_get(const struct slot *slot) {
     json_t *value = json_object_get(slot->object, slot->type->fields[slot->index].json_name);
@@ -247,7 +242,7 @@ static int find_variable(const struct fill *fill, const struct http_rule_variabl
         if (!json_is_object(ret_slot->object))
             return refuse(fill, "field \"%.80s\": must be an object",
                           i ? variable->fields[i - 1]->name : ret_slot->type->shape.short_name);
-        ret_slot->index = index_of(ret_slot->type, variable->fields[i]);
+        ret_slot->index = plan_field_index(ret_slot->type, variable->fields[i]->id);
     }
     return 0;
 }
@@ -325,7 +320,8 @@ static int read_body(struct fill *fill, const struct rest_input *input) {
     }
     fill->root = body && rule->whole_body ? body : json_object();
     if (body && rule->body) {
-        struct slot slot = {fill->plan->types, index_of(fill->plan->types, rule->body), fill->root};
+        struct slot slot = {fill->plan->types, plan_field_index(fill->plan->types, rule->body->id),
+                            fill->root};
         return slot_set(&slot, body) ? 0 : MRN_ERR_NO_MEMORY;
     }
     if (body && !rule->whole_body) {

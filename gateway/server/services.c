@@ -7,24 +7,20 @@
 
 #include <jansson.h>
 
+#include "gateway/rest/openapi.h"
 #include "gateway/server/waits.h"
 #include "gateway/transcode/schema.h"
 
 #define ERROR_SCHEMA "connect.Error"
 #define STATE_SCHEMA "maroon.TransactionState"
 #define HOST_MAX_BYTES 260
+#define BEARER_SCHEME "bearer"
 
-/* Each adds one service to `into`; false: no memory. */
-typedef bool add_service(json_t *into, const struct catalog_service *service);
-
-static bool each_service(json_t *into, add_service *add) {
-    struct catalog *catalog = catalog_take();
-    uint32_t i = 0;
-    while (i < catalog->service_count && add(into, &catalog->services[i]))
-        i++;
-    bool all = i == catalog->service_count;
-    catalog_give(catalog);
-    return all;
+static json_t *list_rules(const struct schema_access *allow) {
+    json_t *rules = json_array();
+    for (uint32_t i = 0; i < allow->count; i++)
+        (void)json_array_append_new(rules, json_string(allow->rules[i]));
+    return rules;
 }
 
 /* Takes the document. */
@@ -39,7 +35,30 @@ static void respond(struct request *r, json_t *document) {
 
 /* ---- /v1/services ---- */
 
-static json_t *list_method(const struct catalog_service *service, unsigned place) {
+static bool is_served(const struct rest_table *table, const struct http_rule *rule) {
+    for (uint32_t i = 0; i < table->count; i++)
+        if (table->routes[i].rule == rule)
+            return !table->routes[i].clashes;
+    return false;
+}
+
+static json_t *list_routes(const struct rest_table *table, const struct http_rules *rules) {
+    json_t *routes = json_array();
+    for (const struct http_rule *rule = rules->list; rule < rules->list + rules->count; rule++)
+        if (is_served(table, rule))
+            (void)json_array_append_new(
+                routes,
+                json_pack("{s:s, s:s, s:s*, s:s*}", "verb", http_rule_verb_name(rule->verb), "path",
+                          rule->path, "body",
+                          rule->whole_body ? "*"
+                          : rule->body     ? rule->body->name
+                                           : NULL,
+                          "responseBody", rule->response_body ? rule->response_body->name : NULL));
+    return routes;
+}
+
+static json_t *list_method(const struct catalog *catalog, const struct catalog_service *service,
+                           unsigned place) {
     const ProtobufCServiceDescriptor *s = service->descriptor;
     const ProtobufCMethodDescriptor *m = &s->methods[place];
     json_t *method =
@@ -49,13 +68,22 @@ static json_t *list_method(const struct catalog_service *service, unsigned place
         json_object_set_new(method, "idempotencyLevel", json_string("NO_SIDE_EFFECTS"));
     if (service->durable[place])
         json_object_set_new(method, "durable", json_true());
+    if (service->routes[place].count)
+        json_object_set_new(method, "routes",
+                            list_routes(catalog->routes, &service->routes[place]));
+    if (service->allow[place].count)
+        json_object_set_new(method, "allow", list_rules(&service->allow[place]));
+    if (http_rule_webhook(&service->allow[place]))
+        (void)json_object_del(method, "path");
     return method;
 }
 
-static bool list_service(json_t *into, const struct catalog_service *service) {
+static bool list_service(json_t *into, const struct catalog *catalog,
+                         const struct catalog_service *service) {
     json_t *methods = json_array();
     for (unsigned i = 0; i < service->descriptor->n_methods; i++)
-        if (!service->internal[i] && json_array_append_new(methods, list_method(service, i))) {
+        if (!service->internal[i] &&
+            json_array_append_new(methods, list_method(catalog, service, i))) {
             json_decref(methods);
             return false;
         }
@@ -69,7 +97,11 @@ static bool list_service(json_t *into, const struct catalog_service *service) {
 
 void server_services(struct request *r) {
     json_t *services = json_array();
-    bool whole = each_service(services, list_service);
+    struct catalog *catalog = catalog_take();
+    bool whole = true;
+    for (uint32_t i = 0; i < catalog->service_count && whole; i++)
+        whole = list_service(services, catalog, &catalog->services[i]);
+    catalog_give(catalog);
     json_t *document = json_pack("{s:o, s:s}", "services", services, "openapi", "/v1/openapi.json");
     if (!whole) {
         json_decref(document);
@@ -156,18 +188,41 @@ static json_t *call(const ProtobufCServiceDescriptor *service, const ProtobufCMe
                      accepted_answer(), "default", error_answer());
 }
 
-static bool describe_service(json_t *into, const struct catalog_service *of) {
+struct document {
+    json_t *paths, *schemas;
+    bool has_auth_file;
+};
+
+static bool needs_bearer(const struct document *into, const struct schema_access *allow) {
+    return allow->count
+               ? !schema_access_has(allow, SCHEMA_ALLOW_ANYONE) && !http_rule_webhook(allow)
+               : into->has_auth_file;
+}
+
+/* Says who may call the operation, which may be NULL. */
+static void add_security(const struct document *into, json_t *operation,
+                         const struct schema_access *allow) {
+    if (needs_bearer(into, allow))
+        (void)json_object_set_new(operation, "security", json_pack("[{s:[]}]", BEARER_SCHEME));
+    else if (schema_access_has(allow, SCHEMA_ALLOW_ANYONE))
+        (void)json_object_set_new(operation, "security", json_pack("[{}, {s:[]}]", BEARER_SCHEME));
+    if (allow->count)
+        (void)json_object_set_new(operation, "x-maroon-allow", list_rules(allow));
+}
+
+static bool describe_service(const struct document *into, const struct catalog_service *of) {
     const ProtobufCServiceDescriptor *service = of->descriptor;
-    json_t *paths = json_object_get(into, "paths");
-    json_t *schemas = json_object_get(json_object_get(into, "components"), "schemas");
+    json_t *paths = into->paths, *schemas = into->schemas;
     for (unsigned i = 0; i < service->n_methods; i++) {
         const ProtobufCMethodDescriptor *m = &service->methods[i];
-        if (of->internal[i])
+        if (of->internal[i] || http_rule_webhook(&of->allow[i]))
             continue;
         json_t *path = json_pack("s+++", "/", service->name, "/", m->name);
         json_t *methods = call(service, m);
         if (of->reads[i])
             json_object_set_new(methods, "get", get(service, m));
+        add_security(into, json_object_get(methods, "post"), &of->allow[i]);
+        add_security(into, json_object_get(methods, "get"), &of->allow[i]);
         bool added = path && gateway_schema_add(schemas, m->input) &&
                      gateway_schema_add(schemas, m->output) &&
                      !json_object_set_new(paths, json_string_value(path), methods);
@@ -176,6 +231,83 @@ static bool describe_service(json_t *into, const struct catalog_service *of) {
             return false;
     }
     return true;
+}
+
+/* `naming`: see rest_openapi_parameters. */
+static json_t *route_operation(const struct document *into, const struct rest_route *route,
+                               const struct http_rule *naming) {
+    const struct http_rule *rule = route->rule;
+    const ProtobufCServiceDescriptor *service = route->service->descriptor;
+    const struct schema_access *allow = &route->service->allow[route->method];
+    char binding[16] = "";
+    if (rule != route->service->routes[route->method].list)
+        snprintf(binding, sizeof binding, ".%d",
+                 (int)(rule - route->service->routes[route->method].list) + 1);
+    json_t *operation = json_pack(
+        "{s:s++++, s:[s], s:o, s:{s:o, s:o}}", "operationId", "rest.", service->name, ".",
+        service->methods[route->method].name, binding, "tags", service->name, "parameters",
+        rest_openapi_parameters(into->schemas, route, naming), "responses", "200",
+        answer("executed", rest_openapi_response(into->schemas, route)), "default", error_answer());
+    add_security(into, operation, allow);
+    if (rule->verb == HTTP_RULE_GET)
+        return operation;
+    if (!route->webhook) {
+        json_t *headers = call_parameters();
+        (void)json_array_extend(json_object_get(operation, "parameters"), headers);
+        json_decref(headers);
+        (void)json_object_set_new(json_object_get(operation, "responses"), "202",
+                                  accepted_answer());
+    }
+    /* A client without a credential must send a content type, and generated ones do so only with a body. */
+    if (rule->whole_body || rule->body || !needs_bearer(into, allow))
+        (void)json_object_set_new(operation, "requestBody",
+                                  rest_openapi_request(into->schemas, route));
+    return operation;
+}
+
+static bool describe_routes(const struct document *into, const struct rest_table *table) {
+    static const char *const VERBS[HTTP_RULE_VERB_COUNT] = {"get", "put", "post", "delete",
+                                                            "patch"};
+    const struct http_rule *naming = NULL;
+    bool added = true;
+    for (const struct rest_route *route = table->routes;
+         route < table->routes + table->count && added; route++) {
+        if (route->clashes)
+            continue;
+        if (!naming || http_rule_compare_paths(naming, route->rule) != 0)
+            naming = route->rule;
+        json_t *path = rest_openapi_path(naming);
+        const char *key = json_string_value(path), *verb = VERBS[route->rule->verb];
+        if (!json_object_get(into->paths, key))
+            (void)json_object_set_new(into->paths, key, json_object());
+        json_t *item = json_object_get(into->paths, key);
+        if (!json_object_get(item, verb)) /* {x} and {x=**} look the same here */
+            added = !json_object_set_new(item, verb, route_operation(into, route, naming));
+        json_decref(path);
+    }
+    return added;
+}
+
+static bool describe_catalog(const struct document *into) {
+    struct catalog *catalog = catalog_take();
+    bool added = true;
+    for (uint32_t i = 0; i < catalog->service_count && added; i++)
+        added = describe_service(into, &catalog->services[i]);
+    added = added && describe_routes(into, catalog->routes);
+    catalog_give(catalog);
+    return added;
+}
+
+static json_t *error_schema(void) {
+    json_t *detail = json_pack(
+        "{s:s, s:{s:{s:s, s:s}, s:{s:s, s:s, s:s}, s:{s:s, s:s, s:b}}, s:[s, s]}", "type", "object",
+        "properties", "type", "type", "string", "description", "such as google.rpc.ErrorInfo",
+        "value", "type", "string", "contentEncoding", "base64", "description",
+        "the message in protobuf", "debug", "type", "object", "description", "the message in JSON",
+        "additionalProperties", 1, "required", "type", "value");
+    return json_pack("{s:s, s:{s:{s:s}, s:{s:s}, s:{s:s, s:o}}}", "type", "object", "properties",
+                     "code", "type", "string", "message", "type", "string", "details", "type",
+                     "array", "items", detail);
 }
 
 static json_t *state_schema(void) {
@@ -216,8 +348,8 @@ static json_t *servers(const struct request *r) {
     size_t length = host ? strspn(host, allowed) : 0;
     if (!length || host[length] || length > HOST_MAX_BYTES)
         return json_pack("[{s:s}]", "url", "/");
-    return json_pack("[{s:s+}]", "url", scheme && !strcmp(scheme, "https") ? "https://" : "http://",
-                     host);
+    bool secure = r->tls || (scheme && !strcmp(scheme, "https"));
+    return json_pack("[{s:s+}]", "url", secure ? "https://" : "http://", host);
 }
 
 static json_t *info(const struct request *r) {
@@ -234,13 +366,19 @@ static json_t *info(const struct request *r) {
 }
 
 void server_openapi(struct request *r) {
-    json_t *error = json_pack("{s:s, s:{s:{s:s}, s:{s:s}}}", "type", "object", "properties", "code",
-                              "type", "string", "message", "type", "string");
+    json_t *transaction = question();
+    const struct document into = {.paths = json_pack("{s:o}", "/v1/tx/{id}", transaction),
+                                  .schemas = json_pack("{s:o, s:o}", ERROR_SCHEMA, error_schema(),
+                                                       STATE_SCHEMA, state_schema()),
+                                  .has_auth_file = *r->server->config.auth_file != '\0'};
     json_t *document =
-        json_pack("{s:s, s:o, s:o, s:{s:o}, s:{s:{s:o, s:o}}}", "openapi", "3.1.0", "info", info(r),
-                  "servers", servers(r), "paths", "/v1/tx/{id}", question(), "components",
-                  "schemas", ERROR_SCHEMA, error, STATE_SCHEMA, state_schema());
-    if (document && !each_service(document, describe_service)) {
+        json_pack("{s:s, s:o, s:o, s:o, s:{s:o, s:{s:{s:s, s:s, s:s}}}}", "openapi", "3.1.0",
+                  "info", info(r), "servers", servers(r), "paths", into.paths, "components",
+                  "schemas", into.schemas, "securitySchemes", BEARER_SCHEME, "type", "http",
+                  "scheme", "bearer", "description", "a JWT or an API key");
+    if (document)
+        add_security(&into, json_object_get(transaction, "get"), &(struct schema_access){0});
+    if (document && !describe_catalog(&into)) {
         json_decref(document);
         document = NULL;
     }

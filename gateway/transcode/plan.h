@@ -68,6 +68,12 @@ const struct plan_type *plan_find(const struct plan *plan, const char *name);
 /* The field of this name, in either spelling; n_fields: none. */
 unsigned plan_field_find(const struct plan_type *type, const char *key);
 
+/* The index of the field with this number, which the type must have. */
+static inline unsigned plan_field_index(const struct plan_type *type, uint32_t number) {
+    return (unsigned)(protobuf_c_message_descriptor_get_field(&type->shape, number) -
+                      type->shape.fields);
+}
+
 /* A value's size in a message. */
 size_t plan_value_bytes(ProtobufCType type);
 
