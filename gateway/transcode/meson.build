@@ -1,6 +1,7 @@
-transcode_lib = static_library('transcode',
+transcode_sources = files(
   'give.c', 'give_known.c', 'give_map.c', 'json_read.c', 'json_write.c', 'known.c', 'names.c', 'number.c', 'plan.c', 'schema.c', 'take.c', 'take_known.c',
-  'take_scalar.c', 'transcode.c', 'transcode_flat.c', 'unpack.c', include_directories: root_inc,
+  'take_scalar.c', 'transcode.c', 'transcode_flat.c', 'unpack.c')
+transcode_lib = static_library('transcode', transcode_sources, include_directories: root_inc,
   dependencies: [jansson_dep, protobuf_c_dep, sodium_dep, runtime_dep])
 transcode_dep = declare_dependency(link_with: transcode_lib, include_directories: root_inc,
   dependencies: [jansson_dep, protobuf_c_dep, sodium_dep, runtime_dep])

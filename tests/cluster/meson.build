@@ -94,6 +94,7 @@ foreach name, scenario : {
   'large_calls': ['large_calls.py', 600, []],
   'large_calls_released': ['large_calls.py', 900, ['--released']],
   'saga': ['saga.py', 500, []],
+  'rest_routes': ['rest_routes.py', 600, []],
   'reads': ['reads.py', 240, []],
   'bank': ['bank.py', 120, []],
   'transfer': ['transfer.py', 240, []],

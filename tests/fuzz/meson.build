@@ -15,6 +15,15 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
     build_by_default: true)
   test('fuzz_grpc', find_program('env'), depends: fuzz_grpc, suite: ['fuzz', 'long'], timeout: 180,
     args: [fuzz_grpc, '-max_total_time=3', '-max_len=5000', '-dict=' + meson.current_source_dir() / 'fuzz_grpc.dict'])
+
+  fuzz_routes = custom_target('fuzz_routes', output: 'fuzz_routes', depends: schema_proto,
+    input: [files('fuzz_routes.c', '../../gateway/rest/openapi.c', '../../schema/access.c', '../../schema/descriptors.c', '../../schema/http_rule.c',
+                  '../../schema/places.c'), gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, rest_embedded, schema_proto[0]],
+    command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
+              '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
+              '@INPUT@', '-ljansson', '-lprotobuf-c', '-lsodium', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_routes', find_program('env'), depends: fuzz_routes, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_routes, '-max_total_time=4', '-max_len=1024', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_routes.dict'])
 endif
 
 # A whole node, in one process: no privileges, no DPDK ports.

@@ -46,3 +46,10 @@ foreach name : ['outside', 'outside_older']
 endforeach
 test('gateway_outside', executable('test_gateway_outside', 'test_outside.c', outside_embedded, gateway_outside_sources, include_directories: root_inc,
   dependencies: [common_dep, http_client_dep, tasks_proto_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 120)
+
+rest_set = custom_target('rest_set', input: 'rest.proto', output: 'rest.pb',
+  command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '--proto_path=@CURRENT_SOURCE_DIR@',
+            '--proto_path=' + meson.project_source_root() / 'include', '@INPUT@'])
+rest_embedded = custom_target('rest_set_c', input: rest_set, output: 'rest_set.c', capture: true, command: [embed_py, 'rest_set', '@INPUT@'])
+test('gateway_rest', executable('test_gateway_rest', 'test_rest.c', rest_embedded, gateway_rest_table_sources, gateway_rest_fill_sources,
+  include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)

@@ -6,6 +6,8 @@ test('schema', executable('test_schema', 'test_schema.c', 'kinds_methods.c', kin
 test('schema_clock', executable('test_clock', 'test_clock.c', dependencies: [schema_dep, cmocka_dep]), suite: 'unit')
 test('schema_protos', find_program('python3'), args: [files('test_protos.py'), protoc_gen_maroon, meson.project_source_root() / 'include'],
   suite: 'unit')
+test('schema_routes', find_program('python3'), suite: 'unit', timeout: 120,
+  args: [files('test_routes.py'), protoc_gen_maroon, meson.project_source_root() / 'include'])
 test('schema_diagnostics', find_program('python3'), suite: 'unit', timeout: 120,
   args: [files('test_diagnostics.py'), protoc_gen_maroon, meson.project_source_root() / 'include'])
 
