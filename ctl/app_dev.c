@@ -27,8 +27,14 @@
 #define READY_MS 30000
 #define WAIT_US 5000
 #define OUTSIDE_FILE "outside.conf" /* in the application's directory: where services outside are */
+#define AUTH_FILE "auth.conf"
 #define OUTSIDE_BYTES (APP_PATH_BYTES + 16)
 #define INACTIVE_MAX_BYTES (UINT64_C(8) << 20) /* about ten versions in TypeScript */
+
+struct linked_file {
+    const char *name; /* in the project */
+    char *target;     /* of the gateway's link; NULL: the project has no such file */
+};
 
 struct dev {
     const char *directory;
@@ -39,7 +45,7 @@ struct dev {
     sigset_t before;
     int signals;
     struct app_watch *sources;
-    char *outside;         /* the file that the gateway's link leads to; NULL: none */
+    struct linked_file outside, auth;
     struct schema *schema; /* of what is served */
     bool served;           /* once: what does not start then is the application's fault */
     bool compiles;         /* to WebAssembly */
@@ -130,19 +136,20 @@ static bool ready(const char *address, pid_t pid) {
     return false;
 }
 
-/* What the gateway knows of services outside: a link to the author's file, or to nothing while there is none.
- * The gateway names what it leads to when there is a mistake in it, and reads it again when it changes. */
-static void give_outside(struct dev *dev, char ret_link[OUTSIDE_BYTES]) {
+/* The gateway gets a link to the project's file, or to /dev/null while there is none. It reads the file again when it
+ * changes, and names the link's target in errors. */
+static void link_file(const struct dev *dev, struct linked_file *file,
+                      char ret_link[OUTSIDE_BYTES]) {
     char own[OUTSIDE_BYTES], fresh[OUTSIDE_BYTES + 4];
-    snprintf(own, sizeof own, "%s/" OUTSIDE_FILE, dev->directory);
-    snprintf(ret_link, OUTSIDE_BYTES, "%s/" OUTSIDE_FILE, dev->store);
+    snprintf(own, sizeof own, "%s/%.12s", dev->directory, file->name);
+    snprintf(ret_link, OUTSIDE_BYTES, "%s/%.12s", dev->store, file->name);
     snprintf(fresh, sizeof fresh, "%s.new", ret_link);
     char *whole = realpath(own, NULL);
     (void)unlink(fresh);
     if (symlink(whole ? whole : "/dev/null", fresh) || rename(fresh, ret_link))
         fprintf(stderr, "maroonctl: %s: %s\n", ret_link, strerror(errno));
-    free(dev->outside);
-    dev->outside = whole;
+    free(file->target);
+    file->target = whole;
 }
 
 /* In a process of its own, so that lines also appear during a build. */
@@ -178,11 +185,22 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     if (dev->node < 0 || !ready(dev->admin, dev->node))
         return false;
     follow_logs(dev);
-    give_outside(dev, outside);
-    dev->gateway =
-        start(dev, (char *[]){gateway, "--applications", of_gateway, "--node-urls", url,
-                              "--key-range", "1", "--http-port", dev->http_port, "--log-level",
-                              "warn", "--outside-file", outside, "--address", "127.0.0.1", NULL});
+    char auth[OUTSIDE_BYTES];
+    link_file(dev, &dev->outside, outside);
+    link_file(dev, &dev->auth, auth);
+    const char *address = getenv("MAROON_HTTP_ADDRESS");
+    bool exposed = address && *address && strncmp(address, "127.", 4) != 0;
+    if (exposed)
+        fprintf(stderr, "maroonctl: the gateway listens on %s, so it accepts no dev: tokens\n",
+                address);
+    if (exposed && !dev->auth.target)
+        *auth = '\0';
+    char tokens[24];
+    snprintf(tokens, sizeof tokens, "--auth-dev-tokens=%s", exposed ? "off" : "on");
+    dev->gateway = start(dev, (char *[]){gateway, "--applications", of_gateway, "--node-urls", url,
+                                         "--key-range=1", "--http-port", dev->http_port,
+                                         "--log-level=warn", "--outside-file", outside,
+                                         "--auth-file", auth, tokens, "--address=127.0.0.1", NULL});
     return dev->gateway > 0 && ready(http, dev->gateway);
 }
 
@@ -250,6 +268,8 @@ static void tell(const struct dev *dev, const char *object, const struct schema 
         json_array_foreach(json_object_get(service, "methods"), j, method)
             printf("  http://localhost:%s%s\n", dev->http_port, ctl_text(method, "path"));
     json_decref(served);
+    if (schema && schema->has_rules)
+        printf("to call as ann with the role staff: -H 'Authorization: Bearer dev:ann:staff'\n");
     if (schema)
         tell_durable(dev, schema);
 }
@@ -399,12 +419,12 @@ static bool renew(struct dev *dev) {
 
 /* The gateway notices changes to the file itself, but its link must follow when the file appears,
  * disappears or becomes a link to another file. */
-static void follow_outside(struct dev *dev) {
+static void follow_file(const struct dev *dev, struct linked_file *file) {
     char path[OUTSIDE_BYTES];
-    snprintf(path, sizeof path, "%s/" OUTSIDE_FILE, dev->directory);
+    snprintf(path, sizeof path, "%s/%.12s", dev->directory, file->name);
     char *target = realpath(path, NULL);
-    if (dev->gateway && strcmp(target ? target : "", dev->outside ? dev->outside : "") != 0)
-        give_outside(dev, path);
+    if (dev->gateway && strcmp(target ? target : "", file->target ? file->target : "") != 0)
+        link_file(dev, file, path);
     free(target);
 }
 
@@ -423,7 +443,8 @@ static bool watch(struct dev *dev) {
                 stop(dev);
             }
         }
-        follow_outside(dev);
+        follow_file(dev, &dev->outside);
+        follow_file(dev, &dev->auth);
         if (app_watch_changed(dev->sources) && !renew(dev))
             return false;
     }
@@ -436,7 +457,10 @@ static void port_from(const char *name, const char *usual, char ret_port[8]) {
 
 int app_dev(const char *directory) {
     const char *room = getenv("TMPDIR");
-    struct dev dev = {.directory = directory, .language = app_language_of(directory)};
+    struct dev dev = {.directory = directory,
+                      .language = app_language_of(directory),
+                      .outside.name = OUTSIDE_FILE,
+                      .auth.name = AUTH_FILE};
     if (!dev.language)
         return 1;
     ctl_progress_enable(false); /* other processes write to the terminal too */
@@ -463,7 +487,8 @@ int app_dev(const char *directory) {
     bool well = renew(&dev) && watch(&dev);
     stop(&dev);
     app_watch_close(dev.sources);
-    free(dev.outside);
+    free(dev.outside.target);
+    free(dev.auth.target);
     schema_close(dev.schema);
     return well ? 0 : 1;
 }

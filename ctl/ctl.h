@@ -85,6 +85,7 @@ int ctl_settings(const struct ctl_options *options);
 int ctl_set(const struct ctl_options *options);
 /* A line for each alarm of a node; status may be NULL. */
 void ctl_alarms_print(const json_t *status);
+int ctl_key_new(const struct ctl_options *options);
 int ctl_ranges(const struct ctl_options *options);
 /* Reads the journal in a directory without changing it; says where it is damaged. */
 int ctl_verify(const struct ctl_options *options);

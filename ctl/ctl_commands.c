@@ -52,7 +52,8 @@ const struct ctl_command ctl_commands[] = {
          "gateway, and deploys the application again whenever a source file changes. Rows survive "
          "a redeployment, but are lost when the command stops. The gateway listens on "
          "$GATEWAY_PORT (default 5000). The node uses $PORT (default 3000), and its admin port is "
-         "the next one.",
+         "the next one. The gateway accepts unsigned tokens such as `Authorization: Bearer "
+         "dev:ann:staff`, and reads `auth.conf` and `outside.conf` from DIR if they exist.",
      .examples = {"app dev counter"},
      .takes_paths = true,
      .run = ctl_app_dev},
@@ -349,6 +350,15 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--json"}},
      .takes_paths = true,
      .run = ctl_verify},
+    {.name = "key new",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Create an API key",
+     .description = "Prints a random API key, and the section for the gateways' auth-file that "
+                    "holds its hash. A client that sends the key as a bearer token is the caller "
+                    "`key:NAME`. The command contacts no node and stores nothing.",
+     .examples = {"key new billing"},
+     .flags = {{.name = "--json"}},
+     .run = ctl_key_new},
 
     {.section = "Back up and restore",
      .name = "dump now",

@@ -106,7 +106,8 @@ static struct server *server_at(const char *address) {
 static long identify(struct server *server, uint32_t timeout_ms, char **ret_body) {
     long status = exchange(server->address, "GET", STATUS_PATH, timeout_ms, "", 0, ret_body);
     json_t *answer = status && *ret_body ? json_loads(*ret_body, 0, NULL) : NULL;
-    bool is_gateway = json_object_get(answer, "nodesHeard") != NULL;
+    bool is_gateway = json_object_get(answer, "nodesHeard") != NULL ||
+                      !strcmp(ctl_text(answer, "code"), "unauthenticated");
     bool is_refusal = (status == 403 || status == 503) && json_object_size(answer) == 1 &&
                       json_object_get(answer, "message");
     server->is_node =

@@ -1,16 +1,524 @@
 #include "gateway/auth/auth.h"
 
-#include "gateway/server/server.h"
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 
-bool auth_refuse(struct request *r, enum auth_need need) {
-    if (!*r->server->config.auth_file || need == AUTH_ANYONE || r->caller)
-        return false;
-    server_refuse(r, MRN_CODE_UNAUTHENTICATED, 0, "this request needs a credential");
+#include "common/clock.h"
+#include "common/log.h"
+#include "gateway/auth/address.h"
+#include "gateway/auth/cache.h"
+#include "gateway/auth/refresh.h"
+#include "gateway/auth/token.h"
+#include "gateway/server/server.h"
+#include "proto/caller.h"
+#include "proto/wire.h"
+#include "schema/access.h"
+
+#define BLANKS " \t"
+#define ROLE_MONITOR "monitor"
+/* Bad signatures may take a twentieth of the loop's time for each address, and a quarter for all addresses together. */
+#define ADDRESS_SHARE 20
+#define TOTAL_SHARE 4
+
+static struct { /* constant once the gateway serves */
+    const char *path;
+    struct auth_file *first_file; /* until auth_start */
+    bool dev;
+    bool required; /* there is an auth-file, and this is not the gateway of `app dev` */
+    struct rate anonymous_rate;
+    struct address_proxies proxies;
+    uint8_t token_salt[crypto_generichash_blake2b_SALTBYTES],
+        rate_secret[crypto_shorthash_KEYBYTES];
+} setup;
+
+static struct refresh_snapshot *snapshot; /* NULL without an auth-file */
+static struct rates caller_rates, address_rates, bad_signatures;
+static uint64_t bad_signatures_paid_ns; /* when the debt of all addresses together is paid */
+static struct auth_facts counts;
+
+static uint64_t unix_time_s(void) {
+    return (uint64_t)clock_read(CLOCK_REALTIME_COARSE).tv_sec;
+}
+
+static uint64_t now_ns(void) {
+    return clock_read_ns(CLOCK_MONOTONIC_COARSE);
+}
+
+/* ---- the process ---- */
+
+bool auth_open(const struct config *config, char ret_error[AUTH_ERROR_BYTES]) {
+    char error[INI_TEXT_BYTES];
+    const char *entry = address_read_proxies(config->http_trusted_proxies, &setup.proxies);
+    setup.path = config->auth_file;
+    setup.dev = config->auth_dev_tokens == CONFIG_ON;
+    setup.required = *setup.path && !setup.dev;
+    setup.anonymous_rate = (struct rate){config->http_anonymous_rate, 1};
+    if (entry)
+        snprintf(
+            ret_error, AUTH_ERROR_BYTES,
+            "http-trusted-proxies: \"%.*s\" is not an IPv4 address or a network such as 10.0.0.0/8",
+            (int)strcspn(entry, "," BLANKS), entry);
+    else if (setup.dev && strncmp(config->http_address, "127.", 4) != 0)
+        snprintf(ret_error, AUTH_ERROR_BYTES,
+                 "auth-dev-tokens lets any client choose its caller, so http-address must be a "
+                 "loopback address, not %s",
+                 config->http_address);
+    else if (sodium_init() < 0)
+        snprintf(ret_error, AUTH_ERROR_BYTES, "libsodium cannot start");
+    else if (*setup.path && !(setup.first_file = auth_file_open(setup.path, error)))
+        snprintf(ret_error, AUTH_ERROR_BYTES, "auth-file: %.500s", error);
+    else
+        return true;
+    return false;
+}
+
+static void on_refreshed(struct request *r, enum refresh_outcome outcome) {
+    r->auth.refresh = (uint8_t)outcome;
+    server_resume(r);
+}
+
+bool auth_start(void) {
+    struct auth_file *file = setup.first_file;
+    setup.first_file = NULL;
+    randombytes_buf(setup.token_salt, sizeof setup.token_salt);
+    randombytes_buf(setup.rate_secret, sizeof setup.rate_secret);
+    return !file || refresh_start(setup.path, file, on_refreshed);
+}
+
+void auth_stop(void) {
+    refresh_stop();
+}
+
+const char *auth_not_ready(struct mrn_gateway *gateway) {
+    if (!setup.required || mrn_gateway_callers(gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED)
+        return NULL;
+    return "an auth-file needs cluster level 8; update every node, then run `maroonctl upgrade`";
+}
+
+void auth_facts(struct auth_facts *ret_facts) {
+    struct refresh_facts refresh;
+    refresh_facts(&refresh);
+    *ret_facts = counts;
+    ret_facts->key_fetches = refresh.fetched;
+    ret_facts->failed_key_fetches = refresh.failed;
+    ret_facts->issuers_without_keys = refresh.issuers_without_keys;
+    ret_facts->file_refused = refresh.file_refused;
+}
+
+static void take_snapshot(void) {
+    struct refresh_snapshot *newer = refresh_take();
+    if (!newer)
+        return;
+    refresh_snapshot_free(snapshot);
+    snapshot = newer;
+}
+
+/* ---- addresses ---- */
+
+struct forwarded {
+    uint32_t peer;
+    struct address client;
+};
+
+static void read_forwarded(void *user, const char *name, const char *value) {
+    struct forwarded *forwarded = user;
+    if (!strcasecmp(name, "X-Forwarded-For"))
+        address_forwarded(&setup.proxies, value, forwarded->peer, &forwarded->client);
+}
+
+static struct address address_of(const struct request *r) {
+    unsigned peer;
+    if (!r->transport->peer(r, &peer))
+        peer = INADDR_LOOPBACK;
+    struct forwarded forwarded = {peer, address_of_ipv4(peer)};
+    if (address_is_proxy(&setup.proxies, peer))
+        r->transport->each(r, TRANSPORT_HEADER, read_forwarded, &forwarded);
+    return forwarded.client;
+}
+
+static uint64_t rate_key(const void *bytes, size_t length) {
+    uint64_t key;
+    crypto_shorthash((uint8_t *)&key, bytes, length, setup.rate_secret);
+    return key;
+}
+
+static uint64_t address_key(const struct request *r) {
+    struct address address = address_of(r);
+    return rate_key(&address, sizeof address);
+}
+
+/* ---- the cost of bad signatures ---- */
+
+struct check {
+    uint64_t address_key, started_ns;
+};
+
+static bool begin_check(const struct request *r, struct check *ret_check, struct verdict *verdict) {
+    ret_check->address_key = address_key(r);
+    if (rates_debt_ns(&bad_signatures, ret_check->address_key, now_ns()) > RATES_SECOND_NS)
+        return verdict_refuse(verdict, VERDICT_THROTTLED,
+                              "this address has sent too many invalid signatures; try again later");
+    counts.signature_checks++;
+    ret_check->started_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID);
     return true;
 }
 
-bool auth_refuse_webhook(struct request *r, const char *name) {
-    (void)name;
-    server_refuse(r, MRN_CODE_UNAUTHENTICATED, 0, "the gateway has no secret for this webhook");
+/* While all addresses together exceed their share, one failure makes an address wait for a second. */
+static void end_check(const struct check *check, const struct verdict *verdict) {
+    if (verdict->kind != VERDICT_SIGNATURE && verdict->kind != VERDICT_TOO_LARGE)
+        return;
+    uint64_t cost_ns = clock_read_ns(CLOCK_THREAD_CPUTIME_ID) - check->started_ns, now = now_ns();
+    bool crowded = bad_signatures_paid_ns > now + RATES_SECOND_NS;
+    if (!crowded)
+        bad_signatures_paid_ns =
+            (bad_signatures_paid_ns > now ? bad_signatures_paid_ns : now) + TOTAL_SHARE * cost_ns;
+    rates_add_debt(&bad_signatures, check->address_key,
+                   ADDRESS_SHARE * cost_ns + (crowded ? 2 * RATES_SECOND_NS : 0), now);
+}
+
+/* ---- identifying ---- */
+
+void auth_request_free(struct request *r) {
+    identity_release(r->auth.identity);
+    free(r->auth.failure);
+}
+
+static void set_identity(struct request *r, struct identity *identity) {
+    r->auth.identity = identity;
+    r->caller = &identity->caller;
+}
+
+static void set_failure(struct request *r, const struct verdict *verdict) {
+    r->auth.failure = malloc(sizeof *verdict);
+    r->auth.no_memory = !r->auth.failure;
+    if (r->auth.failure)
+        *r->auth.failure = *verdict;
+}
+
+/* Gives the request a copy of `found`. Returns NULL if there is no memory. */
+static struct identity *admit(struct request *r, const struct identity *found) {
+    struct identity *identity = malloc(sizeof *identity);
+    r->auth.no_memory = !identity;
+    if (!identity)
+        return NULL;
+    const char *id = caller_id(found->caller.bytes, found->caller.length_bytes);
+    *identity = *found;
+    identity->holders = 1;
+    identity->rate_key = rate_key(id, strlen(id));
+    set_identity(r, identity);
+    return identity;
+}
+
+/* Returns the issuer whose keys the request should wait for, or NULL. */
+static const char *check_jwt(struct request *r, const struct jwt *jwt, struct identity *found,
+                             struct verdict *verdict) {
+    const struct jwks *keys = snapshot->keys[jwt->issuer->index];
+    struct check check;
+    found->expires_s = jwt->expires_s;
+    found->rate = jwt->issuer->rate;
+    if (keys && begin_check(r, &check, verdict)) {
+        (void)jwt_verify(jwt, keys, &found->caller, verdict);
+        end_check(&check, verdict);
+    }
+    if (keys && (verdict->kind != VERDICT_UNKNOWN_KEY || r->auth.refresh == REFRESH_DONE))
+        return NULL;
+    (void)verdict_refuse(verdict, VERDICT_UNAVAILABLE,
+                         "the gateway cannot get the current keys of the issuer %s; try again",
+                         jwt->issuer->name);
+    return r->auth.refresh == REFRESH_CHANGED && !r->crowded ? jwt->issuer->name : NULL;
+}
+
+/* Returns true if the request waits. */
+static bool check_token(struct request *r, const char *token, size_t length,
+                        struct verdict *verdict) {
+    uint8_t hash[CACHE_HASH_BYTES];
+    uint64_t now_s = unix_time_s();
+    crypto_generichash_blake2b_salt_personal(hash, sizeof hash, (const uint8_t *)token, length,
+                                             NULL, 0, setup.token_salt, NULL);
+    struct identity *identity = cache_find(hash, snapshot->generation, now_s);
+    if (identity) {
+        set_identity(r, identity);
+        return false;
+    }
+    struct identity found = {.generation = snapshot->generation, .expires_s = UINT64_MAX};
+    const struct auth_section *key = auth_file_find_key(snapshot->file, token, length);
+    const char *awaited = NULL;
+    if (key && auth_file_key_caller(key, &found.caller))
+        found.rate = key->rate;
+    else {
+        struct jwt jwt;
+        if (jwt_open(&jwt, snapshot->file, token, length, now_s, verdict))
+            awaited = check_jwt(r, &jwt, &found, verdict);
+        jwt_close(&jwt);
+    }
+    if (awaited) {
+        server_suspend(r);
+        refresh_wait(r, awaited);
+        return true;
+    }
+    memcpy(found.token_hash, hash, sizeof hash);
+    if (!verdict->kind && (identity = admit(r, &found)))
+        cache_add(identity, now_s);
+    return false;
+}
+
+/* Returns the token of "Bearer TOKEN", or NULL. */
+static const char *bearer_token(const char *header, size_t *ret_length_bytes) {
+    header += strspn(header, BLANKS);
+    if (strncasecmp(header, "Bearer ", 7) != 0)
+        return NULL;
+    header += 7 + strspn(header + 7, BLANKS);
+    size_t length = strlen(header);
+    while (length && strchr(BLANKS, header[length - 1]))
+        length--;
+    *ret_length_bytes = length;
+    return length ? header : NULL;
+}
+
+bool auth_identify(struct request *r) {
+    if ((!setup.required && !setup.dev) || r->auth.identified || !strcmp(r->method, "OPTIONS"))
+        return false;
+    struct verdict verdict;
+    size_t length = 0;
+    const char *token = bearer_token(r->head.values[HEAD_AUTHORIZATION], &length);
+    verdict.kind = VERDICT_OK;
+    take_snapshot();
+    if (setup.dev && token && !strncmp(token, TOKEN_DEV_PREFIX, strlen(TOKEN_DEV_PREFIX))) {
+        struct identity found = {.expires_s = UINT64_MAX};
+        if (token_read_dev(token, length, &found.caller, &verdict))
+            (void)admit(r, &found);
+    } else if (setup.dev &&
+               (!snapshot || snapshot->file->issuer_count + snapshot->file->key_count == 0))
+        return false; /* Nothing can verify the header, so it is ignored, as without an auth-file. */
+    else if (!token || head_differs(&r->head, HEAD_AUTHORIZATION))
+        (void)verdict_refuse(&verdict, VERDICT_MALFORMED,
+                             "send one Authorization header, of the form `Bearer TOKEN`");
+    else if (length > TOKEN_MAX_BYTES)
+        (void)verdict_refuse(&verdict, VERDICT_TOO_LARGE,
+                             "the token has %zu bytes; the limit is %d", length, TOKEN_MAX_BYTES);
+    else if (check_token(r, token, length, &verdict))
+        return true;
+    r->auth.identified = true;
+    if (verdict.kind)
+        set_failure(r, &verdict);
+    return false;
+}
+
+/* ---- refusing ---- */
+
+static void refuse_for(struct request *r, const char *message, uint32_t wait_s) {
+    char seconds[12];
+    snprintf(seconds, sizeof seconds, "%" PRIu32, wait_s);
+    server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, 0, message);
+    server_header(r, "Retry-After", seconds);
+}
+
+/* Takes one token for each request, however often it is routed. */
+static bool refuse_excess(struct request *r) {
+    const struct identity *identity = r->auth.identity;
+    const struct rate rate = identity ? identity->rate : setup.anonymous_rate;
+    if (!rate.count || r->auth.counted)
+        return false;
+    r->auth.counted = true;
+    uint32_t wait_s = identity ? rates_take(&caller_rates, identity->rate_key, rate, now_ns())
+                               : rates_take(&address_rates, address_key(r), rate, now_ns());
+    if (!wait_s)
+        return false;
+    char text[160], address[INET6_ADDRSTRLEN];
+    struct address client = address_of(r);
+    snprintf(text, sizeof text,
+             "%s may send %" PRIu32 " requests per %s%s; retry after %" PRIu32 " s",
+             identity ? "this caller" : "this address", rate.count,
+             rate.period_s == 1    ? "second"
+             : rate.period_s == 60 ? "minute"
+                                   : "hour",
+             identity ? "" : " without a valid credential", wait_s);
+    refuse_for(r, text, wait_s);
+    ++*(identity ? &counts.limited_callers : &counts.limited_addresses);
+    mrn_log_info(
+        "rate_limited", "address=%s caller=%s", address_format(&client, address),
+        mrn_log_quote(identity ? caller_id(r->caller->bytes, r->caller->length_bytes) : ""));
     return true;
+}
+
+static void refuse_credential(struct request *r, const struct verdict *failure) {
+    char address[INET6_ADDRSTRLEN];
+    struct address client = address_of(r);
+    counts.failures[failure->kind]++;
+    mrn_log_at(setup.dev ? MRN_LOG_WARNING : MRN_LOG_INFO, "credential_refused",
+               "reason=%s address=%s why=%s", verdict_name(failure->kind),
+               address_format(&client, address), mrn_log_quote(failure->text));
+    if (failure->kind == VERDICT_UNAVAILABLE)
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, failure->text);
+    else if (failure->kind == VERDICT_THROTTLED)
+        refuse_for(r, failure->text, 1);
+    else
+        server_refuse(r, MRN_CODE_UNAUTHENTICATED, 0, failure->text);
+}
+
+static bool refuse_unadmitted(struct request *r) {
+    if (refuse_excess(r))
+        return true;
+    if (r->auth.no_memory)
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
+                              "the gateway has no memory to check the credential; try again");
+    else if (r->auth.failure)
+        refuse_credential(r, r->auth.failure);
+    return r->auth.no_memory || r->auth.failure;
+}
+
+static bool matches(const struct request *r, const char *rule) {
+    return caller_matches_rule(r->caller ? r->caller->bytes : "",
+                               r->caller ? r->caller->length_bytes : 0, rule);
+}
+
+/* Responds 401 to an anonymous request, and otherwise 403. */
+static bool deny(struct request *r, const char *what) {
+    char text[VERDICT_TEXT_BYTES];
+    counts.failures[r->caller ? VERDICT_FORBIDDEN : VERDICT_MISSING]++;
+    if (r->caller)
+        snprintf(text, sizeof text, "the caller %s may not %s",
+                 caller_id(r->caller->bytes, r->caller->length_bytes), what);
+    else
+        snprintf(text, sizeof text,
+                 "an anonymous caller may not %s; send `Authorization: Bearer %s`", what,
+                 setup.dev ? "dev:NAME:ROLE" : "TOKEN");
+    server_refuse(r, r->caller ? MRN_CODE_PERMISSION_DENIED : MRN_CODE_UNAUTHENTICATED, 0, text);
+    return true;
+}
+
+bool auth_refuse(struct request *r, enum auth_need need) {
+    if (refuse_unadmitted(r))
+        return true;
+    if (!setup.required || need == AUTH_ANYONE)
+        return false;
+    if (need == AUTH_MONITOR)
+        return !matches(r, ROLE_MONITOR) &&
+               deny(r, "read this page, which needs the role " ROLE_MONITOR);
+    return !r->caller && deny(r, "read this page");
+}
+
+static bool is_allowed(const struct request *r, const struct target *target) {
+    const struct catalog_service *service = catalog_find(r->catalog, target->service);
+    if (!service)
+        return false;
+    const struct schema_access *allow =
+        &service->allow[target->method - service->descriptor->methods];
+    for (uint32_t i = 0; i < allow->count; i++)
+        if (matches(r, allow->rules[i]))
+            return true;
+    return !allow->count && (!setup.required || matches(r, SCHEMA_ALLOW_AUTHENTICATED));
+}
+
+/* Nodes enforce the rules, but only from level 8 on. Refusing here also keeps such calls out of the log. */
+bool auth_refuse_call(struct request *r, const struct target *target) {
+    struct mrn_gateway *gateway = r->server->gateway;
+    if (refuse_unadmitted(r))
+        return true;
+    if (!setup.required && !setup.dev &&
+        mrn_gateway_callers(gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED)
+        return false;
+    const char *why = auth_not_ready(gateway);
+    if (why) {
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, why);
+        return true;
+    }
+    if (is_allowed(r, target))
+        return false;
+    struct mrn_gateway_facts facts;
+    mrn_gateway_facts(gateway, &facts);
+    if (facts.ready && !r->crowded && server_look(r))
+        return r->routes_again = true;
+    char what[200];
+    snprintf(what, sizeof what, "call %.120s/%.60s", target->service, target->method->name);
+    return deny(r, what);
+}
+
+/* ---- webhooks ---- */
+
+static const char *find_header(const void *user, const char *name) {
+    return server_find_header(user, name);
+}
+
+static void check_webhook(struct request *r, const char *name) {
+    const struct webhook_request request = {find_header, r, r->body, r->body_bytes};
+    struct verdict verdict = {0};
+    struct identity found = {.expires_s = UINT64_MAX};
+    struct check check;
+    take_snapshot();
+    const struct auth_section *section =
+        snapshot ? auth_file_find(snapshot->file, AUTH_WEBHOOK, name) : NULL;
+    if (!section)
+        (void)verdict_refuse(
+            &verdict, VERDICT_UNKNOWN_KEY,
+            "the gateway has no secret for this webhook; add [webhook %.60s] to its auth-file",
+            name);
+    else if (begin_check(r, &check, &verdict)) {
+        found.rate = section->rate;
+        (void)webhook_verify(&section->webhook, name, &request, unix_time_s(), &found.caller,
+                             &verdict);
+        end_check(&check, &verdict);
+    }
+    if (verdict.kind)
+        set_failure(r, &verdict);
+    else
+        (void)admit(r, &found);
+}
+
+/* The signature is the only credential of a webhook, so an Authorization header counts for nothing. */
+bool auth_refuse_webhook(struct request *r, const char *name) {
+    const char *verified =
+        r->caller ? schema_rule_webhook(caller_id(r->caller->bytes, r->caller->length_bytes))
+                  : NULL;
+    if (verified && !strcmp(verified, name)) /* The body may have been decoded since. */
+        return false;
+    auth_request_free(r);
+    r->caller = NULL;
+    r->auth = (struct auth_request){.identified = true, .counted = r->auth.counted};
+    check_webhook(r, name);
+    return refuse_unadmitted(r);
+}
+
+/* ---- results ---- */
+
+bool auth_withholds(const struct request *r) {
+    const struct mrn_gateway_answer *answer = &r->answer;
+    bool has_content =
+        answer->outcome == WIRE_TX_EXECUTED || answer->outcome >= MRN_GATEWAY_WAITING;
+    return answer->withheld || (setup.required && has_content && !answer->has_caller &&
+                                !matches(r, CALLER_ROLE_OPERATOR));
+}
+
+bool auth_refuse_result(struct request *r) {
+    if (!auth_withholds(r))
+        return false;
+    counts.failures[VERDICT_FORBIDDEN]++;
+    server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0,
+                  "only the transaction's own caller, or one with the role " CALLER_ROLE_OPERATOR
+                  ", may see its result");
+    return true;
+}
+
+void auth_add_challenge(struct request *r) {
+    bool invalid = r->auth.failure && r->head.values[HEAD_AUTHORIZATION];
+    server_header(r, "WWW-Authenticate",
+                  invalid ? "Bearer realm=\"maroon\", error=\"invalid_token\""
+                          : "Bearer realm=\"maroon\"");
+}
+
+/* ---- streams ---- */
+
+struct auth_lease auth_lease_of(const struct request *r) {
+    const struct identity *identity = r->auth.identity;
+    return identity ? (struct auth_lease){identity->generation, identity->expires_s}
+                    : (struct auth_lease){0};
+}
+
+bool auth_lease_ended(struct auth_lease lease) {
+    return lease.generation &&
+           (lease.generation != refresh_generation() || unix_time_s() >= lease.expires_s);
 }

@@ -3,15 +3,57 @@
  * server_route identifies the caller before it looks at the path, and sets r->caller. That step never responds. Each route
  * then calls one of the auth_refuse functions, which also refuse a bad credential and apply the rate limits.
  *
- * Threads: the loop's.
- * Ownership: r->caller lives as long as the request, and does not change.
+ * Threads: open, start and stop: main's; auth_lease_ended and auth_withholds: any; the rest: the loop's.
+ * Ownership: r->caller lives as long as the request, and does not change once the request has been admitted.
  * Errors: an auth_refuse function that returns true has made the response. */
 #ifndef MAROON_GATEWAY_AUTH_H
 #define MAROON_GATEWAY_AUTH_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
+#include "gateway/auth/verdict.h"
+
+#define AUTH_ERROR_BYTES 512
+
+struct config;
+struct mrn_gateway;
 struct request;
+struct target;
+
+/* The part of a request that belongs to this module. */
+struct auth_request {
+    struct identity *identity;
+    struct verdict *failure; /* NULL unless the credential is bad */
+    uint8_t refresh;         /* enum refresh_outcome of its last wait for keys */
+    bool identified, counted, no_memory;
+};
+
+/* ---- the process ---- */
+
+/* Checks the configuration, and reads the auth-file. */
+bool auth_open(const struct config *config, char ret_error[AUTH_ERROR_BYTES]);
+/* Returns false if there is no memory or thread. */
+bool auth_start(void);
+/* Resumes the requests that wait for keys. */
+void auth_stop(void);
+
+/* Returns why the gateway cannot serve calls, or NULL. */
+const char *auth_not_ready(struct mrn_gateway *gateway);
+
+struct auth_facts {
+    uint64_t failures[VERDICT_COUNT];
+    uint64_t limited_callers, limited_addresses, signature_checks;
+    uint64_t key_fetches, failed_key_fetches, issuers_without_keys;
+    bool file_refused;
+};
+void auth_facts(struct auth_facts *ret_facts);
+
+/* ---- a request ---- */
+
+/* For a request with an Authorization header. Returns true if it waits for an issuer's keys; route it again then. */
+bool auth_identify(struct request *r);
+void auth_request_free(struct request *r);
 
 enum auth_need {
     AUTH_ANYONE, /* no credential, or a good one */
@@ -19,11 +61,32 @@ enum auth_need {
     AUTH_MONITOR /* the role `monitor` */
 };
 
-/* Refuses nothing if the gateway has no auth-file. */
+/* Without an auth-file, only http-anonymous-rate applies. */
 bool auth_refuse(struct request *r, enum auth_need need);
+
+/* Checks a call against its method's rules, as r->catalog has them. A newer version may admit it, so the request may wait
+ * instead: the result is then true, and r->routes_again is set. */
+bool auth_refuse_call(struct request *r, const struct target *target);
 
 /* Verifies the signature of the section [webhook NAME] over r->body, which must still hold the bytes that were sent. On
  * success r->caller is "webhook:NAME", with the claim `event`. It may be called again for the same request. */
 bool auth_refuse_webhook(struct request *r, const char *name);
+
+/* Whether r->answer, of a query by id, is a result or a durable call that the caller may not see. */
+bool auth_withholds(const struct request *r);
+bool auth_refuse_result(struct request *r);
+
+/* Adds WWW-Authenticate to a 401, also to one that comes from the nodes. */
+void auth_add_challenge(struct request *r);
+
+/* ---- streams ---- */
+
+/* A stream must end when its credential expires, or when the file or keys that verified it change. */
+struct auth_lease {
+    uint64_t generation; /* 0: it never ends */
+    uint64_t expires_s;
+};
+struct auth_lease auth_lease_of(const struct request *r);
+bool auth_lease_ended(struct auth_lease lease);
 
 #endif

@@ -217,6 +217,9 @@ static bool next_reflection(struct request *r) {
         return end(r, MRN_CODE_OK, NULL, NULL);
     if (!continues(r, stream))
         return false;
+    if (auth_lease_ended(auth_lease_of(r)))
+        return end(r, MRN_CODE_UNAUTHENTICATED, "UNAUTHENTICATED",
+                   "the stream's credential has expired, or must be checked again; open another");
     if (clock_now_ms() - stream->started_ms > REFLECTION_MS ||
         stream->request_count == REFLECTION_REQUESTS_MAX)
         return end(r, MRN_CODE_UNAVAILABLE, "STREAM_EXPIRED",

@@ -131,6 +131,9 @@ static void answer_error(struct request *r) {
                               "too many transactions are in flight; try again");
         r->reason = "OVERLOADED";
         break;
+    case MRN_ERR_NO_CALLERS:
+        server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, mrn_error_text(MRN_ERR_NO_CALLERS));
+        break;
     case MRN_ERR_TOO_LARGE: server_refuse_too_large(r); break;
     case MRN_ERR_TIMEOUT:
         if (has_id && gateway_leaderless_us(r->server->gateway))
@@ -324,6 +327,8 @@ static bool answer_query(struct request *r) {
 }
 
 bool server_answer(struct request *r) {
+    if (r->query && auth_refuse_result(r))
+        return false;
     if (r->answer.error)
         answer_error(r);
     else if (r->query && r->answer.outcome >= MRN_GATEWAY_WAITING)

@@ -51,7 +51,7 @@ static void on_state(void *user, const struct mrn_gateway_answer *answer) {
     bool silent = answer->error == MRN_ERR_TIMEOUT; /* nodes may answer before its time is over */
     bool ended = (answer->error && !silent) ||
                  (answer->outcome > WIRE_TX_COMMITTED && answer->outcome < MRN_GATEWAY_WAITING);
-    if (ended)
+    if (ended || auth_withholds(r))
         server_resume(r);
     else if (answer->outcome >= MRN_GATEWAY_WAITING)
         server_await_task(r);
@@ -59,13 +59,13 @@ static void on_state(void *user, const struct mrn_gateway_answer *answer) {
         server_resume(r);
 }
 
-void server_on_late(void *user, const struct mrn_gateway_answer *answer) {
+void server_on_late(void *user, const struct mrn_gateway_answer *answer, const char *caller_id) {
     (void)user;
     bool begun = answer->code == WIRE_CODE_BEGUN && answer->length_bytes == sizeof answer->id &&
                  !memcmp(answer->bytes, &answer->id, sizeof answer->id);
     /* Else the nodes know what became of it; of a durable call with a key only under its first id. */
     if (answer->epoch_seq && answer->code != UINT32_MAX && !begun)
-        results_put(answer);
+        results_put(answer, caller_id);
     waits_wake(answer->id);
 }
 
@@ -188,13 +188,15 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
                                           .length_bytes = call->length_bytes,
                                           .epoch_seq = epoch_seq,
                                           .timeout_us = call->timeout_us};
-    return r->reads ? mrn_gateway_read(r->server->gateway, &read, on_answer, r)
-                    : mrn_gateway_submit(r->server->gateway, call, on_answer, r);
+    return r->reads ? mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_answer, r)
+                    : mrn_gateway_submit_as(r->server->gateway, r->caller, call, on_answer, r);
 }
 
 bool server_start_call(struct request *r, const struct target *target) {
     struct mrn_gateway_request call = {.service = target->service, .method = target->method->name};
     uint64_t epoch_seq;
+    if (auth_refuse_call(r, target))
+        return r->routes_again;
     if ((r->get && !r->route && !server_take_query(r)) || !check_headers(r, &call) ||
         server_refuse_foreign(r) || server_refuse_crowded(r))
         return false;
@@ -231,7 +233,7 @@ static bool owner_named(struct request *r, uint32_t *ret_mark) {
 /* What came late is here; of the rest the nodes know. */
 static bool is_kept(struct request *r) {
     struct mrn_gateway_answer kept;
-    if (!results_get(r->asked_id, r->asked_mark, &kept))
+    if (!results_get(r->asked_id, r->asked_mark, r->caller, &kept))
         return false;
     if (kept.code == WIRE_CODE_BEGUN && kept.length_bytes == sizeof r->asked_id) {
         memcpy(&r->asked_id, kept.bytes, sizeof r->asked_id); /* a durable call: of this id */
@@ -249,7 +251,8 @@ void server_ask(struct request *r) {
         server_resume(r);
         return;
     }
-    int error = mrn_gateway_query(r->server->gateway, r->asked_id, r->asked_mark, on_state, r);
+    int error = mrn_gateway_query_as(r->server->gateway, r->caller, r->asked_id, r->asked_mark,
+                                     on_state, r);
     if (error)
         answer_now(r, error);
 }

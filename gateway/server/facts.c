@@ -73,7 +73,23 @@ static void outside_calls(struct metric metric, const struct outside_facts *f) {
     metric_series(metric, "outcome", "late", f->late);
 }
 
+static void auth_failures(struct metric metric, const struct auth_facts *f) {
+    for (enum verdict_kind kind = VERDICT_OK + 1; kind < VERDICT_COUNT; kind++)
+        metric_series(metric, "reason", verdict_name(kind), f->failures[kind]);
+}
+
+static void key_fetches(struct metric metric, const struct auth_facts *f) {
+    metric_series(metric, "outcome", "ok", f->key_fetches);
+    metric_series(metric, "outcome", "failed", f->failed_key_fetches);
+}
+
+static void rate_limited(struct metric metric, const struct auth_facts *f) {
+    metric_series(metric, "limit", "caller", f->limited_callers);
+    metric_series(metric, "limit", "address", f->limited_addresses);
+}
+
 void server_metrics(struct request *r) {
+    struct auth_facts auth;
     struct outside_facts outside;
     struct connections_facts connections;
     struct results_facts kept;
@@ -90,6 +106,7 @@ void server_metrics(struct request *r) {
     monitor_facts(r->server->monitor, &monitor);
     connections_facts(&connections);
     results_facts(&kept);
+    auth_facts(&auth);
     outside_facts(&outside);
     struct net_link link;
     net_link(r->server->net, &link);
@@ -145,6 +162,13 @@ void server_ready(struct request *r) {
     mrn_gateway_facts(r->server->gateway, &f);
     if (atomic_load(&r->server->stopping)) {
         server_respond_text(r, 503, "text/plain", "the gateway stops\n");
+        return;
+    }
+    const char *unfit = auth_not_ready(r->server->gateway);
+    if (unfit) {
+        char text[128];
+        snprintf(text, sizeof text, "%s\n", unfit);
+        server_respond_text(r, 503, "text/plain", text);
         return;
     }
     bool ready = f.ready && learn_settled();

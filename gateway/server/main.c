@@ -271,7 +271,7 @@ static int serve(struct net *net, int listener, unsigned port) {
                       mrn_log_quote(mrn_error_text(error)));
         return 1;
     }
-    mrn_gateway_on_late(server.gateway, server_on_late, NULL);
+    mrn_gateway_on_late_as(server.gateway, server_on_late, NULL);
     mrn_gateway_follow(server.gateway);
     mrn_gateway_shed(server.gateway, (uint64_t)g->shed_after_ms * 1000);
     if (!learn_start(server.gateway, server_resume))
@@ -298,6 +298,7 @@ static int serve(struct net *net, int listener, unsigned port) {
     bool taken = wait_for_end();
     atomic_store(&server.stopping, true);
     waits_run(true);
+    auth_stop();
     learn_stop();
     outside_stop();
     (void)loop_drain();
@@ -361,6 +362,11 @@ int main(int argc, char **argv) {
         fprintf(stderr, "maroon-gateway: %s\n", text);
         return 2;
     }
+    char auth_error[AUTH_ERROR_BYTES];
+    if (!auth_open(g, auth_error)) {
+        fprintf(stderr, "maroon-gateway: %s\n", auth_error);
+        return 2;
+    }
     if (g->action == CONFIG_CHECK) {
         config_print(g, stdout);
         return 0;
@@ -394,7 +400,12 @@ int main(int argc, char **argv) {
         return 1;
     }
     net_use_names(net, names);
-    int status_code = serve(net, listener, port);
+    int status_code = 1;
+    if (auth_start())
+        status_code = serve(net, listener, port);
+    else
+        mrn_log_error("auth_not_started", "why=\"no memory or thread for it\"");
+    auth_stop();
     net_stop(net);
     net_names_close(names);
     net_eal_stop();

@@ -19,6 +19,7 @@
 #include <wslay/wslay.h>
 
 #include "common/clock.h"
+#include "gateway/auth/auth.h"
 #include "proto/wire.h"
 #include <maroon/code.h>
 
@@ -38,6 +39,7 @@ struct watcher {
     size_t early_bytes, early_taken;
     uint64_t lost, told_lost; /* lost: also those it was not there for, from monitor.lost */
     time_t heard_s, ping_s;
+    struct auth_lease lease;
     bool gone;
 };
 
@@ -102,7 +104,7 @@ static void watcher_free(struct watcher *w) {
 static void on_upgraded(void *user, struct MHD_Connection *connection, void *request,
                         const char *extra, size_t extra_bytes, MHD_socket socket,
                         struct MHD_UpgradeResponseHandle *handle) {
-    (void)connection, (void)request;
+    (void)connection;
     struct monitor *m = user;
     struct watcher *w = calloc(1, sizeof *w);
     uint8_t *early = malloc(extra_bytes + 1);
@@ -116,6 +118,7 @@ static void on_upgraded(void *user, struct MHD_Connection *connection, void *req
         memcpy(early, extra, extra_bytes);
     *w = (struct watcher){.handle = handle,
                           .socket = socket,
+                          .lease = auth_lease_of(request),
                           .early = early,
                           .early_bytes = extra_bytes,
                           .heard_s = now_s(),
@@ -315,12 +318,15 @@ static void serve(struct watcher *w, short revents) {
         w->ping_s = now;
         queue(w, WSLAY_PING, "", 0);
     }
+    bool revoked = auth_lease_ended(w->lease);
+    if (revoked)
+        (void)wslay_event_queue_close(w->context, WSLAY_CODE_POLICY_VIOLATION, NULL, 0);
     bool wants = w->early_taken < w->early_bytes || revents & (POLLIN | POLLHUP | POLLERR);
     if (wants && wslay_event_want_read(w->context) && wslay_event_recv(w->context))
         w->gone = true;
     if (!w->gone && wslay_event_want_write(w->context) && wslay_event_send(w->context))
         w->gone = true;
-    if (now - w->heard_s >= SILENT_S || revents & (POLLERR | POLLNVAL) ||
+    if (revoked || now - w->heard_s >= SILENT_S || revents & (POLLERR | POLLNVAL) ||
         (!wslay_event_want_read(w->context) && !wslay_event_want_write(w->context)))
         w->gone = true;
 }

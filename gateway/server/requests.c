@@ -31,6 +31,7 @@ struct request *server_request_new(struct server *server, const struct transport
 
 void server_request_free(struct request *r) {
     catalog_give(r->catalog);
+    auth_request_free(r);
     free(r->tag);
     free(r->waits_for);
     free(r->arguments);
@@ -55,6 +56,8 @@ bool server_advance(struct request *r) {
             return true;
     } else if (!server_has_response(r) && server_answer(r))
         return true;
+    if (r->response.status == 401)
+        auth_add_challenge(r);
     server_add_origin(r);
     server_encode_response(r);
     if (r->response.no_memory)

@@ -7,6 +7,8 @@
 
 #include "common/clock.h"
 #include "gateway/server/limits.h"
+#include "proto/caller.h"
+#include "proto/wire.h"
 
 #define PLACES 65536  /* power of two */
 #define HEAP_BYTES 16 /* that malloc adds */
@@ -15,7 +17,7 @@ struct result {
     struct result *next; /* in its place */
     struct result *younger;
     uint64_t since_ms;
-    struct mrn_gateway_answer answer; /* its bytes follow */
+    struct mrn_gateway_answer answer; /* its bytes follow, and then the id of its caller */
     uint8_t bytes[];
 };
 
@@ -29,8 +31,12 @@ static struct result **place_of(uint64_t id) { /* ids count up */
     return &all.places[id & (PLACES - 1)];
 }
 
+static const char *owner_of(const struct result *r) {
+    return (const char *)r->bytes + r->answer.length_bytes;
+}
+
 static uint64_t size_of(const struct result *r) {
-    return sizeof *r + r->answer.length_bytes + HEAP_BYTES;
+    return sizeof *r + r->answer.length_bytes + strlen(owner_of(r)) + HEAP_BYTES;
 }
 
 void results_start(uint64_t max_bytes, uint32_t keep_s) {
@@ -66,14 +72,17 @@ void results_expire(void) {
     pthread_mutex_unlock(&all.mutex);
 }
 
-void results_put(const struct mrn_gateway_answer *result) {
-    struct result *r = malloc(sizeof *r + result->length_bytes);
+void results_put(const struct mrn_gateway_answer *result, const char *owner) {
+    size_t owner_bytes = strlen(owner) + 1;
+    struct result *r = malloc(sizeof *r + result->length_bytes + owner_bytes);
     if (!r)
         return;
     *r = (struct result){.since_ms = clock_now_ms(), .answer = *result};
     r->answer.bytes = r->bytes;
     if (result->length_bytes)
         memcpy(r->bytes, result->bytes, result->length_bytes);
+    memcpy(r->bytes + result->length_bytes, owner, owner_bytes);
+    r->answer.has_caller = *owner != '\0';
     bool full = false;
     pthread_mutex_lock(&all.mutex);
     expire(r->since_ms);
@@ -90,7 +99,14 @@ void results_put(const struct mrn_gateway_answer *result) {
         limits_reached(LIMITS_RESULTS, all.max_bytes);
 }
 
-bool results_get(uint64_t id, uint32_t owner_mark, struct mrn_gateway_answer *ret_answer) {
+static bool is_visible(const struct result *r, const struct mrn_gateway_caller *caller) {
+    return !r->answer.has_caller ||
+           (caller && (!strcmp(caller_id(caller->bytes, caller->length_bytes), owner_of(r)) ||
+                       caller_has_role(caller->bytes, caller->length_bytes, CALLER_ROLE_OPERATOR)));
+}
+
+bool results_get(uint64_t id, uint32_t owner_mark, const struct mrn_gateway_caller *caller,
+                 struct mrn_gateway_answer *ret_answer) {
     uint8_t *copy = NULL;
     pthread_mutex_lock(&all.mutex);
     const struct result *r = *place_of(id);
@@ -98,7 +114,10 @@ bool results_get(uint64_t id, uint32_t owner_mark, struct mrn_gateway_answer *re
         r = r->next;
     if (r && clock_now_ms() - r->since_ms < all.keep_ms)
         copy = malloc(r->answer.length_bytes + 1);
-    if (copy) {
+    if (copy && !is_visible(r, caller))
+        *ret_answer = (struct mrn_gateway_answer){
+            .id = id, .outcome = WIRE_TX_EXPIRED, .withheld = true, .bytes = copy};
+    else if (copy) {
         memcpy(copy, r->bytes, r->answer.length_bytes);
         *ret_answer = r->answer;
         ret_answer->bytes = copy;

@@ -16,12 +16,13 @@ struct results_facts {
 /* Once per process. */
 void results_start(uint64_t max_bytes, uint32_t keep_s);
 
-/* Keeps a copy. */
-void results_put(const struct mrn_gateway_answer *result);
+/* Keeps a copy. `owner` is the id of its caller, or "". */
+void results_put(const struct mrn_gateway_answer *result, const char *owner);
 
 /* owner_mark 0: whoever's. Fills *ret_answer, its bytes malloc'ed for the caller; false: not kept,
- * or no memory. */
-bool results_get(uint64_t id, uint32_t owner_mark, struct mrn_gateway_answer *ret_answer);
+ * or no memory. Withholds the result from another caller, as mrn_gateway_query_as does. */
+bool results_get(uint64_t id, uint32_t owner_mark, const struct mrn_gateway_caller *caller,
+                 struct mrn_gateway_answer *ret_answer);
 
 /* Forgets what is too old; now and then. */
 void results_expire(void);

@@ -55,7 +55,7 @@ void server_add_origin(struct request *r) {
     server_header(r, "Access-Control-Allow-Origin", origin);
     server_header(r, "Access-Control-Expose-Headers",
                   "Maroon-Tx-Id, Maroon-Epoch, Maroon-Cluster, ETag, Location, Retry-After, "
-                  "Maroon-Outcome, Preference-Applied, Allow, "
+                  "Maroon-Outcome, Preference-Applied, Allow, WWW-Authenticate, "
                   "Accept-Post, Accept-Encoding, Content-Encoding, Connect-Accept-Encoding, "
                   "Connect-Content-Encoding, Grpc-Status, Grpc-Message, Grpc-Encoding");
 }
@@ -67,10 +67,12 @@ static void answer_preflight(struct request *r, const char *methods) {
         return;
     server_respond_text(r, 204, NULL, "");
     server_header(r, "Access-Control-Allow-Methods", r->route ? methods : "GET, HEAD, POST");
-    server_header(r, "Access-Control-Allow-Headers",
-                  headers ? headers
-                          : "Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, "
-                            "Idempotency-Key, Prefer, Maroon-Epoch, Maroon-Cluster, Maroon-Read");
+    server_header(
+        r, "Access-Control-Allow-Headers",
+        headers
+            ? headers
+            : "Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, "
+              "Authorization, Idempotency-Key, Prefer, Maroon-Epoch, Maroon-Cluster, Maroon-Read");
     server_header(r, "Access-Control-Max-Age", "7200");
 }
 
@@ -101,13 +103,15 @@ static void start_monitor(struct request *r) {
 static const struct page {
     const char *path, *methods;
     void (*show)(struct request *r);
-} pages[] = {{"/healthz", "GET, HEAD", show_health},
-             {"/readyz", "GET, HEAD", server_ready},
-             {"/metrics", "GET, HEAD", server_metrics},
-             {"/v1/status", "GET, HEAD", server_status},
-             {"/v1/services", "GET, HEAD", server_services},
-             {"/v1/openapi.json", "GET, HEAD", server_openapi},
-             {"/v1/monitor", "GET", start_monitor}};
+    enum auth_need
+        need; /* AUTH_ANYONE: a probe, for which credentials and rate limits are ignored */
+} pages[] = {{"/healthz", "GET, HEAD", show_health, AUTH_ANYONE},
+             {"/readyz", "GET, HEAD", server_ready, AUTH_ANYONE},
+             {"/metrics", "GET, HEAD", server_metrics, AUTH_MONITOR},
+             {"/v1/status", "GET, HEAD", server_status, AUTH_MONITOR},
+             {"/v1/services", "GET, HEAD", server_services, AUTH_CALLER},
+             {"/v1/openapi.json", "GET, HEAD", server_openapi, AUTH_CALLER},
+             {"/v1/monitor", "GET", start_monitor, AUTH_MONITOR}};
 
 static const struct page *page_find(const char *path) {
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++)
@@ -204,9 +208,12 @@ bool server_route(struct request *r) {
     r->response_field = 0;
     path_of(r->url, path);
     judge_page(r);
+    if (r->head.values[HEAD_AUTHORIZATION] && auth_identify(r))
+        return r->routes_again = true;
     const struct page *page = page_find(path);
     if (page) {
-        if (!method_is(r, method, page->methods, "this path is asked with GET"))
+        if (!method_is(r, method, page->methods, "this path is asked with GET") ||
+            (page->need != AUTH_ANYONE && auth_refuse(r, page->need)))
             return false;
         if (needs_newest_services(r, page) && server_look(r))
             return r->routes_again = true;
@@ -215,7 +222,7 @@ bool server_route(struct request *r) {
     }
     if (!strncmp(path, "/v1/tx/", 7))
         return method_is(r, method, "GET, HEAD", "transactions are asked for with GET") &&
-               server_start_query(r, path + 7);
+               !auth_refuse(r, AUTH_CALLER) && server_start_query(r, path + 7);
     if (server_target_find(r, path, &target, &why))
         return start_call(r, method, &target);
     if (grpc_is_standard(path))
@@ -224,6 +231,8 @@ bool server_route(struct request *r) {
         return method_is(r, method, "GET, HEAD, POST", "");
     if (r->protocol == PROTOCOL_CONNECT && rest_find(r, without_host(r->url), &match))
         return start_route(r, &match);
+    if (auth_refuse(r, AUTH_ANYONE))
+        return false;
     /* A service or a route may just have been deployed. */
     if (((*path && strchr(path + 1, '/')) || nodes_answer(r)) && server_look(r))
         return r->routes_again = true;

@@ -5,6 +5,7 @@
  *                    answer and resumes the request, which is held or suspended while it is in flight
  *   learn's          asks which services there are
  *   outside's        calls services of others (gateway/outside/outside.h)
+ *   auth's           reloads the auth-file, and fetches the issuers' keys (gateway/auth/refresh.h)
  *   the monitor's    serves the watchers of /v1/monitor
  * Ownership: a request belongs to its transport (transport.h).
  * Errors: answered in Connect's form, with its codes. */
@@ -14,6 +15,7 @@
 #include <stdatomic.h>
 
 #include "config/config.h"
+#include "gateway/auth/auth.h"
 #include "gateway/server/buffers.h"
 #include "gateway/server/catalog.h"
 #include "gateway/server/head.h"
@@ -60,6 +62,7 @@ struct request {
     struct argument *arguments; /* see server_arguments */
     struct head head;
     const struct mrn_gateway_caller *caller; /* NULL: anonymous; see gateway/auth/auth.h */
+    struct auth_request auth;
     char *body;
     size_t body_bytes, body_room, body_max, discarded_bytes;
     struct charge body_charge, response_charge;
@@ -175,8 +178,8 @@ bool server_start_query(struct request *r, const char *id);
 void server_ask(struct request *r);
 /* Keeps a copy in r->answer. */
 void server_take_answer(struct request *r, const struct mrn_gateway_answer *answer);
-/* mrn_gateway_on_late. */
-void server_on_late(void *user, const struct mrn_gateway_answer *answer);
+/* mrn_gateway_on_late_as. */
+void server_on_late(void *user, const struct mrn_gateway_answer *answer, const char *caller_id);
 
 /* ---- reads.c ---- */
 

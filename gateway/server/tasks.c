@@ -53,7 +53,7 @@ static void show(struct request *r) {
                                           .length_bytes = maroon__v1__task_key__pack(&key, bytes),
                                           .timeout_us = SHOW_TIMEOUT_US,
                                           .never_ordered = true};
-    if (mrn_gateway_read(r->server->gateway, &read, on_show, r))
+    if (mrn_gateway_read_as(r->server->gateway, r->caller, &read, on_show, r))
         server_resume(r);
 }
 
@@ -70,8 +70,9 @@ static void on_end(void *user, const struct mrn_gateway_answer *answer) {
 
 void server_await_task(struct request *r) {
     uint64_t now_ms = clock_now_ms();
-    if (now_ms >= r->wait_until_ms || gateway_await(r->server->gateway, r->answer.id,
-                                                    1000 * (r->wait_until_ms - now_ms), on_end, r))
+    if (now_ms >= r->wait_until_ms ||
+        gateway_await_as(r->server->gateway, r->caller, r->answer.id,
+                         1000 * (r->wait_until_ms - now_ms), on_end, r))
         show(r);
 }
 

@@ -147,6 +147,8 @@ foreach name, scenario : {
   'settings': ['settings.py', 240, []],
   'starts': ['starts.py', 180, []],
   'parts': ['parts.py', 180, []],
+  'auth': ['auth.py', 900, []],
+  'auth_released': ['auth.py', 900, ['--released']],
   'admin_access': ['admin_access.py', 120, []],
   'clock': ['clock.py', 180, []],
   'rejoin': ['rejoin.py', 300, []],

@@ -11,7 +11,7 @@ TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
 
 
 class WebSocket:
-    def __init__(self, address, path, timeout=60):
+    def __init__(self, address, path, timeout=60, headers=None):
         host, port = address.rsplit(":", 1)
         self.socket = socket.socket()
         self.socket.settimeout(timeout)
@@ -19,9 +19,10 @@ class WebSocket:
         self.socket.connect((host, int(port)))
         self.buffer = b""
         key = base64.b64encode(os.urandom(16))
+        more = "".join(f"{name}: {value}\r\n" for name, value in (headers or {}).items()).encode()
         # A ping right behind the handshake, in the same packet: the server may not lose it.
         self.socket.sendall(b"GET %s HTTP/1.1\r\nHost: x\r\nConnection: keep-alive, Upgrade\r\nUpgrade: WebSocket\r\n"
-                            b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n\r\n" % (path.encode(), key)
+                            b"Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: %s\r\n%s\r\n" % (path.encode(), key, more)
                             + self._frame(PING, b"early"))
         head = self._until(b"\r\n\r\n").decode()
         assert head.startswith("HTTP/1.1 101 "), head

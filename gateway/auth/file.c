@@ -1,0 +1,414 @@
+#include "gateway/auth/file.h"
+
+#include <sodium.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/text.h"
+#include "gateway/auth/address.h"
+#include "schema/access.h"
+
+#define BLANKS " \t"
+#define LIST_MAX 256
+#define URL_MAX_BYTES 1024
+#define RATE_MAX 10000000
+
+struct reading {
+    struct ini ini;
+    struct auth_file *file;
+    struct auth_section *section, **end;
+};
+
+#define refuse(r, ...) ini_refuse(&(r)->ini, __VA_ARGS__)
+
+static const struct {
+    const char *name, *keys;
+} kinds[] = {
+    [AUTH_ISSUER] = {"issuer",
+                     "url, audience, roles, roles-claim, claims, jwks-file, ca-file, rate"},
+    [AUTH_KEY] = {"key", "sha256, roles, rate"},
+    [AUTH_WEBHOOK] = {"webhook", "scheme, secret, rate"},
+};
+
+/* ---- values ---- */
+
+static bool take_text(struct reading *r, const char *value, char **to) {
+    *to = strdup(value);
+    return *to || refuse(r, "no memory");
+}
+
+static bool take_list(struct reading *r, const char *value, struct auth_list *list) {
+    list->items = calloc(LIST_MAX, sizeof *list->items);
+    if (!list->items)
+        return refuse(r, "no memory");
+    for (; *(value += strspn(value, "," BLANKS)); value += strcspn(value, ",")) {
+        if (list->count == LIST_MAX)
+            return refuse(r, "the list has more than %d entries", LIST_MAX);
+        char *item = strndup(value, strcspn(value, ","));
+        if (!item)
+            return refuse(r, "no memory");
+        list->items[list->count++] = item;
+        ini_trim(item);
+        for (uint32_t i = 0; i + 1 < list->count; i++)
+            if (!strcmp(list->items[i], item))
+                return refuse(r, "\"%.60s\" is listed twice", item);
+    }
+    return true;
+}
+
+static bool take_roles(struct reading *r, const char *value) {
+    struct auth_list *roles = &r->section->roles;
+    if (!take_list(r, value, roles))
+        return false;
+    for (uint32_t i = 0; i < roles->count; i++)
+        if (!schema_role_is_valid(roles->items[i]))
+            return refuse(r,
+                          "\"%.70s\" is not a role: separate roles with commas, and use up to %d "
+                          "letters, digits and "
+                          "characters of _-.:/, but not anyone, authenticated or webhook:NAME",
+                          roles->items[i], SCHEMA_ROLE_MAX_BYTES);
+    return true;
+}
+
+static bool take_audience(struct reading *r, const char *value) {
+    return take_list(r, value, &r->section->audiences);
+}
+
+static bool take_claims(struct reading *r, const char *value) {
+    return take_list(r, value, &r->section->claims);
+}
+
+static bool take_roles_claim(struct reading *r, const char *value) {
+    return take_text(r, value, &r->section->roles_claim);
+}
+
+static bool take_url(struct reading *r, const char *value) {
+    const struct auth_section *other = auth_file_find_issuer(r->file, value);
+    if (other)
+        return refuse(r, "the issuer %s in line %u has the same url", other->name, other->line);
+    if (strlen(value) > URL_MAX_BYTES || strpbrk(value, BLANKS))
+        return refuse(r, "a url has no blanks, and at most %d bytes", URL_MAX_BYTES);
+    return take_text(r, value, &r->section->url);
+}
+
+static bool take_ca_file(struct reading *r, const char *value) {
+    char path[INI_PATH_BYTES];
+    return ini_path(&r->ini, value, path) && take_text(r, path, &r->section->ca_file);
+}
+
+static bool take_jwks_file(struct reading *r, const char *value) {
+    char *text = ini_read_file(&r->ini, value, JWKS_MAX_BYTES);
+    if (!text)
+        return false;
+    const struct jwks *set = r->section->jwks = jwks_parse(text, strlen(text));
+    free(text);
+    if (!set)
+        return refuse(r, "%.200s is not a JSON Web Key Set: expected {\"keys\": [...]}", value);
+    if (!set->count && set->skipped)
+        return refuse(r,
+                      "%.120s has no usable key: a key must be for signatures, and be RSA with %d "
+                      "to %d bits, "
+                      "or EC with P-256, P-384 or P-521",
+                      value, JWKS_RSA_MIN_BITS, JWKS_RSA_MAX_BITS);
+    return true;
+}
+
+static bool take_rate(struct reading *r, const char *value) {
+    char *unit;
+    unsigned long count = strtoul(value, &unit, 10);
+    uint32_t period_s = !strcmp(unit, "/s")   ? 1
+                        : !strcmp(unit, "/m") ? 60
+                        : !strcmp(unit, "/h") ? 3600
+                                              : 0;
+    if (!period_s || !count || count > RATE_MAX)
+        return refuse(
+            r,
+            "rate = %.40s: expected 1 to %d requests per second, minute or hour, such as 50/s, "
+            "600/m or 1000/h",
+            value, RATE_MAX);
+    r->section->rate = (struct rate){(uint32_t)count, period_s};
+    return true;
+}
+
+static const struct auth_section *find_hash(const struct auth_file *file, const uint8_t hash[32]) {
+    const struct auth_section *found = NULL;
+    for (const struct auth_section *section = file->sections; section; section = section->next)
+        for (uint32_t i = 0; i < section->hash_count; i++)
+            if (!crypto_verify_32(section->hashes[i], hash))
+                found = section;
+    return found;
+}
+
+static bool take_sha256(struct reading *r, const char *value) {
+    struct auth_section *key = r->section;
+    uint8_t hash[32];
+    size_t length = 0;
+    if (sodium_hex2bin(hash, sizeof hash, value, strlen(value), NULL, &length, NULL) ||
+        length != sizeof hash)
+        return refuse(r,
+                      "sha256 is the hash of the key, as 64 hexadecimal digits; `maroonctl key new "
+                      "%s` prints one",
+                      key->name);
+    const struct auth_section *other = find_hash(r->file, hash);
+    if (other)
+        return refuse(r, "the key %s in line %u has the same sha256", other->name, other->line);
+    if (key->hash_count == sizeof key->hashes / sizeof *key->hashes)
+        return refuse(r, "a key has at most two sha256 lines: the old one and the new one");
+    memcpy(key->hashes[key->hash_count++], hash, sizeof hash);
+    return true;
+}
+
+static bool take_scheme(struct reading *r, const char *value) {
+    r->section->webhook.scheme = !strcmp(value, "stripe")     ? WEBHOOK_STRIPE
+                                 : !strcmp(value, "github")   ? WEBHOOK_GITHUB
+                                 : !strcmp(value, "standard") ? WEBHOOK_STANDARD
+                                                              : WEBHOOK_NONE;
+    return r->section->webhook.scheme || refuse(r, "scheme is stripe, github or standard");
+}
+
+static bool take_secret(struct reading *r, const char *value) {
+    struct webhook *webhook = &r->section->webhook;
+    size_t length = strlen(value);
+    if (webhook->secret_count == WEBHOOK_SECRETS_MAX)
+        return refuse(r, "a webhook has at most two secrets: the old one and the new one");
+    if (length < SECRETS_LEAST_BYTES || length > WEBHOOK_SECRET_MAX_BYTES)
+        return refuse(r, "a secret has %d to %d bytes", SECRETS_LEAST_BYTES,
+                      WEBHOOK_SECRET_MAX_BYTES);
+    struct webhook_secret *secret = &webhook->secrets[webhook->secret_count++];
+    memcpy(secret->bytes, value, length);
+    secret->length_bytes = length;
+    return true;
+}
+
+/* ---- lines ---- */
+
+#define ISSUER (1u << AUTH_ISSUER)
+#define KEY (1u << AUTH_KEY)
+#define WEBHOOK (1u << AUTH_WEBHOOK)
+
+static const struct key {
+    const char *name;
+    bool (*take)(struct reading *r, const char *value);
+    unsigned kinds;
+    bool repeats;
+} keys[] = {
+    {"url", take_url, ISSUER, false},           {"audience", take_audience, ISSUER, false},
+    {"roles", take_roles, ISSUER | KEY, false}, {"roles-claim", take_roles_claim, ISSUER, false},
+    {"claims", take_claims, ISSUER, false},     {"jwks-file", take_jwks_file, ISSUER, false},
+    {"ca-file", take_ca_file, ISSUER, false},   {"rate", take_rate, ISSUER | KEY | WEBHOOK, false},
+    {"sha256", take_sha256, KEY, true},         {"scheme", take_scheme, WEBHOOK, false},
+    {"secret", take_secret, WEBHOOK, true},
+};
+
+static bool take_value(struct reading *r, const struct key *key, const char *value) {
+    char *expanded = ini_expand(&r->ini, value);
+    if (!expanded)
+        return false;
+    size_t length = strlen(expanded);
+    bool good = text_is_utf8(expanded, length)
+                    ? key->take(r, expanded)
+                    : refuse(r, "the value of %s is not UTF-8", key->name);
+    explicit_bzero(expanded, length);
+    free(expanded);
+    return good;
+}
+
+static bool take_key(void *user, const char *name, const char *value) {
+    struct reading *r = user;
+    struct auth_section *section = r->section;
+    if (!section)
+        return refuse(r, "expected a section first: [issuer NAME], [key NAME] or [webhook NAME]");
+    for (unsigned i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (strcmp(keys[i].name, name) != 0 || !(keys[i].kinds >> section->kind & 1))
+            continue;
+        if (!keys[i].repeats && section->keys_seen >> i & 1)
+            return refuse(r, "%s is set twice in this section", name);
+        section->keys_seen |= 1u << i;
+        return take_value(r, &keys[i], value);
+    }
+    /* A secret in base64 that was pasted on a line of its own looks like a long key. */
+    return refuse(r, "unknown key \"%s\"; the keys of [%s NAME] are %s",
+                  strlen(name) <= 16 ? name : "...", kinds[section->kind].name,
+                  kinds[section->kind].keys);
+}
+
+static bool check_name(struct reading *r, enum auth_kind kind, const char *name) {
+    size_t max_bytes = kind == AUTH_ISSUER ? AUTH_ISSUER_NAME_MAX_BYTES : AUTH_NAME_MAX_BYTES;
+    const struct auth_section *other = auth_file_find(r->file, kind, name);
+    if (!auth_is_name(name, max_bytes))
+        return refuse(r, "[%s %.60s]: the name must have 1 to %zu " AUTH_NAME_RULE,
+                      kinds[kind].name, name, max_bytes);
+    if (other)
+        return refuse(r, "[%s %s] is in line %u already", kinds[kind].name, name, other->line);
+    if (kind != AUTH_ISSUER)
+        return true;
+    if (!strcmp(name, "key") || !strcmp(name, "webhook") || !strcmp(name, "dev"))
+        return refuse(r, "an issuer cannot be named key, webhook or dev, because other callers' "
+                         "ids start with these");
+    return r->file->issuer_count < AUTH_ISSUERS_MAX ||
+           refuse(r, "more than %d issuers", AUTH_ISSUERS_MAX);
+}
+
+static bool take_section(void *user, char *title) {
+    struct reading *r = user;
+    struct auth_file *file = r->file;
+    title = ini_trim(title);
+    size_t length = strcspn(title, BLANKS);
+    const char *name = title + length + strspn(title + length, BLANKS);
+    title[length] = '\0';
+    enum auth_kind kind = !strcmp(title, "issuer") ? AUTH_ISSUER
+                          : !strcmp(title, "key")  ? AUTH_KEY
+                                                   : AUTH_WEBHOOK;
+    if (strcmp(title, kinds[kind].name) != 0)
+        return refuse(r, "a section is [issuer NAME], [key NAME] or [webhook NAME]");
+    if (!check_name(r, kind, name))
+        return false;
+    struct auth_section *section = calloc(1, sizeof *section);
+    if (!section)
+        return refuse(r, "no memory");
+    section->kind = kind;
+    section->line = r->ini.line;
+    snprintf(section->name, sizeof section->name, "%s", name);
+    r->section = *r->end = section;
+    r->end = &section->next;
+    file->key_count += kind == AUTH_KEY;
+    file->webhook_count += kind == AUTH_WEBHOOK;
+    if (kind == AUTH_ISSUER) {
+        section->index = file->issuer_count++;
+        file->issuers[section->index] = section;
+    }
+    return true;
+}
+
+/* ---- whole sections ---- */
+
+static bool check_issuer(struct reading *r, const struct auth_section *issuer) {
+    if (!issuer->url || !*issuer->url)
+        return refuse(r, "the issuer %s has no url; set it to the `iss` of its tokens",
+                      issuer->name);
+    if (!issuer->audiences.count)
+        return refuse(r, "the issuer %s has no audience; set it to the `aud` of its tokens",
+                      issuer->name);
+    if (issuer->roles_claim && !issuer->roles.count)
+        return refuse(r,
+                      "the issuer %s has a roles-claim, but no roles; list those that it may grant",
+                      issuer->name);
+    if (issuer->jwks)
+        return true;
+    if ((!address_url_is_https(issuer->url) && !address_url_is_loopback(issuer->url)) ||
+        strpbrk(issuer->url, "?#"))
+        return refuse(r,
+                      "the url of the issuer %s must be https://HOST[:PORT][/PATH]; http:// is "
+                      "allowed only for a "
+                      "loopback address, or with a jwks-file",
+                      issuer->name);
+    return true;
+}
+
+static bool check_section(struct reading *r, struct auth_section *section) {
+    struct mrn_gateway_caller caller;
+    r->ini.line = section->line;
+    if (section->kind == AUTH_ISSUER)
+        return check_issuer(r, section);
+    if (section->kind == AUTH_KEY) {
+        if (!section->hash_count)
+            return refuse(r, "the key %s has no sha256", section->name);
+        return auth_file_key_caller(section, &caller) ||
+               refuse(r, "the id and roles of the key %s exceed %d bytes", section->name,
+                      MRN_CALLER_MAX_BYTES);
+    }
+    if (!section->webhook.scheme || !section->webhook.secret_count)
+        return refuse(r, "the webhook %s needs a scheme and a secret", section->name);
+    return webhook_decode_secrets(&section->webhook) ||
+           refuse(
+               r,
+               "a secret of the webhook %s is not whsec_ followed by at least %d bytes in base64",
+               section->name, WEBHOOK_SECRET_MIN_BYTES);
+}
+
+/* ---- the interface ---- */
+
+struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES]) {
+    struct auth_file *file = calloc(1, sizeof *file);
+    struct secrets secrets = {0};
+    if (!file) {
+        snprintf(ret_error, INI_TEXT_BYTES, "%.200s: no memory", path);
+        return NULL;
+    }
+    struct reading r = {.ini = {.files = &file->files, .secrets = &secrets, .error = ret_error},
+                        .file = auth_file_hold(file),
+                        .end = &file->sections};
+    bool good = ini_read(&r.ini, path, take_section, take_key, &r);
+    for (struct auth_section *section = file->sections; good && section; section = section->next)
+        good = check_section(&r, section);
+    secrets_end(&secrets);
+    if (good)
+        return file;
+    auth_file_release(file);
+    return NULL;
+}
+
+struct auth_file *auth_file_hold(struct auth_file *file) {
+    atomic_fetch_add(&file->holders, 1);
+    return file;
+}
+
+static void list_free(struct auth_list *list) {
+    for (uint32_t i = 0; i < list->count; i++)
+        free(list->items[i]);
+    free(list->items);
+}
+
+void auth_file_release(struct auth_file *file) {
+    if (!file || atomic_fetch_sub(&file->holders, 1) > 1)
+        return;
+    for (struct auth_section *section = file->sections, *next; section; section = next) {
+        next = section->next;
+        list_free(&section->roles);
+        list_free(&section->audiences);
+        list_free(&section->claims);
+        free(section->url);
+        free(section->roles_claim);
+        free(section->ca_file);
+        jwks_release(section->jwks);
+        explicit_bzero(&section->webhook, sizeof section->webhook);
+        free(section);
+    }
+    ini_files_free(&file->files);
+    free(file);
+}
+
+const struct auth_section *auth_file_find(const struct auth_file *file, enum auth_kind kind,
+                                          const char *name) {
+    const struct auth_section *section = file->sections;
+    while (section && (section->kind != kind || strcmp(section->name, name) != 0))
+        section = section->next;
+    return section;
+}
+
+const struct auth_section *auth_file_find_issuer(const struct auth_file *file, const char *url) {
+    for (uint32_t i = 0; i < file->issuer_count; i++)
+        if (file->issuers[i]->url && !strcmp(file->issuers[i]->url, url))
+            return file->issuers[i];
+    return NULL;
+}
+
+const struct auth_section *auth_file_find_key(const struct auth_file *file, const char *token,
+                                              size_t token_bytes) {
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    if (!file->key_count)
+        return NULL;
+    crypto_hash_sha256(hash, (const uint8_t *)token, token_bytes);
+    return find_hash(file, hash);
+}
+
+bool auth_file_key_caller(const struct auth_section *key, struct mrn_gateway_caller *ret_caller) {
+    char id[MRN_CALLER_ID_MAX_BYTES + 1];
+    snprintf(id, sizeof id, "key:%s", key->name);
+    int error = mrn_gateway_caller_init(ret_caller, id);
+    for (uint32_t i = 0; !error && i < key->roles.count; i++)
+        error = mrn_gateway_caller_add_role(ret_caller, key->roles.items[i]);
+    return !error;
+}

@@ -1,0 +1,69 @@
+/* Reads the auth-file (docs/reference/auth-file.md).
+ *
+ * Threads: a file is immutable once it is open, and any thread may hold or release it.
+ * Ownership: a file is freed by its last auth_file_release.
+ * Errors: "FILE:LINE: message". */
+#ifndef MAROON_AUTH_FILE_H
+#define MAROON_AUTH_FILE_H
+
+#include <maroon/caller.h>
+
+#include "gateway/auth/jwks.h"
+#include "gateway/auth/names.h"
+#include "gateway/auth/rates.h"
+#include "gateway/auth/webhook.h"
+#include "gateway/ini/ini.h"
+
+#define AUTH_ISSUERS_MAX 16
+
+enum auth_kind { AUTH_ISSUER, AUTH_KEY, AUTH_WEBHOOK };
+
+struct auth_list {
+    char **items;
+    uint32_t count;
+};
+
+struct auth_section {
+    struct auth_section *next;
+    enum auth_kind kind;
+    char name[AUTH_NAME_MAX_BYTES + 1];
+    unsigned line;
+    uint32_t keys_seen; /* one bit for each key */
+    struct rate rate;
+    struct auth_list roles;
+    /* Of an issuer */
+    uint32_t index; /* in `issuers` */
+    char *url, *roles_claim, *ca_file;
+    struct auth_list audiences, claims;
+    struct jwks *jwks; /* from jwks-file; NULL: the keys come by discovery */
+    /* Of an API key */
+    uint8_t hashes[2][32];
+    uint32_t hash_count;
+    /* Of a webhook */
+    struct webhook webhook;
+};
+
+struct auth_file {
+    _Atomic uint32_t holders;
+    struct auth_section *sections;
+    struct auth_section *issuers[AUTH_ISSUERS_MAX];
+    uint32_t issuer_count, key_count, webhook_count;
+    struct ini_files files;
+};
+
+struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES]);
+struct auth_file *auth_file_hold(struct auth_file *file);
+void auth_file_release(struct auth_file *file); /* accepts NULL */
+
+/* Each returns NULL if there is no such section. */
+const struct auth_section *auth_file_find(const struct auth_file *file, enum auth_kind kind,
+                                          const char *name);
+const struct auth_section *auth_file_find_issuer(const struct auth_file *file, const char *url);
+/* Compares with every key, in constant time. */
+const struct auth_section *auth_file_find_key(const struct auth_file *file, const char *token,
+                                              size_t token_bytes);
+
+/* Builds the caller "key:NAME". Returns false if its roles do not fit. */
+bool auth_file_key_caller(const struct auth_section *key, struct mrn_gateway_caller *ret_caller);
+
+#endif

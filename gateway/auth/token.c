@@ -1,0 +1,249 @@
+#include "gateway/auth/token.h"
+
+#include <cjose/jws.h>
+#include <sodium.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "schema/access.h"
+
+#define BASE64 sodium_base64_VARIANT_URLSAFE_NO_PADDING
+#define TIME_MAX_S 1e15
+
+static const char *text_of(const json_t *object, const char *name) {
+    return json_string_value(json_object_get(object, name));
+}
+
+/* ---- the parts ---- */
+
+static json_t *decode_object(const char *start, const char *end) {
+    uint8_t bytes[TOKEN_MAX_BYTES];
+    size_t length = 0;
+    if (sodium_base642bin(bytes, sizeof bytes, start, (size_t)(end - start), NULL, &length, NULL,
+                          BASE64))
+        return NULL;
+    json_t *value = json_loadb((const char *)bytes, length, JSON_REJECT_DUPLICATES, NULL);
+    if (json_is_object(value))
+        return value;
+    json_decref(value);
+    return NULL;
+}
+
+static bool decode_parts(struct jwt *jwt) {
+    uint8_t signature[JWKS_RSA_MAX_BITS / 8];
+    const char *end = jwt->text + jwt->text_bytes, *first = memchr(jwt->text, '.', jwt->text_bytes);
+    const char *second = first ? memchr(first + 1, '.', (size_t)(end - first - 1)) : NULL;
+    if (!second ||
+        sodium_base642bin(signature, sizeof signature, second + 1, (size_t)(end - second - 1), NULL,
+                          &jwt->signature_bytes, NULL, BASE64))
+        return false;
+    jwt->header = decode_object(jwt->text, first);
+    jwt->claims = jwt->header ? decode_object(first + 1, second) : NULL;
+    return jwt->claims != NULL;
+}
+
+/* Keys and their locations in the header (jwk, jku, x5c, x5u) are never read. */
+static bool check_header(struct jwt *jwt, struct verdict *verdict) {
+    jwt->algorithm = text_of(jwt->header, "alg");
+    jwt->key_id = text_of(jwt->header, "kid");
+    if (!jwt->algorithm || !jwks_is_algorithm(jwt->algorithm))
+        return verdict_refuse(
+            verdict, VERDICT_ALGORITHM,
+            "the token's algorithm is \"%.16s\"; it must be RS, PS or ES with 256, 384 or 512",
+            jwt->algorithm ? jwt->algorithm : "");
+    if (json_object_get(jwt->header, "crit"))
+        return verdict_refuse(verdict, VERDICT_MALFORMED,
+                              "the token's header has `crit`; no extension is supported");
+    if (!jwt->key_id && json_object_get(jwt->header, "kid"))
+        return verdict_refuse(verdict, VERDICT_MALFORMED, "the token's `kid` is not a string");
+    return true;
+}
+
+/* Whether a string, or an array of strings, has this value. */
+static bool has_string(const json_t *value, const char *wanted) {
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        const char *text = json_string_value(json_array_get(value, i));
+        if (text && !strcmp(text, wanted))
+            return true;
+    }
+    return json_is_string(value) && !strcmp(json_string_value(value), wanted);
+}
+
+static bool check_times(struct jwt *jwt, uint64_t now_s, struct verdict *verdict) {
+    const json_t *expires = json_object_get(jwt->claims, "exp"),
+                 *starts = json_object_get(jwt->claims, "nbf");
+    if (!json_is_number(expires) || (starts && !json_is_number(starts)))
+        return verdict_refuse(verdict, VERDICT_MALFORMED,
+                              "the token needs a number in `exp`, and in `nbf` if it has one");
+    double end_s = json_number_value(expires) + JWT_SKEW_S;
+    jwt->expires_s = end_s < 0 ? 0 : (uint64_t)(end_s < TIME_MAX_S ? end_s : TIME_MAX_S);
+    if (now_s >= jwt->expires_s)
+        return verdict_refuse(verdict, VERDICT_EXPIRED, "the token has expired; get a new one");
+    if (starts && json_number_value(starts) > (double)(now_s + JWT_SKEW_S))
+        return verdict_refuse(verdict, VERDICT_EXPIRED,
+                              "the token is not valid yet (`nbf`); check the clocks");
+    return true;
+}
+
+bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *text,
+              size_t text_bytes, uint64_t now_s, struct verdict *ret_verdict) {
+    struct jwt *jwt = ret_jwt;
+    *jwt = (struct jwt){.text = text, .text_bytes = text_bytes};
+    if (text_bytes > TOKEN_MAX_BYTES || !decode_parts(jwt))
+        return verdict_refuse(ret_verdict, VERDICT_MALFORMED,
+                              "the token is neither a known API key nor a signed JWT");
+    if (!check_header(jwt, ret_verdict))
+        return false;
+    const char *url = text_of(jwt->claims, "iss"), *subject = text_of(jwt->claims, "sub");
+    jwt->issuer = url ? auth_file_find_issuer(file, url) : NULL;
+    if (!jwt->issuer)
+        return verdict_refuse(
+            ret_verdict, VERDICT_ISSUER,
+            "the token's `iss`, \"%.160s\", is not the url of an issuer in the auth-file",
+            url ? url : "");
+    const struct auth_list *audiences = &jwt->issuer->audiences;
+    bool addressed = false;
+    for (uint32_t i = 0; i < audiences->count; i++)
+        addressed |= has_string(json_object_get(jwt->claims, "aud"), audiences->items[i]);
+    if (!addressed)
+        return verdict_refuse(ret_verdict, VERDICT_AUDIENCE,
+                              "the token's `aud` does not include \"%.160s\"", audiences->items[0]);
+    if (!subject || !*subject)
+        return verdict_refuse(ret_verdict, VERDICT_MALFORMED, "the token needs a string in `sub`");
+    return check_times(jwt, now_s, ret_verdict);
+}
+
+void jwt_close(struct jwt *jwt) {
+    json_decref(jwt->header);
+    json_decref(jwt->claims);
+}
+
+/* ---- the caller ---- */
+
+static int start_caller(struct mrn_gateway_caller *caller, const char *issuer,
+                        const char *subject) {
+    char id[MRN_CALLER_ID_MAX_BYTES + 1];
+    uint8_t hash[crypto_hash_sha256_BYTES];
+    int length = snprintf(id, sizeof id, "%s:%s", issuer, subject);
+    if (*subject == '#' || length > MRN_CALLER_ID_MAX_BYTES) {
+        size_t at = (size_t)snprintf(id, sizeof id, "%.*s:#", AUTH_ISSUER_NAME_MAX_BYTES, issuer);
+        crypto_hash_sha256(hash, (const uint8_t *)subject, strlen(subject));
+        sodium_bin2base64(id + at, sizeof id - at, hash, sizeof hash, BASE64);
+    }
+    return mrn_gateway_caller_init(caller, id);
+}
+
+/* Follows a path such as realm_access.roles. A name may itself contain periods, as a URL does. */
+static const json_t *find_claim(const json_t *object, const char *path) {
+    for (;;) {
+        const json_t *value = json_object_get(object, path), *inner = NULL;
+        if (value)
+            return value;
+        const char *period = path;
+        while (!json_is_object(inner) && (period = strchr(period, '.')))
+            inner = json_object_getn(object, path, (size_t)(period++ - path));
+        if (!period)
+            return NULL;
+        object = inner;
+        path = period;
+    }
+}
+
+/* A string holds roles that are separated by spaces, as the claim `scope` does. */
+static bool grants(const json_t *claim, const char *role) {
+    const char *at = json_string_value(claim);
+    if (!at)
+        return has_string(claim, role);
+    for (; *(at += strspn(at, " ")); at += strcspn(at, " "))
+        if (strcspn(at, " ") == strlen(role) && !strncmp(at, role, strlen(role)))
+            return true;
+    return false;
+}
+
+static bool add_claim(struct mrn_gateway_caller *caller, const char *name, const json_t *value) {
+    char text[MRN_CALLER_MAX_BYTES];
+    if (!value || json_is_null(value))
+        return true;
+    if (json_is_string(value))
+        return !mrn_gateway_caller_add_claim(caller, name, json_string_value(value));
+    size_t length = json_dumpb(value, text, sizeof text, JSON_COMPACT | JSON_ENCODE_ANY);
+    if (!length || length >= sizeof text)
+        return false;
+    text[length] = '\0';
+    return !mrn_gateway_caller_add_claim(caller, name, text);
+}
+
+static bool make_caller(const struct jwt *jwt, struct mrn_gateway_caller *caller) {
+    const struct auth_section *issuer = jwt->issuer;
+    const json_t *roles =
+        find_claim(jwt->claims, issuer->roles_claim ? issuer->roles_claim : "roles");
+    bool fits = !start_caller(caller, issuer->name, text_of(jwt->claims, "sub"));
+    for (uint32_t i = 0; fits && i < issuer->roles.count; i++)
+        fits = !grants(roles, issuer->roles.items[i]) ||
+               !mrn_gateway_caller_add_role(caller, issuer->roles.items[i]);
+    for (uint32_t i = 0; fits && i < issuer->claims.count; i++)
+        fits = add_claim(caller, issuer->claims.items[i],
+                         find_claim(jwt->claims, issuer->claims.items[i]));
+    return fits;
+}
+
+static bool is_signed(const struct jwt *jwt, const struct jwks_key *key) {
+    if (jwt->signature_bytes != key->signature_bytes)
+        return false;
+    cjose_jws_t *jws = cjose_jws_import(jwt->text, jwt->text_bytes, NULL);
+    bool good = jws && cjose_jws_verify(jws, key->key, NULL);
+    cjose_jws_release(jws);
+    return good;
+}
+
+bool jwt_verify(const struct jwt *jwt, const struct jwks *keys,
+                struct mrn_gateway_caller *ret_caller, struct verdict *ret_verdict) {
+    const char *issuer = jwt->issuer->name;
+    bool known;
+    const struct jwks_key *key = jwks_find(keys, jwt->key_id, jwt->algorithm, &known);
+    if (!known)
+        return verdict_refuse(ret_verdict, VERDICT_UNKNOWN_KEY,
+                              "the issuer %s has no usable key with the `kid` \"%.64s\"", issuer,
+                              jwt->key_id);
+    if (!key && jwt->key_id)
+        return verdict_refuse(ret_verdict, VERDICT_ALGORITHM,
+                              "the key \"%.64s\" of the issuer %s is not for %s", jwt->key_id,
+                              issuer, jwt->algorithm);
+    if (!key)
+        return verdict_refuse(
+            ret_verdict, VERDICT_ALGORITHM,
+            "the token needs a `kid`, unless the issuer %s has exactly one key for %s", issuer,
+            jwt->algorithm);
+    if (!is_signed(jwt, key))
+        return verdict_refuse(ret_verdict, VERDICT_SIGNATURE, "the token's signature is invalid");
+    return make_caller(jwt, ret_caller) ||
+           verdict_refuse(ret_verdict, VERDICT_TOO_LARGE,
+                          "the caller's id, roles and claims exceed %d bytes; list fewer `roles` "
+                          "or `claims` for the "
+                          "issuer %s in the auth-file",
+                          MRN_CALLER_MAX_BYTES, issuer);
+}
+
+/* ---- app dev ---- */
+
+bool token_read_dev(const char *text, size_t text_bytes, struct mrn_gateway_caller *ret_caller,
+                    struct verdict *ret_verdict) {
+    char *copy = strndup(text, text_bytes), *rest = copy;
+    (void)strsep(&rest, ":");
+    const char *name = strsep(&rest, ":");
+    bool good = name && *name && !start_caller(ret_caller, "dev", name);
+    for (char *item; good && (item = strsep(&rest, ":,"));) {
+        char *value = strchr(item, '=');
+        if (value) {
+            *value++ = '\0';
+            good = !mrn_gateway_caller_add_claim(ret_caller, item, value);
+        } else if (*item)
+            good = schema_role_is_valid(item) && !mrn_gateway_caller_add_role(ret_caller, item);
+    }
+    free(copy);
+    return good || verdict_refuse(ret_verdict, VERDICT_MALFORMED,
+                                  "a development token is dev:NAME[:ROLE,...][:CLAIM=VALUE,...], "
+                                  "with at most %d bytes",
+                                  MRN_CALLER_MAX_BYTES);
+}
