@@ -18,7 +18,8 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
 
   fuzz_routes = custom_target('fuzz_routes', output: 'fuzz_routes', depends: schema_proto,
     input: [files('fuzz_routes.c', '../../gateway/rest/openapi.c', '../../schema/access.c', '../../schema/descriptors.c', '../../schema/http_rule.c',
-                  '../../schema/places.c'), gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, rest_embedded, schema_proto[0]],
+                  '../../schema/places.c', '../../common/text.c', '../../runtime/exec/flat.c'),
+            gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, rest_embedded, schema_proto[0]],
     command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
               '@INPUT@', '-ljansson', '-lprotobuf-c', '-lsodium', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
