@@ -45,6 +45,7 @@ try blob_histories env BLOBS_SEEDS=300 meson test -C "$BUILD" --timeout-multipli
 soak etcd_trouble etcd_trouble.py
 soak drills drills.py --rounds 20 --limits
 soak http_sizes http_sizes.py --all
+soak generated_clients generated_clients.py --types
 soak idle idle.py --seconds 8 --limits
 soak rejoin_100mb rejoin.py --mib 96 --defaults --seconds 10 --epochs 2000
 soak bootstrap_1gib bootstrap.py --mib 1024 --kills 3 --interval 10

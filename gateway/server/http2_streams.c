@@ -523,7 +523,9 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     s->wants_input = false;
     /* A client that has not yet seen our SETTINGS starts with the default window. */
     c->owes_window |= s->ungranted_bytes >= NGHTTP2_INITIAL_WINDOW_SIZE / 4;
-    if (s->phase == PHASE_RECEIVING && s->request->discarded_bytes >= TRANSPORT_DISCARD_MAX_BYTES)
+    if (s->phase == PHASE_RECEIVING &&
+        (s->request->discarded_bytes >= TRANSPORT_DISCARD_MAX_BYTES ||
+         server_is_hopeless(s->request)))
         set_phase(s, PHASE_READY);
     wake(s);
     return 0;

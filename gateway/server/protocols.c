@@ -46,6 +46,17 @@ bool server_is_duplex(const struct request *r) {
     return grpc_is_reflection(r->url) && protocol_of(r, &json) != PROTOCOL_CONNECT;
 }
 
+/* A message that is merely too large is read to its end, as in the other protocols, so that every client sees the error. */
+bool server_is_hopeless(const struct request *r) {
+    struct grpc_frame frame;
+    bool json;
+    enum grpc_framing framing = grpc_read_frame(pb_bytes(r->body, r->body_bytes), &frame);
+    bool malformed = framing == GRPC_FRAME_BAD_FLAGS ||
+                     frame.length_bytes >= TRANSPORT_DISCARD_MAX_BYTES ||
+                     r->body_bytes > GRPC_PREFIX_BYTES + (size_t)frame.length_bytes;
+    return malformed && !r->head.values[HEAD_ENCODING] && protocol_of(r, &json) != PROTOCOL_CONNECT;
+}
+
 /* ---- request headers ---- */
 
 /* A browser lets a page send text/plain, forms, or no type to other origins without a preflight, so those are not calls. */

@@ -236,6 +236,10 @@ bool server_route(struct request *r) {
     /* A service or a route may just have been deployed. */
     if (((*path && strchr(path + 1, '/')) || nodes_answer(r)) && server_look(r))
         return r->routes_again = true;
+    /* Without a preflight, the page could not read the error. */
+    if (r->page == ORIGINS_ALLOWED && !strcmp(method, "OPTIONS") &&
+        r->head.values[HEAD_ASKED_METHOD])
+        return method_is(r, method, "GET, HEAD, POST", "");
     if ((!learn_settled() || r->unseen) && r->looked) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
                               "no node has said yet which services there are");

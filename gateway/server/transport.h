@@ -54,6 +54,8 @@ void server_request_free(struct request *r);
 /* HTTP/2 asks this when the headers have arrived. If it is true, server_advance is called at once, and the body goes to the
  * response's stream (response.h) as it arrives. */
 bool server_is_duplex(const struct request *r);
+/* Whether the body so far will be refused whatever follows. HTTP/2 then calls server_advance without waiting for the rest. */
+bool server_is_hopeless(const struct request *r);
 
 /* Call it when the request has arrived, and again after each `resume`. Returns true if the request waits. Otherwise
  * r->response is complete. */

@@ -1,8 +1,9 @@
-"""Follows docs/how-to/generate-a-client.md: runs its commands, compares their output, and checks the types of its clients."""
+"""Follows docs/how-to/generate-a-client.md: runs its commands and compares their output. With --types, tsc also checks its clients."""
 import json
 import os
 import re
 import subprocess
+import sys
 import tempfile
 
 import local
@@ -19,7 +20,8 @@ def follow(cluster, project, grpcurl):
     solo.ctl("app", "build", "counter")
     solo.ctl("app", "deploy", "counter/counter.wasm", "--yes")
     (project / "counter").symlink_to(solo.workdir / "counter")
-    pinned = {name for folder in (clients.SCRIPTS, OPENAPI) for name in json.loads((folder / "package.json").read_text())["devDependencies"]}
+    manifests = [json.loads((folder / "package.json").read_text()) for folder in (clients.SCRIPTS, OPENAPI)]
+    pinned = {name for manifest in manifests for name in manifest["devDependencies"]}
 
     def run(command):
         command = command.replace("npx ", "node_modules/.bin/").replace("grpcurl ", f"{grpcurl} ")
@@ -42,7 +44,8 @@ def follow(cluster, project, grpcurl):
         elif grpcurl:  # the client then uses the code from reflection
             run(f"test -s gen/counter_pb.ts; rm -r gen/*\n{text}")
     assert sources == ["connect.ts", "grpc.ts", "openapi.ts"], sources
-    run(f"npx tsc --strict --noEmit --skipLibCheck --target es2022 --module preserve {' '.join(sources)}")
+    if "--types" in sys.argv:
+        run(f"npx tsc --strict --noEmit --skipLibCheck --target es2022 --module preserve {' '.join(sources)}")
 
 
 def prepare(parent):

@@ -2,6 +2,7 @@
 grpc-js and grpcurl (clients/protocols.mjs). Stopping a gateway under gRPC load with retries executes nothing twice."""
 import base64
 import gzip
+import hashlib
 import json
 import os
 import pathlib
@@ -19,6 +20,7 @@ from lib.solo import Solo
 from lib.stock import SERVICE
 
 ADD, LOOK = f"/{SERVICE}/Add", f"/{SERVICE}/Look"
+REFLECTION, LIST_SERVICES = "/grpc.reflection.v1.ServerReflection/ServerReflectionInfo", b"\0\0\0\0\2\x3a\0"
 JSON, WEB = {"content-type": "application/json"}, {"content-type": "application/grpc-web+proto"}
 GZIP = {"accept-encoding": "gzip"}
 PAGE = "https://shop.example"
@@ -47,6 +49,10 @@ def web(address, body, headers=None, path=ADD):
     return answer, frames[:-1], dict(line.split(": ", 1) for line in frames[-1][1].decode("ascii").split("\r\n")[:-1])
 
 
+def status_details(trailers):
+    return base64.b64decode(trailers["grpc-status-details-bin"] + "==")
+
+
 def reason(answer):
     return answer.json()["details"][0]["debug"]["reason"]
 
@@ -71,7 +77,7 @@ def check_refusals(address):
             (frame(b""), {"x-long": "x" * 12000}, 2, "too long", b"HEADERS_TOO_LARGE")):
         _, frames, trailers = web(address, body, headers)
         assert (frames, trailers["grpc-status"]) == ([], str(code)) and words in trailers["grpc-message"], (body[:20], trailers)
-        assert why in base64.b64decode(trailers["grpc-status-details-bin"] + "==") and "maroon-tx-id" not in trailers, trailers
+        assert why in status_details(trailers) and "maroon-tx-id" not in trailers, trailers
     for kind, words in (("application/grpc", "needs HTTP/2"), ("application/grpc-web-text", "use binary gRPC-Web"),
                         ("application/grpc-web+thrift", "proto or json")):
         answer = http.request(address, ADD, "POST", frame(b""), {"content-type": kind})
@@ -88,7 +94,7 @@ def check_web(address):
     failing = json.dumps({"code": 9, "text": " 100% é\r\n "}).encode()
     _, _, trailers = web(address, frame(failing), {"content-type": "application/grpc-web+json"})
     assert trailers["grpc-message"] == "%20100%25 %C3%A9%0D%0A%20" and "grpc-status-details-bin" not in trailers, trailers
-    _, frames, trailers = web(address, frame(b"\x3a\0") * 2, path="/grpc.reflection.v1.ServerReflection/ServerReflectionInfo")
+    _, frames, trailers = web(address, LIST_SERVICES * 2, path=REFLECTION)
     assert len(frames) == 2 and SERVICE.encode() in frames[1][1] and trailers == {"grpc-status": "0"}, (frames, trailers)
     assert http.call(address, "grpc.health.v1.Health", "Check", {"service": SERVICE}).json() == {"status": "SERVING"}
 
@@ -149,6 +155,24 @@ def check_bombs(address, gateway):
     assert peak_bytes() - before < 100 * MIB, "each inflates to 900 MiB"
 
 
+def check_credentials(cluster, solo):
+    """Reflection needs a caller and health does not; 401 and 429 come in the request's protocol."""
+    secret = "mrn_" + "k" * 43
+    (cluster.workdir / "auth.conf").write_text(f"[key slow]\nsha256 = {hashlib.sha256(secret.encode()).hexdigest()}\nrate = 2/h\n")
+    gateway, port = stock.add_gateway(cluster, solo, 4, "--auth-file", cluster.workdir / "auth.conf")
+    stock.wait_ready(gateway, port)
+    address, bearer = f"127.0.0.1:{port}", {"authorization": f"Bearer {secret}"}
+    assert web(address, frame(b""), path="/grpc.health.v1.Health/Check")[1] == [(0, b"\x08\x01")]
+    for path, body in ((REFLECTION, LIST_SERVICES), (ADD, frame(b""))):
+        _, frames, trailers = web(address, body, path=path)
+        assert (frames, trailers["grpc-status"]) == ([], "16") and b"UNAUTHENTICATED" in status_details(trailers), trailers
+        assert web(address, body, bearer, path)[2] == {"grpc-status": "0"}
+    trailers = web(address, frame(b""), bearer)[2]
+    assert trailers["grpc-status"] == "8" and int(trailers["grpc-retry-pushback-ms"]) == 1000 * int(trailers["retry-after"]), trailers
+    assert b"RATE_LIMITED" in status_details(trailers) and b"google.rpc.RetryInfo" in status_details(trailers), trailers
+    assert gateway.stop() == 0
+
+
 def deploy_annex(solo):
     """Its common.proto is not that of `stock`."""
     folder = solo.write("annex", 'import "common.proto";\nservice Annex { rpc Echo(Parcel) returns (Parcel); }\n', """
@@ -194,6 +218,7 @@ def run_all(cluster, scripts, grpcurl):
     check_details(solo.address)
     check_gzip(solo.address)
     check_bombs(solo.address, gateway)
+    check_credentials(cluster, solo)
     deploy_annex(solo)
     if grpcurl:
         check_grpcurl(grpcurl, solo.address)

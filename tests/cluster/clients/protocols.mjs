@@ -1,6 +1,8 @@
 // connect-es and grpc-js against the application tests/cluster/stock. protocols.py runs it, and generates ./gen.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import http2 from "node:http2";
 import { create, createFileRegistry, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { FileDescriptorProtoSchema, anyUnpack } from "@bufbuild/protobuf/wkt";
 import { Code, createClient } from "@connectrpc/connect";
@@ -128,6 +130,17 @@ async function checkTimeout() {
   assert.deepEqual([error.code, error.metadata.get("grpc-retry-pushback-ms")], [Code.DeadlineExceeded, "-1"]);
 }
 
+// The client does not end these requests.
+async function checkEarlyRefusals() {
+  const session = http2.connect(`http://${FIRST}`);
+  for (const [hex, status] of [["7b", "13"], ["00ffffffff", "8"], ["000000000000", "12"]]) {
+    const stream = session.request({ ":method": "POST", ":path": `/${Stock.typeName}/Add`, "content-type": "application/grpc" });
+    stream.write(Buffer.from(hex, "hex"));
+    const [headers] = await once(stream, "response");
+    assert.deepEqual([headers[":status"], headers["grpc-status"]], [200, status], hex);
+  }
+}
+
 // ---- reflection ----
 
 async function checkReflection(service) {
@@ -218,6 +231,7 @@ await checkConnectEs(createGrpcTransport, {});
 await checkConnectEs(createGrpcTransport, { useBinaryFormat: false, ...zipped });
 await checkGrpcJs();
 await checkTimeout();
+await checkEarlyRefusals();
 await checkReflection(ServerReflection);
 await checkReflection(AlphaReflection);
 await checkStop();
