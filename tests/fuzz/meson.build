@@ -9,6 +9,16 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
   test('fuzz_packet', find_program('env'), depends: fuzz_packet, args: [fuzz_packet, '-runs=10000000', '-max_total_time=10', '-max_len=9000', '-print_final_stats=1'], suite: ['fuzz', 'long'],
     timeout: 180)
 
+  fuzz_auth = custom_target('fuzz_auth', output: 'fuzz_auth', depends: schema_proto,
+    input: [gateway_auth_check_sources, schema_proto[0],
+            files('fuzz_auth.c', '../../common/text.c', '../../gateway/ini/ini.c', '../../gateway/outside/secrets.c', '../../proto/caller.c',
+                  '../../proto/wire_blake2b.c', '../../schema/access.c', '../../schema/places.c')],
+    command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
+              '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
+              '@INPUT@', '-lcjose', '-ljansson', '-lprotobuf-c', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_auth', find_program('env'), depends: fuzz_auth, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_auth, '-max_total_time=3', '-max_len=1024', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_auth.dict'])
+
   fuzz_grpc = custom_target('fuzz_grpc', input: ['fuzz_grpc.c', '../../common/text.c', grpc_parser_sources, grpc_own_files], output: 'fuzz_grpc',
     command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '@INPUT@', '-lsodium', '-lz', '-o', '@OUTPUT@'],

@@ -1,0 +1,197 @@
+/* The parts of gateway/auth that need no server: the auth-file's errors, token buckets, addresses, the cache, and time limits. */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cmocka.h>
+#include <sodium.h>
+
+#include "gateway/auth/address.h"
+#include "gateway/auth/cache.h"
+#include "gateway/auth/token.h"
+
+#define SECOND RATES_SECOND_NS
+#define HASH \
+    "sha256 = 9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08\n" /* of "test" */
+#define OTHER_HASH "sha256 = 0000000000000000000000000000000000000000000000000000000000000000\n"
+#define ISSUER "[issuer a]\nurl = https://a\naudience = b\n"
+
+static char error[INI_TEXT_BYTES];
+
+static struct auth_file *open_text(const char *text) {
+    char path[32];
+    int fd = memfd_create("auth", MFD_CLOEXEC);
+    assert_int_equal(write(fd, text, strlen(text)), strlen(text));
+    snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
+    struct auth_file *file = auth_file_open(path, error);
+    close(fd);
+    return file;
+}
+
+static void test_file_errors(void **state) {
+    (void)state;
+    static const char *const cases[][2] = {
+        {"url = x", ":1: expected a section first"},
+        {"[user a]", ":1: a section is"},
+        {"[issuer]", ":1: [issuer ]: the name must have 1 to 18"},
+        {"[issuer nineteen-characters]", "must have 1 to 18"},
+        {"[key a:b]", "must have 1 to 55"},
+        {"[issuer key]", "cannot be named"},
+        {"[issuer webhook]", "cannot be named"},
+        {"[issuer dev]", "cannot be named"},
+        {ISSUER "[issuer a]", ":4: [issuer a] is in line 1"},
+        {ISSUER "[issuer b]\nurl = https://a", ":5: the issuer a in line 1 has the same url"},
+        {"\n[issuer a]\naudience = b", ":2: the issuer a has no url"},
+        {"[issuer a]\nurl = https://a\naudience = ,", "has no audience"},
+        {"[issuer a]\nurl = http://127.0.0.1.example\naudience = b", "must be https"},
+        {ISSUER "audience = c", ":4: audience is set twice"},
+        {ISSUER "roles = staff operator", "separate roles with commas"},
+        {ISSUER "roles = staff, webhook:pay", "\"webhook:pay\" is not a role"},
+        {ISSUER "claims = a, a", "listed twice"},
+        {ISSUER "roles-claim = scope", "but no roles"},
+        {ISSUER "rate = 50", "such as 50/s"},
+        {ISSUER "rate = -1/s", "such as 50/s"},
+        {ISSUER "jwks-file = /dev/null", "is not a JSON Web Key Set"},
+        {ISSUER "ca-file = /dev/null/none", ":4: /dev/null/none: "},
+        {ISSUER HASH, ":4: unknown key \"sha256\""},
+        {"[key a]", "has no sha256"},
+        {"[key a]\nsha256 = 9f86", "64 hexadecimal digits"},
+        {"[key a]\n" HASH "[key b]\n" HASH, ":4: the key a in line 1 has the same sha256"},
+        {"[webhook a]\nscheme = slack", "stripe, github or standard"},
+        {"[webhook a]\nscheme = github", "needs a scheme and a secret"},
+        {"[webhook a]\nsecret = short", "8 to 256 bytes"},
+        {"[webhook a]\nsecret = 11111111\nsecret = 22222222\nsecret = 33333333",
+         ":4: a webhook has at most two"},
+        {"[webhook a]\nscheme = standard\nsecret = whsec_not base64", "in base64"},
+        {"[webhook a]\nwhsec_AAAAAAAAAAAAAAAAAAAAAA==", "unknown key \"...\""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        assert_null(open_text(cases[i][0]));
+        if (!strstr(error, cases[i][1]))
+            fail_msg("%s: %s", cases[i][0], error);
+    }
+}
+
+static void test_a_key_may_have_two_hashes(void **state) {
+    (void)state;
+    struct auth_file *file = open_text("[key a]\n" OTHER_HASH HASH "rate = 600/m # a comment\n");
+    const struct auth_section *key = auth_file_find_key(file, "test", 4);
+    assert_true(key && key->rate.count == 600 && key->rate.period_s == 60);
+    assert_null(auth_file_find_key(file, "test", 3));
+    auth_file_release(file);
+}
+
+static enum verdict_kind open_at(const struct auth_file *file, uint64_t now_s) {
+    static const char claims[] =
+        "{\"iss\":\"https://a\",\"aud\":\"b\",\"sub\":\"c\",\"nbf\":1000,\"exp\":2000}";
+    char encoded[128], token[256];
+    struct jwt jwt;
+    struct verdict verdict = {0};
+    sodium_bin2base64(encoded, sizeof encoded, (const uint8_t *)claims, strlen(claims),
+                      sodium_base64_VARIANT_URLSAFE_NO_PADDING);
+    snprintf(token, sizeof token, "eyJhbGciOiJFUzI1NiJ9.%s.AAAA", encoded); /* {"alg":"ES256"} */
+    (void)jwt_open(&jwt, file, token, strlen(token), now_s, &verdict);
+    jwt_close(&jwt);
+    return verdict.kind;
+}
+
+static void test_tokens_have_a_minute_of_skew(void **state) {
+    (void)state;
+    struct auth_file *file = open_text(ISSUER);
+    assert_int_equal(open_at(file, 939), VERDICT_EXPIRED);
+    assert_int_equal(open_at(file, 940), VERDICT_OK);
+    assert_int_equal(open_at(file, 2059), VERDICT_OK);
+    assert_int_equal(open_at(file, 2060), VERDICT_EXPIRED);
+    auth_file_release(file);
+}
+
+static void test_buckets(void **state) {
+    (void)state;
+    static struct rates rates;
+    const struct rate slow = {3, 60}, fast = {10, 1};
+    for (int i = 0; i < 3; i++)
+        assert_int_equal(rates_take(&rates, 1, slow, SECOND), 0);
+    assert_int_equal(rates_take(&rates, 1, slow, SECOND), 20);
+    assert_int_equal(rates_take(&rates, 1, slow, 21 * SECOND - 1), 1);
+    assert_int_equal(rates_take(&rates, 1, slow, 21 * SECOND), 0);
+    /* Many new clients do not make the table forget one that has used up its rate. */
+    for (uint64_t key = 2; key < UINT64_C(4) * RATES_SETS * RATES_WAYS; key++)
+        assert_int_equal(rates_take(&rates, key, slow, 21 * SECOND), 0);
+    assert_int_equal(rates_take(&rates, 1, slow, 21 * SECOND), 20);
+    /* A higher rate takes effect within its own period. */
+    assert_int_equal(rates_take(&rates, 1, fast, 21 * SECOND), 1);
+    assert_int_equal(rates_take(&rates, 1, fast, 22 * SECOND), 0);
+}
+
+static void test_forwarded_addresses(void **state) {
+    (void)state;
+    static const char *const cases[][2] = {
+        {"198.51.100.1, 192.0.2.1, 10.9.9.9", "192.0.2.1"},
+        {"192.0.2.1:4711,::ffff:10.0.0.2", "192.0.2.1"},
+        {"[2001:db8:1:2:3::4]:4711", "2001:db8:1:2::"},
+        {"192.0.2.1, unknown", "10.0.0.1"},
+        {"unknown, 192.0.2.1", "192.0.2.1"},
+        {"10.0.0.2, 192.0.2.7", "10.0.0.1"},
+    };
+    struct address_proxies proxies;
+    char text[INET6_ADDRSTRLEN];
+    assert_string_equal(address_read_proxies("10.0.0.0/8, 10.0.0.0/", &proxies), "10.0.0.0/");
+    assert_null(address_read_proxies("10.1.2.3/8, 192.0.2.7", &proxies));
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct address client = address_of_ipv4(0x0a000001);
+        address_forwarded(&proxies, cases[i][0], 0x0a000001, &client);
+        assert_string_equal(address_format(&client, text), cases[i][1]);
+    }
+}
+
+static void test_loopback_urls(void **state) {
+    (void)state;
+    assert_true(address_url_is_loopback("http://localhost:8080/realms/a") &&
+                address_url_is_loopback("http://127.0.0.2") &&
+                address_url_is_loopback("http://[::1]:80/"));
+    assert_false(address_url_is_loopback("http://localhost.example/") ||
+                 address_url_is_loopback("http://localhost:1@example/") ||
+                 address_url_is_loopback("http://127.0.0.1@example/") ||
+                 address_url_is_loopback("http://192.0.2.1/"));
+}
+
+static bool is_cached(uint8_t number, uint64_t generation, uint64_t now_s) {
+    const uint8_t hash[CACHE_HASH_BYTES] = {[CACHE_HASH_BYTES - 1] = number};
+    struct identity *identity = cache_find(hash, generation, now_s);
+    bool found = identity != NULL;
+    identity_release(identity);
+    return found;
+}
+
+static void test_cache(void **state) {
+    (void)state;
+    for (uint8_t number = 0; number <= CACHE_WAYS; number++) { /* all in one set */
+        struct identity *identity = calloc(1, sizeof *identity);
+        *identity = (struct identity){
+            .token_hash[CACHE_HASH_BYTES - 1] = number, .generation = 1, .expires_s = 100 + number};
+        cache_add(identity, 2 * (uint64_t)number);
+        assert_true(is_cached(0, 1, 2 * (uint64_t)number + 1));
+    }
+    assert_false(is_cached(1, 1, 99)); /* it was the least recently used */
+    assert_true(is_cached(0, 1, 99));
+    assert_false(is_cached(0, 1, 100));
+    assert_true(is_cached(2, 1, 100));
+    assert_false(is_cached(2, 2, 100));
+}
+
+int main(void) {
+    const struct CMUnitTest tests[] = {cmocka_unit_test(test_file_errors),
+                                       cmocka_unit_test(test_a_key_may_have_two_hashes),
+                                       cmocka_unit_test(test_tokens_have_a_minute_of_skew),
+                                       cmocka_unit_test(test_buckets),
+                                       cmocka_unit_test(test_forwarded_addresses),
+                                       cmocka_unit_test(test_loopback_urls),
+                                       cmocka_unit_test(test_cache)};
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
