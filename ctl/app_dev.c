@@ -259,14 +259,24 @@ static void tell_durable(const struct dev *dev, const struct schema *schema) {
     }
 }
 
+static void print_urls(const struct dev *dev, const json_t *method) {
+    const char *path = json_string_value(json_object_get(method, "path"));
+    size_t i;
+    json_t *route;
+    if (path) /* a webhook has only its route */
+        printf("  http://localhost:%s%s\n", dev->http_port, path);
+    json_array_foreach(json_object_get(method, "routes"), i, route)
+        printf("  %s%s http://localhost:%s%s\n", path ? "  or " : "", ctl_text(route, "verb"),
+               dev->http_port, ctl_text(route, "path"));
+}
+
 static void tell(const struct dev *dev, const char *object, const struct schema *schema,
                  uint64_t begin_ms, const char *code) {
     json_t *served = services(dev, code), *service, *method;
     size_t i, j;
     printf("%s is served after %.1f s\n", object, (double)(clock_now_ms() - begin_ms) / 1000);
     json_array_foreach(served, i, service)
-        json_array_foreach(json_object_get(service, "methods"), j, method)
-            printf("  http://localhost:%s%s\n", dev->http_port, ctl_text(method, "path"));
+        json_array_foreach(json_object_get(service, "methods"), j, method) print_urls(dev, method);
     json_decref(served);
     if (schema && schema->has_rules)
         printf("to call as ann with the role staff: -H 'Authorization: Bearer dev:ann:staff'\n");

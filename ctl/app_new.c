@@ -95,6 +95,9 @@ static void print_files(const struct app_example *example, const char *name) {
                 printf("%s  %s%s\n", path, PURPOSES[role], role == ROLE_TESTS ? name : "");
             free(path);
         }
+    for (const struct app_example_file *file = example->files; file->path; file++)
+        if (!strcmp(file->path, "README.md"))
+            printf("%s/README.md  how to run it\n", name);
     printf("\nNext: maroonctl app dev %s\n", name);
 }
 
