@@ -1,6 +1,6 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [languages] [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
+    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
 
 The default is user (only as root), floor, epoch and throughput.
 
@@ -378,10 +378,15 @@ def languages(options):
     profile.languages(options)
 
 
+def gateway(options):
+    import gateway_cost
+    gateway_cost.gateway(options)
+
+
 def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
-                "compose": compose, "targets": targets, "peers": peers, "languages": languages}
+                "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)
@@ -397,6 +402,8 @@ def main():
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
     parser.add_argument("--seconds", type=int, help="duration of each measurement: profile peers (default 2, with --quick 1), "
                                                     "profile user (default 4, with --quick 0.3)")
+    parser.add_argument("--calls", type=int, help="profile gateway: calls in each measurement (default 200000, with --quick 10000)")
+    parser.add_argument("--own-core", action="store_true", help="profile gateway: run the gateway on a core of its own")
     parser.add_argument("--accounts", type=int, help="profile user: rows in the table (default 1000000, with --quick 2000)")
     parser.add_argument("--connections", type=int, help="profile user: connections for throughput (default 256, with --quick 8)")
     parser.add_argument("--out", type=pathlib.Path, default=OUT, help="directory for the results (default perf/out)")

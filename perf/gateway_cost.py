@@ -1,0 +1,219 @@
+"""Profile `gateway`: the CPU time that a gateway process spends on one bank transfer, for each protocol, compared with a release.
+
+h2load calls one node through one gateway on the loopback. Each measurement starts a new gateway, and subtracts the cost of a short run
+from that of a long one, which removes the handshakes. A call that moves no money fails the profile. README.md has the method."""
+import argparse
+import base64
+import dataclasses
+import functools
+import json
+import os
+import pathlib
+import shutil
+import ssl
+import statistics
+import subprocess
+import sys
+import time
+import urllib.request
+from typing import Any
+
+import bench
+import machine
+
+sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
+import local  # noqa: E402
+from lib import cluster as c  # noqa: E402
+from lib import released  # noqa: E402
+from lib.process import Process, wait_until  # noqa: E402
+
+RELEASE = "6cfbd354"
+COPIED_OPTIONS = ("optimization", "debug", "b_ndebug", "b_lto")  # the release is built with this build's values
+REQUIRED_OPTIONS: dict[str, object] = {"b_pgo": "off", "b_sanitize": "none", "perf_marks": False}  # it cannot be built with others
+IN_FLIGHT, STREAMS = 256, 64
+SHORT_RUN_CALLS = 10 * IN_FLIGHT
+TRANSFER = "/bank.v1.Bank/Transfer"
+JSON_BODY = b'{"from":"1","to":"2","amount":"1"}'
+GRPC_BODY = b"\0\0\0\0\6" + b"\x08\1\x10\2\x18\1"  # the frame's header, and the same request
+ISSUER = "https://issuer.invalid"  # never contacted: the keys come from a file
+
+
+@dataclasses.dataclass(frozen=True)
+class Setup:
+    """A row of the table. `target` is the highest acceptable ratio to the release."""
+    title: str
+    target: float | None
+    released: bool = False
+    tls: bool = False
+    grpc: bool = False
+    jwt: bool = False
+
+
+BASELINE = Setup(f"{RELEASE}, HTTP/1.1", None, released=True)
+SETUPS = (BASELINE,
+          Setup("HTTP/1.1", 1.03),
+          Setup("HTTP/1.1 over TLS", 2, tls=True),
+          Setup("gRPC over TLS", 0.65, tls=True, grpc=True),
+          Setup("gRPC over TLS, cached JWT", 1.1, tls=True, grpc=True, jwt=True))
+
+
+class Failed(Exception):
+    """The run has no valid figures."""
+
+
+def released_gateway() -> pathlib.Path:
+    """Builds the release's gateway with the compiler options of this build, once for each set of options."""
+    options = {option["name"]: option["value"] for option in json.loads((bench.BUILD / "meson-info/intro-buildoptions.json").read_text())}
+    for name, value in REQUIRED_OPTIONS.items():
+        if options[name] not in (value, []):
+            raise Failed(f"{bench.BUILD} has {name}={options[name]}, so it cannot be compared with {RELEASE}; use a default build")
+    settings = [f"{name}={str(options[name]).lower()}" for name in COPIED_OPTIONS]
+    directory: pathlib.Path = released.built(RELEASE, "-".join([RELEASE, "gateway", *settings]),
+                                             ["-Dtests=false", *(f"-D{setting}" for setting in settings)], ["maroon-gateway"])
+    return directory / "maroon-gateway"
+
+
+def openssl(directory: pathlib.Path, *words: str, data: bytes = b"") -> bytes:
+    return subprocess.run(["openssl", *words], cwd=directory, input=data, capture_output=True, check=True).stdout
+
+
+def base64url(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
+
+
+def create_issuer(directory: pathlib.Path) -> str:
+    """Writes auth.conf and the issuer's key set, and returns an RS256 token."""
+    openssl(directory, "genrsa", "-out", "issuer.key", "2048")
+    modulus = bytes.fromhex(openssl(directory, "rsa", "-in", "issuer.key", "-noout", "-modulus").decode().partition("=")[2])
+    (directory / "jwks.json").write_text(json.dumps({"keys": [{"kty": "RSA", "kid": "1", "n": base64url(modulus), "e": "AQAB"}]}))
+    (directory / "auth.conf").write_text(f"[issuer bench]\nurl = {ISSUER}\njwks-file = {directory}/jwks.json\naudience = bank\n"
+                                         "roles-claim = roles\nroles = staff\n")
+    claims = {"iss": ISSUER, "aud": "bank", "sub": "5f1c9a52-7d0e-4b8a-9c63-2e41d7b0a8f4", "exp": int(time.time()) + 86400,
+              "roles": ["staff"]}
+    signed = ".".join(base64url(json.dumps(part).encode()) for part in ({"alg": "RS256", "typ": "JWT", "kid": "1"}, claims))
+    return f"{signed}.{base64url(openssl(directory, 'dgst', '-sha256', '-sign', 'issuer.key', data=signed.encode()))}"
+
+
+def cpu_seconds(pid: int) -> float:
+    """User and system time of all threads. The clock's id is what clock_getcpuclockid(3) returns on Linux."""
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+class Site:
+    """The node, and the files that the gateways and the client need."""
+
+    def __init__(self, cluster: c.Cluster, old_gateway: pathlib.Path, own_core: bool) -> None:
+        self.cluster, self.old_gateway = cluster, old_gateway
+        self.directory: pathlib.Path = cluster.workdir
+        cores = sorted(os.sched_getaffinity(0))
+        self.core, self.gateway_core = cores[-1], cores[0] if own_core else cores[-1]
+        self.port: int = local.free_port()
+        self.key_range = 0
+        openssl(self.directory, "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
+                "-subj", "/CN=gateway", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "gateway.key", "-out", "gateway.crt")
+        self.token = create_issuer(self.directory)
+        context = ssl.create_default_context(cafile=self.directory / "gateway.crt")
+        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
+        self.start("node", self.core, bench.BUILD / "maroon-node", "--applications", "bank", "--port", self.port,
+                   "--admin", f"127.0.0.1:{self.port + 1}", "--data-dir", self.directory / "data")
+
+    def start(self, name: str, core: int, *command: object) -> Process:
+        process = Process(name, ["taskset", "--cpu-list", core, *command], self.directory)
+        process.own_session = False  # a poller yields only to processes of its own session
+        self.cluster.others.append(process.start())
+        return process
+
+    def url(self, setup: Setup, path: str) -> str:
+        return f"{'https' if setup.tls else 'http'}://127.0.0.1:{self.port}{path}"
+
+    def credentials(self, setup: Setup) -> dict[str, str]:
+        return {"authorization": f"Bearer {self.token}"} if setup.jwt else {}
+
+    def request(self, setup: Setup, path: str, message: object = None) -> str:
+        body = None if message is None else json.dumps(message).encode()
+        request = urllib.request.Request(self.url(setup, path), body, {"content-type": "application/json", **self.credentials(setup)})
+        with self.opener.open(request, timeout=60) as response:
+            return str(response.read().decode())
+
+    def received(self, setup: Setup) -> int:
+        return int(json.loads(self.request(setup, "/bank.v1.Bank/Balance", {"account": "2"}))["balance"])
+
+    def start_gateway(self, setup: Setup) -> Process:
+        self.key_range += 1
+        program = self.old_gateway if setup.released else bench.BUILD / "maroon-gateway"
+        flags = ["--http-certificate-file", "gateway.crt", "--http-key-file", "gateway.key"] if setup.tls else []
+        flags += ["--auth-file", "auth.conf"] if setup.jwt else []
+        gateway = self.start(f"gateway{self.key_range}", self.gateway_core, program, "--key-range", self.key_range,
+                             "--http-port", self.port, "--node-urls", f"/ip4/127.0.0.1/udp/{self.port}", *flags)
+        wait_until(lambda: self.request(setup, "/readyz") is not None, 120, "the gateway is ready", alive=[gateway])
+        return gateway
+
+    def run(self, setup: Setup, gateway: Process, calls: int) -> tuple[float, float]:
+        """Makes the calls on new connections, and returns the gateway's CPU time and the elapsed time, in seconds."""
+        (self.directory / "body").write_bytes(GRPC_BODY if setup.grpc else JSON_BODY)
+        headers = {"content-type": "application/grpc", "te": "trailers"} if setup.grpc else {"content-type": "application/json"}
+        shape = [f"--clients={IN_FLIGHT // STREAMS}", f"--max-concurrent-streams={STREAMS}", "--npn-list=h2"] if setup.grpc \
+            else [f"--clients={IN_FLIGHT}", "--h1"]
+        command = ["taskset", "--cpu-list", str(self.core), "h2load", *shape, "--data=body", f"--requests={calls}",
+                   *(f"--header={name}: {value}" for name, value in (headers | self.credentials(setup)).items()), self.url(setup, TRANSFER)]
+        opening = self.received(setup)
+        began_cpu_s, began_s = cpu_seconds(gateway.pid), time.monotonic()
+        done = subprocess.run(command, cwd=self.directory, capture_output=True, text=True, timeout=600)
+        took = cpu_seconds(gateway.pid) - began_cpu_s, time.monotonic() - began_s
+
+        # h2load counts HTTP 200 as a success, even with a gRPC error, so the balance decides.
+        moved, report = self.received(setup) - opening, done.stdout + done.stderr
+        if moved != calls or f" {calls} succeeded," not in report or f" {calls} 2xx," not in report:
+            raise Failed(f"{setup.title}: {calls} transfers of 1 raised the balance by {moved}, and h2load reports:\n{report}")
+        return took
+
+    def measure(self, setup: Setup, calls: int) -> dict[str, Any]:
+        gateway = self.start_gateway(setup)
+        self.request(setup, "/bank.v1.Bank/Deposit", {"account": "1", "amount": str(3 * SHORT_RUN_CALLS + calls)})
+        self.run(setup, gateway, SHORT_RUN_CALLS)  # warm-up
+        short_cpu_s, short_s = self.run(setup, gateway, SHORT_RUN_CALLS)
+        long_cpu_s, long_s = self.run(setup, gateway, SHORT_RUN_CALLS + calls)
+        gateway.stop()
+        cpu_s, elapsed_s = long_cpu_s - short_cpu_s, long_s - short_s
+        if cpu_s <= 0:
+            raise Failed(f"{setup.title}: the long run cost no more than the short one; raise --calls above {calls}")
+        return {"cpu_ns_per_call": 1e9 * cpu_s / calls, "per_s": calls / elapsed_s, "cores": cpu_s / elapsed_s, "short_cpu_s": short_cpu_s}
+
+
+def markdown(rows: bench.Rows) -> str:
+    """Each ratio compares two measurements of the same round."""
+    table = [["gateway", "CPU per call", f"ratio to {RELEASE}", "range of the rounds", "target", "calls per second", "cores used"],
+             ["---"] * 7]
+    for setup in SETUPS:
+        ratios = [run["cpu_ns_per_call"] / baseline["cpu_ns_per_call"]
+                  for run, baseline in zip(rows.results[setup.title], rows.results[BASELINE.title])]
+        ratio = statistics.median(ratios)
+        comparison = ["", "", ""] if setup.target is None else [
+            f"{ratio:.3f}", f"{min(ratios):.2f} to {max(ratios):.2f}", f"{setup.target:g}: {'met' if ratio <= setup.target else 'missed'}"]
+        table.append([setup.title, f"{rows.median(setup.title, 'cpu_ns_per_call') / 1000:.2f} us", *comparison,
+                      f"{rows.median(setup.title, 'per_s'):,.0f}", f"{rows.median(setup.title, 'cores'):.2f}"])
+    return "".join(f"| {' | '.join(row)} |\n" for row in table)
+
+
+def gateway(options: argparse.Namespace) -> None:
+    calls = options.calls or (10000 if options.quick else 200000)
+    rows = bench.Rows(options.repeat)
+    try:
+        if not shutil.which("h2load"):
+            raise Failed("h2load is missing; install the package nghttp2-client")
+        old_gateway = released_gateway()
+        with c.Cluster() as cluster:
+            site = Site(cluster, old_gateway, options.own_core)
+            for setup in SETUPS:
+                rows.add(setup.title, functools.partial(site.measure, setup, calls))
+            rows.measure()
+    except Failed as error:
+        bench.not_measured("gateway", str(error))
+        return
+    host = machine.describe()
+    placement = "the gateway on its own core" if options.own_core else "gateway, node and client on one core"
+    text = (f"{markdown(rows)}\n{IN_FLIGHT} calls in flight; {placement}; medians of {options.repeat} rounds of {calls:,} calls; "
+            f"{bench.BUILD.name} at commit {host['commit']}; {host['cpu']}; Linux {host['kernel']}.\n")
+    print(f"\n{text}", end="")
+    bench.save("gateway", rows, {"calls": calls, "own_core": options.own_core})
+    (bench.OUT / "gateway.md").write_text(text)
