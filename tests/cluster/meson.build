@@ -106,6 +106,8 @@ foreach name, scenario : {
   'row_limits': ['row_limits.py', 300, []],
   'value_sizes': ['value_sizes.py', 900, []],
   'rust_tutorial': ['rust_tutorial.py', 600, []],
+  'orders': ['orders.py', 900, []],
+  'orders_readme': ['orders_readme.py', 600, []],
   'agent': ['agent.py', 900, []],
   'typescript_tutorial': ['typescript_tutorial.py', 600, []],
   'first_hour': ['first_hour.py', 240, []],

@@ -20,11 +20,11 @@ from . import cluster, network, scenario
 PAGES = pathlib.Path(__file__).resolve().parents[3] / "docs/tutorial"
 # Durations, line numbers of generated files, hashes, compiler-dependent sizes, timestamps, epochs, and the state of a new call.
 VARIES = re.compile(r'\b[0-9.]+(?= s$)|(?<=\.h:)[0-9]+|\b[0-9a-f]{12}\b|[0-9.]+(?= KiB)|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d'
-                    r'|(?<=finished in )[0-9.]+'
+                    r'|(?<=finished in )[0-9.]+|(?<="pi_)[0-9a-f]+|(?<="created":")[^"]+'
                     r'|(?<="epoch":")[0-9]+|(?<="state":")(?:pending|committed|waiting)(?="\}$)', re.M)
 DECLARED = re.compile(r"^(?:message|service) \w+ \{(?:\}|.*?^\})$", re.M | re.S)
 CALL_ID = re.compile(r'^\{"id":"([0-9]+)"')
-SERVER = re.compile(r" app dev |^python3 ")  # the reader gives these a terminal of their own
+SERVER = re.compile(r" app dev |^python3 |^node ")  # the reader gives these a terminal of their own
 READ_ONLY = re.compile(r" task show | app rows |/v1/tx/")  # safe to retry until the cluster has caught up
 SECONDS = 90  # for one step, on a busy machine
 END = "-- end of a command --"

@@ -134,6 +134,9 @@ class Examples(Case):
     def test_agent(self):
         self.run_example("agent")
 
+    def test_orders(self):
+        self.run_example("orders")
+
 
 class Errors(Case):
     def test_all_errors_of_the_source_in_one_run(self):
