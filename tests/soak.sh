@@ -50,6 +50,9 @@ soak idle idle.py --seconds 8 --limits
 soak rejoin_100mb rejoin.py --mib 96 --defaults --seconds 10 --epochs 2000
 soak bootstrap_1gib bootstrap.py --mib 1024 --kills 3 --interval 10
 soak outside_sizes outside_sizes.py --all
+soak outside_table_rest outside_table.py --rest --all
+soak outside_table_rest_released outside_table.py --rest --released
+soak outside_rest outside_rest.py --orders 600
 soak large_calls large_calls.py --all
 soak outside_sizes_released outside_sizes.py --released
 soak saga saga.py --calls 240 --kills 20

@@ -89,6 +89,8 @@ foreach name, scenario : {
   'outside_kills': ['outside_kills.py', 300, []],
   'outside_table': ['outside_table.py', 400, []],
   'outside_table_released': ['outside_table.py', 900, ['--released']],
+  'outside_table_rest': ['outside_table.py', 400, ['--rest']],
+  'outside_rest': ['outside_rest.py', 400, []],
   'outside_sizes': ['outside_sizes.py', 300, []],
   'child_calls': ['child_calls.py', 300, []],
   'large_calls': ['large_calls.py', 600, []],

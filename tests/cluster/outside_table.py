@@ -1,7 +1,9 @@
-"""The outcome table of docs/how-to/call-external-services.md through real processes. A scripted service gives each kind of response to a
+"""The outcome table of docs/reference/external-calls.md through real processes. A scripted service gives each kind of response to a
 call and to a compensation: as the first response, after a broken connection, and after the gateway was killed during the first attempt.
 
-    outside_table.py [--released]      with --released, the node is that of the last release, at level 7"""
+    outside_table.py [--released]      with --released, the node is that of the last release, at level 7
+    outside_table.py --rest [--all]    the service has protocol = rest; --all adds the rows that Connect has too
+    outside_table.py --rest --released    a gateway and a node of the last release make no REST calls"""
 import collections
 import contextlib
 import email.utils
@@ -15,12 +17,17 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.parse
 
+import local
 from lib import cluster as c
 from lib import http, released, scenario
 from lib.courier import COURIER, Site
+from lib.process import Process
 
 RELEASE = "6cfbd354"
+REST = "--rest" in sys.argv
+PROTOCOL = "protocol = rest\n" if REST else ""
 ATTEMPTS = 2
 JSON = {"Content-Type": "application/json"}
 
@@ -81,7 +88,41 @@ ROWS = {
     "504": (reply(504), "unknown", None),
 }
 
-Request = collections.namedtuple("Request", "key reused time")
+PROBLEM = {"Content-Type": "application/problem+json"}
+REST_ROWS = {
+    **{row: ROWS[row] for row in ("closed", "declared error", "declared ok", "201", "204", "out of bounds", "429", "401", "409 later")},
+    "hal": (reply(200, b'{"text":12.50,"next":null}', {"Content-Type": "application/hal+json"}), "success", "12.50"),
+    "array": (reply(200, b"[]", JSON), "unusable", None),
+    "400": (coded(400, "canceled"), "refused", "invalid_argument"),
+    "402": (reply(402, b'{"error":{"message":"declined"}}', JSON), "refused", "failed_precondition"),
+    "422": (reply(422, b'{"title":"no"}', PROBLEM), "refused", "invalid_argument"),
+    "400 page": (reply(400, b"<p>no", {"Content-Type": "text/html"}), "turned away", "invalid_argument"),
+    "404": (coded(404, "not_found"), "turned away", "not_found"),
+    "409": (reply(409, b'{"detail":"key in use"}', PROBLEM), "turned away", "aborted"),
+    "307": (ROWS["307"][0], "turned away", "failed_precondition"),
+    "500": (coded(500, "failed_precondition"), "unknown", None),
+}
+CONNECT_ONLY = ("coded 400", "declined", "not found")
+if REST:
+    ROWS = {**{row: cell for row, cell in ROWS.items() if "--all" in sys.argv and row not in CONNECT_ONLY}, **REST_ROWS}
+
+# The routes that --rest adds to courier.proto. Remote/Read is a read because it is a GET, and Keyless/Do is a PUT.
+ROUTES = {
+    "Remote": {"Do": 'post: "/do" body: "*"', "Hurry": 'patch: "/hurry" body: "*"', "Age": 'post: "/age"', "Read": 'get: "/read"'},
+    "Flaky": {"Do": 'delete: "/do"'},
+    "Keyless": {"Do": 'put: "/do" body: "*"'},
+}
+
+
+def add_routes(proto):
+    for service, routes in ROUTES.items():
+        methods = "".join(f"  rpc {method}(Job) returns (Receipt) {{ option (google.api.http) = {{{route}}}; }}\n"
+                          for method, route in routes.items())
+        proto = re.sub(rf"(service {service} {{\n.*\n)(  rpc.*\n)+", lambda match: match[1] + methods, proto)
+    return proto.replace("import ", 'import "google/api/annotations.proto";\nimport ', 1)
+
+
+Request = collections.namedtuple("Request", "key reused time line")
 
 
 class Service(socketserver.ThreadingTCPServer):
@@ -103,16 +144,17 @@ class Connection(socketserver.StreamRequestHandler):
     def handle(self):
         reused = False
         try:
-            while self.rfile.readline() and self.respond(reused):
+            while (line := self.rfile.readline().decode()) and self.respond(line, reused):
                 reused = True
         except ConnectionError:
             pass
 
-    def respond(self, reused):
-        headers = dict(line.decode().rstrip().lower().split(": ", 1) for line in iter(self.rfile.readline, b"\r\n"))
-        name = json.loads(self.rfile.read(int(headers["content-length"])))["name"]
+    def respond(self, line, reused):
+        headers = dict(header.decode().rstrip().lower().split(": ", 1) for header in iter(self.rfile.readline, b"\r\n"))
+        body = self.rfile.read(int(headers.get("content-length", 0)))
+        name = (json.loads(body) if body else dict(urllib.parse.parse_qsl(line.split()[1].partition("?")[2]))).get("name")
         requests, script = self.server.requests[name], self.server.scripts[name]
-        requests.append(Request(headers.get("idempotency-key"), reused, time.time()))
+        requests.append(Request(headers.get("idempotency-key"), reused, time.time(), line))
         step = script[len(requests) - 1] if len(requests) <= len(script) and requests[-1].key == requests[0].key else DONE
         step = step() if callable(step) else step
         if step is HANG:
@@ -130,12 +172,12 @@ class Test:
     def __init__(self, cluster, node):
         self.scripts, self.requests = {}, collections.defaultdict(list)
         self.service, self.flaky = Service(self.scripts, self.requests), Service(self.scripts, self.requests)
-        self.site = Site(cluster, self.file(), node)
+        self.site = Site(cluster, self.file(), node, edit_proto=add_routes if REST else None)
 
-    def file(self, remote="", age="retry-for-s = 2"):
+    def file(self, remote="", age="retry-for-s = 2", protocol=PROTOCOL):
         """Lists one service, so that it gets all 100 calls that a gateway can have in flight."""
         return (f"[courier.v1.Remote]\nurl = http://127.0.0.1:{self.service.port}\nat-once = 100\nattempts = {ATTEMPTS}\npause-ms = 10\n"
-                f"timeout-ms = 300000\n{remote}\n[courier.v1.Remote/Do]\nstatus = 410 ok, 423 already_exists\n"
+                f"timeout-ms = 300000\n{protocol}{remote}\n[courier.v1.Remote/Do]\nstatus = 410 ok, 423 already_exists\n"
                 f"[courier.v1.Remote/Hurry]\ntimeout-ms = 500\n[courier.v1.Remote/Age]\npause-max-ms = 200\n{age}\n")
 
     def begin(self, name, script, method="Call", route="DO"):
@@ -243,6 +285,8 @@ def unusable_responses(test, cells):
 def reads(test):
     """A read is never in doubt or held."""
     cases = {"closed": "unavailable", "coded 500": "data_loss", "out of bounds": "resource_exhausted", "undecodable": "internal"}
+    if REST:
+        cases = {"closed": "unavailable", "500": "unavailable", "out of bounds": "resource_exhausted", "array": "internal"}
     for row, code in cases.items():
         assert test.outcome(test.begin(f"read {row}", [ROWS[row][0]] * 9, route="READ")) == code, row
         assert len(test.keys(f"read {row}")) == ATTEMPTS, row
@@ -251,7 +295,7 @@ def reads(test):
 
 def no_connection(test):
     site, port = test.site, test.flaky.port
-    site.configure(test.file() + f"[courier.v1.Flaky]\nurl = http://127.0.0.1:{port}\nattempts = {ATTEMPTS}\npause-ms = 10\n")
+    site.configure(test.file() + f"[courier.v1.Flaky]\nurl = http://127.0.0.1:{port}\nattempts = {ATTEMPTS}\npause-ms = 10\n{PROTOCOL}")
     crash = threading.Event()
     doubtful = [test.begin(f"crash/{method}", [lambda: crash.wait() and DROP], method, "FLAKY") for method in ("Call", "Compensate")]
     site.wait(lambda: test.keys("crash/Call") and test.keys("crash/Compensate"), "the first attempts arrive")
@@ -357,10 +401,66 @@ def misspelled_sections(test):
     test.site.wait(lambda: all(test.site.logged(name) for name in ("Remote/Hrury", "Falky")), "the log names both sections")
 
 
+def put_without_keys(test):
+    """A PUT is retried in doubt, and a refusal of the retry does not show that the first attempt did nothing."""
+    section = f"[courier.v1.Keyless]\nurl = http://127.0.0.1:{test.service.port}\nidempotency-header = none\npause-ms = 10\n{PROTOCOL}"
+    test.site.configure(test.file("idempotency-header = none") + section)
+    put = test.begin("put", [DROP, ROWS["400"][0], DROP], route="KEYLESS")
+    refused = test.begin("put refused", [ROWS["400"][0]], route="KEYLESS")
+    post = test.begin("post", [DROP])
+    assert [test.outcome(put), test.outcome(refused)] == ["done", "invalid_argument"]
+    assert [(request.key, request.reused, request.line) for request in test.requests["put"]] == [(None, False, "PUT /do HTTP/1.1\r\n")] * 4
+    assert "idempotency-header" in test.site.wait_held(post) and test.keys("post") == [None]
+
+
+def wrong_protocol(test):
+    """A gateway whose file lacks `protocol` leaves a call in doubt alone, although it would take the 404 for an answer."""
+    site, configured = test.site, threading.Event()
+    site.configure(test.file())
+    call = test.begin("mismatch", [lambda: configured.wait() and DROP])
+    site.wait(lambda: test.keys("mismatch"), "the first attempt arrives")
+    site.configure(test.file("status = 404 not_found", protocol=""))
+    configured.set()
+    site.wait(lambda: "protocol = rest" in site.ctl("task", "show", call), "the call says why it waits")
+    assert site.logged("outside_protocol_mismatch") and len(test.keys("mismatch")) == 1
+    site.configure(test.file(protocol="protocol = connect\n") + f"[courier.v1.Mirror]\nurl = http://127.0.0.1:{test.service.port}\n{PROTOCOL}")
+    assert test.outcome(call) == "done" and test.requests["mismatch"][1].line.startswith("POST /courier.v1.Remote/Do ")
+    result = site.result(site.begin("Relay", {"length": 1}))
+    assert result["code"] == "unimplemented" and "google.api.http" in result["message"], result
+
+
+def released_programs(cluster):
+    node, gateway = released.programs(RELEASE)[:2]
+    test = Test(cluster, node)
+    test.begin("level 7", [])
+    test.site.wait(lambda: test.site.logged("outside_needs_level"), "the log says why the call waits")
+    assert not test.requests["level 7"]
+
+    test = Test(cluster, c.NODE)
+    site = test.site
+    site.configure("")
+    old_file = site.services.with_name("old.conf")
+    old_file.write_text("".join(f"[courier.v1.{name}]\nurl = http://127.0.0.1:{test.service.port}\n" for name in ("Remote", "Mirror")))
+    port = site.address.split(":")[1]
+    cluster.others.append(Process("old-gateway", [c.absolute(gateway), "--http-port", local.free_port(), "--key-range", "7", "--node-urls",
+                                                  f"/ip4/127.0.0.1/udp/{port}", "--outside-file", old_file], cluster.workdir).start())
+    call = test.begin("old gateway", [])
+    site.wait(lambda: site.state(call)["state"] == "waiting", "the call waits")
+    test.scripts[None] = [reply(404)]
+    assert test.outcome(site.begin("Relay", {"length": 1})) == "unimplemented", "the old gateway makes calls without a route"
+    assert not test.requests["old gateway"]
+    site.configure(test.file())
+    assert test.outcome(call) == "done" and [request.line for request in test.requests["old gateway"]] == ["POST /do HTTP/1.1\r\n"]
+
+
 def outside_table(cluster):
+    if REST and "--released" in sys.argv:
+        released_programs(cluster)
+        return
     test = Test(cluster, released.programs(RELEASE)[0] if "--released" in sys.argv else c.NODE)
     unusable_responses(test, table(test))
-    for part in (reads, no_connection, retry_after, without_keys, misspelled_sections, versions, as_a_server):
+    parts = (put_without_keys, wrong_protocol) if REST else (retry_after, without_keys, misspelled_sections, versions, as_a_server)
+    for part in (reads, no_connection) + parts:
         print(part.__name__, flush=True)
         part(test)
 

@@ -13,8 +13,8 @@ FIRST_LEVEL_WITH_HOLDS = 8
 
 
 class Site:
-    def __init__(self, cluster, services, node=c.NODE, node_flags=(), application="courier"):
-        """services: the text of the outside-file."""
+    def __init__(self, cluster, services, node=c.NODE, node_flags=(), application="courier", edit_proto=None):
+        """services: the text of the outside-file. edit_proto: changes the text of the .proto file before it is deployed."""
         port = local.free_port()
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         folder = cluster.workdir / str(port)
@@ -28,6 +28,9 @@ class Site:
                                            f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
         shutil.copytree(c.ROOT / "tests/cluster" / application, self.source)
+        if edit_proto:
+            proto = self.source / f"{application}.proto"
+            proto.write_text(edit_proto(proto.read_text()))
         self.wait_ready()
         self.nodes_hold = self.wait(self.newest_level, "the node is at its newest level") >= FIRST_LEVEL_WITH_HOLDS
         self.deploy()

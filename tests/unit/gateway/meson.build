@@ -39,6 +39,13 @@ foreach name : ['outside_table', 'outside_text']
   test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', gateway_outside_text_sources,
     include_directories: root_inc, dependencies: [common_dep, jansson_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
+outside_rest_set = custom_target('outside_rest_set', input: 'outside_rest.proto', output: 'outside_rest.pb',
+  command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '--proto_path=@CURRENT_SOURCE_DIR@',
+            '--proto_path=' + meson.project_source_root() / 'include', '@INPUT@'])
+test('gateway_outside_rest', executable('test_gateway_outside_rest', 'test_outside_rest.c', gateway_outside_rest_sources,
+  custom_target('outside_rest_set_c', input: outside_rest_set, output: 'outside_rest_set.c', capture: true,
+                command: [embed_py, 'outside_rest_set', '@INPUT@']),
+  include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 outside_embedded = []
 foreach name : ['outside', 'outside_older']
   set = custom_target(name + '_set', input: name + '.proto', output: name + '.pb',

@@ -55,6 +55,68 @@ static void check_rows(const struct row *rows, size_t count, const struct policy
     }
 }
 
+/* ---- REST ---- */
+
+#define REST(status_, type_, body_) \
+    .rest = true, .status = (status_), .type = (type_), .body = (body_)
+
+static void test_rest_classes(void **state) {
+    (void)state;
+    static const struct row rows[] = {
+        {{REST(200, "application/vnd.api+json; ext=a", "{}")}, JUDGE_SUCCESS, MRN_CODE_OK},
+        {{REST(200, "text/html", " \n")}, JUDGE_SUCCESS, MRN_CODE_OK},
+        {{REST(200, "text/plain", "OK")}, JUDGE_UNUSABLE, MRN_CODE_INTERNAL},
+        {{REST(400, JSON, "{\"code\":\"canceled\"}")}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(402, JSON, "{}")}, JUDGE_REFUSED, MRN_CODE_FAILED_PRECONDITION},
+        {{REST(422, "application/problem+json", "[]")}, JUDGE_REFUSED, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(400, JSON, "{")}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(400, "text/html", "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(400, JSON, "{}"), .keyless = true}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(400, JSON, "{}"), .outcome = "none"}, JUDGE_TURNED_AWAY, MRN_CODE_INVALID_ARGUMENT},
+        {{REST(404, JSON, "{\"code\":\"not_found\"}")}, JUDGE_TURNED_AWAY, MRN_CODE_NOT_FOUND},
+        {{REST(409, JSON, "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_ABORTED},
+        {{REST(409, JSON, "{\"code\":\"already_exists\"}"), .outcome = "refused"},
+         JUDGE_REFUSED,
+         MRN_CODE_ALREADY_EXISTS},
+        {{REST(403, JSON, "{}")}, JUDGE_TURNED_AWAY, MRN_CODE_PERMISSION_DENIED},
+        {{REST(500, JSON, "{\"code\":\"failed_precondition\"}")},
+         JUDGE_UNKNOWN,
+         MRN_CODE_UNAVAILABLE},
+        {{REST(400, "application/problem+json", "{"), .error = MRN_ERR_TOO_LARGE},
+         JUDGE_UNKNOWN,
+         MRN_CODE_UNAVAILABLE},
+    };
+    check_rows(rows, COUNT(rows), &defaults);
+}
+
+static void test_rest_messages(void **state) {
+    (void)state;
+    static const struct {
+        const char *path, *type, *body, *message;
+    } rows[] = {
+        {"", JSON, "{\"error\":{\"code\":\"c\",\"message\":\"m\"}}", "m"},
+        {"error.code", JSON, "{\"error\":{\"code\":\"c\",\"message\":\"m\"}}", "c"},
+        {"error.code", JSON, "{\"error\":{\"code\":null,\"message\":\"m\"}}", "m"},
+        {"a.1.0", JSON, "{\"a\":[1,{\"0\":\"m\"}]}", "m"},
+        {"", "application/problem+json", "{\"title\":\"t\",\"detail\":\"m\"}", "m"},
+        {"", "application/problem+json", "{\"title\":\"t\",\"detail\":\"\"}", "t"},
+        {"", JSON, "{\"error\":\"Bad Request\",\"message\":\"m\"}", "m"},
+        {"", JSON, "{\"error\":\"e\",\"error_description\":\"m\"}", "m"},
+        {"", JSON, "{\"error\":\"two\\nlines\"}", "two?lines"},
+        {"", JSON, "{\"errors\":[{\"detail\":\"m\"}]}", "m"},
+        {"", JSON, "{\"message\":7}", "HTTP status 400"},
+        {"", "text/plain; charset=utf-8", "m\r\nmore", "HTTP status 400: m"},
+        {"", "text/html", "<p>", "HTTP status 400"},
+    };
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        struct policy policy = defaults;
+        snprintf(policy.error_message, sizeof policy.error_message, "%s", rows[i].path);
+        struct judge_verdict v =
+            verdict_with((struct judge_reply){REST(400, rows[i].type, rows[i].body)}, &policy);
+        assert_string_equal(v.message, rows[i].message);
+    }
+}
+
 /* ---- classes ---- */
 
 static void test_incomplete_responses(void **state) {
@@ -363,6 +425,8 @@ static void test_no_sequence_loses_doubt(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_rest_classes),
+        cmocka_unit_test(test_rest_messages),
         cmocka_unit_test(test_incomplete_responses),
         cmocka_unit_test(test_explicit_outcomes),
         cmocka_unit_test(test_successes),

@@ -33,6 +33,11 @@ static void test_secrets_are_hidden(void **state) {
     assert_string_equal(whole, "open ****");
     secrets_hide_cut(&s, word);
     assert_string_equal(word, "s");
+    char after[] = "sesame-open-wide";
+    secrets_remove(&s, "sesame-open-wide");
+    secrets_remove(&s, "never added");
+    secrets_hide_cut(&s, after);
+    assert_string_equal(after, "***********-wide");
     secrets_end(&s);
 }
 
@@ -196,6 +201,20 @@ static void test_what_is_refused(void **state) {
         {"[a.B]\nheader = X: ${env:TEST_SHORT}\n", "at least 8 bytes"},
         {"[a.B]\nheader = X: ${env:HOME\n", ":2: ${ without }"},
         {"[a.B]\nca-file = /nowhere/x\n", ":2: /nowhere/x: No such file"},
+        {"[a.B]\nprotocol = soap\n", ":2: protocol is connect or rest"},
+        {"[a.B]\nurl = http://a\nencoding = form\n", "need protocol = rest"},
+        {"[a.B]\nurl = http://a\nprotocol = rest\nencoding = proto\n",
+         "do not apply to protocol = rest"},
+        {"[a.B]\nerror-message = errors[0]\n", ":2: error-message is a path"},
+        {"[a.B]\nfield-names = camel\n", ":2: field-names is proto or json"},
+        {"[a.B]\noauth-token-url = https://me:hunter2@a/token\n", ":2: oauth-token-url = https://"},
+        {"[a.B]\noauth-client-secret = hunter2\n", ":2: oauth-client-secret needs at least 8"},
+        {"[a.B]\noauth-auth = jwt\n", ":2: oauth-auth is basic or body"},
+        {"[a.B]\noauth-scopes = a\n", ":2: unknown key \"oauth-scopes\""},
+        {"[a.B]\nurl = http://a\noauth-client-id = me\n", "OAuth2 needs oauth-token-url"},
+        {"[a.B]\nurl = http://a\nheader = authorization: x\noauth-token-url = http://a/t\n"
+         "oauth-client-id = me\noauth-client-secret = hunter2-hunter2\n",
+         "OAuth2 sets the header Authorization"},
         {"[a.B]\nhunter2-hunter2\n", ":2: not of the form key = value"},
     };
     setenv("TEST_SHORT", "abc", 1);
