@@ -442,10 +442,10 @@ def released_programs(cluster):
     old_file = site.services.with_name("old.conf")
     old_file.write_text("".join(f"[courier.v1.{name}]\nurl = http://127.0.0.1:{test.service.port}\n" for name in ("Remote", "Mirror")))
     port = site.address.split(":")[1]
-    cluster.others.append(Process("old-gateway", [c.absolute(gateway), "--http-port", local.free_port(), "--key-range", "7", "--node-urls",
+    cluster.others.append(Process("old-gateway", [c.absolute(gateway), "--http-port", local.free_port(), "--node-urls",
                                                   f"/ip4/127.0.0.1/udp/{port}", "--outside-file", old_file], cluster.workdir).start())
     call = test.begin("old gateway", [])
-    site.wait(lambda: site.state(call)["state"] == "waiting", "the call waits")
+    site.wait(lambda: "no gateway may call" in site.ctl("task", "show", call), "the old gateway leaves the call alone")
     test.scripts[None] = [reply(404)]
     assert test.outcome(site.begin("Relay", {"length": 1})) == "unimplemented", "the old gateway makes calls without a route"
     assert not test.requests["old gateway"]
