@@ -12,9 +12,11 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_task.h"
-#include "gateway/transcode/names.h"
+#include "gateway/transcode/plan.h"
 #include "gateway/transcode/transcode.h"
 #include "maroon/error.h"
+#include "schema/descriptor.pb-c.h"
+#include "schema/descriptors.h"
 #include "schema/schema.h"
 
 #define QUESTION_BYTES 1024
@@ -60,7 +62,7 @@ static json_t *fetch_call(const struct ctl_options *options, uint64_t id) {
     return NULL;
 }
 
-/* The schema of a version that has the call's service, with its JSON names; NULL: there is none. */
+/* The schema of a version that has the call's service; NULL: there is none. */
 static struct schema *fetch_schema(const struct ctl_options *options, const json_t *call,
                                    uint64_t version) {
     char path[CTL_TASK_PATH_BYTES];
@@ -73,15 +75,9 @@ static struct schema *fetch_schema(const struct ctl_options *options, const json
     const char *text = ctl_said(answer, "descriptorSet");
     size_t set_bytes = 0, length = strlen(text);
     uint8_t *set = answer ? malloc(length + 1) : NULL;
-    if (set &&
-        !sodium_base642bin(set, length, text, length, NULL, &set_bytes, NULL,
-                           sodium_base64_VARIANT_ORIGINAL) &&
-        !transcode_names_read(set, set_bytes))
+    if (set && !sodium_base642bin(set, length, text, length, NULL, &set_bytes, NULL,
+                                  sodium_base64_VARIANT_ORIGINAL))
         schema = schema_open(set, set_bytes, &error);
-    if (schema && !schema_application(schema)) {
-        schema_close(schema);
-        schema = NULL;
-    }
     free(set);
     json_decref(answer);
     return schema;
@@ -466,12 +462,25 @@ int ctl_task_skip(const struct ctl_options *options) {
 
 /* ---- resolve ---- */
 
-static const ProtobufCMessageDescriptor *response_type(const struct schema *schema,
+/* Builds the types as a gateway does. Returns NULL if it cannot. */
+static struct descriptors *open_types(const struct schema *schema, struct plan_owner *plans) {
+    uint8_t *set = malloc(schema__file_set__get_packed_size(schema->set));
+    struct descriptors *types =
+        set ? descriptors_open(set, schema__file_set__pack(schema->set, set), plans) : NULL;
+    plans->declared = types;
+    free(set);
+    return types;
+}
+
+static const ProtobufCMessageDescriptor *response_type(const struct descriptors *types,
                                                        const json_t *external) {
-    for (uint32_t i = 0; i < schema->outside_count; i++)
-        if (!strcmp(schema->outside[i].service, ctl_said(external, "service")) &&
-            !strcmp(schema->outside[i].name, ctl_said(external, "method")))
-            return schema_descriptor(schema, schema->outside[i].response);
+    for (uint32_t i = 0; types && i < types->service_count; i++) {
+        const ProtobufCServiceDescriptor *service = types->services[i].descriptor;
+        const ProtobufCMethodDescriptor *method =
+            protobuf_c_service_descriptor_get_method_by_name(service, ctl_said(external, "method"));
+        if (method && !strcmp(service->name, ctl_said(external, "service")))
+            return method->output;
+    }
     return NULL;
 }
 
@@ -491,7 +500,9 @@ static bool encode_response(const struct ctl_options *options, const json_t *cal
         fprintf(stderr, "maroonctl: cannot read the schema of the call's version\n");
         return false;
     }
-    const ProtobufCMessageDescriptor *type = response_type(schema, external);
+    struct plan_owner plans = {0};
+    struct descriptors *types = open_types(schema, &plans);
+    const ProtobufCMessageDescriptor *type = response_type(types, external);
     bool done = type && !gateway_transcode_in(type, options->response, strlen(options->response),
                                               &bytes, &length_bytes, error);
     if (!done)
@@ -506,6 +517,8 @@ static bool encode_response(const struct ctl_options *options, const json_t *cal
     else if (length_bytes > 0)
         (void)sodium_bin2hex(ret_hex, 2 * ADMIN_TASKS_RESPONSE_BYTES + 1, bytes, length_bytes);
     free(bytes);
+    plan_owner_end(&plans);
+    descriptors_close(types);
     schema_close(schema);
     return done && length_bytes <= ADMIN_TASKS_RESPONSE_BYTES;
 }
