@@ -1,5 +1,5 @@
 /* services: the operator's file that says which outside services a cluster's applications may call, and
- * how (docs/how-to/call-external-services.md):
+ * how (docs/reference/external-calls.md):
  *
  *   [payments.v1.Payments]
  *   url = https://pay.example/api

@@ -328,4 +328,4 @@ def outside_rest(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(outside_rest, programs=(c.NODE, c.GATEWAY, c.CTL, shutil.which("etcd") or "etcd"), root=False)
+    scenario.main(outside_rest, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

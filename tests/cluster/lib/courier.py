@@ -64,7 +64,7 @@ class Site:
     def configure(self, services):
         """Replaces the outside-file, and waits until the gateway has read it. A service that nobody calls marks the new version."""
         count = http.metrics(self.address)["maroon_outside_services"]
-        if services.count("url =") == count:
+        if services.count("\nurl =") == count:
             services += "[courier.v1.Marker]\nurl = http://127.0.0.1\n"
         self.services.with_suffix(".new").write_text(services)
         self.services.with_suffix(".new").rename(self.services)
