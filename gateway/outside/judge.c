@@ -191,7 +191,8 @@ static uint32_t code_of_rest_status(long status) {
     case 409: return MRN_CODE_ABORTED;
     case 501:
     case 505: return MRN_CODE_FAILED_PRECONDITION;
-    default: return status >= 500 ? MRN_CODE_UNAVAILABLE : MRN_CODE_FAILED_PRECONDITION;
+    default: /* all other statuses */
+        return status >= 500 ? MRN_CODE_UNAVAILABLE : MRN_CODE_FAILED_PRECONDITION;
     }
 }
 

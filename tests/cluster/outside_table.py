@@ -423,7 +423,8 @@ def wrong_protocol(test):
     configured.set()
     site.wait(lambda: "protocol = rest" in site.ctl("task", "show", call), "the call says why it waits")
     assert site.logged("outside_protocol_mismatch") and len(test.keys("mismatch")) == 1
-    site.configure(test.file(protocol="protocol = connect\n") + f"[courier.v1.Mirror]\nurl = http://127.0.0.1:{test.service.port}\n{PROTOCOL}")
+    routeless = f"[courier.v1.Mirror]\nurl = http://127.0.0.1:{test.service.port}\n{PROTOCOL}"
+    site.configure(test.file(protocol="protocol = connect\n") + routeless)
     assert test.outcome(call) == "done" and test.requests["mismatch"][1].line.startswith("POST /courier.v1.Remote/Do ")
     result = site.result(site.begin("Relay", {"length": 1}))
     assert result["code"] == "unimplemented" and "google.api.http" in result["message"], result

@@ -11,6 +11,7 @@
 
 #include "gateway/outside/rest.h"
 #include "schema/descriptors.h"
+#include "schema/external_routes.h"
 
 extern const unsigned char outside_rest_set[];
 extern const size_t outside_rest_set_bytes;
@@ -205,6 +206,23 @@ static void test_responses(void **state) {
     assert_contains(response_of("Create", "{'amount_due':1.5}"), "error: field 'amount_due'");
 }
 
+static void test_routes_as_nodes_see_them(void **state) {
+    (void)state;
+    struct schema_error error;
+    struct schema *schema = schema_open_abi(outside_rest_set, outside_rest_set_bytes, 2, &error);
+    assert_non_null(schema);
+    assert_int_equal(schema->outside_count, 11);
+    for (uint32_t i = 0; i < schema->outside_count; i++) {
+        const char *name = schema->outside[i].name;
+        bool is_get = !strcmp(name, "Find") || !strcmp(name, "Get");
+        assert_int_equal(schema_external_route(schema, i), !strcmp(name, "Connect")
+                                                               ? SCHEMA_ROUTE_NONE
+                                                           : is_get ? SCHEMA_ROUTE_GET
+                                                                    : SCHEMA_ROUTE_OTHER);
+    }
+    schema_close(schema);
+}
+
 static int open_descriptors(void **state) {
     (void)state;
     descriptors = descriptors_open(outside_rest_set, outside_rest_set_bytes, &owner);
@@ -223,7 +241,7 @@ int main(void) {
         cmocka_unit_test(test_json_bodies), cmocka_unit_test(test_zero_values),
         cmocka_unit_test(test_forms),       cmocka_unit_test(test_queries),
         cmocka_unit_test(test_paths),       cmocka_unit_test(test_a_form_is_bounded),
-        cmocka_unit_test(test_responses),
+        cmocka_unit_test(test_responses),   cmocka_unit_test(test_routes_as_nodes_see_them),
     };
     return cmocka_run_group_tests(tests, open_descriptors, close_descriptors);
 }
