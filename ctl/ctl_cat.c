@@ -18,6 +18,7 @@
 #include "ctl/ctl_terminal.h"
 #include "gateway/transcode/transcode.h"
 #include "maroon/error.h"
+#include "proto/caller.h"
 #include "proto/reasons.h"
 #include "proto/wire_orders.h"
 
@@ -151,6 +152,7 @@ static void on_epoch(void *context, const struct wire_record *record) {
 struct call {
     struct wire_body_header header;
     struct wire_body_extension extension;
+    char caller_id[MRN_CALLER_ID_MAX_BYTES + 1];
     struct dump_bytes payload;
     const struct mrn_service *service;
     const ProtobufCMethodDescriptor *method; /* NULL: this program has none such */
@@ -189,6 +191,12 @@ static bool take_call(struct cat *cat, uint64_t id, struct call *call) {
     if (call->header.flags & WIRE_BODY_EXTENDED) {
         memcpy(&call->extension, bytes + skip, sizeof call->extension);
         skip += sizeof call->extension;
+    }
+    if (call->header.flags & WIRE_BODY_CALLER) {
+        const char *caller = "";
+        uint32_t caller_bytes;
+        skip += caller_read_prefix(bytes + skip, head.length_bytes - skip, &caller, &caller_bytes);
+        snprintf(call->caller_id, sizeof call->caller_id, "%s", caller);
     }
     cat->no_memory |= !dump_bytes_add(&call->payload, bytes + skip, head.length_bytes - skip);
     for (uint32_t part = 0; part < call->header.parts_following && cat->left; part++) {
@@ -239,8 +247,10 @@ static void print_call(struct cat *cat, const struct call *call,
     if (memcmp(call->extension.idempotency_key, none, sizeof none) != 0)
         sodium_bin2hex(key, sizeof key, call->extension.idempotency_key, 16);
     if (!cat->json) {
-        printf("  tx %" PRIu64 "  %s %s%s%s -> %s ", result->id, name, request, *key ? " key " : "",
-               key, mrn_code_text(result->code));
+        printf("  tx %" PRIu64 "  %s %s%s%s%s", result->id, name, request, *key ? " key " : "", key,
+               *call->caller_id ? " caller " : "");
+        ctl_terminal_inline(call->caller_id);
+        printf(" -> %s ", mrn_code_text(result->code));
         ctl_terminal_inline(answer);
         putchar('\n');
         return;
@@ -251,6 +261,8 @@ static void print_call(struct cat *cat, const struct call *call,
     (void)json_object_set_new(object, "request", json_loads(request, JSON_DECODE_ANY, NULL));
     if (*key)
         (void)json_object_set_new(object, "idempotencyKey", json_string(key));
+    if (*call->caller_id)
+        (void)json_object_set_new(object, "caller", json_string(call->caller_id));
     (void)json_object_set_new(object, "code", json_string(mrn_code_text(result->code)));
     json_t *parsed = json_loads(answer, JSON_DECODE_ANY, NULL);
     (void)json_object_set_new(object, result->code ? "message" : "response",

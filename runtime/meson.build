@@ -37,6 +37,7 @@ runtime_lib = static_library('runtime',
 # With planted bugs (common/mutant.h) they are compiled anew, for the simulator.
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,

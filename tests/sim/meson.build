@@ -19,6 +19,9 @@ leases = custom_target('leases_maroon', input: 'leases.proto', output: ['leases.
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 calls_lib = [calls_lib, static_library('sim_leases', 'sim_expiry_app.c', leases, c_args: '-Dmrn_module=sim_leases_module', include_directories: root_inc)]
 sim_sources += files('sim_expiry.c')
+# Callers and access rules: sim_callers.h.
+calls_lib += vault_lib
+sim_sources += files('sim_callers.c')
 # Values without a bound: sim_blobs.h.
 sim_sources += files('sim_blobs.c')
 foreach version : [['first', '/second$/d'], ['second', '']]
@@ -35,7 +38,7 @@ sim = executable('sim', sim_sources, stretch_sources, sim_commit, include_direct
   dependencies: [runtime_dep, tasks_proto_dep, replica_dep, replay_plan_dep, gateway_core_dep, proto_dep])
 
 # The same with planted bugs (common/mutant.h), one of which --mutant chooses.
-sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sources, tasks_sources, blobs_sources, task_schema[0],
+sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sources, tasks_sources, blobs_sources, callers_sources, task_schema[0],
   include_directories: [root_inc, runtime_inc], build_by_default: false,
   c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep])
 

@@ -9,9 +9,11 @@
 #include "runtime/runtime.h"
 #include "tests/sim/sim.h"
 #include "tests/sim/sim_blobs.h"
+#include "tests/sim/sim_callers.h"
 #include "tests/sim/sim_calls_app.h"
 #include "tests/sim/sim_calls_outside.h"
 #include "tests/sim/sim_expiry.h"
+#include "tests/unit/runtime/vault_machine.h"
 
 #define TASKS "maroon.v1.Tasks"
 #define CALLS "calls.v1.Calls"
@@ -105,6 +107,8 @@ static void executed(void *user, const struct runtime_result *result) {
     struct sim_calls *calls = user;
     calls->counts.ended += result->ended;
     calls->counts.undone += result->ended && result->code == MRN_CODE_ABORTED;
+    if (!result->ended)
+        calls->counts.refused += sim_callers_executed(calls->epoch, result);
     if (!result->ended && result->code == MRN_CODE_OK)
         tell_outside(calls, result);
 }
@@ -184,7 +188,7 @@ struct sim_calls *sim_calls_open(void) {
     config.configuration_id = 1;
     config.machine = (struct runtime_machine){
         .find = find, .call = sim_calls_call, .save = sim_calls_save, .resume = sim_calls_resume};
-    config.machine = sim_blobs_machine(sim_expiry_machine(config.machine));
+    config.machine = vault_machine(sim_blobs_machine(sim_expiry_machine(config.machine)));
     int error = calls ? runtime_open(&config, &calls->runtime) : MRN_ERR_NO_MEMORY;
     if (error)
         give_up("no runtime", error);
@@ -264,6 +268,8 @@ static uint32_t body_of(struct sim_calls *calls, const struct sim_body *body, ui
         count = sim_expiry_request(chance / 8, &header, payload);
     } else if (chance % 16 == 6 && level_has(runtime_level(calls->runtime), FEATURE_ABI_2)) {
         count = sim_blobs_request(chance / 16, &header, payload);
+    } else if (chance % 16 == 5 && level_has(runtime_level(calls->runtime), FEATURE_CALLERS)) {
+        count = sim_callers_request(chance / 16, &header, payload);
     } else {
         count = plan(runtime_level(calls->runtime), work.operation, chance / 8, &header, payload);
     }
@@ -327,6 +333,7 @@ static void operate(struct sim_calls *calls, uint64_t chance) {
         run_control(calls, WIRE_CONTROL_LEVEL, level_of(FEATURE_SYSTEM_TABLES), NULL);
         sim_outside_upgraded(outside);
         sim_expiry_deploy(calls->runtime, run_order, calls);
+        vault_deploy(run_order, calls);
     }
     sim_outside_check(outside, calls->runtime);
 }
@@ -362,6 +369,7 @@ struct wire_hash sim_calls_execute(struct sim_calls *calls, const uint8_t *bytes
     sim_outside_check(&calls->saved.outside, calls->runtime);
     sim_expiry_check(calls->runtime);
     sim_blobs_check(calls->runtime);
+    sim_callers_check(calls->runtime, &epoch);
     calls->counts.activations += activates;
     calls->counts.answers += sim_calls_answers;
     free(own);

@@ -33,7 +33,7 @@ uint64_t sim_calls_living(struct sim_calls *calls);
 
 struct sim_calls_counts {
     uint64_t ended, undone, answers, activations, held, resolved;
-    uint64_t expired, chunks_freed;
+    uint64_t expired, chunks_freed, refused;
 };
 /* Since it was opened. */
 struct sim_calls_counts sim_calls_counts(const struct sim_calls *calls);

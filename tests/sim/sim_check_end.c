@@ -55,6 +55,7 @@ void sim_check_end(struct sim *sim) {
         sim->tally[SIM_TALLY_call_resolved] += counts.resolved;
         sim->tally[SIM_TALLY_row_expired] += counts.expired;
         sim->tally[SIM_TALLY_chunk_freed] += counts.chunks_freed;
+        sim->tally[SIM_TALLY_caller_refused] += counts.refused;
         sim->tally[SIM_TALLY_activation] += counts.activations;
     }
     if (c->committed != c->reference->exec_seq && c->committed > c->reference->exec_seq + 64)

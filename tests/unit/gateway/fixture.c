@@ -35,6 +35,12 @@ static void on_send(void *context, uint8_t node, enum wire_kind kind, uint8_t fl
             w->other_id = s->id;
             w->other_mark = s->owner_mark;
         }
+    } else if (kind == WIRE_TX_QUERY_AS) {
+        const struct wire_tx_query_as *q = payload;
+        s->id = q->query.id;
+        s->offset = q->query.offset_bytes;
+        s->owner_mark = q->query.owner_mark;
+        s->nonce = q->nonce;
     } else if (kind == WIRE_RANGE_REQUEST) {
         const struct wire_range_request *q = payload;
         s->range = q->range;

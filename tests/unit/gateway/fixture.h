@@ -18,7 +18,7 @@ struct sent {
     uint64_t range;        /* RANGE_* */
     uint32_t offset, end;  /* TX_QUERY: from which byte; RANGE_CLOSE */
     uint32_t owner_mark;   /* TX_QUERY */
-    uint64_t nonce, owner; /* RANGE_REQUEST; RANGE_RENEW */
+    uint64_t nonce, owner; /* RANGE_REQUEST, TX_QUERY_AS; RANGE_RENEW */
     struct wire_body_header body;
     uint8_t first_byte; /* TX: of the payload */
 };

@@ -151,6 +151,26 @@ static void test_the_end_is_told(void **state) {
     free(w);
 }
 
+/* The leader's word is for the gateway that submitted the call, whoever else waits there. */
+static void test_an_observer_reads_the_end_of_a_callers_call(void **state) {
+    (void)state;
+    static const uint8_t withheld[] = {1 << 3, ID, 10 << 3, 1, 11 << 3, 1};
+    const struct wire_result result = {.id = ID};
+    const struct wire_frame frame = {WIRE_RESULT, WIRE_RESULT_HAS_CALLER, sizeof result,
+                                     (const uint8_t *)&result};
+    struct world *w = world_new();
+    struct gateway_task submitter, observer;
+    begin(w, &submitter, true);
+    begin(w, &observer, false);
+    observer.observes = true;
+    assert_true(gateway_tasks_frame(&w->tasks, w->now_us, &frame));
+    assert_true(w->done_count == 1 && w->done.has_caller && !w->done.withheld);
+    await_look(w);
+    answer_read(w, w->asked_nonce, withheld, sizeof withheld);
+    assert_true(w->done_count == 2 && w->done.withheld && w->done.code == GATEWAY_CORE_EXPIRED);
+    free(w);
+}
+
 static void test_an_end_that_got_lost_is_asked_for(void **state) {
     (void)state;
     struct world *w = world_new();
@@ -246,6 +266,7 @@ static void test_nonsense_of_a_node(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_the_end_is_told),
+        cmocka_unit_test(test_an_observer_reads_the_end_of_a_callers_call),
         cmocka_unit_test(test_an_end_that_got_lost_is_asked_for),
         cmocka_unit_test(test_a_failure_found_by_asking_has_its_message),
         cmocka_unit_test(test_a_long_answer_is_read),

@@ -1,3 +1,4 @@
 test('wire', executable('test_wire', 'test_wire.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('wire_digest', executable('test_digest', 'test_digest.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('reasons', executable('test_reasons', 'test_reasons.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('caller', executable('test_caller', 'test_caller.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)

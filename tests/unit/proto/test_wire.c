@@ -148,6 +148,7 @@ static void truncated_frames_are_refused(void **state) {
                  {WIRE_PING, sizeof(struct wire_ping)},
                  {WIRE_PONG, sizeof(struct wire_pong)},
                  {WIRE_RANGE_GRANT, sizeof(struct wire_range_grant)},
+                 {WIRE_TX_QUERY_AS, sizeof(struct wire_tx_query_as)},
                  {WIRE_TX_QUERY, sizeof(struct wire_tx_query)}};
     uint8_t bytes[512] = {0};
     for (uint32_t i = 0; i < sizeof exact / sizeof exact[0]; i++)

@@ -152,3 +152,10 @@ trips_logging = custom_target('trips_logging', input: ['trips_logging.c', trips[
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 test('runtime_report', executable('test_runtime_report', 'test_report.c', trips[0], dependencies: runtime_test_dep,
   link_with: [agency_test_lib, deployed_test_lib]), args: [trips_wasm, trips_logging], suite: 'unit', timeout: 120)
+# Callers. The simulator runs the same application.
+vault = custom_target('vault_maroon', input: 'vault.proto', output: ['vault.h', 'vault_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+vault_lib = static_library('vault', 'vault_methods.c', 'vault_machine.c', vault, c_args: '-Dmrn_module=vault_module', include_directories: root_inc,
+  dependencies: protobuf_c_dep)
+test('runtime_callers', executable('test_runtime_callers', 'test_callers.c', dependencies: [runtime_test_dep, tasks_proto_dep],
+  link_with: [vault_lib, deployed_test_lib]), suite: 'unit', timeout: 120)
