@@ -11,6 +11,8 @@ cluster_programs += executable('cluster-node-diverging', node_sources, 'divergin
   include_directories: root_inc, dependencies: node_deps)
 cluster_programs += executable('cluster-node-parts', node_sources, 'parts.c',
   include_directories: root_inc, dependencies: node_deps, link_args: '-Wl,--wrap=parts_start')
+cluster_programs += executable('cluster-caller-client', 'caller_client.c', include_directories: root_inc, link_with: maroon_lib,
+  implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'wall_clock.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-many-cpus', 'many_cpus.c', name_prefix: '', implicit_include_directories: false)
 
@@ -50,6 +52,7 @@ foreach name, scenario : {
   'failover': ['failover.py', 180, ['--rounds', '3']],
   'journal_damage': ['journal_damage.py', 180, []],
   'exactly_once': ['exactly_once.py', 180, []],
+  'callers': ['callers.py', 900, []],
   'logs': ['logs.py', 600, []],
   'logs_author': ['logs_author.py', 600, []],
   'access_rules': ['access_rules.py', 900, []],
