@@ -133,7 +133,8 @@ bool server_target_find(struct request *r, const char *path, struct target *ret_
                         const char **ret_why) {
     char name[SERVICE_BYTES];
     const char *slash = strrchr(path, '/');
-    *ret_why = "no such path; calls are POST /package.Service/Method, the gateway's own paths "
+    *ret_why = "no such path; calls are POST /package.Service/Method or a route that /v1/services "
+               "lists, the gateway's own paths "
                "/healthz /readyz /metrics /v1/status /v1/services /v1/openapi.json /v1/monitor "
                "/v1/tx/ID";
     if (!slash || slash == path || (size_t)(slash - path - 1) >= sizeof name)
@@ -147,7 +148,8 @@ bool server_target_find(struct request *r, const char *path, struct target *ret_
         s ? protobuf_c_service_descriptor_get_method_by_name(s->descriptor, slash + 1) : NULL;
     if (m && s->internal[m - s->descriptor->methods])
         m = NULL;
-    *ret_why = s ? "the service has no such method" : "no such service";
+    if (s || strchr(name, '.')) /* otherwise the client probably meant a REST route */
+        *ret_why = s ? "the service has no such method" : "no such service";
     if (m && http_rule_webhook(&s->allow[m - s->descriptor->methods])) {
         *ret_why = "the method is a webhook, which only its REST route can call";
         m = NULL;

@@ -65,7 +65,8 @@ def install(cluster):
     subprocess.run(["meson", "install", "-C", c.absolute(c.BUILD), "--no-rebuild", "--quiet", "--destdir", root], check=True,
                    stdout=subprocess.DEVNULL)
     installed(root, "bin/maroon-node", "bin/maroon-gateway", "bin/maroonctl", "sbin/maroon-hugepages", "sbin/maroon-nic",
-              "include/maroon/gateway.h", "include/maroon/error.def", "maroon.pc", "maroon-node.service", "maroon/node.conf",
+              "include/maroon/gateway.h", "include/maroon/error.def", "include/google/api/annotations.proto",
+              "maroon.pc", "maroon-node.service", "maroon/node.conf",
               "man8/maroon-nic.8", "man8/maroon-hugepages.8", "bash-completion/completions/maroonctl")
     man_pages(root)
     port = local.free_port()

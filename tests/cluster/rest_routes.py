@@ -6,6 +6,7 @@ import hashlib
 import json
 import re
 import subprocess
+import tempfile
 import time
 
 import local
@@ -164,7 +165,7 @@ def check_refusals(at):
     send(at, 400, "PUT", "/books/7", {"title": "x" * 65})
     assert send(at, 405, "POST", "/books/7").headers["allow"] == "GET, HEAD, PUT, DELETE, PATCH"
     for path in ("/books", "/books/7/8", "/" + "x" * 300):
-        assert send(at, 404, "GET", path).json()["code"] == "unimplemented"
+        assert "no such path" in send(at, 404, "GET", path).json()["message"]
     for headers in ({}, {"content-type": "text/plain"}, {"content-type": "text/plain; a=+json"}):
         send(at, 415, "POST", "/books/7:lend", headers=headers)
     framed = send(at, 200, "POST", "/books/7:lend", bytes(5), {"content-type": "application/grpc-web", "authorization": "Bearer x"})
@@ -242,7 +243,6 @@ def check_documents(at):
     assert document["components"]["securitySchemes"]["bearer"]["scheme"] == "bearer" and "details" in schemas["connect.Error"]["properties"]
     assert paths["/events/{event}"]["delete"]["security"] == patch["security"] == [{"bearer": []}]
     assert paths["/events/{event}"]["get"]["security"] == [{}, {"bearer": []}] and "security" not in paths["/mail"]["post"]
-    return document
 
 
 def sign(scripts, deliveries):
@@ -324,8 +324,7 @@ def check_rules(at):
     assert send(at, 200, "GET", "/events/evt_1", headers={"maroon-read": "latest"}).json()["deliveries"] == 0
 
 
-def run(cluster):
-    scripts = clients.prepare(cluster.workdir)
+def run(cluster, scripts):
     port = local.free_port()
     solo = Solo(cluster, port, gateway_flags=("--http-allowed-origins", PAGE))
     gateway = cluster.others[-1]
@@ -345,9 +344,11 @@ def run(cluster):
     wait_until(lambda: http.request(guarded, "/readyz").status == 200, 300, "the second gateway is ready", alive=cluster.others)
     check_webhooks(guarded, solo.address, make_deliveries(scripts))
     check_rules(guarded)
-    (cluster.workdir / "openapi.json").write_text(json.dumps(check_documents(guarded)))
+    check_documents(guarded)
     check_clash(solo, gateway)
 
 
 if __name__ == "__main__":
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    with tempfile.TemporaryDirectory() as parent:
+        prepared = clients.prepare(parent)  # npm needs the machine's network, which the scenario leaves
+        scenario.main(lambda cluster: run(cluster, prepared), programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
