@@ -118,7 +118,7 @@ static void serve(struct http2_connection *c) {
         return;
     }
     bool open = !c->failed && exchange(c) && !c->failed;
-    bool filled = c->link.output_bytes >= OUTPUT_BYTES; /* so there may be more to do */
+    bool more = c->link.output_bytes >= OUTPUT_BYTES || http2_streams_can_start(c);
     if (!open || !http2_link_write(&c->link)) {
         close_connection(c, !c->link.established); /* the client should see the TLS alert */
         return;
@@ -131,7 +131,7 @@ static void serve(struct http2_connection *c) {
     }
     update_state(c);
     /* A client that does not read is not read from. */
-    uint32_t events = blocked ? EPOLLOUT | EPOLLRDHUP : filled ? EPOLLIN | EPOLLOUT : EPOLLIN;
+    uint32_t events = blocked ? EPOLLOUT | EPOLLRDHUP : more ? EPOLLIN | EPOLLOUT : EPOLLIN;
     if (events != c->events)
         loop_rewatch(c->link.socket, &c->watcher, events);
     c->events = events;

@@ -113,6 +113,8 @@ void http2_send_last_goaway(struct http2_connection *c);
 /* ---- http2_streams.c ---- */
 
 void http2_streams_init(struct server *server, nghttp2_session_callbacks *callbacks);
+/* Whether a request is ready, and the client has read enough of the earlier responses. */
+bool http2_streams_can_start(const struct http2_connection *c);
 /* Gives the ready requests to the routes. nghttp2 must have no frames queued. Returns whether there were any. */
 bool http2_streams_start(struct http2_connection *c);
 /* Continues the requests that were resumed, on all connections. */

@@ -35,6 +35,7 @@ struct http2_stream {
     enum phase phase;
     bool waiting;   /* from hold or suspend, until the loop has seen the resume */
     bool abandoned; /* it was closed while it waited */
+    bool expects;   /* it asked for 100 Continue, and has sent no data */
     bool duplex, streaming, aborted;
     bool wants_input;                /* its streamed response has nothing to send */
     size_t sent_bytes, unsent_bytes; /* of response.body */
@@ -115,6 +116,7 @@ static bool close_stream(struct http2_stream *s) {
         free_stream(s);
         return false;
     }
+    buffers_release(&s->request->response_charge);
     s->abandoned = true;
     TAILQ_INSERT_TAIL(&all.abandoned, s, queue_link);
     all.abandoned_count++;
@@ -267,7 +269,7 @@ static void take_next_piece(struct http2_stream *s) {
     set_streaming(s, response->stream->next(s->request));
     take_body(s);
     s->wants_input = !s->unsent_bytes;
-    if (s->wants_input && s->ungranted_bytes) {
+    if (s->duplex && s->wants_input && s->ungranted_bytes) {
         s->connection->owes_window = true;
         http2_schedule(s->connection);
     }
@@ -341,10 +343,14 @@ static void advance(struct http2_stream *s) {
     loop_count(r->response.body_bytes);
 }
 
+bool http2_streams_can_start(const struct http2_connection *c) {
+    return !TAILQ_EMPTY(&c->ready) && c->unsent_bytes <= buffers_share_bytes();
+}
+
 bool http2_streams_start(struct http2_connection *c) {
     bool started = false;
-    for (struct http2_stream *s;
-         c->unsent_bytes <= buffers_share_bytes() && (s = TAILQ_FIRST(&c->ready)) != NULL;) {
+    while (http2_streams_can_start(c)) {
+        struct http2_stream *s = TAILQ_FIRST(&c->ready);
         started = true;
         c->last_started_id = s->id > c->last_started_id ? s->id : c->last_started_id;
         s->request->crowded =
@@ -403,13 +409,14 @@ static bool is_uploading(const struct http2_stream *s) {
     return s->phase == PHASE_RECEIVING && s->request && !s->abandoned;
 }
 
-/* The oldest request may always continue, so that requests which exceed the connection's share together finish in turn. */
+/* The oldest request may exceed the connection's share, so that large requests finish in turn. */
 void http2_streams_grant(struct http2_connection *c) {
     struct http2_stream *s, *oldest = NULL;
     size_t buffered_bytes = 0;
     TAILQ_FOREACH(s, &c->streams, link) {
         buffered_bytes += s->request ? s->request->body_room : 0;
-        oldest = !oldest && is_uploading(s) ? s : oldest;
+        if (!oldest && is_uploading(s) && TAILQ_EMPTY(&c->ready))
+            oldest = s;
     }
     c->owes_window = false;
     TAILQ_FOREACH(s, &c->streams, link) {
@@ -473,6 +480,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
 static void answer_expectation(struct http2_stream *s) {
     struct request *r = s->request;
     const char *length = r->head.values[HEAD_LENGTH];
+    s->expects = true;
     r->too_large = length && !server_body_fits(r, strtoull(length, NULL, 10));
     if (r->too_large || server_has_response(r)) {
         set_phase(s, PHASE_READY);
@@ -515,7 +523,12 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     struct http2_stream *s = nghttp2_session_get_stream_user_data(session, id);
     if (nghttp2_session_consume_connection(session, length))
         return NGHTTP2_ERR_CALLBACK_FAILURE;
-    if (!s || !s->request || !length || (s->phase != PHASE_RECEIVING && !s->duplex))
+    if (!s || !s->request || !length)
+        return 0;
+    s->expects = false;
+    if (nghttp2_session_get_stream_local_close(session, id))
+        reset(c, id, NGHTTP2_NO_ERROR);
+    if (s->phase != PHASE_RECEIVING && !s->duplex)
         return 0;
     c->active_ms = clock_now_ms();
     server_body_add(s->request, (const char *)bytes, length);
@@ -561,13 +574,22 @@ static int on_close(nghttp2_session *session, int32_t id, uint32_t error, void *
     return 0;
 }
 
+/* Stops a request that has its whole response. A client that waits for 100 Continue is not sending, and some versions of curl
+ * would drop the response if they got the reset with it. */
+static void stop_request(struct http2_connection *c, int32_t id) {
+    if (nghttp2_session_get_stream_remote_close(c->session, id))
+        return;
+    const struct http2_stream *s = nghttp2_session_get_stream_user_data(c->session, id);
+    if (s && !s->expects)
+        reset(c, id, NGHTTP2_NO_ERROR);
+}
+
 static int on_sent(nghttp2_session *session, const nghttp2_frame *frame, void *user) {
     struct http2_connection *c = user;
     uint8_t type = frame->hd.type;
     if ((type == NGHTTP2_HEADERS || type == NGHTTP2_DATA) &&
-        frame->hd.flags & NGHTTP2_FLAG_END_STREAM &&
-        !nghttp2_session_get_stream_remote_close(session, frame->hd.stream_id))
-        reset(c, frame->hd.stream_id, NGHTTP2_NO_ERROR); /* the rest of the request is not needed */
+        frame->hd.flags & NGHTTP2_FLAG_END_STREAM)
+        stop_request(c, frame->hd.stream_id);
     else if (type == NGHTTP2_GOAWAY && frame->goaway.error_code != NGHTTP2_NO_ERROR)
         connections_count_refusal(CONNECTIONS_PROTOCOL_ERROR);
     else if (type == NGHTTP2_GOAWAY && c->goaway == HTTP2_NOTIFIED)

@@ -125,6 +125,8 @@ foreach name, scenario : {
   'http_clients': ['http_clients.py', 180, []],
   'connect': ['connect.py', 120, []],
   'http_limits': ['http_limits.py', 180, []],
+  'http_versions': ['http_versions.py', 300, []],
+  'http2_limits': ['http2_limits.py', 300, []],
   'http_sizes': ['http_sizes.py', 400, []],
   'protocols': ['protocols.py', 900, []],
   'browser': ['browser.py', 900, []],

@@ -11,12 +11,14 @@ TEXT, CLOSE, PING, PONG = 1, 8, 9, 10
 
 
 class WebSocket:
-    def __init__(self, address, path, timeout=60, headers=None):
+    def __init__(self, address, path, timeout=60, headers=None, context=None):
         host, port = address.rsplit(":", 1)
         self.socket = socket.socket()
         self.socket.settimeout(timeout)
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 16384)  # one that does not read is soon full
         self.socket.connect((host, int(port)))
+        if context:
+            self.socket = context.wrap_socket(self.socket, server_hostname=host)
         self.buffer = b""
         key = base64.b64encode(os.urandom(16))
         more = "".join(f"{name}: {value}\r\n" for name, value in (headers or {}).items()).encode()
