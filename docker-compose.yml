@@ -56,7 +56,7 @@ x-gateway: &gateway
   <<: *maroon
   command: [/usr/lib/maroon/packet/maroon-gateway]
   healthcheck:
-    test: [CMD, curl, -fsS, -o, /dev/null, -m, "2", "http://127.0.0.1:5000/readyz"]
+    test: [CMD-SHELL, "curl -fsSk -o /dev/null -m 2 http$${MAROON_HTTP_CERTIFICATE_FILE:+s}://127.0.0.1:5000/readyz"]
     interval: 5s
     timeout: 3s
     retries: 3

@@ -16,9 +16,10 @@ from lib import http, http2, scenario
 from lib.process import wait_until
 
 CONNECTIONS = 8
-BUFFER_MIB, SLACK_MIB = 1, 64
+BUFFER_MIB = 1
 STREAMS = 256
-LARGE = http_sizes.SIZES + "Make?encoding=json&message=" + urllib.parse.quote('{"length":48000}')  # 64 KB of JSON
+LARGE = http_sizes.SIZES + "Make?encoding=json&message=" + urllib.parse.quote('{"length":262000}')  # 350 KB of JSON
+LARGE_COUNT = 24  # more than the socket buffers hold
 
 
 def deposit(stream, account):
@@ -133,28 +134,38 @@ def check_unread_socket(gateway):
     """A client that does not read its socket is not read from, and continues where it was once it reads."""
     ignored = http2.frame(0xf0, payload=bytes(16000))
     with http2.Connection(gateway.address, window=1 << 20) as connection:
-        connection.send(b"".join(http2.get(stream, LARGE) for stream in stream_ids(STREAMS)))
-        gateway.wait("http_buffer_bytes", lambda used: used > 4 << 20)
+        connection.send(b"".join(http2.get(stream, LARGE) for stream in stream_ids(LARGE_COUNT)))
+        gateway.wait("http_buffer_bytes", lambda used: used > 1 << 20)
         connection.socket.settimeout(1)
         with contextlib.suppress(TimeoutError):
-            for _ in range(8192):
+            for _ in range(16384):
                 connection.send(ignored)
-            raise AssertionError("the gateway has read 128 MB")
+            raise AssertionError("the gateway has read 256 MB")
         connection.socket.settimeout(120)
         ends = (found for found in connection.frames() if found.kind == http2.DATA and found.flags & http2.END_STREAM)
-        assert len({next(ends).stream for _ in range(STREAMS)}) == STREAMS
+        assert len({next(ends).stream for _ in range(LARGE_COUNT)}) == LARGE_COUNT
 
 
 def check_slow_readers(gateway):
-    """Clients ask for 190 MiB, and never open their windows."""
-    with gateway.bounded(BUFFER_MIB + SLACK_MIB + 48), contextlib.ExitStack() as stack:
-        connections = [stack.enter_context(http2.Connection(gateway.address, window=0)) for _ in range(12)]
-        for connection in connections:
-            connection.send(b"".join(http2.get(stream, LARGE) for stream in stream_ids(STREAMS)))
-            connection.until(http2.HEADERS)
-        assert http2.number(connections[-1].until(http2.RST_STREAM).payload) == http2.INTERNAL_ERROR
+    """Clients ask for about 200 MB, and never open their windows."""
+    with gateway.bounded(48), contextlib.ExitStack() as stack:
+        for _ in range(80):
+            connection = stack.enter_context(http2.Connection(gateway.address, window=0))
+            connection.send(b"".join(http2.get(stream, "/metrics") for stream in stream_ids(STREAMS)))
+        assert http2.number(connection.until(http2.RST_STREAM).payload) == http2.INTERNAL_ERROR
+        assert http.call(gateway.address, c.BANK, "Total", {}).status == 200
+    host, port = gateway.address.split(":")
+    with contextlib.ExitStack() as stack:
+        gateway.wait("http_buffer_bytes", lambda used: used == 0)
+        before = gateway.metric('limits_reached_total{limit="http-buffer-bytes"}')
+        for _ in range(5):
+            reader = stack.enter_context(socket.socket())
+            reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            reader.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)  # keeps the gateway's socket buffer small
+            reader.connect((host, int(port)))
+            reader.sendall(f"GET {LARGE} HTTP/1.1\r\nHost: localhost\r\n\r\n".encode())
+        gateway.wait('limits_reached_total{limit="http-buffer-bytes"}', lambda count: count > before)
         gateway.wait("http_buffer_bytes", lambda used: used <= BUFFER_MIB << 20)
-    assert gateway.metric('limits_reached_total{limit="http-buffer-bytes"}') > 0
 
 
 def check_slow_senders(gateway):

@@ -211,7 +211,7 @@ def check_bad_files(workdir, first, second):
     for certificate, key, expected in ((first[0], second[1], "does not belong"), (first[0], "", "no private key"),
                                        (first[1], first[1], "no certificate"), (workdir / "none", first[1], "No such file"),
                                        ("", first[1], "http-certificate-file is not")):
-        for action in ((), ("--check",)):
+        for action in ((), ("--check-config",)):
             done = subprocess.run([c.absolute(c.GATEWAY), *action, f"--http-certificate-file={certificate}", f"--http-key-file={key}"],
                                   capture_output=True, text=True, timeout=120, check=False)
             assert done.returncode == 2 and expected in done.stderr, done
