@@ -217,7 +217,7 @@ static struct identity *admit(struct request *r, const struct identity *found) {
 static const char *check_jwt(struct request *r, const struct jwt *jwt, struct identity *found,
                              struct verdict *verdict) {
     const struct jwks *keys = snapshot->keys[jwt->issuer->index];
-    struct check check;
+    struct check check = {0};
     found->expires_s = jwt->expires_s;
     found->rate = jwt->issuer->rate;
     if (keys && begin_check(r, &check, verdict)) {
@@ -448,7 +448,7 @@ static void check_webhook(struct request *r, const char *name) {
     const struct webhook_request request = {find_header, r, r->body, r->body_bytes};
     struct verdict verdict = {0};
     struct identity found = {.expires_s = UINT64_MAX};
-    struct check check;
+    struct check check = {0};
     take_snapshot();
     const struct auth_section *section =
         snapshot ? auth_file_find(snapshot->file, AUTH_WEBHOOK, name) : NULL;

@@ -235,7 +235,8 @@ def check_access(t):
         refused(t.get(path), 401)
         assert t.get(path, ann).status == 200
     assert t.get("/healthz", "bad").status == t.get("/readyz", "bad").status == 200
-    preflight = http.request(t.address, f"/{SERVICE}/Manage", "OPTIONS", headers={"Origin": ORIGIN, "Access-Control-Request-Method": "POST"})
+    preflight = http.request(t.address, f"/{SERVICE}/Manage", "OPTIONS",
+                             headers={"Origin": ORIGIN, "Access-Control-Request-Method": "POST"})
     assert preflight.status == 204 and "Authorization" in preflight.headers["access-control-allow-headers"]
     assert "WWW-Authenticate" in t.call("Manage", headers={"Origin": ORIGIN}).headers["access-control-expose-headers"]
     for token, status in ((None, "16"), (ann, "0")):
