@@ -21,6 +21,7 @@
 #define ON_DEMAND_MS \
     10000 /* between the fetches that requests cause, and the longest pause after a failure */
 #define FIRST_RETRY_MS 500
+#define LOG_AGAIN_MS 60000 /* while an issuer stays down */
 #define TIMEOUT_MS 5000
 #define DISCOVERY_PATH "/.well-known/openid-configuration"
 #define URL_BYTES 2048
@@ -31,7 +32,7 @@ struct source {
     struct jwks *keys;
     struct http_call *call;
     char url[URL_BYTES]; /* of `call` */
-    uint64_t due_ms, on_demand_ms;
+    uint64_t due_ms, on_demand_ms, next_log_ms;
     uint32_t retry_ms; /* 0: the last fetch did not fail */
 };
 
@@ -163,10 +164,12 @@ __attribute__((format(printf, 2, 3))) static void fail(struct source *source, co
     va_start(arguments, format);
     vsnprintf(why, sizeof why, format, arguments);
     va_end(arguments);
-    if (source->retry_ms < ON_DEMAND_MS) /* An issuer that stays down is logged only at first. */
+    if (source->retry_ms < ON_DEMAND_MS || clock_now_ms() >= source->next_log_ms) {
+        source->next_log_ms = clock_now_ms() + LOG_AGAIN_MS;
         mrn_log_warning("issuer_keys_unavailable", "issuer=%s url=%s why=%s effect=%s",
                         source->issuer->name, mrn_log_quote(source->url), mrn_log_quote(why),
                         source->keys ? "\"the last keys stay in use\"" : "\"its tokens get 503\"");
+    }
     source->retry_ms = source->retry_ms ? 2 * source->retry_ms : FIRST_RETRY_MS;
     if (source->retry_ms > ON_DEMAND_MS)
         source->retry_ms = ON_DEMAND_MS;

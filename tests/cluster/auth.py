@@ -348,8 +348,8 @@ def check_reload(t):
     assert t.who(key)["staff"]
     watcher = WebSocket(t.address, "/v1/monitor", headers=bearer(key))
     replace(t.file, "[key billing]\nsha = 1\n")
-    wait_until(lambda: t.metric("auth_file_refused") == 1, 60, "the error is noticed")
-    assert t.logged(f"{t.file}:2: unknown key") == 1 and t.who(key)["staff"]
+    wait_until(lambda: t.metric("auth_file_refused") == t.logged(f"{t.file}:2: unknown key") == 1, 60, "the error is reported")
+    assert t.who(key)["staff"]
     t.reload(section.format(""))
     assert not t.who(key)["staff"]
     while watcher.message():
