@@ -60,7 +60,7 @@ static void encode_error(struct bytes text) {
     size_t length = strlen(message.encoded);
     for (size_t i = 0; i < length; i++)
         assert(message.encoded[i] >= ' ' && message.encoded[i] <= '~');
-    assert(!length || (message.encoded[0] != ' ' && message.encoded[length - 1] != ' '));
+    assert(length == 0 || (message.encoded[0] != ' ' && message.encoded[length - 1] != ' '));
     assert(percent_decode(decoded, message.encoded, length) == message.text_bytes);
     assert(!memcmp(decoded, message.text, message.text_bytes));
     assert(text_is_utf8(message.text, message.text_bytes));
