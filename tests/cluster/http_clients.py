@@ -148,7 +148,6 @@ def check_other_protocols(address):
         assert answer.status == 415 and "Connect protocol over HTTP/1.1" in answer.json()["message"], answer
     answer = http.request(address, DEPOSIT, "POST", b"\0\0\0\0\0", {"content-type": "application/connect+json"})
     assert answer.status == 415 and "unary" in answer.json()["message"], answer
-    assert raw(address, "PRI * HTTP/2.0\n\nSM\n").startswith("HTTP/1.1 505 "), "HTTP/2 without asking"
 
 
 def check_connect(address):

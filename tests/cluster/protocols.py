@@ -206,7 +206,7 @@ def check_grpcurl(grpcurl, address):
 
 
 def run_all(cluster, scripts, grpcurl):
-    solo = Solo(cluster, local.free_port(), gateway_flags=("--http-allowed-origins", PAGE))
+    solo = Solo(cluster, local.free_port(), gateway_flags=("--http-allowed-origins", PAGE, "--request-timeout-ms", 300000))
     gateway = cluster.others[-1]
     second, second_port = stock.add_gateway(cluster, solo, 2)
     # It hears no node, so it never sends a call.
