@@ -196,6 +196,7 @@ static bool is_well_known(const ProtobufCMessageDescriptor *type) {
     return strncmp(type->name, "google.protobuf.", 16) == 0;
 }
 
+/* Sets variable->name only if the field can be in a path. */
 static bool parse_field_path(struct parser *p, struct http_rule_variable *variable) {
     const ProtobufCMessageDescriptor *type = p->method->descriptor->input;
     const ProtobufCFieldDescriptor *field;
@@ -218,17 +219,18 @@ static bool parse_field_path(struct parser *p, struct http_rule_variable *variab
         variable->fields[variable->depth++] = field;
         type = field->type == PROTOBUF_C_TYPE_MESSAGE ? field->descriptor : NULL;
     } while (accept_character(p, '.'));
-    variable->name = keep_text(p, start, (size_t)(p->at - start));
+    const char *path = keep_text(p, start, (size_t)(p->at - start));
     if (type != NULL)
         return fail(p, "the field `%s` is a message; a path variable must be a scalar or an enum",
-                    variable->name);
+                    path);
+    variable->name = path;
     return true;
 }
 
 static bool parse_variable(struct parser *p) {
     struct http_rule *rule = p->rule;
     struct http_rule_variable variable = {.first = rule->segment_count};
-    if (!parse_field_path(p, &variable))
+    if (!parse_field_path(p, &variable) || variable.name == NULL)
         return false;
     bool parsed = true;
     if (accept_character(p, '='))
