@@ -81,7 +81,8 @@ message Receipt {{ Seen seen = 1; Event event = 2; Raw raw = 3; string caller = 
 service Hooks {{
   rpc Pay(Event) returns (Receipt) {{ option (maroon.allow) = "webhook:pay"; option (google.api.http) = {{post: "/hooks/pay" body: "*"}}; }}
   rpc Git(Event) returns (Receipt) {{ option (maroon.allow) = "webhook:git"; option (google.api.http) = {{post: "/hooks/git" body: "*"}}; }}
-  rpc Mail(Raw) returns (Receipt) {{ option (maroon.allow) = "webhook:mail"; option (google.api.http) = {{post: "/mail" body: "payload"}}; }}
+  rpc Mail(Raw) returns (Receipt) {{ option (maroon.allow) = "webhook:mail";
+    option (google.api.http) = {{post: "/mail" body: "payload"}}; }}
   rpc Lost(Raw) returns (Receipt) {{ option (maroon.allow) = "webhook:lost"; option (google.api.http) = {{post: "/lost" body: "*"}}; }}
   rpc Forget(Seen) returns (Seen) {{ option (maroon.allow) = "staff"; option (google.api.http) = {{delete: "/events/{{event}}"}}; }}
   rpc Get(Seen) returns (Seen) {{ {READ} option (maroon.allow) = "anyone"; option (google.api.http) = {{get: "/events/{{event}}"}}; }}
@@ -122,7 +123,10 @@ enum mrn_code hooks_get(const struct hooks_seen *request, struct hooks_seen *res
 }
 """
 
-RIVAL = IMPORT + 'message Key { uint64 key = 1; } service Rival { rpc Put(Key) returns (Key) { option (google.api.http).put = "/books/{key}"; } }'
+RIVAL = IMPORT + """
+message Key { uint64 key = 1; }
+service Rival { rpc Put(Key) returns (Key) { option (google.api.http).put = "/books/{key}"; } }
+"""
 RIVAL_SOURCE = "enum mrn_code rival_put(const struct rival_key *request, struct rival_key *response) { return MRN_CODE_OK; }"
 
 API_KEY = "mrn_" + "k" * 43
@@ -222,9 +226,10 @@ def check_clash(solo, gateway):
 
 
 def check_documents(at):
-    methods = {f"{service['name']}.{method['name']}": method for service in send(at, 200, "GET", "/v1/services", headers=STAFF).json()["services"]
-               for method in service["methods"]}
-    assert methods["shelf.v1.Shelf.Change"]["routes"] == [{"verb": "PATCH", "path": "/books/{book.id}", "body": "book", "responseBody": "book"}]
+    services = send(at, 200, "GET", "/v1/services", headers=STAFF).json()["services"]
+    methods = {f"{service['name']}.{method['name']}": method for service in services for method in service["methods"]}
+    assert methods["shelf.v1.Shelf.Change"]["routes"] == [
+        {"verb": "PATCH", "path": "/books/{book.id}", "body": "book", "responseBody": "book"}]
     assert methods["hooks.v1.Hooks.Pay"]["allow"] == ["webhook:pay"] and "path" not in methods["hooks.v1.Hooks.Pay"]
 
     document = send(at, 200, "GET", "/v1/openapi.json", headers=STAFF).json()
@@ -248,7 +253,8 @@ def check_documents(at):
 def sign(scripts, deliveries):
     """Returns the body and the headers of each delivery, by its name."""
     complete = [{"secret": SECRETS[delivery["scheme"]], "time": int(time.time()), **delivery} for delivery in deliveries.values()]
-    done = subprocess.run(["node", scripts / "sign_webhooks.mjs"], input=json.dumps(complete), stdout=subprocess.PIPE, text=True, check=True)
+    done = subprocess.run(["node", scripts / "sign_webhooks.mjs"], input=json.dumps(complete), stdout=subprocess.PIPE, text=True,
+                          check=True)
     return {name: (delivery["body"].encode(), {**JSON, **headers})
             for (name, delivery), headers in zip(deliveries.items(), json.loads(done.stdout))}
 
@@ -339,8 +345,9 @@ def run(cluster, scripts):
     (cluster.workdir / "auth.conf").chmod(0o600)
     guarded_port = local.free_port()
     guarded = f"127.0.0.1:{guarded_port}"
-    cluster.others.append(Process("guarded", [c.absolute(c.GATEWAY), "--key-range", "2", "--http-port", guarded_port, "--node-urls",
-                                              f"/ip4/127.0.0.1/udp/{port}", "--auth-file", cluster.workdir / "auth.conf"], cluster.workdir).start())
+    command = [c.absolute(c.GATEWAY), "--key-range", "2", "--http-port", guarded_port, "--node-urls", f"/ip4/127.0.0.1/udp/{port}",
+               "--auth-file", cluster.workdir / "auth.conf"]
+    cluster.others.append(Process("guarded", command, cluster.workdir).start())
     wait_until(lambda: http.request(guarded, "/readyz").status == 200, 300, "the second gateway is ready", alive=cluster.others)
     check_webhooks(guarded, solo.address, make_deliveries(scripts))
     check_rules(guarded)
