@@ -2,11 +2,13 @@
 may see which page and result, and the tokens of `app dev`. --released: a gateway with an auth-file in front of a node below level 8."""
 import base64
 import concurrent.futures
+import contextlib
 import hashlib
 import json
 import os
 import subprocess
 import sys
+import tempfile
 import time
 
 import local
@@ -434,23 +436,19 @@ def check_dev(t):
     dev.stop()
 
 
-def run(cluster):
-    sign = Signer(cluster.workdir)
-    try:
-        t = Test(cluster, sign)
-        plain = t.start_gateway("plain")
-        proxied = t.start_gateway("proxied", "--http-anonymous-rate", 1, "--http-trusted-proxies", "127.0.0.1, 10.0.0.0/8")
-        assert t.call("Who", "bad", address=plain).json()["id"] == ""
-        assert t.call("Manage", address=plain).headers["www-authenticate"], "the node refuses it"
-        check_results(t, plain)
-        for check in (check_start, check_good_tokens, check_bad_tokens, check_access, check_expiry, check_rotation, check_discovery,
-                      check_reload, check_webhooks, check_dev):
-            print(check.__name__, flush=True)
-            check(t)
-        check_rates(t, proxied)
-        assert t.gateway.stop() == 0
-    finally:
-        sign.close()
+def run(cluster, sign):
+    t = Test(cluster, sign)
+    plain = t.start_gateway("plain")
+    proxied = t.start_gateway("proxied", "--http-anonymous-rate", 1, "--http-trusted-proxies", "127.0.0.1, 10.0.0.0/8")
+    assert t.call("Who", "bad", address=plain).json()["id"] == ""
+    assert t.call("Manage", address=plain).headers["www-authenticate"], "the node refuses it"
+    check_results(t, plain)
+    for check in (check_start, check_good_tokens, check_bad_tokens, check_access, check_expiry, check_rotation, check_discovery,
+                  check_reload, check_webhooks, check_dev):
+        print(check.__name__, flush=True)
+        check(t)
+    check_rates(t, proxied)
+    assert t.gateway.stop() == 0
 
 
 def run_released(cluster):
@@ -472,5 +470,14 @@ def run_released(cluster):
     assert solo.call("echo.v1.Echo", "Echo", {}, bearer(key)).status == 200
 
 
+def main():
+    options = {"programs": (c.NODE, c.GATEWAY, c.CTL), "root": False}
+    if "--released" in sys.argv:
+        scenario.main(run_released, **options)
+        return
+    with tempfile.TemporaryDirectory() as folder, contextlib.closing(Signer(folder)) as sign:  # the scenario has no network for npm
+        scenario.main(lambda cluster: run(cluster, sign), **options)
+
+
 if __name__ == "__main__":
-    scenario.main(run_released if "--released" in sys.argv else run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    main()
