@@ -420,7 +420,8 @@ void http2_streams_grant(struct http2_connection *c) {
     }
     c->owes_window = false;
     TAILQ_FOREACH(s, &c->streams, link) {
-        if (!s->ungranted_bytes || !(is_uploading(s) || (s->duplex && s->wants_input)))
+        if (!s->request || !s->ungranted_bytes ||
+            !(is_uploading(s) || (s->duplex && s->wants_input)))
             continue;
         if (s != oldest && !s->duplex && buffered_bytes >= buffers_share_bytes()) {
             c->owes_window = true;
