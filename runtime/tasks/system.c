@@ -19,14 +19,19 @@ struct schema *tasks_schema(void) {
     return schema;
 }
 
+/* Every step uses the head several times, so this avoids a call to runtime_catalogue. */
+static uint64_t head_offset(const struct runtime *runtime) {
+    const struct deployed_head *deployed =
+        runtime_state_at(&runtime->state, REGION_DEPLOYED_OFFSET);
+    return ((uint64_t)deployed->page << STATE_PAGE_SHIFT) + offsetof(struct catalogue, tasks);
+}
+
 const struct tasks_head *tasks_head(const struct runtime *runtime) {
-    return &runtime_catalogue(runtime)->tasks;
+    return runtime_state_at(&runtime->state, head_offset(runtime));
 }
 
 struct tasks_head *tasks_head_write(struct runtime *runtime) {
-    const struct tasks_head *head = tasks_head(runtime);
-    uint64_t offset = (uint64_t)((const uint8_t *)head - runtime->state.base);
-    return runtime_state_write(&runtime->state, offset, sizeof *head);
+    return runtime_state_write(&runtime->state, head_offset(runtime), sizeof(struct tasks_head));
 }
 
 uint64_t tasks_service_us(const struct runtime *runtime) {
