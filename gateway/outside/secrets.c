@@ -46,8 +46,8 @@ void secrets_hide(const struct secrets *s, void *bytes, size_t length_bytes) {
     char *end = (char *)bytes + length_bytes;
     for (size_t i = 0; i < s->count && length_bytes; i++) {
         size_t length = strlen(s->texts[i]);
-        char *at = bytes;
-        while ((at = memmem(at, (size_t)(end - at), s->texts[i], length)))
+        for (char *at = bytes; (at = memmem(at, (size_t)(end - at), s->texts[i], length));
+             at += length)
             memset(at, '*', length);
     }
 }

@@ -38,6 +38,10 @@ static void test_secrets_are_hidden(void **state) {
     secrets_remove(&s, "never added");
     secrets_hide_cut(&s, after);
     assert_string_equal(after, "***********-wide");
+    char masked[] = "sesame-open"; /* A placeholder matches its own mask. */
+    assert_true(secrets_add(&s, "********"));
+    secrets_hide_cut(&s, masked);
+    assert_string_equal(masked, "***********");
     secrets_end(&s);
 }
 
