@@ -228,21 +228,17 @@ static void read_rest_message(const struct judge_reply *r, const json_t *body, c
         describe_status(r, v);
 }
 
-/* A `code` in the body is the service's own, unless the service is a maroon cluster.
- *
- * Without a key, the service judges a retry afresh: it may refuse a second DELETE because the first one
- * succeeded. Such a refusal speaks for the latest attempt only. */
+/* A `code` in the body is the service's own, unless the service is a maroon cluster. */
 static struct error read_rest_error(const struct judge_reply *r, const struct policy *policy,
                                     struct judge_verdict *v) {
     json_t *body = has_json_type(r) ? json_loadb(r->body, r->body_bytes,
                                                  JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL)
                                     : NULL;
     uint32_t code = r->outcome ? code_in(body) : MRN_CODE_OK;
-    const struct error error = {.code = code ? code : code_of_rest_status(r->status),
-                                .leaves_outcome_open = leaves_outcome_open(code),
-                                .is_refusal =
-                                    body && !r->keyless &&
-                                    (r->status == 400 || r->status == 402 || r->status == 422)};
+    const struct error error = {
+        .code = code ? code : code_of_rest_status(r->status),
+        .leaves_outcome_open = leaves_outcome_open(code),
+        .is_refusal = body && (r->status == 400 || r->status == 402 || r->status == 422)};
     read_rest_message(r, body, policy->error_message, v);
     json_decref(body);
     return error;
@@ -261,6 +257,12 @@ static bool is_turned_away(const struct judge_reply *r) {
            (status >= 400 && status < 499 && !(status == 409 && r->retry_after));
 }
 
+/* Without a key, the service judges a retry afresh: it may refuse a second DELETE because the first one
+ * succeeded. Such a refusal speaks for the latest attempt only. */
+static enum judge_class class_of_refusal(const struct judge_reply *r) {
+    return r->keyless ? JUDGE_TURNED_AWAY : JUDGE_REFUSED;
+}
+
 static void judge_error(const struct judge_reply *r, const struct policy *policy,
                         struct judge_verdict *v) {
     const struct error error = r->rest ? read_rest_error(r, policy, v) : read_connect_error(r, v);
@@ -270,14 +272,16 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
     if (declared == 1 + MRN_CODE_OK) {
         classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
         *v->message = '\0';
-    } else if (declared || header_is(r->outcome, "refused"))
-        classify(v, JUDGE_REFUSED, declared ? declared - 1 : code);
+    } else if (declared)
+        classify(v, JUDGE_REFUSED, declared - 1);
+    else if (header_is(r->outcome, "refused"))
+        classify(v, class_of_refusal(r), code);
     else if (error.leaves_outcome_open)
         classify(v, JUDGE_UNKNOWN, code);
     else if (is_not_started(r))
         classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
     else if (error.is_refusal && !header_is(r->outcome, "none"))
-        classify(v, JUDGE_REFUSED, code);
+        classify(v, class_of_refusal(r), code);
     else
         classify(v, is_turned_away(r) ? JUDGE_TURNED_AWAY : JUDGE_UNKNOWN, code);
 }
