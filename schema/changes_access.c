@@ -4,6 +4,7 @@
 #include "schema/changes.h"
 
 #define LIST_BYTES 116
+#define METHODS_PER_LINE_BYTES 72
 
 static const char *const ANYONE[] = {SCHEMA_ALLOW_ANYONE};
 static const char *const AUTHENTICATED[] = {SCHEMA_ALLOW_AUTHENTICATED};
@@ -91,6 +92,47 @@ static void add_access(struct changes *c, const char *name, const struct schema_
                     "allow %s", rules);
 }
 
+static bool has_all_rules(const struct schema_method *method, const struct schema_method *other) {
+    for (uint32_t i = 0; i < other->allow.count; i++)
+        if (!schema_access_has(&method->allow, other->allow.rules[i]))
+            return false;
+    return true;
+}
+
+static bool same_access(const struct schema_method *a, const struct schema_method *b) {
+    return !a->internal && !b->internal && has_all_rules(a, b) && has_all_rules(b, a);
+}
+
+/* Lists `first` and the later methods that have its rules, on as many lines as they need. */
+static void list_group(struct changes *c, const struct schema_method *first) {
+    char rules[LIST_BYTES], name[SCHEMA_SUBJECT_BYTES], names[SCHEMA_SUBJECT_BYTES] = "";
+    list_rules(first, rules);
+    for (const struct schema_method *m = first; m < c->next->methods + c->next->method_count; m++) {
+        if (!same_access(first, m))
+            continue;
+        changes_method_name(m, name);
+        size_t used = strlen(names);
+        if (used > 0 && used + strlen(name) > METHODS_PER_LINE_BYTES) {
+            changes_add(c, 0, "access", "", "allow %s: %s", rules, names);
+            used = 0;
+        }
+        char *end = stpcpy(names + used, used > 0 ? ", " : "");
+        memcpy(end, name, strlen(name) + 1);
+    }
+    changes_add(c, 0, "access", "", "allow %s: %s", rules, names);
+}
+
+static void list_first_version(struct changes *c) {
+    const struct schema_method *methods = c->next->methods;
+    for (uint32_t i = 0; i < c->next->method_count; i++) {
+        uint32_t first = 0;
+        while (first < i && !same_access(&methods[first], &methods[i]))
+            first++;
+        if (first == i && !methods[i].internal)
+            list_group(c, &methods[i]);
+    }
+}
+
 /* A method is still compared with its predecessor if the package has changed. */
 static const struct schema_method *find_predecessor(const struct schema *active,
                                                     const struct schema_method *next) {
@@ -108,6 +150,8 @@ void changes_access(struct changes *c) {
         changes_add(c, SCHEMA_REFUSED, "access",
                     "older nodes would ignore them; build the module again with the current tools",
                     "rules in ABI 1");
+    if (c->active == NULL && c->next->has_rules)
+        list_first_version(c);
     if (c->active == NULL || (!c->active->has_rules && !c->next->has_rules))
         return;
     for (uint32_t i = 0; i < c->next->method_count; i++) {

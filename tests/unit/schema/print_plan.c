@@ -1,6 +1,6 @@
 /* Prints the plan that follows a history of versions, for test_plan_rules.py.
  *
- *     print_plan LEVEL EXTERNAL-CALLS ROWS SET CALLS [SET CALLS ...] NEXT-SET
+ *     print_plan LEVEL EXTERNAL-CALLS ROWS [SET CALLS ...] NEXT-SET
  *
  * The sets are activated in order. A path that repeats is the same version, so that is a rollback. Each
  * table has ROWS rows, and state-bytes is 1 MiB. A + before CALLS marks a module with child calls. */
@@ -59,7 +59,7 @@ static uint32_t row_bytes(const struct schema_table *table) {
 }
 
 int main(int count, char **arguments) {
-    if (count < 7 || count % 2 == 0)
+    if (count < 5 || count % 2 == 0)
         return 2;
     basis.keeps_indexes = basis.charges_caller = basis.pauses_calls =
         strcmp(arguments[1], "8") == 0;
@@ -68,7 +68,7 @@ int main(int count, char **arguments) {
         activate(arguments[i], arguments[i + 1]);
     basis.row_bytes = row_bytes;
     basis.state_bytes = 1 << 20;
-    for (uint32_t i = 0; i < basis.stored->table_count; i++) {
+    for (uint32_t i = 0; basis.stored != NULL && i < basis.stored->table_count; i++) {
         basis.tables[i].rows = strtoull(arguments[3], NULL, 10);
         basis.tables[i].settled_bytes = basis.tables[i].rows * row_bytes(&basis.stored->tables[i]);
         basis.used_bytes = basis.settled_bytes += basis.tables[i].settled_bytes;

@@ -394,6 +394,16 @@ class Rules(unittest.TestCase):
         self.check_8(WIDER | CLIENTS, "allow staff -> a WIDER", allowing("staff"), allowing("a", package="shop.v2"))
         self.check(REFUSED | CLIENTS, r"rules in ABI 1 .*\[refused\]", unprotected, allowing("staff", abi=1))
 
+    def test_access_of_a_first_version(self):
+        rules = ["anyone", "staff a", "-", "a staff", "anyone", "staff"] + ["authenticated"] * 10
+        methods = "".join(f"rpc M{number}(M) returns (M) {{" + "".join(
+            "option (maroon.internal) = true;" if rule == "-" else f'option (maroon.allow) = "{rule}";' for rule in allowed.split()) + "}"
+            for number, allowed in enumerate(rules))
+        first = f'syntax = "proto3"; package shop.v1; import "maroon/options.proto"; message M {{}} service Shop {{ {methods} }} // ABI 2'
+        self.check_8(0, "access allow anyone: Shop.M0, Shop.M4\n access allow staff, a: Shop.M1, Shop.M3\n access allow staff: Shop.M5\n"
+                     " access allow authenticated: Shop.M6, .*, Shop.M13\n access allow authenticated: Shop.M14, Shop.M15\n",
+                     (first, 0))
+
 
 if __name__ == "__main__":
     with FOLDER:
