@@ -237,10 +237,21 @@ static void describe_message(struct making *m, const Schema__Message *declared, 
 
 /* ---- services ---- */
 
+/* SCHEMA_ABI_2_MARK */
+static bool is_abi_2(const Schema__FileSet *set) {
+    enum { MARK_FIELD = 50701 };
+    for (unsigned i = set->base.n_unknown_fields; i-- > 0;) {
+        const ProtobufCMessageUnknownField *field = &set->base.unknown_fields[i];
+        if (field->tag == MARK_FIELD && field->wire_type == PROTOBUF_C_WIRE_TYPE_VARINT)
+            return field->len == 1 && field->data[0] == 2;
+    }
+    return false;
+}
+
 static void describe_routes(struct making *m, const Schema__Service *from,
                             struct descriptors_service *to) {
     struct http_rules *routes = keep(m, from->n_method, sizeof routes[0]);
-    for (size_t i = 0; i < from->n_method && !m->failed; i++) {
+    for (size_t i = 0; i < from->n_method && !m->failed && is_abi_2(m->d->set); i++) {
         struct http_rule_method method = {.descriptor = &to->descriptor->methods[i],
                                           .options = (const void *)from->method[i]->options,
                                           .reads = to->reads[i],

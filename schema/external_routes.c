@@ -20,7 +20,7 @@ static const Schema__Method *find_method(const Schema__FileSet *set, size_t inde
 enum schema_route schema_external_route(const struct schema *schema, uint32_t index) {
     const Schema__Method *method = find_method(schema->set, index);
     bool is_get;
-    if (method == NULL || method->options == NULL ||
+    if (schema->abi == 1 || method == NULL || method->options == NULL ||
         !http_rule_is_declared(&method->options->base, &is_get))
         return SCHEMA_ROUTE_NONE;
     return is_get ? SCHEMA_ROUTE_GET : SCHEMA_ROUTE_OTHER;

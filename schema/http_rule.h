@@ -6,6 +6,9 @@
  *   segments: "v1", "shelves", ANY, "books", ANY    variables: name (1, 2), book.id (4, 1)
  *   custom_verb: "move"
  *
+ * Only ABI 2 has routes. Earlier releases ignore the option, and applications written for them may
+ * carry it for another tool.
+ *
  * Nodes never parse a route, so an invalid route does not invalidate a descriptor set. It has an
  * `error` instead: the plug-in reports it, and a gateway does not use the route.
  *

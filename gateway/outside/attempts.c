@@ -267,16 +267,14 @@ static void leave(struct outside_call *call, const char *why) {
 }
 
 /* The error that a request in the wrong protocol gets could pass for a refusal of work that another
- * gateway has done. Below level 8 no gateway sends REST requests, and routes are ignored as before. */
+ * gateway has done. Only versions in ABI 2 have routes, so the cluster is at level 8. */
 static void send_connect(struct outside_call *call, struct services_entry *service) {
     static const char why[] = "the method has a route, but the service has no `protocol` in "
                               "outside-file; add protocol = rest, or protocol = connect";
-    bool unclear = call->messages.route && service->protocol == SERVICES_UNSTATED;
-    if (unclear)
+    if (call->messages.route && service->protocol == SERVICES_UNSTATED) {
         log_protocol(call, service, why);
-    if (unclear && call->ask->level)
         leave(call, why);
-    else
+    } else
         send_attempt(call, service);
 }
 
@@ -290,7 +288,8 @@ static void send_rest(struct outside_call *call, struct services_entry *service)
     else if (!route || route->error) {
         const char *why = route ? route->error
                                 : "the service has protocol = rest, but the method has no route; "
-                                  "add option (google.api.http) to it";
+                                  "add option (google.api.http) to it, and in C also "
+                                  "`option (maroon.abi) = 2;` to the file";
         log_protocol(call, service, why);
         turn_away(call, MRN_CODE_UNIMPLEMENTED, why);
     } else

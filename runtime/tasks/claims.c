@@ -172,8 +172,7 @@ static bool needs_long_messages(const struct runtime *runtime, const struct maro
     const struct schema *schema = tasks_read(runtime, ask->task, &task) && task.code != 0
                                       ? runtime->deployment->codes[task.code - 1]
                                       : NULL;
-    return schema != NULL ? schema->abi == 2 || has_routes(schema, ask->service)
-                          : has_active_routes(runtime, ask->service);
+    return schema != NULL ? schema->abi == 2 : has_active_routes(runtime, ask->service);
 }
 
 static void take(const struct maroon_claim_request *request, uint64_t service, uint64_t now_us,

@@ -126,6 +126,8 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
     uint32_t abi = schema != NULL ? 1 : 2;
     schema_close(schema);
     free(set);
+    if (abi == 1)
+        plugin_warn_ignored_routes(report);
     return abi;
 }
 

@@ -80,6 +80,8 @@ void plugin_check_proto2(struct plugin_report *report, const struct schema *sche
 
 /* Checks the REST routes and webhooks of the descriptor set. */
 void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_t set_bytes);
+/* For ABI 1: warns once if a served or external service has routes. */
+void plugin_warn_ignored_routes(struct plugin_report *report);
 
 /* ---- access.c: access rules ---- */
 

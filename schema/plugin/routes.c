@@ -107,6 +107,31 @@ static void check_method(const struct method *method) {
         check_webhook(method);
 }
 
+static bool declares_routes(const Schema__Service *service) {
+    bool is_get;
+    for (size_t m = 0; m < service->n_method; m++)
+        if (http_rule_is_declared((const void *)service->method[m]->options, &is_get))
+            return true;
+    return false;
+}
+
+void plugin_warn_ignored_routes(struct plugin_report *report) {
+    for (uint32_t f = 0; f < report->file_count; f++)
+        for (size_t s = 0; s < report->files[f]->n_service; s++) {
+            const Schema__Service *service = report->files[f]->service[s];
+            bool is_used = f + 1 == report->file_count ||
+                           (service->options != NULL && service->options->external);
+            if (!is_used || !declares_routes(service))
+                continue;
+            plugin_diagnose(report, PLUGIN_WARNING, "",
+                            "the (google.api.http) options of %.200s have no effect in ABI 1; add "
+                            "`option (maroon.abi) = 2;` to use the routes, or "
+                            "`option (maroon.abi) = 1;` to ignore them",
+                            service->name);
+            return;
+        }
+}
+
 void plugin_check_routes(struct plugin_report *report, const uint8_t *set, size_t set_bytes) {
     struct descriptors *all = descriptors_open(set, set_bytes, NULL);
     if (all == NULL) /* the schema has other errors */

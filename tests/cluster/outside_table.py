@@ -3,7 +3,7 @@ call and to a compensation: as the first response, after a broken connection, an
 
     outside_table.py [--released]      with --released, the node is that of the last release, at level 7
     outside_table.py --rest [--all]    the service has protocol = rest; --all adds the rows that Connect has too
-    outside_table.py --rest --released    a gateway and a node of the last release make no REST calls"""
+    outside_table.py --rest --released    a gateway and a node of the last release make no REST calls, and ignore routes in ABI 1"""
 import collections
 import contextlib
 import email.utils
@@ -114,12 +114,13 @@ ROUTES = {
 }
 
 
-def add_routes(proto):
+def add_routes(proto, abi=2):
     for service, routes in ROUTES.items():
         methods = "".join(f"  rpc {method}(Job) returns (Receipt) {{ option (google.api.http) = {{{route}}}; }}\n"
                           for method, route in routes.items())
         proto = re.sub(rf"(service {service} {{\n.*\n)(  rpc.*\n)+", lambda match: match[1] + methods, proto)
-    return proto.replace("import ", 'import "google/api/annotations.proto";\nimport ', 1)
+    proto = proto.replace("rpc Call(Job) returns (Report) {", 'rpc Call(Job) returns (Report) { option (google.api.http).post = "/call";')
+    return proto.replace("import ", 'import "google/api/annotations.proto";\nimport ', 1) + f"option (maroon.abi) = {abi};\n"
 
 
 Request = collections.namedtuple("Request", "key reused time line")
@@ -169,10 +170,10 @@ class Connection(socketserver.StreamRequestHandler):
 
 
 class Test:
-    def __init__(self, cluster, node):
+    def __init__(self, cluster, node, abi=2):
         self.scripts, self.requests = {}, collections.defaultdict(list)
         self.service, self.flaky = Service(self.scripts, self.requests), Service(self.scripts, self.requests)
-        self.site = Site(cluster, self.file(), node, edit_proto=add_routes if REST else None)
+        self.site = Site(cluster, self.file(), node, edit_proto=(lambda proto: add_routes(proto, abi)) if REST else None)
 
     def file(self, remote="", age="retry-for-s = 2", protocol=PROTOCOL):
         """Lists one service, so that it gets all 100 calls that a gateway can have in flight."""
@@ -339,12 +340,13 @@ def without_keys(test):
         assert not test.requests["keyless busy"]
         return
     assert test.outcome(busy) == "done"
+    assert test.outcome(test.begin("keyless declined", [ROWS["declined"][0]], route="KEYLESS")) == "failed_precondition"
     killed = test.begin("keyless killed", [HANG], route="KEYLESS")
     site.wait(lambda: test.keys("keyless killed"), "the first attempt arrives")
     site.gateway.kill()
     site.gateway.start()
     site.wait_ready()
-    broken = test.begin("keyless broken", [DROP, DROP], route="KEYLESS")
+    broken = test.begin("keyless broken", [DROP, ROWS["declined"][0]], route="KEYLESS")
     for attempts in (1, 2):
         site.wait(lambda: site.held_count() >= attempts and len(test.keys("keyless broken")) == attempts, "the call is held")
         assert "idempotency-header" in site.wait_held(broken)
@@ -430,9 +432,28 @@ def wrong_protocol(test):
     assert result["code"] == "unimplemented" and "google.api.http" in result["message"], result
 
 
+def deploy_abi_1(site):
+    proto = site.source / "courier.proto"
+    proto.write_text(proto.read_text().replace("(maroon.abi) = 2", "(maroon.abi) = 1"))
+    site.deploy()
+
+
+def routes_in_abi_1(test):
+    """An application and a file that were written for an earlier release work as they did."""
+    def route_status():
+        return http.request(test.site.address, "/call").status
+    test.site.configure(test.file())
+    assert route_status() == 405
+    deploy_abi_1(test.site)
+    assert route_status() == 404
+    assert test.outcome(test.begin("abi 1 as rest", [])) == "unimplemented" and not test.requests["abi 1 as rest"]
+    test.site.configure(test.file(protocol=""))
+    assert test.outcome(test.begin("abi 1", [])) == "done" and test.requests["abi 1"][0].line.startswith("POST /courier.v1.Remote/Do ")
+
+
 def released_programs(cluster):
     node, gateway = released.programs(RELEASE)[:2]
-    test = Test(cluster, node)
+    test = Test(cluster, node, abi=1)
     test.begin("level 7", [])
     test.site.wait(lambda: test.site.logged("outside_needs_level"), "the log says why the call waits")
     assert not test.requests["level 7"]
@@ -441,17 +462,19 @@ def released_programs(cluster):
     site = test.site
     site.configure("")
     old_file = site.services.with_name("old.conf")
-    old_file.write_text("".join(f"[courier.v1.{name}]\nurl = http://127.0.0.1:{test.service.port}\n" for name in ("Remote", "Mirror")))
+    old_file.write_text(f"[courier.v1.Remote]\nurl = http://127.0.0.1:{test.service.port}\n")
     port = site.address.split(":")[1]
     cluster.others.append(Process("old-gateway", [c.absolute(gateway), "--http-port", local.free_port(), "--node-urls",
                                                   f"/ip4/127.0.0.1/udp/{port}", "--outside-file", old_file], cluster.workdir).start())
     call = test.begin("old gateway", [])
     site.wait(lambda: "no gateway may call" in site.ctl("task", "show", call), "the old gateway leaves the call alone")
-    test.scripts[None] = [reply(404)]
-    assert test.outcome(site.begin("Relay", {"length": 1})) == "unimplemented", "the old gateway makes calls without a route"
     assert not test.requests["old gateway"]
     site.configure(test.file())
     assert test.outcome(call) == "done" and [request.line for request in test.requests["old gateway"]] == ["POST /do HTTP/1.1\r\n"]
+
+    site.configure("")
+    deploy_abi_1(site)
+    assert test.outcome(test.begin("abi 1", [])) == "done", "the old gateway makes the calls of an ABI 1 version"
 
 
 def outside_table(cluster):
@@ -460,7 +483,8 @@ def outside_table(cluster):
         return
     test = Test(cluster, released.programs(RELEASE)[0] if "--released" in sys.argv else c.NODE)
     unusable_responses(test, table(test))
-    parts = (put_without_keys, wrong_protocol) if REST else (retry_after, without_keys, misspelled_sections, versions, as_a_server)
+    parts = ((put_without_keys, wrong_protocol, routes_in_abi_1) if REST
+             else (retry_after, without_keys, misspelled_sections, versions, as_a_server))
     for part in (reads, no_connection) + parts:
         print(part.__name__, flush=True)
         part(test)

@@ -7,7 +7,7 @@
 
 #include "common/percent.h"
 #include "gateway/rest/fill.h"
-#include "schema/descriptors.h"
+#include "tests/unit/gateway/routed_set.h"
 
 extern const unsigned char rest_set[];
 extern const size_t rest_set_bytes;
@@ -17,7 +17,7 @@ static inline const struct catalog_service *rest_fixture_service(void) {
     static struct plan_owner owner;
     static struct catalog_service service;
     if (!owner.declared) {
-        owner.declared = descriptors_open(rest_set, rest_set_bytes, &owner);
+        owner.declared = routed_set_open(rest_set, rest_set_bytes, &owner);
         const struct descriptors_service *books = owner.declared->services;
         service = (struct catalog_service){
             .descriptor = books->descriptor, .routes = books->routes, .allow = books->allow};

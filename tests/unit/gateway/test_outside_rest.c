@@ -12,6 +12,7 @@
 #include "gateway/outside/rest.h"
 #include "schema/descriptors.h"
 #include "schema/external_routes.h"
+#include "tests/unit/gateway/routed_set.h"
 
 extern const unsigned char outside_rest_set[];
 extern const size_t outside_rest_set_bytes;
@@ -225,7 +226,7 @@ static void test_routes_as_nodes_see_them(void **state) {
 
 static int open_descriptors(void **state) {
     (void)state;
-    descriptors = descriptors_open(outside_rest_set, outside_rest_set_bytes, &owner);
+    descriptors = routed_set_open(outside_rest_set, outside_rest_set_bytes, &owner);
     return !descriptors;
 }
 
