@@ -308,6 +308,10 @@ bool auth_identify(struct request *r) {
     return false;
 }
 
+bool auth_has_secret(const struct request *r) {
+    return r->auth.identity && r->auth.identity->generation;
+}
+
 /* ---- refusing ---- */
 
 static void refuse_for(struct request *r, const char *message, uint32_t wait_s) {
@@ -414,13 +418,14 @@ static bool is_allowed(const struct request *r, const struct target *target) {
     return !allow->count && (!setup.required || matches(r, SCHEMA_ALLOW_AUTHENTICATED));
 }
 
-/* Nodes enforce the rules, but only from level 8 on. Refusing here also keeps such calls out of the log. */
+/* Nodes enforce the rules, but only from level 8 on, and followers serve reads before a leader has told the level. Refusing
+ * here also keeps such calls out of the log. */
 bool auth_refuse_call(struct request *r, const struct target *target) {
     struct mrn_gateway *gateway = r->server->gateway;
     if (refuse_unadmitted(r))
         return true;
     if (!setup.required && !setup.dev &&
-        mrn_gateway_callers(gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED)
+        mrn_gateway_callers(gateway) == MRN_GATEWAY_CALLERS_SUPPORTED)
         return false;
     const char *why = auth_not_ready(gateway);
     if (why) {

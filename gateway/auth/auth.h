@@ -1,6 +1,6 @@
 /* Authenticates requests, and decides which of them the gateway serves (docs/reference/auth-file.md).
  *
- * server_route identifies the caller before it looks at the path, and sets r->caller. That step never responds. Each route
+ * server_route identifies the caller of every request but a probe, and sets r->caller. That step never responds. Each route
  * then calls one of the auth_refuse functions, which also refuse a bad credential and apply the rate limits.
  *
  * Threads: open, start and stop: main's; auth_lease_ended and auth_withholds: any; the rest: the loop's.
@@ -54,6 +54,9 @@ void auth_facts(struct auth_facts *ret_facts);
 /* For a request with an Authorization header. Returns true if it waits for an issuer's keys; route it again then. */
 bool auth_identify(struct request *r);
 void auth_request_free(struct request *r);
+
+/* Whether the caller sent a token or an API key that the auth-file verifies. Anybody can make up a development token. */
+bool auth_has_secret(const struct request *r);
 
 enum auth_need {
     AUTH_ANYONE, /* no credential, or a good one */

@@ -51,7 +51,7 @@ static bool take_message(struct request *r) {
 
 bool server_refuse_rebinding(struct request *r) {
     /* A page that an attacker's name leads here has neither our certificate nor a credential. */
-    if (r->tls || r->caller ||
+    if (r->tls || auth_has_secret(r) ||
         origins_may_get(r->server->config.http_allowed_origins, r->head.values[HEAD_ORIGIN],
                         r->head.values[HEAD_FETCH_SITE], r->head.values[HEAD_HOST]))
         return false;

@@ -58,6 +58,9 @@ bool server_advance(struct request *r) {
         return true;
     if (r->response.status == 401)
         auth_add_challenge(r);
+    /* Some proxies cache the response to a GET although the request had a credential. */
+    if (r->caller && !r->tag && strcmp(r->method, "POST") != 0)
+        server_header(r, "Cache-Control", "no-store");
     server_add_origin(r);
     server_encode_response(r);
     if (r->response.no_memory)

@@ -120,6 +120,11 @@ static const struct page *page_find(const char *path) {
     return NULL;
 }
 
+/* No rate limit applies to a probe, so its credential must cost no signature check and no wait for keys. */
+static bool is_probe(const struct page *page, const char *path) {
+    return page ? page->need == AUTH_ANYONE : grpc_is_standard(path) && !grpc_is_reflection(path);
+}
+
 static bool nodes_answer(const struct request *r) {
     struct mrn_gateway_facts facts;
     mrn_gateway_facts(r->server->gateway, &facts);
@@ -208,9 +213,9 @@ bool server_route(struct request *r) {
     r->response_field = 0;
     path_of(r->url, path);
     judge_page(r);
-    if (r->head.values[HEAD_AUTHORIZATION] && auth_identify(r))
-        return r->routes_again = true;
     const struct page *page = page_find(path);
+    if (r->head.values[HEAD_AUTHORIZATION] && !is_probe(page, path) && auth_identify(r))
+        return r->routes_again = true;
     if (page) {
         if (!method_is(r, method, page->methods, "this path is asked with GET") ||
             (page->need != AUTH_ANYONE && auth_refuse(r, page->need)))

@@ -21,6 +21,8 @@ from lib.websocket import WebSocket
 
 SERVICE = "club.v1.Club"
 ORIGIN = "https://shop.example"
+READ = f"/{SERVICE}/Who?encoding=json&message=%7B%7D"
+REBOUND = {"Host": "rebound.example"}
 SCHEMES = ("stripe", "github", "standard")
 SECRETS = ["whsec_" + base64.b64encode(bytes([n]) * 24).decode() for n in range(3)]
 
@@ -236,7 +238,15 @@ def check_access(t):
     for path in ("/v1/services", "/v1/openapi.json"):
         refused(t.get(path), 401)
         assert t.get(path, ann).status == 200
-    assert t.get("/healthz", "bad").status == t.get("/readyz", "bad").status == 200
+    checks, fresh = t.metric("auth_signature_checks_total"), t.token(sub="probe")
+    for token in ("bad", fresh):
+        assert t.get("/healthz", token).status == t.get("/readyz", token).status == 200
+        assert http.call(t.address, "grpc.health.v1.Health", "Check", {}, headers=bearer(token)).status == 200
+    assert t.metric("auth_signature_checks_total") == checks, "a probe's credential is not checked"
+    read = t.get(READ, ann, REBOUND)
+    assert read.status == 200 and read.headers["cache-control"] == "private, no-cache", read.headers
+    for token, status in ((ann, 304), (t.token(sub="bob"), 200), (None, 200)):
+        assert t.get(READ, token, {"If-None-Match": read.headers["etag"]}).status == status
     preflight = http.request(t.address, f"/{SERVICE}/Manage", "OPTIONS",
                              headers={"Origin": ORIGIN, "Access-Control-Request-Method": "POST"})
     assert preflight.status == 204 and "Authorization" in preflight.headers["access-control-allow-headers"]
@@ -264,8 +274,9 @@ def check_results(t, plain):
             wait_until(lambda: t.get(path, token).json()["state"] == state, 60, f"the transaction is {state}")
             assert state == "waiting" or t.get(path, token).json()["result"]["id"] == caller_id
         assert state != "waiting" or t.get(path, owner or t.operator).json()["waitsFor"]
+        assert t.get(path, owner or t.operator).headers["cache-control"] == "no-store"
         refused(t.get(path), 401)
-        refused(t.get(path, bob, {"Prefer": "wait=60"}), 403, "own caller")
+        assert "maroon-epoch" not in refused(t.get(path, bob, {"Prefer": "wait=60"}), 403, "own caller").headers
         other = t.get(path, ann, address=plain)  # without an auth-file, the header is ignored
         assert b"acme:ann" not in other.body and b"waiting" not in other.body if owner else other.status == 200, other
 
@@ -429,6 +440,8 @@ def check_dev(t):
     refused(t.call("Manage", address=address), 401, "dev:NAME:ROLE")
     refused(t.call("Who", "dev:", address=address), 401, "a development token is")
     assert t.call("Who", "other", address=address).json()["id"] == ""
+    assert t.get(READ, "dev:ann", address=address).json()["id"] == "dev:ann"
+    refused(t.get(READ, "dev:ann", REBOUND, address), 403, "http-allowed-origins")  # any web page can make up this token
     key, section = new_key("billing")
     replace(t.cluster.workdir / "club/auth.conf", section.format("staff"))
     wait_until(lambda: t.call("Manage", key, address=address).status == 200, 60, "auth.conf is read")
