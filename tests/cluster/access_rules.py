@@ -1,8 +1,11 @@
 """An application with access rules is never served without them: not by a released node, not through the key `applications`, and not
-as an ABI 1 module of an old plug-in. Plans warn when a deployment or a rollback admits more callers."""
+as an ABI 1 module of an old plug-in. Plans warn when a deployment or a rollback admits more callers.
+--followers: three released nodes, and a gateway that cannot reach their leader."""
 import itertools
 import re
 import subprocess
+import sys
+import types
 
 import local
 from lib import cluster as c
@@ -20,6 +23,7 @@ NONCES = itertools.count(1)
 
 def write(solo, rule, addend="1"):
     option = f'option (maroon.allow) = "{rule}";' if rule else ""
+    option += " option idempotency_level = NO_SIDE_EFFECTS;" if "--followers" in sys.argv else ""
     proto = f"message Note {{ uint32 number = 1; }}\nservice Vault {{ rpc Open(Note) returns (Note) {{ {option} }} }}\n"
     return solo.write("vault", proto, SOURCE % addend)
 
@@ -115,6 +119,9 @@ def run(cluster):
     legacy_code = upload(solo, legacy)
     activate(solo, legacy_code)
     assert active(solo) == legacy_code, "level 7 accepts the module, as it always has"
+    wait_for_status(solo, 401)
+    answer = http.call(solo.address, "vault.v1.Vault", "Open", {"number": 1}, 300)
+    assert answer.status == 401 and "maroon-tx-id" not in answer.headers, "the node would ignore the rule, so the gateway refuses"
 
     solo.node.command[0] = str(c.absolute(c.NODE))
     solo.restart()
@@ -138,5 +145,23 @@ def run(cluster):
     assert "WIDER for 1 method" in done.stdout and "admits callers" in done.stderr, done
 
 
+def run_followers(cluster):
+    """Followers tell a gateway the services and serve its reads, but only a leader tells it that the level is below 8."""
+    old_node, _ = released.programs("6cfbd354")
+    cluster.node_programs = dict.fromkeys(range(3), old_node)
+    cluster.start(gateways=0, etcd=1, node_keys=c.CALM)
+    builder = Solo(cluster, local.free_port())
+    build(builder, "protected", "staff")
+    leader = cluster.leader()
+    nodes = types.SimpleNamespace(admin=cluster.admin(leader), node=cluster.nodes[leader])
+    activate(nodes, upload(nodes, rebuild(builder, "legacy", as_abi_1)))
+    urls = ",".join(f"/ip4/{address}/udp/{c.PORT + (index == leader)}" for index, address in enumerate(cluster.node_addresses))
+    address = cluster.add_gateway(keys={"node-urls": urls}, wait=False)
+    wait_until(lambda: b"vault.v1.Vault" in http.request(address, "/v1/services").body, 300, "the gateway knows the service")
+    answer = http.call(address, "vault.v1.Vault", "Open", {"number": 1}, 300)
+    assert answer.status == 401, answer
+
+
 if __name__ == "__main__":
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    followers = "--followers" in sys.argv
+    scenario.main(run_followers if followers else run, programs=(c.NODE, c.GATEWAY, c.CTL), root=followers)

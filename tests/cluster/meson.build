@@ -56,6 +56,7 @@ foreach name, scenario : {
   'logs': ['logs.py', 600, []],
   'logs_author': ['logs_author.py', 600, []],
   'access_rules': ['access_rules.py', 900, []],
+  'access_rules_followers': ['access_rules.py', 900, ['--followers']],
   'logs_level': ['logs_level.py', 900, []],
   'ordinary_data': ['ordinary_data.py', 900, []],
   'ordinary_data_released': ['ordinary_data.py', 900, ['--released']],
