@@ -270,7 +270,8 @@ static bool pass(struct mrn_gateway *g) {
     struct gateway_core_facts c;
     gateway_core_facts(g->core, g->now_us, &c);
     g->leader = c.leader;
-    g->expects = c.outstanding_parts || g->waiting.count || g->queries.count || g->reads.count;
+    g->expects = c.outstanding_parts || g->waiting.count || g->queries.count || g->reads.count ||
+                 g->reads.queued_count;
     measure_room(g, &c);
     gateway_limits_tick(g, c.outstanding_parts);
     look_for_any_cluster(g, &c);

@@ -10,6 +10,8 @@
 #define SILENT_MAX 4 /* then the node is taken for one that does not know READ */
 #define PROBE_FIRST_US 50000
 #define PROBE_MOST_US 10000000
+#define SHORT_BYTES 2048 /* responses up to this length need no window */
+#define STALL_US 1000000 /* after this much silence, queued reads become transactions */
 
 void gateway_reads_init(struct gateway_reads *r, const struct gateway_reads_shell *shell,
                         uint8_t node_count) {
@@ -17,6 +19,7 @@ void gateway_reads_init(struct gateway_reads *r, const struct gateway_reads_shel
     r->shell = *shell;
     r->node_count = node_count;
     r->latency_us = 1000;
+    TAILQ_INIT(&r->queue);
 }
 
 void gateway_reads_forget(struct gateway_reads *r) {
@@ -93,33 +96,108 @@ static uint32_t slot_of(uint64_t nonce) {
     return (uint32_t)(nonce & (GATEWAY_READS_MAX - 1));
 }
 
+/* ---- flow control ---- */
+
+static struct gateway_reads_size *size_of(struct gateway_reads *r,
+                                          const struct gateway_read *read) {
+    return &r->sizes[(read->service ^ read->method) % GATEWAY_READS_SIZES];
+}
+
+/* Returns the share of the window that the read needs: 0 if a short response is expected. */
+static uint32_t expected_bytes(struct gateway_reads *r, const struct gateway_read *read) {
+    const struct gateway_reads_size *size = size_of(r, read);
+    bool known = size->service == read->service && size->method == read->method;
+    return known && size->length_bytes > SHORT_BYTES ? size->length_bytes : 0;
+}
+
+/* The estimate rises at once and falls gradually. */
+static void learn_size(struct gateway_reads *r, const struct gateway_read *read, uint32_t bytes) {
+    uint32_t before = expected_bytes(r, read);
+    if (!before && bytes <= SHORT_BYTES)
+        return;
+    if (bytes < before)
+        bytes += (before - bytes) / 8 * 7;
+    *size_of(r, read) = (struct gateway_reads_size){
+        read->service, read->method,
+        bytes < GATEWAY_READS_WINDOW_BYTES ? bytes : GATEWAY_READS_WINDOW_BYTES};
+}
+
+/* No node answers reads now, but one did a moment ago. Long reads wait for it: as transactions, they
+ * would have no window. */
+static bool is_stalled(const struct gateway_reads *r, uint64_t now_us) {
+    for (uint8_t i = 0; i < r->node_count; i++)
+        if (r->nodes[i].able)
+            return false;
+    return now_us - r->heard_us < STALL_US;
+}
+
+static bool may_start(const struct gateway_reads *r, uint64_t now_us, uint32_t bytes) {
+    return r->count < GATEWAY_READS_MAX &&
+           (!bytes ||
+            (r->window_bytes + bytes <= GATEWAY_READS_WINDOW_BYTES && !is_stalled(r, now_us)));
+}
+
+static void start(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
+                  struct gateway_read *read, uint32_t bytes) {
+    do
+        r->counter++; /* 0 is that of empty ones */
+    while (r->slots[slot_of(r->counter)]);
+    read->own.nonce = r->counter;
+    read->own.started_us = now_us;
+    read->own.window_bytes = bytes;
+    r->slots[slot_of(r->counter)] = read;
+    r->count++;
+    r->window_bytes += bytes;
+    ask(r, now_us, leader, read);
+}
+
+static void enqueue(struct gateway_reads *r, struct gateway_read *read) {
+    read->own.queued = true;
+    r->queued_count++;
+    TAILQ_INSERT_TAIL(&r->queue, read, own.link);
+}
+
+static void start_queued(struct gateway_reads *r, uint64_t now_us, uint8_t leader) {
+    for (struct gateway_read *read; (read = TAILQ_FIRST(&r->queue)) != NULL;) {
+        uint32_t bytes = expected_bytes(r, read);
+        if (!may_start(r, now_us, bytes))
+            return;
+        gateway_reads_cancel(r, read);
+        start(r, now_us, leader, read, bytes);
+    }
+}
+
 void gateway_reads_begin(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
                          struct gateway_read *read) {
     memset(&read->own, 0, sizeof read->own);
     r->wanted = true;
     if (read->from_seq < r->newest_seq)
         read->from_seq = r->newest_seq;
-    if (read->length_bytes > WIRE_READ_MAX_BYTES - caller_prefix_bytes(read->caller) ||
-        r->count == GATEWAY_READS_MAX) {
-        order(r, read, r->count == GATEWAY_READS_MAX);
-        return;
-    }
-    do
-        r->counter++; /* 0 is that of empty ones */
-    while (r->slots[slot_of(r->counter)]);
-    read->own.nonce = r->counter;
     read->own.since_us = now_us;
-    r->slots[slot_of(r->counter)] = read;
-    r->count++;
-    ask(r, now_us, leader, read);
+    uint32_t bytes = expected_bytes(r, read);
+    if (read->length_bytes > WIRE_READ_MAX_BYTES - caller_prefix_bytes(read->caller))
+        order(r, read, false);
+    else if (may_start(r, now_us, bytes) && !(bytes && r->queued_count))
+        start(r, now_us, leader, read, bytes);
+    else if (r->queued_count < GATEWAY_READS_QUEUED_MAX)
+        enqueue(r, read);
+    else
+        order(r, read, true);
 }
 
 void gateway_reads_cancel(struct gateway_reads *r, struct gateway_read *read) {
+    if (read->own.queued) {
+        TAILQ_REMOVE(&r->queue, read, own.link);
+        r->queued_count--;
+        read->own.queued = false;
+        return;
+    }
     struct gateway_read **slot = &r->slots[slot_of(read->own.nonce)];
     if (!read->own.nonce || *slot != read)
         return;
     *slot = NULL;
     r->count--;
+    r->window_bytes -= read->own.window_bytes;
 }
 
 /* ---- answers ---- */
@@ -144,6 +222,8 @@ static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_re
                      const struct wire_read_result *result, const uint8_t *piece, uint32_t bytes) {
     bool whole = bytes == result->total_bytes;
     read->own.sent_us = now_us; /* the rest is on its way */
+    if (!result->offset_bytes)
+        learn_size(r, read, result->total_bytes);
     if (!whole && !assemble(r, read, result, piece, bytes))
         return;
     const struct gateway_reads_done done = {.code = result->code,
@@ -152,7 +232,7 @@ static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_re
                                             .logical_time_us = result->logical_time_us,
                                             .latency_us = now_us - read->own.since_us,
                                             .bytes = whole ? piece : read->own.memory};
-    r->latency_us = (7 * r->latency_us + done.latency_us + 7) / 8;
+    r->latency_us = (7 * r->latency_us + (now_us - read->own.started_us) + 7) / 8;
     gateway_reads_saw(r, result->epoch_seq);
     end(r, read, &done);
 }
@@ -164,6 +244,8 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
     struct gateway_reads_node *n = &r->nodes[node];
     n->able = true;
     n->silent_count = 0;
+    n->heard_us = r->heard_us = now_us;
+    n->heard_nonce = result.nonce;
     n->exec_seq = result.epoch_seq; /* also less than before: it may have restarted */
     if (!result.nonce)
         return WIRE_DROP_NONE;
@@ -207,10 +289,18 @@ void gateway_reads_node_began(struct gateway_reads *r, uint8_t node) {
     r->nodes[node].probe_at_us = r->nodes[node].probe_pause_us = 0;
 }
 
-static void silent(struct gateway_reads *r, uint8_t node) {
-    struct gateway_reads_node *n = &r->nodes[node];
-    if (++n->silent_count >= SILENT_MAX)
+/* A node that has answered others meanwhile is not silent: this read was lost. */
+static void retry(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
+                  struct gateway_read *read, bool silent) {
+    struct gateway_reads_node *n = &r->nodes[read->own.node];
+    if (silent && ++n->silent_count >= SILENT_MAX)
         *n = (struct gateway_reads_node){0};
+    uint32_t bytes = expected_bytes(r, read);
+    if (bytes && (bytes / 2 > read->own.window_bytes || is_stalled(r, now_us))) {
+        gateway_reads_cancel(r, read);
+        enqueue(r, read);
+    } else
+        ask(r, now_us, leader, read);
 }
 
 void gateway_reads_tick(struct gateway_reads *r, uint64_t now_us, uint8_t leader) {
@@ -226,7 +316,11 @@ void gateway_reads_tick(struct gateway_reads *r, uint64_t now_us, uint8_t leader
         left--;
         if (now_us - read->own.sent_us < wait_us)
             continue;
-        silent(r, read->own.node);
-        ask(r, now_us, leader, read);
+        /* A node answers in order. While it answers earlier reads, this one is waiting its turn. */
+        const struct gateway_reads_node *n = &r->nodes[read->own.node];
+        bool silent = now_us - n->heard_us >= wait_us;
+        if (silent || n->heard_nonce >= read->own.nonce)
+            retry(r, now_us, leader, read, silent);
     }
+    start_queued(r, now_us, leader);
 }

@@ -9,6 +9,10 @@
  * Each answer has seen what any answer before it, and any transaction told by _saw, had seen: time
  * never goes back for who asks here.
  *
+ * Flow control: a node sends a whole response at once, and what the socket cannot hold is lost. Reads
+ * of a method that recently had a long response therefore share a window of bytes, and wait for it in
+ * a queue. Other reads wait only while all slots are in use.
+ *
  * Purity, threads: as gateway_core.h.
  * Ownership: a struct gateway_read and its request are the caller's, unchanged until it is done. */
 #ifndef MAROON_GATEWAY_READS_H
@@ -16,11 +20,15 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/queue.h>
 
 #include "proto/caller.h"
 #include "proto/wire.h"
 
 #define GATEWAY_READS_MAX 1024 /* at once; a power of two */
+#define GATEWAY_READS_QUEUED_MAX 16384
+#define GATEWAY_READS_WINDOW_BYTES 196608 /* fits a socket under Linux's default rmem_max */
+#define GATEWAY_READS_SIZES 1024
 
 struct gateway_read {
     uint32_t service, method, length_bytes;
@@ -29,10 +37,13 @@ struct gateway_read {
     void *user;
     const struct mrn_gateway_caller *caller; /* NULL: anonymous */
     struct {                                 /* the module's */
-        uint64_t nonce, since_us, sent_us, epoch_seq;
+        uint64_t nonce, since_us, started_us, sent_us, epoch_seq;
         uint32_t have_bytes;
-        uint8_t *memory; /* of a long answer */
+        uint32_t window_bytes; /* its share of the window */
+        uint8_t *memory;       /* of a long answer */
         uint8_t node, try_count;
+        bool queued;
+        TAILQ_ENTRY(gateway_read) link;
     } own;
 };
 
@@ -62,6 +73,11 @@ struct gateway_reads_node {
     uint64_t probe_at_us, probe_pause_us;
     uint32_t silent_count;  /* tries in a row without an answer */
     uint64_t away_until_us; /* it has the epochs and does not show them: it hears no leader */
+    uint64_t heard_us, heard_nonce; /* of its latest READ_RESULT */
+};
+
+struct gateway_reads_size { /* of a method's recent responses */
+    uint32_t service, method, length_bytes;
 };
 
 struct gateway_reads {
@@ -69,7 +85,10 @@ struct gateway_reads {
     uint8_t node_count, turn;
     bool wanted; /* somebody has read: nodes are asked whether they answer */
     uint64_t newest_seq, latency_us, counter;
-    uint32_t count;
+    uint64_t heard_us; /* the latest READ_RESULT of any node */
+    uint32_t count, queued_count, window_bytes;
+    TAILQ_HEAD(, gateway_read) queue;
+    struct gateway_reads_size sizes[GATEWAY_READS_SIZES]; /* a cache; only long ones enter it */
     struct gateway_reads_node nodes[WIRE_NODES_MAX];
     struct gateway_read *slots[GATEWAY_READS_MAX]; /* by the nonce's low bits */
 };
@@ -88,7 +107,8 @@ void gateway_reads_cancel(struct gateway_reads *reads, struct gateway_read *read
 enum wire_drop gateway_reads_frame(struct gateway_reads *reads, uint64_t now_us, uint8_t node,
                                    uint8_t leader, const struct wire_frame *frame);
 
-/* Asks others for what took too long. Call at least every millisecond while one is outstanding. */
+/* Asks others for what took too long, and sends queued reads. Call after each batch of frames, and at
+ * least every millisecond while one is outstanding. */
 void gateway_reads_tick(struct gateway_reads *reads, uint64_t now_us, uint8_t leader);
 
 /* Somebody was told of this epoch: each later answer has seen it. */

@@ -24,7 +24,7 @@ struct world {
     struct gateway_reads reads;
     uint64_t now_us;
     struct sent sent[SENT_MAX];
-    uint32_t sent_count, done_count;
+    uint32_t sent_count, done_count, ordered_count;
     struct gateway_reads_done done; /* the last one */
     uint8_t bytes[70000], memory[70000];
 };
@@ -47,6 +47,7 @@ static void on_done(void *context, struct gateway_read *read,
     assert_ptr_equal(read->user, w);
     w->done = *done;
     w->done_count++;
+    w->ordered_count += done->ordered;
     if (done->length_bytes)
         memcpy(w->bytes, done->bytes, done->length_bytes);
 }
@@ -104,7 +105,7 @@ static struct world *world_new(void) {
         assert_true(w->sent[node].nonce == 0 && w->sent[node].bytes == 0);
         assert_int_equal(say(w, node, 0, 10, WIRE_READ_ORDERED, 0, 0, 0), WIRE_DROP_NONE);
     }
-    w->sent_count = w->done_count = 0;
+    w->sent_count = w->done_count = w->ordered_count = 0;
     return w;
 }
 
@@ -221,7 +222,7 @@ static void test_long_answers(void **state) {
     assert_int_equal(w->sent_count, 2);
     node = w->sent[1].node; /* another one, further on: nothing of the first may be in its answer */
     for (uint32_t at = 0; at < 3500; at += 500)
-        say(w, node, nonce, 11, WIRE_READ_DONE, 3500, at, 500);
+        say(w, node, w->sent[1].nonce, 11, WIRE_READ_DONE, 3500, at, 500);
     assert_true(w->done_count == 1 && w->done.length_bytes == 3500 && w->done.epoch_seq == 11);
     for (uint32_t i = 0; i < 3500; i++)
         assert_int_equal(w->bytes[i], i % 251);
@@ -242,12 +243,94 @@ static void test_many_at_once(void **state) {
         begin(w, &reads[i], 0);
     assert_int_equal(w->done_count, 0);
     begin(w, &reads[GATEWAY_READS_MAX], 0);
-    assert_true(w->done_count == 1 && w->done.ordered);
+    assert_true(w->done_count == 0 && w->sent_count == GATEWAY_READS_MAX); /* it waits for a slot */
     for (uint32_t i = 0; i < GATEWAY_READS_MAX; i++) /* each once, whatever the order */
         say(w, w->sent[i * 7 % GATEWAY_READS_MAX].node, w->sent[i * 7 % GATEWAY_READS_MAX].nonce,
             10, WIRE_READ_DONE, 0, 0, 0);
+    pass_time(w, 1000);
+    say(w, w->sent[GATEWAY_READS_MAX].node, w->sent[GATEWAY_READS_MAX].nonce, 10, WIRE_READ_DONE, 0,
+        0, 0);
     assert_int_equal(w->done_count, GATEWAY_READS_MAX + 1);
+    assert_int_equal(w->ordered_count, 0);
     assert_int_equal(w->reads.count, 0);
+    free(reads);
+    free(w);
+}
+
+#define LONG_BYTES 48000
+#define PIECE_BYTES 1000
+#define SOCKET_PIECES 200
+#define BURST_COUNT 1500
+
+/* Each millisecond the nodes answer `per_ms` reads in order, and what exceeds the socket's buffer is lost. */
+static void serve(struct world *w, uint32_t done_count, uint32_t per_ms, uint32_t bytes) {
+    for (uint32_t next = 0; w->done_count < done_count; pass_time(w, 1000))
+        for (uint32_t i = 0, pieces = 0; i < per_ms && next < w->sent_count; i++) {
+            const struct sent *sent = &w->sent[next++];
+            if (!sent->nonce)
+                say(w, sent->node, 0, 10, WIRE_READ_ORDERED, 0, 0, 0);
+            for (uint32_t at = 0; sent->nonce && at < bytes && pieces++ < SOCKET_PIECES;
+                 at += PIECE_BYTES)
+                say(w, sent->node, sent->nonce, 10, WIRE_READ_DONE, bytes, at, PIECE_BYTES);
+        }
+}
+
+static void begin_burst(struct world *w, struct gateway_read *reads) {
+    w->sent_count = w->done_count = 0;
+    for (uint32_t i = 0; i < BURST_COUNT; i++)
+        begin(w, &reads[i], 0);
+}
+
+static void test_bursts_of_long_responses(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read *reads = calloc(BURST_COUNT, sizeof *reads);
+    assert_non_null(reads);
+    begin_burst(w, reads); /* the size is not known yet, so the first attempts overflow */
+    serve(w, BURST_COUNT, 50, LONG_BYTES);
+    assert_int_equal(w->ordered_count, 0);
+    assert_in_range(w->sent_count, BURST_COUNT, BURST_COUNT + GATEWAY_READS_MAX + 200);
+
+    begin_burst(w, reads);
+    assert_int_equal(w->sent_count, GATEWAY_READS_WINDOW_BYTES / LONG_BYTES);
+    struct gateway_read other = {.method = 1, .bytes = "", .user = w};
+    gateway_reads_begin(&w->reads, w->now_us, LEADER, &other);
+    assert_int_equal(w->sent[w->sent_count - 1].nonce, other.own.nonce); /* it passes the queue */
+    w->sent_count--;
+    gateway_reads_cancel(&w->reads, &other);
+    gateway_reads_cancel(&w->reads, &reads[BURST_COUNT / 2]);
+    serve(w, BURST_COUNT - 1, 50, LONG_BYTES);
+    assert_true(w->sent_count == BURST_COUNT - 1 && w->ordered_count == 0);
+
+    begin_burst(w, reads); /* the nodes pause */
+    pass_time(w, 500000);
+    serve(w, BURST_COUNT, 50, LONG_BYTES);
+    assert_in_range(w->ordered_count, 0, 8);
+    assert_in_range(w->sent_count, BURST_COUNT, BURST_COUNT + 50);
+
+    begin_burst(w, reads); /* the responses become short */
+    serve(w, BURST_COUNT, 50, PIECE_BYTES);
+    begin_burst(w, reads);
+    assert_int_equal(w->sent_count, GATEWAY_READS_MAX);
+    serve(w, BURST_COUNT, 4, LONG_BYTES);
+
+    begin_burst(w, reads); /* the nodes no longer answer reads */
+    w->ordered_count = 0;
+    pass_time(w, 10000000);
+    assert_int_equal(w->ordered_count, BURST_COUNT);
+    assert_true(!w->reads.count && !w->reads.queued_count && !w->reads.window_bytes);
+    free(reads);
+    free(w);
+}
+
+static void test_a_slow_node_is_asked_once(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read *reads = calloc(BURST_COUNT, sizeof *reads);
+    assert_non_null(reads);
+    begin_burst(w, reads);
+    serve(w, BURST_COUNT, 1, PIECE_BYTES);
+    assert_true(w->sent_count == BURST_COUNT && w->ordered_count == 0);
     free(reads);
     free(w);
 }
@@ -276,6 +359,8 @@ int main(void) {
         cmocka_unit_test(test_long_answers),
         cmocka_unit_test(test_a_node_that_begins_is_asked_at_once),
         cmocka_unit_test(test_many_at_once),
+        cmocka_unit_test(test_bursts_of_long_responses),
+        cmocka_unit_test(test_a_slow_node_is_asked_once),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
