@@ -48,6 +48,28 @@ void gateway_results_ask_all(struct gateway_core *c, uint64_t id) {
     ask_all(c, id, mark_of(c, id), false);
 }
 
+bool gateway_results_take_credit(struct gateway_core *c, uint64_t now_us) {
+    uint64_t quiet_us = now_us - c->long_piece_us;
+    if (!c->long_piece_us || quiet_us >= LONG_RESULT_US)
+        return true;
+    uint64_t wait_us = quiet_us >= QUERY_QUIET_US ? QUERY_QUIET_US : QUERY_REFILL_US;
+    if (!c->query_credit && now_us - c->credit_taken_us >= wait_us)
+        c->query_credit = QUERY_CREDIT;
+    if (!c->query_credit)
+        return false;
+    c->query_credit--;
+    c->credit_taken_us = now_us;
+    return true;
+}
+
+/* Short results double the credit, so that a few long ones do not slow their recovery. */
+static void return_credit(struct gateway_core *c, uint32_t result_bytes) {
+    bool is_long = result_bytes > LONG_RESULT_BYTES;
+    uint32_t credit = c->query_credit + (is_long ? 1 : 2),
+             most = is_long ? QUERY_CREDIT : RESENDS_MAX;
+    c->query_credit = credit < most ? credit : most;
+}
+
 struct part *gateway_results_part(const struct gateway_core *c, uint64_t id) {
     const struct segment *s = segment_of(c, wire_tx_range(id));
     uint32_t offset = wire_tx_offset(id);
@@ -76,6 +98,8 @@ static void finish(struct gateway_core *c, uint64_t now_us, struct part *p,
      * it. */
     if (p->try_count == 1 || done.latency_us > c->latency_us)
         c->latency_us = (7 * c->latency_us + done.latency_us + 7) / 8;
+    if (p->try_count > 1)
+        return_credit(c, r->total_bytes);
     /* the transaction's parts are answered together */
     const struct segment *s = segment_of(c, wire_tx_range(p->id));
     uint64_t number = s->first_number + (wire_tx_offset(p->id) - s->first_offset);
@@ -190,6 +214,8 @@ enum wire_drop gateway_results_frame(struct gateway_core *c, uint64_t now_us,
     memcpy(&r, frame->payload, sizeof r);
     const uint8_t *piece = frame->payload + sizeof r;
     uint32_t bytes = frame->length_bytes - (uint32_t)sizeof r;
+    if (r.total_bytes > LONG_RESULT_BYTES)
+        c->long_piece_us = now_us;
     if (r.total_bytes > c->config.result_max_bytes) {
         r.code = 15; /* data_loss */
         r.total_bytes = bytes = sizeof too_long - 1;

@@ -324,12 +324,17 @@ static void resend(struct gateway_core *c, uint64_t now_us) {
         struct segment *s = segment_of(c, wire_tx_range(p->id));
         if (p->answered || !s)
             continue;
-        if (now_us < p->at_us || !budget) {
+        bool due = now_us >= p->at_us && budget, asks = p->first && p->id != c->own.id;
+        if (due && asks && !gateway_results_take_credit(c, now_us)) {
+            asks = false;
+            due = wire_tx_offset(p->id) >= s->committed; /* a node may still need the body */
+        }
+        if (!due) {
             next_us = p->at_us < next_us ? p->at_us : next_us;
             continue;
         }
         part_send_again(c, p, s, now_us);
-        if (p->first && p->id != c->own.id) /* the leader may not be reached, nor reach us */
+        if (asks) /* the leader may not be reached, nor reach us */
             p->try_count < 2 ? gateway_results_ask_leader(c, p->id)
                              : gateway_results_ask_all(c, p->id);
         uint64_t wait = RESEND_MIN_US << (p->try_count < 8 ? p->try_count : 8);

@@ -30,6 +30,11 @@
 #define CLOSE_AGAIN_US 20000
 #define PIECES_DOUBLINGS 6       /* of the wait between queries that bring no new piece */
 #define PIECES_AHEAD_BYTES 65536 /* of a long result asked for at once */
+#define LONG_RESULT_BYTES 8192
+#define LONG_RESULT_US 1000000 /* after a piece of a long result, queries need credit for so long */
+#define QUERY_CREDIT 3         /* so many times PIECES_AHEAD_BYTES fit into a socket */
+#define QUERY_QUIET_US 20000   /* without a query or such a piece: the answers were lost */
+#define QUERY_REFILL_US 200000 /* without a query: they were lost, although pieces arrive */
 #define SEGMENTS_MAX 4
 #define ENDED_MAX 8
 #define QUERY_KEEP_US 2000000
@@ -121,6 +126,8 @@ struct gateway_core {
         uint8_t caller_digest[CALLER_DIGEST_BYTES];
     } query;
     uint32_t last_nonce;
+    uint32_t query_credit; /* see gateway_results_take_credit */
+    uint64_t long_piece_us, credit_taken_us;
     uint64_t submitted, answered, resent, resubmitted, window_full, sealed, queries, range_held_by;
     uint64_t lost, doubt, undelivered;
     uint32_t range_outcome, undelivered_bytes;
@@ -210,6 +217,10 @@ struct part *gateway_results_part(const struct gateway_core *c, uint64_t id);
  * it answers. */
 void gateway_results_ask_leader(struct gateway_core *c, uint64_t id);
 void gateway_results_ask_all(struct gateway_core *c, uint64_t id);
+/* A query for an executed transaction makes a node send its result, up to PIECES_AHEAD_BYTES. While long
+ * results arrive, each query needs a credit, which a completed result returns. Returns false if
+ * the query must wait. */
+bool gateway_results_take_credit(struct gateway_core *c, uint64_t now_us);
 void gateway_results_tick(struct gateway_core *c, uint64_t now_us);
 enum wire_drop gateway_results_frame(struct gateway_core *c, uint64_t now_us,
                                      const struct wire_frame *frame);

@@ -6,6 +6,8 @@ test('gateway_core_alone', executable('test_gateway_core_alone', 'test_core_alon
   include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_core_system', executable('test_gateway_core_system', 'test_core_system.c', 'fixture.c',
   include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('gateway_core_results', executable('test_gateway_core_results', 'test_core_results.c', 'fixture.c',
+  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_core_callers', executable('test_gateway_core_callers', 'test_core_callers.c', 'fixture.c',
   include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 shapes_protos = []
