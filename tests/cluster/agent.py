@@ -118,4 +118,5 @@ def run(cluster):
 
 
 if __name__ == "__main__":
+    typescript.download(c.absolute(c.BUILD))
     scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

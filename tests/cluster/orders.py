@@ -259,4 +259,6 @@ def run(cluster):
 
 
 if __name__ == "__main__":
+    typescript.download(c.absolute(c.BUILD))
+    clients.download()
     scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

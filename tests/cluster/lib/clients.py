@@ -22,9 +22,14 @@ def install(name, source):
     return cache() / name / "node_modules"
 
 
+def download():
+    """Call it before scenario.main, whose private network has no access to npm."""
+    return install("clients-npm", SCRIPTS)
+
+
 def prepare(workdir):
     """Copies the scripts into a directory where they find their packages, and returns it."""
-    packages = install("clients-npm", SCRIPTS)
+    packages = download()
     directory = pathlib.Path(workdir) / "clients"
     shutil.copytree(SCRIPTS, directory)
     (directory / "node_modules").symlink_to(packages)

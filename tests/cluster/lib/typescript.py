@@ -8,8 +8,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[3]
 SKIPPED = 77
 
 
-def prepare(build, directory):
-    """Lets projects below `directory` find their packages. Skips the test if the engine or the packages are missing."""
+def download(build):
+    """Returns node_modules, or skips the test if the engine or the packages are missing. Call it before scenario.main, whose private
+    network has no access to npm."""
     engine = pathlib.Path(os.environ.get("APP_SUPPORT_DIR") or build) / "typescript"
     if not (engine / "engine.wasm").exists():
         print("skipped: the TypeScript engine is missing; run `make typescript`")
@@ -19,5 +20,10 @@ def prepare(build, directory):
     install = ["sh", ROOT / "tests/store/install.sh", packages, ROOT / "tests/unit/typescript/npm"]
     if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}).returncode != 0:
         sys.exit(SKIPPED)
-    (pathlib.Path(directory) / "node_modules").symlink_to(packages / "node_modules")
+    return packages / "node_modules"
+
+
+def prepare(build, directory):
+    """Lets projects below `directory` find their packages."""
+    (pathlib.Path(directory) / "node_modules").symlink_to(download(build))
     os.environ["MAROON_COMPILERS"] = "tcc"  # gcc needs minutes for the engine
