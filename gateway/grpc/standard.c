@@ -15,7 +15,9 @@
 /* A reflection stream is authenticated and counted once, so it must not last. */
 #define REFLECTION_MS 60000
 #define REFLECTION_REQUESTS_MAX 10000
-#define BUFFERED_MAX_BYTES (UINT64_C(8) << 20) /* of the responses to one HTTP/1.1 request */
+/* Packets wait while one HTTP/1.1 request is answered. */
+#define BUFFERED_REQUESTS_MAX 100
+#define BUFFERED_MAX_BYTES (UINT64_C(8) << 20)
 
 extern const unsigned char grpc_own_files[]; /* a descriptor set; see meson.build */
 extern const size_t grpc_own_files_bytes;
@@ -234,13 +236,17 @@ static bool next_reflection(struct request *r) {
 
 /* HTTP/1.1 has delivered all requests, and gets all responses in one body. */
 static void buffer_stream(struct request *r) {
+    const struct stream *stream = r->response.stream_state;
     bool more = true;
     r->body_ended = true;
     while (more && !r->response.no_memory) {
         more = next_reflection(r);
-        if (more && r->body_bytes && r->response.body_bytes > BUFFERED_MAX_BYTES)
+        if (more && r->body_bytes &&
+            (stream->request_count == BUFFERED_REQUESTS_MAX ||
+             r->response.body_bytes > BUFFERED_MAX_BYTES))
             more = end(r, MRN_CODE_RESOURCE_EXHAUSTED, "REQUEST_TOO_LARGE",
-                       "the responses exceed 8 MiB; send fewer requests at once, or use HTTP/2");
+                       "over HTTP/1.1, reflection sends at most 100 responses or 8 MiB; send fewer "
+                       "requests at once, or use HTTP/2");
     }
     free(r->response.stream_state);
     r->response.stream = NULL;

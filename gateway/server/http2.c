@@ -160,6 +160,7 @@ static bool receive(void *user, const uint8_t *bytes, size_t length) {
 
 static void on_ready(struct loop_watcher *watcher, uint32_t events) {
     struct http2_connection *c = (struct http2_connection *)watcher;
+    c->header_bytes = 0;
     if (events & (EPOLLERR | EPOLLHUP | EPOLLRDHUP))
         c->failed = true;
     else if (events & EPOLLIN && !c->connection.ended)

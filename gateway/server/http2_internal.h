@@ -102,6 +102,7 @@ struct http2_connection {
     uint32_t stream_count, serving_count, answering_count, streaming_count;
     int32_t last_started_id; /* the highest that has reached the routes */
     size_t unsent_bytes;     /* of response bodies */
+    size_t header_bytes;     /* decoded from the current read */
     bool owes_window;        /* a stream may be waiting for WINDOW_UPDATE */
 };
 

@@ -16,6 +16,9 @@
 
 #define UPLOAD_WINDOW_BYTES (1 << 20) /* of a connection's oldest unfinished request */
 #define RESPONSE_FIELDS_MAX 64
+/* One byte of HPACK can stand for a header of 4 KiB, which nghttp2 checks each time. This limits what one read may decode to. It is
+ * more than the largest heads of all streams together. */
+#define DECODED_MAX_BYTES (4 << 20)
 
 /* When all streams and their headers take this much, a connection may have only a few. */
 #define ALL_STREAMS_BYTES (UINT64_C(128) << 20)
@@ -468,7 +471,11 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      size_t name_bytes, const uint8_t *value, size_t value_bytes, uint8_t flags,
                      void *user) {
     (void)session, (void)frame, (void)flags;
-    struct http2_stream *s = ((struct http2_connection *)user)->opening;
+    struct http2_connection *c = user;
+    struct http2_stream *s = c->opening;
+    c->header_bytes += name_bytes + value_bytes;
+    if (c->header_bytes > DECODED_MAX_BYTES)
+        return NGHTTP2_ERR_CALLBACK_FAILURE;
     if (!s)
         return 0;
     bool stored =

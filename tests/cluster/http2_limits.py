@@ -130,6 +130,14 @@ def check_floods(gateway):
     assert gateway.metric('http_transport_errors_total{reason="protocol_error"}') > 0
 
 
+def check_header_expansion(gateway):
+    """16 KB of HPACK that decode to 48 MB end the connection."""
+    block = http2.head("GET", "/healthz") + b"\x40" + http2.literal("x") + http2.literal("y" * 4000) + b"\xbe" * 12000
+    with http2.Connection(gateway.address) as connection:
+        connection.send(http2.frame(http2.HEADERS, http2.END_HEADERS | http2.END_STREAM, 1, block))
+        assert not any(found.kind == http2.HEADERS for found in connection.frames())
+
+
 def check_unread_socket(gateway):
     """A client that does not read its socket is not read from, and continues where it was once it reads."""
     ignored = http2.frame(0xf0, payload=bytes(16000))
@@ -259,6 +267,7 @@ def http2_limits(cluster):
     check_gone_while_waiting(gateway)
     check_goaway_of_a_flood(gateway)
     check_floods(gateway)
+    check_header_expansion(gateway)
     check_slow_senders(gateway)
     check_slow_readers(gateway)
     check_unread_socket(few)
@@ -269,4 +278,5 @@ def http2_limits(cluster):
 
 
 if __name__ == "__main__":
+    clients.download()
     scenario.main(http2_limits, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

@@ -96,6 +96,8 @@ def check_web(address):
     assert trailers["grpc-message"] == "%20100%25 %C3%A9%0D%0A%20" and "grpc-status-details-bin" not in trailers, trailers
     _, frames, trailers = web(address, LIST_SERVICES * 2, path=REFLECTION)
     assert len(frames) == 2 and SERVICE.encode() in frames[1][1] and trailers == {"grpc-status": "0"}, (frames, trailers)
+    _, frames, trailers = web(address, LIST_SERVICES * 20000, path=REFLECTION)
+    assert len(frames) == 100 and trailers["grpc-status"] == "8", (len(frames), trailers)
     assert http.call(address, "grpc.health.v1.Health", "Check", {"service": SERVICE}).json() == {"status": "SERVING"}
 
 
