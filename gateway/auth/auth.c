@@ -15,6 +15,7 @@
 #include "gateway/auth/token.h"
 #include "gateway/server/server.h"
 #include "proto/caller.h"
+#include "proto/caller_denial.h"
 #include "proto/wire.h"
 #include "schema/access.h"
 
@@ -86,7 +87,7 @@ bool auth_start(void) {
     setup.first_file = NULL;
     randombytes_buf(setup.token_salt, sizeof setup.token_salt);
     randombytes_buf(setup.rate_secret, sizeof setup.rate_secret);
-    return !file || refresh_start(setup.path, file, on_refreshed);
+    return !file || refresh_start(setup.path, file, setup.dev, on_refreshed);
 }
 
 void auth_stop(void) {
@@ -380,18 +381,53 @@ static bool matches(const struct request *r, const char *rule) {
                                r->caller ? r->caller->length_bytes : 0, rule);
 }
 
+/* The client learns its roles, but only the log says how the auth-file arrived at them. The token is read again, so that
+ * admitted requests and the cache pay nothing for this. */
+static void log_lost_roles(const struct request *r) {
+    const char *header = r->head.values[HEAD_AUTHORIZATION];
+    size_t length = 0;
+    const char *token = header && auth_has_secret(r) ? bearer_token(header, &length) : NULL;
+    if (!token)
+        return;
+    struct jwt jwt;
+    struct verdict verdict;
+    char why[JWT_EXPLANATION_BYTES];
+    if (jwt_open(&jwt, snapshot->file, token, length, unix_time_s(), &verdict) &&
+        jwt_explain_roles(&jwt, why))
+        mrn_log_at(setup.dev ? MRN_LOG_WARNING : MRN_LOG_INFO, "token_roles_ignored",
+                   "caller=%s issuer=%s why=%s",
+                   mrn_log_quote(caller_id(r->caller->bytes, r->caller->length_bytes)),
+                   jwt.issuer->name, mrn_log_quote(why));
+    jwt_close(&jwt);
+}
+
+static bool forbid(struct request *r, const char *text) {
+    counts.failures[VERDICT_FORBIDDEN]++;
+    log_lost_roles(r);
+    server_refuse(r, MRN_CODE_PERMISSION_DENIED, 0, text);
+    return true;
+}
+
 /* Responds 401 to an anonymous request, and otherwise 403. */
 static bool deny(struct request *r, const char *what) {
-    char text[VERDICT_TEXT_BYTES];
-    counts.failures[r->caller ? VERDICT_FORBIDDEN : VERDICT_MISSING]++;
-    if (r->caller)
-        snprintf(text, sizeof text, "the caller %s may not %s",
+    char text[512];
+    if (r->caller) {
+        snprintf(text, sizeof text, "the caller %.63s may not %s",
                  caller_id(r->caller->bytes, r->caller->length_bytes), what);
+        return forbid(r, text);
+    }
+    counts.failures[VERDICT_MISSING]++;
+    if (setup.dev && r->head.values[HEAD_AUTHORIZATION]) /* auth_identify has ignored it */
+        snprintf(text, sizeof text,
+                 "a credential is needed to %s, and this one cannot be verified because no issuer "
+                 "or API key is configured; add one to auth.conf in the project, or send "
+                 "`Authorization: Bearer dev:NAME:ROLE`",
+                 what);
     else
         snprintf(text, sizeof text,
                  "an anonymous caller may not %s; send `Authorization: Bearer %s`", what,
                  setup.dev ? "dev:NAME:ROLE" : "TOKEN");
-    server_refuse(r, r->caller ? MRN_CODE_PERMISSION_DENIED : MRN_CODE_UNAUTHENTICATED, 0, text);
+    server_refuse(r, MRN_CODE_UNAUTHENTICATED, 0, text);
     return true;
 }
 
@@ -406,16 +442,31 @@ bool auth_refuse(struct request *r, enum auth_need need) {
     return !r->caller && deny(r, "read this page");
 }
 
-static bool is_allowed(const struct request *r, const struct target *target) {
+/* Returns NULL if the catalog does not have the service. */
+static const struct schema_access *rules_of(const struct request *r, const struct target *target) {
     const struct catalog_service *service = catalog_find(r->catalog, target->service);
-    if (!service)
-        return false;
-    const struct schema_access *allow =
-        &service->allow[target->method - service->descriptor->methods];
+    return service ? &service->allow[target->method - service->descriptor->methods] : NULL;
+}
+
+static bool is_allowed(const struct request *r, const struct schema_access *allow) {
     for (uint32_t i = 0; i < allow->count; i++)
         if (matches(r, allow->rules[i]))
             return true;
     return !allow->count && (!setup.required || matches(r, SCHEMA_ALLOW_AUTHENTICATED));
+}
+
+/* An anonymous client may not list the services, so it does not learn their rules either. */
+static bool deny_call(struct request *r, const struct target *target) {
+    const struct schema_access *allow = rules_of(r, target);
+    if (r->caller && allow && allow->count) {
+        char text[CALLER_DENIAL_BYTES];
+        caller_describe_denial(r->caller->bytes, r->caller->length_bytes, target->service,
+                               target->method->name, allow->rules, allow->count, text);
+        return forbid(r, text);
+    }
+    char what[200];
+    snprintf(what, sizeof what, "call %.120s/%.60s", target->service, target->method->name);
+    return deny(r, what);
 }
 
 /* Nodes enforce the rules, but only from level 8 on, and followers serve reads before a leader has told the level. Refusing
@@ -432,15 +483,14 @@ bool auth_refuse_call(struct request *r, const struct target *target) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, why);
         return true;
     }
-    if (is_allowed(r, target))
+    const struct schema_access *allow = rules_of(r, target);
+    if (allow && is_allowed(r, allow))
         return false;
     struct mrn_gateway_facts facts;
     mrn_gateway_facts(gateway, &facts);
     if (facts.ready && !r->crowded && server_look(r))
         return r->routes_again = true;
-    char what[200];
-    snprintf(what, sizeof what, "call %.120s/%.60s", target->service, target->method->name);
-    return deny(r, what);
+    return deny_call(r, target);
 }
 
 /* ---- webhooks ---- */

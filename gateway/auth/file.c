@@ -1,5 +1,6 @@
 #include "gateway/auth/file.h"
 
+#include <ctype.h>
 #include <sodium.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -28,7 +29,7 @@ static const struct {
 } kinds[] = {
     [AUTH_ISSUER] = {"issuer",
                      "url, audience, roles, roles-claim, claims, jwks-file, ca-file, rate"},
-    [AUTH_KEY] = {"key", "sha256, roles, rate"},
+    [AUTH_KEY] = {"key", "sha256, roles, claims, rate"},
     [AUTH_WEBHOOK] = {"webhook", "scheme, secret, rate"},
 };
 
@@ -76,8 +77,30 @@ static bool take_audience(struct reading *r, const char *value) {
     return take_list(r, value, &r->section->audiences);
 }
 
+/* Splits each NAME=VALUE in place. */
+static bool split_claims(struct reading *r, struct auth_section *key) {
+    key->claim_values = calloc(key->claims.count + 1, sizeof *key->claim_values);
+    if (!key->claim_values)
+        return refuse(r, "no memory");
+    for (uint32_t i = 0; i < key->claims.count; i++) {
+        char *name = key->claims.items[i], *equals = strchr(name, '=');
+        if (!equals || equals == name)
+            return refuse(
+                r, "\"%.60s\" is not NAME=VALUE; a key's claims look like org_id=7, plan=pro",
+                name);
+        *equals = '\0';
+        ini_trim(name);
+        key->claim_values[i] = ini_trim(equals + 1);
+        for (uint32_t k = 0; k < i; k++)
+            if (!strcmp(key->claims.items[k], name))
+                return refuse(r, "\"%.60s\" is listed twice", name);
+    }
+    return true;
+}
+
 static bool take_claims(struct reading *r, const char *value) {
-    return take_list(r, value, &r->section->claims);
+    return take_list(r, value, &r->section->claims) &&
+           (r->section->kind != AUTH_KEY || split_claims(r, r->section));
 }
 
 static bool take_roles_claim(struct reading *r, const char *value) {
@@ -194,15 +217,32 @@ static const struct key {
     unsigned kinds;
     bool repeats;
 } keys[] = {
-    {"url", take_url, ISSUER, false},           {"audience", take_audience, ISSUER, false},
-    {"roles", take_roles, ISSUER | KEY, false}, {"roles-claim", take_roles_claim, ISSUER, false},
-    {"claims", take_claims, ISSUER, false},     {"jwks-file", take_jwks_file, ISSUER, false},
-    {"ca-file", take_ca_file, ISSUER, false},   {"rate", take_rate, ISSUER | KEY | WEBHOOK, false},
-    {"sha256", take_sha256, KEY, true},         {"scheme", take_scheme, WEBHOOK, false},
+    {"url", take_url, ISSUER, false},
+    {"audience", take_audience, ISSUER, false},
+    {"roles", take_roles, ISSUER | KEY, false},
+    {"roles-claim", take_roles_claim, ISSUER, false},
+    {"claims", take_claims, ISSUER | KEY, false},
+    {"jwks-file", take_jwks_file, ISSUER, false},
+    {"ca-file", take_ca_file, ISSUER, false},
+    {"rate", take_rate, ISSUER | KEY | WEBHOOK, false},
+    {"sha256", take_sha256, KEY, true},
+    {"scheme", take_scheme, WEBHOOK, false},
     {"secret", take_secret, WEBHOOK, true},
 };
 
+/* Whether the whole value is $NAME, which a shell would expand. */
+static bool is_shell_variable(const char *value) {
+    static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz_0123456789";
+    return value[0] == '$' && value[1] && !isdigit((unsigned char)value[1]) &&
+           !value[1 + strspn(value + 1, letters)];
+}
+
 static bool take_value(struct reading *r, const struct key *key, const char *value) {
+    if (is_shell_variable(value)) /* It may be a secret after all, so the error does not show it. */
+        return refuse(r,
+                      "the value of %s has the form $NAME, which is not expanded; write "
+                      "${env:NAME} or ${file:PATH}",
+                      key->name);
     char *expanded = ini_expand(&r->ini, value);
     if (!expanded)
         return false;
@@ -316,7 +356,7 @@ static bool check_section(struct reading *r, struct auth_section *section) {
         if (!section->hash_count)
             return refuse(r, "the key %s has no sha256", section->name);
         return auth_file_key_caller(section, &caller) ||
-               refuse(r, "the id and roles of the key %s exceed %d bytes", section->name,
+               refuse(r, "the id, roles and claims of the key %s exceed %d bytes", section->name,
                       MRN_CALLER_MAX_BYTES);
     }
     if (!section->webhook.scheme || !section->webhook.secret_count)
@@ -369,6 +409,7 @@ void auth_file_release(struct auth_file *file) {
         list_free(&section->roles);
         list_free(&section->audiences);
         list_free(&section->claims);
+        free(section->claim_values);
         free(section->url);
         free(section->roles_claim);
         free(section->ca_file);
@@ -410,5 +451,8 @@ bool auth_file_key_caller(const struct auth_section *key, struct mrn_gateway_cal
     int error = mrn_gateway_caller_init(ret_caller, id);
     for (uint32_t i = 0; !error && i < key->roles.count; i++)
         error = mrn_gateway_caller_add_role(ret_caller, key->roles.items[i]);
+    for (uint32_t i = 0; !error && i < key->claims.count; i++)
+        error =
+            mrn_gateway_caller_add_claim(ret_caller, key->claims.items[i], key->claim_values[i]);
     return !error;
 }

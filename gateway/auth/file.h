@@ -31,14 +31,16 @@ struct auth_section {
     uint32_t keys_seen; /* one bit for each key */
     struct rate rate;
     struct auth_list roles;
+    struct auth_list claims; /* their names */
     /* Of an issuer */
     uint32_t index; /* in `issuers` */
     char *url, *roles_claim, *ca_file;
-    struct auth_list audiences, claims;
+    struct auth_list audiences;
     struct jwks *jwks; /* from jwks-file; NULL: the keys come by discovery */
     /* Of an API key */
     uint8_t hashes[2][32];
     uint32_t hash_count;
+    const char **claim_values; /* each points into the allocation of its name */
     /* Of a webhook */
     struct webhook webhook;
 };
@@ -63,7 +65,7 @@ const struct auth_section *auth_file_find_issuer(const struct auth_file *file, c
 const struct auth_section *auth_file_find_key(const struct auth_file *file, const char *token,
                                               size_t token_bytes);
 
-/* Builds the caller "key:NAME". Returns false if its roles do not fit. */
+/* Builds the caller "key:NAME". Returns false if its roles and claims do not fit. */
 bool auth_file_key_caller(const struct auth_section *key, struct mrn_gateway_caller *ret_caller);
 
 #endif

@@ -15,6 +15,8 @@
 #include "common/http/http_client.h"
 #include "common/log.h"
 #include "gateway/auth/address.h"
+#include "gateway/auth/rules.h"
+#include "gateway/server/catalog.h"
 
 #define TICK_MS 250
 #define PERIOD_MS 600000
@@ -62,7 +64,8 @@ static struct { /* the thread's */
         *sources[AUTH_ISSUERS_MAX]; /* by the issuer's index; NULL if it has a jwks-file */
     struct loop *loop;
     struct http_client *http;
-    bool unpublished;
+    struct catalog *checked; /* whose rules were compared with `file` */
+    bool dev, unpublished;
     char error[INI_TEXT_BYTES]; /* that was logged last */
 } own;
 
@@ -288,6 +291,19 @@ static void free_sources(void) {
     }
 }
 
+static void forget_catalog(void) {
+    catalog_give(own.checked);
+    own.checked = NULL;
+}
+
+static void check_rules(void) {
+    struct catalog *catalog = catalog_take();
+    if (catalog && catalog != own.checked)
+        rules_log_unsatisfiable(catalog, own.file, own.dev);
+    catalog_give(own.checked);
+    own.checked = catalog;
+}
+
 /* An issuer whose url is unchanged keeps its keys, and they are fetched again at once. Takes over `file`. */
 static bool use_file(struct auth_file *file) {
     struct source *sources[AUTH_ISSUERS_MAX] = {0};
@@ -312,6 +328,7 @@ static bool use_file(struct auth_file *file) {
     memcpy(own.sources, sources, sizeof sources);
     auth_file_release(own.file);
     own.file = file;
+    forget_catalog();
     publish();
     mrn_log_info("auth_file_loaded", "issuers=%u keys=%u webhooks=%u", file->issuer_count,
                  file->key_count, file->webhook_count);
@@ -369,6 +386,7 @@ static void *run(void *argument) {
         if (now_ms >= check_ms) {
             check_ms = now_ms + TICK_MS / 2;
             check_files();
+            check_rules();
         }
         for (uint32_t i = 0; i < own.file->issuer_count; i++)
             if (own.sources[i])
@@ -377,7 +395,8 @@ static void *run(void *argument) {
     return NULL;
 }
 
-bool refresh_start(const char *path, struct auth_file *file, refresh_resume resume) {
+bool refresh_start(const char *path, struct auth_file *file, bool dev, refresh_resume resume) {
+    own.dev = dev;
     own.path = path;
     shared.resume = resume;
     if (!use_file(file) || own.unpublished)
@@ -407,6 +426,7 @@ void refresh_stop(void) {
     free_sources();
     auth_file_release(own.file);
     own.file = NULL;
+    forget_catalog();
     http_client_destroy(own.http);
     loop_destroy(own.loop);
     close(shared.wake_fd);

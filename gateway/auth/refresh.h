@@ -32,8 +32,8 @@ struct refresh_facts {
 };
 
 /* Takes over `file`, which was read from `path`, and publishes the first snapshot. Returns false if there is no memory or
- * thread. */
-bool refresh_start(const char *path, struct auth_file *file, refresh_resume resume);
+ * thread. `dev`: the gateway accepts development tokens. */
+bool refresh_start(const char *path, struct auth_file *file, bool dev, refresh_resume resume);
 /* Resumes all requests that wait. */
 void refresh_stop(void);
 

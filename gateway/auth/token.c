@@ -6,13 +6,39 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/text.h"
 #include "schema/access.h"
 
 #define BASE64 sodium_base64_VARIANT_URLSAFE_NO_PADDING
 #define TIME_MAX_S 1e15
+#define QUOTED_VALUE_BYTES 100
 
 static const char *text_of(const json_t *object, const char *name) {
     return json_string_value(json_object_get(object, name));
+}
+
+/* ---- values in messages ---- */
+
+/* Values from a token, as JSON strings that are separated by commas. "..." stands for what does not fit. */
+struct quoted {
+    char text[150];
+    bool full;
+};
+
+static void quote(struct quoted *list, const char *value, size_t length) {
+    char escaped[TEXT_ESCAPED_MAX(QUOTED_VALUE_BYTES)];
+    if (list->full)
+        return;
+    bool cut = length > QUOTED_VALUE_BYTES;
+    size_t escaped_bytes = text_escape(escaped, value, cut ? QUOTED_VALUE_BYTES : length);
+    char *to = list->text + strlen(list->text);
+    if (to > list->text)
+        to = stpcpy(to, ", ");
+    list->full =
+        (size_t)(to - list->text) + escaped_bytes + sizeof "\"...\", ..." > sizeof list->text;
+    if (!list->full)
+        to = stpcpy(stpcpy(stpcpy(to, "\""), escaped), cut ? "...\"" : "\"");
+    (void)stpcpy(to, list->full ? "..." : "");
 }
 
 /* ---- the parts ---- */
@@ -70,6 +96,25 @@ static bool has_string(const json_t *value, const char *wanted) {
     return json_is_string(value) && !strcmp(json_string_value(value), wanted);
 }
 
+static bool check_audience(const struct jwt *jwt, struct verdict *verdict) {
+    const struct auth_list *accepted = &jwt->issuer->audiences;
+    const json_t *claim = json_object_get(jwt->claims, "aud");
+    for (uint32_t i = 0; i < accepted->count; i++)
+        if (has_string(claim, accepted->items[i]))
+            return true;
+    struct quoted found = {0};
+    if (json_is_string(claim))
+        quote(&found, json_string_value(claim), json_string_length(claim));
+    for (size_t i = 0; i < json_array_size(claim); i++) {
+        const json_t *item = json_array_get(claim, i);
+        if (json_is_string(item))
+            quote(&found, json_string_value(item), json_string_length(item));
+    }
+    return verdict_refuse(verdict, VERDICT_AUDIENCE,
+                          "the token's `aud` must include \"%.120s\", but it has %s",
+                          accepted->items[0], *found.text ? found.text : "no audience");
+}
+
 static bool check_times(struct jwt *jwt, uint64_t now_s, struct verdict *verdict) {
     const json_t *expires = json_object_get(jwt->claims, "exp"),
                  *starts = json_object_get(jwt->claims, "nbf");
@@ -102,13 +147,8 @@ bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *tex
             ret_verdict, VERDICT_ISSUER,
             "the token's `iss`, \"%.160s\", is not the url of an issuer in the auth-file",
             url ? url : "");
-    const struct auth_list *audiences = &jwt->issuer->audiences;
-    bool addressed = false;
-    for (uint32_t i = 0; i < audiences->count; i++)
-        addressed |= has_string(json_object_get(jwt->claims, "aud"), audiences->items[i]);
-    if (!addressed)
-        return verdict_refuse(ret_verdict, VERDICT_AUDIENCE,
-                              "the token's `aud` does not include \"%.160s\"", audiences->items[0]);
+    if (!check_audience(jwt, ret_verdict))
+        return false;
     if (!subject || !*subject)
         return verdict_refuse(ret_verdict, VERDICT_MALFORMED, "the token needs a string in `sub`");
     return check_times(jwt, now_s, ret_verdict);
@@ -174,10 +214,13 @@ static bool add_claim(struct mrn_gateway_caller *caller, const char *name, const
     return !mrn_gateway_caller_add_claim(caller, name, text);
 }
 
+static const char *roles_claim_of(const struct auth_section *issuer) {
+    return issuer->roles_claim ? issuer->roles_claim : "roles";
+}
+
 static bool make_caller(const struct jwt *jwt, struct mrn_gateway_caller *caller) {
     const struct auth_section *issuer = jwt->issuer;
-    const json_t *roles =
-        find_claim(jwt->claims, issuer->roles_claim ? issuer->roles_claim : "roles");
+    const json_t *roles = find_claim(jwt->claims, roles_claim_of(issuer));
     bool fits = !start_caller(caller, issuer->name, text_of(jwt->claims, "sub"));
     for (uint32_t i = 0; fits && i < issuer->roles.count; i++)
         fits = !grants(roles, issuer->roles.items[i]) ||
@@ -223,6 +266,49 @@ bool jwt_verify(const struct jwt *jwt, const struct jwks *keys,
                           "or `claims` for the "
                           "issuer %s in the auth-file",
                           MRN_CALLER_MAX_BYTES, issuer);
+}
+
+/* ---- roles that are ignored ---- */
+
+static void quote_if_unlisted(struct quoted *list, const struct auth_list *listed, const char *role,
+                              size_t length) {
+    for (uint32_t i = 0; i < listed->count; i++)
+        if (!strncmp(listed->items[i], role, length) && !listed->items[i][length])
+            return;
+    quote(list, role, length);
+}
+
+bool jwt_explain_roles(const struct jwt *jwt, char ret_text[JWT_EXPLANATION_BYTES]) {
+    const struct auth_list *listed = &jwt->issuer->roles;
+    const char *name = roles_claim_of(jwt->issuer);
+    const json_t *claim = find_claim(jwt->claims, name);
+    const char *string = json_string_value(claim);
+    bool readable = string || json_is_array(claim);
+    struct quoted ignored = {0};
+    for (const char *at = string; at && !ignored.full && *(at += strspn(at, " "));
+         at += strcspn(at, " "))
+        quote_if_unlisted(&ignored, listed, at, strcspn(at, " "));
+    for (size_t i = 0; i < json_array_size(claim) && !ignored.full; i++) {
+        const char *role = json_string_value(json_array_get(claim, i));
+        if (role)
+            quote_if_unlisted(&ignored, listed, role, strlen(role));
+        else
+            readable = false;
+    }
+    if (*ignored.text)
+        snprintf(ret_text, JWT_EXPLANATION_BYTES, "the token's claim \"%.120s\" has %s, %s%s", name,
+                 ignored.text,
+                 listed->count ? "which the issuer's `roles` do not list"
+                               : "but the issuer's section has no `roles`",
+                 string && strchr(string, ',')
+                     ? "; a string must separate roles with spaces, not commas"
+                     : "");
+    else if (!readable)
+        snprintf(ret_text, JWT_EXPLANATION_BYTES,
+                 "the token's claim \"%.120s\" is %s; if another claim has the roles, name it in "
+                 "`roles-claim`",
+                 name, claim ? "neither a string nor an array of strings" : "missing");
+    return *ignored.text || !readable;
 }
 
 /* ---- app dev ---- */

@@ -16,6 +16,7 @@
 #define TOKEN_MAX_BYTES 8192
 #define TOKEN_DEV_PREFIX "dev:"
 #define JWT_SKEW_S 60
+#define JWT_EXPLANATION_BYTES 512
 
 struct jwt {
     const char *text;
@@ -32,6 +33,8 @@ bool jwt_open(struct jwt *ret_jwt, const struct auth_file *file, const char *tex
 /* VERDICT_UNKNOWN_KEY means that newer keys might help. */
 bool jwt_verify(const struct jwt *jwt, const struct jwks *keys,
                 struct mrn_gateway_caller *ret_caller, struct verdict *ret_verdict);
+/* Says why the caller may have fewer roles than the token's issuer meant. Returns false if it has them all. */
+bool jwt_explain_roles(const struct jwt *jwt, char ret_text[JWT_EXPLANATION_BYTES]);
 void jwt_close(struct jwt *jwt);
 
 /* "dev:ann:staff,operator:org_id=7" */

@@ -1,10 +1,10 @@
 #include "runtime/exec/callers.h"
 
 #include <assert.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "common/mutant.h"
+#include "proto/caller_denial.h"
 #include "runtime/upcalls.h"
 #include "schema/access.h"
 
@@ -29,28 +29,13 @@ bool runtime_rules_admit(const struct mrn_context *context, const struct method_
 
 enum mrn_code runtime_rules_refuse(struct mrn_context *context, const struct method_entry *method) {
     const struct schema_method *schema = method->schema;
-    char rules[400] = "", message[REASON_STORED_BYTES];
-    size_t at = 0;
-    for (uint32_t i = 0; i < schema->allow.count; i++) {
-        const char *rule = schema->allow.rules[i];
-        if (at + strlen(rule) + sizeof " or \"\" or others" > sizeof rules) {
-            snprintf(rules + at, sizeof rules - at, "%sothers", at > 0 ? " or " : "");
-            break;
-        }
-        at +=
-            (size_t)snprintf(rules + at, sizeof rules - at, "%s\"%s\"", at > 0 ? " or " : "", rule);
-    }
-    if (context->caller_bytes == 0) {
-        snprintf(message, sizeof message,
-                 "%.120s/%.70s allows only %s, and the call is anonymous; send a credential to a "
-                 "gateway that has an auth-file",
-                 schema->service, schema->name, rules);
-        return mrn_fail(context, MRN_CODE_UNAUTHENTICATED, message);
-    }
-    snprintf(message, sizeof message,
-             "%.120s/%.70s allows only %s, which does not include the caller %.63s",
-             schema->service, schema->name, rules, context->caller);
-    return mrn_fail(context, MRN_CODE_PERMISSION_DENIED, message);
+    char message[CALLER_DENIAL_BYTES];
+    _Static_assert(sizeof message <= REASON_STORED_BYTES, "the message is stored whole");
+    caller_describe_denial(context->caller, context->caller_bytes, schema->service, schema->name,
+                           schema->allow.rules, schema->allow.count, message);
+    return mrn_fail(
+        context, context->caller_bytes == 0 ? MRN_CODE_UNAUTHENTICATED : MRN_CODE_PERMISSION_DENIED,
+        message);
 }
 
 /* ---- idempotency keys ---- */

@@ -156,6 +156,18 @@ class Test:
         return f"127.0.0.1:{port}"
 
 
+def check_rules(t):
+    event = "access_rule_unsatisfiable rule="
+    wait_until(lambda: t.logged(f"{event}webhook:standard method={SERVICE}/Standard"), 60, "a deployment is checked")
+    assert t.logged(event) == len(SCHEMES)
+    base, t.base = t.base, t.base.replace("roles = staff,", "roles = Staff,")
+    t.reload("".join(f"[webhook {name}]\nscheme = {name}\nsecret = {SECRETS[0]}\n" for name in SCHEMES))
+    wait_until(lambda: t.logged(f"{event}staff method={SERVICE}/Manage"), 60, "a new file is checked")
+    assert t.logged(event) == len(SCHEMES) + 1
+    t.base = base
+    t.reload()
+
+
 def check_start(t):
     path = t.cluster.workdir / "bad.conf"
     path.write_text("[issuer acme]\naudience = shop\nurl = http://id.example\n")
@@ -200,7 +212,7 @@ def check_bad_tokens(t):
     head, _, signature = good.split(".")
     tokens = [(t.token(**claims), text) for claims, text in (
         ({"iss": t.url + "/"}, "not the url of an issuer"), ({"iss": None}, "not the url of an issuer"),
-        ({"aud": "shops"}, "`aud`"), ({"aud": ["other"]}, "`aud`"), ({"aud": None}, "`aud`"),
+        ({"aud": "shops"}, 'include "shop", but it has "shops"'), ({"aud": ["other"]}, "`aud`"), ({"aud": None}, "`aud`"),
         ({"sub": None}, "`sub`"), ({"sub": ""}, "`sub`"), ({"sub": 7}, "`sub`"), ({"sub": "ann\0x"}, "signed JWT"),
         ({"exp": None}, "`exp`"), ({"exp": str(now + 99)}, "`exp`"), ({"exp": now - 61}, "has expired"),
         ({"nbf": now + 600}, "not valid yet"), ({"pad": "x" * 6200}, "the limit is 8192"),
@@ -227,7 +239,13 @@ def check_bad_tokens(t):
 def check_access(t):
     ann, staff = t.token(), t.token(realm_access={"roles": ["staff"]})
     refused(t.call("Manage"), 401)
-    refused(t.call("Manage", ann), 403, "acme:ann may not call club.v1.Club/Manage")
+    assert not t.logged("token_roles_ignored"), "only a denial logs it"
+    refused(t.call("Manage", ann), 403, 'club.v1.Club/Manage allows only "staff", but the caller acme:ann has no roles')
+    wait_until(lambda: t.logged("token_roles_ignored caller=acme:ann issuer=acme") and t.logged("is missing; if"), 60, "it is logged")
+    misspelled = t.token(realm_access={"roles": ["Staff", "monitor"]})
+    refused(t.call("Manage", misspelled), 403, 'acme:ann has the roles "monitor"')
+    wait_until(lambda: t.logged("Staff"), 60, "the ignored role is logged")
+    assert not t.logged(misspelled[-20:])
     assert t.call("Manage", staff).json()["staff"]
     refused(http.call(t.address, "echo.v1.Echo", "Echo", {}), 401)  # it has no rules
     assert http.call(t.address, "echo.v1.Echo", "Echo", {}, headers=bearer(ann)).status == 200
@@ -357,8 +375,8 @@ def check_discovery(t):
 
 def check_reload(t):
     key, section = new_key("billing")
-    t.reload(section.format("staff, monitor"))
-    assert t.who(key)["staff"]
+    t.reload(section.format("staff, monitor") + "claims = org.id=7\n")
+    assert t.who(key)["staff"] and t.who(key)["claim"] == "7"
     watcher = WebSocket(t.address, "/v1/monitor", headers=bearer(key))
     replace(t.file, "[key billing]\nsha = 1\n")
     wait_until(lambda: t.metric("auth_file_refused") == t.logged(f"{t.file}:2: unknown key") == 1, 60, "the error is reported")
@@ -438,6 +456,9 @@ def check_dev(t):
     assert (seen["id"], seen["staff"], seen["boss"], seen["claim"]) == ("dev:ann", True, True, "7"), seen
     refused(t.call("Manage", "dev:bob", address=address), 403)
     refused(t.call("Manage", address=address), 401, "dev:NAME:ROLE")
+    refused(t.call("Manage", t.token(), address=address), 401, "no issuer or API key is configured")
+    wait_until(lambda: "rule=webhook:github" in dev.tail(1000), 60, "a webhook without a section is reported")
+    assert "rule=staff" not in dev.tail(1000), "a development token can have any role"
     refused(t.call("Who", "dev:", address=address), 401, "a development token is")
     assert t.call("Who", "other", address=address).json()["id"] == ""
     assert t.get(READ, "dev:ann", address=address).json()["id"] == "dev:ann"
@@ -456,8 +477,8 @@ def run(cluster, sign):
     assert t.call("Who", "bad", address=plain).json()["id"] == ""
     assert t.call("Manage", address=plain).headers["www-authenticate"], "the node refuses it"
     check_results(t, plain)
-    for check in (check_start, check_good_tokens, check_bad_tokens, check_access, check_expiry, check_rotation, check_discovery,
-                  check_reload, check_webhooks, check_dev):
+    for check in (check_rules, check_start, check_good_tokens, check_bad_tokens, check_access, check_expiry, check_rotation,
+                  check_discovery, check_reload, check_webhooks, check_dev):
         print(check.__name__, flush=True)
         check(t)
     check_rates(t, proxied)

@@ -15,6 +15,8 @@
 #include "gateway/auth/address.h"
 #include "gateway/auth/cache.h"
 #include "gateway/auth/token.h"
+#include "proto/caller.h"
+#include "proto/caller_denial.h"
 
 #define SECOND RATES_SECOND_NS
 #define HASH \
@@ -63,6 +65,10 @@ static void test_file_errors(void **state) {
         {"[key a]", "has no sha256"},
         {"[key a]\nsha256 = 9f86", "64 hexadecimal digits"},
         {"[key a]\n" HASH "[key b]\n" HASH, ":4: the key a in line 1 has the same sha256"},
+        {"[key a]\nclaims = org", ":2: \"org\" is not NAME=VALUE"},
+        {"[key a]\nclaims = =7", "is not NAME=VALUE"},
+        {"[key a]\nclaims = org=7, org = 8", "\"org\" is listed twice"},
+        {"[webhook a]\nsecret = $HOOK_SECRET", ":2: the value of secret has the form $NAME"},
         {"[webhook a]\nscheme = slack", "stripe, github or standard"},
         {"[webhook a]\nscheme = github", "needs a scheme and a secret"},
         {"[webhook a]\nsecret = short", "8 to 256 bytes"},
@@ -87,18 +93,98 @@ static void test_a_key_may_have_two_hashes(void **state) {
     auth_file_release(file);
 }
 
-static enum verdict_kind open_at(const struct auth_file *file, uint64_t now_s) {
-    static const char claims[] =
-        "{\"iss\":\"https://a\",\"aud\":\"b\",\"sub\":\"c\",\"nbf\":1000,\"exp\":2000}";
-    char encoded[128], token[256];
+static void test_a_key_may_have_claims(void **state) {
+    (void)state;
+    char text[1024];
+    struct mrn_gateway_caller caller;
+    struct auth_file *file = open_text("[key a]\n" HASH "claims = org = 7, query=a=b, none=\n"
+                                       "[webhook b]\nscheme = github\nsecret = $not-a-variable");
+    assert_true(file && auth_file_key_caller(file->sections, &caller));
+    assert_string_equal(caller_claim(caller.bytes, caller.length_bytes, "org"), "7");
+    assert_string_equal(caller_claim(caller.bytes, caller.length_bytes, "query"), "a=b");
+    assert_string_equal(caller_claim(caller.bytes, caller.length_bytes, "none"), "");
+    auth_file_release(file);
+    snprintf(text, sizeof text, "[key a]\n" HASH "claims = org=%0501d", 0);
+    assert_null(open_text(text));
+    assert_non_null(strstr(error, "exceed 512 bytes"));
+}
+
+/* Opens a token with these further claims. *ret_why is what jwt_explain_roles says, or "". */
+static struct verdict open_with(const struct auth_file *file, const char *more, uint64_t now_s,
+                                char ret_why[JWT_EXPLANATION_BYTES]) {
+    char claims[1024], encoded[1400], token[1500];
     struct jwt jwt;
     struct verdict verdict = {0};
+    snprintf(claims, sizeof claims,
+             "{\"iss\":\"https://a\",\"sub\":\"c\",\"nbf\":1000,\"exp\":2000,%s}", more);
     sodium_bin2base64(encoded, sizeof encoded, (const uint8_t *)claims, strlen(claims),
                       sodium_base64_VARIANT_URLSAFE_NO_PADDING);
     snprintf(token, sizeof token, "eyJhbGciOiJFUzI1NiJ9.%s.AAAA", encoded); /* {"alg":"ES256"} */
-    (void)jwt_open(&jwt, file, token, strlen(token), now_s, &verdict);
+    if (!jwt_open(&jwt, file, token, strlen(token), now_s, &verdict) ||
+        !jwt_explain_roles(&jwt, ret_why))
+        *ret_why = '\0';
     jwt_close(&jwt);
-    return verdict.kind;
+    return verdict;
+}
+
+static enum verdict_kind open_at(const struct auth_file *file, uint64_t now_s) {
+    char why[JWT_EXPLANATION_BYTES];
+    return open_with(file, "\"aud\":\"b\"", now_s, why).kind;
+}
+
+static void test_a_wrong_audience_is_named(void **state) {
+    (void)state;
+    char why[JWT_EXPLANATION_BYTES], more[800];
+    struct auth_file *file = open_text(ISSUER);
+    struct verdict verdict = open_with(file, "\"aud\":[\"x\",7,\"y\\\"\\u001b\"]", 1000, why);
+    assert_string_equal(verdict.text,
+                        "the token's `aud` must include \"b\", but it has \"x\", \"y\\\"\\u001b\"");
+    verdict = open_with(file, "\"aud\":7", 1000, why);
+    assert_non_null(strstr(verdict.text, "it has no audience"));
+    snprintf(more, sizeof more, "\"aud\":[\"%0300d\",\"%0300d\",\"z\"]", 0, 0);
+    verdict = open_with(file, more, 1000, why);
+    assert_string_equal(strrchr(verdict.text, '0'), "0...\", ...");
+    auth_file_release(file);
+}
+
+static void test_ignored_roles_are_explained(void **state) {
+    (void)state;
+    static const char *const cases[][3] = {
+        {ISSUER, "\"roles\":[\"staff\"]", "has \"staff\", but the issuer's section has no `roles`"},
+        {ISSUER "roles = staff", "\"groups\":[\"staff\"]", "claim \"roles\" is missing"},
+        {ISSUER "roles = staff", "\"roles\":{\"staff\":1}", "neither a string nor an array"},
+        {ISSUER "roles = staff", "\"roles\":[{}]", "neither a string nor an array"},
+        {ISSUER "roles = staff", "\"roles\":[\"Staff\",\"staff\",\"sta\"]",
+         "has \"Staff\", \"sta\", which"},
+        {ISSUER "roles = staff", "\"roles\":\"staff,boss\"", "with spaces, not commas"},
+        {ISSUER "roles = staff, boss", "\"roles\":\" staff boss\"", ""},
+        {ISSUER "roles = staff", "\"roles\":[]", ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        char why[JWT_EXPLANATION_BYTES], more[200];
+        struct auth_file *file = open_text(cases[i][0]);
+        snprintf(more, sizeof more, "\"aud\":\"b\",%s", cases[i][1]);
+        assert_int_equal(open_with(file, more, 1000, why).kind, VERDICT_OK);
+        if (!strstr(why, cases[i][2]) || (*why && !*cases[i][2]))
+            fail_msg("%s: %s", cases[i][1], why);
+        auth_file_release(file);
+    }
+}
+
+static void test_a_denial_shortens_long_lists(void **state) {
+    (void)state;
+    char names[7][64], text[CALLER_DENIAL_BYTES];
+    const char *rules[7];
+    struct mrn_gateway_caller caller;
+    assert_int_equal(mrn_gateway_caller_init(&caller, "a:b"), 0);
+    for (unsigned i = 0; i < 7; i++) {
+        snprintf(names[i], sizeof names[i], "%063u", i);
+        rules[i] = names[i];
+        assert_int_equal(mrn_gateway_caller_add_role(&caller, names[i]), 0);
+    }
+    caller_describe_denial(caller.bytes, caller.length_bytes, "S", "M", rules, 7, text);
+    assert_non_null(strstr(text, "3\" or others, but the caller a:b has the roles \"0"));
+    assert_string_equal(strrchr(text, '"'), "\" and others");
 }
 
 static void test_tokens_have_a_minute_of_skew(void **state) {
@@ -189,6 +275,10 @@ int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_file_errors),
                                        cmocka_unit_test(test_a_key_may_have_two_hashes),
                                        cmocka_unit_test(test_tokens_have_a_minute_of_skew),
+                                       cmocka_unit_test(test_a_key_may_have_claims),
+                                       cmocka_unit_test(test_a_wrong_audience_is_named),
+                                       cmocka_unit_test(test_ignored_roles_are_explained),
+                                       cmocka_unit_test(test_a_denial_shortens_long_lists),
                                        cmocka_unit_test(test_buckets),
                                        cmocka_unit_test(test_forwarded_addresses),
                                        cmocka_unit_test(test_loopback_urls),

@@ -142,7 +142,8 @@ static void test_rules(void **state) {
     struct feed *feed = *state;
     assert_refused(call(feed, &anonymous, "Store", 0), MRN_CODE_UNAUTHENTICATED,
                    "vault.v1.Vault/Store allows only \"staff\" or \"operator\"");
-    assert_refused(call(feed, &ann, "Store", 0), MRN_CODE_PERMISSION_DENIED, "the caller acme:ann");
+    assert_refused(call(feed, &ann, "Store", 0), MRN_CODE_PERMISSION_DENIED,
+                   "allows only \"staff\" or \"operator\", but the caller acme:ann has no roles");
     assert_refused(call(feed, &hook, "Keep", 0), MRN_CODE_PERMISSION_DENIED, "\"authenticated\"");
     assert_int_equal(peek(feed, &anonymous), MRN_CODE_UNAUTHENTICATED);
     assert_int_equal(peek(feed, &ann), MRN_CODE_PERMISSION_DENIED);
