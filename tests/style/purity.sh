@@ -10,7 +10,7 @@ trap 'rm -rf "$directory"' EXIT
 trap 'exit 130' INT
 trap 'exit 143' TERM
 
-allowed='memcpy|memset|memmove|memcmp|__assert_fail|wire_[a-z0-9_]+'
+allowed='memcpy|memset|memmove|memcmp|__assert_fail|(wire|caller)_[a-z0-9_]+'
 impure=0
 [ $# -gt 0 ] || set -- dataplane/replica gateway/core
 for room in "$@"; do
