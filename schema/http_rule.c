@@ -184,6 +184,10 @@ static bool add_segment(struct parser *p, enum http_rule_segment_kind kind, cons
 static bool parse_segment(struct parser *p) {
     if (accept_character(p, '*'))
         return add_segment(p, accept_character(p, '*') ? HTTP_RULE_REST : HTTP_RULE_ANY, NULL);
+    int name_bytes = *p->at == ':' ? (int)strspn(p->at + 1, NAME_CHARACTERS) : 0;
+    if (name_bytes > 0)
+        return fail(p, "write the variable `:%.*s` as `{%.*s}`", name_bytes, p->at + 1, name_bytes,
+                    p->at + 1);
     const char *text = accept_run(p, LITERAL_CHARACTERS);
     if (*text == '\0')
         return fail_syntax(p, "a segment");

@@ -119,6 +119,19 @@ static bool match_rule(const struct http_rule *rule, struct rest_text path, cons
     return is_literal(after, rule->custom_verb) && match_segments(rule, before, ret_segments);
 }
 
+/* Whether the path would have a route for this verb if it ended with another custom verb. */
+static bool has_other_custom_verb(const struct rest_table *table, const char *verb,
+                                  struct rest_text before_colon) {
+    struct rest_text unused[HTTP_RULE_SEGMENTS_MAX];
+    for (uint32_t i = 0; i < table->count; i++) {
+        const struct http_rule *rule = table->routes[i].rule;
+        if (rule->custom_verb && !strcmp(verb, http_rule_verb_name(rule->verb)) &&
+            match_segments(rule, before_colon, unused))
+            return true;
+    }
+    return false;
+}
+
 static void write_allow(unsigned verbs, char ret_allow[REST_ALLOW_BYTES]) {
     size_t used = 0;
     *ret_allow = '\0';
@@ -159,6 +172,10 @@ bool rest_table_find(const struct rest_table *table, const char *verb, const cha
         if (!ret_match->route && !strcmp(verb, http_rule_verb_name(rule->verb)))
             ret_match->route = route;
     }
+    /* POST /orders/7:cancle has a misspelled custom verb, not the wrong verb for the id 7:cancle. */
+    if (!ret_match->route && colon && !has_custom_verb &&
+        has_other_custom_verb(table, verb, (struct rest_text){path, (size_t)(colon - path)}))
+        return false;
     write_allow(verbs, ret_match->allow);
     return verbs != 0;
 }

@@ -4,6 +4,7 @@
 
 #include "gateway/transcode/number.h"
 #include "gateway/transcode/take.h"
+#include "gateway/transcode/transcode.h"
 #include <maroon/error.h>
 #include <sodium.h>
 
@@ -89,6 +90,21 @@ static bool take_enum(const ProtobufCEnumDescriptor *type, const char *name, con
     return true;
 }
 
+/* Lists as many values as the error has room for. */
+static int refuse_enum(struct take *t, const ProtobufCFieldDescriptor *f, const json_t *value) {
+    enum { FIELD_NAME_MAX_BYTES = 80, OTHER_TEXT_BYTES = 72 }; /* as take_refuse writes them */
+    const ProtobufCEnumDescriptor *type = f->descriptor;
+    char why[TRANSCODE_TEXT_BYTES];
+    size_t room_bytes = sizeof why - OTHER_TEXT_BYTES - strnlen(f->name, FIELD_NAME_MAX_BYTES);
+    char *end = stpcpy(why, "must be a value of its enum (");
+    unsigned i = 0;
+    for (; i < type->n_values && (size_t)(end - why) + strlen(type->values[i].name) < room_bytes;
+         i++)
+        end = stpcpy(stpcpy(end, type->values[i].name), i + 1 < type->n_values ? ", " : "");
+    (void)stpcpy(end, i < type->n_values ? "...)" : ")");
+    return take_refuse(t, f->name, why, value);
+}
+
 int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct plan_field *field,
                 const json_t *value, void *at) {
     uint64_t u;
@@ -132,9 +148,8 @@ int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct 
     case PROTOBUF_C_TYPE_ENUM:
         if (field->is_null && json_is_null(value))
             return 0;
-        return take_enum(f->descriptor, word, text ? NULL : number, at)
-                   ? 0
-                   : take_refuse(t, f->name, "must be a value of its enum", value);
+        return take_enum(f->descriptor, word, text ? NULL : number, at) ? 0
+                                                                        : refuse_enum(t, f, value);
     case PROTOBUF_C_TYPE_FLOAT:
         if (take_named(word, &d))
             *(float *)at = (float)d;

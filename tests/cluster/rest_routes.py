@@ -170,6 +170,7 @@ def check_refusals(at):
     assert send(at, 405, "POST", "/books/7").headers["allow"] == "GET, HEAD, PUT, DELETE, PATCH"
     for path in ("/books", "/books/7/8", "/" + "x" * 300):
         assert "no such path" in send(at, 404, "GET", path).json()["message"]
+    assert "no such path" in send(at, 404, "POST", "/books/7:lned").json()["message"]
     for headers in ({}, {"content-type": "text/plain"}, {"content-type": "text/plain; a=+json"}):
         send(at, 415, "POST", "/books/7:lend", headers=headers)
     framed = send(at, 200, "POST", "/books/7:lend", bytes(5), {"content-type": "application/grpc-web", "authorization": "Bearer x"})

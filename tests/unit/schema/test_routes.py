@@ -26,6 +26,7 @@ SERVED = [
     ('post: "/shop.v1.S/{name}"', "", "Connect and gRPC"),
     ('post: "c"', "", "must start with `/`"),
     ('post: "/c//d"', "", "expected a segment at `/d`"),
+    ('post: "/c/:id/d"', "", "write the variable `:id` as `{id}`"),
     ('post: "/c/.."', "", "cannot be `..`"),
     ('post: "/c?id={id}"', "", "cannot contain `?`"),
     ('post: "/c/{id"', "", "expected `}` at the end"),
