@@ -3,6 +3,7 @@
  * the node keeps lies in memory and ends with it. */
 #include <errno.h>
 #include <ftw.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -10,6 +11,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/signalfd.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -22,6 +24,7 @@
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_progress.h"
+#include "gateway/ini/ini.h"
 #include "schema/schema.h"
 
 #define READY_MS 30000
@@ -120,6 +123,27 @@ static bool is_free(const char *address) {
     if (status)
         fprintf(stderr, "maroonctl: another program is listening at %s\n", address);
     return !status;
+}
+
+static bool can_bind(int type, unsigned long port) {
+    const struct sockaddr_in address = {.sin_family = AF_INET,
+                                        .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
+                                        .sin_port = htons((uint16_t)port)};
+    int fd = socket(AF_INET, type | SOCK_CLOEXEC, 0), reuse = type == SOCK_STREAM;
+    if (fd < 0)
+        return true;
+    (void)setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &reuse, sizeof reuse);
+    bool bound = port <= UINT16_MAX && !bind(fd, (const struct sockaddr *)&address, sizeof address);
+    close(fd);
+    return bound;
+}
+
+/* Meaningful only while the node and the gateway are stopped. */
+static bool ports_are_available(const struct dev *dev) {
+    unsigned long port = strtoul(dev->node_port, NULL, 10);
+    return can_bind(SOCK_DGRAM, port) && can_bind(SOCK_DGRAM, port + 10000) &&
+           can_bind(SOCK_DGRAM, port + 20000) && can_bind(SOCK_STREAM, port + 1) &&
+           can_bind(SOCK_STREAM, strtoul(dev->http_port, NULL, 10));
 }
 
 /* Waits until http://address/readyz says yes. */
@@ -421,7 +445,9 @@ static bool renew(struct dev *dev) {
     stop(dev);
     fprintf(stderr, "the node or the gateway failed to start%s\n",
             dev->served ? ": waiting for a change"
-                        : " (to use other ports: PORT=4000 GATEWAY_PORT=6000 maroonctl app dev)");
+            : ports_are_available(dev)
+                ? ""
+                : " (to use other ports: PORT=4000 GATEWAY_PORT=6000 maroonctl app dev)");
     return dev->served;
 }
 
@@ -490,6 +516,7 @@ int app_dev(const char *directory) {
         fprintf(stderr, "maroonctl: %s: %s\n", directory, strerror(errno));
         return 1;
     }
+    (void)setenv(INI_PROJECT_VARIABLE, directory, 1);
     dev.compiles = dev.language != &app_language_c || app_wasm_compiles();
     if (!dev.compiles)
         fputs("maroonctl: without a module, the tables are emptied after each change\n", stderr);

@@ -51,9 +51,10 @@ const struct ctl_command ctl_commands[] = {
          "Builds the application in DIR (default: the current directory), starts a node and a "
          "gateway, and deploys the application again whenever a source file changes. Rows survive "
          "a redeployment, but are lost when the command stops. The gateway listens on "
-         "$GATEWAY_PORT (default 5000). The node uses $PORT (default 3000), and its admin port is "
-         "the next one. The gateway accepts unsigned tokens such as `Authorization: Bearer "
-         "dev:ann:staff`, and reads `auth.conf` and `outside.conf` from DIR if they exist.",
+         "$GATEWAY_PORT (default 5000). The node uses the UDP ports $PORT (default 3000), "
+         "$PORT + 10000 and $PORT + 20000, and its admin port is $PORT + 1. The gateway accepts "
+         "unsigned tokens such as `Authorization: Bearer dev:ann:staff`, and reads `auth.conf` and "
+         "`outside.conf` from DIR if they exist. Relative paths in these files start at DIR.",
      .examples = {"app dev counter"},
      .takes_paths = true,
      .run = ctl_app_dev},

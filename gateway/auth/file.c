@@ -268,10 +268,8 @@ static bool take_key(void *user, const char *name, const char *value) {
         section->keys_seen |= 1u << i;
         return take_value(r, &keys[i], value);
     }
-    /* A secret in base64 that was pasted on a line of its own looks like a long key. */
-    return refuse(r, "unknown key \"%s\"; the keys of [%s NAME] are %s",
-                  strlen(name) <= 16 ? name : "...", kinds[section->kind].name,
-                  kinds[section->kind].keys);
+    return refuse(r, "unknown key \"%s\"; the keys of [%s NAME] are %s", ini_shown_key(name, value),
+                  kinds[section->kind].name, kinds[section->kind].keys);
 }
 
 static bool check_name(struct reading *r, enum auth_kind kind, const char *name) {

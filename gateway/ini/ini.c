@@ -2,17 +2,21 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "common/io.h"
 
 #define FILE_MAX_BYTES 65536
 #define SECRET_MAX_BYTES 8192
 #define VALUE_MAX_BYTES 16384
+#define KEY_SHOWN_MAX_BYTES 32
+#define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define BLANKS " \t"
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define NO_BREAK_SPACE "\xc2\xa0"
@@ -34,7 +38,36 @@ bool ini_refuse(struct ini *ini, const char *format, ...) {
     return false;
 }
 
+const char *ini_shown_key(const char *key, const char *value) {
+    bool is_name = strlen(key) <= KEY_SHOWN_MAX_BYTES && !key[strspn(key, KEY_CHARACTERS)];
+    bool has_value = *value != '=' && strpbrk(value, KEY_CHARACTERS);
+    return is_name && has_value ? key : "...";
+}
+
 /* ---- files ---- */
+
+/* Refuses a file that the INI file names, or before its first line the INI file itself. */
+static bool refuse_file(struct ini *ini, const char *path, const char *why) {
+    return ini->line ? ini_refuse(ini, "%.200s: %s", path, why) : ini_refuse(ini, "%s", why);
+}
+
+static bool refuse_unreadable(struct ini *ini, const char *path, int error) {
+    char directory[PATH_MAX], why[INI_TEXT_BYTES];
+    if (*path == '/' || !getcwd(directory, sizeof directory))
+        return refuse_file(ini, path, strerror(error));
+    snprintf(why, sizeof why, "%s (the working directory is %.200s)", strerror(error), directory);
+    return refuse_file(ini, path, why);
+}
+
+/* Under `maroonctl app dev`, a relative path starts at the project, unless only the working directory
+ * has the file. Returns `path` or `buffer`. */
+static const char *resolve(const char *path, char buffer[INI_PATH_BYTES]) {
+    const char *project = getenv(INI_PROJECT_VARIABLE);
+    if (!project || !*path || *path == '/' ||
+        (size_t)snprintf(buffer, INI_PATH_BYTES, "%s/%s", project, path) >= INI_PATH_BYTES)
+        return path;
+    return access(buffer, F_OK) && !access(path, F_OK) ? path : buffer;
+}
 
 static void describe(const char *path, struct ini_file *w) {
     struct stat s = {0};
@@ -72,10 +105,11 @@ void ini_files_free(struct ini_files *s) {
     *s = (struct ini_files){0};
 }
 
-char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes) {
-    char *text = malloc(max_bytes + 2);
+static char *read_text(struct ini *ini, const char *path, size_t max_bytes) {
+    char *text = malloc(max_bytes + 2), too_long[48];
+    snprintf(too_long, sizeof too_long, "longer than %zu bytes", max_bytes);
     if (!text || strlen(path) >= INI_PATH_BYTES || !watch(ini->files, path)) {
-        (void)ini_refuse(ini, "%.100s: the path is too long, or there is no memory", path);
+        (void)refuse_file(ini, path, "the path is too long, or there is no memory");
         free(text);
         return NULL;
     }
@@ -85,17 +119,22 @@ char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes) {
     size_t length = good ? (size_t)got : 0;
     text[length] = '\0';
     if (!good)
-        (void)ini_refuse(ini, "%.200s: %s", path, strerror(error));
+        (void)refuse_unreadable(ini, path, error);
     else if (length > max_bytes)
-        good = ini_refuse(ini, "%.200s: longer than %zu bytes", path, max_bytes);
+        good = refuse_file(ini, path, too_long);
     else if (strlen(text) != length)
-        good = ini_refuse(ini, "%.200s: not text; if it is UTF-16, save it as UTF-8", path);
+        good = refuse_file(ini, path, "not text; if it is UTF-16, save it as UTF-8");
     else if (!strncmp(text, BYTE_ORDER_MARK, 3)) /* some editors add it */
         memmove(text, text + 3, length - 2);
     if (good)
         return text;
     free(text);
     return NULL;
+}
+
+char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes) {
+    char buffer[INI_PATH_BYTES];
+    return read_text(ini, resolve(path, buffer), max_bytes);
 }
 
 /* ---- values ---- */
@@ -165,10 +204,12 @@ bool ini_number(struct ini *ini, const char *key, const char *value, uint32_t le
 
 bool ini_path(struct ini *ini, const char *value, char to[INI_PATH_BYTES]) {
     struct stat s;
+    char buffer[INI_PATH_BYTES];
+    value = resolve(value, buffer);
     if (strlen(value) >= INI_PATH_BYTES)
         return ini_refuse(ini, "the path is too long");
     if (stat(value, &s))
-        return ini_refuse(ini, "%.200s: %s", value, strerror(errno));
+        return refuse_unreadable(ini, value, errno);
     memcpy(to, value, strlen(value) + 1);
     return true;
 }
@@ -263,7 +304,7 @@ bool ini_read(struct ini *ini, const char *path, ini_on_section on_section, ini_
     snprintf(ini->path, sizeof ini->path, "%s", target ? target : path);
     free(target);
     *ini->error = '\0';
-    char *text = ini_read_file(ini, path, FILE_MAX_BYTES);
+    char *text = read_text(ini, path, FILE_MAX_BYTES);
     if (!text)
         return false;
     size_t length = strlen(text);

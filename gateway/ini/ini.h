@@ -15,6 +15,9 @@
 
 #define INI_TEXT_BYTES 512
 #define INI_PATH_BYTES 512
+/* `maroonctl app dev` sets this environment variable to the project's directory, where relative paths
+ * in the files then start. */
+#define INI_PROJECT_VARIABLE "MAROONCTL_PROJECT_DIRECTORY"
 
 /* The files that were read, each with its size and time. */
 struct ini_files {
@@ -46,6 +49,10 @@ bool ini_read(struct ini *ini, const char *path, ini_on_section on_section, ini_
 
 /* Writes the error, and returns false. */
 __attribute__((format(printf, 2, 3))) bool ini_refuse(struct ini *ini, const char *format, ...);
+
+/* Returns an unknown key as an error may show it: "..." if the line could be a pasted secret, whose
+ * base64 padding was taken for the equals sign. */
+const char *ini_shown_key(const char *key, const char *value);
 
 /* Returns the value with each ${file:PATH} and ${env:NAME} replaced. */
 char *ini_expand(struct ini *ini, const char *value);

@@ -154,7 +154,7 @@ static bool take_oauth(struct reading *r, const char *key, const char *value) {
         return refuse(r,
                       "unknown key \"%.60s\": there are oauth-token-url, oauth-client-id, "
                       "oauth-client-secret, oauth-scope, oauth-audience, oauth-auth",
-                      key);
+                      ini_shown_key(key, value));
     oauth->in_body = !strcmp(value, "body");
     return oauth->in_body || !strcmp(value, "basic") || refuse(r, "oauth-auth is basic or body");
 }
@@ -231,7 +231,7 @@ static bool take_key(void *user, const char *key, const char *value) {
         return taken;
     if (r->method)
         return refuse(r, "\"%.60s\" is not a key of a method's section; those are " POLICY_KEYS,
-                      key);
+                      ini_shown_key(key, value));
     if (!strcmp(key, "url"))
         return take_url(r, value);
     if (!strcmp(key, "header"))
@@ -260,7 +260,7 @@ static bool take_key(void *user, const char *key, const char *value) {
                   "unknown key \"%.60s\": there are url, protocol, service, header, encoding, "
                   "field-names, oauth-*, at-once, ca-file, certificate-file, "
                   "key-file, idempotency-header, " POLICY_KEYS,
-                  key);
+                  ini_shown_key(key, value));
 }
 
 /* ---- lines ---- */

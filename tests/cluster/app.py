@@ -43,6 +43,7 @@ def developed(cluster, ctl, port):
     other = subprocess.run([ctl, "app", "dev", "other"], cwd=work, env={**os.environ, **dev.environment}, stderr=subprocess.PIPE,
                            text=True, timeout=120, check=False)
     assert other.returncode == 1 and f"another program is listening at 127.0.0.1:{port + 1}" in other.stderr, other
+    assert "to use other ports" in other.stderr, other
     assert add(address, "a", 2) == 2 and add(address, "a", 3) == 5
     first = source.read_text()
     source.write_text(first.replace(", request->value,", ", 10 * request->value,"))
@@ -78,8 +79,14 @@ def asks(cluster, ctl, port):
     work = cluster.workdir / "asks"
     work.mkdir()
     subprocess.run([ctl, "app", "example", "transfer"], cwd=work, check=True, stdout=subprocess.DEVNULL)
-    dev = Process("asks", [ctl, "app", "dev", "transfer"], work, environment={
-        "PORT": str(port), "GATEWAY_PORT": str(port), "TMPDIR": str(cluster.workdir), "HOME": str(work)}).start()
+    environment = {"PORT": str(port), "GATEWAY_PORT": str(port), "TMPDIR": str(cluster.workdir), "HOME": str(work)}
+    services = work / "transfer/outside.conf"
+    services.write_text("[transfer.v1.Partner]\nheader = X-Key: ${file:key}\n")
+    failed = subprocess.run([ctl, "app", "dev", "transfer"], cwd=work, env={**os.environ, **environment}, stderr=subprocess.PIPE,
+                            text=True, timeout=120, check=False)
+    assert failed.returncode == 1 and ":2: transfer/key: No such file" in failed.stderr and "other ports" not in failed.stderr, failed
+    services.unlink()
+    dev = Process("asks", [ctl, "app", "dev", "transfer"], work, environment=environment).start()
     cluster.others.append(dev)
     wait_until(lambda: "is served after" in dev.tail(1000), 120, "it is served", alive=[dev])
     bank, address = "transfer.v1.Transfer", f"127.0.0.1:{port}"
@@ -91,10 +98,12 @@ def asks(cluster, ctl, port):
     waits = threading.Thread(target=lambda: answers.append(http.call(address, bank, "Send", send, timeout=120)))
     waits.start()
     wait_until(lambda: "add [transfer.v1.Partner] with its url" in dev.tail(1000), 60, "the author is told for what it waits", alive=[dev])
-    services = work / "transfer/outside.conf"
     services.write_text("[transfer.v1.Partner]\nuri = wrong\n")
     wait_until(lambda: f"{services.resolve()}:2: unknown key" in dev.tail(1000), 60, "the author's file is named", alive=[dev])
-    services.write_text(f"[transfer.v1.Partner]\nurl = http://{address}\nservice = {bank}\n")
+    (work / "transfer/key").write_text("in the project")
+    (work / "token").write_text("in the working directory")
+    services.write_text(f"[transfer.v1.Partner]\nurl = http://{address}\nservice = {bank}\n"
+                        "header = X-Key: ${file:key}\nheader = X-Token: ${file:token}\n")
     waits.join()
     assert answers[0].status == 200, answers
     assert http.call(address, bank, "Balance", {"name": "bob"}).json()["balance"] == "30"

@@ -219,6 +219,11 @@ static void test_what_is_refused(void **state) {
         {"[a.B]\nurl = http://a\nheader = authorization: x\noauth-token-url = http://a/t\n"
          "oauth-client-id = me\noauth-client-secret = hunter2-hunter2\n",
          "OAuth2 sets the header Authorization"},
+        {"[a.B]\nhunter2AbCd=\n", ":2: unknown key \"...\""},
+        {"[a.B]\nAuthorization: Basic hunter2=x\n", ":2: unknown key \"...\""},
+        {"[a.B]\n[a.B/C]\nhunter2AbC==\n", ":3: \"...\" is not a key"},
+        {"[a.B]\nheader = X: ${file:nowhere}\n",
+         ":2: nowhere: No such file or directory (the working directory is /"},
         {"[a.B]\nhunter2-hunter2\n", ":2: not of the form key = value"},
     };
     setenv("TEST_SHORT", "abc", 1);
@@ -228,7 +233,15 @@ static void test_what_is_refused(void **state) {
             fail_msg("%s says: %s", rows[i].bytes, text);
     }
     assert_null(services_open("/nowhere/services", text));
-    assert_non_null(strstr(text, "No such file"));
+    assert_string_equal(text, "/nowhere/services: No such file or directory");
+    assert_null(services_open("nowhere", text));
+    assert_ptr_equal(strstr(text, "nowhere: No such file or directory (the working directory is /"),
+                     text);
+
+    setenv(INI_PROJECT_VARIABLE, "/dev", 1);
+    assert_null(open_text("[a.B]\nca-file = null\nkey-file = nowhere\n"));
+    assert_non_null(strstr(text, ":3: /dev/nowhere: No such file"));
+    unsetenv(INI_PROJECT_VARIABLE);
 }
 
 static int make_names(void **state) {
