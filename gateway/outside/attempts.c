@@ -15,6 +15,7 @@
 
 #define LEARN_NS UINT64_C(5000000000) /* gateways look for new versions every second */
 #define PAUSE_KEPT_MAX_MS 3000        /* a longer pause is spent at the nodes, if they support it */
+#define LOG_GAP_NS UINT64_C(10000000000) /* between two failed requests of a service in the log */
 #define HEADER_BYTES 1024
 #define MISMATCH_PAUSE_MS 3000
 
@@ -70,6 +71,29 @@ static void log_service(struct outside_call *call, const struct judge_verdict *v
                         service->name, mrn_log_quote(v->message));
     else
         mrn_log_info("outside_back", "service=%s", service->name);
+}
+
+/* Logs where a failed request went. The path's values and the response may be private, so the line
+ * has only the template and the status. A refusal is an ordinary result. */
+static void log_request(const struct outside_call *call, long status, enum judge_class class) {
+    struct services_entry *service = services_find(call->of->services, call->ask->service);
+    uint64_t now_ns = loop_now_ns(call->of->loop);
+    if (class == JUDGE_SUCCESS || class == JUDGE_REFUSED || !service ||
+        now_ns < service->quiet_until_ns)
+        return;
+    service->quiet_until_ns = now_ns + LOG_GAP_NS;
+    const struct http_rule *route = call->messages.route;
+    char request[1024], status_text[24] = "none";
+    if (call->format.rest)
+        snprintf(request, sizeof request, "%s %s%s", http_rule_verb_name(route->verb), service->url,
+                 route->path);
+    else
+        snprintf(request, sizeof request, "POST %s/%s/%s", service->url, service->there,
+                 call->ask->method);
+    if (status)
+        snprintf(status_text, sizeof status_text, "%ld", status);
+    mrn_log_warning("outside_request_failed", "service=%s method=%s request=%s status=%s",
+                    service->name, call->ask->method, mrn_log_quote(request), status_text);
 }
 
 /* Masks the attempt's own token, the service's recent tokens, and the secrets of the file. */
@@ -164,6 +188,7 @@ static void on_reply(void *context, const struct http_answer *a) {
         call->response = messages_response(&call->messages, a->body, a->body_bytes, call->format,
                                            nodes_limits(call->of->nodes, call->ask->level),
                                            &call->response_bytes, &v);
+    log_request(call, a->status, v.class);
     conclude(call, &v);
 }
 

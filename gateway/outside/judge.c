@@ -79,6 +79,14 @@ static bool is_json(const struct judge_reply *r) {
     return valid;
 }
 
+/* Recognizes how OpenSSL and GnuTLS report a plain response to their handshake. */
+static const char *tls_hint(const char *text) {
+    return strstr(text, "wrong version number") || strstr(text, "packet length too long") ||
+                   strstr(text, "unexpected TLS packet")
+               ? "; if the server does not use TLS on this port, change the URL to http://"
+               : "";
+}
+
 /* Returns true if the attempt ended without a complete response. */
 static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *v) {
     /* The status alone classifies a long response, except that a JSON error may hold a code. */
@@ -87,7 +95,7 @@ static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *
     if (!r->error && (!r->ended_by_close || is_json(r)))
         return false;
     if (r->error)
-        snprintf(v->message, sizeof v->message, "%s", r->text);
+        snprintf(v->message, sizeof v->message, "%s%s", r->text, tls_hint(r->text));
     else
         snprintf(v->message, sizeof v->message,
                  "HTTP status %ld: the response may be truncated, because it has neither a "

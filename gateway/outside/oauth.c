@@ -20,7 +20,8 @@
 #define REQUEST_GAP_MS 200       /* bounds the load on an endpoint whose tokens do not work */
 #define RENEW_GAP_MS 2000        /* after a failure, while the current token is still valid */
 #define BASIC "Authorization: Basic "
-#define FAILED "cannot get an OAuth2 token: "
+#define URL_SHOWN_MAX_BYTES 160
+#define STATUS "HTTP status "
 
 struct oauth {
     struct loop *loop;
@@ -131,11 +132,15 @@ static const char *take_token(struct oauth *o, const json_t *response) {
 
 /* ---- the token request ---- */
 
-static void fail(struct oauth *o, const char *why, uint64_t retry_after_ms) {
+/* `status` is 0 without a response. The message omits the URL's query, which may be private. */
+static void fail(struct oauth *o, long status, const char *why, uint64_t retry_after_ms) {
     struct judge_verdict v = {
         .class = JUDGE_NOT_STARTED, .code = MRN_CODE_UNAVAILABLE, .retry_after_ms = retry_after_ms};
-    snprintf(v.message, sizeof v.message, FAILED "%.*s", (int)(sizeof v.message - sizeof FAILED),
-             why);
+    char status_text[40] = "";
+    if (status && strncmp(why, STATUS, strlen(STATUS)) != 0)
+        snprintf(status_text, sizeof status_text, STATUS "%ld: ", status);
+    snprintf(v.message, sizeof v.message, "cannot get an OAuth2 token from %.*s: %s%.270s",
+             (int)least(strcspn(o->url, "?"), URL_SHOWN_MAX_BYTES), o->url, status_text, why);
     text_clean_string(v.message);
     o->renew_ns = loop_now_ns(o->loop) + RENEW_GAP_MS * NS_PER_MS;
     wake(o, &v);
@@ -156,7 +161,7 @@ static void on_failure(struct oauth *o, const struct http_answer *a) {
                                       .rest = true};
     struct judge_verdict v;
     judge_reply(&reply, &none, &v);
-    fail(o, v.message, v.retry_after_ms);
+    fail(o, a->status, v.message, v.retry_after_ms);
 }
 
 static void on_response(void *context, const struct http_answer *a) {
@@ -170,7 +175,7 @@ static void on_response(void *context, const struct http_answer *a) {
     const char *error = take_token(o, response);
     json_decref(response);
     if (error)
-        fail(o, error, 0);
+        fail(o, a->status, error, 0);
     else
         wake(o, NULL);
 }
@@ -193,7 +198,7 @@ static void send_request(void *context) {
         .context = o};
     o->requested_ns = loop_now_ns(o->loop);
     if (http_client_call(o->http, &options, &o->request))
-        fail(o, "the request cannot be built; check oauth-token-url", 0);
+        fail(o, 0, "the request cannot be built; check oauth-token-url", 0);
 }
 
 const char *oauth_token(struct oauth *o, struct oauth_waiter *waiter) {

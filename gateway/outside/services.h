@@ -65,9 +65,10 @@ struct services_entry {
     uint32_t at_once;
     struct policy policy;
     struct services_method *methods;
-    bool away;            /* the caller's: its last attempt failed, and the log says so */
-    struct oauth *tokens; /* the caller's; NULL without OAuth2 */
-    bool told_protocol;   /* the caller's: the log says that `protocol` does not fit the .proto */
+    bool away;               /* the caller's: its last attempt failed, and the log says so */
+    struct oauth *tokens;    /* the caller's; NULL without OAuth2 */
+    uint64_t quiet_until_ns; /* the caller's: until then, the log omits failed requests */
+    bool told_protocol; /* the caller's: the log says that `protocol` does not fit the .proto */
 };
 
 struct services {

@@ -102,6 +102,8 @@ class Provider(http.server.ThreadingHTTPServer):
         if path == "/token":
             self.token_requests.append("Authorization" in request.headers)
             self.token_gate.wait()
+        if path.startswith("/typo"):
+            return 404, "<p>no route"
         with self.lock:
             if path == "/token":
                 return self.issue_token(request.headers, dict(urllib.parse.parse_qsl(body)))
@@ -208,6 +210,21 @@ def messages_and_masks(test):
     assert len(test.provider.token_requests) == count, "a reload with the same credentials keeps the token"
 
 
+def wrong_urls_are_named(test):
+    site, url = test.site, f"http://127.0.0.1:{test.provider.server_port}"
+    site.configure(test.file().replace("/api", "/typo"))
+    for _ in range(2):
+        assert test.call("Audit", "private-order")["message"] == "<HTTP status 404>"
+    line = f'request="GET {url}/typo/v1/orders/{{order}}/charges" status=404'
+    log = site.wait(lambda: line in (text := site.gateway.log_path.read_text()) and text, "the request is logged")
+    assert "private-order" not in log, log
+    site.configure(test.file().replace("/token", "/typo?tenant=private"))
+    assert test.call("Audit", "a")["message"] == f"<cannot get an OAuth2 token from {url}/typo: HTTP status 404>"
+    site.configure(test.file().replace(f"{url}/api", url.replace("http:", "https:")))
+    assert "change the URL to http://" in (message := test.call("Audit", "a")["message"]), message
+    site.configure(test.file())
+
+
 def a_401_renews_once(test):
     provider = test.provider
     requests, unauthorized = len(provider.token_requests), provider.unauthorized
@@ -241,7 +258,8 @@ def a_new_secret_takes_effect(test):
     provider.secret = "second secret&="
     test.revoke_tokens()
     message = test.pay("old secret")["message"]
-    assert message == f"<cannot get an OAuth2 token: bad secret {'*' * 15} in Basic {'*' * 44}>", message
+    assert message == (f"<cannot get an OAuth2 token from http://127.0.0.1:{provider.server_port}/token: HTTP status 401: "
+                       f"bad secret {'*' * 15} in Basic {'*' * 44}>"), message
     reloads = test.site.gateway.log_path.read_text().count("outside_services")
     test.secret_file.write_text(provider.secret)
     test.site.wait(lambda: test.site.gateway.log_path.read_text().count("outside_services") > reloads, "the gateway reads the secret")
@@ -315,7 +333,7 @@ def etcd(test, cluster):
 def outside_rest(cluster):
     test = Test(cluster)
     for part in (one_token_request_at_a_time, text_stays_text, messages_and_masks, a_401_renews_once, token_endpoint_is_down,
-                 a_new_secret_takes_effect, tokens_are_renewed_before_they_expire, forgotten_keys, faults):
+                 a_new_secret_takes_effect, tokens_are_renewed_before_they_expire, forgotten_keys, wrong_urls_are_named, faults):
         print(part.__name__, flush=True)
         part(test)
         wrong = {name: (cents, test.provider.balance(name)) for name, cents in test.kept.items() if cents != test.provider.balance(name)}
