@@ -15,7 +15,10 @@
 #define JSON_MAX_BYTES (UINT64_C(32) << 20) /* the largest transaction as fully escaped base64 */
 
 static size_t usual_bytes(const struct request *r) {
-    return (size_t)server_limits(r->server).transaction_bytes / 3 * 4 + ENVELOPE_BYTES;
+    struct mrn_gateway_limits
+        limits; /* not server_limits: copying its result stalls the processor */
+    mrn_gateway_limits(r->server->gateway, &limits);
+    return (size_t)limits.transaction_bytes / 3 * 4 + ENVELOPE_BYTES;
 }
 
 size_t server_json_max_bytes(uint32_t transaction_bytes) {

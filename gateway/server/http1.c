@@ -8,6 +8,7 @@
 #include <sys/queue.h>
 #include <sys/socket.h>
 
+#include "common/cache.h"
 #include "common/clock.h"
 #include "gateway/client_system.h"
 #include "gateway/server/connections.h"
@@ -246,6 +247,8 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *connection,
     struct request *r = *context;
     if (r && r->submitted && still_waits(r))
         return MHD_YES;
+    if (r && r->submitted) /* hundreds of other connections have used the cache since */
+        cache_fetch(r, sizeof *r);
     loop_moved();
     if (!r) {
         struct connection *c = connection_of(connection);
@@ -285,6 +288,7 @@ static void on_completed(void *user, struct MHD_Connection *connection, void **c
     struct request *r = *context;
     if (!r)
         return;
+    cache_fetch(r, sizeof *r);
     connections_move(connection_of(connection), CONNECTIONS_IDLE);
     if (r->upgrade)
         MHD_destroy_response(r->upgrade);
