@@ -25,7 +25,7 @@ struct accepted {
 
 /* `local_listener` may be -1. */
 bool accept_start(int listener, int local_listener);
-/* Stops accepting for good. */
+/* Stops accepting connections permanently. */
 void accept_drain(void);
 /* Closes the connections that have not been given away. */
 void accept_stop(void);

@@ -46,7 +46,7 @@ static bool has_queued_frames(const struct http2_connection *c) {
     return c->link.established && nghttp2_session_get_outbound_queue_size(c->session);
 }
 
-/* nghttp2 may have queued a GOAWAY of its own, and goes on opening streams until that is sent. It then refuses them. So a
+/* nghttp2 may have queued a GOAWAY of its own, and keeps opening streams until that is sent. It then refuses them. So a
  * request may start only while no frame is queued. */
 static bool exchange(struct http2_connection *c) {
     if (!serialize(c))
