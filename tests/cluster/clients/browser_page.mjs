@@ -5,7 +5,7 @@ import { ErrorInfoSchema } from "./gen/google/rpc/error_details_pb.js";
 import { Health } from "./gen/grpc/health/v1/health_pb.js";
 import { Stock } from "./gen/stock_pb.js";
 
-const baseUrl = new URLSearchParams(location.search).get("gateway");
+const baseUrl = new URLSearchParams(globalThis.location.search).get("gateway");
 const LONG = "a long text, ".repeat(100);
 
 async function use(transport, id) {
