@@ -500,7 +500,7 @@ static bool encode_response(const struct ctl_options *options, const json_t *cal
         fprintf(stderr, "maroonctl: cannot read the schema of the call's version\n");
         return false;
     }
-    struct plan_owner plans = {0};
+    struct plan_owner plans = {.declared = NULL};
     struct descriptors *types = open_types(schema, &plans);
     const ProtobufCMessageDescriptor *type = response_type(types, external);
     bool done = type && !gateway_transcode_in(type, options->response, strlen(options->response),

@@ -96,7 +96,7 @@ static void test_a_key_may_have_two_hashes(void **state) {
 static void test_a_key_may_have_claims(void **state) {
     (void)state;
     char text[1024];
-    struct mrn_gateway_caller caller;
+    struct mrn_gateway_caller caller = {0};
     struct auth_file *file = open_text("[key a]\n" HASH "claims = org = 7, query=a=b, none=\n"
                                        "[webhook b]\nscheme = github\nsecret = $not-a-variable");
     assert_true(file && auth_file_key_caller(file->sections, &caller));
