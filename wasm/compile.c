@@ -71,9 +71,10 @@ static const char RUN[] = SET_UP "exec \"$@\"";
 
 /* The same in a process group of its own, with the lifeline as descriptor 3. When the lifeline closes,
  * also because the node was killed, a subshell deletes the source (the last argument) and kills the
- * group. With -pipe the compiler leaves no other large file behind. */
+ * group. With -pipe the compiler leaves no other large file behind. The shell forks only after its input
+ * has ended, which means that its priority is set: setpriority misses a child that is being forked. */
 static const char RUN_IN_BACKGROUND[] =
-    SET_UP "for source; do :; done; "
+    SET_UP "read -r line; for source; do :; done; "
            "(read -r line <&3; command -p rm -f -- \"$source\"; kill -s KILL 0) & "
            "\"$@\" -pipe; status=$?; kill -s KILL $!; wait 2>/dev/null; exit $status";
 
@@ -218,12 +219,15 @@ static bool run(struct job *job) {
     arguments[count++] = "-o";
     arguments[count++] = job->made;
     arguments[count] = job->source;
+    int input[2];
+    if (pipe2(input, O_CLOEXEC) != 0)
+        return false;
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
     sigemptyset(&none);
     posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_addopen(&files, 0, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, input[0], 0);
     posix_spawn_file_actions_addopen(&files, 1, job->said, O_WRONLY | O_CREAT | O_TRUNC, 0600);
     posix_spawn_file_actions_adddup2(&files, 1, 2);
     if (background)
@@ -240,6 +244,8 @@ static bool run(struct job *job) {
     posix_spawnattr_destroy(&attributes);
     if (!failed && background)
         (void)setpriority(PRIO_PGRP, (id_t)pid, BACKGROUND_NICE);
+    close(input[0]);
+    close(input[1]);
     return !failed && wait_for_compiler(job, pid);
 }
 
