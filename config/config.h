@@ -66,6 +66,15 @@ enum config_poll { CONFIG_POLL_BUSY = 0, CONFIG_POLL_ADAPTIVE };
 enum config_arbiter { CONFIG_ARBITER_AUTO = 0, CONFIG_ARBITER_EMBEDDED, CONFIG_ARBITER_ETCD };
 enum config_admin_token { CONFIG_TOKEN_CHANGES = 0, CONFIG_TOKEN_DATA };
 enum config_log_level { CONFIG_LOG_ERROR = 0, CONFIG_LOG_WARN, CONFIG_LOG_INFO, CONFIG_LOG_DEBUG };
+enum config_security {
+    CONFIG_SECURITY_AUTO = 0,
+    CONFIG_SECURITY_OFF,
+    CONFIG_SECURITY_PERMISSIVE,
+    CONFIG_SECURITY_REQUIRED
+};
+
+enum config_admin_plain { CONFIG_PLAIN_HEALTH = 0, CONFIG_PLAIN_METRICS };
+
 enum config_switch { CONFIG_OFF = 0, CONFIG_ON };
 
 struct config_url {

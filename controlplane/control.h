@@ -76,6 +76,9 @@ struct control_config {
      * as long as packets are not sealed. The same on every node. */
     uint8_t member_keys[WIRE_NODES_MAX][CONTROL_KEY_BYTES];
 
+    struct security *security; /* security/security.h; the caller's. NULL: security is off */
+    bool admin_plain_metrics;  /* in `required` mode, plain HTTP may read /metrics */
+
     enum control_arbiter arbiter;
     struct etcd_config etcd;  /* its strings stay the caller's, as those of `store`; endpoints NULL
                                  or "": not set */

@@ -13,7 +13,6 @@ if get_option('b_sanitize') == 'none' and cc.find_library('mimalloc', required: 
   allocator_dep = declare_dependency(link_args: '-Wl,--push-state,--no-as-needed,-lmimalloc,--pop-state')
 endif
 nghttp2_dep = dependency('libnghttp2', include_type: 'system')
-gnutls_dep = dependency('gnutls', include_type: 'system')
 zlib_dep = dependency('zlib', include_type: 'system')
 cjose_dep = dependency('cjose', include_type: 'system')
 wslay_dep = cc.find_library('wslay', has_headers: 'wslay/wslay.h')

@@ -4,6 +4,7 @@
 
 #include "proto/caller.h"
 #include "proto/retired.h"
+#include "proto/wire_security.h"
 
 /* ---- what each kind's payload must look like ---- */
 
@@ -170,6 +171,30 @@ static enum wire_drop check_recovered(const struct wire_frame *frame) {
     return allowed(g->promised_index < WIRE_NODES_MAX || g->promised_index == 255);
 }
 
+static enum wire_drop check_handshake(const struct wire_frame *frame) {
+    const struct wire_handshake *h = (const void *)frame->payload;
+    size_t piece_bytes = frame->length_bytes - sizeof *h;
+    if (h->step == WIRE_STEP_COOKIE || h->step == WIRE_STEP_REFUSED || h->step == WIRE_STEP_INVITE)
+        return allowed(h->piece == 0 && h->pieces == 1 && piece_bytes == 0);
+    int step = h->step == WIRE_STEP_CLIENT_HELLO ||
+               (h->server_key &&
+                (h->step == WIRE_STEP_SERVER_FLIGHT || h->step == WIRE_STEP_CLIENT_FLIGHT));
+    return allowed(step && h->client_key && h->piece < h->pieces &&
+                   h->pieces <= WIRE_HANDSHAKE_PIECES_MAX && piece_bytes > 0 &&
+                   (h->piece + 1 == h->pieces || piece_bytes == WIRE_HANDSHAKE_PIECE_BYTES));
+}
+
+static enum wire_drop check_trust(const struct wire_frame *frame) {
+    const struct wire_trust *t = (const void *)frame->payload;
+    return allowed(t->mode == SECURITY_PERMISSIVE || t->mode == SECURITY_REQUIRED);
+}
+
+static enum wire_drop check_revoked(const struct wire_frame *frame) {
+    const struct wire_revoked *r = (const void *)frame->payload;
+    return allowed(r->first <= r->total && (frame->length_bytes == sizeof *r ||
+                                            frame->payload[frame->length_bytes - 1] == 0));
+}
+
 #define EXACT(type) sizeof(struct type), 0
 static const struct shape shapes[] = {
     [WIRE_HELLO] = {EXACT(wire_hello), check_hello},
@@ -207,6 +232,9 @@ static const struct shape shapes[] = {
     [WIRE_LIMITS] = {EXACT(wire_limits), check_limits},
     [WIRE_READ_AS] = {sizeof(struct wire_read), WIRE_READ_MAX_BYTES, check_read_as},
     [WIRE_TX_QUERY_AS] = {EXACT(wire_tx_query_as), check_tx_query_as},
+    [WIRE_HANDSHAKE] = {sizeof(struct wire_handshake), WIRE_HANDSHAKE_PIECE_BYTES, check_handshake},
+    [WIRE_TRUST] = {EXACT(wire_trust), check_trust},
+    [WIRE_REVOKED] = {sizeof(struct wire_revoked), WIRE_REVOKED_NAMES_MAX_BYTES, check_revoked},
 };
 #define SHAPE_COUNT (sizeof shapes / sizeof shapes[0])
 

@@ -39,7 +39,7 @@
  */
 #define WIRE_VERSION 3
 /* Of packets. Two peers speak the newest one that both know, whatever the cluster's level is; HELLO
- * says it, and session 0 stays in the first for ever. 4: a header with room for a seal, and packets
+ * says it, and plaintext session 0 stays in the first for ever. 4: a header with room for a seal, and packets
  * as long as the path takes them. */
 #define WIRE_PACKET_VERSION_FIRST 3
 #define WIRE_PACKET_VERSION_NEWEST 4
@@ -125,7 +125,7 @@ struct wire_packet_header {
  * rest of this is 0 and not in it. */
 struct wire_packet_seal {
     uint8_t tag[8];       /* a sealed packet's tag is `checksum` and this; else 0 */
-    uint32_t key;         /* number of the key; 0: not sealed. No build seals yet */
+    uint32_t key;         /* number of the key; 0: not sealed */
     uint16_t takes_bytes; /* packets to the sender may be so long (its probes find the path) */
     uint16_t reserved;    /* 0 */
 };

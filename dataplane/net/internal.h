@@ -88,6 +88,7 @@ enum net_queue_turn { NET_QUEUE_OWNERS = 0, NET_QUEUE_WANTED, NET_QUEUE_GIVEN };
 struct net {
     struct net_config config;
     struct net_names *names;
+    struct security *security;
     struct rte_mempool *pool;
     struct net_endpoint endpoints[NET_ENDPOINTS_MAX];
     struct net_memory memory;

@@ -10,8 +10,9 @@ endforeach
 net_dpdk_link += cc.find_library('rte_log', required: false)
 net_session_lib = static_library('net_session', ['address.c', 'names.c', 'session.c', 'session_receive.c',
   'session_path.c'],
-  include_directories: root_inc, dependencies: [proto_dep, dependency('threads')])
-net_session_dep = declare_dependency(link_with: net_session_lib, include_directories: root_inc, dependencies: proto_dep)
+  include_directories: root_inc, dependencies: [proto_dep, packet_cipher_dep, dependency('threads')])
+net_session_dep = declare_dependency(link_with: net_session_lib, include_directories: root_inc,
+  dependencies: [proto_dep, packet_cipher_dep])
 net_lib = static_library('net', ['plan.c', 'mtu.c', 'net.c', 'eal.c', 'udp.c', 'links.c', 'ports.c', 'ethdev.c', 'backlog.c', 'bursts.c', 'carrier.c', 'losses.c', 'lcores.c', 'turns.c', 'probe.c', 'telemetry.c'],
   include_directories: root_inc, dependencies: [common_dep, proto_dep, dpdk_dep])
 net_dep = declare_dependency(link_with: net_lib, include_directories: root_inc,

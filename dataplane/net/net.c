@@ -187,6 +187,14 @@ struct net_names *net_names(const struct net *net) {
     return net->names;
 }
 
+void net_use_security(struct net *net, struct security *security) {
+    net->security = security;
+}
+
+struct security *net_security(const struct net *net) {
+    return net->security;
+}
+
 struct net_address net_endpoint_address(const struct net_endpoint *e) {
     return (struct net_address){.ipv4 = e->net->config.ipv4, .port = e->config.udp_port};
 }

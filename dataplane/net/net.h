@@ -180,6 +180,12 @@ uint32_t net_stop(struct net *net);
 void net_use_names(struct net *net, struct net_names *names);
 struct net_names *net_names(const struct net *net);
 
+/* The same for the process's security state (security/security.h). Ports that are opened afterwards are
+ * secured. NULL until it is set: security is off. */
+struct security;
+void net_use_security(struct net *net, struct security *security);
+struct security *net_security(const struct net *net);
+
 /* The endpoint of a stage; NULL when the config had none. */
 struct net_endpoint *net_endpoint(struct net *net, enum wire_stage stage);
 

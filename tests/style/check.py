@@ -9,8 +9,8 @@ import sys
 import llvm
 
 ROOT = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
-ROOMS = ("proto", "common", "config", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node", "hugepages",
-         "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
+ROOMS = ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
+         "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
 LINES_MAX = 900
 
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See runtime/README.md.
@@ -48,7 +48,7 @@ RULES = (
     (r"\bs?rand\s*\(", "use a seeded generator of one's own: libc's has one state for the whole process",
      r"^(?!tests/).*\.[ch]$"),
     (r"^\s*default:(?!.*/\*)", "list every value of an enum; over something else, say so in a comment on this line",
-     r"^(proto|common|config|applications|dataplane|controlplane|runtime|gateway|ctl|node|preflight|schema|wasm)/.*\.[ch]$"),
+     r"^(proto|common|config|security|applications|dataplane|controlplane|runtime|gateway|ctl|node|preflight|schema|wasm)/.*\.[ch]$"),
     (r"\bassert\(!\w+ [&|=<>]", "assert(!(a op b)): the ! binds to the first operand only", r"\.[ch]$"),
     (r"#pragma once", "an include guard MAROON_…_H", r"\.h$"),
 )
@@ -84,8 +84,8 @@ def check_file(path, name, text):
 
 
 def check_rooms():
-    for room in ("proto", "common", "config", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node", "hugepages",
-                 "preflight", "schema", "wasm", "deploy", "tests"):
+    for room in ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
+                 "hugepages", "preflight", "schema", "wasm", "deploy", "tests"):
         if (ROOT / room).is_dir() and not (ROOT / room / "README.md").exists():
             yield f"{room}/README.md: missing: say in a few lines what the room does and which file does what"
 

@@ -1,0 +1,65 @@
+/* The security state of one node or gateway: its mode, its current identity and the revoked names.
+ *
+ * Every function accepts NULL for `security`, which stands for a process with security off.
+ * Threads: any. Functions marked "lock-free" may run on a dataplane thread in every pass. The others
+ * take a mutex that is never held during I/O or public-key operations. */
+#ifndef MAROON_SECURITY_H
+#define MAROON_SECURITY_H
+
+#include "security/identity.h"
+
+#define SECURITY_EXPIRY_WARNING_DAYS 30
+
+struct config;
+struct revocations; /* security/revocations.h */
+struct security;
+
+struct security_setup {
+    const char *identity_path;
+    enum security_mode mode; /* not SECURITY_OFF */
+    enum identity_role role; /* that our certificate must list: node or gateway */
+    const char *cluster;     /* that it must name; NULL: any, and later files must name the same */
+};
+
+/* Loads the identity, and starts a thread that loads it again within a second of a change. A file that
+ * is broken, or whose chain does not fit a handshake, is an error here and an alarm later. Returns as
+ * identity_load does. */
+int security_open(const struct security_setup *setup, struct security **ret_security,
+                  char ret_error[IDENTITY_ERROR_BYTES]);
+
+/* The same by the keys `identity-file` and `security`. With security off, *ret_security is NULL. */
+int security_open_from_config(const struct config *config, enum identity_role role,
+                              struct security **ret_security, char ret_error[IDENTITY_ERROR_BYTES]);
+void security_close(struct security *security);
+
+enum security_mode security_mode(const struct security *security); /* lock-free */
+
+/* The current identity, which the caller must release. NULL with security off. */
+struct identity *security_identity(struct security *security);
+
+/* Lock-free. Increases whenever another identity is loaded. */
+uint32_t security_identity_version(const struct security *security);
+
+/* Lives as long as `security`. NULL with security off. */
+struct revocations *security_revocations(struct security *security);
+
+/* identity_verify with the current identity, and then the check for revocation. */
+enum identity_refusal security_verify(struct security *security, gnutls_session_t session,
+                                      uint32_t roles, struct peer_identity *ret_peer,
+                                      char ret_error[IDENTITY_ERROR_BYTES]);
+
+/* Whether a peer that was accepted earlier would be accepted now: IDENTITY_ACCEPTED, IDENTITY_REVOKED,
+ * IDENTITY_EXPIRED, or IDENTITY_WRONG_CA once its CA has been dropped. */
+enum identity_refusal security_recheck(struct security *security, const struct peer_identity *peer);
+
+enum security_alarm {
+    SECURITY_ALARM_IDENTITY_FILE, /* the file changed and cannot be used */
+    SECURITY_ALARM_EXPIRY,        /* our chain expires within SECURITY_EXPIRY_WARNING_DAYS */
+    SECURITY_ALARM_COUNT
+};
+
+/* Whether the alarm is raised, and then a message with the fix. The thread also logs each change. */
+bool security_alarm(struct security *security, enum security_alarm alarm,
+                    char ret_text[IDENTITY_ERROR_BYTES]);
+
+#endif
