@@ -62,9 +62,9 @@ static bool is_known(const char *entry, size_t length) {
             return true;
     }
     /* The last two are of our scripts, and whoever uses these may have exported them.
-     * MAROON_COMPILERS is read by wasm/. */
+     * MAROON_COMPILERS is read by wasm/, and MAROON_AES_LIBRARY by proto/. */
     static const char *const others[] = {"MAROON_CONFIG", "MAROON_COMPILERS", "MAROON_CACHE",
-                                         "MAROON_IMAGE"};
+                                         "MAROON_IMAGE", "MAROON_AES_LIBRARY"};
     for (size_t i = 0; i < sizeof others / sizeof *others; i++)
         if (strlen(others[i]) == length && strncmp(others[i], entry, length) == 0)
             return true;

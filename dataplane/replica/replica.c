@@ -166,6 +166,9 @@ static void frame_event(struct replica *r, const struct replica_event_frame *fra
     case WIRE_RANGE_RENEW:
     case WIRE_RANGE_CLOSE:
     case WIRE_READ:
+    case WIRE_HANDSHAKE:
+    case WIRE_TRUST:
+    case WIRE_REVOKED:
     case WIRE_READ_AS:
     case WIRE_TX_QUERY_AS:
     case WIRE_READ_RESULT:
