@@ -1,0 +1,96 @@
+#include "controlplane/admin/admin_request.h"
+
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+const char *admin_request_argument(void *context, const char *name) {
+    const struct admin_request *request = context;
+    return MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+enum MHD_Result admin_reply_with(struct MHD_Connection *connection, unsigned status,
+                                 const char *type, char *body, const char *header,
+                                 const char *value) {
+    static const char no_memory[] = "out of memory\n";
+    struct MHD_Response *response =
+        body ? MHD_create_response_from_buffer(strlen(body), body, MHD_RESPMEM_MUST_FREE)
+             : MHD_create_response_from_buffer(sizeof no_memory - 1, (void *)(uintptr_t)no_memory,
+                                               MHD_RESPMEM_PERSISTENT);
+    if (!response) {
+        free(body);
+        return MHD_NO;
+    }
+    MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type);
+    if (header)
+        MHD_add_response_header(response, header, value);
+    enum MHD_Result result =
+        MHD_queue_response(connection, body ? status : MHD_HTTP_INTERNAL_SERVER_ERROR, response);
+    MHD_destroy_response(response);
+    return result;
+}
+
+enum MHD_Result admin_reply(struct MHD_Connection *connection, unsigned status, const char *type,
+                            char *body) {
+    return admin_reply_with(connection, status, type, body, NULL, NULL);
+}
+
+char *admin_message_json(const char *message) {
+    json_t *object = json_pack("{so}", "message", admin_text(message));
+    char *text = json_dumps(object, JSON_COMPACT), *body = NULL;
+    if (text && asprintf(&body, "%s\n", text) < 0)
+        body = NULL;
+    free(text);
+    json_decref(object);
+    return body;
+}
+
+enum MHD_Result admin_reply_message(struct MHD_Connection *connection, unsigned status,
+                                    const char *message) {
+    return admin_reply(connection, status, "application/json", admin_message_json(message));
+}
+
+void admin_request_free(struct admin_request *request) {
+    if (request->fd >= 0)
+        close(request->fd);
+    free(request->body);
+    free(request->file);
+    free(request);
+}
+
+void admin_request_suspend(struct admin_request *request) {
+    admin_callers_suspend(request->connection, request, request->http_1_1);
+    MHD_suspend_connection(request->connection);
+}
+
+void admin_request_resume(struct admin_request *request) {
+    request->suspended = false;
+    MHD_resume_connection(request->connection);
+    admin_run_soon(request->admin);
+}
+
+void admin_request_wake(struct admin_request *request) {
+    request->answered = true;
+    if (!request->connection)
+        admin_request_free(request);
+    else if (request->suspended)
+        admin_request_resume(request);
+}
+
+void admin_request_done(void *context, unsigned code, char *body) {
+    struct admin_request *request = context;
+    request->status = code;
+    request->body = body;
+    admin_request_wake(request);
+}
+
+enum MHD_Result admin_reply_later(struct admin_request *request) {
+    if (!request->answered) {
+        request->suspended = true;
+        admin_request_suspend(request);
+        return MHD_YES; /* called again when resumed */
+    }
+    char *body = request->body;
+    request->body = NULL;
+    return admin_reply(request->connection, request->status, "application/json", body);
+}
