@@ -5,7 +5,10 @@
         cluster.load(count=100000)
         cluster.wait_equal()
 
-The thread that starts the cluster moves into the namespace of a client host on the same bridge."""
+The thread that starts the cluster moves into the namespace of a client host on the same bridge.
+
+Cluster(secure=True), or SECURE=1 in the environment, gives nodes and gateways identities (identities.py). Requests to admin ports
+through http.py, and every maroonctl that inherits the environment, then use the admin identity."""
 import atexit
 import json
 import os
@@ -20,6 +23,7 @@ import time
 from . import http
 from .cpu_groups import CpuGroups
 from .etcd import Etcd
+from .identities import Identities
 from .network import Network, enter
 from .process import Process, wait_until
 
@@ -32,6 +36,7 @@ LOAD = BUILD / "tests/cluster/cluster-load"
 DIVERGING = BUILD / "tests/cluster/cluster-node-diverging"
 BLASTER = BUILD / "tests/cluster/cluster-blaster"
 
+SECURE = os.environ.get("SECURE") == "1"
 LEVEL = 8  # the newest, with which new clusters begin
 PORT = 3000
 ADMIN_PORT = 9100
@@ -51,8 +56,11 @@ def absolute(path):
 
 
 class Cluster:
-    def __init__(self, cpu_groups=False):
-        """cpu_groups: every program in a scheduling group of its own, as in containers (cpu_groups.py)."""
+    def __init__(self, cpu_groups=False, secure=SECURE):
+        """cpu_groups: every program in a scheduling group of its own, as in containers (cpu_groups.py).
+        secure: may also be set as an attribute, before the first node starts."""
+        self.secure = secure
+        self.identities = None
         self.workdir = None
         self.network = None
         self.with_groups = cpu_groups
@@ -120,6 +128,20 @@ class Cluster:
             self.add_gateway(key_range=key_range, keys=gateway_keys)
         return self
 
+    def make_identities(self, name="test"):
+        """Returns the identities, which the first call makes for a cluster of this name."""
+        self.identities = self.identities or Identities(absolute(CTL), self.workdir / "certs", name)
+        return self.identities
+
+    def use_admin_identity(self, *addresses):
+        """From now on maroonctl, and requests to these admin addresses, use TLS with the admin identity."""
+        os.environ["MAROON_IDENTITY_FILE"] = str(self.identities.admin)
+        http.SECURED.update(dict.fromkeys(addresses, self.identities.client))
+
+    def use_plain_admin(self):
+        os.environ.pop("MAROON_IDENTITY_FILE", None)
+        http.SECURED.clear()
+
     def _environment(self, name):
         runtime = self.workdir / f"{name}.run"
         runtime.mkdir(mode=0o700, exist_ok=True)
@@ -144,6 +166,9 @@ class Cluster:
             "admin": f"{address}:{ADMIN_PORT}",
             **keys,
         }
+        if self.secure:
+            values.setdefault("identity-file", self.make_identities(values["cluster"]).node)
+            self.use_admin_identity(self.admin(index))
         program = self.node_programs.get(index, NODE)
         compilers = {"MAROON_COMPILERS": self.compilers[index]} if index in self.compilers else {}
         return Process(name, [absolute(program)] + flags(values), self.workdir, self.network.namespace(name),
@@ -162,6 +187,7 @@ class Cluster:
             "http-address": "0.0.0.0",
             "http-port": HTTP_PORT,
             **({} if key_range is None else {"key-range": key_range}),
+            **({"identity-file": self.make_identities().gateway} if self.secure else {}),
             **(keys or {}),
         }
         process = Process(name, [absolute(self.gateway_program)] + flags(values), self.workdir, self.network.namespace(name),
@@ -182,6 +208,9 @@ class Cluster:
             process.kill()
         if self.etcd:
             self.etcd.stop()
+        if self.identities:
+            self.use_plain_admin()
+            self.identities = None
         if self.host_network is not None:
             import ctypes
             ctypes.CDLL(None).setns(self.host_network, 0x40000000)

@@ -1,7 +1,11 @@
 """HTTP calls of the tests, each on a connection of its own."""
+import collections
 import http.client
 import json
 import socket
+
+Tls = collections.namedtuple("Tls", "context name")  # an ssl.SSLContext, and the name that the server's certificate must have
+SECURED = {}  # address: a function that returns the Tls for requests to it
 
 
 class Answer:
@@ -29,16 +33,30 @@ class LocalConnection(http.client.HTTPConnection):
         self.sock.connect(self.path)
 
 
-def connect(address, timeout):
+class TlsConnection(http.client.HTTPConnection):
+    """HTTPS that verifies a given name instead of the address."""
+    def __init__(self, host, port, timeout, tls):
+        super().__init__(host, port, timeout=timeout)
+        self.tls = tls
+
+    def connect(self):
+        super().connect()
+        self.sock = self.tls.context.wrap_socket(self.sock, server_hostname=self.tls.name)
+
+
+def connect(address, timeout, tls=None):
+    """tls: a Tls, False for plain HTTP, or None for what SECURED has for the address."""
     if address.startswith("/"):
         return LocalConnection(address, timeout)
     host, port = address.rsplit(":", 1)
-    return http.client.HTTPConnection(host, int(port), timeout=timeout)
+    if tls is None and address in SECURED:
+        tls = SECURED[address]()
+    return TlsConnection(host, int(port), timeout, tls) if tls else http.client.HTTPConnection(host, int(port), timeout=timeout)
 
 
-def request(address, path, method="GET", body=None, headers=None, timeout=10):
+def request(address, path, method="GET", body=None, headers=None, timeout=10, tls=None):
     """address: "host:port", or the path of a Unix socket. Raises OSError when there is no answer."""
-    connection = connect(address, timeout)
+    connection = connect(address, timeout, tls)
     try:
         connection.request(method, path, body=body, headers=headers or {})
         response = connection.getresponse()

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 
 from . import scenario
-from .cluster import ROOT
+from .cluster import ROOT, SECURE
 
 NAMES = ("maroon-node", "maroon-gateway")
 
@@ -68,6 +68,8 @@ def built(commit, name, *how):
 
 def programs(commit):
     """(node, gateway) of that commit."""
+    if SECURE:
+        scenario.skip(f"SECURE=1: the programs of {commit} cannot use identities")
     place = built(commit, commit, ["-Dtests=false"], NAMES)
     return tuple(place / name for name in NAMES)
 

@@ -6,16 +6,25 @@ from . import http
 from .process import Process, wait_until
 
 
+def with_identity(flags, path):
+    return flags if any(str(flag).startswith("--identity-file") for flag in flags) else ("--identity-file", path, *flags)
+
+
 class Solo:
-    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=()):
-        """Uses `port` as local.free_port() describes it."""
+    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=(), secure=None):
+        """Uses `port` as local.free_port() describes it. secure: as for Cluster, whose setting is the default."""
         self.workdir = cluster.workdir
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
+        if cluster.secure if secure is None else secure:
+            identities = cluster.make_identities("main")
+            cluster.use_admin_identity(self.admin)
+            node_flags = with_identity(node_flags, identities.node)
+            gateway_flags = with_identity(gateway_flags, identities.gateway)
         self.node = Process("node", [c.absolute(node), "--applications", "echo", "--port", port, "--durability", "disk", "--admin",
                                      self.admin, "--data-dir", self.workdir / "data", *node_flags], self.workdir)
-        gateway = Process("gateway", [c.absolute(c.GATEWAY), "--key-range", "1", "--http-port", port, "--node-urls",
-                                      f"/ip4/127.0.0.1/udp/{port}", *gateway_flags], self.workdir)
-        cluster.others += [self.node.start(), gateway.start()]
+        self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--key-range", "1", "--http-port", port, "--node-urls",
+                                           f"/ip4/127.0.0.1/udp/{port}", *gateway_flags], self.workdir)
+        cluster.others += [self.node.start(), self.gateway.start()]
         self.wait_ready()
 
     def wait_ready(self):

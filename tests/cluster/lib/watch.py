@@ -5,13 +5,14 @@ import json
 import threading
 import time
 
+from .http import connect
+
 
 class Admin:
     """One kept connection to an admin address."""
 
     def __init__(self, address, timeout_s=1.0):
-        host, port = address.rsplit(":", 1)
-        self.connection = http.client.HTTPConnection(host, int(port), timeout=timeout_s)
+        self.connection = connect(address, timeout_s)
 
     def get(self, path):
         """The body, or None when it does not answer."""
