@@ -43,6 +43,9 @@ uint32_t security_identity_version(const struct security *security);
 /* Lives as long as `security`. NULL with security off. */
 struct revocations *security_revocations(struct security *security);
 
+/* The same for the report of its links (security/report.h). */
+struct security_report *security_report(struct security *security);
+
 /* identity_verify with the current identity, and then the check for revocation. */
 enum identity_refusal security_verify(struct security *security, gnutls_session_t session,
                                       uint32_t roles, struct peer_identity *ret_peer,
