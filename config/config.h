@@ -195,6 +195,9 @@ struct config_difference {
 bool config_nodes_differ(const char *ours, const char *theirs,
                          struct config_difference *ret_difference);
 
+/* Whether the program uses its identity: the mode is `permissive` or `required`. */
+bool config_is_secured(const struct config *config);
+
 /* True for a single node whose UDP sockets accept transactions from other hosts. */
 bool config_udp_is_open(const struct config *config);
 #define CONFIG_UDP_OPEN_WARNING                                                                    \

@@ -196,6 +196,10 @@ static uint32_t loopback_of(const struct config *config) {
     return listed ? config->node[config->index].ipv4 : config->own_ipv4;
 }
 
+bool config_is_secured(const struct config *config) {
+    return config->identity_file[0] != '\0' && config->security != CONFIG_SECURITY_OFF;
+}
+
 bool config_udp_is_open(const struct config *config) {
     return config->fabric == CONFIG_FABRIC_UDP && config->node_count == 1 && !config->loopback_ipv4;
 }
@@ -317,6 +321,13 @@ static uint64_t digest(const struct config *config) {
     return hash;
 }
 
+static int check_security(const struct config *config, char *error) {
+    if (config->security < CONFIG_SECURITY_PERMISSIVE || config->identity_file[0] != '\0')
+        return 0;
+    return refuse(error, "security = %s needs identity-file: create one with `maroonctl cert init`",
+                  config->security == CONFIG_SECURITY_REQUIRED ? "required" : "permissive");
+}
+
 int config_check(struct config *config, char *ret_error) {
     int error = MRN_ERR_INVALID;
     switch (config->program) {
@@ -324,6 +335,8 @@ int config_check(struct config *config, char *ret_error) {
     case CONFIG_GATEWAY: error = check_gateway(config, ret_error); break;
     case CONFIG_CTL: error = check_ctl(config, ret_error); break;
     }
+    if (error == 0 && config->program != CONFIG_CTL)
+        error = check_security(config, ret_error);
     if (error != 0)
         return error;
     if (config->program == CONFIG_NODE && strcmp(config->admin, "off") == 0)

@@ -11,6 +11,7 @@
 
 #define CTL_NODES_MAX 16
 #define CTL_WORDS_MAX 64
+#define CTL_LIST_BYTES 1024
 
 struct ctl_options {
     const struct config *config;
@@ -24,10 +25,13 @@ struct ctl_options {
     uint64_t count; /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
     uint64_t grace_s;
-    uint32_t allow;                       /* SCHEMA_NEEDS_ bits (schema/plan.h) */
-    const char *key, *response, *refused; /* task resolve; NULL: not given */
-    const char *lang;                     /* app new, app example; NULL: not given */
-    const char *stage, *older;            /* NULL: not said */
+    uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */
+    const char *key, *response, *refused;              /* task resolve; NULL: not given */
+    const char *lang;                                  /* app new, app example; NULL: not given */
+    const char *step;                                  /* cert rotate; NULL: not given */
+    uint64_t days;                                     /* cert issue; 0: not given */
+    char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue */
+    const char *stage, *older;                         /* NULL: not said */
 };
 
 /* Reads what config_load left: flags may stand anywhere. False with a sentence in ret_error.

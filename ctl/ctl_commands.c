@@ -2,6 +2,7 @@
 
 #include "ctl/app_examples.h"
 #include "ctl/ctl_app.h"
+#include "ctl/ctl_cert.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_help.h"
@@ -360,6 +361,62 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"key new billing"},
      .flags = {{.name = "--json"}},
      .run = ctl_key_new},
+
+    {.section = "Manage certificates",
+     .name = "cert init",
+     ARGUMENTS("DIR", 1, 1),
+     .summary = "Create a cluster's CA and first identities",
+     .description = "Writes a new CA (`ca.key` and `ca.crt`) and the identities `node.pem`, "
+                    "`gateway.pem` and `admin.pem` into DIR. They never expire. The command "
+                    "contacts no node and overwrites no file. Keep `ca.key` off the servers.",
+     .examples = {"cert init certs --cluster main"},
+     .flags = {{"--cluster", "The value of the nodes' `cluster` key. The default is `main`."},
+               {.name = "--json"}},
+     .rejects = "--check --days --host --replace --role",
+     .takes_paths = true,
+     .run = ctl_cert_init},
+    {.name = "cert issue",
+     ARGUMENTS("DIR NAME", 2, 2),
+     .summary = "Create an identity",
+     .description = "Writes DIR/NAME.pem with a new key, a certificate from the CA in DIR, and the "
+                    "trusted CAs. A running cluster accepts it at once. NAME has up to 63 "
+                    "lowercase letters, digits, dots, hyphens and underscores.",
+     .examples = {"cert issue certs ci --role read,deploy --days 90",
+                  "cert issue certs r0 --role data --host r0.example.com"},
+     .flags = {{"--role", "`read`, `data`, `operate`, `deploy`, `admin`, `node` or `gateway`, "
+                          "separated by commas. Required."},
+               {"--days", "Expire after N days. By default the certificate never expires."},
+               {"--host", "DNS names or IP addresses under which the holder serves TLS."},
+               {"--replace", "Replace an existing file. Copies of the old one stay valid."},
+               {.name = "--json"}},
+     .rejects = "--check",
+     .takes_paths = true,
+     .run = ctl_cert_issue},
+    {.name = "cert show",
+     ARGUMENTS("FILE", 1, 1),
+     .summary = "Check and describe an identity",
+     .description = "Shows the name, roles, cluster, expiry and trusted CAs of a PEM file, or of a "
+                    "directory with `tls.key`, `tls.crt` and `ca.crt`. It fails if the identity "
+                    "cannot be loaded.",
+     .examples = {"cert show certs/node.pem"},
+     .flags = {{.name = "--json"}},
+     .takes_paths = true,
+     .run = ctl_cert_show},
+    {.name = "cert rotate",
+     ARGUMENTS("DIR", 1, 1),
+     .summary = "Replace the CA and all keys, in three steps",
+     .description = "Each step rewrites the identities in DIR. Distribute them, and check with "
+                    "`maroonctl security` that every process has them, before the next step. An "
+                    "interrupted step can be run again. Identities that are not in DIR stop "
+                    "working.",
+     .examples = {"cert rotate certs --step trust"},
+     .flags = {{"--step", "`trust` adds a new CA. `switch` issues new keys and certificates with "
+                          "the same names, roles, hosts and expiry. `drop` removes the old CA. "
+                          "Required."},
+               {.name = "--json"}},
+     .rejects = "--check --days --host --role",
+     .takes_paths = true,
+     .run = ctl_cert_rotate},
 
     {.section = "Back up and restore",
      .name = "dump now",

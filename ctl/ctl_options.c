@@ -16,6 +16,11 @@ static bool number(const char *text, int base, uint64_t *ret_number) {
     return *end == '\0' && *ret_number != UINT64_MAX; /* which says that there is none */
 }
 
+static bool append_to_list(char list[CTL_LIST_BYTES], const char *value) {
+    size_t at = strlen(list), room = CTL_LIST_BYTES - at;
+    return (size_t)snprintf(list + at, room, "%s%s", at ? "," : "", value) < room;
+}
+
 /* `value` is NULL if the command line ends after the flag. */
 static bool set_flag(struct ctl_options *o, struct config *config, const struct ctl_flag *flag,
                      const char *value) {
@@ -26,6 +31,7 @@ static bool set_flag(struct ctl_options *o, struct config *config, const struct 
     case CTL_FLAG_DECIMAL: return number(value, 10, to);
     case CTL_FLAG_HEX: return number(value, 16, to);
     case CTL_FLAG_TEXT: *(const char **)to = value; return value && *value;
+    case CTL_FLAG_LIST: return value && *value && append_to_list(to, value);
     case CTL_FLAG_ALLOW:
         if (!value || !schema_allow_parse(value, &marks))
             return false;

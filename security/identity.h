@@ -11,6 +11,7 @@
 #include "proto/wire_security.h"
 
 #define IDENTITY_ERROR_BYTES 512
+#define IDENTITY_HOSTS_BYTES 1024
 #define IDENTITY_DNS_SUFFIX ".maroon.internal" /* follows the cluster's name in node certificates */
 
 struct identity;
@@ -21,6 +22,10 @@ struct identity_facts {
     uint64_t ca_ids
         [WIRE_TRUSTED_CAS_MAX]; /* then zeros; the first 8 bytes of SHA-256 of the CA's public key */
     uint32_t chain_bytes;       /* of the DER certificates that a handshake sends */
+    uint32_t flight_bytes;      /* upper bound for a flight with that chain, if it lists no CAs */
+    int64_t starts_s;           /* Unix time from which the whole chain is valid */
+    bool has_node_name;         /* CLUSTER.maroon.internal */
+    char hosts[IDENTITY_HOSTS_BYTES]; /* other DNS names and addresses, separated by commas */
     /* NUL-terminated PEM, for libraries that load it themselves. */
     const char *key_pem, *chain_pem, *ca_pem;
 };
@@ -46,5 +51,11 @@ gnutls_certificate_credentials_t identity_credentials(const struct identity *ide
 enum identity_refusal identity_verify(const struct identity *identity, gnutls_session_t session,
                                       uint32_t roles, struct peer_identity *ret_peer,
                                       char ret_error[IDENTITY_ERROR_BYTES]);
+
+/* The same for DER certificates, of which the peer's own is the first. */
+enum identity_refusal identity_verify_chain(const struct identity *identity,
+                                            const gnutls_datum_t *chain, unsigned count,
+                                            uint32_t roles, struct peer_identity *ret_peer,
+                                            char ret_error[IDENTITY_ERROR_BYTES]);
 
 #endif

@@ -9,6 +9,9 @@
 #include "security/identity.h"
 
 #define SECURITY_EXPIRY_WARNING_DAYS 30
+#define SECURITY_UNTRUSTED_WARNING                                                      \
+    "none of the identity's trusted CAs signed its certificate: add the missing CA or " \
+    "intermediate CA"
 
 struct config;
 struct revocations; /* security/revocations.h */
@@ -31,6 +34,19 @@ int security_open(const struct security_setup *setup, struct security **ret_secu
 int security_open_from_config(const struct config *config, enum identity_role role,
                               struct security **ret_security, char ret_error[IDENTITY_ERROR_BYTES]);
 void security_close(struct security *security);
+
+/* Loads and checks the identity as the program would at its start, without a thread or a log line.
+ * `ret_identity` may be NULL; with security off, *ret_identity is NULL. */
+int security_check_config(const struct config *config, struct identity **ret_identity,
+                          char ret_error[IDENTITY_ERROR_BYTES]);
+
+/* Checks the cluster, the role, a node's DNS name and the chain's length. Returns 0 or MRN_ERR_INVALID. */
+int security_check_fit(const struct security_setup *setup, const struct identity_facts *facts,
+                       char ret_error[IDENTITY_ERROR_BYTES]);
+
+/* Whether SECURITY_ALARM_EXPIRY applies to an identity now, and then its message. */
+bool security_expiry_warning(const struct identity_facts *facts,
+                             char ret_text[IDENTITY_ERROR_BYTES]);
 
 enum security_mode security_mode(const struct security *security); /* lock-free */
 
