@@ -365,14 +365,15 @@ static void print_step(const struct directory *directory, enum issuer_stage stag
     printf("%s\n\n", STEPS[stage].result);
     for (size_t i = 0; i < json_array_size(files); i++)
         printf("  %s\n", json_string_value(json_array_get(files, i)));
-    printf("\nNext, copy them to their holders. Nodes and gateways reload them without a "
-           "restart.\n");
+    printf(
+        "\nNext, copy them to their holders; nodes and gateways need no restart. Wait until this "
+        "succeeds:\n\n  maroonctl security --step %s\n\n",
+        STEPS[stage].name);
     if (stage == ISSUER_STABLE)
-        printf("The rotation is complete when `maroonctl security` shows only the new CA.\n");
+        printf("Then the rotation is complete.\n");
     else
-        printf("When `maroonctl security` shows that every process has its new file, run:\n\n"
-               "  maroonctl cert rotate %s --step %s\n",
-               directory->name, STEPS[stage_after(stage)].name);
+        printf("Then run:\n\n  maroonctl cert rotate %s --step %s\n", directory->name,
+               STEPS[stage_after(stage)].name);
 }
 
 static int run_step(struct directory *directory, const struct holdings *holdings,

@@ -20,8 +20,7 @@
      GNUTLS_VERIFY_DO_NOT_ALLOW_SAME | GNUTLS_VERIFY_DO_NOT_ALLOW_X509_V1_CA_CRT)
 
 bool certificate_cluster_is_valid(const char *cluster) {
-    size_t length =
-        strspn(cluster, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-");
+    size_t length = strspn(cluster, "abcdefghijklmnopqrstuvwxyz0123456789-");
     return length > 0 && length < IDENTITY_NAME_BYTES && cluster[length] == '\0';
 }
 

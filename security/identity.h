@@ -20,11 +20,11 @@ struct identity_facts {
     char cluster[IDENTITY_NAME_BYTES];
     struct peer_identity own; /* ca_id is 0 if the file does not trust its own certificate */
     uint64_t ca_ids
-        [WIRE_TRUSTED_CAS_MAX]; /* then zeros; the first 8 bytes of SHA-256 of the CA's public key */
-    uint32_t chain_bytes;       /* of the DER certificates that a handshake sends */
-    uint32_t flight_bytes;      /* upper bound for a flight with that chain, if it lists no CAs */
-    int64_t starts_s;           /* Unix time from which the whole chain is valid */
-    bool has_node_name;         /* CLUSTER.maroon.internal */
+        [WIRE_TRUSTED_CAS_MAX]; /* in file order, then zeros; the first 8 bytes of SHA-256 of the CA's public key */
+    uint32_t chain_bytes;  /* of the DER certificates that a handshake sends */
+    uint32_t flight_bytes; /* upper bound for a flight with that chain, if it lists no CAs */
+    int64_t starts_s;      /* Unix time from which the whole chain is valid */
+    bool has_node_name;    /* CLUSTER.maroon.internal */
     char hosts[IDENTITY_HOSTS_BYTES]; /* other DNS names and addresses, separated by commas */
     /* NUL-terminated PEM, for libraries that load it themselves. */
     const char *key_pem, *chain_pem, *ca_pem;

@@ -179,8 +179,7 @@ static bool is_reserved(const char *host) {
 static int check_cluster(const char *cluster, char ret_error[IDENTITY_ERROR_BYTES]) {
     return certificate_cluster_is_valid(cluster)
                ? 0
-               : INVALID("\"%.80s\" cannot name a cluster; use 1 to 63 letters, digits, '.', '_' "
-                         "and '-'",
+               : INVALID("\"%.80s\" cannot name a cluster; use 1 to 63 of a-z, 0-9 and '-'",
                          cluster);
 }
 
@@ -271,9 +270,14 @@ int issuer_load(const char *path, struct issuer **ret_issuer,
     return error;
 }
 
+/* The old CA comes first: `maroonctl security` tells the steps of a rotation apart by this order. */
+static gnutls_x509_crt_t trusted_ca(const struct issuer *issuer, unsigned index) {
+    return issuer->cas.certificates[issuer_stage(issuer) == ISSUER_SWITCHED ? 1 - index : index];
+}
+
 static void append_cas(struct pem_text *text, const struct issuer *issuer) {
     for (unsigned i = 0; i < issuer->cas.certificate_count; i++)
-        pem_append_certificate(text, issuer->cas.certificates[i]);
+        pem_append_certificate(text, trusted_ca(issuer, i));
 }
 
 static int write_and_free(struct pem_text *text, const char *path, unsigned mode,
@@ -286,7 +290,8 @@ static int write_and_free(struct pem_text *text, const char *path, unsigned mode
 int issuer_save(const struct issuer *issuer, const char *path,
                 char ret_error[IDENTITY_ERROR_BYTES]) {
     struct pem_text text = {0};
-    append_cas(&text, issuer);
+    for (unsigned i = 0; i < issuer->cas.certificate_count; i++)
+        pem_append_certificate(&text, issuer->cas.certificates[i]);
     for (unsigned i = 0; i < issuer->cas.key_count; i++)
         pem_append_key(&text, issuer->cas.keys[i]);
     return write_and_free(&text, path, SECRET_MODE, ret_error);
@@ -373,11 +378,11 @@ bool issuer_is_signer(const struct issuer *issuer, const struct identity *identi
 }
 
 bool issuer_is_current(const struct issuer *issuer, const struct identity *identity) {
-    const struct identity_facts *facts = identity_facts(identity);
     for (unsigned i = 0; i < WIRE_TRUSTED_CAS_MAX; i++)
-        if (facts->ca_ids[i] != ca_id(issuer, i))
+        if (identity_facts(identity)->ca_ids[i] !=
+            (i < issuer->cas.certificate_count ? certificate_key_id(trusted_ca(issuer, i)) : 0))
             return false;
-    return facts->own.ca_id == facts->ca_ids[0];
+    return issuer_is_signer(issuer, identity);
 }
 
 int issuer_update(const struct issuer *issuer, const struct identity *identity, const char *path,

@@ -1,6 +1,6 @@
 /* A cluster's certificate authority: it issues identities, and rotates to a new CA in three steps.
  *
- * An issued file holds the certificate, its CA, any other trusted CA, and the key, in this order. TLS
+ * An issued file holds the certificate, the trusted CAs from old to new, and the key, in this order. TLS
  * libraries expect the certificate first, and with the key last a truncated file never loads.
  * Threads: one at a time for each issuer.
  * Errors: 0 or an MRN_ERR_ code, with a message. */

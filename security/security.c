@@ -16,6 +16,7 @@
 #include "config/config.h"
 #include "security/certificate.h"
 #include "security/identity_files.h"
+#include "security/report.h"
 #include "security/revocations.h"
 
 /* A change is loaded once two checks agree, so that a file is not used while it is being written. */
@@ -27,6 +28,7 @@ struct security {
     struct security_setup setup; /* points to `path` and `cluster` */
     char path[PATH_MAX], cluster[IDENTITY_NAME_BYTES];
     struct revocations *revocations;
+    struct security_report *report;
     _Atomic uint32_t version;
     pthread_t thread;
     bool has_thread;
@@ -210,7 +212,11 @@ static int start_thread(struct security *security) {
 
 static struct security *create(const struct security_setup *setup, struct identity *identity) {
     struct security *security = calloc(1, sizeof *security);
-    if (!security || !(security->revocations = revocations_create())) {
+    if (!security)
+        return NULL;
+    if (!(security->revocations = revocations_create()) ||
+        !(security->report = security_report_create())) {
+        revocations_destroy(security->revocations);
         free(security);
         return NULL;
     }
@@ -310,6 +316,7 @@ void security_close(struct security *security) {
     pthread_cond_destroy(&security->stop_signal);
     pthread_mutex_destroy(&security->lock);
     identity_release(security->identity);
+    security_report_destroy(security->report);
     revocations_destroy(security->revocations);
     free(security);
 }
@@ -335,6 +342,10 @@ uint32_t security_identity_version(const struct security *security) {
 
 struct revocations *security_revocations(struct security *security) {
     return security ? security->revocations : NULL;
+}
+
+struct security_report *security_report(struct security *security) {
+    return security ? security->report : NULL;
 }
 
 enum identity_refusal security_verify(struct security *security, gnutls_session_t session,
