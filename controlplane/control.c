@@ -13,7 +13,6 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#include "common/files.h"
 #include "common/log.h"
 #include "common/parts.h"
 #include "controlplane/admin/admin.h"
@@ -24,11 +23,13 @@
 #include "controlplane/catchup/snapshot.h"
 #include "controlplane/catchup/stretches.h"
 #include "controlplane/control_config.h"
+#include "controlplane/control_directory.h"
 #include "controlplane/control_log.h"
 #include "controlplane/deploy/upload.h"
 #include "controlplane/dump/dump_manifest.h"
 #include "controlplane/dump/dump_turns.h"
 #include "controlplane/failure_log.h"
+#include "controlplane/revocation/revoker.h"
 #include "maroon/error.h"
 #include "wasm/wasm.h"
 
@@ -57,6 +58,7 @@ struct control {
     struct stretches *stretches; /* NULL: no journal, and no peers */
     struct dump_turns dumps;     /* dumps.dumper NULL: no store is configured */
     struct upload *upload;
+    struct revoker *revoker;
     struct admin *admin;
     struct publisher publisher;
     struct failure_log failure_log;
@@ -331,16 +333,21 @@ static bool peers_are_others(const struct control *control) {
     return true;
 }
 
-static int wait_ready(struct control *control) {
+static int wait_a_moment(struct control *control) {
     const struct control_probe *probe = control->config.probe;
+    loop_run_once(control->loop, probe ? PROBE_MS : 200);
+    if (probe)
+        probe->serve(probe->context, control->identity.process_token);
+    if (probe && peers_are_others(control))
+        return MRN_ERR_MISMATCH;
+    return control->config.interrupted && *control->config.interrupted ? MRN_ERR_CLOSED : 0;
+}
+
+static int wait_ready(struct control *control) {
     while (!control->ready) {
-        loop_run_once(control->loop, probe ? PROBE_MS : 200);
-        if (probe)
-            probe->serve(probe->context, control->identity.process_token);
-        if (probe && peers_are_others(control))
-            return MRN_ERR_MISMATCH;
-        if (control->config.interrupted && *control->config.interrupted)
-            return MRN_ERR_CLOSED;
+        int error = wait_a_moment(control);
+        if (error)
+            return error;
     }
     if (control->ready_error == MRN_ERR_MISMATCH) /* how many there are is a matter of `nodes` */
         nodes_differ_look(&control->nodes_differ, &control->config,
@@ -451,20 +458,6 @@ static void stop_dumper(void *context) {
     control->dumps.dumper = NULL;
 }
 
-/* A store is its number and its journal. One that lost its journal forgot what it promised: it is a
- * new one, with a new number, and must recover from peers (protocol.md §7). The directory is
- * locked: another process may have drawn the number and be about to make the journal. */
-static void forget_store_without_journal(const struct control_config *config) {
-    char number[MAILBOX_PATH_MAX + 32], journal[MAILBOX_PATH_MAX + 32];
-    snprintf(number, sizeof number, "%s/incarnation", config->data_dir);
-    snprintf(journal, sizeof journal, "%s/journal/store", config->data_dir);
-    if (config->durable && !access(number, F_OK) && access(journal, F_OK) && errno != EACCES) {
-        mrn_log_warning("journal_missing", "dir=%s do=\"this store is taken for a new one\"",
-                        mrn_log_quote(config->data_dir));
-        (void)unlink(number);
-    }
-}
-
 /* Registered with the node, so that whoever reads a dump can tell that a node of ours wrote it. */
 static int read_dump_key(void *context) {
     struct control *control = context;
@@ -497,23 +490,7 @@ static int check(void *context) {
 
 static int lock_directory(void *context) {
     struct control *control = context;
-    const struct control_config *config = &control->config;
-    int error = files_lock(config->data_dir, "control.lock", &control->lock_fd);
-    int number = errno;
-    const char *advice =
-        error == MRN_ERR_EXISTS ? "another process uses it: stop that one"
-        : number == EROFS       ? "mount it read-write, or change data-dir"
-        : number == EACCES      ? "give this user the directory and every file in it (chown -R)"
-        : number == ENOSPC      ? "free some space on its file system"
-                                : "data-dir must be a directory that this user can write to";
-    if (error)
-        mrn_log_error("data_dir", "dir=%s error=%s file=control.lock why=%s do=\"%s\"",
-                      mrn_log_quote(config->data_dir), mrn_error_name(error),
-                      mrn_log_quote(error == MRN_ERR_IO       ? strerror(number)
-                                    : error == MRN_ERR_EXISTS ? "it is locked"
-                                                              : mrn_error_text(error)),
-                      advice);
-    return error;
+    return control_directory_lock(&control->config, &control->lock_fd);
 }
 
 static void unlock_directory(void *context) {
@@ -560,7 +537,7 @@ static void stop_http(void *context) {
 
 static int draw_identity(void *context) {
     struct control *control = context;
-    forget_store_without_journal(&control->config);
+    control_directory_check_journal(&control->config);
     control->identity.process_token = arbiter_random();
     return 0;
 }
@@ -613,6 +590,30 @@ static void stop_stretches(void *context) {
     stretches_destroy(((struct control *)context)->stretches);
 }
 
+static int open_revoker(void *context) {
+    struct control *control = context;
+    return revoker_open(&control->config, control->loop, &control->revoker);
+}
+
+static void close_revoker(void *context) {
+    revoker_close(((struct control *)context)->revoker);
+}
+
+/* Waits for the names in etcd, so that the node knows them before its first handshake. */
+static int start_revoker(void *context) {
+    struct control *control = context;
+    int error = revoker_start(control->revoker, arbiter_etcd_client(control->arbiter));
+    while (!error && !revoker_ready(control->revoker))
+        error = wait_a_moment(control);
+    if (error)
+        revoker_stop(control->revoker);
+    return error;
+}
+
+static void stop_revoker(void *context) {
+    revoker_stop(((struct control *)context)->revoker);
+}
+
 /* Before there is a dataplane. Whom the admin server lets wait is answered by the snapshots and the
  * stretches, so it stands above them; what its pages show begins with the second table. */
 static const struct part prepared[] = {
@@ -623,7 +624,9 @@ static const struct part prepared[] = {
     {"http client", start_http, stop_http},
     {"process token", draw_identity, NULL},
     {"dump key", read_dump_key, NULL},
+    {"revoked names on disk", open_revoker, close_revoker},
     {"arbiter", start_arbiter, stop_arbiter},
+    {"revoked names in etcd", start_revoker, stop_revoker},
     {"snapshots", start_snapshot, stop_snapshot},
     {"stretches", start_stretches, stop_stretches},
     {"dumper", start_dumper, stop_dumper},
@@ -798,6 +801,7 @@ static int start_admin(void *context) {
         .stretches = control->stretches,
         .dumps = control->dumps.dumper ? &control->dumps : NULL,
         .upload = control->upload,
+        .revoker = control->revoker,
         .send_down = send_down,
         .context = control,
     };

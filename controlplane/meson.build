@@ -11,12 +11,13 @@ endif
 subdir('store')
 subdir('dump')
 controlplane_lib = static_library('maroon-controlplane',
-  'control.c', 'control_config.c', 'control_log.c', 'failure_log.c', 'dump/dump_turns.c', 'from_config.c',
+  'control.c', 'control_config.c', 'control_directory.c', 'control_log.c', 'failure_log.c', 'dump/dump_turns.c', 'from_config.c',
   'etcd/etcd.c', 'etcd/etcd_json.c', 'etcd/etcd_refusal.c', 'etcd/etcd_token.c', 'etcd/etcd_watch.c',
   'arbiter/arbiter.c', 'arbiter/arbiter_identity.c', 'arbiter/arbiter_embedded.c', 'arbiter/arbiter_etcd.c', 'arbiter/arbiter_etcd_dump.c', 'arbiter/arbiter_etcd_enter.c',
   'arbiter/arbiter_etcd_follow.c', 'arbiter/arbiter_etcd_leader.c', 'arbiter/arbiter_etcd_level.c', 'arbiter/arbiter_etcd_publish.c', 'arbiter/arbiter_etcd_ranges.c',
   'arbiter/arbiter_etcd_turn.c', 'arbiter/arbiter_etcd_watchful.c', 'arbiter/arbiter_store.c', 'arbiter/arbiter_values.c', 'arbiter/epochs.c',
   'arbiter/nodes_differ.c', 'arbiter/publisher.c',
+  'revocation/revocation_etcd.c', 'revocation/revocation_file.c', 'revocation/revocation_store.c', 'revocation/revoker.c', 'admin/admin_revoked.c',
   'deploy/upload.c', 'catchup/fetch_costs.c', 'catchup/snapshot.c', 'catchup/stretches.c',
   'admin/admin.c', 'admin/admin_access.c', 'admin/admin_bootstrap.c', 'admin/admin_callers.c', 'admin/admin_calls.c', 'admin/admin_deploy.c', 'admin/admin_plan.c', 'admin/admin_dumps.c', 'admin/admin_epochs.c', 'admin/admin_gateways.c', 'admin/admin_reads.c', 'admin/admin_settings.c',
   'admin/admin_status.c', 'admin/admin_tasks.c',

@@ -22,6 +22,7 @@ struct ctl_options {
     const char *nodes[CTL_NODES_MAX]; /* admin addresses "host:port" */
     int node_count;
     bool json, handover, follow, raise, replace, all, check, wasm, native, yes, history, markdown;
+    bool force;
     uint64_t count; /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
     uint64_t grace_s;
@@ -90,6 +91,7 @@ int ctl_set(const struct ctl_options *options);
 /* A line for each alarm of a node; status may be NULL. */
 void ctl_alarms_print(const json_t *status);
 int ctl_key_new(const struct ctl_options *options);
+int ctl_cert_revoke(const struct ctl_options *options);
 int ctl_ranges(const struct ctl_options *options);
 /* Reads the journal in a directory without changing it; says where it is damaged. */
 int ctl_verify(const struct ctl_options *options);

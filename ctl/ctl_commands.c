@@ -402,6 +402,20 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--json"}},
      .takes_paths = true,
      .run = ctl_cert_show},
+    {.name = "cert revoke",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Permanently refuse all certificates with a name",
+     .description =
+         "Stores the name in the running cluster, which closes its connections. The name "
+         "can never be used again. The command needs the role `admin`. It waits until "
+         "the nodes that it reaches have the name, and lists the others. Admin clients "
+         "do not check revocation, so also rotate the CA if the key was a node's.",
+     .examples = {"cert revoke ci"},
+     .flags = {{"--force",
+                "Revoke even if a node, a connected gateway or the caller has this name."}},
+     .rejects = "--check",
+     .sets = CTL_SET_NODES,
+     .run = ctl_cert_revoke},
     {.name = "cert rotate",
      ARGUMENTS("DIR", 1, 1),
      .summary = "Replace the CA and all keys, in three steps",
@@ -505,6 +519,7 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{"--to-epoch", "Restore exactly this epoch. The default is the newest."},
                {"--quorum", "The quorum of the new cluster. The default is a majority."},
                {"--replace", "Permanently replace a stopped cluster of the same name in etcd."},
+               {"--force", "Continue if the revoked names in the store cannot be read."},
                {.name = "--cluster-id"},
                {.name = "--json"},
                {.name = "--applications"},

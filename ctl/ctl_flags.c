@@ -22,6 +22,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--epoch", epoch, DECIMAL), .value = "N",
      .text = "Use the newest dump at or before epoch N."},
     {OWN("--follow", follow, SWITCH)},
+    {OWN("--force", force, SWITCH)},
     {OWN("--from", from, DECIMAL), .value = "N"},
     {OWN("--grace-s", grace_s, DECIMAL), .value = "SECONDS"},
     {OWN("--handover", handover, SWITCH)},

@@ -8,6 +8,8 @@
 
 #include "controlplane/from_config.h"
 #include "controlplane/restore/restore_cluster.h"
+#include "controlplane/restore/restore_revocations.h"
+#include "controlplane/revocation/revocation_store.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
@@ -20,6 +22,7 @@ struct restoring {
     struct restore_state state;
     struct restore_plan plan;
     struct dump_show show;
+    struct revocations *revoked;
     const char *const *dirs;
     uint64_t end; /* the store leads to here */
     uint64_t epochs, epochs_total;
@@ -87,6 +90,22 @@ static int check(struct restoring *r) {
         return MRN_ERR_NOT_FOUND;
     }
     return 0;
+}
+
+/* The newest list applies, whichever epoch is restored. */
+static int read_revoked(struct restoring *r) {
+    struct dump_command *c = r->c;
+    const char *cluster = r->state.any->cluster;
+    char why[DUMP_TEXT_BYTES];
+    r->revoked = ctl_must(revocations_create());
+    int error = revocation_store_read(&c->store, &c->key, cluster, r->revoked, why);
+    if (error)
+        fprintf(stderr, "maroonctl: cannot read the revoked names in the store: %s\n", why);
+    if (error && !c->options->force)
+        return say(r, error,
+                   "the new cluster might accept revoked certificates; repair the store, or add "
+                   "--force and then revoke the missing names again");
+    return restore_revocations_read(&r->config, cluster, r->revoked, c->text);
 }
 
 static void count_epoch(void *context, uint64_t seq) {
@@ -202,6 +221,8 @@ static int make(struct restoring *r) {
                                           r->look.etcd, c->text);
     }
     if (!error)
+        error = restore_revocations_write(&r->config, r->dirs, r->revoked, c->text);
+    if (!error)
         error = restore_cluster_found(&r->config, &r->look, &r->plan, c->text);
     for (uint32_t i = 0; !error && i < r->config.node_count; i++) {
         struct control_config own = r->config;
@@ -240,6 +261,7 @@ static void print_json(const struct restoring *r, const char *state_hash) {
         json_object_set_new(object, "lost", json_pack("{s:s, s:s}", "first", first, "last", last));
     }
     json_object_set_new(object, "lostKnown", json_boolean(r->look.latest_known));
+    json_object_set_new(object, "revokedNames", json_integer(revocations_count(r->revoked)));
     json_dumpf(object, stdout, JSON_INDENT(2));
     printf("\n");
     json_decref(object);
@@ -263,6 +285,9 @@ static void print(const struct restoring *r) {
            r->plan.term_base);
     for (uint32_t i = 0; i < r->config.node_count; i++)
         printf("node %u: %s\n", i, r->dirs[i]);
+    if (revocations_count(r->revoked) > 0)
+        printf("revoked names copied: %u; they also apply to certificates of a new CA\n",
+               revocations_count(r->revoked));
     if (r->end > s->seq)
         printf("left out as requested: epochs %" PRIu64 " to %" PRIu64 " of the store\n",
                s->seq + 1, r->end);
@@ -298,9 +323,12 @@ int ctl_restore(struct dump_command *c) {
         error = check(&r);
     }
     if (!error)
+        error = read_revoked(&r);
+    if (!error)
         error = make(&r);
     if (!error)
         print(&r);
+    revocations_destroy(r.revoked);
     restore_state_close(&r.state);
     return error ? ctl_dump_failed(c, "restore", error) : 0;
 }

@@ -45,6 +45,7 @@ struct admin_setup {
     struct stretches *stretches; /* NULL: there is no journal */
     struct dump_turns *dumps;    /* NULL: no store is configured */
     struct upload *upload;       /* of applications */
+    struct revoker *revoker;     /* NULL: security is off, and no name is revoked */
     void (*send_down)(void *context, const struct mailbox_down *message);
     void *context;
 };

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <inttypes.h>
 #include <jansson.h>
 #include <stdio.h>
@@ -9,6 +10,7 @@
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/revocation/revoker.h"
 #include "proto/reasons.h"
 
 #define LATELY_MS 60000
@@ -97,6 +99,9 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
     }
     char dumps[ADMIN_ALARM_BYTES];
     if (admin_dumps_alarm(setup, dumps))
+        add(array, dumps);
+    static_assert(REVOKER_TEXT_BYTES <= ADMIN_ALARM_BYTES, "the alarm fits");
+    if (revoker_alarm(setup->revoker, dumps))
         add(array, dumps);
     if (admin_calls_alarm(setup, dumps))
         add(array, dumps);

@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
+#include "controlplane/admin/admin_revoked.h"
 #include "controlplane/admin/admin_tasks.h"
 #include "maroon/error.h"
 
@@ -458,6 +459,8 @@ static const struct admin_route routes[] = {
     {ADMIN_POST, "/v1/term-base", IDENTITY_ROLE_OPERATE, raise_term_base},
     {ADMIN_POST, "/v1/upgrade", IDENTITY_ROLE_OPERATE, upgrade},
     {ADMIN_POST, "/v1/set", IDENTITY_ROLE_OPERATE, set},
+    {ADMIN_GET, "/v1/revoked", IDENTITY_ROLE_READ, admin_revoked_get},
+    {ADMIN_POST, "/v1/revoke", IDENTITY_ROLE_ADMIN, admin_revoke},
     {ADMIN_GET, "/v1/applications", IDENTITY_ROLE_READ, get_applications},
     {ADMIN_GET, "/v1/applications/plan", IDENTITY_ROLE_READ, get_plan},
     {ADMIN_POST, "/v1/applications/upload", IDENTITY_ROLE_DEPLOY, upload},

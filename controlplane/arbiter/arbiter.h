@@ -165,6 +165,8 @@ const struct arbiter_member *arbiter_members(const struct arbiter *arbiter); /* 
 uint64_t arbiter_incarnation(const struct arbiter *arbiter);
 const struct arbiter_leader *arbiter_leader(const struct arbiter *arbiter);
 const struct etcd_metrics *arbiter_etcd_metrics(const struct arbiter *arbiter); /* NULL: no etcd */
+/* The client stays the arbiter's. NULL with the embedded arbiter. */
+struct etcd *arbiter_etcd_client(struct arbiter *arbiter);
 
 const struct epochs *arbiter_epochs(const struct arbiter *arbiter);
 const struct arbiter_health *arbiter_health(const struct arbiter *arbiter);

@@ -305,6 +305,10 @@ static const struct arbiter_operations operations = {
     .destroy = destroy,
 };
 
+struct etcd *arbiter_etcd_client(struct arbiter *arbiter) {
+    return arbiter->operations == &operations ? etcd_arbiter(arbiter)->etcd : NULL;
+}
+
 struct arbiter *arbiter_etcd_open(const struct arbiter_setup *setup) {
     const struct control_config *config = setup->config;
     struct arbiter_etcd *arbiter = calloc(1, sizeof *arbiter);

@@ -41,6 +41,7 @@ const char *dump_kind_folder(enum dump_kind kind) {
     case DUMP_INDEX: return "indexes";
     case DUMP_STRETCH: return "stretches";
     case DUMP_MANIFEST: return "manifests";
+    case DUMP_REVOKED: return "revoked";
     }
     return "";
 }

@@ -33,7 +33,13 @@ struct dump_key {
     uint8_t bytes[32];
 };
 
-enum dump_kind { DUMP_CHUNK = 1, DUMP_INDEX = 2, DUMP_STRETCH = 3, DUMP_MANIFEST = 4 };
+enum dump_kind {
+    DUMP_CHUNK = 1,
+    DUMP_INDEX = 2,
+    DUMP_STRETCH = 3,
+    DUMP_MANIFEST = 4,
+    DUMP_REVOKED = 5
+};
 
 /* Folder of a kind in the store: "chunks", ... */
 const char *dump_kind_folder(enum dump_kind kind);

@@ -11,6 +11,13 @@ cluster_programs += executable('cluster-node-diverging', node_sources, 'divergin
   include_directories: root_inc, dependencies: node_deps)
 cluster_programs += executable('cluster-node-parts', node_sources, 'parts.c',
   include_directories: root_inc, dependencies: node_deps, link_args: '-Wl,--wrap=parts_start')
+# A node and maroonctl with the planted bugs that revocation.py must find. `make sim-mutants` builds them.
+revocation_mutant_sources = files('revocation_mutant.c', '../../controlplane/revocation/revocation_etcd.c')
+executable('cluster-node-mutant', revocation_mutant_sources, objects: maroon_node.extract_all_objects(recursive: false),
+  c_args: '-DMAROON_MUTANTS', include_directories: root_inc, dependencies: node_deps, link_args: export_api, build_by_default: false)
+executable('cluster-ctl-mutant', revocation_mutant_sources, '../../controlplane/restore/restore_revocations.c',
+  objects: maroonctl_exe.extract_all_objects(recursive: false), c_args: '-DMAROON_MUTANTS', include_directories: root_inc,
+  dependencies: [version_dep, restore_dep, transcode_dep], link_args: export_api, build_by_default: false)
 cluster_programs += executable('cluster-caller-client', 'caller_client.c', include_directories: root_inc, link_with: maroon_lib,
   implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'wall_clock.c', name_prefix: '', implicit_include_directories: false)
@@ -30,6 +37,7 @@ foreach name, scenario : {
   'harness': ['harness.py', 120, []],
   'local': ['local.py', 120, []],
   'dump': ['dump.py', 120, []],
+  'revocation': ['revocation.py', 600, []],
   'restore': ['restore.py', 180, []],
   'bootstrap': ['bootstrap.py', 240, ['--mib', '16']],
   'store_faults': ['store_faults.py', 300, []],

@@ -165,6 +165,7 @@ def check_operations():
     alarms = list(literals(sources[ROOT / "controlplane/admin/admin_epochs.c"], r"add\(array,"))
     for file in ("admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
+    alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
     for alarm in alarms:
         if not any(row.strip() in alarm for row in rows):
             yield f"docs/reference/alarms.md: no row for the alarm {alarm!r}"

@@ -1,0 +1,43 @@
+#include "controlplane/control_directory.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/files.h"
+#include "common/log.h"
+#include "maroon/error.h"
+
+int control_directory_lock(const struct control_config *config, int *ret_fd) {
+    int error = files_lock(config->data_dir, "control.lock", ret_fd);
+    int number = errno;
+    const char *advice =
+        error == MRN_ERR_EXISTS ? "another process uses it: stop that one"
+        : number == EROFS       ? "mount it read-write, or change data-dir"
+        : number == EACCES      ? "give this user the directory and every file in it (chown -R)"
+        : number == ENOSPC      ? "free some space on its file system"
+                                : "data-dir must be a directory that this user can write to";
+    if (error)
+        mrn_log_error("data_dir", "dir=%s error=%s file=control.lock why=%s do=\"%s\"",
+                      mrn_log_quote(config->data_dir), mrn_error_name(error),
+                      mrn_log_quote(error == MRN_ERR_IO       ? strerror(number)
+                                    : error == MRN_ERR_EXISTS ? "it is locked"
+                                                              : mrn_error_text(error)),
+                      advice);
+    return error;
+}
+
+/* A store is its number and its journal. One that lost its journal forgot what it promised: it is a
+ * new one, with a new number, and must recover from peers (protocol.md §7). The directory is
+ * locked: another process may have drawn the number and be about to make the journal. */
+void control_directory_check_journal(const struct control_config *config) {
+    char number[MAILBOX_PATH_MAX + 32], journal[MAILBOX_PATH_MAX + 32];
+    snprintf(number, sizeof number, "%s/incarnation", config->data_dir);
+    snprintf(journal, sizeof journal, "%s/journal/store", config->data_dir);
+    if (config->durable && !access(number, F_OK) && access(journal, F_OK) && errno != EACCES) {
+        mrn_log_warning("journal_missing", "dir=%s do=\"this store is taken for a new one\"",
+                        mrn_log_quote(config->data_dir));
+        (void)unlink(number);
+    }
+}

@@ -1,0 +1,211 @@
+/* cert revoke NAME: checks on every node that the name is unused, revokes it through one node, and waits
+ * until the others have it. It finds the nodes that --admin leaves out by their registered addresses. */
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/text.h"
+#include "ctl/ctl_commands.h"
+#include "proto/peer_identity.h"
+#include "proto/wire.h"
+
+#define REVOKE_TIMEOUT_MS 30000
+#define WAIT_NS UINT64_C(15000000000)
+#define PAUSE_US 100000
+
+struct node {
+    char address[208];
+    char problem[256]; /* why it did not answer the last time; "" if it did */
+    bool reachable;    /* it answered before the revocation */
+    bool revoked;
+};
+
+struct revoking {
+    const struct ctl_options *options;
+    const char *name;
+    struct node nodes[WIRE_NODES_MAX]; /* by index */
+    size_t node_count;
+    char cluster_id[24];
+    char used_by[128];
+    bool used_by_node, enforced_everywhere, backed_up;
+};
+
+/* Returns what the node at `address` knows about the name, or NULL with the reason in probe->problem. */
+static json_t *ask(const struct revoking *revoking, struct node *probe) {
+    char path[32 + IDENTITY_NAME_BYTES], *body = NULL;
+    snprintf(path, sizeof path, "/v1/revoked?name=%s", revoking->name);
+    long status = ctl_http(probe->address, "GET", path, &body);
+    json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+    const char *problem = "";
+    if (status == 404)
+        problem = "its release does not support revocation";
+    else if (!answer)
+        problem = status ? ctl_message(body) : ctl_line(body);
+    else if (revoking->cluster_id[0] &&
+             strcmp(revoking->cluster_id, ctl_text(answer, "clusterId")) != 0)
+        problem = "a node of another cluster answers there";
+    else if (ctl_number(answer, "node") >= WIRE_NODES_MAX)
+        problem = "its response is invalid";
+    snprintf(probe->problem, sizeof probe->problem, "%s",
+             !answer && !problem[0] ? "no response" : problem);
+    free(body);
+    if (!probe->problem[0])
+        return answer;
+    json_decref(answer);
+    return NULL;
+}
+
+static void record(struct revoking *revoking, const char *address, const json_t *answer) {
+    const json_t *admins = json_object_get(answer, "admins");
+    const char *user = json_string_value(json_object_get(answer, "usedBy"));
+    struct node *node = &revoking->nodes[ctl_number(answer, "node")];
+    *node = (struct node){.reachable = true,
+                          .revoked = json_is_true(json_object_get(answer, "revoked"))};
+    snprintf(node->address, sizeof node->address, "%s", address);
+    snprintf(revoking->cluster_id, sizeof revoking->cluster_id, "%s",
+             ctl_text(answer, "clusterId"));
+    if (user && !node->revoked && !revoking->used_by[0]) {
+        snprintf(revoking->used_by, sizeof revoking->used_by, "%s", user);
+        text_clean_string(revoking->used_by);
+    }
+    revoking->used_by_node |= json_is_true(json_object_get(answer, "usedByNode"));
+    revoking->enforced_everywhere &= strcmp(ctl_text(answer, "mode"), "required") == 0;
+    for (size_t i = 0; i < json_array_size(admins) && i < WIRE_NODES_MAX; i++) {
+        const char *admin = json_string_value(json_array_get(admins, i));
+        struct node *other = &revoking->nodes[i];
+        if (admin && !other->address[0]) {
+            snprintf(other->address, sizeof other->address, "%s", admin);
+            text_clean_string(other->address);
+        }
+        if (i >= revoking->node_count)
+            revoking->node_count = i + 1;
+    }
+}
+
+/* Returns false if no node answers. */
+static bool survey(struct revoking *revoking) {
+    for (int i = 0; i < revoking->options->node_count; i++) {
+        struct node probe = {0};
+        snprintf(probe.address, sizeof probe.address, "%s", revoking->options->nodes[i]);
+        json_t *answer = ask(revoking, &probe);
+        if (answer)
+            record(revoking, probe.address, answer);
+        else
+            fprintf(stderr, "maroonctl: %s: %s\n", probe.address, probe.problem);
+        json_decref(answer);
+    }
+    for (size_t i = 0; i < revoking->node_count; i++) {
+        struct node probe = revoking->nodes[i];
+        if (probe.reachable)
+            continue;
+        json_t *answer = probe.address[0] ? ask(revoking, &probe) : NULL;
+        if (answer && ctl_number(answer, "node") == i)
+            record(revoking, probe.address, answer);
+        else
+            snprintf(revoking->nodes[i].problem, sizeof probe.problem, "%s",
+                     probe.problem[0] ? probe.problem
+                                      : "its address is unknown; add it to --admin");
+        json_decref(answer);
+    }
+    return revoking->node_count > 0;
+}
+
+/* Tries the nodes in turn, so that each of them refuses the name even if etcd is down. */
+static bool revoke_name(struct revoking *revoking) {
+    char path[32 + IDENTITY_NAME_BYTES];
+    snprintf(path, sizeof path, "/v1/revoke?name=%s%s", revoking->name,
+             revoking->options->force ? "&force=1" : "");
+    for (size_t i = 0; i < revoking->node_count; i++) {
+        struct node *node = &revoking->nodes[i];
+        char *body = NULL;
+        if (!node->reachable)
+            continue;
+        long status = ctl_http_wait(node->address, "POST", path, REVOKE_TIMEOUT_MS, &body);
+        if (status != 200)
+            fprintf(stderr, "maroonctl: node %zu at %s: %s\n", i, node->address,
+                    status ? ctl_message(body) : ctl_line(body));
+        free(body);
+        node->revoked |= status == 200;
+        if (status == 200 || status == 401 || status == 403)
+            return status == 200;
+    }
+    return false;
+}
+
+/* Returns whether it is worth asking again. */
+static bool poll_nodes(struct revoking *revoking) {
+    bool missing = false, answered = false;
+    for (size_t i = 0; i < revoking->node_count; i++) {
+        struct node *node = &revoking->nodes[i];
+        if (!node->reachable || (node->revoked && revoking->backed_up))
+            continue;
+        json_t *answer = ask(revoking, node);
+        bool revoked = json_is_true(json_object_get(answer, "revoked"));
+        bool off = strcmp(ctl_text(answer, "mode"), "off") == 0;
+        if (off && !revoked)
+            snprintf(node->problem, sizeof node->problem, "its security is off");
+        /* An operator who revokes the own name learns the result from being refused. */
+        node->revoked |= revoked || strstr(node->problem, "been revoked") != NULL;
+        revoking->backed_up |= revoked && json_is_true(json_object_get(answer, "backedUp"));
+        missing |= !node->revoked && !node->problem[0];
+        answered |= answer != NULL;
+        json_decref(answer);
+    }
+    return missing || (answered && !revoking->backed_up);
+}
+
+/* Returns the exit status. */
+static int report(const struct revoking *revoking) {
+    size_t confirmed = 0;
+    bool lagging = false;
+    for (size_t i = 0; i < revoking->node_count; i++) {
+        const struct node *node = &revoking->nodes[i];
+        confirmed += node->revoked;
+        lagging |= !node->revoked && !node->problem[0];
+        if (!node->revoked)
+            fprintf(stderr, "maroonctl: node %zu at %s has not confirmed the revocation: %s\n", i,
+                    node->address[0] ? node->address : "?",
+                    node->problem[0] ? node->problem
+                                     : "it still accepts the name; check that it reaches etcd");
+    }
+    printf("revoked \"%s\"; %zu of %zu nodes have confirmed it\n", revoking->name, confirmed,
+           revoking->node_count);
+    printf("The name can never be used again: issue its replacement under another name.\n");
+    if (confirmed < revoking->node_count)
+        printf("A node that is down reads the revoked names before it accepts a connection.\n");
+    printf("%s Admin clients do not check revocation, so whoever has its key can still pose as a "
+           "node to them: rotate the CA with `maroonctl cert rotate`.\n",
+           revoking->used_by_node ? "WARNING: this is a node's name."
+                                  : "Was this the name of a node?");
+    if (!revoking->enforced_everywhere)
+        printf("WARNING: a node is not in `required` mode, and accepts plaintext from anyone.\n");
+    if (!revoking->backed_up)
+        printf("WARNING: no node has confirmed that the list is stored beside the dumps; check "
+               "`maroonctl status` for an alarm.\n");
+    return lagging;
+}
+
+int ctl_cert_revoke(const struct ctl_options *options) {
+    struct revoking revoking = {
+        .options = options, .name = options->words[2], .enforced_everywhere = true};
+    if (!identity_name_is_valid(revoking.name))
+        return ctl_command_misused(options->command,
+                                   "NAME must be 1 to 63 characters of a-z, 0-9, '.', '_' and '-', "
+                                   "and start with a letter or digit");
+    if (!survey(&revoking))
+        return 1;
+    if (revoking.used_by[0] && !options->force) {
+        fprintf(stderr,
+                "maroonctl: \"%s\" is the name of %s, which would be locked out permanently; give "
+                "it another identity first, or add --force\n",
+                revoking.name, revoking.used_by);
+        return 1;
+    }
+    if (!revoke_name(&revoking))
+        return 1;
+    uint64_t deadline_ns = clock_read_ns(CLOCK_MONOTONIC) + WAIT_NS;
+    while (poll_nodes(&revoking) && clock_read_ns(CLOCK_MONOTONIC) < deadline_ns)
+        (void)usleep(PAUSE_US);
+    return report(&revoking);
+}
