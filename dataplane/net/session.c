@@ -1,5 +1,5 @@
 /* net_sessions: the table of peers (session.h). Receiving and HELLO are in session_receive.c. */
-#include "dataplane/net/session_private.h"
+#include "dataplane/net/channel_private.h"
 
 #include <string.h>
 
@@ -133,6 +133,8 @@ struct net_peer *session_gateway_new(struct net_sessions *s, uint64_t now_us) {
     peer->heard_us = now_us;
     list_append(s, peer);
     s->gateway_count++;
+    if (s->channels)
+        channel_peer_new(s, peer);
     return peer;
 }
 
@@ -160,19 +162,27 @@ struct net_peer *net_session_add_node(struct net_sessions *s, uint8_t index,
     peer->hello_delay_us = NET_HELLO_MIN_US;
     peer->name = (uint8_t)(s->own.names ? net_names_number(address.ipv4) : WIRE_NODES_MAX);
     s->quiet_until_us = 0;
+    if (s->channels)
+        channel_node_moved(s, peer);
     return peer;
+}
+
+void session_introduce(struct net_sessions *s, struct net_peer *node) {
+    node->knows_us = false;
+    node->hello_at_us = 0;
+    node->hello_delay_us = NET_HELLO_MIN_US;
+    s->quiet_until_us = 0;
 }
 
 void session_renew(struct net_sessions *s, struct net_peer *peer) {
     session_set(s, peer, 0);
-    peer->knows_us = false;
     peer->generation++;
     peer->user = NULL;
     peer->user_tag = 0;
-    peer->hello_at_us = 0;
-    peer->hello_delay_us = NET_HELLO_MIN_US;
-    s->quiet_until_us = 0;
+    session_introduce(s, peer);
     peer->version = WIRE_PACKET_VERSION_FIRST;
+    if (s->channels)
+        channel_session_ended(s, peer);
     session_path_forget(s, peer);
 }
 
@@ -191,13 +201,12 @@ bool session_named_at(const struct net_sessions *s, const struct net_peer *peer,
 void session_move(struct net_sessions *s, struct net_peer *peer, uint32_t ipv4) {
     peer->address.ipv4 = ipv4;
     session_path_forget(s, peer);
-    peer->knows_us = false;
-    peer->hello_at_us = 0;
-    peer->hello_delay_us = NET_HELLO_MIN_US;
+    session_introduce(s, peer);
     if (s->own.role == WIRE_ROLE_GATEWAY)
         peer->index = NET_INDEX_UNKNOWN;
     net_names_use(s->own.names, peer->name, ipv4);
-    s->quiet_until_us = 0;
+    if (s->channels)
+        channel_node_moved(s, peer);
 }
 
 void session_follow_names(struct net_sessions *s, uint64_t now_us) {
@@ -217,12 +226,8 @@ void session_follow_names(struct net_sessions *s, uint64_t now_us) {
 }
 
 static void introduce_again(struct net_sessions *s) {
-    s->quiet_until_us = 0;
-    for (uint32_t i = 0; i < s->node_count; i++) {
-        s->peers[i].knows_us = false;
-        s->peers[i].hello_at_us = 0;
-        s->peers[i].hello_delay_us = NET_HELLO_MIN_US;
-    }
+    for (uint32_t i = 0; i < s->node_count; i++)
+        session_introduce(s, &s->peers[i]);
 }
 
 void net_session_set_owner(struct net_sessions *s, uint32_t session, uint64_t owner) {

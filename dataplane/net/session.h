@@ -23,6 +23,8 @@
  *   paths:    each node gets a packet of full length now and then, which it answers (net_path). A
  *             gateway asks, and tells nodes what the path takes both ways
  *
+ *   security: channels.h makes these functions encrypt and decrypt
+ *
  * Use
  *   packet received:  net_session_receive, then wire_frame_next on ret.cursor
  *   packet to send:   net_session_may_send, net_session_packet_begin, wire_writer_frame ...,
@@ -140,7 +142,7 @@ void net_session_set_ranges(struct net_sessions *sessions, const uint64_t ranges
 void net_session_set_configuration(struct net_sessions *sessions, uint64_t configuration_id);
 
 struct net_received {
-    struct net_peer *peer; /* NULL: a PING of session 0 only, no frame follows */
+    struct net_peer *peer; /* NULL: session 0 without a HELLO; no frame follows */
     struct wire_packet_header header;
     struct wire_cursor cursor; /* at the first frame; at the end in session 0 */
     bool hello;                /* the packet was of session 0: *peer may be new or changed */
@@ -150,25 +152,28 @@ struct net_received {
  * and fills *ret_received; or a reason (counted here: SHORT, MAGIC, VERSION, CHECKSUM, SESSION_*,
  * HELLO_ONLY, CONFIGURATION, INCARNATION_OLD, FRAME_*). An unknown session is answered by HELLO, so
  * is a gateway refused for CONFIGURATION (it learns our id), and a PING of session 0 by PONG: one
- * address at most every NET_HELLO_MIN_US. O(1). */
-enum wire_drop net_session_receive(struct net_sessions *sessions, const void *packet,
-                                   size_t length_bytes, struct net_address source, uint64_t now_us,
+ * address at most every NET_HELLO_MIN_US. O(1). An encrypted packet is decrypted in place, and is
+ * undefined if it is dropped. */
+enum wire_drop net_session_receive(struct net_sessions *sessions, void *packet, size_t length_bytes,
+                                   struct net_address source, uint64_t now_us,
                                    struct net_received *ret_received);
 
 /* Whether data may go to the peer: the configuration id is known. When the peer does not know our
  * session yet, a HELLO is queued for it (10 ms .. 1 s apart) and data behind it is worth sending.
- */
+ * A secured table also returns false while the peer needs a channel and has none. */
 bool net_session_may_send(struct net_sessions *sessions, struct net_peer *peer, uint64_t now_us);
 
 /* A packet to the peer in its version: begin as wire_writer_begin, end as wire_writer_end with the
- * next packet number (returns the length in bytes). */
+ * next packet number (returns the length in bytes). In a secured table, end returns 0 if the peer has lost
+ * its channel or address since begin: the packet must then not be sent. */
 void net_session_packet_begin(struct net_sessions *sessions, const struct net_peer *peer,
                               struct wire_writer *writer, void *bytes, uint32_t room_bytes);
 uint32_t net_session_packet_end(struct net_sessions *sessions, struct wire_writer *writer);
 
 /* The next HELLO (or PONG of session 0) that is due: writes the packet (room:
- * NET_HELLO_PACKET_BYTES; payload_bytes where that is more than every link's) and its address,
- * returns true; false when none is due. Bounded: at most 64 answers and the nodes. */
+ * NET_HELLO_PACKET_BYTES; payload_bytes where that is more than every link's, or the table is secured)
+ * and its address, returns true; false when none is due.
+ * Bounded: at most 64 answers and the nodes. */
 bool net_session_hello_next(struct net_sessions *sessions, uint64_t now_us, void *bytes,
                             uint32_t *ret_length_bytes, struct net_address *ret_address);
 

@@ -79,14 +79,14 @@ void session_fill_up(struct wire_writer *writer) {
         memcpy(at, first + sizeof frame, frame.length_bytes);
 }
 
-static uint32_t write_probe(struct net_sessions *s, const struct net_peer *peer, void *bytes,
-                            uint32_t most_bytes, uint64_t nonce) {
+static uint32_t write_probe(struct net_sessions *s, const struct net_peer *peer,
+                            struct channel *via, void *bytes, uint32_t most_bytes, uint64_t nonce) {
     struct wire_writer writer;
-    wire_writer_begin(&writer, bytes, most_bytes, peer->stage, 0);
+    session_control_begin(&writer, bytes, most_bytes, peer->stage, via);
     struct wire_ping ping = {.nonce = nonce};
     memcpy(wire_writer_frame(&writer, WIRE_PING, 0, sizeof ping), &ping, sizeof ping);
     session_fill_up(&writer);
-    return wire_writer_end(&writer, ++s->packet_number, 0);
+    return session_control_end(s, &writer, via);
 }
 
 static uint32_t probe_bytes(const struct net_sessions *s, const struct net_peer *peer,
@@ -144,7 +144,9 @@ bool net_session_probe_next(struct net_sessions *s, uint64_t now_us, void *bytes
     for (uint32_t i = 0; i < s->node_count; i++) {
         struct net_peer *peer = &s->peers[i];
         struct session_path *path = &s->paths[i];
-        bool due = peer->session && net_ipv4_unicast(peer->address.ipv4) && now_us >= path->at_us;
+        struct channel *via = NULL;
+        bool due = peer->session && net_ipv4_unicast(peer->address.ipv4) && now_us >= path->at_us &&
+                   session_route(s, peer, &via);
         if (due && path->nonce && path->next == SESSION_PATH_LENGTHS)
             due = round_lost(peer, path, now_us);
         if (!due) {
@@ -156,7 +158,7 @@ bool net_session_probe_next(struct net_sessions *s, uint64_t now_us, void *bytes
             round_begin(s, peer, path);
         uint8_t length = path->next++;
         path->sent_bytes[length] =
-            write_probe(s, peer, bytes, probe_bytes(s, peer, (enum length)length, most_bytes),
+            write_probe(s, peer, via, bytes, probe_bytes(s, peer, (enum length)length, most_bytes),
                         path->nonce + length);
         path->at_us = length == LENGTH_LONG    ? now_us + NEXT_US
                       : length == LENGTH_SHORT ? now_us + ANSWER_US

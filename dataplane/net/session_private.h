@@ -11,7 +11,21 @@
 #define ANSWERS_MAX 64
 #define LIMITS_COUNT 256 /* recently answered unknown addresses, direct-mapped */
 
+/* Refers to a channel (channel_private.h) for as long as its slot keeps this serial. */
+struct channel_ref {
+    struct channel *channel;
+    uint64_t serial;
+};
+
+struct session_limits {
+    struct {
+        struct net_address address;
+        uint64_t at_us;
+    } slots[LIMITS_COUNT];
+};
+
 struct answer {
+    struct channel_ref via; /* no channel: in plaintext */
     struct net_address address;
     uint32_t your_session;
     uint8_t stage;
@@ -36,19 +50,17 @@ struct session_path { /* to a node */
 struct net_sessions {
     struct net_session_config own;
     uint64_t packet_number;
-    bool left_first;        /* net_session_leave_first */
-    struct net_peer *peers; /* nodes first: WIRE_NODES_MAX, then gateways */
-    uint32_t *slots;        /* number + 1 of a peer; 0: empty */
+    struct net_channels *channels; /* NULL: security is off */
+    bool left_first;               /* net_session_leave_first */
+    struct net_peer *peers;        /* nodes first: WIRE_NODES_MAX, then gateways */
+    uint32_t *slots;               /* number + 1 of a peer; 0: empty */
     uint32_t peer_max, slot_mask;
     uint32_t node_count, gateway_count;
     uint32_t oldest, newest, free;
     uint32_t answer_first, answer_count;
     uint64_t quiet_until_us; /* no node wants an unasked HELLO before; 0: not known */
     struct answer answers[ANSWERS_MAX];
-    struct {
-        struct net_address address;
-        uint64_t at_us;
-    } limits[LIMITS_COUNT];
+    struct session_limits limits;
     struct session_path paths[WIRE_NODES_MAX];
     uint64_t probe_at_us, probes;
     struct net_session_refusal refusal;
@@ -80,5 +92,39 @@ void session_path_told(struct net_sessions *sessions, struct net_peer *peer, uin
 void session_fill_up(struct wire_writer *writer);
 /* The record stands for another process from now on. */
 void session_renew(struct net_sessions *sessions, struct net_peer *peer);
+/* Sends HELLOs to the node, starting now, until it responds. */
+void session_introduce(struct net_sessions *sessions, struct net_peer *node);
+
+/* Allows one response per address every NET_HELLO_MIN_US. */
+bool session_limits_allow(struct session_limits *limits, struct net_address source,
+                          uint64_t now_us);
+/* Queues a HELLO or PONG; it is lost if the queue is full. */
+void session_answer(struct net_sessions *sessions, const struct answer *answer);
+/* Asks a sender for its HELLO, at a limited rate. `via` NULL: in plaintext. */
+void session_ask(struct net_sessions *sessions, struct net_address source, struct channel *via,
+                 uint64_t now_us);
+/* Starts and finishes a packet of session 0. `via` NULL: in plaintext. */
+void session_control_begin(struct wire_writer *writer, void *bytes, uint32_t room_bytes,
+                           uint8_t stage, const struct channel *via);
+uint32_t session_control_end(struct net_sessions *sessions, struct wire_writer *writer,
+                             struct channel *via);
+/* Whether anything may be sent to the peer, and on which channel; NULL: in plaintext. */
+bool session_route(const struct net_sessions *sessions, const struct net_peer *peer,
+                   struct channel **ret_via);
+
+static inline uint32_t session_backoff(uint32_t delay_us) {
+    return delay_us * 2 < NET_HELLO_MAX_US ? delay_us * 2 : NET_HELLO_MAX_US;
+}
+
+static inline void session_data_begin(const struct net_sessions *s, const struct net_peer *peer,
+                                      struct wire_writer *writer, void *bytes,
+                                      uint32_t room_bytes) {
+    if (peer->version == WIRE_PACKET_VERSION_FIRST)
+        wire_writer_begin(writer, bytes, room_bytes, peer->stage, s->own.session);
+    else /* nodes find out themselves what reaches a node */
+        wire_writer_begin_4(writer, bytes, room_bytes, peer->stage, s->own.session,
+                            s->own.role == WIRE_ROLE_GATEWAY ? peer->packet_bytes
+                                                             : (uint16_t)s->own.payload_bytes);
+}
 
 #endif

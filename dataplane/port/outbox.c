@@ -28,8 +28,12 @@ void outbox_close(struct outbox *o) {
 
 static void send_packet(struct outbox *o, struct outbox_packet *p) {
     p->packet.length_bytes = net_session_packet_end(o->sessions, &p->writer);
-    net_tx(o->endpoint, &p->packet, 1);
     p->open = false;
+    if (p->packet.length_bytes == 0) { /* its channel has closed */
+        net_packets_free(&p->packet, 1);
+        return;
+    }
+    net_tx(o->endpoint, &p->packet, 1);
     o->sent_packets++;
 }
 
