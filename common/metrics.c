@@ -28,6 +28,7 @@ void metrics_print_markdown(FILE *out) {
 #define METRICS_BOOTSTRAP
 #define METRICS_DUMPS
 #define METRICS_GATEWAY
+#define METRICS_SECURITY
 #define METRIC_GROUP(title) \
     fputs("\n## " title "\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n", out);
 #define METRIC_SERIES(name, type, labels, help, write) \

@@ -25,7 +25,7 @@ struct ctl_options {
     bool force;
     uint64_t count; /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
-    uint64_t grace_s;
+    uint64_t grace_s, window_s;
     uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */
     const char *key, *response, *refused;              /* task resolve; NULL: not given */
     const char *lang;                                  /* app new, app example; NULL: not given */

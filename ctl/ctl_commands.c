@@ -6,6 +6,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_help.h"
+#include "ctl/ctl_security.h"
 #include "ctl/ctl_task.h"
 
 #define ARGUMENTS(synopsis, least, most) \
@@ -267,7 +268,8 @@ const struct ctl_command ctl_commands[] = {
      .name = "status",
      .summary = "Show the role, progress and alarms of each node",
      .description = "Shows each node's role, term, log positions and result hash, followed by the "
-                    "cluster's level, alarms, and durable calls that appear to be stuck. The exit "
+                    "cluster's level, the security mode, alarms, and durable calls that appear to "
+                    "be stuck. The exit "
                     "status is 1 if a node does not respond or if the nodes' results differ.",
      .examples = {"status --admin 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100", "status --json"},
      .flags = {{.name = "--json"}},
@@ -309,6 +311,26 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--json"}},
      .sets = CTL_SET_NODES,
      .run = ctl_ranges},
+    {.name = "security",
+     .summary = "Show which links are encrypted and what is still open",
+     .description =
+         "Shows each node's security mode and identity, and the nodes and gateways that it talks "
+         "to. Peers with the same link, mode and CAs share a row, which shows their earliest "
+         "expiry. Then lists what is still open, the progress of a CA rotation, and the next step. "
+         "Stopped gateways and admin clients are not seen. The exit status is 1 if a node does not "
+         "respond, or if `--check` or `--step` fails.",
+     .examples = {"security --identity-file certs/admin.pem", "security --check",
+                  "security --step trust"},
+     .flags = {{"--check",
+                "Fail if a node cannot be asked, has security off, or has accepted plaintext in "
+                "the last minute that `security = required` would refuse. Lists the senders."},
+               {"--window", "Count plaintext of the last SECONDS instead of 60. A node or gateway "
+                            "counts until it has been silent for at least 5 s."},
+               {"--step", "Fail unless all nodes and connected gateways have the files of this "
+                          "step of `cert rotate`: `trust`, `switch` or `drop`."},
+               {.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_security},
 
     {.section = "Administer a cluster",
      .name = "settings",

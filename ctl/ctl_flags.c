@@ -48,6 +48,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--step", step, TEXT), .value = "STEP", .choices = "trust switch drop"},
     {OWN("--to-epoch", to_epoch, DECIMAL), .value = "N"},
     {OWN("--wasm", wasm, SWITCH)},
+    {OWN("--window", window_s, DECIMAL), .value = "SECONDS"},
     {OWN("--yes", yes, SWITCH), .text = "Do not ask for confirmation."},
 
     {KEY("--json", NONE), .text = "Print JSON."},

@@ -4,6 +4,7 @@
 
 #include "common/text.h"
 #include "ctl/ctl_commands.h"
+#include "ctl/ctl_security.h"
 #include "schema/plan.h"
 
 #define GRACE_S 3600 /* objects of a dump in progress are younger */
@@ -95,6 +96,7 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
     *o = (struct ctl_options){.config = config, .json = config->json == CONFIG_ON};
     o->epoch = o->to_epoch = o->from = o->keep = o->quorum = o->cluster_id = UINT64_MAX;
     o->grace_s = GRACE_S;
+    o->window_s = CTL_SECURITY_WINDOW_S;
     for (uint32_t i = 0; i < config->argument_count;) {
         const char *word = config->arguments[i];
         const char *next = i + 1 < config->argument_count ? config->arguments[i + 1] : NULL;

@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_security.h"
 #include "ctl/ctl_task.h"
 
 #define HANDOVER_PAUSE_US 50000
@@ -114,6 +115,7 @@ int ctl_status(const struct ctl_options *options) {
     }
     ctl_table_print(&table, stdout);
     ctl_level_print(statuses);
+    ctl_security_mode_print(statuses);
     for (int i = 0; i < options->node_count; i++) {
         const char *why = statuses[i] ? ctl_text(statuses[i], "notReady") : "";
         if (*why && strcmp(why, "-") != 0)

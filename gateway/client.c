@@ -1,5 +1,6 @@
 /* The library's thread: the core over a port of the net. Calls are in client_calls.c. */
 #include "common/clock.h"
+#include "dataplane/net/channels.h"
 #include "gateway/client_internal.h"
 
 #include <sched.h>
@@ -116,11 +117,30 @@ uint64_t gateway_leaderless_us(struct mrn_gateway *g) {
     return atomic_load_explicit(&g->leaderless_us, memory_order_relaxed);
 }
 
+static void find_refusal(struct mrn_gateway *g, const struct gateway_core_facts *c) {
+    uint32_t refusal = IDENTITY_ACCEPTED;
+    for (uint32_t i = 0; !c->nodes_heard && !refusal && i < g->config.node_count; i++)
+        refusal = net_channel_facts(g->port.sessions, g->peers[i]).refusal;
+    /* Without an identity on both sides no handshake begins, and the table refuses the packets. */
+    const struct net_session_refusal *last = net_session_last_refusal(g->port.sessions);
+    if (c->nodes_heard)
+        g->refusals_before_silence = last->count;
+    else if (!refusal && last->count != g->refusals_before_silence &&
+             (last->drop == WIRE_DROP_SEAL || last->drop == WIRE_DROP_PLAINTEXT))
+        refusal = IDENTITY_NO_CERTIFICATE;
+    atomic_store_explicit(&g->refusal, refusal, memory_order_relaxed);
+}
+
+uint32_t gateway_refusal(struct mrn_gateway *g) {
+    return atomic_load_explicit(&g->refusal, memory_order_relaxed);
+}
+
 static void publish(struct mrn_gateway *g) {
     struct gateway_core_facts c;
     struct net_counters n;
     gateway_core_facts(g->core, g->now_us, &c);
     net_endpoint_counters(g->port.endpoint, &n);
+    find_refusal(g, &c);
     if (measure_leaderless(g, &c) >= FAILOVER_US)
         c.leader = 255;
     struct mrn_gateway_facts f = {.range = c.range,

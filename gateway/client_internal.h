@@ -77,10 +77,12 @@ struct mrn_gateway {
     _Atomic uint32_t transaction_bytes, outstanding_max;
     uint64_t owner, now_us, heard_us; /* heard_us: a node was heard lately */
     uint64_t resent_seen;
-    uint8_t leader;                 /* of nodes; 255: none is known */
-    bool leader_resigned;           /* its latest vector says that it no longer leads */
-    uint64_t leader_seen_us;        /* when there last was a leader, or no node was heard */
-    _Atomic uint64_t leaderless_us; /* gateway_leaderless_us */
+    uint8_t leader;                   /* of nodes; 255: none is known */
+    bool leader_resigned;             /* its latest vector says that it no longer leads */
+    uint64_t leader_seen_us;          /* when there last was a leader, or no node was heard */
+    _Atomic uint64_t leaderless_us;   /* gateway_leaderless_us */
+    _Atomic uint32_t refusal;         /* gateway_refusal */
+    uint64_t refusals_before_silence; /* of the sessions, when a node was last heard */
     struct net_peer *peers[MRN_GATEWAY_NODES_MAX];
     pthread_t thread;
 

@@ -6,7 +6,8 @@
 #include "proto/peer_identity.h"
 #include "proto/wire.h"
 
-#define WIRE_HELLO_SECURABLE 2 /* flag of a plaintext HELLO: the sender has an identity */
+#define WIRE_HELLO_SECURABLE 2    /* flag of a plaintext HELLO: the sender has an identity */
+#define WIRE_REVOKED_WANT_REPLY 1 /* flag of REVOKED: the gateway responds with TRUST */
 
 #define WIRE_COOKIE_BYTES 16
 #define WIRE_HANDSHAKE_PIECE_BYTES 1100
@@ -40,22 +41,26 @@ struct wire_handshake {
 /* TRUST, encrypted only: a gateway reports what it has loaded. */
 struct wire_trust {
     uint64_t ca_ids[WIRE_TRUSTED_CAS_MAX]; /* the CAs that it trusts, then zeros */
-    uint64_t revoked_digest; /* of the list that it last received whole from this node */
-    uint32_t revoked_next;   /* the first name of the node's list that it needs */
+    uint64_t node_ca_id;     /* the CA of the node's certificate, on the gateway's channel to it */
+    uint64_t node_token;     /* the process token of the node whose list revoked_next counts in */
+    uint64_t revoked_digest; /* revocations_digest of all its revoked names, from any node */
+    uint32_t revoked_count;  /* their number */
+    uint32_t revoked_next;   /* the first name of the node's list that it has not received */
+    uint32_t sequence;       /* increases with every TRUST that the gateway sends */
     uint8_t mode;            /* enum security_mode */
     uint8_t reserved[3];
 };
 
 /* REVOKED, encrypted only: a part of the node's list. NUL-terminated names follow. */
 struct wire_revoked {
-    uint64_t digest; /* of the whole list */
     uint32_t first, total;
+    uint32_t acknowledged; /* the node knows that the gateway has the names before this one */
 };
 
 #pragma pack(pop)
 
 WIRE_SIZE(wire_handshake, 28);
-WIRE_SIZE(wire_trust, 48);
-WIRE_SIZE(wire_revoked, 16);
+WIRE_SIZE(wire_trust, 72);
+WIRE_SIZE(wire_revoked, 12);
 
 #endif

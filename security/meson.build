@@ -4,5 +4,6 @@ security_lib = static_library('security',
   'report.c',
   'certificate.c', 'identity.c', 'issuer.c', 'pem.c', 'security.c',
   'revocations.c',
+  'summary.c',
   include_directories: root_inc, implicit_include_directories: false, dependencies: security_deps)
 security_dep = declare_dependency(link_with: security_lib, include_directories: root_inc, dependencies: security_deps)

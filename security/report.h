@@ -46,6 +46,7 @@ struct report_peer {
     uint8_t mode;              /* enum security_mode; SECURITY_OFF: no frame has arrived */
     uint32_t revoked_received; /* how many of our revoked names it has */
     uint64_t ca_ids[WIRE_TRUSTED_CAS_MAX];
+    uint64_t our_ca_id; /* of our certificate, on its channel to us */
 };
 
 struct report_counters {

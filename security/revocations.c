@@ -1,6 +1,7 @@
 #include "security/revocations.h"
 
 #include <pthread.h>
+#include <sodium.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@ struct revocations {
     _Atomic uint32_t count;
     _Atomic uint16_t slots[SLOTS]; /* index + 1; 0: empty */
     char names[REVOCATIONS_MAX][IDENTITY_NAME_BYTES];
+    uint64_t digests[REVOCATIONS_MAX + 1]; /* by count */
 };
 
 struct revocations *revocations_create(void) {
@@ -42,6 +44,14 @@ static bool find(const struct revocations *revocations, const char *name, uint32
     }
 }
 
+/* SipHash-2-4 with a key of zeros. Peers compare sums of these, so it must not change. */
+static uint64_t name_digest(const char *name) {
+    static const uint8_t key[crypto_shorthash_KEYBYTES];
+    uint64_t digest;
+    (void)crypto_shorthash((uint8_t *)&digest, (const uint8_t *)name, strlen(name), key);
+    return digest;
+}
+
 int revocations_add(struct revocations *revocations, const char *name) {
     if (!identity_name_is_valid(name))
         return MRN_ERR_INVALID;
@@ -52,6 +62,7 @@ int revocations_add(struct revocations *revocations, const char *name) {
                                                : 0;
     if (error == 0) {
         memcpy(revocations->names[count], name, strlen(name) + 1);
+        revocations->digests[count + 1] = revocations->digests[count] + name_digest(name);
         atomic_store_explicit(&revocations->slots[slot], (uint16_t)(count + 1),
                               memory_order_release);
         atomic_store_explicit(&revocations->count, count + 1, memory_order_release);
@@ -72,4 +83,8 @@ uint32_t revocations_count(const struct revocations *revocations) {
 
 const char *revocations_name(const struct revocations *revocations, uint32_t index) {
     return revocations->names[index];
+}
+
+uint64_t revocations_digest(const struct revocations *revocations, uint32_t count) {
+    return count != 0 ? revocations->digests[count] : 0;
 }

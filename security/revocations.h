@@ -23,4 +23,7 @@ uint32_t revocations_count(const struct revocations *revocations);
 /* `index` is below the count. The name lives as long as the set. */
 const char *revocations_name(const struct revocations *revocations, uint32_t index);
 
+/* A hash of the first `count` names that does not depend on their order. `count` is at most the set's. */
+uint64_t revocations_digest(const struct revocations *revocations, uint32_t count);
+
 #endif

@@ -16,6 +16,7 @@
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_revoked.h"
+#include "controlplane/admin/admin_security.h"
 #include "controlplane/admin/admin_tasks.h"
 #include "maroon/error.h"
 
@@ -448,6 +449,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/readyz", ADMIN_ROLE_NONE, readyz},
     {ADMIN_GET, "/metrics", IDENTITY_ROLE_READ, metrics},
     {ADMIN_GET, "/v1/status", IDENTITY_ROLE_READ, status},
+    {ADMIN_GET, "/v1/security", IDENTITY_ROLE_READ, admin_security_get},
     {ADMIN_GET, "/v1/epochs", IDENTITY_ROLE_READ, get_epochs},
     {ADMIN_GET, "/v1/settings", IDENTITY_ROLE_READ, get_settings},
     {ADMIN_GET, "/v1/snapshot", IDENTITY_ROLE_DATA, get_snapshot},

@@ -15,6 +15,7 @@
 #include "controlplane/admin/admin_callers.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "security/summary.h"
 
 #define READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
 
@@ -235,6 +236,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "nodeCount", json_integer(setup->config->node_count));
     set(root, "quorum", json_integer(setup->config->quorum));
     set(root, "durable", json_boolean(setup->config->durable));
+    set(root, "security", json_string(security_mode_name(security_mode(setup->config->security))));
     levels(root, setup, facts.level);
     admin_number(root, "term", facts.term);
     set(root, "leader", node_or_null(facts.leader));
@@ -404,6 +406,7 @@ char *admin_metrics_text(const struct admin_setup *setup) {
     admin_calls_metrics(setup, out);
     admin_bootstrap_metrics(setup, out);
     admin_dumps_metrics(setup, out);
+    security_write_metrics(setup->config->security, out);
     if (fclose(out) != 0) {
         free(text);
         return NULL;

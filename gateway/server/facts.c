@@ -8,6 +8,7 @@
 
 #include "common/log_relay.h"
 #include "common/metrics.h"
+#include "common/text.h"
 #include "dataplane/net/net.h"
 #include "gateway/client_system.h"
 #include "gateway/outside/outside.h"
@@ -16,6 +17,7 @@
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
 #include "proto/wire.h"
+#include "security/summary.h"
 
 #define LATENCY_BUCKETS 24 /* up to 8 s */
 
@@ -112,10 +114,34 @@ void server_metrics(struct request *r) {
     net_link(r->server->net, &link);
 #define METRICS_GATEWAY
 #include "common/metrics.def"
+    security_write_metrics(net_security(r->server->net), out);
     if (fclose(out) == 0)
         server_respond(r, 200, "text/plain; version=0.0.4", text, length);
     else
         free(text);
+}
+
+/* Writes the last members of the status, and its closing brace. Returns their length. */
+#define SECURITY_JSON_BYTES \
+    (128 + SUMMARY_ALARMS_MAX * (TEXT_ESCAPED_MAX(IDENTITY_ERROR_BYTES) + 3))
+static size_t security_json(const struct server *server, char *ret_text) {
+    struct security_summary summary;
+    security_summarize(net_security(server->net), &summary);
+    uint32_t refusal = gateway_refusal(server->gateway);
+    char *end = stpcpy(ret_text, ",\"security\":\"");
+    end = stpcpy(end, security_mode_name(summary.mode));
+    end = stpcpy(end, "\",\"refused\":");
+    if (refusal == IDENTITY_ACCEPTED)
+        end = stpcpy(end, "null");
+    else
+        end = stpcpy(stpcpy(stpcpy(end, "\""), identity_refusal_name(refusal)), "\"");
+    end = stpcpy(end, ",\"alarms\":[");
+    for (uint32_t i = 0; i < summary.alarm_count; i++) {
+        end = stpcpy(end, i == 0 ? "\"" : ",\"");
+        end += text_escape(end, summary.alarms[i], strlen(summary.alarms[i]));
+        end = stpcpy(end, "\"");
+    }
+    return (size_t)(stpcpy(end, "]}") - ret_text);
 }
 
 void server_status(struct request *r) {
@@ -127,7 +153,8 @@ void server_status(struct request *r) {
     outside_facts(&outside);
     struct net_link link;
     net_link(r->server->net, &link);
-    char *t = malloc(2048), range[24] = "null", paths[12 * MRN_GATEWAY_NODES_MAX] = "";
+    char *t = malloc(2048 + SECURITY_JSON_BYTES), range[24] = "null",
+         paths[12 * MRN_GATEWAY_NODES_MAX] = "";
     if (!t)
         return;
     for (uint32_t i = 0, end = 0; i < f.node_count; i++)
@@ -146,7 +173,7 @@ void server_status(struct request *r) {
         "\",\"windowFull\":\"%" PRIu64 "\",\"rangesSealed\":\"%" PRIu64
         "\",\"rangesLost\":\"%" PRIu64 "\",\"inDoubt\":\"%" PRIu64 "\",\"undelivered\":\"%" PRIu64
         "\",\"pathBytes\":[%s],\"linkLost\":%s,\"outsideCalls\":%" PRIu64
-        ",\"outsideServices\":%" PRIu64 ",\"outsideServicesAway\":%" PRIu64 "}",
+        ",\"outsideServices\":%" PRIu64 ",\"outsideServicesAway\":%" PRIu64,
         f.ready ? "true" : "false", range, f.owner, f.offset, f.committed, f.limit, f.outstanding,
         f.waiting, mrn_gateway_window(r->server->gateway), f.leader == 255 ? -1 : f.leader,
         f.nodes_heard, f.node_count,
@@ -154,7 +181,7 @@ void server_status(struct request *r) {
         f.range_held_by, f.configuration_id, f.submitted, f.answered, f.resent, f.window_full,
         f.sealed, f.lost, f.doubt, undelivered.count, paths, link.lost ? "true" : "false",
         outside.calls, outside.services, outside.away);
-    server_respond(r, 200, "application/json", t, (size_t)at);
+    server_respond(r, 200, "application/json", t, (size_t)at + security_json(r->server, t + at));
 }
 
 void server_ready(struct request *r) {
@@ -162,6 +189,14 @@ void server_ready(struct request *r) {
     mrn_gateway_facts(r->server->gateway, &f);
     if (atomic_load(&r->server->stopping)) {
         server_respond_text(r, 503, "text/plain", "the gateway stops\n");
+        return;
+    }
+    uint32_t refusal = gateway_refusal(r->server->gateway);
+    if (refusal != IDENTITY_ACCEPTED) {
+        char text[192];
+        snprintf(text, sizeof text, "no node accepts this gateway: %s (%s); check identity-file\n",
+                 security_refusal_text(refusal), identity_refusal_name(refusal));
+        server_respond_text(r, 503, "text/plain", text);
         return;
     }
     const char *unfit = auth_not_ready(r->server->gateway);

@@ -164,6 +164,7 @@ foreach name, scenario : {
   'grow': ['grow.py', 300, []],
   'settings': ['settings.py', 240, []],
   'starts': ['starts.py', 180, []],
+  'security_status': ['security_status.py', 600, []],
   'parts': ['parts.py', 180, []],
   'auth': ['auth.py', 900, []],
   'auth_released': ['auth.py', 900, ['--released']],

@@ -166,6 +166,8 @@ def check_operations():
     for file in ("admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
+    alarms += list(literals((ROOT / "security/summary.c").read_text(), r"add_alarm\(summary,"))
+    alarms += list(literals((ROOT / "security/security.c").read_text(), r'(?:ret_text, IDENTITY_ERROR_BYTES|text, sizeof text),(?=\s*"(?:cert|the id))'))
     for alarm in alarms:
         if not any(row.strip() in alarm for row in rows):
             yield f"docs/reference/alarms.md: no row for the alarm {alarm!r}"

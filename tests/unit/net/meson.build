@@ -6,3 +6,6 @@ foreach name : ['frames', 'config', 'probe', 'links', 'queues']
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c',
     dependencies: [net_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
+test('port_report', executable('test_port_report', 'test_port_report.c', '../../../dataplane/port/port_report.c',
+  '../../../security/report.c', '../../../security/revocations.c',
+  dependencies: [proto_dep, sodium_dep, gnutls_dep, threads_dep, cmocka_dep]), suite: 'unit', timeout: 120)
