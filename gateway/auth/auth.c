@@ -184,11 +184,11 @@ static void end_check(const struct check *check, const struct verdict *verdict) 
 /* ---- identifying ---- */
 
 void auth_request_free(struct request *r) {
-    identity_release(r->auth.identity);
+    auth_identity_release(r->auth.identity);
     free(r->auth.failure);
 }
 
-static void set_identity(struct request *r, struct identity *identity) {
+static void set_identity(struct request *r, struct auth_identity *identity) {
     r->auth.identity = identity;
     r->caller = &identity->caller;
 }
@@ -201,8 +201,8 @@ static void set_failure(struct request *r, const struct verdict *verdict) {
 }
 
 /* Gives the request a copy of `found`. Returns NULL if there is no memory. */
-static struct identity *admit(struct request *r, const struct identity *found) {
-    struct identity *identity = malloc(sizeof *identity);
+static struct auth_identity *admit(struct request *r, const struct auth_identity *found) {
+    struct auth_identity *identity = malloc(sizeof *identity);
     r->auth.no_memory = !identity;
     if (!identity)
         return NULL;
@@ -215,7 +215,7 @@ static struct identity *admit(struct request *r, const struct identity *found) {
 }
 
 /* Returns the issuer whose keys the request should wait for, or NULL. */
-static const char *check_jwt(struct request *r, const struct jwt *jwt, struct identity *found,
+static const char *check_jwt(struct request *r, const struct jwt *jwt, struct auth_identity *found,
                              struct verdict *verdict) {
     const struct jwks *keys = snapshot->keys[jwt->issuer->index];
     struct check check = {0};
@@ -240,12 +240,12 @@ static bool check_token(struct request *r, const char *token, size_t length,
     uint64_t now_s = unix_time_s();
     crypto_generichash_blake2b_salt_personal(hash, sizeof hash, (const uint8_t *)token, length,
                                              NULL, 0, setup.token_salt, NULL);
-    struct identity *identity = cache_find(hash, snapshot->generation, now_s);
+    struct auth_identity *identity = cache_find(hash, snapshot->generation, now_s);
     if (identity) {
         set_identity(r, identity);
         return false;
     }
-    struct identity found = {.generation = snapshot->generation, .expires_s = UINT64_MAX};
+    struct auth_identity found = {.generation = snapshot->generation, .expires_s = UINT64_MAX};
     const struct auth_section *key = auth_file_find_key(snapshot->file, token, length);
     const char *awaited = NULL;
     if (key && auth_file_key_caller(key, &found.caller))
@@ -289,7 +289,7 @@ bool auth_identify(struct request *r) {
     verdict.kind = VERDICT_OK;
     take_snapshot();
     if (setup.dev && token && !strncmp(token, TOKEN_DEV_PREFIX, strlen(TOKEN_DEV_PREFIX))) {
-        struct identity found = {.expires_s = UINT64_MAX};
+        struct auth_identity found = {.expires_s = UINT64_MAX};
         if (token_read_dev(token, length, &found.caller, &verdict))
             (void)admit(r, &found);
     } else if (setup.dev &&
@@ -324,7 +324,7 @@ static void refuse_for(struct request *r, const char *message, uint32_t wait_s) 
 
 /* Takes one token for each request, however often it is routed. */
 static bool refuse_excess(struct request *r) {
-    const struct identity *identity = r->auth.identity;
+    const struct auth_identity *identity = r->auth.identity;
     const struct rate rate = identity ? identity->rate : setup.anonymous_rate;
     if (!rate.count || r->auth.counted)
         return false;
@@ -502,7 +502,7 @@ static const char *find_header(const void *user, const char *name) {
 static void check_webhook(struct request *r, const char *name) {
     const struct webhook_request request = {find_header, r, r->body, r->body_bytes};
     struct verdict verdict = {0};
-    struct identity found = {.expires_s = UINT64_MAX};
+    struct auth_identity found = {.expires_s = UINT64_MAX};
     struct check check = {0};
     take_snapshot();
     const struct auth_section *section =
@@ -568,7 +568,7 @@ void auth_add_challenge(struct request *r) {
 /* ---- streams ---- */
 
 struct auth_lease auth_lease_of(const struct request *r) {
-    const struct identity *identity = r->auth.identity;
+    const struct auth_identity *identity = r->auth.identity;
     return identity ? (struct auth_lease){identity->generation, identity->expires_s}
                     : (struct auth_lease){0};
 }

@@ -23,7 +23,7 @@ struct target;
 
 /* The part of a request that belongs to this module. */
 struct auth_request {
-    struct identity *identity;
+    struct auth_identity *identity;
     struct verdict *failure; /* NULL unless the credential is bad */
     uint8_t refresh;         /* enum refresh_outcome of its last wait for keys */
     bool identified, counted, no_memory;

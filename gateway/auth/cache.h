@@ -1,7 +1,7 @@
 /* Verified callers, and a cache of fixed size that finds them by the hash of their token.
  *
  * Threads: the loop's.
- * Ownership: the cache and each request hold a reference to an identity, which the last identity_release frees. */
+ * Ownership: the cache and each request hold a reference to an identity, which the last auth_identity_release frees. */
 #ifndef MAROON_AUTH_CACHE_H
 #define MAROON_AUTH_CACHE_H
 
@@ -15,7 +15,7 @@
 #define CACHE_SETS 8192
 #define CACHE_WAYS 4
 
-struct identity {
+struct auth_identity {
     uint8_t token_hash[CACHE_HASH_BYTES];
     uint64_t generation; /* of the file and keys that verified it */
     uint64_t expires_s;  /* Unix time */
@@ -26,12 +26,12 @@ struct identity {
     struct mrn_gateway_caller caller;
 };
 
-void identity_release(struct identity *identity); /* accepts NULL */
+void auth_identity_release(struct auth_identity *identity); /* accepts NULL */
 
 /* Returns a new reference, or NULL if the token is not cached, has expired, or was verified in another generation. */
-struct identity *cache_find(const uint8_t token_hash[CACHE_HASH_BYTES], uint64_t generation,
-                            uint64_t now_s);
+struct auth_identity *cache_find(const uint8_t token_hash[CACHE_HASH_BYTES], uint64_t generation,
+                                 uint64_t now_s);
 /* Replaces the least recently used entry of its set. */
-void cache_add(struct identity *identity, uint64_t now_s);
+void cache_add(struct auth_identity *identity, uint64_t now_s);
 
 #endif

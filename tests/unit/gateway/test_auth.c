@@ -249,17 +249,17 @@ static void test_loopback_urls(void **state) {
 
 static bool is_cached(uint8_t number, uint64_t generation, uint64_t now_s) {
     const uint8_t hash[CACHE_HASH_BYTES] = {[CACHE_HASH_BYTES - 1] = number};
-    struct identity *identity = cache_find(hash, generation, now_s);
+    struct auth_identity *identity = cache_find(hash, generation, now_s);
     bool found = identity != NULL;
-    identity_release(identity);
+    auth_identity_release(identity);
     return found;
 }
 
 static void test_cache(void **state) {
     (void)state;
     for (uint8_t number = 0; number <= CACHE_WAYS; number++) { /* all in one set */
-        struct identity *identity = calloc(1, sizeof *identity);
-        *identity = (struct identity){
+        struct auth_identity *identity = calloc(1, sizeof *identity);
+        *identity = (struct auth_identity){
             .token_hash[CACHE_HASH_BYTES - 1] = number, .generation = 1, .expires_s = 100 + number};
         cache_add(identity, 2 * (uint64_t)number);
         assert_true(is_cached(0, 1, 2 * (uint64_t)number + 1));
