@@ -70,3 +70,13 @@ uint32_t queue_take_some(struct queue *q, void *ret_messages, uint32_t max) {
     atomic_store_explicit(&q->ring->taken, taken + count, memory_order_release); /* E2 */
     return count;
 }
+
+bool queue_take_secret(struct queue *q, void *ret_message) {
+    uint32_t taken = atomic_load_explicit(&q->ring->taken, memory_order_relaxed);
+    if (atomic_load_explicit(&q->ring->put, memory_order_acquire) == taken) /* E1 */
+        return false;
+    memcpy(ret_message, place(q, taken), q->message_bytes);
+    explicit_bzero(place(q, taken), q->message_bytes);
+    atomic_store_explicit(&q->ring->taken, taken + 1, memory_order_release); /* E2 */
+    return true;
+}

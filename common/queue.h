@@ -45,6 +45,9 @@ uint32_t queue_put_some(struct queue *queue, const void *messages, uint32_t coun
 /* Takes the oldest messages, at most `max`; returns how many. */
 uint32_t queue_take_some(struct queue *queue, void *ret_messages, uint32_t max);
 
+/* Takes the oldest message and erases it from the ring; false when the queue is empty. */
+bool queue_take_secret(struct queue *queue, void *ret_message);
+
 static inline uint32_t queue_count(const struct queue *queue) {
     return atomic_load_explicit(&queue->ring->put, memory_order_acquire) -
            atomic_load_explicit(&queue->ring->taken, memory_order_acquire);

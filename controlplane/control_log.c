@@ -50,6 +50,10 @@ static const char *refusal_advice(const struct control_config *config,
     if (message->drop == WIRE_DROP_CONFIGURATION)
         return "it is of another cluster, or was started with another cluster, nodes, quorum, "
                "durability or results-kept: compare the two configurations";
+    if (message->drop == WIRE_DROP_PLAINTEXT)
+        return "this node requires security, and the peer has it off: set its identity-file";
+    if (message->drop == WIRE_DROP_SEAL)
+        return "the peer expects security, and this node has it off: set identity-file";
     if (message->drop == WIRE_DROP_VERSION)
         return "it speaks another version of the wire format: upgrade the older one";
     if (message->drop == WIRE_DROP_FRAME_ROLE && message->end == WIRE_ROLE_NODE &&

@@ -191,6 +191,9 @@ static void publish(struct mrn_gateway *g) {
     gateway_core_narrow(g->core, narrow_paths(g, paths));
     pthread_mutex_lock(&g->mutex);
     g->facts = f;
+    if (refusal->drop == WIRE_DROP_PLAINTEXT || refusal->drop == WIRE_DROP_SEAL)
+        g->plaintext_refusal = (struct gateway_plaintext_refusal){
+            refusal->count, refusal->address.ipv4, refusal->address.port};
     memcpy(g->path_bytes, paths, g->config.node_count * sizeof paths[0]);
     g->undelivered = (struct mrn_gateway_undelivered){c.undelivered, c.undelivered_bytes};
     g->waiting_count = g->waiting.count;
@@ -242,7 +245,7 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
         memcpy(fds + 1, guest->fds, sizeof guest->fds);
     bool woken = false;
     sleeper_begin(&g->sleeper);
-    if (!has_news(g, guest))
+    if (!has_news(g, guest) && !port_has_work(&g->port))
         woken = net_wait(g->net, 0, sleep_us, fds, guest ? sizeof fds / sizeof fds[0] : 1);
     sleeper_end(&g->sleeper, woken);
     return 0;
@@ -351,6 +354,13 @@ void mrn_gateway_undelivered(struct mrn_gateway *g,
     pthread_mutex_unlock(&g->mutex);
 }
 
+struct gateway_plaintext_refusal gateway_plaintext_refusal(struct mrn_gateway *g) {
+    pthread_mutex_lock(&g->mutex);
+    struct gateway_plaintext_refusal refusal = g->plaintext_refusal;
+    pthread_mutex_unlock(&g->mutex);
+    return refusal;
+}
+
 uint32_t mrn_gateway_path_bytes(struct mrn_gateway *g, uint32_t node) {
     pthread_mutex_lock(&g->mutex);
     uint32_t bytes = node < g->config.node_count ? g->path_bytes[node] : 0;
@@ -372,6 +382,7 @@ static int open_port(struct mrn_gateway *g) {
     c.session = randombytes_random() | 1;
     randombytes_buf(&c.process_token, sizeof c.process_token);
     int error = port_open(&g->port, g->net, 0, &c);
+    port_wakes(&g->port, &g->sleeper);
     for (uint32_t i = 0; !error && i < g->config.node_count; i++) {
         struct net_address address = {.ipv4 = g->config.nodes[i].ipv4,
                                       .port = g->config.nodes[i].port};

@@ -90,6 +90,7 @@ struct mrn_gateway {
     struct calls incoming;
     uint32_t waiting_count;
     struct mrn_gateway_facts facts;
+    struct gateway_plaintext_refusal plaintext_refusal;
     struct mrn_gateway_undelivered undelivered;
     uint32_t path_bytes[WIRE_NODES_MAX];
     bool closing;

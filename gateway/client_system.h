@@ -33,6 +33,14 @@ uint64_t gateway_leaderless_us(struct mrn_gateway *gateway);
  * (proto/peer_identity.h). Otherwise, or if none failed, 0. */
 uint32_t gateway_refusal(struct mrn_gateway *gateway);
 
+/* How often a node and this gateway disagreed on whether packets may be plaintext, and the last such node. */
+struct gateway_plaintext_refusal {
+    uint64_t count;
+    uint32_t ipv4;
+    uint16_t port;
+};
+struct gateway_plaintext_refusal gateway_plaintext_refusal(struct mrn_gateway *gateway);
+
 /* Durable calls that are waited for here. */
 uint32_t gateway_lasting(struct mrn_gateway *gateway);
 

@@ -3,6 +3,7 @@
 
 #include "config/config.h"
 #include "dataplane/net/from_config.h"
+#include "security/security.h"
 #include <maroon/error.h>
 #include <maroon/net.h>
 
@@ -13,6 +14,7 @@
 
 _Static_assert(MRN_NET_TEXT_BYTES >= CONFIG_ERROR_BYTES, "a config's sentence fits");
 _Static_assert(MRN_NET_TEXT_BYTES >= NET_TEXT_BYTES, "a net's sentence fits");
+_Static_assert(MRN_NET_TEXT_BYTES >= IDENTITY_ERROR_BYTES, "an identity's error fits");
 _Static_assert(MRN_GATEWAY_NODES_MAX == CONFIG_NODES_MAX, "one limit of nodes");
 
 static int refuse(char *error, const char *text, const char *word) {
@@ -51,10 +53,16 @@ int mrn_net_open(const char *const settings[], struct mrn_gateway_config *ret_co
                                    .transaction_max_bytes = g.max_transaction_bytes,
                                    .request_timeout_us = (uint64_t)g.request_timeout_ms * 1000,
                                    .busy = g.poll == CONFIG_POLL_BUSY};
-    struct net_names *names;
-    error = net_names_from_config(&g, NULL, &names);
+    struct security *security;
+    error = security_open_from_config(&g, IDENTITY_ROLE_GATEWAY, &security, ret_error);
     if (error)
         return error;
+    struct net_names *names;
+    error = net_names_from_config(&g, NULL, &names);
+    if (error) {
+        security_close(security);
+        return error;
+    }
     bool known = !names || net_names_wait(names, NAMES_PATIENCE_MS);
     for (uint32_t i = 0; i < g.node_count; i++) {
         known |= net_names_number(g.node[i].ipv4) == WIRE_NODES_MAX;
@@ -70,16 +78,20 @@ int mrn_net_open(const char *const settings[], struct mrn_gateway_config *ret_co
         error = net_start(&n, ret_net, ret_error);
     if (error) {
         net_names_close(names);
+        security_close(security);
         return error;
     }
     net_use_names(*ret_net, names);
+    net_use_security(*ret_net, security);
     *ret_config = c;
     return 0;
 }
 
 void mrn_net_close(struct net *net) {
     struct net_names *names = net ? net_names(net) : NULL;
+    struct security *security = net ? net_security(net) : NULL;
     net_stop(net);
+    security_close(security);
     net_names_close(names);
     net_eal_stop();
 }

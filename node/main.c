@@ -15,6 +15,7 @@
 #include "node/admin_look.h"
 #include "node/node.h"
 #include "preflight/preflight.h"
+#include "security/security.h"
 #include <rte_log.h>
 
 /* A thread that cannot be pinned runs anywhere: who asked for it hears of that. */
@@ -74,6 +75,12 @@ int main(int argc, char **argv) {
     (void)rte_openlog_stream(stderr); /* DPDK's words: not to syslog, which may do so, too */
     mrn_log_set_level((enum mrn_log_level)(MRN_LOG_ERROR - (int)g.log_level));
     log_from_config(&g);
+    static struct security *security;
+    char identity_error[IDENTITY_ERROR_BYTES];
+    if (security_open_from_config(&g, IDENTITY_ROLE_NODE, &security, identity_error)) {
+        mrn_log_error("identity_refused", "why=%s", mrn_log_quote(identity_error));
+        return 2;
+    }
     preflight_warn(&g);
     tell_missing_cpus(&g);
     char code[sizeof g.data_dir + sizeof "/code"];
@@ -82,5 +89,7 @@ int main(int argc, char **argv) {
         mrn_log_error("no_machine_code", "why=%s", mrn_log_quote(text));
         return 1;
     }
-    return node_run(&g, &n);
+    int status = node_run(&g, &n, security);
+    security_close(security);
+    return status;
 }

@@ -28,6 +28,7 @@
 #include "node/notify.h"
 #include "node/prober.h"
 #include "preflight/preflight.h"
+#include "security/describe.h"
 #include <maroon/error.h>
 #include <sodium.h>
 
@@ -45,7 +46,8 @@ static int wake_pipe[2] = {-1, -1};
 struct node {
     struct config *config;
     const struct net_config *net_config;
-    struct net_names *names; /* NULL: all nodes are given by address */
+    struct security *security; /* NULL: security is off */
+    struct net_names *names;   /* NULL: all nodes are given by address */
     struct net *net;
     struct prober prober;
     struct mailbox *mailbox;
@@ -135,6 +137,7 @@ static int start_net(void *context) {
         return error;
     }
     net_use_names(node->net, node->names);
+    net_use_security(node->net, node->security);
     prober_open(&node->prober, node->config, node->net, node->names);
     return 0;
 }
@@ -216,6 +219,8 @@ static int join_cluster(void *context) {
     struct control_config *c = &node->control_config;
     control_from_config(node->config, c);
     c->applications = applications_list(&c->application_count);
+    c->security = node->security;
+    c->admin_plain_metrics = node->config->admin_plain == CONFIG_PLAIN_METRICS;
     c->failed = on_failed;
     c->setting_fits = setting_fits;
     c->setting_context = node;
@@ -252,13 +257,13 @@ static void leave_cluster(void *context) {
 
 static void tell_started(const struct node *node) {
     const struct config *g = node->config;
-    char text[NET_TEXT_BYTES] = "";
+    char text[NET_TEXT_BYTES] = "", secured[SECURITY_DESCRIPTION_BYTES];
     net_describe(node->net, text, sizeof text);
     mrn_log_info("started",
-                 "version=%s node=%u of=%u quorum=%u port=%u durability=%s config=%016llx %s",
+                 "version=%s node=%u of=%u quorum=%u port=%u durability=%s config=%016llx %s %s",
                  config_version(), g->index, g->node_count, g->quorum, g->node[g->index].port,
                  g->durability == CONFIG_DURABILITY_DISK ? "disk" : "memory",
-                 (unsigned long long)g->digest, text);
+                 (unsigned long long)g->digest, text, security_describe(node->security, secured));
     mrn_log_info("storage", "%s", stage_describe(node->stage));
 }
 
@@ -408,9 +413,11 @@ static enum end wait_for_end(struct node *node) {
     }
 }
 
-int node_run(struct config *config, const struct net_config *net_config) {
+int node_run(struct config *config, const struct net_config *net_config,
+             struct security *security) {
     static struct node node;
-    node = (struct node){.config = config, .net_config = net_config, .end = END_SIGNAL};
+    node = (struct node){
+        .config = config, .net_config = net_config, .security = security, .end = END_SIGNAL};
     struct parts all = {.table = parts,
                         .count = sizeof parts / sizeof parts[0],
                         .context = &node,

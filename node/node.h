@@ -13,7 +13,7 @@
 #include "dataplane/net/net.h"
 
 /* Returns the exit status: 0 after SIGINT or SIGTERM, whenever they came; 1 after a start that
- * failed, or a fail-stop. */
-int node_run(struct config *config, const struct net_config *net_config);
+ * failed, or a fail-stop. `security` stays the caller's; NULL: security is off. */
+int node_run(struct config *config, const struct net_config *net_config, struct security *security);
 
 #endif

@@ -85,6 +85,11 @@ uint32_t net_payload_max_bytes(const struct net *net) {
     return NET_PAYLOAD_MAX_BYTES;
 }
 
+struct security *net_security(const struct net *net) {
+    (void)net;
+    return NULL;
+}
+
 void net_link(const struct net *net, struct net_link *ret_link) {
     (void)net;
     *ret_link = (struct net_link){0};

@@ -8,6 +8,7 @@
 
 #define WIRE_HELLO_SECURABLE 2    /* flag of a plaintext HELLO: the sender has an identity */
 #define WIRE_REVOKED_WANT_REPLY 1 /* flag of REVOKED: the gateway responds with TRUST */
+#define WIRE_PONG_RUNNING 1 /* flag of a PONG of session 0: a secured node is past its start */
 
 #define WIRE_COOKIE_BYTES 16
 #define WIRE_HANDSHAKE_PIECE_BYTES 1100

@@ -1,6 +1,10 @@
 gnutls_dep = dependency('gnutls', include_type: 'system')
 security_deps = [common_dep, config_dep, proto_dep, packet_cipher_dep, gnutls_dep, dependency('libsodium'), dependency('threads')]
 security_lib = static_library('security',
+  'describe.c',
+  'handshaker.c',
+  'handshaker_tls.c',
+  'refusal_log.c',
   'report.c',
   'certificate.c', 'identity.c', 'issuer.c', 'pem.c', 'security.c',
   'revocations.c',

@@ -42,6 +42,7 @@ soak etcd_slow etcd_slow.py --delays 20,50,200 --rounds 5
 soak row_counts row_counts.py --sweep 2000000
 try expiry_million "$BUILD/tests/unit/runtime/test_runtime_expiry" 1000000
 try blob_histories env BLOBS_SEEDS=300 meson test -C "$BUILD" --timeout-multiplier 10 runtime_blobs
+soak secured_fabrics secured_fabrics.py
 soak etcd_trouble etcd_trouble.py
 soak drills drills.py --rounds 20 --limits
 soak http_sizes http_sizes.py --all

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "proto/wire_security.h"
+
 #define PACKET_BYTES 128 /* a PING or a PONG with its headers */
 
 void net_probe_open(struct net_probe *probe, struct net *net) {
@@ -31,12 +33,12 @@ void net_probe_ask(struct net_probe *probe, struct net_address to, uint64_t nonc
     net_flush(probe->endpoint);
 }
 
-static void heard(struct net_probe *probe, struct net_address from, uint64_t token) {
+static void heard(struct net_probe *probe, struct net_address from, uint64_t token, bool runs) {
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
         struct net_probe_peer *peer = &probe->heard[i];
         if (peer->token && !net_address_equal(peer->address, from))
             continue;
-        *peer = (struct net_probe_peer){from, token};
+        *peer = (struct net_probe_peer){from, token, runs};
         return;
     }
 }
@@ -47,7 +49,7 @@ static void take_hello(struct net_probe *probe, const struct wire_frame *frame,
     memcpy(&hello, frame->payload, sizeof hello);
     if (hello.role == WIRE_ROLE_NODE && hello.configuration_id &&
         (!hello.cluster[0] || memcmp(hello.cluster, own_cluster, sizeof hello.cluster) == 0))
-        probe->running = (struct net_probe_peer){from, hello.process_token};
+        probe->running = (struct net_probe_peer){from, hello.process_token, true};
 }
 
 static void take(struct net_probe *probe, const struct net_packet *packet, uint64_t own_token,
@@ -76,8 +78,11 @@ static void take(struct net_probe *probe, const struct net_packet *packet, uint6
             memcpy(&pong, frame.payload, sizeof pong);
             probe->nonce = pong.nonce;
             probe->token = pong.process_token;
-            heard(probe, packet->address, pong.process_token);
-            if (pong.cluster[0] && memcmp(pong.cluster, own_cluster, sizeof pong.cluster) != 0) {
+            bool foreign =
+                pong.cluster[0] && memcmp(pong.cluster, own_cluster, sizeof pong.cluster) != 0;
+            heard(probe, packet->address, pong.process_token,
+                  !foreign && (frame.flags & WIRE_PONG_RUNNING));
+            if (foreign) {
                 memcpy(probe->other, pong.cluster, sizeof probe->other);
                 probe->other_from = packet->address;
             }
@@ -129,6 +134,11 @@ uint64_t net_probe_runs(struct net_probe *probe, const uint64_t *known, uint32_t
         *ret_from = probe->running.address;
         return probe->running.token;
     }
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (probe->heard[i].runs && !among(probe->heard[i].token, known, known_count)) {
+            *ret_from = probe->heard[i].address;
+            return probe->heard[i].token;
+        }
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         if (probe->heard[i].token && !among(probe->heard[i].token, known, known_count))
             send(probe, probe->heard[i].address, WIRE_HELLO, &stranger, sizeof stranger);

@@ -4,6 +4,9 @@
  *   ask --PING, session 0--> whoever listens there --PONG: its process token--> serve --> answer
  *   runs --HELLO of a gateway that nobody knows--> only who runs answers: HELLO, its configuration
  *
+ * A secured node may not answer that HELLO, so it sets WIRE_PONG_RUNNING in its PONGs instead. These
+ * packets are never authenticated: a forged one can delay or refuse a start, but changes no state.
+ *
  * Used by a node that starts: another process may live under its index, or its peers may be of
  * another cluster. Two that start at the same time find each other, since serve answers as a
  * running node's sessions do (session.h).
@@ -19,6 +22,7 @@
 struct net_probe_peer {
     struct net_address address;
     uint64_t token; /* of its process; 0: nobody */
+    bool runs;      /* its PONG says that it runs, in a cluster of our name */
 };
 
 struct net_probe {

@@ -500,7 +500,8 @@ static uint32_t write_pong(struct net_sessions *s, void *bytes, struct channel *
                           a->length_bytes ? a->length_bytes
                                           : NET_HELLO_PACKET_BYTES + WIRE_SEAL_BYTES,
                           a->stage, via);
-    struct wire_pong *pong = wire_writer_frame(&writer, WIRE_PONG, 0, sizeof(struct wire_pong));
+    struct wire_pong *pong = wire_writer_frame(
+        &writer, WIRE_PONG, s->channels ? WIRE_PONG_RUNNING : 0, sizeof(struct wire_pong));
     assert(pong);
     *pong = (struct wire_pong){
         .nonce = a->ping.nonce, .sent_ns = a->ping.sent_ns, .process_token = s->own.process_token};

@@ -8,6 +8,7 @@
 
 int port_open(struct port *p, struct net *net, uint32_t queue,
               const struct net_session_config *config) {
+    p->secure = NULL;
     p->endpoint = net_endpoint_queue(net, (enum wire_stage)config->stage, queue);
     if (!p->endpoint)
         return MRN_ERR_INVALID;
@@ -22,10 +23,19 @@ int port_open(struct port *p, struct net *net, uint32_t queue,
     if (config->stage != WIRE_STAGE_FETCH || /* the same paths as gossip's */
         c.payload_bytes > NET_PAYLOAD_MAX_BYTES)
         p->outbox.probe_bytes = net_payload_max_bytes(net);
+    if (!error && net_security(net))
+        error = port_security_open(net_security(net), p->sessions, &c, &p->secure);
     return error;
 }
 
+void port_wakes(struct port *p, struct sleeper *sleeper) {
+    if (p->secure)
+        port_security_wakes(p->secure, sleeper);
+}
+
 void port_close(struct port *p) {
+    port_security_close(p->secure);
+    p->secure = NULL;
     outbox_close(&p->outbox);
     free(p->sessions);
     p->sessions = NULL;
@@ -62,6 +72,8 @@ bool port_refusal(struct port *p, uint64_t now_us, struct net_session_refusal *r
 
 uint32_t port_receive(struct port *p, uint64_t now_us, port_take take, void *context) {
     struct net_packet packets[NET_BURST_COUNT];
+    if (p->secure)
+        port_security_begin(p->secure, now_us);
     uint32_t count = net_rx(p->endpoint, now_us, packets, NET_BURST_COUNT);
     for (uint32_t i = 0; i < count; i++) {
         struct net_received received;
@@ -78,5 +90,7 @@ uint32_t port_receive(struct port *p, uint64_t now_us, port_take take, void *con
                 port_drop(p, drop);
     }
     net_packets_free(packets, count);
+    if (p->secure)
+        port_security_end(p->secure);
     return count;
 }

@@ -10,21 +10,31 @@
 #include "dataplane/net/net.h"
 #include "dataplane/net/session.h"
 #include "dataplane/port/outbox.h"
+#include "dataplane/port/port_security.h"
 
 struct port {
     struct net_endpoint *endpoint;
     struct net_sessions *sessions;
+    struct port_security *secure; /* NULL: security is off */
     struct outbox outbox;
     _Atomic uint64_t dropped[WIRE_DROP_COUNT]; /* what the stage itself refused */
     const struct net_session_refusal *refusal; /* the last one */
     uint64_t refusals_seen, refusal_told_us[WIRE_DROP_COUNT];
 };
 
-/* Sessions as config says; `queue`: of the endpoint. Returns 0, MRN_ERR_NO_MEMORY, or
- * MRN_ERR_INVALID (no such endpoint). */
+/* Sessions as config says; `queue`: of the endpoint. The port is secured if the net has a
+ * security state. Returns 0, MRN_ERR_NO_MEMORY, MRN_ERR_IO, or MRN_ERR_INVALID (no such endpoint). */
 int port_open(struct port *port, struct net *net, uint32_t queue,
               const struct net_session_config *config);
 void port_close(struct port *port);
+
+/* For a thread that sleeps, before its first pass: the TLS engine wakes this sleeper, which must outlive
+ * the port. Between sleeper_begin and the sleep, the thread must check port_has_work. */
+void port_wakes(struct port *port, struct sleeper *sleeper);
+
+static inline bool port_has_work(const struct port *port) {
+    return port->secure && port_security_has_work(port->secure);
+}
 
 void port_drop(struct port *port, enum wire_drop reason);
 
@@ -40,7 +50,8 @@ static inline bool port_refused(const struct port *port) {
 bool port_refusal(struct port *port, uint64_t now_us, struct net_session_refusal *ret_refusal);
 
 /* Calls `take` for each frame of the packets that came; `drop` is counted. Returns how many packets
- * came. `take` may take further frames of the packet itself, by the cursor. */
+ * came. `take` may take further frames of the packet itself, by the cursor. A secured port
+ * also runs its handshakes and timers here, so call it at least every few milliseconds. */
 typedef void (*port_take)(void *context, struct net_received *received,
                           const struct wire_frame *frame);
 uint32_t port_receive(struct port *port, uint64_t now_us, port_take take, void *context);

@@ -65,7 +65,7 @@ static uint32_t new_session(void) {
 }
 
 static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uint32_t session,
-                     struct port *port) {
+                     struct worker *worker, struct port *port) {
     const struct control_identity *identity = s->setup.identity;
     const struct config *g = s->setup.config;
     struct net_session_config c = {.role = WIRE_ROLE_NODE,
@@ -81,6 +81,7 @@ static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uin
                                    .capacity = stage == WIRE_STAGE_INGRESS ? GATEWAYS_MAX : 16};
     memcpy(c.cluster, g->cluster, strnlen(g->cluster, sizeof c.cluster));
     int error = port_open(port, s->setup.net, queue, &c);
+    port_wakes(port, &worker->sleeper);
     for (uint8_t i = 0; !error && i < identity->node_count && stage != WIRE_STAGE_INGRESS; i++) {
         struct net_address address = {
             .ipv4 = g->node[i].ipv4,
@@ -104,11 +105,13 @@ static int open_ports(void *context) {
     int error = 0;
     uint32_t session = new_session();
     for (uint32_t i = 0; !error && i < s->ingress_count; i++)
-        error = open_port(s, WIRE_STAGE_INGRESS, i, session, &s->ingress[i].port);
+        error =
+            open_port(s, WIRE_STAGE_INGRESS, i, session, s->ingress[i].worker, &s->ingress[i].port);
     if (!error)
-        error = open_port(s, WIRE_STAGE_GOSSIP, 0, new_session(), &s->gossip.port);
+        error =
+            open_port(s, WIRE_STAGE_GOSSIP, 0, new_session(), s->gossip.worker, &s->gossip.port);
     if (!error)
-        error = open_port(s, WIRE_STAGE_FETCH, 0, new_session(), &s->fetch.port);
+        error = open_port(s, WIRE_STAGE_FETCH, 0, new_session(), s->fetch.worker, &s->fetch.port);
     if (error)
         close_ports(s);
     return error;

@@ -244,9 +244,17 @@ static uint64_t sync_sleep_us(const struct worker *w) {
     return sleep_us < SLEEP_MAX_US ? sleep_us : SLEEP_MAX_US;
 }
 
+static bool handshake_waits(const struct worker *w) {
+    const struct stage *s = w->stage;
+    return (w->ingress && port_has_work(&w->ingress->port)) ||
+           (runs(w, WIRE_STAGE_FETCH) && port_has_work(&s->fetch.port)) ||
+           (runs(w, WIRE_STAGE_GOSSIP) && port_has_work(&s->gossip.port));
+}
+
 static void sleep_us(struct worker *w, uint64_t wait_us) {
     struct stage *s = w->stage;
-    bool alone = s->worker_count == 1, hears = runs(w, WIRE_STAGE_GOSSIP);
+    bool secured = s->gossip.port.secure != NULL; /* then the TLS engine wakes this thread too */
+    bool alone = s->worker_count == 1 && !secured, hears = runs(w, WIRE_STAGE_GOSSIP);
     bool news = false, woken = false;
     int fds[3], count = 0;
     if (!alone) {
@@ -260,7 +268,7 @@ static void sleep_us(struct worker *w, uint64_t wait_us) {
         if (s->gossip.storage && storage_fd(s->gossip.storage) >= 0)
             fds[count++] = storage_fd(s->gossip.storage);
     }
-    if (!news && !waited_for(w))
+    if (!news && !waited_for(w) && !(secured && handshake_waits(w)))
         woken = net_wait(s->setup.net, w->number, (uint32_t)wait_us, fds, (uint32_t)count);
     if (hears)
         mailbox_sleep_end(s->setup.mailbox, woken);

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "applications/applications.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/log_relay.h"
 #include "config/version.h"
@@ -30,6 +31,9 @@
 #include "gateway/transcode/names.h"
 #include "preflight/preflight.h"
 #include "proto/wire.h"
+#include "security/describe.h"
+#include "security/handshaker.h"
+#include "security/security.h"
 #include <maroon/error.h>
 #include <rte_log.h>
 
@@ -79,6 +83,26 @@ static void tell_refused(const struct mrn_gateway_facts *f) {
         net_address_format((struct net_address){.ipv4 = f->refused_ipv4, .port = f->refused_port},
                            address),
         f->refused_configuration_id, f->configuration_id);
+}
+
+#define PLAINTEXT_REPEAT_MS 60000
+
+static void tell_plaintext(void) {
+    static uint64_t logged_count, quiet_until_ms;
+    char text[NET_ADDRESS_TEXT_BYTES];
+    struct gateway_plaintext_refusal refusal = gateway_plaintext_refusal(server.gateway);
+    bool is_new = refusal.count != logged_count;
+    logged_count = refusal.count;
+    if (!is_new || clock_now_ms() < quiet_until_ms)
+        return;
+    quiet_until_ms = clock_now_ms() + PLAINTEXT_REPEAT_MS;
+    mrn_log_warning(
+        "node_refused", "reason=plaintext from=%s do=\"%s\"",
+        net_address_format((struct net_address){.ipv4 = refusal.ipv4, .port = refusal.port}, text),
+        net_security(server.net)
+            ? "this gateway requires security, and the node has it off: set the node's "
+              "identity-file"
+            : "the node requires security, and this gateway has it off: set identity-file");
 }
 
 /* A range that turned out to be another gateway's: said once for each. */
@@ -192,6 +216,7 @@ static bool wait_for_end(void) {
         mrn_gateway_facts(server.gateway, &f);
         limits_tell_cluster(&server.config, server.gateway);
         tell_refused(&f);
+        tell_plaintext();
         tell_lost(&f);
         tell_undelivered();
         tell_paths(&f);
@@ -288,10 +313,11 @@ static int serve(struct net *net, int listener, unsigned port) {
         monitor_free(server.monitor);
         return 1;
     }
-    char text[NET_TEXT_BYTES];
+    char text[NET_TEXT_BYTES], secured[SECURITY_DESCRIPTION_BYTES];
     net_describe(net, text, sizeof text);
-    mrn_log_info("started", "version=%s http=%s:%u nodes=%u %s", config_version(), g->http_address,
-                 port, g->node_count, text);
+    mrn_log_info("started", "version=%s http=%s:%u nodes=%u %s %s", config_version(),
+                 g->http_address, port, g->node_count, text,
+                 security_describe(net_security(net), secured));
     error = server_telemetry_start(&server);
     if (error) /* a gateway without it is a gateway */
         mrn_log_warning("telemetry", "error=%s", mrn_error_name(error));
@@ -377,6 +403,16 @@ int main(int argc, char **argv) {
     (void)rte_openlog_stream(stderr); /* DPDK's words: not to syslog, which may do so, too */
     mrn_log_set_level((enum mrn_log_level)(MRN_LOG_ERROR - (int)g->log_level));
     log_from_config(g);
+    struct security *security;
+    char identity_error[IDENTITY_ERROR_BYTES];
+    if (security_open_from_config(g, IDENTITY_ROLE_GATEWAY, &security, identity_error)) {
+        mrn_log_error("identity_refused", "why=%s", mrn_log_quote(identity_error));
+        return 2;
+    }
+    if (security && handshaker_start()) { /* here, or it would inherit the CPU of open_pinned */
+        mrn_log_error("gateway_refused", "why=\"no thread or descriptor for handshakes\"");
+        return 1;
+    }
     preflight_warn(g);
     if (pipe2(wake_pipe, O_CLOEXEC | O_NONBLOCK))
         return 1;
@@ -400,6 +436,7 @@ int main(int argc, char **argv) {
         return 1;
     }
     net_use_names(net, names);
+    net_use_security(net, security);
     int status_code = 1;
     if (auth_start())
         status_code = serve(net, listener, port);
@@ -407,6 +444,9 @@ int main(int argc, char **argv) {
         mrn_log_error("auth_not_started", "why=\"no memory or thread for it\"");
     auth_stop();
     net_stop(net);
+    if (security)
+        handshaker_stop();
+    security_close(security);
     net_names_close(names);
     net_eal_stop();
     return status_code;

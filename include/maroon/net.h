@@ -3,6 +3,9 @@
  *
  *   mrn_net_open --> mrn_gateway_open ... mrn_gateway_close --> mrn_net_close
  *
+ * With "identity-file=PATH", packets are encrypted. The library then starts two more threads, which reload
+ * the file and run the handshakes, and they log refused certificates to standard error.
+ *
  * Threads: one. Once in a process: DPDK's environment cannot be started again. */
 #ifndef MAROON_NET_OPEN_H
 #define MAROON_NET_OPEN_H

@@ -26,7 +26,7 @@ static struct mrn_gateway_answer report(const char *what, int error) {
 }
 
 int main(int argc, char **argv) {
-    const char *settings[] = {argc > 1 ? argv[1] : NULL, NULL};
+    const char *settings[] = {argc > 1 ? argv[1] : NULL, argc > 2 ? argv[2] : NULL, NULL};
     struct mrn_gateway_caller ann, bob;
     struct mrn_gateway_config config;
     struct net *net;

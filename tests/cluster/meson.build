@@ -147,6 +147,7 @@ foreach name, scenario : {
   'names': ['names.py', 240, []],
   'paths': ['paths.py', 240, []],
   'range_restart': ['range_restart.py', 120, []],
+  'secured': ['secured.py', 400, []],
   'receive_queues': ['receive_queues.py', 240, []],
   'stores': ['stores.py', 240, []],
   'released': ['released.py', 120, []],

@@ -18,11 +18,16 @@ def refused(cluster, index, endpoints):
     node.command = old
 
 
-def restarts(cluster):
-    cluster.start(nodes=3, gateways=1, etcd=1)
+def empty_etcd(cluster):
     fresh = Etcd(cluster.network, cluster.workdir, 1, first_number=30, prefix="f")
     cluster.others += fresh.members
     fresh.start()
+    return fresh
+
+
+def restarts(cluster):
+    cluster.start(nodes=3, gateways=1, etcd=1)
+    fresh = empty_etcd(cluster)
     assert cluster.bank("Deposit", {"account": "1", "amount": "100"}).status == 200
     for index in range(3):
         refused(cluster, index, fresh.endpoints)
