@@ -55,7 +55,7 @@ foreach room : [
   ['preflight', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'security']],
   ['gateway', ['proto', 'common', 'config', 'schema', 'applications', 'dataplane/net', 'dataplane/port', 'runtime', 'preflight', 'hugepages', 'common/http', 'security']],
   ['controlplane', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'dataplane/stages', 'runtime', 'common/http', 'security']],
-  ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'security']],
+  ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'common/http', 'security']],
   ['node', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'preflight', 'controlplane', 'security']],
 ]
   subdir(room[0])

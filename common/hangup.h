@@ -14,10 +14,11 @@
 #include <sys/socket.h>
 
 #define HANGUP_PROBE_MS 2000
+#define HANGUP_INTERIM "HTTP/1.1 100 Continue\r\n\r\n"
 
 /* Sends the interim response. Only for an HTTP/1.1 request whose response has not started. */
 static inline void hangup_probe(int socket) {
-    static const char interim[] = "HTTP/1.1 100 Continue\r\n\r\n";
+    static const char interim[] = HANGUP_INTERIM;
     ssize_t sent = send(socket, interim, sizeof interim - 1, MSG_DONTWAIT | MSG_NOSIGNAL);
     if (sent > 0 && (size_t)sent < sizeof interim - 1)
         (void)shutdown(socket, SHUT_RDWR); /* no response can follow a partial one */

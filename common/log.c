@@ -86,8 +86,8 @@ static size_t put_head(char *line, enum mrn_log_level level, const char *event) 
 
 void mrn_log_line(enum mrn_log_level level, const char *event, const char *file, int line,
                   const char *format, ...) {
-    uint32_t held_back;
-    if ((int)level < atomic_load(&level_min) || !may_pass(event, file, line, &held_back))
+    uint32_t held_back = 0;
+    if ((int)level < atomic_load(&level_min) || (file && !may_pass(event, file, line, &held_back)))
         return;
     char text[LINE_BYTES];
     size_t used = put_head(text, level, event);

@@ -11,6 +11,8 @@
 #ifndef MAROON_LOG_H
 #define MAROON_LOG_H
 
+#include <stddef.h>
+
 #include <maroon/log.h>
 
 /* Lines below `level` are dropped. Default: MRN_LOG_INFO. */
@@ -23,6 +25,9 @@ void mrn_log_set_level(enum mrn_log_level level);
 #define mrn_log_info(event, ...) mrn_log_at(MRN_LOG_INFO, (event), __VA_ARGS__)
 #define mrn_log_warning(event, ...) mrn_log_at(MRN_LOG_WARNING, (event), __VA_ARGS__)
 #define mrn_log_error(event, ...) mrn_log_at(MRN_LOG_ERROR, (event), __VA_ARGS__)
+
+/* For a caller that limits its own rate: the line is never held back. */
+#define mrn_log_always(level, event, ...) mrn_log_line((level), (event), NULL, 0, __VA_ARGS__)
 
 void mrn_log_line(enum mrn_log_level level, const char *event, const char *file, int line,
                   const char *format, ...) __attribute__((format(printf, 5, 6)));

@@ -23,6 +23,7 @@ controlplane_lib = static_library('maroon-controlplane',
   'admin/admin_status.c', 'admin/admin_tasks.c',
   'admin/admin_bind.c', 'admin/admin_request.c', 'admin/admin_routes.c',
   'admin/admin_security.c',
+  'admin/admin_audit.c', 'admin/admin_guard.c', 'admin/admin_listener.c', 'admin/audit_file.c', 'catchup/peer_request.c',
   store_sources, dump_sources,
   include_directories: root_inc,
   dependencies: [common_dep, config_dep, proto_dep, security_dep, http_client_dep, curl_dep, jansson_dep, microhttpd_dep, threads_dep, expat_dep, md_dep, sodium_dep, zstd_dep, dump_proto_dep, journal_dep, schema_dep, wasm_dep, tasks_proto_dep])

@@ -24,6 +24,7 @@
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_progress.h"
+#include "ctl/ctl_tls.h"
 #include "gateway/ini/ini.h"
 #include "schema/schema.h"
 
@@ -66,9 +67,10 @@ static bool ends(const char *name, const char *end) {
 /* An operator's variables name a cluster and a store that live: they are not for this node. */
 static void forget_cluster(void) {
     static const char *const names[] = {
-        "MAROON_CONFIG",  "MAROON_NODES",           "MAROON_INDEX",
-        "MAROON_CLUSTER", "MAROON_CONSENSUS_NODES", "CONSENSUS_NODES",
-        "MAROON_ARBITER", "MAROON_ETCD_ENDPOINTS",  "MAROON_STORE_URL"};
+        "MAROON_CONFIG",        "MAROON_NODES",           "MAROON_INDEX",
+        "MAROON_CLUSTER",       "MAROON_CONSENSUS_NODES", "CONSENSUS_NODES",
+        "MAROON_ARBITER",       "MAROON_ETCD_ENDPOINTS",  "MAROON_STORE_URL",
+        "MAROON_IDENTITY_FILE", "MAROON_SECURITY",        "MAROON_ADMIN_PLAIN"};
     for (size_t i = 0; i < sizeof names / sizeof *names; i++)
         (void)unsetenv(names[i]);
 }
@@ -499,6 +501,7 @@ int app_dev(const char *directory) {
                       .auth.name = AUTH_FILE};
     if (!dev.language)
         return 1;
+    ctl_tls_use(NULL);          /* the operator's identity is not for this node */
     ctl_progress_enable(false); /* other processes write to the terminal too */
     snprintf(dev.store, sizeof dev.store, "%s/maroon-dev.XXXXXX", room && *room ? room : "/tmp");
     port_from("PORT", "3000", dev.node_port);

@@ -82,7 +82,7 @@ static int show(const struct ctl_options *options, const char *file, const char 
     if (status != 200) {
         fprintf(
             stderr, "maroonctl: %s: %s\n", options->nodes[0],
-            status ? "the node did not send its state; check --admin-token-file"
+            status ? "the node did not send its state; check --identity-file or --admin-token-file"
                    : "no node answers; check --admin (the node of `app dev` is at 127.0.0.1:3001)");
         return 1;
     }

@@ -40,12 +40,20 @@ struct ctl_options {
 bool ctl_options_read(struct ctl_options *ret_options, struct config *config,
                       char ret_error[CONFIG_ERROR_BYTES]);
 
-/* Calls from now on carry this token; NULL: none. It stays the caller's. */
+/* Calls from now on carry this token, unless they use TLS (ctl_tls.h); NULL: none. It stays the
+ * caller's. */
 void ctl_http_authorize(const char *token);
+
+/* Whether a secured node has refused any request of this process. */
+bool ctl_http_was_denied(void);
+
+/* Closes the connections and forgets the identity. */
+void ctl_http_close(void);
 
 /* GET or POST http://address/path. Returns the HTTP status with *ret_body (caller frees), or 0 when
  * nobody answered; then *ret_body says why. NULL without memory. A server that is not a node counts
- * as no answer on the paths of the admin API, and is reported once on stderr. */
+ * as no answer on the paths of the admin API, and is reported once on stderr. So are a failed
+ * TLS handshake and a refused identity. */
 long ctl_http(const char *address, const char *method, const char *path, char **ret_body);
 
 long ctl_http_wait(const char *address, const char *method, const char *path, uint32_t timeout_ms,

@@ -63,6 +63,9 @@ const struct ctl_flag ctl_flags[] = {
      .set = CTL_SET_NODES,
      .value = "HOST:PORT,...",
      .text = "Same as `--admin`."},
+    {KEY("--identity-file", NODES), .value = "FILE",
+     .text = "Identity for secured nodes, from `maroonctl cert`. With it, requests use only TLS, "
+             "and no token. The default is $MAROON_IDENTITY_FILE."},
     {KEY("--admin-token-file", NODES), .value = "FILE",
      .text = "File with the admin token, if the nodes require one."},
 

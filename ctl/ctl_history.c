@@ -232,7 +232,8 @@ static bool open_state(struct history *h) {
         return say(h, "it is read from a node's journal, which exists with `durability = disk` "
                       "only, and not in `maroonctl app dev`");
     if (!kept && ctl_http_file(h->node, "/v1/snapshot", h->file) != 200)
-        return say(h, "the node did not send a snapshot; check --admin-token-file");
+        return say(h,
+                   "the node did not send a snapshot; check --identity-file or --admin-token-file");
     int fd = open(h->file, O_RDONLY | O_CLOEXEC);
     if (fd < 0 || read(fd, &head, sizeof head) != sizeof head) {
         if (fd >= 0)

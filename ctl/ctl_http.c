@@ -5,6 +5,7 @@
 
 #include "ctl/ctl.h"
 #include "ctl/ctl_progress.h"
+#include "ctl/ctl_tls.h"
 
 #define ANSWER_MAX_BYTES (16u << 20)
 #define STATUS_PATH "/v1/status"
@@ -47,48 +48,10 @@ long ctl_http(const char *address, const char *method, const char *path, char **
     return ctl_http_wait(address, method, path, TIMEOUT_MS, ret_body);
 }
 
-/* `sent`: the body of a POST. */
-static long exchange(const char *address, const char *method, const char *path, uint32_t timeout_ms,
-                     const void *sent, size_t sent_bytes, char **ret_body) {
-    char url[512], why[CURL_ERROR_SIZE] = "";
-    struct answer answer = {0};
-    long status = 0;
-    CURL *easy = curl_easy_init();
-    if (!easy) {
-        *ret_body = NULL;
-        return 0;
-    }
-    snprintf(url, sizeof url, "http://%.200s%.200s", address, path);
-    curl_easy_setopt(easy, CURLOPT_URL, url);
-    curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
-    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
-    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &answer);
-    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, why);
-    if (authorization && strcmp(path, STATUS_PATH) != 0) /* it may not be a node */
-        curl_easy_setopt(easy, CURLOPT_HTTPHEADER, authorization);
-    if (strcmp(method, "POST") == 0) {
-        curl_easy_setopt(easy, CURLOPT_POST, 1L);
-        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)sent_bytes);
-        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, sent);
-    }
-    if (curl_easy_perform(easy) == CURLE_OK) {
-        curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-        *ret_body = answer.text ? answer.text : strdup("");
-    } else {
-        free(answer.text);
-        *ret_body = strdup(why[0] ? why : "no answer");
-    }
-    curl_easy_cleanup(easy);
-    return status;
-}
-
-/* ---- is it a node? ---- */
-
 static struct server {
     char address[208];
     bool is_node, reported;
+    char failure[CTL_TLS_MESSAGE_BYTES]; /* the last one that was reported */
 } servers[2 * CTL_NODES_MAX];
 
 static struct server *server_at(const char *address) {
@@ -102,14 +65,116 @@ static struct server *server_at(const char *address) {
     return server;
 }
 
+/* ---- transfers ---- */
+
+static CURL *handle; /* with TLS it is kept between transfers, and so are its connections */
+static bool denied;
+
+bool ctl_http_was_denied(void) {
+    return denied;
+}
+
+void ctl_http_close(void) {
+    curl_easy_cleanup(handle);
+    handle = NULL;
+    ctl_tls_use(NULL);
+}
+
+/* Many callers try the next node or poll in silence, so failures of security are reported here, once. */
+static void report_failure(const char *address, const char *message) {
+    struct server *server = server_at(address);
+    if (strcmp(server->failure, message) == 0)
+        return;
+    snprintf(server->failure, sizeof server->failure, "%s", message);
+    ctl_progress_end();
+    fprintf(stderr, "maroonctl: %s: %s\n", address, message);
+}
+
+static CURL *begin_transfer(void) {
+    if (handle)
+        curl_easy_reset(handle);
+    else
+        handle = curl_easy_init();
+    return handle;
+}
+
+/* Takes the text that the write function collects in `answer`. Returns as ctl_http does. */
+static long transfer(CURL *easy, const char *address, const char *path, struct answer *answer,
+                     char **ret_body) {
+    char why[CURL_ERROR_SIZE] = "", message[CTL_TLS_MESSAGE_BYTES];
+    struct curl_slist *connect_to;
+    long status = 0;
+    curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, why);
+    curl_easy_setopt(easy, CURLOPT_MAXCONNECTS, (long)CTL_NODES_MAX + 1);
+    CURLcode code = ctl_tls_direct(easy, address, path, &connect_to);
+    if (code)
+        snprintf(why, sizeof why, "%s", curl_easy_strerror(code));
+    else
+        code = curl_easy_perform(easy);
+    if (!code)
+        curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, NULL);
+    curl_easy_setopt(easy, CURLOPT_CONNECT_TO, NULL);
+    curl_slist_free_all(connect_to);
+    if (!ctl_tls_is_used())
+        ctl_http_close();
+    if (ctl_tls_explain(code, why, message)) {
+        report_failure(address, message);
+        *ret_body = strdup("no TLS connection");
+    } else if (code) {
+        *ret_body = strdup(why[0] ? why : "no answer");
+    } else if (status == 426 || (ctl_tls_is_used() && (status == 401 || status == 403))) {
+        denied = true;
+        report_failure(address, ctl_message(answer->text));
+        *ret_body = strdup("{\"message\":\"access denied\"}");
+    } else {
+        *ret_body = answer->text ? answer->text : strdup("");
+        return status;
+    }
+    free(answer->text);
+    return status;
+}
+
+/* `sent`: the body of a POST. */
+static long exchange(const char *address, const char *method, const char *path, uint32_t timeout_ms,
+                     const void *sent, size_t sent_bytes, char **ret_body) {
+    static char expect[] = "Expect: 100-continue";
+    struct curl_slist ask_first = {expect, NULL};
+    struct answer answer = {0};
+    CURL *easy = begin_transfer();
+    if (!easy) {
+        *ret_body = NULL;
+        return 0;
+    }
+    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &answer);
+    if (ctl_tls_is_used()) /* a refusal in the middle of an upload could get lost */
+        curl_easy_setopt(easy, CURLOPT_HTTPHEADER, sent_bytes ? &ask_first : NULL);
+    else if (strcmp(path, STATUS_PATH) != 0) /* it may not be a node */
+        curl_easy_setopt(easy, CURLOPT_HTTPHEADER, authorization);
+    if (strcmp(method, "POST") == 0) {
+        /* libcurl would send the command again if a kept connection closed. */
+        curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
+        curl_easy_setopt(easy, CURLOPT_POST, 1L);
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)sent_bytes);
+        curl_easy_setopt(easy, CURLOPT_POSTFIELDS, sent);
+    }
+    return transfer(easy, address, path, &answer, ret_body);
+}
+
+/* ---- is it a node? ---- */
+
 /* Gets the status of the server. Returns as ctl_http does, but 0 if the server is not a node. */
 static long identify(struct server *server, uint32_t timeout_ms, char **ret_body) {
     long status = exchange(server->address, "GET", STATUS_PATH, timeout_ms, "", 0, ret_body);
     json_t *answer = status && *ret_body ? json_loads(*ret_body, 0, NULL) : NULL;
     bool is_gateway = json_object_get(answer, "nodesHeard") != NULL ||
                       !strcmp(ctl_text(answer, "code"), "unauthenticated");
-    bool is_refusal = (status == 403 || status == 503) && json_object_size(answer) == 1 &&
-                      json_object_get(answer, "message");
+    bool is_refusal =
+        (status == 403 || status == 426 || status == 503 || (status == 401 && ctl_tls_is_used())) &&
+        json_object_size(answer) == 1 && json_object_get(answer, "message");
     server->is_node =
         status == 200 && (json_object_get(answer, "execSeq") ||
                           (json_object_get(answer, "node") && json_object_get(answer, "role")));
@@ -162,11 +227,16 @@ long ctl_http_send(const char *address, const char *path, const void *bytes, siz
 
 struct sink {
     FILE *file;
-    int number; /* errno of the first failure */
+    int number;            /* errno of the first failure */
+    struct answer refusal; /* the body, unless the status is 200 */
 };
 
 static size_t on_file(char *bytes, size_t size, size_t count, void *context) {
     struct sink *sink = context;
+    long status = 0;
+    curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
+    if (status != 200)
+        return on_body(bytes, size, count, &sink->refusal);
     size_t written = fwrite(bytes, size, count, sink->file);
     if (written < count)
         sink->number = errno;
@@ -181,7 +251,6 @@ static int on_progress(void *context, curl_off_t total, curl_off_t done, curl_of
 }
 
 long ctl_http_file(const char *address, const char *path, const char *file) {
-    char url[512];
     char *body = NULL;
     long status = require_node(address, SEND_TIMEOUT_MS, &body);
     free(body);
@@ -189,24 +258,19 @@ long ctl_http_file(const char *address, const char *path, const char *file) {
         return status;
     status = 0;
     FILE *out = fopen(file, "we");
-    struct sink sink = {out, out ? 0 : errno};
-    CURL *easy = out ? curl_easy_init() : NULL;
-    snprintf(url, sizeof url, "http://%.200s%.200s", address, path);
+    struct sink sink = {.file = out, .number = out ? 0 : errno};
+    CURL *easy = out ? begin_transfer() : NULL;
     if (easy) {
-        curl_easy_setopt(easy, CURLOPT_URL, url);
-        curl_easy_setopt(easy, CURLOPT_PROXY, "");
-        curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
         curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
         curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, SEND_TIMEOUT_MS / 1000L);
         curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_file);
         curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
         curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
-        if (authorization)
+        if (!ctl_tls_is_used())
             curl_easy_setopt(easy, CURLOPT_HTTPHEADER, authorization);
         curl_easy_setopt(easy, CURLOPT_WRITEDATA, &sink);
-        if (curl_easy_perform(easy) == CURLE_OK)
-            curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-        curl_easy_cleanup(easy);
+        status = transfer(easy, address, path, &sink.refusal, &body);
+        free(body);
     }
     ctl_progress_end();
     if (out && fclose(out) && !sink.number)

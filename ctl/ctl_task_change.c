@@ -177,6 +177,7 @@ static bool can_move_ids(const struct ctl_options *options, const uint64_t *ids,
         json_t *call = ctl_task_ask(options, path, false); /* the order reports an unknown id */
         if (call)
             (void)check_move(&check, NULL, call);
+        check.refused |= !call && ctl_http_was_denied();
         json_decref(call);
     }
     return finish_move_check(&check);

@@ -11,6 +11,7 @@
 #include "ctl/ctl_help.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_terminal.h"
+#include "ctl/ctl_tls.h"
 #include "gateway/transcode/names.h"
 
 /* Returns false after reporting an invalid command line. */
@@ -64,6 +65,7 @@ int main(int argc, char **argv) {
         }
         ctl_http_authorize(token);
     }
+    ctl_tls_use(config.identity_file);
     if (!options.command->raw_streams) {
         ctl_terminal_protect();
         ctl_progress_enable(true);
@@ -71,6 +73,7 @@ int main(int argc, char **argv) {
     curl_global_init(CURL_GLOBAL_DEFAULT);
     int status = options.command->run(&options);
     ctl_progress_end();
+    ctl_http_close();
     curl_global_cleanup();
     if (fflush(stdout) || ferror(stdout)) {
         fprintf(stderr, "maroonctl: cannot write to standard output: %s\n", strerror(errno));

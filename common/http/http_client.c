@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
+#include "common/http/http_identity.h"
 #include "maroon/error.h"
 
 #define CONNECTIONS_KEPT 32
@@ -23,12 +24,13 @@ struct http_call {
     struct http_client *client;
     struct http_call *next, *previous;
     CURL *easy;
-    struct curl_slist *headers;
+    struct curl_slist *headers, *connect_to;
     char *request_body, *answer_body;
     size_t answer_bytes, answer_capacity, answer_max_bytes;
     bool too_large, cancelled, send_once;
     bool headers_complete; /* of the final response */
     uint32_t sends;        /* times that libcurl was about to send the request */
+    bool (*check_server)(void *context, const char *certificate_pem);
     bool (*data)(void *context, const char *bytes, size_t count);
     void (*done)(void *context, const struct http_answer *answer);
     void *context;
@@ -120,6 +122,7 @@ static void call_free(struct http_call *call) {
         curl_easy_cleanup(call->easy);
     }
     curl_slist_free_all(call->headers);
+    curl_slist_free_all(call->connect_to);
     free(call->request_body);
     free(call->answer_body);
     free(call);
@@ -198,12 +201,25 @@ static size_t on_header(char *line, size_t size, size_t count, void *context) {
     return total;
 }
 
+static const char *server_certificate(CURL *easy) {
+    struct curl_certinfo *chain = NULL;
+    if (curl_easy_getinfo(easy, CURLINFO_CERTINFO, &chain) || !chain || chain->num_of_certs < 1)
+        return NULL;
+    for (const struct curl_slist *field = chain->certinfo[0]; field; field = field->next)
+        if (strncmp(field->data, "Cert:", 5) == 0)
+            return field->data + 5;
+    return NULL;
+}
+
 static int on_send(void *context, char *remote, char *local, int remote_port, int local_port) {
     (void)remote;
     (void)local;
     (void)remote_port;
     (void)local_port;
     struct http_call *call = context;
+    if (call->check_server &&
+        (call->cancelled || !call->check_server(call->context, server_certificate(call->easy))))
+        return CURL_PREREQFUNC_ABORT;
     return call->sends++ && call->send_once ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
@@ -297,6 +313,10 @@ static int call_configure(struct http_call *call, const struct http_options *opt
         bad |= curl_easy_setopt(easy, CURLOPT_SSLCERT, tls->certificate_file);
     if (tls && tls->key_file && *tls->key_file)
         bad |= curl_easy_setopt(easy, CURLOPT_SSLKEY, tls->key_file);
+    if (options->identity)
+        bad |= http_identity_apply(easy, options->identity, &call->connect_to);
+    if (options->check_server)
+        bad |= curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
     return bad ? MRN_ERR_INVALID : 0;
 }
 
@@ -307,6 +327,7 @@ int http_client_call(struct http_client *client, const struct http_options *opti
         return MRN_ERR_NO_MEMORY;
     call->client = client;
     call->send_once = options->send_once;
+    call->check_server = options->check_server;
     call->data = options->data;
     call->done = options->done;
     call->context = options->context;
@@ -389,6 +410,8 @@ static void call_finish(struct http_call *call, CURLcode code) {
         .status = status,
         .body = call->answer_body ? call->answer_body : "",
         .body_bytes = call->answer_bytes,
+        .handshake_failed =
+            code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION,
         .latency_us = (uint64_t)total_us,
         .text = code == CURLE_OK ? "" : (call->text[0] ? call->text : curl_easy_strerror(code)),
         .call = call,

@@ -21,6 +21,7 @@
 
 struct http_client;
 struct http_call;
+struct http_identity; /* common/http/http_identity.h */
 
 struct http_tls { /* paths, "" or NULL: not set */
     const char *ca_file, *certificate_file, *key_file;
@@ -32,7 +33,8 @@ struct http_answer {
     long status;
     const char *body; /* NUL-terminated */
     size_t body_bytes;
-    bool ended_by_close; /* only the end of the connection delimited the body, so it may be cut */
+    bool ended_by_close;   /* only the end of the connection delimited the body, so it may be cut */
+    bool handshake_failed; /* the server was reached, but TLS failed before the request was sent */
     uint64_t latency_us;
     const char *text;       /* libcurl's words for a failure, "" otherwise */
     struct http_call *call; /* for the functions below */
@@ -54,6 +56,10 @@ struct http_options {
     bool send_once; /* fails with _UNKNOWN_OUTCOME where libcurl would send the request again */
     bool fresh_connection; /* opens a connection for this request alone */
     const struct http_tls *tls;
+    const struct http_identity *identity; /* its PEM stays the caller's until `done` */
+    /* With `identity` and `fresh_connection`: sees the server's verified certificate, or NULL if
+     * libcurl cannot show it, before the request is sent. False ends the call. */
+    bool (*check_server)(void *context, const char *certificate_pem);
     /* Takes the body of a 200 answer as it comes; returns false to end the call. May call
      * http_client_cancel. */
     bool (*data)(void *context, const char *bytes, size_t count);

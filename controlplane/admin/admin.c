@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <errno.h>
+#include <gnutls/abstract.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,14 +13,19 @@
 #include "common/hangup.h"
 #include "common/log.h"
 #include "controlplane/admin/admin_access.h"
+#include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_bind.h"
+#include "controlplane/admin/admin_listener.h"
 #include "controlplane/admin/admin_routes.h"
 #include "maroon/error.h"
+#include "security/report.h"
 
 #define BACKLOG 64
 #define SILENCE_S 30
 #define REQUEST_BYTES 16384
 #define HANGUPS_MS 500
+#define HANDSHAKE_POLL_RUNS 16
+#define HANDSHAKE_POLL_MS 10
 
 static void run(struct admin *admin);
 
@@ -45,27 +51,23 @@ static const char *header(struct MHD_Connection *connection, const char *name) {
     return MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
 }
 
-/* NULL: the request is refused, and *ret_result is its answer. */
-static const struct admin_route *allowed(struct admin *admin, struct admin_request *request,
-                                         const char *method, const char *url,
-                                         enum MHD_Result *ret_result) {
+static const struct admin_route *route_of(const char *method, const char *url) {
+    return admin_route_find(url, strcmp(method, "POST") ? ADMIN_GET : ADMIN_POST);
+}
+
+static bool takes_method(const struct admin_route *route, const char *method) {
+    return route->method == ADMIN_POST ? !strcmp(method, "POST")
+                                       : !strcmp(method, "GET") || !strcmp(method, "HEAD");
+}
+
+/* Returns 0, or the status to refuse with and why. `route` is NULL if the request matches none. */
+static unsigned authorize(struct admin *admin, struct admin_request *request,
+                          const struct admin_route *route, char ret_why[ADMIN_ACCESS_BYTES]) {
     struct MHD_Connection *connection = request->connection;
     const struct control_config *config = admin->setup.config;
-    const struct admin_route *route =
-        admin_route_find(url, strcmp(method, "POST") ? ADMIN_GET : ADMIN_POST);
-    char why[ADMIN_ACCESS_BYTES];
-    if (!route) {
-        *ret_result = admin_reply_message(connection, MHD_HTTP_NOT_FOUND, "no such page");
-        return NULL;
-    }
-    bool change = route->method == ADMIN_POST;
-    if (change ? strcmp(method, "POST") != 0
-               : strcmp(method, "GET") != 0 && strcmp(method, "HEAD") != 0) {
-        *ret_result = admin_reply_with(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "application/json",
-                                       admin_message_json("method not allowed"),
-                                       MHD_HTTP_HEADER_ALLOW, change ? "POST" : "GET, HEAD");
-        return NULL;
-    }
+    struct admin_connection unsecured = {0};
+    struct admin_connection *ours =
+        config->security ? admin_callers_connection(connection) : &unsecured;
     struct admin_rules rules = {
         .token_file = config->admin_token_file ? config->admin_token_file : "",
         .token_for_data = config->admin_token_for_data,
@@ -76,35 +78,94 @@ static const struct admin_route *allowed(struct admin *admin, struct admin_reque
                                   .fetch_site = header(connection, "Sec-Fetch-Site"),
                                   .language = header(connection, "Accept-Language"),
                                   .agent = header(connection, "User-Agent")};
-    enum admin_need need = change                              ? ADMIN_NEED_CHANGE
-                           : route->role == IDENTITY_ROLE_DATA ? ADMIN_NEED_DATA
-                                                               : ADMIN_NEED_NOTHING;
-    unsigned refused = admin_access_refuses(&rules, need, &caller, why);
-    if (!refused)
+    struct admin_demand demand = {.role = IDENTITY_ROLE_READ};
+    if (route)
+        demand = (struct admin_demand){
+            .role = route->role,
+            .change = route->method == ADMIN_POST,
+            .open_to_plain = route->role == ADMIN_ROLE_NONE ||
+                             (config->admin_plain_metrics && !strcmp(route->path, "/metrics"))};
+    unsigned status = admin_guard_refuses(config->security, &rules, &demand, &ours->tls, &caller,
+                                          &request->proof, ret_why);
+    request->caller = ours->tls.peer;
+    if (!status && route && config->security && !ours->tls.session && !demand.open_to_plain)
+        security_report_plain_http(security_report(config->security), ours->host, route->path);
+    return status;
+}
+
+static enum MHD_Result refuse(struct admin *admin, struct admin_request *request,
+                              const char *method, const char *path, unsigned status,
+                              const char *why) {
+    struct MHD_Connection *connection = request->connection;
+    mrn_log_warning("admin_refused", "path=%s status=%u why=%s%s%s", mrn_log_quote(path), status,
+                    mrn_log_quote(why), admin->listener ? " address=" : "",
+                    admin->listener ? admin_callers_connection(connection)->address : "");
+    admin_audit_refusal(admin->setup.audit, request, method, path, status, why);
+    request->route = NULL;
+    if (status == MHD_HTTP_SERVICE_UNAVAILABLE)
+        why = "this node's admin-token-file cannot be read; its log says why";
+    if (request->proof == ADMIN_PROOF_REFUSED) /* no request on this connection can succeed */
+        return admin_reply_with(connection, status, "application/json", admin_message_json(why),
+                                MHD_HTTP_HEADER_CONNECTION, "close");
+    if (status == MHD_HTTP_UPGRADE_REQUIRED)
+        return admin_reply_with(connection, status, "application/json", admin_message_json(why),
+                                MHD_HTTP_HEADER_UPGRADE, "TLS/1.3, HTTP/1.1");
+    return admin_reply_with(
+        connection, status, "application/json", admin_message_json(why),
+        status == MHD_HTTP_UNAUTHORIZED ? MHD_HTTP_HEADER_WWW_AUTHENTICATE : NULL, "Bearer");
+}
+
+/* NULL: the request is refused, and *ret_result is its answer. */
+static const struct admin_route *allowed(struct admin *admin, struct admin_request *request,
+                                         const char *method, const char *url,
+                                         enum MHD_Result *ret_result) {
+    struct MHD_Connection *connection = request->connection;
+    const struct admin_route *route = route_of(method, url);
+    bool matches = route && takes_method(route, method);
+    char why[ADMIN_ACCESS_BYTES];
+    unsigned refused = authorize(admin, request, matches ? route : NULL, why);
+    if (refused)
+        *ret_result = refuse(admin, request, method, route ? route->path : url, refused, why);
+    else if (!route)
+        *ret_result = admin_reply_message(connection, MHD_HTTP_NOT_FOUND, "no such page");
+    else if (!matches)
+        *ret_result =
+            admin_reply_with(connection, MHD_HTTP_METHOD_NOT_ALLOWED, "application/json",
+                             admin_message_json("method not allowed"), MHD_HTTP_HEADER_ALLOW,
+                             route->method == ADMIN_POST ? "POST" : "GET, HEAD");
+    else
         return route;
-    mrn_log_warning("admin_refused", "path=%s status=%u why=%s", route->path, refused,
-                    mrn_log_quote(why));
-    if (refused == MHD_HTTP_SERVICE_UNAVAILABLE)
-        snprintf(why, sizeof why, "this node's admin-token-file cannot be read; its log says why");
-    *ret_result = admin_reply_with(
-        connection, refused, "application/json", admin_message_json(why),
-        refused == MHD_HTTP_UNAUTHORIZED ? MHD_HTTP_HEADER_WWW_AUTHENTICATE : NULL, "Bearer");
     return NULL;
 }
 
+/* Runs again whenever the request is resumed. */
 static enum MHD_Result dispatch(struct admin *admin, struct admin_request *request,
                                 const char *method, const char *url) {
     enum MHD_Result result = MHD_NO;
+    if (request->change_number) /* it has started, so its caller gets the result even if revoked */
+        return request->route->answer(admin, request);
     const struct admin_route *route = allowed(admin, request, method, url, &result);
-    return route ? route->answer(admin, request) : result;
+    if (!route)
+        return result;
+    request->route = route;
+    if (route->role != ADMIN_ROLE_NONE)
+        admin_callers_busy(request->connection);
+    if (route->method == ADMIN_POST && admin->setup.audit) {
+        admin_callers_connection(request->connection)->changing = true;
+        request->audit_position =
+            admin_audit_start(admin->setup.audit, request, method, route->path);
+    }
+    if (!request->audit_position)
+        return route->answer(admin, request);
+    admin_wait_for_audit(admin, request);
+    return MHD_YES;
 }
 
 /* Who sends a file is asked who he is before any of it is taken. */
 static enum MHD_Result begin_upload(struct admin *admin, struct admin_request *request,
                                     const char *method, const char *url) {
     enum MHD_Result result = MHD_YES;
-    const struct admin_route *route =
-        admin_route_find(url, strcmp(method, "POST") ? ADMIN_GET : ADMIN_POST);
+    const struct admin_route *route = route_of(method, url);
     if (!route || !admin_route_takes_file(route) || admin->stopping ||
         !allowed(admin, request, method, url, &result))
         return result;
@@ -115,26 +176,12 @@ static enum MHD_Result begin_upload(struct admin *admin, struct admin_request *r
     return MHD_YES;
 }
 
-static enum MHD_Result answer(void *context, struct MHD_Connection *connection, const char *url,
-                              const char *method, const char *version, const char *sent,
-                              size_t *upload_bytes, void **request_context) {
-    struct admin *admin = context;
-    struct admin_request *request = *request_context;
-    if (!request) {
-        request = calloc(1, sizeof *request);
-        if (!request)
-            return MHD_NO;
-        *request = (struct admin_request){.admin = admin, .connection = connection, .fd = -1};
-        request->http_1_1 = strcmp(version, MHD_HTTP_VERSION_1_0) != 0;
-        *request_context = request;
-        return begin_upload(admin, request, method, url);
-    }
-    if (*upload_bytes > 0) { /* nothing else here takes a body */
-        bool taken = admin->uploads != request || take_file(request, sent, *upload_bytes);
-        *upload_bytes = 0;
-        return taken ? MHD_YES : MHD_NO;
-    }
-    admin_callers_busy(connection);
+static enum MHD_Result respond(struct admin *admin, struct admin_request *request,
+                               const char *method, const char *url) {
+    struct MHD_Connection *connection = request->connection;
+    /* On a secured port, an anonymous client cannot keep its slot by reading slowly. */
+    if (!admin->listener || request->route)
+        admin_callers_busy(connection);
     if (request->abandoned && !request->answered)
         return admin_reply_message(connection, MHD_HTTP_SERVICE_UNAVAILABLE,
                                    "the client has hung up");
@@ -142,6 +189,46 @@ static enum MHD_Result answer(void *context, struct MHD_Connection *connection, 
     if (admin->stopping && !request->answered && (admin->closing || !request->waited))
         return admin_reply_message(connection, MHD_HTTP_SERVICE_UNAVAILABLE, "this node stops");
     return dispatch(admin, request, method, url);
+}
+
+/* Records a change or a data access once. `status` is 0 if the connection ended without a response. */
+static void audit_result(struct admin *admin, struct admin_request *request, const char *method,
+                         unsigned status) {
+    const struct admin_route *route = request->route;
+    if (route && (request->change_number ||
+                  (route->role != ADMIN_ROLE_NONE && route->role != IDENTITY_ROLE_READ)))
+        admin_audit_result(admin->setup.audit, request, method, route->path, status);
+    request->route = NULL;
+}
+
+static enum MHD_Result answer(void *context, struct MHD_Connection *connection, const char *url,
+                              const char *method, const char *version, const char *sent,
+                              size_t *upload_bytes, void **request_context) {
+    struct admin *admin = context;
+    struct admin_request *request = *request_context;
+    const struct admin_connection *ours = admin_callers_connection(connection);
+    admin->idle_runs = 0;
+    if (!ours && admin->listener)
+        return MHD_NO;
+    if (!request) {
+        request = calloc(1, sizeof *request);
+        if (!request)
+            return MHD_NO;
+        *request = (struct admin_request){.admin = admin, .connection = connection, .fd = -1};
+        request->http_1_1 = strcmp(version, MHD_HTTP_VERSION_1_0) != 0;
+        *request_context = request;
+        admin_callers_begin(&admin->callers, connection);
+        return begin_upload(admin, request, method, url);
+    }
+    if (*upload_bytes > 0) { /* nothing else here takes a body */
+        bool taken = admin->uploads != request || take_file(request, sent, *upload_bytes);
+        *upload_bytes = 0;
+        return taken ? MHD_YES : MHD_NO;
+    }
+    enum MHD_Result result = respond(admin, request, method, url);
+    if (ours && ours->status)
+        audit_result(admin, request, method, ours->status);
+    return result;
 }
 
 static void completed(void *context, struct MHD_Connection *connection, void **request_context,
@@ -153,6 +240,8 @@ static void completed(void *context, struct MHD_Connection *connection, void **r
     if (!request)
         return;
     assert(!request->suspended && !request->waits);
+    if (request->change_number)
+        audit_result(admin, request, "POST", 0);
     if (admin->uploads == request)
         admin->uploads = NULL;
     request->connection = NULL;
@@ -188,23 +277,37 @@ static void abandon(void *context) {
 static void on_hangups(void *context) {
     struct admin *admin = context;
     admin->checks_hangups = false;
+    admin_callers_check_tls(&admin->callers);
     admin_callers_check_hangups(&admin->callers, abandon);
     admin_waiting_look(admin, false);
     run(admin);
 }
 
 static void run(struct admin *admin) {
-    MHD_UNSIGNED_LONG_LONG wait_ms;
-    MHD_run(admin->daemon);
+    uint64_t wait_ms = UINT64_MAX;
+    admin->idle_runs++;
+    for (int tls = 0; tls < 2 && admin->daemons[tls]; tls++)
+        MHD_run(admin->daemons[tls]);
+    for (int tls = 0; tls < 2 && admin->daemons[tls]; tls++) {
+        MHD_UNSIGNED_LONG_LONG ms;
+        if (MHD_get_timeout(admin->daemons[tls], &ms) != MHD_YES)
+            continue;
+        /* libmicrohttpd wants to poll without a pause while it waits for a client's handshake. */
+        if (tls && !ms && admin->callers.opening && admin->idle_runs > HANDSHAKE_POLL_RUNS)
+            ms = HANDSHAKE_POLL_MS;
+        wait_ms = ms < wait_ms ? ms : wait_ms;
+    }
     if (admin->callers.count && !admin->checks_hangups) {
         admin->checks_hangups = true;
         loop_timer_set(admin->loop, &admin->hangups_timer, HANGUPS_MS, on_hangups, admin);
     }
-    if (MHD_get_timeout(admin->daemon, &wait_ms) == MHD_YES)
-        loop_timer_set(admin->loop, &admin->timer, (uint64_t)wait_ms, on_timer, admin);
+    if (wait_ms != UINT64_MAX)
+        loop_timer_set(admin->loop, &admin->timer, wait_ms, on_timer, admin);
     else
         loop_timer_clear(admin->loop, &admin->timer);
 }
+
+/* ---- starting and stopping ---- */
 
 int admin_open(struct loop *loop, const char *address, struct admin **ret_admin) {
     struct admin *admin = calloc(1, sizeof *admin);
@@ -228,6 +331,75 @@ static int listen_at(const struct admin *admin, const char *address) {
     return MRN_ERR_IO;
 }
 
+/* A TLS daemon does not start without a source of certificates. admin_tls_attach replaces it in each
+ * session. */
+static int no_certificate(gnutls_session_t session, const gnutls_datum_t *authorities,
+                          int authority_count, const gnutls_pk_algorithm_t *algorithms,
+                          int algorithm_count, gnutls_pcert_st **chain, unsigned *chain_length,
+                          gnutls_privkey_t *key) {
+    (void)session, (void)authorities, (void)authority_count, (void)algorithms;
+    (void)algorithm_count, (void)chain, (void)chain_length, (void)key;
+    return -1;
+}
+
+static int descriptor_of(struct MHD_Daemon *daemon) {
+    const union MHD_DaemonInfo *info = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD);
+    return info ? info->epoll_fd : -1;
+}
+
+#define DAEMON_FLAGS (MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME)
+#define DAEMON_OPTIONS(admin)                                                                \
+    MHD_OPTION_CONNECTION_LIMIT, (unsigned)ADMIN_CALLERS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, \
+        (unsigned)SILENCE_S, MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_BYTES,      \
+        MHD_OPTION_NOTIFY_COMPLETED, completed, (admin), MHD_OPTION_NOTIFY_CONNECTION,       \
+        admin_callers_notify, &(admin)->callers, MHD_OPTION_END
+
+static bool watch(struct admin *admin, struct MHD_Daemon *daemon) {
+    int fd = daemon ? descriptor_of(daemon) : -1;
+    return fd >= 0 && !loop_fd_set(admin->loop, fd, EPOLLIN, on_ready, admin);
+}
+
+static bool start_unsecured(struct admin *admin) {
+    admin->daemons[0] =
+        MHD_start_daemon(DAEMON_FLAGS, 0, NULL, NULL, answer, admin, MHD_OPTION_LISTEN_SOCKET,
+                         admin->fd, DAEMON_OPTIONS(admin));
+    if (admin->daemons[0])
+        admin->fd = -1;
+    return watch(admin, admin->daemons[0]);
+}
+
+static bool has_space(void *context, bool tls) {
+    return admin_callers_have_space(&((struct admin *)context)->callers, tls);
+}
+
+static void take_connection(void *context, int socket, bool tls, const struct sockaddr *address,
+                            socklen_t address_bytes) {
+    struct admin *admin = context;
+    (void)MHD_add_connection(admin->daemons[tls], socket, address,
+                             address_bytes); /* or closes it */
+    run(admin); /* newer versions of libmicrohttpd report the connection only when they run */
+}
+
+static void on_audited(void *context) {
+    admin_waiting_look(context, false);
+}
+
+static bool start_secured(struct admin *admin) {
+    const unsigned flags = DAEMON_FLAGS | MHD_USE_NO_LISTEN_SOCKET;
+    admin->callers.security = admin->setup.config->security;
+    admin->setup.audit =
+        admin_audit_open(admin->loop, admin->setup.config->data_dir, on_audited, admin);
+    admin->daemons[0] =
+        MHD_start_daemon(flags, 0, NULL, NULL, answer, admin, DAEMON_OPTIONS(admin));
+    admin->daemons[1] =
+        MHD_start_daemon(flags | MHD_USE_TLS, 0, NULL, NULL, answer, admin,
+                         MHD_OPTION_HTTPS_CERT_CALLBACK, no_certificate, DAEMON_OPTIONS(admin));
+    if (admin->setup.audit && watch(admin, admin->daemons[0]) && watch(admin, admin->daemons[1]))
+        admin->listener = admin_listener_open(&(struct admin_listener_setup){
+            admin->loop, admin->fd, has_space, take_connection, admin});
+    return admin->listener != NULL;
+}
+
 int admin_start(struct admin *admin, const struct admin_setup *setup) {
     if (listen_at(admin, setup->config->admin_listen))
         return MRN_ERR_IO;
@@ -235,19 +407,7 @@ int admin_start(struct admin *admin, const struct admin_setup *setup) {
     admin->reads = admin_reads_open(admin->loop, mailbox_question(setup->mailbox));
     if (!admin->reads)
         return MRN_ERR_IO;
-    admin->daemon = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME, 0, NULL, NULL, answer, admin,
-        MHD_OPTION_LISTEN_SOCKET, admin->fd, MHD_OPTION_CONNECTION_LIMIT,
-        (unsigned)ADMIN_CALLERS_MAX, MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SILENCE_S,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)REQUEST_BYTES, MHD_OPTION_NOTIFY_COMPLETED,
-        completed, admin, MHD_OPTION_NOTIFY_CONNECTION, admin_callers_notify, &admin->callers,
-        MHD_OPTION_END);
-    if (!admin->daemon)
-        return MRN_ERR_IO;
-    const union MHD_DaemonInfo *info = MHD_get_daemon_info(admin->daemon, MHD_DAEMON_INFO_EPOLL_FD);
-    admin->epoll_fd = info ? info->epoll_fd : -1;
-    if (admin->epoll_fd < 0 ||
-        loop_fd_set(admin->loop, admin->epoll_fd, EPOLLIN, on_ready, admin)) {
+    if (!(setup->config->security ? start_secured(admin) : start_unsecured(admin))) {
         admin_stop(admin);
         return MRN_ERR_IO;
     }
@@ -271,17 +431,20 @@ void admin_stop(struct admin *admin) {
 void admin_close(struct admin *admin) {
     if (!admin)
         return;
-    if (admin->daemon) {
-        admin->closing = true;
-        run(admin); /* as above */
-        if (admin->epoll_fd >= 0)
-            loop_fd_clear(admin->loop, admin->epoll_fd);
-        loop_timer_clear(admin->loop, &admin->timer);
-        loop_timer_clear(admin->loop, &admin->waiting_timer);
-        loop_timer_clear(admin->loop, &admin->hangups_timer);
-        MHD_stop_daemon(admin->daemon); /* and with it the port */
-    } else {
-        close(admin->fd);
+    admin->closing = true;
+    run(admin); /* as above */
+    for (int tls = 0; tls < 2; tls++) {
+        if (!admin->daemons[tls])
+            continue;
+        loop_fd_clear(admin->loop, descriptor_of(admin->daemons[tls]));
+        MHD_stop_daemon(admin->daemons[tls]);
     }
+    loop_timer_clear(admin->loop, &admin->timer);
+    loop_timer_clear(admin->loop, &admin->waiting_timer);
+    loop_timer_clear(admin->loop, &admin->hangups_timer);
+    admin_listener_close(admin->listener);
+    admin_audit_close(admin->setup.audit);
+    if (admin->fd >= 0)
+        close(admin->fd);
     free(admin);
 }

@@ -17,7 +17,7 @@
  *
  * libmicrohttpd with its external event loop: everything runs on the loop's thread and reads the
  * mailbox's status page only, or asks the state (admin_reads.h).
- * Limits: 256 connections, 30 s of silence, 16 KiB of request; one application's file at a time. Who may do what: admin_access.h. */
+ * Limits: 256 connections, 30 s of silence, 16 KiB of request; one application's file at a time. Who may do what: admin_guard.h. */
 #ifndef MAROON_ADMIN_H
 #define MAROON_ADMIN_H
 
@@ -35,6 +35,7 @@
 #define ADMIN_ETCD_DENIED 3
 
 struct admin;
+struct admin_audit;
 
 struct admin_setup {
     const struct control_config *config;
@@ -46,6 +47,7 @@ struct admin_setup {
     struct dump_turns *dumps;    /* NULL: no store is configured */
     struct upload *upload;       /* of applications */
     struct revoker *revoker;     /* NULL: security is off, and no name is revoked */
+    struct admin_audit *audit;   /* admin_start sets it in its copy; NULL: security is off */
     void (*send_down)(void *context, const struct mailbox_down *message);
     void *context;
 };

@@ -116,12 +116,17 @@ static unsigned refuse(unsigned status, char ret_why[ADMIN_ACCESS_BYTES], const 
     return status;
 }
 
+bool admin_access_needs_token(const struct admin_rules *rules, enum admin_need need) {
+    return rules->token_file[0] &&
+           (need == ADMIN_NEED_CHANGE || (need == ADMIN_NEED_DATA && rules->token_for_data));
+}
+
 unsigned admin_access_refuses(const struct admin_rules *rules, enum admin_need need,
                               const struct admin_caller *caller, char ret_why[ADMIN_ACCESS_BYTES]) {
     char token[ADMIN_TOKEN_BYTES];
     if (need == ADMIN_NEED_NOTHING)
         return 0;
-    if (rules->token_file[0] && (need == ADMIN_NEED_CHANGE || rules->token_for_data)) {
+    if (admin_access_needs_token(rules, need)) {
         if (admin_token_read(rules->token_file, token, ret_why))
             return 503;
         return has_token(caller->authorization, token)

@@ -1,4 +1,4 @@
-/* admin_access: who may do what on a node's admin port.
+/* admin_access: who may do what on a node's admin port over plain HTTP. admin_guard.h adds TLS and roles.
  *
  *   changes (POST)            the token, if there is one; without: nobody that a browser speaks for
  *   data (snapshots, epochs)  the token, if admin-token-for = data; else no page in a browser
@@ -29,6 +29,8 @@ struct admin_rules {
     bool token_for_data;
     const char *own_address; /* "HOST:PORT" where peers reach us */
 };
+
+bool admin_access_needs_token(const struct admin_rules *rules, enum admin_need need);
 
 /* Returns the HTTP status to refuse with, and why in ret_why; 0: go on. */
 unsigned admin_access_refuses(const struct admin_rules *rules, enum admin_need need,

@@ -10,7 +10,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "controlplane/admin/admin_guard.h"
+
 #define ADMIN_CALLERS_MAX 256
+#define ADMIN_CALLERS_OPENING_MAX 32 /* TLS connections before their first request */
+#define ADMIN_HOST_BYTES 46          /* an IPv6 address */
+
+/* What the handlers know about a connection. */
+struct admin_connection {
+    struct admin_tls tls;
+    char host[ADMIN_HOST_BYTES], address[ADMIN_HOST_BYTES + 8]; /* the client's; "HOST:PORT" */
+    unsigned status; /* of the response to the current request; 0: none is queued */
+    bool changing;   /* the current request is a change that has started */
+};
 
 struct admin_caller_entry;
 
@@ -18,6 +30,8 @@ struct admin_callers {                       /* all zero: none */
     struct admin_caller_entry *first, *last; /* who has been silent longest comes first */
     unsigned count;
     uint64_t told_ms, told_closed; /* when the log was told last, and of how many */
+    struct security *security;     /* NULL: security is off */
+    unsigned opening;              /* TLS connections before their first request */
 };
 
 /* How many were closed so, since the process began. Any thread. */
@@ -26,6 +40,20 @@ uint64_t admin_callers_closed(void);
 /* For MHD_OPTION_NOTIFY_CONNECTION; context: struct admin_callers. */
 void admin_callers_notify(void *context, struct MHD_Connection *connection, void **socket_context,
                           enum MHD_ConnectionNotificationCode code);
+
+/* NULL if there was no memory for it. On a secured port, such a connection must not be served. */
+struct admin_connection *admin_callers_connection(struct MHD_Connection *connection);
+
+/* Whether a secured port can take another connection. If too many are opening, this closes one that
+ * has had enough time. */
+bool admin_callers_have_space(struct admin_callers *callers, bool tls);
+
+/* The headers of a request have arrived. */
+void admin_callers_begin(struct admin_callers *callers, struct MHD_Connection *connection);
+
+/* Closes the connections whose certificate is no longer valid, and TLS connections that have sent no
+ * request in time; call it regularly. A change that has started still gets its response. */
+void admin_callers_check_tls(struct admin_callers *callers);
 
 /* A request is answered from now on; it is answered. */
 void admin_callers_busy(struct MHD_Connection *connection);

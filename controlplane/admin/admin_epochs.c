@@ -7,6 +7,7 @@
 
 #include "common/clock.h"
 #include "controlplane/admin/admin.h"
+#include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_security.h"
@@ -105,6 +106,8 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
     if (revoker_alarm(setup->revoker, dumps))
         add(array, dumps);
     if (admin_calls_alarm(setup, dumps))
+        add(array, dumps);
+    if (admin_audit_alarm(setup->audit, dumps))
         add(array, dumps);
     if (admin_deploy_alarm(setup, dumps))
         add(array, dumps);

@@ -4,9 +4,54 @@
 #include <string.h>
 #include <unistd.h>
 
+#define TLS_RECORD_BYTES 16384
+
 const char *admin_request_argument(void *context, const char *name) {
     const struct admin_request *request = context;
     return MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, name);
+}
+
+enum MHD_Result admin_queue(struct MHD_Connection *connection, unsigned status,
+                            struct MHD_Response *response) {
+    struct admin_connection *ours = admin_callers_connection(connection);
+    if (ours)
+        ours->status = status;
+    enum MHD_Result result = MHD_queue_response(connection, status, response);
+    MHD_destroy_response(response);
+    return result;
+}
+
+struct download {
+    struct admin *admin;
+    int fd;
+};
+
+static ssize_t read_download(void *context, uint64_t offset, char *buffer, size_t max_bytes) {
+    const struct download *download = context;
+    ssize_t count = pread(download->fd, buffer, max_bytes, (off_t)offset);
+    download->admin->idle_runs = 0;
+    return count > 0 ? count : MHD_CONTENT_READER_END_WITH_ERROR;
+}
+
+static void free_download(void *context) {
+    close(((struct download *)context)->fd);
+    free(context);
+}
+
+/* Over TLS there is no sendfile, and libmicrohttpd's own reader would send records of 4 KiB. */
+struct MHD_Response *admin_response_from_file(struct admin_request *request, int fd,
+                                              uint64_t bytes) {
+    if (!request->admin->listener || !admin_callers_connection(request->connection)->tls.session)
+        return MHD_create_response_from_fd64(bytes, fd);
+    struct download *download = malloc(sizeof *download);
+    if (!download)
+        return NULL;
+    *download = (struct download){request->admin, fd};
+    struct MHD_Response *response = MHD_create_response_from_callback(
+        bytes, TLS_RECORD_BYTES, read_download, download, free_download);
+    if (!response)
+        free(download);
+    return response;
 }
 
 enum MHD_Result admin_reply_with(struct MHD_Connection *connection, unsigned status,
@@ -24,10 +69,7 @@ enum MHD_Result admin_reply_with(struct MHD_Connection *connection, unsigned sta
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, type);
     if (header)
         MHD_add_response_header(response, header, value);
-    enum MHD_Result result =
-        MHD_queue_response(connection, body ? status : MHD_HTTP_INTERNAL_SERVER_ERROR, response);
-    MHD_destroy_response(response);
-    return result;
+    return admin_queue(connection, body ? status : MHD_HTTP_INTERNAL_SERVER_ERROR, response);
 }
 
 enum MHD_Result admin_reply(struct MHD_Connection *connection, unsigned status, const char *type,

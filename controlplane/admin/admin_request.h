@@ -16,14 +16,15 @@
 
 struct admin {
     struct loop *loop;
-    struct admin_setup setup;  /* from admin_start to admin_stop */
-    int fd;                    /* the port; the daemon's once there is one */
-    struct MHD_Daemon *daemon; /* NULL: nobody is answered yet */
+    struct admin_setup setup;        /* from admin_start to admin_stop */
+    int fd;                          /* the port; -1 once a daemon owns it */
+    struct admin_listener *listener; /* NULL without security: the plain daemon accepts */
+    struct MHD_Daemon *daemons[2];   /* plain, TLS; NULL: not started */
+    unsigned idle_runs;              /* of the daemons, since a request last made progress */
     struct admin_callers callers;
-    int epoll_fd;
     struct loop_timer timer, waiting_timer, hangups_timer;
     bool checks_hangups;           /* hangups_timer is set */
-    struct admin_request *waiting; /* for an epoch */
+    struct admin_request *waiting; /* for an epoch, or for the audit log */
     struct admin_request *uploads; /* who sends a file; one at a time */
     struct admin_reads *reads;
     bool stopping, closing;
@@ -46,7 +47,12 @@ struct admin_request {
     bool waits, waited;
     uint8_t *file; /* so much of it is there */
     size_t file_bytes, file_room;
-    struct peer_identity caller; /* from its verified certificate; the name is "" without one */
+    const struct admin_route *route; /* once the caller has been authorized */
+    enum admin_proof proof;
+    struct peer_identity
+        caller;              /* from its certificate, if that is the proof; else the name is "" */
+    uint64_t change_number;  /* in the audit log; 0: no change has been recorded */
+    uint64_t audit_position; /* for which the change waits */
 };
 
 typedef enum MHD_Result admin_handler(struct admin *admin, struct admin_request *request);
@@ -60,6 +66,15 @@ enum MHD_Result admin_reply(struct MHD_Connection *connection, unsigned status, 
 enum MHD_Result admin_reply_with(struct MHD_Connection *connection, unsigned status,
                                  const char *type, char *body, const char *header,
                                  const char *value);
+
+/* Sends the first `bytes` of a file without holding them in memory. Takes `fd`, except on failure. */
+struct MHD_Response *admin_response_from_file(struct admin_request *request, int fd,
+                                              uint64_t bytes);
+
+/* Queues a response and releases it. Every response must pass through here, or the audit log would
+ * lack its status. */
+enum MHD_Result admin_queue(struct MHD_Connection *connection, unsigned status,
+                            struct MHD_Response *response);
 
 /* {"message": ...}, for any text. admin_message_json returns it malloc'ed, or NULL. */
 enum MHD_Result admin_reply_message(struct MHD_Connection *connection, unsigned status,

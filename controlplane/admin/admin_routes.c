@@ -13,6 +13,7 @@
 #include "common/clock.h"
 #include "common/decimal.h"
 #include "common/log.h"
+#include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_revoked.h"
@@ -97,16 +98,14 @@ static enum MHD_Result reply_snapshot(struct admin_request *request) {
                                    request->error == MRN_ERR_NOT_FOUND ? "nothing newer here"
                                                                        : "no snapshot now");
     struct MHD_Response *response =
-        MHD_create_response_from_fd64((uint64_t)facts.st_size, request->fd);
+        admin_response_from_file(request, request->fd, (uint64_t)facts.st_size);
     if (!response)
         return MHD_NO;
     request->fd = -1; /* the response's */
     snprintf(seq, sizeof seq, "%" PRIu64, request->seq);
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/octet-stream");
     MHD_add_response_header(response, "Maroon-Epoch", seq);
-    enum MHD_Result result = MHD_queue_response(request->connection, MHD_HTTP_OK, response);
-    MHD_destroy_response(response);
-    return result;
+    return admin_queue(request->connection, MHD_HTTP_OK, response);
 }
 
 /* The newest that this node would start from. The journal goes on where it ends. */
@@ -186,6 +185,12 @@ static bool have_epoch(const struct admin_request *request) {
     return newest && newest->seq >= request->epochs_from;
 }
 
+static bool has_arrived(const struct admin_request *request) {
+    return request->audit_position
+               ? admin_audit_is_written(request->admin->setup.audit, request->audit_position)
+               : have_epoch(request);
+}
+
 /* Lets those go on for whom there is something by now, or whose time is over. */
 void admin_waiting_look(struct admin *admin, bool all) {
     struct admin_request **link = &admin->waiting;
@@ -193,13 +198,13 @@ void admin_waiting_look(struct admin *admin, bool all) {
     bool resumed = false;
     while (*link) {
         struct admin_request *request = *link;
-        if (!all && !have_epoch(request) && now_ns < request->wait_until_ns) {
+        if (!all && !has_arrived(request) && now_ns < request->wait_until_ns) {
             link = &request->next_waiting;
             continue;
         }
         *link = request->next_waiting;
         request->waits = false;
-        request->waited = true;
+        request->waited = !request->audit_position;
         MHD_resume_connection(request->connection);
         resumed = true;
     }
@@ -226,6 +231,20 @@ static void on_waiting(void *context) {
         loop_timer_set(admin->loop, &admin->waiting_timer, WAITING_MS, on_waiting, admin);
 }
 
+static void wait_for(struct admin *admin, struct admin_request *request, uint64_t wait_ms) {
+    request->waits = true;
+    request->wait_until_ns = loop_now_ns(admin->loop) + wait_ms * UINT64_C(1000000);
+    request->next_waiting = admin->waiting;
+    admin->waiting = request;
+    admin_request_suspend(request);
+    loop_timer_set(admin->loop, &admin->waiting_timer, WAITING_MS, on_waiting, admin);
+    waiting_limit(admin);
+}
+
+void admin_wait_for_audit(struct admin *admin, struct admin_request *request) {
+    wait_for(admin, request, WAITING_MS);
+}
+
 void admin_published(struct admin *admin) {
     admin_waiting_look(admin, false);
 }
@@ -247,13 +266,7 @@ static enum MHD_Result get_epochs(struct admin *admin, struct admin_request *req
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "from, limit (to 300) and wait_ms (to 25000) are numbers");
     if (wait_ms && !request->waited && !have_epoch(request)) {
-        request->waits = true;
-        request->wait_until_ns = loop_now_ns(admin->loop) + wait_ms * UINT64_C(1000000);
-        request->next_waiting = admin->waiting;
-        admin->waiting = request;
-        admin_request_suspend(request);
-        loop_timer_set(admin->loop, &admin->waiting_timer, WAITING_MS, on_waiting, admin);
-        waiting_limit(admin);
+        wait_for(admin, request, wait_ms);
         return MHD_YES; /* called again when resumed */
     }
     return admin_reply(

@@ -6,8 +6,6 @@
 
 #include "controlplane/admin/admin_request.h"
 
-#define ADMIN_ROLE_NONE ((enum identity_role)0) /* the route needs no identity */
-
 enum admin_method {
     ADMIN_GET, /* and HEAD */
     ADMIN_POST /* a change */
@@ -26,7 +24,10 @@ const struct admin_route *admin_route_find(const char *url, enum admin_method me
 /* Whether the route takes a file as its body. */
 bool admin_route_takes_file(const struct admin_route *route);
 
-/* Resumes the requests that wait for an epoch: all, or those whose wait is over. */
+/* Suspends a change until its record is in the audit log, for at most a second. */
+void admin_wait_for_audit(struct admin *admin, struct admin_request *request);
+
+/* Resumes the requests that wait for an epoch or the audit log: all, or those whose wait is over. */
 void admin_waiting_look(struct admin *admin, bool all);
 
 #endif

@@ -156,6 +156,7 @@ static json_t *etcd_json(const struct admin_setup *setup) {
 
 bool admin_is_open(const struct control_config *config) {
     return config->admin_listen[0] && !admin_address_is_local(config->admin_listen) &&
+           security_mode(config->security) != SECURITY_REQUIRED &&
            !(config->admin_token_file && config->admin_token_file[0]);
 }
 

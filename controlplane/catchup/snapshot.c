@@ -15,7 +15,7 @@
 #include "common/io.h"
 #include "common/log.h"
 #include "common/log_relay.h"
-#include "controlplane/admin/admin_access.h"
+#include "controlplane/catchup/peer_request.h"
 #include "controlplane/dump/dump_show.h"
 #include "maroon/error.h"
 
@@ -65,7 +65,7 @@ struct snapshot {
     uint32_t attempts;
     int fd;
     char fetch_path[PATH_BYTES];
-    struct http_call *call;
+    struct peer_request request;
     struct loop_timer fetch_timer;
 };
 
@@ -252,7 +252,6 @@ static bool fetch_data(void *context, const char *bytes, size_t count) {
 
 static void fetch_done(void *context, const struct http_answer *answer) {
     struct snapshot *snapshot = context;
-    snapshot->call = NULL;
     if (answer->error || answer->status != 200 || snapshot->bootstrap.loaded_bytes == 0) {
         snapshot->bootstrap.failures++;
         costs_failed(snapshot, answer->error);
@@ -397,7 +396,6 @@ void snapshot_use_store(struct snapshot *snapshot, struct dumper *dumper) {
 
 static void stretch_done(void *context, const struct http_answer *answer) {
     struct snapshot *snapshot = context;
-    snapshot->call = NULL;
     close(snapshot->fd);
     snapshot->fd = -1;
     if (answer->error || answer->status != 200 || snapshot->bootstrap.loaded_bytes == 0) {
@@ -449,16 +447,14 @@ void snapshot_learned(struct snapshot *snapshot, const struct mailbox_up *messag
 /* GET from the next peer, into a file. */
 static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     const struct arbiter_member *members = arbiter_members(snapshot->setup.arbiter);
-    char url[CONTROL_ADDRESS_MAX + 96], token[ADMIN_TOKEN_BYTES], why[ADMIN_ACCESS_BYTES];
-    char authorization[ADMIN_TOKEN_BYTES + 32];
-    const char *token_file = snapshot->setup.config->admin_token_file;
+    char path[64];
     bool stretch = source == FETCH_STRETCH;
     if (!snapshot->peer_chosen && !(snapshot->peer_chosen = next_peer(snapshot))) {
         mrn_log_warning("snapshot_no_peer", "needed_seq=%" PRIu64, snapshot->bootstrap.needed_seq);
         fetch_again(snapshot);
         return;
     }
-    snprintf(url, sizeof url, "http://%s/v1/%s=%" PRIu64, members[snapshot->peer].admin,
+    snprintf(path, sizeof path, "/v1/%s=%" PRIu64,
              stretch ? "stretch?after" : "snapshot?newer_than", snapshot->bootstrap.needed_seq);
     snprintf(snapshot->fetch_path, sizeof snapshot->fetch_path, "%s/restore-%" PRIu64,
              snapshot->dir, snapshot->number++);
@@ -469,18 +465,14 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     if (snapshot->fd < 0)
         (void)files_failed(snapshot->fetch_path, "make");
     struct http_options options = {
-        .url = url,
         .stall_timeout_s = STALL_TIMEOUT_S + (stretch ? READ_TIMEOUT_S : TAKE_TIMEOUT_MS / 1000),
         .bulk = true,
         .data = fetch_data,
         .done = stretch ? stretch_done : fetch_done,
         .context = snapshot};
-    if (token_file && *token_file && !admin_token_read(token_file, token, why)) {
-        snprintf(authorization, sizeof authorization, "Authorization: Bearer %s", token);
-        options.headers[0] = authorization;
-    }
     if (snapshot->fd < 0 || strlen(snapshot->fetch_path) >= MAILBOX_PATH_MAX ||
-        http_client_call(snapshot->setup.http, &options, &snapshot->call)) {
+        peer_request_start(&snapshot->request, snapshot->setup.http, snapshot->setup.config,
+                           members[snapshot->peer].admin, path, &options)) {
         mrn_log_warning("snapshot_not_fetched", "peer=%u path=%s", snapshot->peer,
                         mrn_log_quote(snapshot->fetch_path));
         fetch_again(snapshot);
@@ -579,8 +571,7 @@ void snapshot_destroy(struct snapshot *snapshot) {
     answer_waiters(snapshot, MRN_ERR_CLOSED);
     loop_timer_clear(snapshot->setup.loop, &snapshot->take_timer);
     loop_timer_clear(snapshot->setup.loop, &snapshot->fetch_timer);
-    if (snapshot->call)
-        http_client_cancel(snapshot->setup.http, snapshot->call);
+    peer_request_cancel(&snapshot->request);
     fetch_file_drop(snapshot);
     if (snapshot->path[0])
         (void)unlink(snapshot->path);

@@ -170,6 +170,8 @@ foreach name, scenario : {
   'auth': ['auth.py', 900, []],
   'auth_released': ['auth.py', 900, ['--released']],
   'admin_access': ['admin_access.py', 120, []],
+  'admin_tls': ['admin_tls.py', 400, []],
+  'admin_transfers': ['admin_transfers.py', 400, []],
   'clock': ['clock.py', 180, []],
   'rejoin': ['rejoin.py', 300, []],
   'journal_bound': ['journal_bound.py', 240, []],

@@ -163,7 +163,7 @@ def check_operations():
     rows = re.findall(r"^\| `([^`(]+)", re.search(r"^## Alarms$(.*?)^## ", page, re.M | re.S).group(1), re.M)
     sources = {path: path.read_text() for room in ("controlplane", "gateway") for path in sorted((ROOT / room).rglob("*.c"))}
     alarms = list(literals(sources[ROOT / "controlplane/admin/admin_epochs.c"], r"add\(array,"))
-    for file in ("admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
+    for file in ("admin_audit.c", "admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
     alarms += list(literals((ROOT / "security/summary.c").read_text(), r"add_alarm\(summary,"))

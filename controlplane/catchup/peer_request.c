@@ -1,0 +1,127 @@
+#include "controlplane/catchup/peer_request.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "common/http/http_identity.h"
+#include "common/log.h"
+#include "controlplane/admin/admin_access.h"
+#include "security/certificate.h"
+#include "security/revocations.h"
+#include "security/security.h"
+
+#define TLS_CONNECT_TIMEOUT_MS \
+    3000 /* includes the handshake, for which a busy peer makes us wait */
+
+static int send_request(struct peer_request *request);
+
+/* libcurl has verified the certificate. */
+static bool read_peer(const char *pem, struct peer_identity *ret_peer) {
+    gnutls_x509_crt_t certificate;
+    char cluster[IDENTITY_NAME_BYTES];
+    if (!pem || gnutls_x509_crt_init(&certificate))
+        return false;
+    gnutls_datum_t text = {(unsigned char *)(uintptr_t)pem, (unsigned)strlen(pem)};
+    bool read = !gnutls_x509_crt_import(certificate, &text, GNUTLS_X509_FMT_PEM) &&
+                !certificate_read_identity(certificate, ret_peer, cluster);
+    gnutls_x509_crt_deinit(certificate);
+    return read;
+}
+
+static bool peer_is_revoked(struct peer_request *request) {
+    if (revocations_contain(security_revocations(request->config->security), request->peer.name))
+        request->refusal = "its certificate has been revoked";
+    return request->refusal != NULL;
+}
+
+static bool check_server(void *context, const char *certificate_pem) {
+    struct peer_request *request = context;
+    if (!read_peer(certificate_pem, &request->peer) || !(request->peer.roles & IDENTITY_ROLE_NODE))
+        request->refusal = "its certificate is not that of a node";
+    return !request->refusal && !peer_is_revoked(request);
+}
+
+static bool on_data(void *context, const char *bytes, size_t count) {
+    struct peer_request *request = context;
+    if (request->identity && peer_is_revoked(request))
+        return false;
+    return request->options.data(request->options.context, bytes, count);
+}
+
+static void finish(struct peer_request *request) {
+    identity_release(request->identity);
+    request->identity = NULL;
+    request->call = NULL;
+}
+
+static void on_done(void *context, const struct http_answer *answer) {
+    struct peer_request *request = context;
+    bool tls_failed = request->identity && (answer->handshake_failed || answer->status == 401);
+    bool falls_back = tls_failed && security_mode(request->config->security) == SECURITY_PERMISSIVE;
+    const char *why = request->refusal ? request->refusal
+                      : answer->error  ? answer->text
+                                       : answer->body;
+    finish(request);
+    if (falls_back) {
+        mrn_log_warning("peer_transfer_plain", "address=%s why=%s", mrn_log_quote(request->address),
+                        mrn_log_quote(why));
+        if (!send_request(request))
+            return;
+    } else if (tls_failed || request->refusal || answer->status == 426) {
+        mrn_log_warning("peer_transfer_refused",
+                        "address=%s why=%s do=\"check identity-file and security on both nodes\"",
+                        mrn_log_quote(request->address), mrn_log_quote(why));
+    }
+    request->options.done(request->options.context, answer);
+}
+
+static int send_request(struct peer_request *request) {
+    char url[CONTROL_ADDRESS_MAX + sizeof request->path + 32];
+    char token[ADMIN_TOKEN_BYTES], why[ADMIN_ACCESS_BYTES], authorization[ADMIN_TOKEN_BYTES + 32];
+    const char *token_file = request->config->admin_token_file;
+    struct http_identity tls;
+    struct http_options options = request->options;
+    options.url = url;
+    options.data = on_data;
+    options.done = on_done;
+    options.context = request;
+    if (request->identity) {
+        const struct identity_facts *facts = identity_facts(request->identity);
+        snprintf(url, sizeof url, "https://%s" IDENTITY_DNS_SUFFIX "%s", facts->cluster,
+                 request->path);
+        tls = (struct http_identity){facts->key_pem, facts->chain_pem, facts->ca_pem,
+                                     request->address};
+        options.identity = &tls;
+        options.check_server = check_server;
+        options.fresh_connection = true;
+        options.connect_timeout_ms = TLS_CONNECT_TIMEOUT_MS;
+    } else {
+        snprintf(url, sizeof url, "http://%s%s", request->address, request->path);
+        if (token_file && *token_file && !admin_token_read(token_file, token, why)) {
+            snprintf(authorization, sizeof authorization, "Authorization: Bearer %s", token);
+            options.headers[0] = authorization;
+        }
+    }
+    int error = http_client_call(request->http, &options, &request->call);
+    if (error)
+        finish(request);
+    return error;
+}
+
+int peer_request_start(struct peer_request *request, struct http_client *http,
+                       const struct control_config *config, const char *address, const char *path,
+                       const struct http_options *options) {
+    *request = (struct peer_request){.http = http,
+                                     .config = config,
+                                     .options = *options,
+                                     .identity = security_identity(config->security)};
+    snprintf(request->address, sizeof request->address, "%s", address);
+    snprintf(request->path, sizeof request->path, "%s", path);
+    return send_request(request);
+}
+
+void peer_request_cancel(struct peer_request *request) {
+    if (request->call)
+        http_client_cancel(request->http, request->call);
+    finish(request);
+}

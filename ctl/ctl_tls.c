@@ -1,0 +1,77 @@
+#include "ctl/ctl_tls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/http/http_identity.h"
+#include "security/identity.h"
+
+static const char *identity_file; /* NULL: plain HTTP */
+static struct identity *identity;
+
+void ctl_tls_use(const char *identity_path) {
+    identity_release(identity);
+    identity = NULL;
+    identity_file = identity_path && *identity_path ? identity_path : NULL;
+}
+
+bool ctl_tls_is_used(void) {
+    return identity_file != NULL;
+}
+
+static const struct identity_facts *load(void) {
+    char error[IDENTITY_ERROR_BYTES];
+    if (!identity && identity_load(identity_file, &identity, error)) {
+        fprintf(stderr, "maroonctl: %s\n", error);
+        exit(2);
+    }
+    return identity_facts(identity);
+}
+
+CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
+                        struct curl_slist **ret_list) {
+    char url[512];
+    CURLcode code;
+    *ret_list = NULL;
+    if (identity_file) {
+        const struct identity_facts *facts = load();
+        struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem, address};
+        snprintf(url, sizeof url, "https://%s" IDENTITY_DNS_SUFFIX "%.200s", facts->cluster, path);
+        code = http_identity_apply(easy, &tls, ret_list);
+    } else {
+        snprintf(url, sizeof url, "http://%.200s%.200s", address, path);
+        code = curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
+    }
+    return code ? code : curl_easy_setopt(easy, CURLOPT_URL, url);
+}
+
+/* libcurl has one code for all faults of a certificate, so the cause comes from its text. */
+bool ctl_tls_explain(CURLcode code, const char *detail, char ret_message[CTL_TLS_MESSAGE_BYTES]) {
+    if (!identity || (code != CURLE_SSL_CONNECT_ERROR && code != CURLE_PEER_FAILED_VERIFICATION))
+        return false;
+    if (code == CURLE_SSL_CONNECT_ERROR)
+        snprintf(
+            ret_message, CTL_TLS_MESSAGE_BYTES,
+            "the TLS handshake failed (%s). The node may have no identity-file, or --admin may "
+            "not name a node. For a node without TLS, leave out --identity-file and unset "
+            "MAROON_IDENTITY_FILE",
+            detail);
+    else if (strstr(detail, "subject name"))
+        snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,
+                 "wrong cluster: %s is for the cluster \"%s\", but the server is not one of its "
+                 "nodes; check --admin and --identity-file",
+                 identity_file, identity_facts(identity)->cluster);
+    else if (strstr(detail, "expired") || strstr(detail, "not yet valid"))
+        snprintf(
+            ret_message, CTL_TLS_MESSAGE_BYTES,
+            "the node's certificate is not valid now (%s); check this machine's clock, or give "
+            "the node a new one from `maroonctl cert issue`",
+            detail);
+    else
+        snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,
+                 "wrong CA: %s does not trust the node's certificate (%s); use an identity of this "
+                 "cluster, or the current file if the CA was rotated",
+                 identity_file, detail);
+    return true;
+}
