@@ -4,11 +4,14 @@
 
 #include <maroon/error.h>
 
+#include "dataplane/port/port_report.h"
+
 #define REFUSAL_AGAIN_US UINT64_C(60000000)
 
 int port_open(struct port *p, struct net *net, uint32_t queue,
               const struct net_session_config *config) {
     p->secure = NULL;
+    p->report = NULL;
     p->endpoint = net_endpoint_queue(net, (enum wire_stage)config->stage, queue);
     if (!p->endpoint)
         return MRN_ERR_INVALID;
@@ -25,6 +28,8 @@ int port_open(struct port *p, struct net *net, uint32_t queue,
         p->outbox.probe_bytes = net_payload_max_bytes(net);
     if (!error && net_security(net))
         error = port_security_open(net_security(net), p->sessions, &c, &p->secure);
+    if (p->secure && !(p->report = port_report_open(net_security(net), &p->outbox, &c)))
+        error = MRN_ERR_NO_MEMORY;
     return error;
 }
 
@@ -34,6 +39,8 @@ void port_wakes(struct port *p, struct sleeper *sleeper) {
 }
 
 void port_close(struct port *p) {
+    port_report_close(p->report);
+    p->report = NULL;
     port_security_close(p->secure);
     p->secure = NULL;
     outbox_close(&p->outbox);
@@ -84,13 +91,17 @@ uint32_t port_receive(struct port *p, uint64_t now_us, port_take take, void *con
         enum wire_drop drop;
         int more;
         while ((more = wire_frame_next(&received.cursor, &frame, &drop)) != 0)
-            if (more > 0)
-                take(context, &received, &frame);
-            else
+            if (more < 0)
                 port_drop(p, drop);
+            else if (port_report_takes(&frame) && p->report)
+                port_drop(p, port_report_frame(p->report, received.peer, &frame, now_us));
+            else
+                take(context, &received, &frame);
     }
     net_packets_free(packets, count);
-    if (p->secure)
+    if (p->secure) {
         port_security_end(p->secure);
+        port_report_pass(p->report, now_us);
+    }
     return count;
 }
