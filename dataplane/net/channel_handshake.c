@@ -178,22 +178,30 @@ void channel_handshake_cancel(struct net_channels *all, struct channel_handshake
     end(all, h);
 }
 
-/* Records for net_channel_facts why a handshake with the peer at this address failed. */
-static void note_refusal(struct net_sessions *s, struct net_address address, uint8_t reason) {
-    const struct net_peer *node = channel_node_near(s, address);
+static void note_refusal_of(struct net_sessions *s, const struct net_peer *peer,
+                            const struct channel_handshake *h, uint8_t reason) {
+    struct channel_binding *binding = channel_binding(s, peer);
+    if (binding->sending.serial < h->serial) /* otherwise a later handshake has succeeded */
+        binding->refusal = reason;
+}
+
+/* Records for net_channel_facts why the handshake failed. */
+static void note_refusal(struct net_sessions *s, const struct channel_handshake *h,
+                         uint8_t reason) {
+    const struct net_peer *node = channel_node_near(s, h->address);
     if (node)
-        channel_binding(s, node)->refusal = reason;
+        note_refusal_of(s, node, h, reason);
     if (s->channels->config.mode != SECURITY_PERMISSIVE)
         return; /* a gateway has no record without a channel */
     for (uint32_t i = s->oldest; i != NONE; i = s->peers[i].newer)
-        if (net_address_equal(s->peers[i].address, address))
-            s->channels->bindings[i].refusal = reason;
+        if (net_address_equal(s->peers[i].address, h->address))
+            note_refusal_of(s, &s->peers[i], h, reason);
 }
 
 static void fail(struct net_sessions *s, struct channel_handshake *h, uint8_t reason) {
     struct net_channels *all = s->channels;
     all->counters.handshakes_failed++;
-    note_refusal(s, h->address, reason);
+    note_refusal(s, h, reason);
     if (h->peer_key)
         channel_send_refused(all, h->address, h->server, h->own_key, h->peer_key, reason);
     end(all, h);
@@ -231,7 +239,7 @@ void channel_handshake_timers(struct net_sessions *s) {
         if (all->now_us >= h->deadline_us) {
             if (h->server || h->cookies) { /* otherwise the peer is just not running */
                 all->counters.handshakes_failed++;
-                note_refusal(s, h->address, h->refusal ? h->refusal : IDENTITY_TLS_FAILED);
+                note_refusal(s, h, h->refusal ? h->refusal : IDENTITY_TLS_FAILED);
             }
             channel_handshake_cancel(all, h);
             continue;
@@ -406,7 +414,7 @@ static enum wire_drop take_refused(struct net_sessions *s, const struct wire_han
         return WIRE_DROP_STALE;
     if (h) {
         h->refusal = reason;
-        note_refusal(s, source, reason);
+        note_refusal(s, h, reason);
     }
     if (channel)
         channel->refused = true;

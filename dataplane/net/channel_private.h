@@ -201,6 +201,8 @@ void channel_attach(struct net_sessions *s, struct net_peer *peer, struct channe
 /* The roles of which a peer of this table needs one. */
 uint32_t channel_roles_wanted(const struct net_sessions *s);
 
+/* Whether the channel's certificate allows a HELLO with this enum wire_role. */
+bool channel_may_claim(const struct channel *via, uint8_t role);
 /* Whether a HELLO may change `peer`, the record that it would change. `via` NULL: in plaintext. */
 enum wire_drop channel_hello_allowed(const struct net_sessions *s, const struct net_peer *peer,
                                      const struct wire_hello *hello, const struct channel *via);
@@ -270,6 +272,8 @@ void channel_invite_received(struct net_sessions *s, const struct wire_handshake
  * it was plaintext (0). `restarted`: it was the HELLO of an unknown session. */
 void channel_missing(struct net_sessions *s, struct net_address source, uint32_t key,
                      bool restarted);
+/* Responds to plaintext on the encrypted session of `peer`, which may be NULL if the session has ended. */
+void channel_remind(struct net_sessions *s, const struct net_peer *peer, struct net_address source);
 /* Data for the peer had to be dropped, because it has no channel. */
 void channel_needed(struct net_sessions *s, const struct net_peer *peer);
 /* Replaces the channel as soon as possible. */

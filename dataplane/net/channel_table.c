@@ -249,10 +249,14 @@ void channel_node_moved(struct net_sessions *s, struct net_peer *node) {
 uint32_t channel_roles_wanted(const struct net_sessions *s) {
     if (MUTANT(role_unchecked))
         return UINT32_MAX;
-    /* A table accepts HELLOs of one role only (hello_fits_role), so this also checks theirs. */
     return s->own.role == WIRE_ROLE_NODE && s->own.stage == WIRE_STAGE_INGRESS
                ? IDENTITY_ROLE_GATEWAY
                : IDENTITY_ROLE_NODE;
+}
+
+bool channel_may_claim(const struct channel *via, uint8_t role) {
+    uint32_t needed = role == WIRE_ROLE_NODE ? IDENTITY_ROLE_NODE : IDENTITY_ROLE_GATEWAY;
+    return (via->identity.roles & needed) || MUTANT(role_unchecked);
 }
 
 static bool same_holder(const struct peer_identity *a, const struct peer_identity *b) {

@@ -160,12 +160,21 @@ void channel_missing(struct net_sessions *s, struct net_address source, uint32_t
     if (node && channel_is_client_of(s, node)) {
         /* While its channel works, the packet was meant for an earlier process at our address. */
         const struct channel *channel = channel_to(s, node);
-        if (restarted || !channel || all->now_us - channel->heard_us >= CHANNEL_INVITE_US)
+        if (restarted || !channel || all->now_us >= channel->heard_us + CHANNEL_INVITE_US)
             invited(s, node, &(struct wire_handshake){0}, source);
     } else if (s->own.role == WIRE_ROLE_NODE &&
                session_limits_allow(&all->invite_limits, source, all->now_us)) {
         send_invite(all, source, key);
     }
+}
+
+void channel_remind(struct net_sessions *s, const struct net_peer *peer,
+                    struct net_address source) {
+    struct channel *channel = peer ? channel_to(s, peer) : NULL;
+    if (channel && net_address_equal(channel->address, source))
+        session_ask(s, source, channel, s->channels->now_us);
+    else
+        channel_missing(s, source, 0, false);
 }
 
 void channel_needed(struct net_sessions *s, const struct net_peer *peer) {
@@ -208,7 +217,7 @@ static void visit(struct net_sessions *s, struct channel *channel) {
     struct net_channels *all = s->channels;
     bool of_gateway = channel->server && s->own.stage == WIRE_STAGE_INGRESS;
     if (all->now_us >= channel->expires_us ||
-        (of_gateway && all->now_us - channel->heard_us >= SILENT_CLOSE_US)) {
+        (of_gateway && all->now_us >= channel->heard_us + SILENT_CLOSE_US)) {
         channel_close(all, channel);
         return;
     }

@@ -184,6 +184,8 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
         return refuse(s, WIRE_DROP_FRAME_VALUE, source, hello);
     if (!hello_fits_role(s, hello))
         return refuse(s, WIRE_DROP_FRAME_ROLE, source, hello);
+    if (via && !channel_may_claim(via, hello->role))
+        return refuse(s, WIRE_DROP_IDENTITY, source, hello);
     uint64_t id = s->own.configuration_id;
     bool may_be_unknown = hello->role == WIRE_ROLE_GATEWAY && hello->configuration_id == 0;
     if (id ? hello->configuration_id != id && !may_be_unknown : hello->configuration_id == 0) {
@@ -201,6 +203,8 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
     enum wire_drop reason = hello->role == WIRE_ROLE_NODE
                                 ? node_hello(s, hello, source, via, &peer, &renewed)
                                 : gateway_hello(s, hello, source, via, now_us, &peer);
+    if (reason == WIRE_DROP_PLAINTEXT)
+        channel_remind(s, session_find(s, hello->session), source);
     if (reason == WIRE_DROP_STALE || reason == WIRE_DROP_PLAINTEXT)
         return drop(s, reason); /* usual while a pair switches to a new channel */
     if (reason != WIRE_DROP_NONE)
@@ -317,8 +321,7 @@ static inline void accept_data(struct net_sessions *s, struct net_peer *peer, co
 static bool accepts_plaintext(struct net_sessions *s, const struct net_peer *peer,
                               struct net_address source) {
     if (peer && channel_binding(s, peer)->bound) {
-        if (!channel_to(s, peer))
-            channel_missing(s, source, 0, false);
+        channel_remind(s, peer, source);
         return MUTANT(plaintext_on_encrypted_session);
     }
     if (s->channels->config.mode == SECURITY_PERMISSIVE)
@@ -336,7 +339,9 @@ receive_plaintext(struct net_sessions *s, bool secured, const void *packet, size
                                              &received.header, &received.cursor);
     if (reason != WIRE_DROP_NONE) {
         if (!secured && channel_packet_is_encrypted(packet, length_bytes)) {
-            session_ask(s, source, NULL, now_us); /* a permissive peer then returns to plaintext */
+            if (s->own.role == WIRE_ROLE_NODE && s->own.stage == WIRE_STAGE_INGRESS)
+                session_ask(s, source, NULL,
+                            now_us); /* a permissive gateway returns to plaintext */
             return drop(s, WIRE_DROP_SEAL);
         }
         if (reason == WIRE_DROP_VERSION)

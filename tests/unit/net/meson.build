@@ -2,6 +2,11 @@ foreach name : ['address', 'session', 'session_versions', 'names']
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c',
     dependencies: [net_session_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
+channel_world_lib = static_library('channel_world', 'channel_world.c', dependencies: [net_session_dep, cmocka_dep])
+foreach name : ['channel_packets', 'channel_handshakes', 'channel_permissive']
+  test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c', link_with: channel_world_lib,
+    dependencies: [net_session_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+endforeach
 foreach name : ['frames', 'config', 'probe', 'links', 'queues']
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c',
     dependencies: [net_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
