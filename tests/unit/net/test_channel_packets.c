@@ -217,7 +217,7 @@ static void packet_numbers_rise_across_keys(void **state) {
     a->security.rekey_us = b->security.rekey_us = 5000;
     start_pair(a, b);
     uint64_t last[2] = {a->config.packet_number, 0};
-    for (uint32_t i = 0; i < 1000; i++, step()) {
+    for (uint32_t i = 0; i < 2000; i++, step()) {
         assert_true(data_packet(world.sides + i % 2, world.sides + (i + 1) % 2, 24, &packet));
         assert_true(number_of(&packet) > last[i % 2]);
         last[i % 2] = number_of(&packet);
