@@ -198,10 +198,17 @@ bool config_nodes_differ(const char *ours, const char *theirs,
 /* Whether the program uses its identity: the mode is `permissive` or `required`. */
 bool config_is_secured(const struct config *config);
 
-/* True for a single node whose UDP sockets accept transactions from other hosts. */
+/* Whether plaintext is accepted without the operator having chosen it for good: the mode is
+ * `permissive`, or there is no identity, no `security = off` and no binding to loopback. */
 bool config_udp_is_open(const struct config *config);
 #define CONFIG_UDP_OPEN_WARNING                                                                    \
-    "any host that reaches the UDP ports can submit transactions: set address = 127.0.0.1 if all " \
-    "gateways run on this host, or use a firewall"
+    "any host that reaches the UDP ports can submit transactions: set identity-file (see "         \
+    "`maroonctl "                                                                                  \
+    "cert init`), or address = 127.0.0.1 if everything runs on this host, or security = off if a " \
+    "firewall protects the ports"
+#define CONFIG_PERMISSIVE_WARNING                                                               \
+    "security = permissive accepts plaintext from any host that reaches the UDP ports: remove " \
+    "that "                                                                                     \
+    "line once `maroonctl security --check` passes"
 
 #endif

@@ -201,7 +201,9 @@ bool config_is_secured(const struct config *config) {
 }
 
 bool config_udp_is_open(const struct config *config) {
-    return config->fabric == CONFIG_FABRIC_UDP && config->node_count == 1 && !config->loopback_ipv4;
+    return config->security == CONFIG_SECURITY_PERMISSIVE ||
+           (config->security == CONFIG_SECURITY_AUTO && !config_is_secured(config) &&
+            !config->loopback_ipv4);
 }
 
 /* Lists and addresses are valid text here; this only makes them numbers. */

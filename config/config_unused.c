@@ -45,6 +45,10 @@ static bool has_no_admin(const struct config *c) {
     return c->program == CONFIG_NODE && c->admin[0] == '\0';
 }
 
+static bool has_security_off(const struct config *c) {
+    return c->program != CONFIG_CTL && !config_is_secured(c);
+}
+
 static bool is_ctl(const struct config *c) {
     return c->program == CONFIG_CTL;
 }
@@ -74,6 +78,7 @@ static const struct rule {
      "store-url is empty"},
     {has_directory_store, S3_FIELDS, "store-url is a directory"},
     {has_no_admin, " admin_advertise admin_token_for ", "admin is off"},
+    {has_security_off, " identity_file admin_plain ", "security is off"},
     {is_ctl, " node_urls ", "maroonctl reaches nodes at their admin addresses"},
 };
 

@@ -189,7 +189,7 @@ static void print_issued(const struct directory *directory, const json_t *descri
            expires ? expires : "");
     if (issuer_stage(directory->issuer) != ISSUER_STABLE)
         printf("A CA rotation is in progress, and its remaining steps will rewrite this file.\n");
-    printf("Next, copy the file to its holder, who %s. Keep the original\nhere, so that "
+    printf("Next, copy the file to its holder, who %s.\nKeep the original here, so that "
            "`maroonctl cert rotate` renews it.\n",
            roles & (IDENTITY_ROLE_NODE | IDENTITY_ROLE_GATEWAY)
                ? "sets `identity-file` to it"

@@ -19,6 +19,4 @@ void admin_look(struct preflight *p, const struct config *g) {
                       : g->admin_token_file[0] ? "%.95s: changes need the token"
                                                : "%.95s: this machine only",
                       g->admin);
-    if (config_udp_is_open(g))
-        preflight_say(p, PREFLIGHT_WARN, "udp", CONFIG_UDP_OPEN_WARNING);
 }

@@ -1,4 +1,4 @@
-/* admin_look: who may reach the admin port and the UDP ports, as lines of --preflight. */
+/* admin_look: who may reach the admin port, as a line of --preflight. */
 #ifndef MAROON_ADMIN_LOOK_H
 #define MAROON_ADMIN_LOOK_H
 

@@ -56,6 +56,11 @@ int main(int argc, char **argv) {
         return 2;
     }
     if (g.action == CONFIG_CHECK) {
+        char why[IDENTITY_ERROR_BYTES];
+        if (security_check_config(&g, NULL, why)) {
+            fprintf(stderr, "maroon-node: %s\n", why);
+            return 2;
+        }
         struct net_memory m;
         net_memory_plan(&n, &m);
         config_print(&g, stdout);

@@ -1,5 +1,5 @@
 /* preflight's inside: preflight.c (CPUs, clock), port.c, resources.c (memory, limits), names.c,
- * start.c (warnings of a normal start). */
+ * security.c, start.c (warnings of a normal start). */
 #ifndef MAROON_PREFLIGHT_INTERNAL_H
 #define MAROON_PREFLIGHT_INTERNAL_H
 
@@ -26,6 +26,8 @@ void preflight_names(struct preflight *preflight);  /* of nodes, if any are name
 void preflight_memory(struct preflight *preflight); /* hugepages, ordinary memory */
 void preflight_cpu_quota(struct preflight *preflight);
 void preflight_limits(struct preflight *preflight); /* locked memory, open files */
+
+void preflight_security(struct preflight *preflight); /* mode, identity, etcd, dumps, HTTP */
 
 /* Whether busy threads have to share CPUs, or use up what the control group gives. */
 bool preflight_cpus_are_few(const struct config *config, const struct system *system,

@@ -275,6 +275,7 @@ struct preflight_counts preflight(const struct config *config, const struct syst
     preflight_memory(&p);
     preflight_cpu_quota(&p);
     preflight_limits(&p);
+    preflight_security(&p);
     if (more)
         more(&p, config);
     fprintf(out, "%u ok, %u warn, %u fail\n", p.counts.ok, p.counts.warn, p.counts.fail);

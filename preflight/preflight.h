@@ -1,6 +1,6 @@
 /* preflight: is this machine prepared for this config? `maroon-node --preflight`, and the gateway's.
  *
- * One line for each subject: `ok`, `warn` (it runs, with worse latency) or `fail` (it will not
+ * One line for each subject: `ok`, `warn` (it runs, but slower or exposed) or `fail` (it will not
  * start, or not as configured), what was seen, and for the last two what to do. Reads /sys and
  * /proc, under a root for tests, and asks for the names of nodes; changes nothing.
  * Threads: one.

@@ -8,8 +8,10 @@ void preflight_warn(const struct config *g) {
         mrn_log_warning("memory_short", "why=%s", mrn_log_quote(why));
     if (preflight_cpus_are_few(g, &system, why))
         mrn_log_warning("few_cpus", "why=%s", mrn_log_quote(why));
-    if (g->program == CONFIG_NODE && config_udp_is_open(g))
-        mrn_log_warning("udp_open", "port=%u do=\"" CONFIG_UDP_OPEN_WARNING "\"", g->node[0].port);
+    if (g->security == CONFIG_SECURITY_PERMISSIVE)
+        mrn_log_warning("udp_open", "do=\"" CONFIG_PERMISSIVE_WARNING "\"");
+    else if (g->program == CONFIG_NODE && config_udp_is_open(g))
+        mrn_log_warning("udp_open", "port=%u do=\"" CONFIG_UDP_OPEN_WARNING "\"", g->port);
     if (g->program == CONFIG_NODE && g->durability == CONFIG_DURABILITY_MEMORY &&
         g->node_count > 1 && g->quorum == g->node_count)
         mrn_log_warning(

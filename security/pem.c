@@ -111,7 +111,21 @@ int pem_read(const char *path, struct pem_text *ret_text) {
     return error;
 }
 
+/* The packaged units set ProtectHome and PrivateTmp. */
+static bool may_be_hidden(const char *path) {
+    static const char *const hidden[] = {"/home/", "/root/", "/tmp/", "/var/tmp/"};
+    for (size_t i = 0; i < sizeof hidden / sizeof *hidden; i++)
+        if (strncmp(path, hidden[i], strlen(hidden[i])) == 0)
+            return getenv("INVOCATION_ID") != NULL;
+    return false;
+}
+
 int pem_fail_to_read(int errno_value, char ret_error[IDENTITY_ERROR_BYTES], const char *path) {
+    if ((errno_value == ENOENT || errno_value == EACCES) && may_be_hidden(path))
+        return pem_fail(MRN_ERR_IO, ret_error, path,
+                        "%s; systemd can hide this directory from a service, so keep the file in "
+                        "/etc/maroon",
+                        strerror(errno_value));
     if (errno_value == EFBIG)
         return pem_fail(MRN_ERR_IO, ret_error, path,
                         "the file has more than %d bytes; keep only the key, its certificates and "

@@ -15,6 +15,7 @@
 #include "controlplane/admin/admin_callers.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "security/security.h"
 #include "security/summary.h"
 
 #define READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
@@ -170,7 +171,10 @@ static json_t *notes_json(const struct admin_setup *setup) {
             array, json_string("the admin port accepts commands from any host that reaches it: set "
                                "admin-token-file, or restrict the port to operators and nodes"));
     if (setup->config->udp_open)
-        (void)json_array_append_new(array, json_string(CONFIG_UDP_OPEN_WARNING));
+        (void)json_array_append_new(
+            array, json_string(security_mode(setup->config->security) == SECURITY_PERMISSIVE
+                                   ? CONFIG_PERMISSIVE_WARNING
+                                   : CONFIG_UDP_OPEN_WARNING));
     const struct mailbox_status *page = mailbox_status(setup->mailbox);
     uint64_t late_ns = atomic_load(&page->calls.late_answer_ns);
     if (late_ns && clock_now_ms() < late_ns / 1000000 + NOTED_MS)

@@ -394,6 +394,11 @@ int main(int argc, char **argv) {
         return 2;
     }
     if (g->action == CONFIG_CHECK) {
+        char cause[IDENTITY_ERROR_BYTES];
+        if (security_check_config(g, NULL, cause)) {
+            fprintf(stderr, "maroon-gateway: %s\n", cause);
+            return 2;
+        }
         config_print(g, stdout);
         return 0;
     }

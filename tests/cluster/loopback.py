@@ -1,5 +1,5 @@
 """With a loopback address, a node and a gateway have no socket that another host can reach. A node without one still serves a gateway
-on another host, and warns that it does."""
+on another host, and warns that it does, unless its configuration says `security = off` or requires certificates."""
 import subprocess
 
 from lib import cluster as c
@@ -30,7 +30,7 @@ def wait_served(gateway, address):
 def warned(node):
     notes = http.request(ADMIN, "/v1/status").json().get("notes", [])
     preflight = subprocess.run([*node.command, "--preflight"], capture_output=True, text=True).stdout
-    return ["udp_open" in node.log_path.read_text(), any("UDP ports" in note for note in notes), "UDP ports can submit" in preflight]
+    return ["udp_open" in node.log_path.read_text(), any("UDP ports" in note for note in notes), "reaches the UDP ports" in preflight]
 
 
 def closed_ports_hit():
@@ -50,6 +50,17 @@ def loopback(cluster):
     assert warned(node) == [True] * 3
     gateway.kill()
     node.kill()
+
+    identity = ["--identity-file", cluster.make_identities("main").node]
+    cluster.use_admin_identity(ADMIN)
+    for mode in ("required", "permissive", "off"):
+        if mode == "off":
+            cluster.use_plain_admin()
+        node = start_node(cluster, mode, *identity, "--security", mode, "--admin", "0.0.0.0:9100")
+        wait_until(lambda: " started " in node.log_path.read_text(), 60, "the node logs its start", alive=[node])
+        assert warned(node) == [mode == "permissive"] * 3, mode
+        assert ("admin_open" in node.log_path.read_text()) == (mode != "required"), mode
+        node.kill()
 
     node = start_node(cluster, "private", "--address", "127.0.0.1")
     wait_served(start(cluster, "local", c.GATEWAY, "--address", "127.0.0.1"), "127.0.0.1:5000")

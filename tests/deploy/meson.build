@@ -1,9 +1,9 @@
 # The tools for bare metal, on made-up trees of /sys and /proc.
 python = find_program('python3')
 deploy_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
-foreach name : ['hugepages', 'nic', 'preflight', 'units']
-  test('deploy-' + name, python, args: files('test_' + name + '.py'), suite: 'unit', timeout: 60, env: deploy_environment,
-    depends: [maroon_node, maroon_gateway, hugepages_tool])
+foreach name : ['certificates', 'hugepages', 'nic', 'preflight', 'units']
+  test('deploy-' + name, python, args: files('test_' + name + '.py'), suite: 'unit', timeout: 180, env: deploy_environment,
+    depends: [maroon_node, maroon_gateway, maroonctl_exe, hugepages_tool])
 endforeach
 # The README's first command where nothing is installed. It may compile with this machine's ccache.
 ccache = find_program('ccache', required: false)

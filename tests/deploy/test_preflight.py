@@ -3,6 +3,7 @@ import fake
 
 NODE = fake.BUILD / "maroon-node"
 GATEWAY = fake.BUILD / "maroon-gateway"
+CTL = fake.BUILD / "maroonctl"
 PINNED = ["--poll", "busy", "--cpus", "2,3", "--lcore-execute", "1"]
 PCI = ["--fabric", "pci", "--interface", "0000:81:00.0", "--address", "10.0.0.1/24", "--hugepages", "on"]
 LIMITS = """Limit                     Soft Limit           Hard Limit           Units
@@ -57,8 +58,8 @@ def preflight(tree, *arguments, status=0, program=NODE):
 
 def prepared(tree):
     machine(tree)
-    lines = preflight(tree, *PINNED, *PCI)
-    assert len(lines) == 14 and all(level == "ok" for level, _ in lines.values()), lines
+    lines = preflight(tree, *PINNED, *PCI, "--security=off")
+    assert len(lines) == 15 and all(level == "ok" for level, _ in lines.values()), lines
     assert "vfio-pci" in lines["port"][1] and "node 0" in lines["numa"][1]
     lines = preflight(tree)  # the default config, which pins nothing
     assert [name for name, (level, _) in lines.items() if level != "ok"] == ["numa", "udp"], lines
@@ -85,7 +86,7 @@ def each_subject(tree):
     for path, text, subject, level, word in cases:
         machine_anew(tree)
         tree.write(path, text)
-        lines = preflight(tree, *PINNED, *PCI, status=1 if level == "fail" else 0)
+        lines = preflight(tree, *PINNED, *PCI, "--security=off", status=1 if level == "fail" else 0)
         assert lines[subject][0] == level and word in lines[subject][1], (path, text, lines[subject])
         others = [name for name, (seen, _) in lines.items() if seen != "ok" and name != subject]
         assert not others, (path, others)
@@ -224,14 +225,71 @@ def admin_port(tree):
     assert "No such file" in preflight(tree, "--admin-token-file", tree.path / "tokem", status=1)["admin"][1]
 
 
+def security(tree):
+    """What is open is a warning. Only an identity that cannot be used fails, and --check-config refuses it too."""
+    def warned(*arguments, **options):
+        lines = preflight(tree, *arguments, **options)
+        return {subject: text for subject, (level, text) in lines.items() if level != "ok" and subject != "numa"}
+
+    def cert(*words):
+        fake.run([CTL, "cert", *words], cwd=tree.path)
+
+    machine(tree)
+    cert("init", "certs")
+    cert("issue", "certs", "short", "--role", "node", "--days", "29")
+    node, gateway_file, short = ((tree.path / f"certs/{name}.pem").rename(tree.path / f"{name}.pem")
+                                 for name in ("node", "gateway", "short"))
+    secured, exposed = ["--identity-file", node], ["--admin", "0.0.0.0:9100"]
+    three = ["--nodes", ",".join(f"/ip4/10.0.0.{i}/udp/3000" for i in (1, 2, 3)), "--etcd-endpoints", "http://127.0.0.1:2379"]
+    assert "identity-file" in warned(*three)["udp"] and "udp" in warned(*PCI)
+    assert not warned(*three, "--security=off") and not warned(*three, *secured, *exposed)
+    lines = warned(*secured, *exposed, "--security=permissive")
+    assert list(lines) == ["udp", "admin"] and "permissive" in lines["udp"], lines
+    assert "renew" in warned("--identity-file", short)["identity"]
+    node.chmod(0o644)
+    assert "chmod" in warned(*secured)["key file"]
+    node.chmod(0o640)
+    assert "ca.key" in warned(*secured, "--config", tree.write("certs/node.conf", ""))["ca key"]
+
+    for subject, advice, open_flags, closing_flags in (
+            ("etcd", "https://", ["--etcd-endpoints", "https://a:2379,http://127.example:2379", "--etcd-user=u"],
+             ["--etcd-endpoints", "https://a:2379"]),
+            ("etcd", "etcd-user", ["--etcd-endpoints", "https://a:2379"], ["--etcd-user=u"]),
+            ("dumps", "dump-key-file", ["--store-url", "s3://b/p", "--store-endpoint", "https://s3"], ["--dump-key-file=k"]),
+            ("object store", "https://", ["--store-url", "s3://b/p", "--dump-key-file=k", "--store-endpoint", "http://s3"],
+             ["--store-endpoint", "https://s3"])):
+        lines = warned(*secured, *open_flags)
+        assert list(lines) == [subject] and advice in lines[subject], lines
+        assert not warned(*secured, *open_flags, *closing_flags)
+
+    public = ["--identity-file", gateway_file, "--http-address", "0.0.0.0"]
+    assert list(warned(program=GATEWAY)) == ["udp"] and list(warned(*public, program=GATEWAY)) == ["http", "callers"]
+    auth = tree.write("auth.conf", f"[key a]\nsha256 = {'1' * 64}")
+    assert not warned(*public, "--http-certificate-file", node, "--auth-file", auth, program=GATEWAY)
+
+    for program, flags, cause in ((NODE, [*secured, "--cluster=other"], "is for cluster main, but this process belongs to other"),
+                                  (NODE, ["--identity-file", gateway_file], "has the role gateway, but this process needs node"),
+                                  (GATEWAY, secured, "has the role node, but this process needs gateway"),
+                                  (NODE, ["--identity-file", tree.path / "certs/ca.key"], "the key of a CA"),
+                                  (GATEWAY, ["--identity-file", tree.path / "missing"], "No such file")):
+        assert cause in warned(*flags, program=program, status=1)["identity"]
+        assert cause in fake.run([program, "--check-config", *flags], 2)
+    assert "No such file" in fake.run([CTL, "--check-config", "--identity-file", tree.path / "missing"], 2)
+    for program, mode in ((NODE, "required"), (GATEWAY, "permissive")):
+        assert f"security = {mode} needs identity-file" in fake.run([program, "--check-config", "--security", mode], 2)
+    assert "not used because security is off" in fake.run([NODE, "--check-config", "--security=off", "--identity-file=missing"])
+    (tree.path / "certs/ca.key").rename(tree.path / "ca.key")
+    assert list(warned(*secured)) == ["ca key"]
+
+
 def gateway(tree):
     """The same subjects, but for the admin port, which it has not; and what is said fits it."""
     def of_gateway(*arguments, **options):
         return preflight(tree, *arguments, program=GATEWAY, **options)
 
     machine(tree)
-    lines = of_gateway("--cpus", "2", *PCI)
-    assert len(lines) == 13 and "admin" not in lines and all(level == "ok" for level, _ in lines.values()), lines
+    lines = of_gateway("--cpus", "2", *PCI, "--security=off")
+    assert len(lines) == 15 and "admin" not in lines and all(level == "ok" for level, _ in lines.values()), lines
     tree.write("sys/devices/system/node/node0/hugepages/hugepages-2048kB/free_hugepages", "3")
     assert "maroon-hugepages reserve --for gateway" in of_gateway("--cpus", "2", *PCI, status=1)["hugepages"][1]
     tree.write("proc/meminfo", "MemAvailable: 30000 kB")
@@ -248,7 +306,7 @@ def gateway(tree):
 def empty(tree):
     """Where nothing can be read every line says so, and nothing crashes."""
     lines = preflight(tree, *PINNED, *PCI, status=1)
-    assert lines["port"][0] == "fail" and lines["hugepages"][0] == "fail" and len(lines) == 13, lines
+    assert lines["port"][0] == "fail" and lines["hugepages"][0] == "fail" and len(lines) == 14, lines
 
 
 def here(tree):
@@ -259,4 +317,5 @@ def here(tree):
         assert text.splitlines()[-1].endswith("0 fail"), text
 
 
-fake.main(prepared, each_subject, ports, too_few_cpus, who_may_open_a_card, xdp, control_groups, admin_port, gateway, empty, here)
+fake.main(prepared, each_subject, ports, too_few_cpus, who_may_open_a_card, xdp, control_groups, admin_port, security, gateway,
+          empty, here)

@@ -54,10 +54,11 @@ def keys_exist(tree):
     """The config files are right for their programs, also with every line that is commented out."""
     fake.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
               "-keyout", tree.path / "privkey.pem", "-out", tree.path / "fullchain.pem"])
+    fake.run([fake.BUILD / "maroonctl", "cert", "init", tree.path])
     for program, name in (("maroon-node", "node.conf"), ("maroon-gateway", "gateway.conf")):
         text = (fake.ROOT / "deploy/etc" / name).read_text()
         fake.run([fake.BUILD / program, "--check-config", "--config", tree.write(name, text)])
-        whole = re.sub(r"^# (?=[a-z-]+ = )", "", text, flags=re.M).replace("/etc/maroon/tls", str(tree.path))
+        whole = re.sub("/etc/maroon(/tls)?", str(tree.path), re.sub(r"^# (?=[a-z-]+ = )", "", text, flags=re.M))
         fake.run([fake.BUILD / program, "--check-config", "--config", tree.write(name, whole)])
 
 
