@@ -117,7 +117,7 @@ static void only_a_ca_signs(void **state) {
                      0);
     assert_int_equal(gnutls_x509_crt_sign2(forged, signer, chain.keys[1], GNUTLS_DIG_SHA256, 0), 0);
     assert_int_equal(verify_blocks(own, &chain, 0), IDENTITY_WRONG_CA);
-    assert_non_null(strstr(error, "not allowed to sign"));
+    assert_non_null(strstr(error, "violates a CA's constraints"));
 
     assert_int_equal(issuer_save(ours, "ca.key", error), 0);
     assert_int_equal(pem_load("ca.key", &ca, error), 0);
