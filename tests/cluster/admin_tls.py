@@ -240,7 +240,7 @@ def check_audit(node):
     assert start["address"].startswith("127.0.0.1:")
     node.wait(lambda: json.dumps(result, separators=(",", ":")) in node.log(), "the record is in the node's log")
     assert not any(secret in text for secret in ("c0ffee", TOKEN) for text in (node.audit.read_text(), node.log()))
-    assert node.record(event="access", name="data", route="/v1/logs")["status"] == 200
+    assert node.records(event="access", name="data", route="/v1/snapshot", status=200)
     assert not node.records(route="/v1/status", status=200) and node.audit.stat().st_mode & 0o777 == 0o600
 
     # Rotation.
