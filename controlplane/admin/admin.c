@@ -21,6 +21,8 @@
 #include "security/report.h"
 
 #define BACKLOG 64
+#define SECURED_BACKLOG \
+    1024 /* the listener, not the kernel, should choose whom a flood displaces */
 #define SILENCE_S 30
 #define REQUEST_BYTES 16384
 #define HANGUPS_MS 500
@@ -322,9 +324,9 @@ int admin_open(struct loop *loop, const char *address, struct admin **ret_admin)
     return error;
 }
 
-static int listen_at(const struct admin *admin, const char *address) {
+static int listen_at(const struct admin *admin, const char *address, int backlog) {
     hangup_keep_alive(admin->fd);
-    if (listen(admin->fd, BACKLOG) == 0)
+    if (listen(admin->fd, backlog) == 0)
         return 0;
     mrn_log_error("admin_address", "listen=%s error=%s", mrn_log_quote(address),
                   mrn_log_quote(strerror(errno)));
@@ -401,7 +403,8 @@ static bool start_secured(struct admin *admin) {
 }
 
 int admin_start(struct admin *admin, const struct admin_setup *setup) {
-    if (listen_at(admin, setup->config->admin_listen))
+    if (listen_at(admin, setup->config->admin_listen,
+                  setup->config->security ? SECURED_BACKLOG : BACKLOG))
         return MRN_ERR_IO;
     admin->setup = *setup;
     admin->reads = admin_reads_open(admin->loop, mailbox_question(setup->mailbox));
