@@ -41,8 +41,8 @@ static void add_alarm(struct security_summary *summary, const char *what,
     if (affected->count > 1)
         snprintf(others, sizeof others, " and %" PRIu32 " more", affected->count - 1);
     snprintf(summary->alarms[summary->alarm_count++], IDENTITY_ERROR_BYTES,
-             "%s: the %s at %s%s: %s (%s); the logs of both sides name the certificate: correct "
-             "that identity-file",
+             "%s (the %s at %s%s): %s (%s); find the certificate in the logs of both sides, and "
+             "replace that identity-file",
              what, peer->role == WIRE_ROLE_NODE ? "node" : "gateway",
              report_peer_address(peer, address), others, security_refusal_text(peer->refusal),
              identity_refusal_name(peer->refusal));
