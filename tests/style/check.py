@@ -167,7 +167,7 @@ def check_operations():
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
     alarms += list(literals((ROOT / "security/summary.c").read_text(), r"add_alarm\(summary,"))
-    alarms += list(literals((ROOT / "security/security.c").read_text(), r'(?:ret_text, IDENTITY_ERROR_BYTES|text, sizeof text),(?=\s*"(?:cert|the id))'))
+    alarms += list(literals((ROOT / "security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))
     for alarm in alarms:
         if not any(row.strip() in alarm for row in rows):
             yield f"docs/reference/alarms.md: no row for the alarm {alarm!r}"

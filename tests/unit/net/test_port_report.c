@@ -379,7 +379,15 @@ static void frames_need_encryption_the_role_and_valid_names(void **state) {
     connect_to(gateway, 0, node);
     assert_int_equal(receive(node, 8, &revoked, sizeof revoked), WIRE_DROP_FRAME_ROLE);
     assert_int_equal(receive(gateway, 0, &trust, sizeof trust), WIRE_DROP_FRAME_ROLE);
+    add_name(node, 0);
+    gateway->links[0].to = node->links[8].to = NULL;
+    node->peers[8].heard_us = network->now_us;
+    run(PASS_US);
+    trust.body.node_token = 7; /* it counts in the list of an earlier process */
+    trust.body.revoked_next = 1;
     assert_int_equal(receive(node, 8, &trust, sizeof trust), WIRE_DROP_NONE);
+    run(SECOND_US);
+    assert_int_equal(reported(node).revoked_received, 0);
     trust.body.sequence = 1;
     assert_int_equal(receive(node, 8, &trust, sizeof trust), WIRE_DROP_STALE);
 
@@ -392,7 +400,6 @@ static void frames_need_encryption_the_role_and_valid_names(void **state) {
     gateway->links[0].facts.identity = node->links[8].facts.identity = NULL;
     assert_int_equal(receive(gateway, 0, &revoked, sizeof revoked), WIRE_DROP_PLAINTEXT);
     assert_int_equal(receive(node, 8, &trust, sizeof trust), WIRE_DROP_PLAINTEXT);
-    add_name(node, 0);
     assert_int_equal(frames_during(SECOND_US), 0);
     assert_int_equal(revocations_count(gateway->security->revocations), 0);
 
