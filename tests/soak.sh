@@ -43,6 +43,9 @@ soak row_counts row_counts.py --sweep 2000000
 try expiry_million "$BUILD/tests/unit/runtime/test_runtime_expiry" 1000000
 try blob_histories env BLOBS_SEEDS=300 meson test -C "$BUILD" --timeout-multiplier 10 runtime_blobs
 soak secured_fabrics secured_fabrics.py
+for scenario in receive_queues names loss; do
+    try "secured_$scenario" env SECURE=1 python3 "$here/cluster/$scenario.py"
+done
 soak etcd_trouble etcd_trouble.py
 soak drills drills.py --rounds 20 --limits
 soak http_sizes http_sizes.py --all

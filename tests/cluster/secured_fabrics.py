@@ -11,7 +11,8 @@ from long_packets import echo
 
 NODES = 3
 JUMBO = 9000
-FABRICS = ("udp", "af_packet", "af_xdp", "memif", "vhost")
+BRIDGED = ("udp", "af_packet")
+FABRICS = (*BRIDGED, "af_xdp", "memif", "vhost")
 
 
 def own_address(host):
@@ -29,7 +30,7 @@ def second_interface(cluster, name):
 
 def keys_of(cluster, fabric, host):
     is_node = host < NODES
-    if fabric in ("udp", "af_packet"):
+    if fabric in BRIDGED:
         return {"fabric": fabric, "mtu-bytes": JUMBO, **({"ingress-queues": 3} if is_node else {})}
     keys = {"fabric": fabric, "address": f"{own_address(host)}/24",
             "nodes" if is_node else "node-urls": ",".join(f"/ip4/{own_address(node)}/udp/{c.PORT}" for node in range(NODES))}
@@ -64,6 +65,9 @@ def on_fabric(fabric, cluster):
     cluster.load(count=2000)
     for size in (1100, 4096, 8500, 200000):
         echo(cluster, 0, size)
+    if fabric in BRIDGED:
+        cluster.network.watch("jumbo", "g0", "n0", 4096, 8191)  # probes are longer
+        wait_until(lambda: echo(cluster, 0, 4096) or cluster.network.counted("jumbo"), 60, "a request is sent as one jumbo packet")
     cluster.wait_equal()
     for index in range(NODES):
         metrics = cluster.metrics(index)
