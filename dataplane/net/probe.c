@@ -7,7 +7,8 @@
 #define PACKET_BYTES 128 /* a PING or a PONG with its headers */
 
 void net_probe_open(struct net_probe *probe, struct net *net) {
-    *probe = (struct net_probe){.endpoint = net_endpoint(net, WIRE_STAGE_INGRESS)};
+    *probe = (struct net_probe){.endpoint = net_endpoint(net, WIRE_STAGE_INGRESS),
+                                .secured = net_security(net) != NULL};
     assert(probe->endpoint);
 }
 
@@ -18,7 +19,9 @@ static void send(struct net_probe *probe, struct net_address to, enum wire_kind 
     if (!net_packet_alloc(probe->endpoint, &packet))
         return;
     wire_writer_begin(&writer, packet.bytes, PACKET_BYTES, WIRE_STAGE_INGRESS, 0);
-    void *at = wire_writer_frame(&writer, kind, 0, bytes);
+    /* Without the flag, a node in `required` mode would log a peer with security off. */
+    uint8_t flags = kind == WIRE_HELLO && probe->secured ? WIRE_HELLO_SECURABLE : 0;
+    void *at = wire_writer_frame(&writer, kind, flags, bytes);
     assert(at);
     memcpy(at, payload, bytes);
     packet.length_bytes = wire_writer_end(&writer, ++probe->packet_number, 0);

@@ -27,6 +27,7 @@ struct net_probe_peer {
 
 struct net_probe {
     struct net_endpoint *endpoint;
+    bool secured; /* this node has an identity */
     uint64_t packet_number;
     uint64_t nonce, token;          /* of the last PONG; nonce 0: none */
     char other[WIRE_CLUSTER_BYTES]; /* another cluster that a PONG named; "": none */

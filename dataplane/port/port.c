@@ -77,10 +77,10 @@ bool port_refusal(struct port *p, uint64_t now_us, struct net_session_refusal *r
     return true;
 }
 
-uint32_t port_receive(struct port *p, uint64_t now_us, port_take take, void *context) {
+/* Inlined twice, so that a port without security tests for it once per pass. */
+static inline __attribute__((always_inline)) uint32_t
+receive(struct port *p, bool secured, uint64_t now_us, port_take take, void *context) {
     struct net_packet packets[NET_BURST_COUNT];
-    if (p->secure)
-        port_security_begin(p->secure, now_us);
     uint32_t count = net_rx(p->endpoint, now_us, packets, NET_BURST_COUNT);
     for (uint32_t i = 0; i < count; i++) {
         struct net_received received;
@@ -93,15 +93,25 @@ uint32_t port_receive(struct port *p, uint64_t now_us, port_take take, void *con
         while ((more = wire_frame_next(&received.cursor, &frame, &drop)) != 0)
             if (more < 0)
                 port_drop(p, drop);
-            else if (port_report_takes(&frame) && p->report)
+            else if (secured && port_report_takes(&frame))
                 port_drop(p, port_report_frame(p->report, received.peer, &frame, now_us));
             else
                 take(context, &received, &frame);
     }
     net_packets_free(packets, count);
-    if (p->secure) {
-        port_security_end(p->secure);
-        port_report_pass(p->report, now_us);
-    }
     return count;
+}
+
+static __attribute__((noinline)) uint32_t receive_secured(struct port *p, uint64_t now_us,
+                                                          port_take take, void *context) {
+    port_security_begin(p->secure, now_us);
+    uint32_t count = receive(p, true, now_us, take, context);
+    port_security_end(p->secure);
+    port_report_pass(p->report, now_us);
+    return count;
+}
+
+uint32_t port_receive(struct port *p, uint64_t now_us, port_take take, void *context) {
+    return p->secure ? receive_secured(p, now_us, take, context)
+                     : receive(p, false, now_us, take, context);
 }

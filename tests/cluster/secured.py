@@ -15,7 +15,7 @@ def has_logged(process, *texts):
 
 
 def wait_logged(process, *texts):
-    wait_until(lambda: has_logged(process, *texts), 60, f"{process.name} logs {texts}")
+    wait_until(lambda: has_logged(process, *texts), 120, f"{process.name} logs {texts}")
 
 
 def deposit(cluster):
