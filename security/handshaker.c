@@ -310,10 +310,11 @@ void handshaker_link_close(struct handshaker_link *link) {
         return;
     pthread_mutex_lock(&engine.mutex);
     log_notices(clock_read_us(CLOCK_MONOTONIC));
-    struct handshaker_link **at = &engine.links;
-    while (*at != link)
-        at = &(*at)->next;
-    *at = link->next;
+    for (struct handshaker_link **at = &engine.links; *at; at = &(*at)->next)
+        if (*at == link) {
+            *at = link->next;
+            break;
+        }
     pthread_mutex_unlock(&engine.mutex);
     for (uint32_t i = 0; i < HANDSHAKER_SESSIONS_MAX; i++)
         forget(&link->pending[i]);

@@ -60,8 +60,8 @@ def refusals(cluster):
     for identity, why in ((ids.admin, "role"), (cluster.workdir / "missing.pem", "missing.pem")):
         restart(identity)
         assert stranger.popen.wait(60) == 2 and why in stranger.tail(1), stranger.tail()
-        done = subprocess.run([c.absolute(c.NODE), f"--identity-file={identity}", "--cluster=test", "--data-dir=never"], cwd=cluster.workdir,
-                              capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run([c.absolute(c.NODE), f"--identity-file={identity}", "--cluster=test", "--data-dir=never"],
+                              cwd=cluster.workdir, capture_output=True, text=True, timeout=60, check=False)
         assert done.returncode == 2 and why in done.stderr and not (cluster.workdir / "never").exists(), done
 
 
