@@ -18,6 +18,7 @@ GATEWAY ?= $(BUILD)/maroon-gateway
 CTL ?= $(BUILD)/maroonctl
 SIM ?= $(BUILD)/tests/sim/sim
 SEEDS ?= 10000
+CHANNEL_SEEDS ?= 3000
 SEED_BASE ?= 1
 ROUNDS ?= 50
 PACKAGE_DIR ?= build-package
@@ -121,13 +122,15 @@ test-package: ## builds the packages, and installs and tests them in a clean roo
 test-pci: build-test ## tests three nodes and the systemd units on emulated PCI cards (no root, no KVM); takes minutes
 	@sh tests/pci/all.sh
 
-sim: build-test ## longer simulation: SEEDS, SEED_BASE; SEED=n replays one with a trace
+sim: build-test ## longer simulation: SEEDS, CHANNEL_SEEDS, SEED_BASE; SEED=n or CHANNEL_SEED=n replays one with a trace
 	@if [ -n "$(SEED)" ]; then exec $(SIM) --seed $(SEED) --trace; \
-	 else exec nice $(SIM) --seeds $(SEEDS) --seed-base $(SEED_BASE) --mixed; fi
+	 elif [ -n "$(CHANNEL_SEED)" ]; then exec $(BUILD)/tests/sim/sim-channels --seed $(CHANNEL_SEED) --trace; \
+	 else nice $(SIM) --seeds $(SEEDS) --seed-base $(SEED_BASE) --mixed && \
+	   exec nice $(BUILD)/tests/sim/sim-channels --seeds $(CHANNEL_SEEDS) --seed-base $(SEED_BASE); fi
 
 sim-mutants: build-test ## checks that the simulator catches every planted bug
-	@ninja -C $(BUILD) --quiet tests/sim/sim-mutant
-	@sh tests/sim/mutants.sh
+	@ninja -C $(BUILD) --quiet tests/sim/sim-mutant tests/sim/sim-channels-mutant tests/cluster/cluster-node-mutant tests/cluster/cluster-ctl-mutant
+	@BUILD=$(BUILD) sh tests/sim/mutants.sh
 
 model: ## model-checks the protocol's core; takes up to 30 minutes and 6 GB
 	@sh tests/model/run.sh $(MODEL) $(abspath $(BUILD))/model

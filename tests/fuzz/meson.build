@@ -1,14 +1,24 @@
 # libFuzzer comes with clang only; the decoder is compiled again for it.
 clang = find_program('clang', required: false)
-fuzz_sources = files('fuzz_packet.c', '../../proto/caller.c', '../../proto/wire.c',
+wire_sources = files('../../proto/caller.c', '../../proto/wire.c',
   '../../proto/wire_blake2b.c', '../../proto/wire_epoch.c', '../../proto/wire_hash.c', '../../proto/wire_level.c', '../../proto/wire_settings.c')
 if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer-x86_64.a', check: false).returncode() == 0
-  fuzz_packet = custom_target('fuzz_packet', input: fuzz_sources, output: 'fuzz_packet',
+  fuzz_packet = custom_target('fuzz_packet', input: ['fuzz_packet.c', wire_sources], output: 'fuzz_packet',
     command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize=alignment',
               '-fno-sanitize-recover=undefined', '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include',
               '@INPUT@', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
   test('fuzz_packet', find_program('env'), depends: fuzz_packet, args: [fuzz_packet, '-runs=10000000', '-max_total_time=10', '-max_len=9000', '-print_final_stats=1'], suite: ['fuzz', 'long'],
     timeout: 180)
+
+  fuzz_channels = custom_target('fuzz_channels', output: 'fuzz_channels',
+    input: [files('fuzz_channels.c', '../../proto/packet_cipher.c', '../../proto/peer_identity.c'), wire_sources, channel_world_sources,
+            net_session_sources],
+    depend_files: files('../sim/channels/world.h', '../../dataplane/net/session_private.h'),
+    command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize=alignment',
+              '-fno-sanitize-recover=undefined', '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include',
+              '@INPUT@', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_channels', find_program('env'), depends: fuzz_channels, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_channels, '-max_total_time=4', '-max_len=512', '-len_control=0'])
 
   fuzz_auth = custom_target('fuzz_auth', output: 'fuzz_auth', depends: schema_proto,
     input: [gateway_auth_check_sources, schema_proto[0],

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/wire_orders.h"
+#include "proto/wire_security.h"
 
 uint64_t mutate_random(struct mutator *m) { /* splitmix64 (Steele, Lea, Flood, 2014) */
     uint64_t z = m->random += UINT64_C(0x9e3779b97f4a7c15);
@@ -77,6 +78,10 @@ static uint32_t payload_bytes(struct mutator *m, enum wire_kind kind) {
     case WIRE_PING: return sizeof(struct wire_ping);
     case WIRE_PONG: return sizeof(struct wire_pong);
     case WIRE_TX_QUERY_AS: return sizeof(struct wire_tx_query_as);
+    case WIRE_HANDSHAKE:
+        return (uint32_t)(sizeof(struct wire_handshake) + mutate_random(m) % 2 * 230);
+    case WIRE_TRUST: return sizeof(struct wire_trust);
+    case WIRE_REVOKED: return (uint32_t)(sizeof(struct wire_revoked) + mutate_random(m) % 100);
     case WIRE_READ_AS:
     case WIRE_READ: return (uint32_t)(sizeof(struct wire_read) + mutate_random(m) % 1000);
     case WIRE_READ_RESULT:

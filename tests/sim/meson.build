@@ -48,3 +48,13 @@ test('sim', sim, suite: ['sim', 'long'], timeout: 800,
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.
 test('sim_mutants', find_program('sh'), args: [files('mutants.sh'), 'gap_cuts', 'commit_unnoted'], suite: ['sim', 'long'], timeout: 800,
   depends: sim_mutant, env: {'PROGRAM': sim_mutant.full_path(), 'SEEDS_EACH': '10', 'JOBS': '1'})
+
+# Encrypted channels. tests/model and tests/fuzz drive the same world.
+channel_world_sources = files('channels/check.c', 'channels/forge.c', 'channels/stub_tls.c', 'channels/world.c')
+channel_world_dep = declare_dependency(dependencies: net_session_dep,
+  link_with: static_library('channel_world', channel_world_sources, dependencies: net_session_dep))
+sim_channels_sources = files('channels/attacker.c', 'channels/faults.c', 'channels/main.c')
+sim_channels = executable('sim-channels', sim_channels_sources, dependencies: channel_world_dep)
+executable('sim-channels-mutant', sim_channels_sources, channel_world_sources, net_session_sources, c_args: '-DMAROON_MUTANTS',
+  dependencies: [proto_dep, packet_cipher_dep], build_by_default: false)
+test('sim_channels', sim_channels, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--all-faults'])

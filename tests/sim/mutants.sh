@@ -4,6 +4,7 @@
 # count. Seeds are mixed (sim --mixed). All bugs get a short run first; those that live get longer ones, so that the many
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
+# Bugs of encrypted channels go to sim-channels-mutant instead, and bugs of revocation to tests/cluster/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -11,10 +12,13 @@ set -u
 cd "$(dirname "$0")/../.." || exit 2
 rounds=${SEEDS_EACH:-300 1500 6000}
 jobs=${JOBS:-2}
-program=${PROGRAM:-${BUILD:-build}/tests/sim/sim-mutant}
-all=$(sed -n 's/^MUTANT_DEF(\([a-z0-9_]*\),.*/\1/p' common/mutants.def)
-[ -n "$all" ] && [ -x "$program" ] || {
-    echo "mutants: no list, or no $program" >&2
+build=${BUILD:-build}
+program=${PROGRAM:-$build/tests/sim/sim-mutant}
+name_of='s/^MUTANT_DEF(\([a-z0-9_]*\),.*/\1/p'
+all=$(sed -n "$name_of" common/mutants.def)
+of_channels=$(sed -n "/^.. encrypted channels/,/^\$/$name_of" common/mutants.def)
+[ -n "$all" ] || {
+    echo "mutants: common/mutants.def lists no bugs" >&2
     exit 2
 }
 counts=$(mktemp -d)
@@ -40,18 +44,39 @@ kind_of() {
     esac
 }
 
-# name, seeds: goes on where the last round of it ended. Sets ran (seeds), failed (check and seed) and message.
+# Prints the test that must catch a bug.
+test_of() {
+    case $1 in
+    revocation_*) echo revocation ;;
+    *) if echo "$of_channels" | grep -qx "$1"; then echo channels; else echo replica; fi ;;
+    esac
+}
+
+# name, seeds, test: goes on where the last round of it ended. Sets ran (seeds), failed (check and seed) and message.
 run() {
     before=$(cat "$counts/$1" 2>/dev/null || echo 0)
-    first=
-    kind=
-    [ "$before" != 0 ] || first="--first tests/sim/seeds.txt"
-    [ "$before" != 0 ] || kind=$(kind_of "$1")
-    mixed=--mixed
-    [ -z "$kind" ] || mixed=
-    # shellcheck disable=SC2086
-    output=$("$program" --mutant "$1" $first $mixed --seeds "$2" --seed-base $((${kind:-0} + before + 1)) \
-        --jobs "$jobs" --no-shrink 2>&1)
+    case $3 in
+    replica)
+        first=
+        kind=
+        [ "$before" != 0 ] || first="--first tests/sim/seeds.txt"
+        [ "$before" != 0 ] || kind=$(kind_of "$1")
+        mixed=--mixed
+        [ -z "$kind" ] || mixed=
+        # shellcheck disable=SC2086
+        output=$("$program" --mutant "$1" $first $mixed --seeds "$2" --seed-base $((${kind:-0} + before + 1)) \
+            --jobs "$jobs" --no-shrink 2>&1)
+        ;;
+    channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
+    revocation) # A scenario with real processes. Each run counts as one seed.
+        ran=$((before + 1))
+        echo "$ran" >"$counts/$1"
+        failed=
+        output=$(BUILD=$(realpath "$build") python3 tests/cluster/revocation.py "$1" 2>&1) || failed=revocation.py
+        message=$(echo "$output" | tail -n 1 | cut -c 1-110)
+        return
+        ;;
+    esac
     count=$(echo "$output" | sed -n 's/^\([0-9]*\) seeds, .* failed;.*/\1/p')
     ran=$((before + ${count:-0}))
     echo "$ran" >"$counts/$1"
@@ -60,21 +85,24 @@ run() {
 }
 
 status=0
-run none "${rounds%% *}"
-if [ -n "$failed" ]; then
-    echo "without a bug: FAILS by $failed: $message"
-    status=1
-else
-    echo "without a bug: $ran seeds pass"
-fi
 left=${*:-$all}
+for test in $(for name in $left; do test_of "$name"; done | sort -u); do
+    rm -f "$counts/none"
+    run none "${rounds%% *}" "$test"
+    if [ -n "$failed" ] || [ "$ran" = 0 ]; then
+        echo "$test without a bug: FAILS by ${failed:-$output}: $message"
+        status=1
+    else
+        echo "$test without a bug: $ran seeds pass"
+    fi
+done
 planted=0
 for name in $left; do planted=$((planted + 1)); done
 caught=0
 for seeds in $rounds; do
     alive=
     for name in $left; do
-        run "$name" "$seeds"
+        run "$name" "$seeds" "$(test_of "$name")"
         if [ -n "$failed" ]; then
             caught=$((caught + 1))
             echo "$name: caught by $failed after $ran seeds: $message"
