@@ -203,8 +203,8 @@ void channel_attach(struct net_sessions *s, struct net_peer *peer, struct channe
     const struct channel *current = channel_to(s, peer);
     if (current && current->serial >= channel->serial)
         return;
-    if (current) /* numbers must rise across keys, even if the new one has already carried a HELLO */
-        channel->sent_number = 0;
+    /* The session's numbers must rise, even if this channel carried a HELLO before its last packet. */
+    channel->sent_number = 0;
     detach(s, peer);
     binding->sending = channel_ref(channel);
     binding->encrypts = true;
@@ -374,6 +374,17 @@ void net_channels_recheck(struct net_sessions *s, uint64_t now_us,
                              channel->peer_key, (uint8_t)reason);
         end_sessions_on(s, channel, (uint8_t)reason);
         channel_close(all, channel);
+    }
+    for (uint32_t i = 0; i < s->peer_max; i++) { /* a session outlives a channel that has expired */
+        struct channel_binding *binding = &all->bindings[i];
+        if (s->peers[i].role == 0 || !binding->bound ||
+            (binding->sending.serial == binding->verified[0] && channel_to(s, &s->peers[i])))
+            continue;
+        enum identity_refusal reason = check(context, &binding->identity, s->peers[i].address);
+        if (reason == IDENTITY_ACCEPTED)
+            continue;
+        binding->refusal = (uint8_t)reason;
+        session_renew(s, &s->peers[i]);
     }
 }
 
