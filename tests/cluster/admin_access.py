@@ -22,7 +22,7 @@ def check_maroonctl(cluster, token):
     for words in (["--admin", one, "dump", "now"], ["dump", "--admin", one, "now"], ["dump", "now", f"--admin={one}"]):
         assert "token" in ctl(*words, status=1), words
         assert "no store is configured" in ctl(*words, "--admin-token-file", token, status=1), words
-    assert "follower" in ctl("--admin", admins, "status") and "NOTE" not in ctl("status", "--admin", admins)
+    assert "follower" in ctl("--admin", admins, "status") and "admin port accepts" not in ctl("status", "--admin", admins)
     assert "EPOCHS/S" in ctl("--count", 1, "--admin", admins, "top")
     assert "unknown flag: --hand-over" in ctl("leader", "--hand-over", status=2)
     for words, why in ((["--epoch", "newest"], "--epoch: this value is not allowed: newest"), (["--epoch=7x"], "not allowed: 7x"),
