@@ -1,6 +1,7 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
+    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security]
+             [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
 
 The default is user (only as root), floor, epoch and throughput.
 
@@ -383,10 +384,16 @@ def gateway(options):
     gateway_cost.gateway(options)
 
 
+def security(options):
+    import security_cost
+    security_cost.security(options)
+
+
 def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
-                "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway}
+                "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
+                "security": security}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)

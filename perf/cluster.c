@@ -10,6 +10,7 @@
 #include "dataplane/stages/stage.h"
 #include "perf/clock.h"
 #include "perf/fabric.h"
+#include "security/security.h"
 #include <maroon/error.h>
 
 #define KEYS_MAX 24
@@ -24,6 +25,7 @@ struct node {
 struct perf_cluster {
     struct perf_cluster_config config;
     struct net *nets[PERF_FABRIC_HOSTS_MAX];
+    struct security *securities[PERF_FABRIC_HOSTS_MAX];
     struct node nodes[WIRE_NODES_MAX];
     struct perf_client *clients[PERF_CLUSTER_GATEWAYS_MAX];
     uint64_t key_revision, next_range, ranges_checked;
@@ -189,6 +191,19 @@ static int open_client(struct perf_cluster *c, uint32_t number) {
     return c->clients[number] ? 0 : MRN_ERR_NO_MEMORY;
 }
 
+static int secure_host(struct perf_cluster *c, uint32_t host, char *ret_error) {
+    static_assert(NET_TEXT_BYTES >= IDENTITY_ERROR_BYTES, "the message fits");
+    bool node = host < c->config.node_count;
+    char path[512];
+    snprintf(path, sizeof path, "%s/%s.pem", c->config.identities, node ? "node" : "gateway");
+    struct security_setup setup = {.identity_path = path,
+                                   .mode = SECURITY_REQUIRED,
+                                   .role = node ? IDENTITY_ROLE_NODE : IDENTITY_ROLE_GATEWAY};
+    int error = security_open(&setup, &c->securities[host], ret_error);
+    net_use_security(c->nets[host], c->securities[host]);
+    return error;
+}
+
 struct perf_cluster *perf_cluster_open(const struct perf_cluster_config *config, char *ret_error) {
     struct perf_cluster *c = calloc(1, sizeof *c);
     uint32_t hosts = config->node_count + config->gateway_count + config->guest_count;
@@ -201,6 +216,8 @@ struct perf_cluster *perf_cluster_open(const struct perf_cluster_config *config,
         free(c);
         return NULL;
     }
+    for (uint32_t i = 0; !error && config->identities && i < hosts; i++)
+        error = secure_host(c, i, ret_error);
     for (uint32_t i = 0; !error && i < config->node_count; i++)
         error = open_node(c, i, ret_error);
     for (uint32_t i = 0; !error && i < config->gateway_count; i++)
@@ -222,6 +239,8 @@ void perf_cluster_close(struct perf_cluster *c) {
     }
     perf_fabric_close(c->nets,
                       c->config.node_count + c->config.gateway_count + c->config.guest_count);
+    for (uint32_t i = 0; i < PERF_FABRIC_HOSTS_MAX; i++)
+        security_close(c->securities[i]);
     free(c);
 }
 

@@ -10,6 +10,7 @@
 #include "perf/hops.h"
 #include "perf/load.h"
 #include "perf/stalls.h"
+#include "proto/packet_cipher.h"
 #include <maroon/error.h>
 #include <sodium.h>
 
@@ -180,6 +181,7 @@ int probe_inproc(void) {
         snprintf(keys[config.key_count], sizeof keys[0], "%s", value);
         key_list[config.key_count] = keys[config.key_count];
     }
+    config.identities = probe_text("identities", NULL);
     config.timed = probe_number("timed", 0) != 0;
     config.unhurried = load.flight < 64;
     run.step_ns = probe_number("virtual-step-ns", 0);
@@ -229,7 +231,7 @@ int probe_inproc(void) {
     double took_ns = (double)(run.load.end_ns - run.load.first_ns);
     double count = (double)run.load.latency.count;
     probe_print(json_pack(
-        "{ss ss si si si sf sf sf sf sI sI sI sI so so so so so so sI}", "fabric",
+        "{ss ss si si si sf sf sf sf sI sI sI sI so so so so so so sI ss}", "fabric",
         perf_fabric_name(), "app", perf_load_app_name(load.app), "nodes", (int)config.node_count,
         "gateways", (int)config.gateway_count, "flight", (int)load.flight, "offered_per_s",
         load.rate_per_s, "per_s", count * 1e9 / took_ns, "cpu_ns_per_tx", (double)cpu_ns / count,
@@ -238,7 +240,8 @@ int probe_inproc(void) {
         (json_int_t)other, "latency", probe_latency(&run.load.latency), "node0",
         counts(&before, &after), "windows", run.windows, "hops", perf_hops_table(&run.hops),
         "stalls", perf_stalls_json(&run.stalls), "recovery", perf_recovery_json(&run.load.recovery),
-        "shed", (json_int_t)run.load.shed_count));
+        "shed", (json_int_t)run.load.shed_count, "aes_library",
+        packet_cipher_has_aes() ? packet_cipher_aes_library() : "none"));
     perf_cluster_close(run.cluster);
     perf_load_close(&run.load);
     return 0;

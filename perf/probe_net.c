@@ -7,11 +7,12 @@
 #include "config/config.h"
 #include "dataplane/net/from_config.h"
 #include "perf/probe.h"
+#include "security/security.h"
 
 struct net *probe_net_open(uint16_t udp_port) {
     static struct config config;
-    static const char *const keys[] = {"fabric", "interface",     "address",
-                                       "links",  "queue-packets", "mtu-bytes"};
+    static const char *const keys[] = {"fabric",        "interface", "address",      "links",
+                                       "queue-packets", "mtu-bytes", "identity-file"};
     enum { KEYS = sizeof keys / sizeof keys[0] };
     static char flags[KEYS][256];
     const char *arguments[1 + KEYS] = {"probe"};
@@ -35,6 +36,10 @@ struct net *probe_net_open(uint16_t udp_port) {
         (struct net_endpoint_config){.stage = WIRE_STAGE_INGRESS, .udp_port = udp_port};
     if (net_start(&c, &net, text))
         probe_die("%s", text);
+    struct security *security;
+    if (security_open_from_config(&config, IDENTITY_ROLE_GATEWAY, &security, text))
+        probe_die("%s", text);
+    net_use_security(net, security);
     net_thread_short_turns(); /* as the nodes' threads */
     return net;
 }
