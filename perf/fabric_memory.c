@@ -28,6 +28,7 @@ struct net_endpoint {
 
 struct net {
     uint32_t ipv4, endpoint_count;
+    struct security *security;
     struct net_endpoint endpoints[WIRE_STAGE_COUNT];
 };
 
@@ -85,9 +86,12 @@ uint32_t net_payload_max_bytes(const struct net *net) {
     return NET_PAYLOAD_MAX_BYTES;
 }
 
+void net_use_security(struct net *net, struct security *security) {
+    net->security = security;
+}
+
 struct security *net_security(const struct net *net) {
-    (void)net;
-    return NULL;
+    return net->security;
 }
 
 void net_link(const struct net *net, struct net_link *ret_link) {
