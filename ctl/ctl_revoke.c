@@ -18,6 +18,7 @@ struct node {
     char address[208];
     char problem[256]; /* why it did not answer the last time; "" if it did */
     bool reachable;    /* it answered before the revocation */
+    bool denied;       /* it refused our identity the last time */
     bool revoked;
 };
 
@@ -28,7 +29,7 @@ struct revoking {
     size_t node_count;
     char cluster_id[24];
     char used_by[128];
-    bool used_by_node, enforced_everywhere, backed_up;
+    bool used_by_node, used_by_caller, enforced_everywhere, backed_up;
 };
 
 /* Returns what the node at `address` knows about the name, or NULL with the reason in probe->problem. */
@@ -38,6 +39,7 @@ static json_t *ask(const struct revoking *revoking, struct node *probe) {
     long status = ctl_http(probe->address, "GET", path, &body);
     json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
     const char *problem = "";
+    probe->denied = status == 401 || status == 403;
     if (status == 404)
         problem = "its release does not support revocation";
     else if (!answer)
@@ -70,6 +72,7 @@ static void record(struct revoking *revoking, const char *address, const json_t 
         text_clean_string(revoking->used_by);
     }
     revoking->used_by_node |= json_is_true(json_object_get(answer, "usedByNode"));
+    revoking->used_by_caller |= json_is_true(json_object_get(answer, "usedByCaller"));
     revoking->enforced_everywhere &= strcmp(ctl_text(answer, "mode"), "required") == 0;
     for (size_t i = 0; i < json_array_size(admins) && i < WIRE_NODES_MAX; i++) {
         const char *admin = json_string_value(json_array_get(admins, i));
@@ -146,7 +149,7 @@ static bool poll_nodes(struct revoking *revoking) {
         if (off && !revoked)
             snprintf(node->problem, sizeof node->problem, "its security is off");
         /* An operator who revokes the own name learns the result from being refused. */
-        node->revoked |= revoked || strstr(node->problem, "been revoked") != NULL;
+        node->revoked |= revoked || (revoking->used_by_caller && node->denied);
         revoking->backed_up |= revoked && json_is_true(json_object_get(answer, "backedUp"));
         missing |= !node->revoked && !node->problem[0];
         answered |= answer != NULL;

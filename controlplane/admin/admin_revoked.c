@@ -48,12 +48,12 @@ static json_t *describe_name(const struct admin_request *request, const char *na
     for (uint8_t i = 0; i < setup->config->node_count; i++)
         (void)json_array_append_new(admins, admin_text(members[i].admin));
     bool used = find_user(request, name, &user);
-    json_t *object =
-        json_pack("{s:i, s:s, s:b, s:b, s:s?, s:b, s:o}", "node", setup->config->node_index, "mode",
-                  security_mode_name(security_mode(setup->config->security)), "revoked",
-                  revocations_contain(revoker_names(setup->revoker), name), "backedUp",
-                  revoker_backed_up(setup->revoker), "usedBy", used ? user.text : NULL,
-                  "usedByNode", user.is_node, "admins", admins);
+    json_t *object = json_pack(
+        "{s:i, s:s, s:b, s:b, s:s?, s:b, s:b, s:o}", "node", setup->config->node_index, "mode",
+        security_mode_name(security_mode(setup->config->security)), "revoked",
+        revocations_contain(revoker_names(setup->revoker), name), "backedUp",
+        revoker_backed_up(setup->revoker), "usedBy", used ? user.text : NULL, "usedByNode",
+        user.is_node, "usedByCaller", strcmp(request->caller.name, name) == 0, "admins", admins);
     if (object)
         admin_number(object, "clusterId", setup->identity->cluster_id);
     return object;

@@ -2,10 +2,11 @@
 
     revocation.py [--released] [MUTANT]
 
---released also runs the released nodes on the same etcd keys and data directories. MUTANT runs the programs with planted bugs
-(common/mutants.def): the scenario must pass for `none`, and fail for the others."""
+--released instead rolls back to the released nodes after a revocation, and forward again. MUTANT runs the programs with planted
+bugs (common/mutants.def): the scenario must pass for `none`, and fail for the others."""
 import argparse
 import base64
+import itertools
 import json
 import os
 import shutil
@@ -95,9 +96,9 @@ class Test:
         self.cluster.others.append(node)
         return node.start()
 
-    def member(self, index, **options):
+    def member(self, index):
         return self.node(index, f"n{index}", "--index", index, "--durability", "disk", "--etcd-endpoints", self.etcd.url, "--nodes",
-                         ",".join(f"/ip4/127.0.0.1/udp/{self.port + other}" for other in range(3)), *self.store_flags, **options)
+                         ",".join(f"/ip4/127.0.0.1/udp/{self.port + other}" for other in range(3)), *self.store_flags)
 
     def ctl(self, *words, status=0, node=0):
         admin = ["--admin", self.admins[node]] if words[0] != "restore" and words[:2] != ("dump", "prune") else []
@@ -158,7 +159,7 @@ class Test:
         for _ in range(2):
             output = self.revoke("ci", node=1)
             assert "3 of 3 nodes" in output and "never be used again" in output and "WARNING" not in output, output
-        assert len(list(self.store.glob("revoked/main/*"))) == 1, "the list does not wait for a dump"
+        assert len(list(self.store.glob("revoked/main/[0-9a-f]*"))) == 1, "the list does not wait for a dump"
         for index, node in enumerate(self.nodes):
             self.expect_locked_out(node, index)
         self.revoke("gateway", "--force")
@@ -176,11 +177,6 @@ class Test:
         file = self.workdir / "n2/revoked"
         file.write_text(file.read_text().replace("\nci\n", "\n"))
         assert self.nodes[2].start().popen.wait(120) == 1 and "revocations_unreadable" in self.nodes[2].tail()
-        for release in RELEASES if self.options.released else ():
-            old = self.member(2, program=released.programs(release)[0], secure=False)
-            wait_until(lambda: http.request(self.admins[2], "/healthz", tls=False).status == 200, 120, f"{release} runs", alive=[old])
-            old.kill()
-            assert "value_unreadable" not in old.tail(1000)
         shutil.rmtree(self.workdir / "n2")
         self.expect_locked_out(self.nodes[2].start(), 2)
 
@@ -208,7 +204,7 @@ class Test:
         self.revoke("last")
         assert "maximum of 10000" in self.ctl("cert", "revoke", "too-many", status=1)
         wait_until(lambda: http.request(self.admins[0], "/v1/revoked?name=last").json()["backedUp"], 120, "the list is stored")
-        (stored,) = self.store.glob("revoked/main/*")
+        (stored,) = self.store.glob("revoked/main/[0-9a-f]*")
         assert b"while-down" not in stored.read_bytes(), "dump-key-file encrypts the list"
         self.nodes[0].kill()
         return stored
@@ -231,22 +227,20 @@ class Test:
         assert not (self.workdir / "damaged").exists()
         self.ctl("restore", "damaged", "--force", *self.store_flags)
 
-    def check_embedded(self, durability):
+    def check_embedded(self):
         self.names = set()
-        data, flags = f"embedded-{durability}", ("--durability", durability)
+        data, flags = "embedded", ("--durability", "memory")
         node = self.node(0, data, *flags, "--security", "permissive")
         self.wait_ready(node)
         assert self.post("name=x", identity=False).status in (401, 403, 426)
         assert "not in `required` mode" in self.revoke("ci")
         node.kill()
-        for program in [None] + [released.programs(release)[0] for release in RELEASES if self.options.released]:
-            node = self.node(0, data, *flags, program=program, secure=False)
-            self.wait_ready(node, tls=False)
-            if program is None:
-                answer = self.post("name=x", identity=False)
-                assert answer.status == 409 and b"security is off" in answer.body, answer.body
-                assert self.revoked(tls=False) == self.names
-            node.stop()
+        node = self.node(0, data, *flags, secure=False)
+        self.wait_ready(node, tls=False)
+        answer = self.post("name=x", identity=False)
+        assert answer.status == 409 and b"security is off" in answer.body, answer.body
+        assert self.revoked(tls=False) == self.names
+        node.stop()
         node = self.node(0, data, *flags)
         self.expect_locked_out(node)
         blocker = self.workdir / data / "revoked.next"
@@ -258,8 +252,31 @@ class Test:
         assert "WARNING: this is a node's name" in self.revoke("node", "--force")
         node.kill()
 
+    def check_rollback(self, release, arbiter):
+        """The released node founds the cluster, which therefore stays at a level that it supports."""
+        self.names = set()
+        self.etcd.delete("/maroon/")
+        shutil.rmtree(self.store)
+        self.store.mkdir()
+        flags = [f"{release}-{arbiter}", "--durability", "disk", *self.store_flags]
+        flags += ["--etcd-endpoints", self.etcd.url] if arbiter == "etcd" else []
+        for _ in range(2):
+            node = self.node(0, *flags, program=released.programs(release)[0], secure=False)
+            self.wait_ready(node, tls=False)
+            assert node.stop() == 0 and "unreadable" not in node.tail(1000), node.tail()
+            node = self.node(0, *flags)
+            self.wait_ready(node)
+            if not self.names:
+                self.revoke("ci")
+            self.expect_locked_out(node)
+            node.stop()
+
     def run(self):
         self.ids.issue("ci", "data,operate,deploy")
+        if self.options.released:
+            for release, arbiter in itertools.product(RELEASES, ("embedded", "etcd")):
+                self.check_rollback(release, arbiter)
+            return
         self.nodes = [self.member(index) for index in range(3)]
         for index, node in enumerate(self.nodes):
             self.wait_ready(node, index)
@@ -269,8 +286,7 @@ class Test:
         self.check_lost_disk()
         self.check_lost_keys(snapshot)
         self.check_restore(self.check_limit())
-        for durability in ("memory", "disk") if self.options.released else ("memory",):
-            self.check_embedded(durability)
+        self.check_embedded()
 
 
 if __name__ == "__main__":
