@@ -13,14 +13,14 @@
 #include "maroon/error.h"
 
 #define OBJECT_MAX_BYTES (REVOCATION_TEXT_MAX_BYTES + 4096) /* with the header and encryption */
-#define LISTS_MAX 256
+#define LISTS_MAX 65536 /* lists accumulate if nodes may not delete them */
 #define PATH_BYTES 160
 #define READ_ATTEMPTS 3
 #define RETRY_S 2
 #define REFRESH_S 3600
 
 struct listing {
-    struct wire_hash names[LISTS_MAX];
+    struct wire_hash *names; /* room for LISTS_MAX; the caller frees it, also after an error */
     uint32_t count;
     bool truncated;
 };
@@ -48,7 +48,11 @@ static int list_objects(struct dump_store *store, const char *cluster,
                         struct listing *ret_listing) {
     char prefix[PATH_BYTES];
     make_path(cluster, NULL, prefix);
-    *ret_listing = (struct listing){0};
+    *ret_listing = (struct listing){.names = calloc(LISTS_MAX, sizeof *ret_listing->names)};
+    if (!ret_listing->names) {
+        snprintf(store->text, sizeof store->text, "out of memory");
+        return MRN_ERR_NO_MEMORY;
+    }
     return dump_store_list(store, prefix, on_entry, ret_listing);
 }
 
@@ -79,12 +83,14 @@ static int read_objects(struct dump_store *store, const struct dump_key *key, co
     int error = list_objects(store, cluster, &listing);
     if (error) {
         snprintf(ret_text, DUMP_TEXT_BYTES, "%s", store->text);
+        free(listing.names);
         return error;
     }
     for (uint32_t i = 0; i < listing.count && (!error || error == MRN_ERR_CORRUPT); i++) {
         int result = read_object(store, key, cluster, &listing.names[i], names, ret_text);
         error = result ? result : error;
     }
+    free(listing.names);
     if (error || !listing.truncated)
         return error;
     snprintf(ret_text, DUMP_TEXT_BYTES, "the store has more than %d lists", LISTS_MAX);
@@ -128,9 +134,9 @@ static void remove_included(struct revocation_uploader *uploader, uint32_t count
                             const struct wire_hash *own) {
     struct listing listing;
     char path[PATH_BYTES], text[DUMP_TEXT_BYTES];
-    if (list_objects(&uploader->store, uploader->cluster, &listing))
-        return;
-    for (uint32_t i = 0; i < listing.count && !dump_store_stopped(&uploader->store); i++) {
+    int error = list_objects(&uploader->store, uploader->cluster, &listing);
+    for (uint32_t i = 0; !error && i < listing.count && !dump_store_stopped(&uploader->store);
+         i++) {
         const struct wire_hash *name = &listing.names[i];
         struct revocations *other =
             memcmp(name, own, sizeof *own) != 0 ? revocations_create() : NULL;
@@ -138,9 +144,10 @@ static void remove_included(struct revocation_uploader *uploader, uint32_t count
         if (other &&
             !read_object(&uploader->store, &uploader->key, uploader->cluster, name, other, text) &&
             includes(uploader->names, count, other))
-            (void)dump_store_remove(&uploader->store, path);
+            error = dump_store_remove(&uploader->store, path);
         revocations_destroy(other);
     }
+    free(listing.names);
 }
 
 static int upload(struct revocation_uploader *uploader, uint32_t count) {
