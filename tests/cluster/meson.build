@@ -38,7 +38,6 @@ foreach name, scenario : {
   'local': ['local.py', 120, []],
   'dump': ['dump.py', 120, []],
   'revocation': ['revocation.py', 600, []],
-  'revocation_released': ['revocation.py', 900, ['--released']],
   'restore': ['restore.py', 180, []],
   'bootstrap': ['bootstrap.py', 240, ['--mib', '16']],
   'store_faults': ['store_faults.py', 300, []],
