@@ -1,7 +1,8 @@
 #!/bin/sh
 # docker-compose on our file, with the daemon and the fabric that were chosen.
-#   compose.sh up|down|clean|logs|status|OTHER...     (OTHER goes to docker-compose as it is)
-# environment: FABRIC=vhost or memif (deploy/docker/FABRIC.yml goes over docker-compose.yml), DOCKER, and all that .env sets
+#   compose.sh up|down|clean|logs|status|ctl ARGS...|identities|OTHER...     (OTHER goes to docker-compose as it is)
+# environment: FABRIC=vhost or memif (deploy/docker/FABRIC.yml goes over docker-compose.yml), SECURE=1 (so does secure.yml),
+#              DOCKER, and all that .env sets
 set -eu
 cd "$(dirname "$0")/../.."
 . deploy/docker/environment.sh
@@ -19,6 +20,9 @@ if ! $DOCKER version >/dev/null 2>&1; then
     exit 1
 fi
 
+private=$PWD/.maroon/compose/$COMPOSE_PROJECT_NAME # secure.yml and tests/cluster/lib/stack.py use the same path
+certs=$private/certs
+
 compose() {
     files="-f docker-compose.yml"
     case ${FABRIC:-} in
@@ -26,6 +30,7 @@ compose() {
     '' | af_packet) ;;
     *) echo "compose: FABRIC is af_packet, memif or vhost, not $FABRIC" >&2 && exit 2 ;;
     esac
+    [ "${SECURE:-}" != 1 ] || files="$files -f deploy/docker/secure.yml"
     if $DOCKER compose version >/dev/null 2>&1; then
         $DOCKER compose $files "$@"
     else
@@ -38,14 +43,52 @@ healthy() { # how many containers are, of how many
         awk '/\(healthy\)/ { n++ } END { print n + 0, NR }'
 }
 
+# Generates the identities once, with the image's maroonctl, and copies each to the directory that its containers mount.
+# The copies are world-readable because the containers run as other users. On the host, the mode of $private protects them.
+identities() {
+    mkdir -p "$private"
+    chmod 700 "$private"
+    if [ ! -d "$certs" ]; then
+        rm -rf "$certs.new"
+        mkdir -m 700 "$certs.new"
+        $DOCKER run --rm --network none --log-driver none "$MAROON_IMAGE" sh -ec '
+            maroonctl cert init /tmp/certs --cluster main >/dev/null
+            maroonctl cert issue /tmp/certs prometheus --role read >/dev/null
+            tar -C /tmp/certs -cf - .' | tar -C "$certs.new" --no-same-owner -xf -
+        [ -s "$certs.new/prometheus.pem" ] || { echo "compose: cannot generate identities with $MAROON_IMAGE; run make build-mn" >&2 && exit 1; }
+        mv "$certs.new" "$certs"
+    fi
+    for name in node gateway prometheus admin; do
+        install -d -m 755 "$private/mounts/$name"
+        install -m 644 "$certs/$name.pem" "$private/mounts/$name/new"
+        mv "$private/mounts/$name/new" "$private/mounts/$name/identity.pem"
+    done
+}
+
+# Runs the image's maroonctl against all nodes, in a temporary container. It uses the admin identity if the nodes are secured.
+ctl() {
+    set -- "$MAROON_IMAGE" maroonctl --admin "$NODE_0:9100,$NODE_1:9100,$NODE_2:9100" "$@"
+    if [ -n "$($DOCKER ps -aq --filter "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME" --filter label=maroon.secure)" ]; then
+        set -- -v "$private/mounts/admin:/etc/maroon/identity:ro" -e MAROON_IDENTITY_FILE=/etc/maroon/identity/identity.pem "$@"
+    fi
+    $DOCKER run --rm --cap-drop ALL --network "${COMPOSE_PROJECT_NAME}_fabric" "$@"
+}
+
 case "${1:-}" in
 up)
+    [ "${SECURE:-}" != 1 ] || identities
     compose up -d 2>&1 | grep -vE '^(Creating|Starting) .*\.\.\. *$' || true
     for _ in $(seq 120); do
         set -- $(healthy)
         if [ "$1" -gt 0 ] && [ "$1" = "$2" ]; then
             echo "gateways   http://$PUBLISH_ADDRESS:$GATEWAY_0_PORT http://$PUBLISH_ADDRESS:$GATEWAY_1_PORT"
-            echo "nodes      http://$PUBLISH_ADDRESS:$NODE_0_ADMIN_PORT/v1/status, $NODE_1_ADMIN_PORT, $NODE_2_ADMIN_PORT"
+            if [ "${SECURE:-}" = 1 ]; then
+                admin=$PUBLISH_ADDRESS:$NODE_0_ADMIN_PORT,$PUBLISH_ADDRESS:$NODE_1_ADMIN_PORT,$PUBLISH_ADDRESS:$NODE_2_ADMIN_PORT
+                echo "nodes      sh deploy/docker/compose.sh ctl security"
+                echo "maroonctl  export MAROON_IDENTITY_FILE=$certs/admin.pem MAROON_ADMIN=$admin"
+            else
+                echo "nodes      http://$PUBLISH_ADDRESS:$NODE_0_ADMIN_PORT/v1/status, $NODE_1_ADMIN_PORT, $NODE_2_ADMIN_PORT"
+            fi
             echo "prometheus http://$PUBLISH_ADDRESS:$PROMETHEUS_PORT   s3 http://$PUBLISH_ADDRESS:$S3_PORT"
             exit 0
         fi
@@ -58,9 +101,9 @@ up)
 down) compose down --remove-orphans 2>&1 | grep -v '\.\.\. *$' || true ;;
 clean) compose down --remove-orphans --volumes 2>&1 | grep -v '\.\.\. *$' || true ;;
 logs) shift && compose logs --tail "${LINES_EACH:-200}" "$@" ;;
-status) # all nodes side by side; maroonctl of the image, in a container that is there
-    compose exec -T gateway-0 maroonctl status --admin "$NODE_0:9100,$NODE_1:9100,$NODE_2:9100"
-    ;;
+status) ctl status ;;
+ctl) shift && ctl "$@" ;;
+identities) identities ;;
 cpu) # share of one core that the containers of nodes and gateways take together, health checks and all, over so many seconds
     seconds=${2:-20}
     spent_us() { # of a container, by the pid of its program
@@ -85,6 +128,6 @@ cpu) # share of one core that the containers of nodes and gateways take together
         { at[$1] = $2; spent[$1] = $3 }
         END { printf "%-10s %5.1f %% of a core\n", "together", total }'
     ;;
-'') echo "usage: $0 up|down|clean|logs|status|cpu [SECONDS]|OTHER..." >&2; exit 2 ;;
+'') echo "usage: $0 up|down|clean|logs|status|ctl ARGS...|identities|cpu [SECONDS]|OTHER..." >&2; exit 2 ;;
 *) compose "$@" ;;
 esac

@@ -1,6 +1,6 @@
 #!/bin/bash
 # make test-compose: the whole profile, from nothing and back to nothing. Starts a Docker daemon by hand where none answers.
-#   test.sh            environment: ROUNDS (of the drill, 1), KEEP=1 (leave the daemon with its images), FABRIC;
+#   test.sh            environment: ROUNDS (of the drill, 1), KEEP=1 (leave the daemon with its images), FABRIC, SECURE=1;
 #                      BUILD_BY, DRILL_BY: commands put before builds and before what is timed, for machines that are shared
 # What it makes is named maroon-test, and its ports are its own, so it does not touch a stack that runs.
 set -euo pipefail
@@ -14,6 +14,7 @@ export S3_IMAGE=maroon-test-s3:local PROMETHEUS_IMAGE=maroon-test-prometheus:loc
 export PYTHONDONTWRITEBYTECODE=1
 export no_proxy="localhost,127.0.0.1${no_proxy:+,$no_proxy}" # curl asks published ports of this machine
 compose="sh deploy/docker/compose.sh"
+private=.maroon/compose/$COMPOSE_PROJECT_NAME
 began=$SECONDS
 step() { printf '=== %3d s  %s\n' $((SECONDS - began)) "$*"; }
 
@@ -21,6 +22,15 @@ left() { # what of this test is there
     docker ps -aq --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME | sed 's/^/container /'
     docker volume ls -q --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME | sed 's/^/volume /'
     docker network ls -q --filter label=com.docker.compose.project=$COMPOSE_PROJECT_NAME | sed 's/^/network /'
+}
+
+node_1_status() {
+    if [ "${SECURE:-}" = 1 ]; then
+        curl -fsS --noproxy '*' --cacert "$private/certs/admin.pem" --cert "$private/certs/admin.pem" \
+            --resolve "main.maroon.internal:$NODE_1_ADMIN_PORT:127.0.0.1" "https://main.maroon.internal:$NODE_1_ADMIN_PORT/v1/status"
+    else
+        curl -fsS "http://127.0.0.1:$NODE_1_ADMIN_PORT/v1/status"
+    fi
 }
 
 end() {
@@ -32,6 +42,7 @@ end() {
         LINES_EACH=30 $compose logs --no-color
     fi
     $compose clean >/dev/null 2>&1
+    rm -rf "$private"
     if [ -n "${own:-}" ] && [ "${KEEP:-}" != 1 ]; then
         sh deploy/docker/daemon.sh stop || status=1
         unset DOCKER_HOST
@@ -69,6 +80,12 @@ $compose up
 step "status of all nodes"
 $compose status
 
+if [ "${SECURE:-}" = 1 ]; then
+    step "security is required"
+    $compose ctl security --check
+    [ "$(curl -s -o /dev/null -w '%{http_code}' "http://127.0.0.1:$NODE_1_ADMIN_PORT/v1/status")" = 426 ]
+fi
+
 step "10,000 transfers through the published port $GATEWAY_0_PORT"
 ${DRILL_BY:-} python3 deploy/drills/drill.py transfers 10000 --on compose
 
@@ -91,9 +108,9 @@ echo "by its numbers $led node leads, and $answered transactions were answered"
 [ "$led" = 1 ] && [ "$answered" -gt 10000 ]
 
 step "a dump of the state in the S3 store"
-$compose exec -T gateway-0 maroonctl dump now --admin "$NODE_1:9100"
+$compose ctl dump now --admin "$NODE_1:9100"
 for _ in $(seq 60); do
-    dumped=$(curl -fsS "http://127.0.0.1:$NODE_1_ADMIN_PORT/v1/status" | jq -r '.dumps.lastSeq')
+    dumped=$(node_1_status | jq -r '.dumps.lastSeq')
     [ "$dumped" = 0 ] || break
     sleep 0.5
 done

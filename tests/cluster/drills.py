@@ -1,5 +1,5 @@
 """The drills of deploy/drills on the cluster of `make cluster`: the leader is paused, then all nodes are restarted one by one,
-in memory and on disk. As a person runs them; in a network namespace of its own, so that no port of the machine is taken.
+in memory, and on disk with SECURE=1. As a person runs them; in a network namespace of its own, so that no port of the machine is taken.
 
     drills.py [--rounds N] [--limits]       --limits: also how long clients and syncs waited, for a machine of its own"""
 import argparse
@@ -12,7 +12,7 @@ import tempfile
 import time
 
 from lib import cluster as c
-from lib import cpu_groups, network, scenario
+from lib import cpu_groups, http, network, scenario
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--rounds", type=int, default=1)
@@ -34,10 +34,14 @@ def drill(name, *options, expect=0):
     return json.loads(done.stdout.splitlines()[0]) if machine else None
 
 
-def with_cluster(durability, cpu_groups, what):
+def with_cluster(durability, cpu_groups, what, secure):
     try:
         subprocess.run([sys.executable, PLAY, "start"], check=True,
-                       env={**os.environ, "DURABILITY": durability, "CPU_GROUPS": "1" if cpu_groups else "0"})
+                       env={**os.environ, "DURABILITY": durability, "CPU_GROUPS": "1" if cpu_groups else "0", "SECURE": str(int(secure))})
+        assert http.request(f"127.0.0.1:{c.ADMIN_PORT}", "/v1/status").status == (426 if secure else 200)
+        if secure:  # the command that `make cluster` printed works
+            said = (pathlib.Path(os.environ["CLUSTER_STATE"]) / "cluster.log").read_text()
+            subprocess.run([*said.split("\nmaroonctl ")[1].splitlines()[0].split(), "--check"], check=True)
         what()
     except BaseException as error:
         print(f"failed: {error!r}", flush=True)
@@ -80,22 +84,22 @@ def on_disk():
 
 def drills():
     network.run("ip", "link", "set", "lo", "up")
-    with_cluster("memory", False, in_memory)
+    with_cluster("memory", False, in_memory, c.SECURE)
     if not cpu_groups.place():
         print("no CPU groups on this machine: the disk is tried without")
-    with_cluster("disk", bool(cpu_groups.place()), on_disk)
+    with_cluster("disk", bool(cpu_groups.place()), on_disk, True)
 
 
 def main():
     scenario.need_root()
-    scenario.need_programs(c.NODE, c.GATEWAY)
+    scenario.need_programs(c.NODE, c.GATEWAY, c.CTL)
     began = time.monotonic()
     with tempfile.TemporaryDirectory(prefix=f"maroon-cluster-{os.getpid()}-") as state:
         inside = subprocess.run(["unshare", "--net", sys.executable, __file__, "--inside", *sys.argv[1:]],
                                 env={**os.environ, "CLUSTER_STATE": state, "GATEWAYS": "2"})
         left = list(pathlib.Path(state).iterdir())
     assert inside.returncode == 0, f"status {inside.returncode}"
-    assert [path.name for path in left] == ["cluster.log"], f"left: {left}"
+    assert sorted(path.name for path in left) == ["certs", "cluster.log"], f"left: {left}"
     print(f"ok, {time.monotonic() - began:.1f} s")
 
 

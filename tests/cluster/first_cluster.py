@@ -80,7 +80,7 @@ def main():
         state = directory / ".maroon"
         (directory / "build").symlink_to(c.BUILD)
         shutil.copytree(c.ROOT / "examples/counter", directory / "examples/counter")
-        inherited = {key: value for key, value in os.environ.items() if key not in ("MAKEFLAGS", "GATEWAY_PORT", "GATEWAYS")}
+        inherited = {key: value for key, value in os.environ.items() if key not in ("MAKEFLAGS", "GATEWAY_PORT", "GATEWAYS", "SECURE")}
         environment = {**inherited, "HOME": name, "REPOSITORY": str(c.ROOT), "BUILD": str(c.BUILD), "CLUSTER_STATE": str(state)}
         shell = subprocess.Popen(["sh"], cwd=directory, env=environment, text=True, start_new_session=True,
                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)

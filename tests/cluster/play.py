@@ -5,7 +5,7 @@ is not touched and everything ends with that process. A program that ends is sta
 (deploy/drills) find it by cluster.json, and hold a node down by a file cluster.down-n<index>.
 
 Environment: GATEWAY_PORT, DURABILITY (memory or disk), GATEWAYS (1), CLUSTER_STATE (directory of its files), CPU_GROUPS (1: each
-program in a scheduling group of its own, as containers are)."""
+program in a scheduling group of its own, as containers are), SECURE (1: with identities, generated once into CLUSTER_STATE/certs)."""
 import json
 import os
 import pathlib
@@ -18,6 +18,7 @@ import time
 
 from lib import cluster as c
 from lib import network, scenario
+from lib.identities import Identities
 
 HERE = pathlib.Path(__file__).resolve().parent
 STATE = pathlib.Path(os.environ.get("CLUSTER_STATE") or c.ROOT / ".maroon")
@@ -68,6 +69,8 @@ def listen(port):
 def write_facts(cluster, http_port):
     facts = {"pid": os.getpid(), "base": cluster.network.base, "admin": [f"127.0.0.1:{c.ADMIN_PORT + i}" for i in range(NODES)],
              "gateways": [f"127.0.0.1:{http_port + i}" for i in range(GATEWAYS)]}
+    if cluster.secure:
+        facts.update(identity=str(cluster.identities.admin), cluster=cluster.identities.cluster)
     FACTS_FILE.write_text(json.dumps(facts))
 
 
@@ -90,6 +93,8 @@ def run():
     http_listeners = [listen(http_port + index) for index in range(GATEWAYS)]
     admin_listeners = [listen(c.ADMIN_PORT + index) for index in range(NODES)]
     with c.Cluster(cpu_groups=os.environ.get("CPU_GROUPS") == "1") as cluster:
+        if cluster.secure:
+            cluster.identities = Identities(c.absolute(c.CTL), STATE.resolve() / "certs", "test")
         cluster.start(nodes=NODES, gateways=GATEWAYS, node_keys={"durability": os.environ.get("DURABILITY") or "memory"})
         for index, listener in enumerate(http_listeners):
             forward(listener, (cluster.gateway_addresses[index].split(":")[0], c.HTTP_PORT))
@@ -97,8 +102,12 @@ def run():
         for index, listener in enumerate(admin_listeners):
             forward(listener, (cluster.node_addresses[index], c.ADMIN_PORT))
         for index in range(NODES):
-            print(f"node {index}    http://127.0.0.1:{c.ADMIN_PORT + index}/v1/status    "
-                  f"namespace {cluster.network.namespace(f'n{index}')}")
+            admin = f"127.0.0.1:{c.ADMIN_PORT + index}"
+            where = f"{admin} (TLS)" if cluster.secure else f"http://{admin}/v1/status"
+            print(f"node {index}    {where}    namespace {cluster.network.namespace(f'n{index}')}")
+        if cluster.secure:
+            admins = ",".join(f"127.0.0.1:{c.ADMIN_PORT + index}" for index in range(NODES))
+            print(f"maroonctl {c.absolute(c.CTL)} --identity-file {cluster.identities.admin} --admin {admins} security")
         print(f"etcd      ip netns exec {cluster.network.namespace('client')} etcdctl --endpoints {cluster.etcd.endpoints} "
               "get --prefix /maroon/")
         print(f"logs      {cluster.workdir}")
@@ -120,10 +129,17 @@ def running():
     return None
 
 
+def give_identities_to_caller():
+    """After `sudo make cluster`, the user who ran sudo can use maroonctl without it."""
+    if c.SECURE and "SUDO_UID" in os.environ:
+        for path in [STATE / "certs", *(STATE / "certs").iterdir()]:
+            os.chown(path, int(os.environ["SUDO_UID"]), -1, follow_symlinks=False)
+
+
 def start():
     if os.geteuid() != 0:
         sys.exit("make cluster needs root (network namespaces); make demo does not")
-    scenario.need_programs(c.NODE, c.GATEWAY)
+    scenario.need_programs(c.NODE, c.GATEWAY, *[c.CTL] * c.SECURE)
     if running():
         sys.exit("a cluster runs already; make stop-cluster ends it")
     subprocess.run([sys.executable, str(HERE / "cleanup.py")], check=True)
@@ -136,6 +152,7 @@ def start():
     while owner.poll() is None:
         lines = LOG_FILE.read_text().splitlines()
         if lines and lines[-1] == "ready":
+            give_identities_to_caller()
             print("\n".join(lines[:-1]))
             print("make stop-cluster ends it")
             return

@@ -13,6 +13,8 @@ import subprocess
 import tempfile
 import time
 
+from . import http, identities
+
 ROOT = pathlib.Path(__file__).resolve().parents[3]
 STATE = pathlib.Path(os.environ.get("CLUSTER_STATE") or ROOT / ".maroon")
 NODES = 3
@@ -32,6 +34,13 @@ def run(*command, check=True):
 def need_root(what):
     if os.geteuid() != 0:
         raise Trouble(f"{what} needs root")
+
+
+def use_identity(addresses, path, cluster):
+    """Makes requests to these admin addresses use TLS with the identity in `path`."""
+    if not os.access(path, os.R_OK):
+        raise Trouble(f"the cluster is secured, but {path} cannot be read; run the drill as the user who started the cluster")
+    http.SECURED.update(dict.fromkeys(addresses, lambda: identities.client(path, cluster)))
 
 
 def delay(in_namespace, interface, ms):
@@ -69,6 +78,8 @@ class Compose:
             self.containers[service] = container
         if "node-0" not in self.containers:
             raise Trouble("no container of node-0 exists; make run-compose starts them")
+        if self._docker("ps", "-aq", "--filter", f"id={self._node(0)}", "--filter", "label=maroon.secure"):
+            use_identity(self.admin, ROOT / ".maroon/compose" / self.settings["COMPOSE_PROJECT_NAME"] / "certs/admin.pem", "main")
 
     def _docker(self, *arguments):
         return run(*self.docker, *arguments)
@@ -192,6 +203,8 @@ class Namespaces(Bridge):
         self.nodes = len(facts["admin"])
         self.admin = facts["admin"]
         self.gateways = facts["gateways"]
+        if "identity" in facts:
+            use_identity(self.admin, pathlib.Path(facts["identity"]), facts["cluster"])
 
     def _pids(self, index):
         return [int(pid) for pid in run("ip", "netns", "pids", f"{self.base}-n{index}").split()]
