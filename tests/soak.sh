@@ -50,6 +50,16 @@ soak etcd_trouble etcd_trouble.py
 soak drills drills.py --rounds 20 --limits
 soak http_sizes http_sizes.py --all
 soak generated_clients generated_clients.py --types
+soak secure_migration_memory secure_migration.py --gateways 3 --window 60 --default-timing
+soak secure_migration_disk secure_migration.py --durability disk --default-timing
+soak secure_rotation secure_rotation.py --rotations 10
+soak secure_flood secure_flood.py --seconds 150 --senders 16 --all-nodes # longer than a cookie secret lasts
+# Ordinary scenarios on secured clusters.
+for scenario in basic failover crash handover loss rejoin bootstrap restore lost_all names paths link two_gateways receive_queues \
+    range_restart grow deploy reads; do
+    try "secured_$scenario" env SECURE=1 python3 "$here/cluster/$scenario.py"
+done
+try secured_partition env SECURE=1 python3 "$here/cluster/drill.py" partition
 soak idle idle.py --seconds 8 --limits
 soak rejoin_100mb rejoin.py --mib 96 --defaults --seconds 10 --epochs 2000
 soak bootstrap_1gib bootstrap.py --mib 1024 --kills 3 --interval 10

@@ -6,6 +6,8 @@ if is_variable('proto_dep')
   cluster_programs += executable('cluster-blaster', 'blaster.c', '../fuzz/mutate.c', dependencies: proto_dep,
     include_directories: root_inc, implicit_include_directories: false)
 endif
+cluster_programs += executable('cluster-hello-sender', 'hello_sender.c', dependencies: [proto_dep, gnutls_dep],
+  include_directories: root_inc, implicit_include_directories: false)
 # A node whose bank is wrong, for the quarantine. The symbol of an object file goes before the library's.
 cluster_programs += executable('cluster-node-diverging', node_sources, 'diverging_bank.c',
   include_directories: root_inc, dependencies: node_deps)
@@ -155,6 +157,10 @@ foreach name, scenario : {
   'released_lockers': ['released_lockers.py', 300, []],
   'upgrade': ['upgrade.py', 900, []],
   'upgrade_6cfbd354': ['upgrade.py', 900, ['--release', '6cfbd354']],
+  'secure_migration': ['secure_migration.py', 900, []],
+  'secure_rotation': ['secure_rotation.py', 400, []],
+  'secure_capture': ['secure_capture.py', 400, []],
+  'secure_flood': ['secure_flood.py', 400, []],
   'loopback': ['loopback.py', 120, []],
   'paused_reads': ['paused_reads.py', 180, []],
   'expiry': ['expiry.py', 400, []],

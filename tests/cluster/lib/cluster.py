@@ -61,6 +61,7 @@ class Cluster:
         secure: may also be set as an attribute, before the first node starts."""
         self.secure = secure
         self.identities = None
+        self.identity_files = {}  # host, such as "n0": another file than the shared node.pem or gateway.pem
         self.workdir = None
         self.network = None
         self.with_groups = cpu_groups
@@ -167,7 +168,7 @@ class Cluster:
             **keys,
         }
         if self.secure:
-            values.setdefault("identity-file", self.make_identities(values["cluster"]).node)
+            values.setdefault("identity-file", self.identity_files.get(name, self.make_identities(values["cluster"]).node))
             self.use_admin_identity(self.admin(index))
         program = self.node_programs.get(index, NODE)
         compilers = {"MAROON_COMPILERS": self.compilers[index]} if index in self.compilers else {}
@@ -187,7 +188,7 @@ class Cluster:
             "http-address": "0.0.0.0",
             "http-port": HTTP_PORT,
             **({} if key_range is None else {"key-range": key_range}),
-            **({"identity-file": self.make_identities().gateway} if self.secure else {}),
+            **({"identity-file": self.identity_files.get(name, self.make_identities().gateway)} if self.secure else {}),
             **(keys or {}),
         }
         process = Process(name, [absolute(self.gateway_program)] + flags(values), self.workdir, self.network.namespace(name),
