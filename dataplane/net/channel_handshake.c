@@ -583,6 +583,6 @@ enum wire_drop channel_handshake_receive(struct net_sessions *s, const struct wi
     case WIRE_STEP_CLIENT_FLIGHT: return take_client_flight(s, frame, source);
     case WIRE_STEP_REFUSED: return take_refused(s, step, source);
     case WIRE_STEP_INVITE: channel_invite_received(s, step, source); return WIRE_DROP_NONE;
-    default: return WIRE_DROP_FRAME_VALUE;
+    default: return WIRE_DROP_FRAME_VALUE; /* a byte from the network */
     }
 }

@@ -124,7 +124,7 @@ static enum wire_drop node_hello(struct net_sessions *s, const struct wire_hello
         return reason;
     /* A plaintext HELLO, which anyone can forge, must not lock out an authenticated one. */
     if (peer->session && hello->incarnation < peer->incarnation &&
-        (!via || channel_binding(s, peer)->bound))
+        (!s->channels || !via || channel_binding(s, peer)->bound))
         return WIRE_DROP_INCARNATION_OLD;
     struct net_peer *holder = session_find(s, hello->session);
     if (holder && holder != peer) /* two drew one number; the later must draw again */
@@ -528,7 +528,7 @@ static __attribute__((noinline)) bool hello_next(struct net_sessions *s, uint64_
         const struct answer *a = &s->answers[s->answer_first];
         s->answer_first = (s->answer_first + 1) % ANSWERS_MAX;
         s->answer_count--;
-        if (a->via.channel && !channel_usable(s->channels, a->via))
+        if (s->channels && a->via.channel && !channel_usable(s->channels, a->via))
             continue;
         *ret_address = a->address;
         *ret_length_bytes =

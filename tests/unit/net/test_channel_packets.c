@@ -161,6 +161,16 @@ static void recorded_packets_open(void **state) {
         assert_int_equal(deliver_hex(recorded[i].data), WIRE_DROP_NONE);
         assert_int_equal(b->data_count, i + 1);
         assert_int_equal(b->heard->session, 4711);
+
+        struct packet_cipher cipher; /* the server sends with the other key */
+        uint8_t associated[PACKET_ASSOCIATED_BYTES];
+        assert_true(data_packet(b, a, 24, &packet));
+        memcpy(associated, packet.bytes, 16);
+        memcpy(associated + 16, packet.bytes + 32, 8);
+        packet_cipher_init(&cipher, recorded[i].suite, done.server_key);
+        assert_true(packet_cipher_decrypt(&cipher, number_of(&packet), associated,
+                                          packet.bytes + 40, packet.length_bytes - 40,
+                                          packet.bytes + 16));
     }
 }
 
