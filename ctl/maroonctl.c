@@ -13,7 +13,6 @@
 #include "ctl/ctl_terminal.h"
 #include "ctl/ctl_tls.h"
 #include "gateway/transcode/names.h"
-#include "security/security.h"
 
 /* Returns false after reporting an invalid command line. */
 static bool read_command(struct ctl_options *ret_options, struct config *config) {
@@ -46,11 +45,6 @@ int main(int argc, char **argv) {
         return 0;
     }
     if (config.action == CONFIG_CHECK) {
-        char why[IDENTITY_ERROR_BYTES];
-        if (security_check_config(&config, NULL, why)) {
-            fprintf(stderr, "maroonctl: %s\n", why);
-            return 2;
-        }
         config_print(&config, stdout);
         if (config.argument_count > 0)
             (void)read_command(&options, &config);

@@ -40,8 +40,9 @@ void identity_files_read(const char *path, struct identity_files *ret_files) {
     bool is_directory = stat(path, &status) == 0 && S_ISDIR(status.st_mode);
     crypto_hash_sha256_state hash;
     crypto_hash_sha256_init(&hash);
-    ret_files->count = is_directory ? 3 : 1;
-    for (unsigned i = 0; i < ret_files->count; i++) {
+    const unsigned count = is_directory ? 3 : 1;
+    ret_files->count = count;
+    for (unsigned i = 0; i < count; i++) {
         struct identity_file *file = &ret_files->file[i];
         snprintf(file->path, sizeof file->path, "%s%s", path, is_directory ? names[i] : "");
         file->error = pem_read(file->path, &file->text);

@@ -293,10 +293,7 @@ int security_check_config(const struct config *config, struct identity **ret_ide
     struct security_setup setup = setup_of(
         config, config->program == CONFIG_NODE ? IDENTITY_ROLE_NODE : IDENTITY_ROLE_GATEWAY);
     struct identity *identity = NULL;
-    int error = setup.mode == SECURITY_OFF ? 0
-                : config->program == CONFIG_CTL
-                    ? identity_load(setup.identity_path, &identity, ret_error)
-                    : load(&setup, &identity, ret_error);
+    int error = setup.mode == SECURITY_OFF ? 0 : load(&setup, &identity, ret_error);
     if (ret_identity)
         *ret_identity = identity;
     else

@@ -35,7 +35,7 @@ int security_open_from_config(const struct config *config, enum identity_role ro
                               struct security **ret_security, char ret_error[IDENTITY_ERROR_BYTES]);
 void security_close(struct security *security);
 
-/* Loads and checks the identity as the program would at its start, without a thread or a log line.
+/* Loads and checks the identity as a node or gateway would at its start, without a thread or a log line.
  * `ret_identity` may be NULL; with security off, *ret_identity is NULL. */
 int security_check_config(const struct config *config, struct identity **ret_identity,
                           char ret_error[IDENTITY_ERROR_BYTES]);

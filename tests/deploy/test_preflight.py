@@ -274,7 +274,6 @@ def security(tree):
                                   (GATEWAY, ["--identity-file", tree.path / "missing"], "No such file")):
         assert cause in warned(*flags, program=program, status=1)["identity"]
         assert cause in fake.run([program, "--check-config", *flags], 2)
-    assert "No such file" in fake.run([CTL, "--check-config", "--identity-file", tree.path / "missing"], 2)
     for program, mode in ((NODE, "required"), (GATEWAY, "permissive")):
         assert f"security = {mode} needs identity-file" in fake.run([program, "--check-config", "--security", mode], 2)
     assert "not used because security is off" in fake.run([NODE, "--check-config", "--security=off", "--identity-file=missing"])
