@@ -15,7 +15,8 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
             net_session_sources],
     depend_files: files('../sim/channels/world.h', '../../dataplane/net/session_private.h'),
     command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize=alignment',
-              '-fno-sanitize-recover=undefined', '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include',
+              '-fno-sanitize-recover=undefined', '-fno-sanitize-coverage=trace-cmp',
+              '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include',
               '@INPUT@', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
   test('fuzz_channels', find_program('env'), depends: fuzz_channels, suite: ['fuzz', 'long'], timeout: 180,
     args: [fuzz_channels, '-max_total_time=4', '-max_len=512', '-len_control=0'])
