@@ -134,6 +134,15 @@ class Cluster:
         self.identities = self.identities or Identities(absolute(CTL), self.workdir / "certs", name)
         return self.identities
 
+    def _identities_for(self, name):
+        """A cluster that is restored under another name needs other identities. Gateways get theirs at their next start."""
+        old = self.make_identities(name)
+        if old.cluster != name:
+            self.identities = Identities(old.ctl, self.workdir / f"certs-of-{name}", name)
+            for gateway in self.gateways:
+                gateway.command = [word.replace(str(old.gateway), str(self.identities.gateway)) for word in gateway.command]
+        return self.identities
+
     def use_admin_identity(self, *addresses):
         """From now on maroonctl, and requests to these admin addresses, use TLS with the admin identity."""
         os.environ["MAROON_IDENTITY_FILE"] = str(self.identities.admin)
@@ -168,7 +177,7 @@ class Cluster:
             **keys,
         }
         if self.secure:
-            values.setdefault("identity-file", self.identity_files.get(name, self.make_identities(values["cluster"]).node))
+            values.setdefault("identity-file", self.identity_files.get(name, self._identities_for(values["cluster"]).node))
             self.use_admin_identity(self.admin(index))
         program = self.node_programs.get(index, NODE)
         compilers = {"MAROON_COMPILERS": self.compilers[index]} if index in self.compilers else {}
