@@ -112,9 +112,31 @@ static struct net_peer *node_of(struct net_sessions *s, uint8_t index, struct ne
     return best;
 }
 
+/* A permissive table may have accepted a plaintext HELLO that was forged, or replayed from another node's
+ * address. Forgets what such HELLOs claimed if it contradicts this authenticated one. */
+static void forget_false_claims(struct net_sessions *s, const struct wire_hello *hello,
+                                struct net_address source) {
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        struct net_peer *node = &s->peers[i];
+        if (channel_binding(s, node)->bound)
+            continue;
+        bool here = net_address_equal(node->address, source);
+        if (!here && node->session == hello->session)
+            session_renew(s, node);
+        /* A node knows the indexes from its configuration; a gateway learns them. */
+        if (s->own.role == WIRE_ROLE_GATEWAY && node->index != NET_INDEX_UNKNOWN &&
+            here != (node->index == hello->index)) {
+            session_renew(s, node);
+            node->index = NET_INDEX_UNKNOWN;
+        }
+    }
+}
+
 static enum wire_drop node_hello(struct net_sessions *s, const struct wire_hello *hello,
                                  struct net_address source, const struct channel *via,
                                  struct net_peer **ret_peer, bool *ret_renewed) {
+    if (via && s->channels->config.mode == SECURITY_PERMISSIVE)
+        forget_false_claims(s, hello, source);
     struct net_peer *peer = node_of(s, hello->index, source);
     if (!peer)
         return WIRE_DROP_SESSION_ADDRESS;
