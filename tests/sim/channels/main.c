@@ -90,7 +90,9 @@ static void run_seed(uint64_t seed) {
     world_open(&config);
     faults_open(seed);
     attacker_open(seed);
-    attacker_set((enum attacker_power)sim_random_below(&random, ATTACKER_INSIDER + 1));
+    enum attacker_power power =
+        (enum attacker_power)sim_random_below(&random, ATTACKER_INSIDER + 1);
+    attacker_set(power);
     uint64_t steps_per_fault = sim_random_between(&random, 2, 30);
     for (uint64_t steps = sim_random_between(&random, 50, 1000); steps > 0; steps--) {
         if (sim_random_below(&random, steps_per_fault) == 0)
@@ -100,6 +102,12 @@ static void run_seed(uint64_t seed) {
     }
     attacker_set(ATTACKER_ABSENT);
     faults_stop();
+    if (power == ATTACKER_INSIDER && !all_secured()) {
+        /* Without a channel, nothing corrects a gateway that a forged HELLO has misled. */
+        world_run(3 * config.latency_us);
+        for (uint32_t p = config.nodes; p < world.process_count; p++)
+            world_start(&world.processes[p]);
+    }
     await_recovery();
     /* An attacker can prevent rekeying, so a short key limit would end the channel. */
     if (all_secured() && !config.key_limit_us && !config.key_limit_bytes)
