@@ -14,6 +14,8 @@
 #define LIMIT_BURST 100
 #define LIMIT_INTERVAL_MS 10000
 #define SUMMARY_MS 10000
+#define REPEATS_MS 300000
+#define REPEATS_MAX 256
 #define STALLED_MS 1000 /* changes no longer wait for the disk */
 #define STALLED_ALARM_MS 5000
 #define TEXT_BYTES 1024
@@ -28,7 +30,8 @@ struct admin_audit {
     struct audit_file *file;
     loop_timer_handler progress;
     void *context;
-    struct loop_timer summary_timer;
+    struct loop_timer summary_timer, repeats_timer;
+    json_t *repeats; /* by access_key: null, or the latest repeat with its count */
     struct {
         uint64_t paid_ms; /* when the records so far fit the rate again */
         uint64_t skipped;
@@ -44,11 +47,18 @@ static void set(json_t *object, const char *name, json_t *value) {
 }
 
 /* Text from a client, without control characters and cut to fewer than `max_bytes`. */
-static const char *clean(const char *text, size_t max_bytes, char ret_text[TEXT_BYTES]) {
-    size_t length = strnlen(text, max_bytes - 1);
+static const char *clean_bytes(const char *text, size_t bytes, size_t max_bytes,
+                               char ret_text[TEXT_BYTES]) {
+    size_t length = bytes < max_bytes ? bytes : max_bytes - 1;
     memcpy(ret_text, text, length);
-    ret_text[text_clean(ret_text, length)] = '\0';
+    size_t whole = text_clean(ret_text, length);
+    memset(ret_text + whole, '?', length - whole); /* an incomplete character must not vanish */
+    ret_text[length] = '\0';
     return ret_text;
+}
+
+static const char *clean(const char *text, size_t max_bytes, char ret_text[TEXT_BYTES]) {
+    return clean_bytes(text, strlen(text), max_bytes, ret_text);
 }
 
 static json_t *new_record(const char *event) {
@@ -71,14 +81,16 @@ struct arguments {
     size_t count_max, text_bytes;
 };
 
-/* Of two arguments with one name, handlers use the first. */
+/* Records what handlers see: the first of two arguments with one name, a name in its full length
+ * even if it contains a NUL, and a value up to its first NUL. */
 static enum MHD_Result add_argument(void *context, enum MHD_ValueKind kind, const char *name,
-                                    const char *value) {
-    (void)kind;
+                                    size_t name_bytes, const char *value, size_t value_bytes) {
+    (void)kind, (void)value_bytes;
     const struct arguments *arguments = context;
     char key[TEXT_BYTES], text[TEXT_BYTES];
     value = is_secret(name) ? "(omitted)" : value ? value : "";
-    if (!json_object_get(arguments->object, clean(name, arguments->text_bytes, key)))
+    if (!json_object_get(arguments->object,
+                         clean_bytes(name, name_bytes, arguments->text_bytes, key)))
         set(arguments->object, key, json_string(clean(value, arguments->text_bytes, text)));
     return json_object_size(arguments->object) < arguments->count_max ? MHD_YES : MHD_NO;
 }
@@ -101,7 +113,8 @@ static json_t *describe(const char *event, const struct admin_request *request, 
     set(record, "tls", json_boolean(connection->tls.session));
     set(record, "method", json_string(clean(method, arguments.text_bytes, text)));
     set(record, "route", json_string(clean(path, arguments.text_bytes, text)));
-    MHD_get_connection_values(request->connection, MHD_GET_ARGUMENT_KIND, add_argument, &arguments);
+    MHD_get_connection_values_n(request->connection, MHD_GET_ARGUMENT_KIND, add_argument,
+                                &arguments);
     set(record, "arguments", arguments.object);
     if (request->change_number)
         admin_number(record, "change", request->change_number);
@@ -164,6 +177,8 @@ static bool within_limit(struct admin_audit *audit, enum limit limit) {
     return false;
 }
 
+static void emit_repeats(void *context);
+
 static void on_progress(void *context) {
     struct admin_audit *audit = context;
     struct audit_file_status status = audit_file_status(audit->file);
@@ -172,9 +187,65 @@ static void on_progress(void *context) {
                         "why=%s do=\"make audit.log in data-dir writable, or free some space\"",
                         mrn_log_quote(strerror(status.error)));
     audit->error_logged = status.error;
-    if (status.lost > audit->lost_reported)
+    if (status.lost > audit->lost_reported) {
+        emit_repeats(audit); /* the record that they repeat may be among the lost */
         summarize_later(audit);
+    }
     audit->progress(audit->context);
+}
+
+/* ---- repeated data accesses ---- */
+
+/* Who read what, as malloc'ed text. NULL if the access always gets its own record. The client's port
+ * and the cursor of the application log are left out, because they change from poll to poll. */
+static char *access_key(const json_t *record, const char *path, const char *host) {
+    json_t *copy = strcmp(path, "/v1/snapshot") != 0 ? json_deep_copy(record) : NULL;
+    if (!copy)
+        return NULL;
+    (void)json_object_del(copy, "time");
+    set(copy, "address", admin_text(host));
+    if (strcmp(path, "/v1/logs") == 0)
+        (void)json_object_del(json_object_get(copy, "arguments"), "after");
+    char *key = json_dumps(copy, JSON_COMPACT);
+    json_decref(copy);
+    return key;
+}
+
+static void emit_repeats(void *context) {
+    struct admin_audit *audit = context;
+    const char *key;
+    json_t *latest;
+    json_object_foreach(audit->repeats, key, latest) {
+        if (json_is_null(latest))
+            continue;
+        uint64_t count = (uint64_t)json_integer_value(json_object_get(latest, "count"));
+        json_t *record = new_record("repeated");
+        (void)json_object_update_missing(record, latest);
+        (void)json_object_set(record, "last", json_object_get(latest, "time"));
+        admin_number(record, "count", count);
+        (void)emit(audit, record, count, false);
+    }
+    (void)json_object_clear(audit->repeats);
+}
+
+/* Takes `record`. The first access of a kind is written at once, so a crash loses only a count. */
+static void record_access(struct admin_audit *audit, const struct admin_request *request,
+                          const char *path, json_t *record) {
+    char *key = access_key(record, path, admin_callers_connection(request->connection)->host);
+    const json_t *previous = key ? json_object_get(audit->repeats, key) : NULL;
+    if (previous) {
+        set(record, "count",
+            json_integer(json_integer_value(json_object_get(previous, "count")) + 1));
+        set(audit->repeats, key, record);
+    } else if (request->caller.roles & IDENTITY_ROLE_NODE && !within_limit(audit, LIMIT_NODE)) {
+        json_decref(record);
+    } else if (emit(audit, record, 1, false) && key &&
+               json_object_size(audit->repeats) < REPEATS_MAX) {
+        set(audit->repeats, key, json_null());
+        if (!audit->repeats_timer.set)
+            loop_timer_set(audit->loop, &audit->repeats_timer, REPEATS_MS, emit_repeats, audit);
+    }
+    free(key);
 }
 
 /* ---- the interface ---- */
@@ -185,9 +256,11 @@ struct admin_audit *admin_audit_open(struct loop *loop, const char *directory,
     if (!audit)
         return NULL;
     *audit = (struct admin_audit){.loop = loop, .progress = progress, .context = context};
-    audit->file = audit_file_open(loop, directory, on_progress, audit);
+    audit->repeats = json_object();
+    audit->file = audit->repeats ? audit_file_open(loop, directory, on_progress, audit) : NULL;
     if (audit->file)
         return audit;
+    json_decref(audit->repeats);
     free(audit);
     return NULL;
 }
@@ -195,8 +268,11 @@ struct admin_audit *admin_audit_open(struct loop *loop, const char *directory,
 void admin_audit_close(struct admin_audit *audit) {
     if (!audit)
         return;
+    emit_repeats(audit);
     summarize(audit);
+    loop_timer_clear(audit->loop, &audit->repeats_timer);
     loop_timer_clear(audit->loop, &audit->summary_timer);
+    json_decref(audit->repeats);
     audit_file_close(audit->file);
     free(audit);
 }
@@ -217,12 +293,14 @@ bool admin_audit_is_written(struct admin_audit *audit, uint64_t position) {
 void admin_audit_result(struct admin_audit *audit, struct admin_request *request,
                         const char *method, const char *path, unsigned status) {
     bool change = request->change_number != 0;
-    if (!audit ||
-        (!change && request->caller.roles & IDENTITY_ROLE_NODE && !within_limit(audit, LIMIT_NODE)))
+    if (!audit)
         return;
     json_t *record = describe(change ? "result" : "access", request, method, path, false);
     set(record, "status", json_integer(status));
-    (void)emit(audit, record, 1, false);
+    if (change)
+        (void)emit(audit, record, 1, false);
+    else
+        record_access(audit, request, path, record);
 }
 
 void admin_audit_refusal(struct admin_audit *audit, struct admin_request *request,

@@ -19,7 +19,8 @@ uint64_t admin_audit_start(struct admin_audit *audit, struct admin_request *requ
                            const char *method, const char *path);
 bool admin_audit_is_written(struct admin_audit *audit, uint64_t position);
 
-/* Records the response to a change that was started, or else a data access. */
+/* Records the response to a change that was started, or else a data access. Repeats of an access are
+ * counted, and written as one record later. */
 void admin_audit_result(struct admin_audit *audit, struct admin_request *request,
                         const char *method, const char *path, unsigned status);
 

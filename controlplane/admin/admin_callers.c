@@ -113,10 +113,12 @@ static bool secure(struct admin_callers *callers, struct admin_caller_entry *ent
 
 static void forget_tls(struct admin_callers *callers, struct admin_caller_entry *entry) {
     if (entry->opening_ms) {
+        char why[IDENTITY_ERROR_BYTES];
         callers->opening--;
         mrn_log_warning("admin_handshake_failed", "address=%s why=%s", entry->connection.address,
-                        mrn_log_quote(entry->closing ? "the client sent no request in time"
-                                                     : admin_tls_failure(&entry->connection.tls)));
+                        mrn_log_quote(entry->closing
+                                          ? "the client sent no request in time"
+                                          : admin_tls_failure(&entry->connection.tls, why)));
     }
     admin_tls_detach(&entry->connection.tls);
 }

@@ -1,41 +1,108 @@
 #include "controlplane/admin/admin_guard.h"
 
+#include <poll.h>
 #include <stdio.h>
+#include <string.h>
+#include <sys/socket.h>
+
+#include "security/certificate.h"
 
 /* Finite-field groups would let a client choose a handshake that takes many times as long. */
 #define PRIORITIES "NORMAL:-VERS-ALL:+VERS-TLS1.3:-GROUP-DH-ALL"
+
+/* A client names the cluster that it expects in its server name indication. */
+static void note_other_cluster(struct admin_tls *tls) {
+    char name[IDENTITY_NAME_BYTES + sizeof IDENTITY_DNS_SUFFIX];
+    size_t bytes = sizeof name;
+    unsigned type;
+    char *dot =
+        gnutls_server_name_get(tls->session, name, &bytes, &type, 0) ? NULL : strchr(name, '.');
+    if (!dot || strcmp(dot, IDENTITY_DNS_SUFFIX) != 0)
+        return;
+    *dot = '\0';
+    if (certificate_cluster_is_valid(name) &&
+        strcmp(name, identity_facts(tls->identity)->cluster) != 0)
+        memcpy(tls->other_cluster, name, strlen(name) + 1);
+}
 
 static int on_finished(gnutls_session_t session, unsigned type, unsigned when, unsigned incoming,
                        const gnutls_datum_t *message) {
     (void)type, (void)when, (void)message;
     struct admin_tls *tls = gnutls_db_get_ptr(session);
     *(incoming ? &tls->client_finished : &tls->server_finished) = true;
+    if (!incoming)
+        note_other_cluster(tls);
     return 0;
 }
 
-/* The client's alert cannot tell us: OpenSSL sends it in plaintext where GnuTLS expects ciphertext. */
-const char *admin_tls_failure(const struct admin_tls *tls) {
+/* OpenSSL rejects a certificate with an alert in plaintext. GnuTLS expects ciphertext at that point and
+ * does not report the alert, so we look at the record before it does. */
+static ssize_t receive(gnutls_transport_ptr_t context, void *buffer, size_t max_bytes) {
+    static const uint8_t fatal_alert[] = {21, 3, 3, 0, 2, GNUTLS_AL_FATAL};
+    struct admin_tls *tls = context;
+    uint8_t record[sizeof fatal_alert + 1];
+    if (tls->server_finished && !tls->client_finished) {
+        ssize_t count = recv(tls->socket, record, sizeof record, MSG_PEEK);
+        if (count < 0)
+            return count;
+        if (count == (ssize_t)sizeof record && !memcmp(record, fatal_alert, sizeof fatal_alert))
+            tls->alert = record[sizeof fatal_alert];
+    }
+    return recv(tls->socket, buffer, max_bytes, 0);
+}
+
+static int wait_to_receive(gnutls_transport_ptr_t context, unsigned timeout_ms) {
+    struct pollfd socket = {.fd = ((struct admin_tls *)context)->socket, .events = POLLIN};
+    return poll(&socket, 1, (int)timeout_ms);
+}
+
+const char *admin_tls_failure(const struct admin_tls *tls, char ret_text[IDENTITY_ERROR_BYTES]) {
+    if (tls->other_cluster[0]) {
+        snprintf(ret_text, IDENTITY_ERROR_BYTES,
+                 "wrong_cluster: the client expects another cluster, \"%s\"", tls->other_cluster);
+        return ret_text;
+    }
+    if (tls->alert == GNUTLS_A_UNKNOWN_CA)
+        return "wrong_ca: the client rejected this node's certificate because it trusts another CA";
+    if (tls->alert == GNUTLS_A_CERTIFICATE_EXPIRED)
+        return "expired: the client rejected this node's certificate as expired; renew it, or "
+               "check the client's clock";
+    if (tls->alert) {
+        const char *name = gnutls_alert_get_name((gnutls_alert_description_t)tls->alert);
+        snprintf(ret_text, IDENTITY_ERROR_BYTES,
+                 "the client rejected this node's certificate with TLS alert %u (%s)", tls->alert,
+                 name ? name : "unknown");
+        return ret_text;
+    }
     if (tls->client_finished)
-        return "the client left after the handshake; it may expect the name of another cluster";
+        return "the client left after the handshake; it may expect another name than "
+               "CLUSTER" IDENTITY_DNS_SUFFIX;
     if (tls->server_finished)
         return "the client left when it saw this node's certificate; it may trust another CA, "
-               "expect "
-               "another name, or consider the certificate expired";
+               "expect another name, or consider the certificate expired";
     return "the client did not offer a valid TLS 1.3 handshake";
 }
 
 bool admin_tls_attach(struct admin_tls *ret_tls, struct security *security,
                       gnutls_session_t session) {
     *ret_tls = (struct admin_tls){.session = session, .identity = security_identity(security)};
+    if (!ret_tls->identity || gnutls_priority_set_direct(session, PRIORITIES, NULL) ||
+        gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE,
+                               identity_credentials(ret_tls->identity)))
+        return false; /* the session keeps no pointer to *ret_tls */
+    gnutls_transport_ptr_t receiver, sender;
+    ret_tls->socket = gnutls_transport_get_int(session);
+    gnutls_transport_get_ptr2(session, &receiver, &sender);
+    gnutls_transport_set_ptr2(session, ret_tls, sender);
+    gnutls_transport_set_pull_function(session, receive);
+    gnutls_transport_set_pull_timeout_function(session, wait_to_receive);
     gnutls_db_set_ptr(session, ret_tls); /* the session's own pointer is the HTTP server's */
     gnutls_handshake_set_hook_function(session, GNUTLS_HANDSHAKE_FINISHED, GNUTLS_HOOK_POST,
                                        on_finished);
     gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST);
     /* Given a list of CAs, some clients withhold a foreign certificate, and never learn its fault. */
     gnutls_certificate_send_x509_rdn_sequence(session, 1);
-    return ret_tls->identity && !gnutls_priority_set_direct(session, PRIORITIES, NULL) &&
-           !gnutls_credentials_set(session, GNUTLS_CRD_CERTIFICATE,
-                                   identity_credentials(ret_tls->identity));
+    return true;
 }
 
 void admin_tls_detach(struct admin_tls *tls) {

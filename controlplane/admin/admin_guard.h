@@ -20,20 +20,23 @@ struct admin_tls {
     gnutls_session_t session; /* NULL: plain HTTP */
     struct identity *identity;
     bool server_finished, client_finished; /* their parts of the handshake */
-    bool verified;                         /* the members below are set */
+    int socket;
+    uint8_t alert; /* with which the client ended the handshake; 0: none */
+    char other_cluster[IDENTITY_NAME_BYTES]; /* that the client asked for; "": none */
+    bool verified;                           /* the members below are set */
     enum identity_refusal refusal;
     struct peer_identity peer;
     char why[IDENTITY_ERROR_BYTES];
 };
 
-/* Configures a new server session with the current identity. Call admin_tls_detach when the session
+/* Configures a new server session, which has its socket, with the current identity. Call admin_tls_detach when the session
  * has ended, also after false. *ret_tls must not move until then. */
 bool admin_tls_attach(struct admin_tls *ret_tls, struct security *security,
                       gnutls_session_t session);
 void admin_tls_detach(struct admin_tls *tls);
 
-/* The likely reason why a client left without sending a request. It does not use the session. */
-const char *admin_tls_failure(const struct admin_tls *tls);
+/* Why a client left without sending a request, as far as it told us. It does not use the session. */
+const char *admin_tls_failure(const struct admin_tls *tls, char ret_text[IDENTITY_ERROR_BYTES]);
 
 /* Whether a certificate that was accepted has lost its validity since the last check; then tls->why
  * gives the reason. */

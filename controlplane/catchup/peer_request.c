@@ -16,14 +16,15 @@
 static int send_request(struct peer_request *request);
 
 /* libcurl has verified the certificate. */
-static bool read_peer(const char *pem, struct peer_identity *ret_peer) {
+static bool read_peer(const char *pem, const char *own_cluster, struct peer_identity *ret_peer) {
     gnutls_x509_crt_t certificate;
     char cluster[IDENTITY_NAME_BYTES];
     if (!pem || gnutls_x509_crt_init(&certificate))
         return false;
     gnutls_datum_t text = {(unsigned char *)(uintptr_t)pem, (unsigned)strlen(pem)};
     bool read = !gnutls_x509_crt_import(certificate, &text, GNUTLS_X509_FMT_PEM) &&
-                !certificate_read_identity(certificate, ret_peer, cluster);
+                !certificate_read_identity(certificate, ret_peer, cluster) &&
+                strcmp(cluster, own_cluster) == 0;
     gnutls_x509_crt_deinit(certificate);
     return read;
 }
@@ -36,8 +37,9 @@ static bool peer_is_revoked(struct peer_request *request) {
 
 static bool check_server(void *context, const char *certificate_pem) {
     struct peer_request *request = context;
-    if (!read_peer(certificate_pem, &request->peer) || !(request->peer.roles & IDENTITY_ROLE_NODE))
-        request->refusal = "its certificate is not that of a node";
+    if (!read_peer(certificate_pem, identity_facts(request->identity)->cluster, &request->peer) ||
+        !(request->peer.roles & IDENTITY_ROLE_NODE))
+        request->refusal = "its certificate is not that of a node of this cluster";
     return !request->refusal && !peer_is_revoked(request);
 }
 

@@ -133,6 +133,19 @@ def check_without_certificate(node, routes):
     assert node.record(event="result", auth="token", route="/v1/dump")["name"] == ""
 
 
+def send_alert(node, description):
+    """Rejects the node's certificate with a plaintext alert, as OpenSSL does."""
+    outgoing = ssl.MemoryBIO()
+    with contextlib.suppress(ssl.SSLWantReadError):
+        ssl.create_default_context().wrap_bio(ssl.MemoryBIO(), outgoing, server_hostname="main.maroon.internal").do_handshake()
+    with socket.create_connection(("127.0.0.1", node.port + 1), 120) as connection, contextlib.suppress(ConnectionResetError):
+        connection.sendall(outgoing.read())
+        assert connection.recv(1)
+        connection.sendall(bytes([21, 3, 3, 0, 2, 2, description]))
+        while connection.recv(1 << 16):
+            pass
+
+
 def check_invalid_certificates(node):
     ids = node.ids
     invalid = {"wrong_ca": ids.foreign("stranger", "admin"), "expired": ids.expired("old", "admin"),
@@ -154,7 +167,8 @@ def check_invalid_certificates(node):
     assert "wrong cluster: " in node.ctl(invalid["wrong_cluster"], "status", status=1)
     other = identities.Identities(c.absolute(c.CTL), node.cluster.workdir / "other", "main")
     assert "wrong CA: " in node.ctl(other.admin, "status", status=1), "SSL_CERT_FILE must not count"
-    for cause in ("another CA", "another (cluster|name)", "TLS 1.3"):
+    send_alert(node, 45)
+    for cause in ("another CA", "wrong_cluster: .*other", "expired: ", "TLS 1.3"):
         node.wait(lambda text=cause: re.search(f"admin_handshake_failed .*{text}", node.log()), f"the node logs {cause}")
 
 
@@ -231,8 +245,9 @@ def check_crowd(node):
 
 
 def check_audit(node):
-    status = node.ask("operate", "/v1/term-base?to=x%0A%22y%FF&to=2&response=c0ffee&Token=c0ffee", "POST", b"c0ffee", BEARER).status
-    arguments = {"to": 'x?"y?', "response": "(omitted)", "Token": "(omitted)"}
+    path = "/v1/term-base?to%00=1&to%E2%82=3&to=x%0A%22y%FF&to=2&response=c0ffee&Token=c0ffee"
+    status = node.ask("operate", path, "POST", b"c0ffee", BEARER).status
+    arguments = {"to?": "1", "to??": "3", "to": 'x?"y?', "response": "(omitted)", "Token": "(omitted)"}
     result = node.record(event="result", arguments=arguments)
     start, = node.records(event="start", change=result["change"])
     assert status == result["status"] == 400 and start["time"] <= result["time"] and start["serial"], (start, result)
@@ -275,13 +290,20 @@ def check_limits(node):
     node.audit.unlink(missing_ok=True)
     for holder in (None, "read", "node", "data"):
         with node.connect(holder) as connection:
-            for _ in range(150):
-                exchange(connection, "/v1/logs")
+            for index in range(150):
+                exchange(connection, f"/v1/logs?application=a{index}")
+    with node.connect("admin") as connection:
+        for index in range(50):
+            exchange(connection, f"/v1/logs?after={index}")
+    assert node.ask("admin", "/v1/logs?after=50").status == node.ask("admin", "/v1/logs?after=51&reads=1").status == 200
     assert node.process.stop() == 0
     for name, kind in (("", "anonymous"), ("read", "forbidden"), ("node", "node")):
         skipped = sum(int(record["count"]) for record in node.records(event="skipped", kind=kind))
         assert skipped > 0 and skipped + len(node.records(name=name)) == 150, (kind, skipped)
     assert len(node.records(name="data")) == 150
+    polls = [(record["event"], record["arguments"], record.get("count")) for record in node.records(name="admin")]
+    assert polls == [("access", {"after": "0"}, None), ("access", {"after": "51", "reads": "1"}, None),
+                     ("repeated", {"after": "50"}, "50")], polls
 
 
 def check_permissive(node, routes):

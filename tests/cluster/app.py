@@ -31,6 +31,7 @@ def developed(cluster, ctl, port):
     assert subprocess.run([ctl, "app", "new", "tally"], cwd=work, stderr=subprocess.DEVNULL).returncode == 1, "nothing is written over"
     dev = Process("dev", [ctl, "app", "dev", "tally"], work, environment={
         "PORT": str(port), "GATEWAY_PORT": str(port), "TMPDIR": str(cluster.workdir), "HOME": str(work),
+        "MAROON_IDENTITY_FILE": str(work / "missing.pem"), "MAROON_SECURITY": "required",
         "MAROON_ETCD_ENDPOINTS": "http://127.0.0.1:9", "MAROON_INDEX": "1"}).start()  # a cluster that lives is not meant
     cluster.others.append(dev)
     source = work / "tally" / "tally.c"
