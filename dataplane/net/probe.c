@@ -29,9 +29,18 @@ static void send(struct net_probe *probe, struct net_address to, enum wire_kind 
     net_tx(probe->endpoint, &packet, 1);
 }
 
+static bool among(uint64_t token, const uint64_t *known, uint32_t known_count) {
+    for (uint32_t i = 0; i < known_count; i++)
+        if (known[i] == token)
+            return true;
+    return false;
+}
+
 void net_probe_ask(struct net_probe *probe, struct net_address to, uint64_t nonce,
                    uint64_t now_us) {
     struct wire_ping ping = {.nonce = nonce, .sent_ns = now_us * 1000};
+    if (!among(nonce, probe->asked, NET_PROBE_ASKED_COUNT))
+        probe->asked[probe->asked_count++ % NET_PROBE_ASKED_COUNT] = nonce;
     send(probe, to, WIRE_PING, &ping, sizeof ping);
     net_flush(probe->endpoint);
 }
@@ -46,10 +55,19 @@ static void heard(struct net_probe *probe, struct net_address from, uint64_t tok
     }
 }
 
+static bool has_responded(const struct net_probe *probe, struct net_address from, uint64_t token) {
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (probe->heard[i].token == token && net_address_equal(probe->heard[i].address, from))
+            return true;
+    return false;
+}
+
 static void take_hello(struct net_probe *probe, const struct wire_frame *frame,
                        struct net_address from, const char own_cluster[WIRE_CLUSTER_BYTES]) {
     struct wire_hello hello;
     memcpy(&hello, frame->payload, sizeof hello);
+    if (probe->secured && !has_responded(probe, from, hello.process_token))
+        return;
     if (hello.role == WIRE_ROLE_NODE && hello.configuration_id &&
         (!hello.cluster[0] || memcmp(hello.cluster, own_cluster, sizeof hello.cluster) == 0))
         probe->running = (struct net_probe_peer){from, hello.process_token, true};
@@ -79,6 +97,10 @@ static void take(struct net_probe *probe, const struct net_packet *packet, uint6
         if (step > 0 && frame.kind == WIRE_PONG) {
             struct wire_pong pong;
             memcpy(&pong, frame.payload, sizeof pong);
+            /* Otherwise any host could keep a secured node from starting. */
+            if (probe->secured &&
+                (!pong.nonce || !among(pong.nonce, probe->asked, NET_PROBE_ASKED_COUNT)))
+                return;
             probe->nonce = pong.nonce;
             probe->token = pong.process_token;
             bool foreign =
@@ -113,13 +135,6 @@ bool net_probe_other(const struct net_probe *probe, char ret_cluster[WIRE_CLUSTE
     ret_cluster[WIRE_CLUSTER_BYTES] = '\0';
     *ret_from = probe->other_from;
     return true;
-}
-
-static bool among(uint64_t token, const uint64_t *known, uint32_t known_count) {
-    for (uint32_t i = 0; i < known_count; i++)
-        if (known[i] == token)
-            return true;
-    return false;
 }
 
 uint64_t net_probe_runs(struct net_probe *probe, const uint64_t *known, uint32_t known_count,

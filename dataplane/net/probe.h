@@ -19,6 +19,8 @@
 
 #include "dataplane/net/net.h"
 
+#define NET_PROBE_ASKED_COUNT 128
+
 struct net_probe_peer {
     struct net_address address;
     uint64_t token; /* of its process; 0: nobody */
@@ -29,6 +31,9 @@ struct net_probe {
     struct net_endpoint *endpoint;
     bool secured; /* this node has an identity */
     uint64_t packet_number;
+    /* The nonces of the latest PINGs. A secured node ignores a PONG with any other. */
+    uint64_t asked[NET_PROBE_ASKED_COUNT];
+    uint32_t asked_count;
     uint64_t nonce, token;          /* of the last PONG; nonce 0: none */
     char other[WIRE_CLUSTER_BYTES]; /* another cluster that a PONG named; "": none */
     struct net_address other_from;

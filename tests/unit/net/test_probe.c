@@ -180,12 +180,61 @@ static void noise_is_dropped(void **state) {
     assert_false(net_probe_answer(&probes[1], 8, &token));
 }
 
+/* Sends a frame from the second net, and lets the first probe take it. */
+static void send_unasked(enum wire_kind kind, const void *payload, uint32_t bytes) {
+    struct net_packet packet;
+    struct wire_writer writer;
+    struct net_counters before, after;
+    net_endpoint_counters(probes[0].endpoint, &before);
+    assert_true(net_packet_alloc(probes[1].endpoint, &packet));
+    wire_writer_begin(&writer, packet.bytes, WIRE_PACKET_SENT_BYTES, WIRE_STAGE_INGRESS, 0);
+    memcpy(wire_writer_frame(&writer, kind, 0, bytes), payload, bytes);
+    packet.length_bytes = wire_writer_end(&writer, 1, 0);
+    packet.address = address_of(0);
+    net_tx(probes[1].endpoint, &packet, 1);
+    net_flush(probes[1].endpoint);
+    after = before;
+    for (int i = 0; i < TRIES && after.rx_packets == before.rx_packets; i++) {
+        usleep(1000);
+        net_probe_serve(&probes[0], 1147, OURS, now_us);
+        net_endpoint_counters(probes[0].endpoint, &after);
+    }
+    assert_true(after.rx_packets > before.rx_packets);
+}
+
+static void a_secured_node_believes_only_responses(void **state) {
+    (void)state;
+    char name[WIRE_CLUSTER_BYTES + 1];
+    struct net_address from;
+    struct wire_pong pong = {.nonce = 21, .process_token = 3, .cluster = "others"};
+    const struct wire_hello hello = {.session = 1,
+                                     .role = WIRE_ROLE_NODE,
+                                     .process_token = 3,
+                                     .configuration_id = 9,
+                                     .ranges = {WIRE_RANGE_NONE, WIRE_RANGE_NONE}};
+    net_probe_serve(&probes[0], 1147, OURS, now_us); /* what earlier tests left */
+    net_probe_open(&probes[0], nets[0]);
+    probes[0].secured = true;
+    send_unasked(WIRE_PONG, &pong, sizeof pong);
+    send_unasked(WIRE_HELLO, &hello, sizeof hello);
+    assert_false(net_probe_other(&probes[0], name, &from));
+    assert_int_equal(net_probe_runs(&probes[0], NULL, 0, now_us, &from), 0);
+
+    net_probe_ask(&probes[0], address_of(1), pong.nonce, now_us);
+    send_unasked(WIRE_PONG, &pong, sizeof pong);
+    send_unasked(WIRE_HELLO, &hello, sizeof hello);
+    assert_true(net_probe_other(&probes[0], name, &from));
+    assert_int_equal(net_probe_runs(&probes[0], NULL, 0, now_us, &from), 3);
+    net_probe_serve(&probes[1], 4711, OURS, now_us);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_that_starts_too_answers),
         cmocka_unit_test(one_that_starts_does_not_run),
         cmocka_unit_test(one_that_runs_answers),
         cmocka_unit_test(noise_is_dropped),
+        cmocka_unit_test(a_secured_node_believes_only_responses),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }
