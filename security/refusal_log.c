@@ -106,6 +106,12 @@ bool refusal_log_write(struct refusal_log *log, struct security *security,
              notice.ipv4 >> 8 & 255, notice.ipv4 & 255, notice.port);
     if (notice.kind == REFUSAL_BY_PEER)
         log_refused_by_peer(security, reason, address, advice->ours);
+    else if (notice.kind == REFUSAL_SILENCE)
+        mrn_log_warning(
+            "handshake_unanswered",
+            "peer=%s do=\"the node does not respond to handshakes and may have security "
+            "off: check that it is running and reachable, and set its identity-file\"",
+            address);
     else if (notice.kind == REFUSAL_OF_CHANNEL)
         mrn_log_warning("channel_closed", "reason=%s peer=%s peer_name=%s peer_serial=%s do=\"%s\"",
                         reason, address, quote_or_dash(notice.peer.name),

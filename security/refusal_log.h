@@ -15,7 +15,8 @@ struct security;
 enum refusal_kind {
     REFUSAL_OF_PEER = 1, /* we refused the peer's handshake */
     REFUSAL_BY_PEER,     /* the peer sent a REFUSED step */
-    REFUSAL_OF_CHANNEL   /* we closed a channel, because its certificate is no longer accepted */
+    REFUSAL_OF_CHANNEL,  /* we closed a channel, because its certificate is no longer accepted */
+    REFUSAL_SILENCE      /* a node did not respond to our handshake */
 };
 
 struct refusal_notice {

@@ -59,6 +59,9 @@ static void send_flight(struct net_channels *all, struct channel_handshake *h) {
     if (h->server)
         return;
     h->resend_us = all->now_us + h->resend_delay_us;
+    /* A full server ignores us. Clients that resend in step would fill it again at the same moment. */
+    if (h->cookies && h->resend_delay_us > NET_HELLO_MIN_US)
+        h->resend_us -= channel_random(all) % (h->resend_delay_us / 2);
     h->resend_delay_us = session_backoff(h->resend_delay_us);
     channel_due_at(&all->due_us, h->resend_us);
 }
@@ -230,6 +233,23 @@ void channel_handshake_confirmed(struct net_sessions *s, struct channel *channel
     }
 }
 
+/* The node has ignored a whole handshake: it is not running, or has security off. */
+static void note_silence(struct net_channels *all, uint32_t node_number) {
+    struct channel_link *link = &all->links[node_number];
+    if (all->config.mode != SECURITY_REQUIRED || link->silent)
+        return;
+    link->silent = true;
+    all->counters.silent_nodes |= UINT32_C(1) << node_number;
+}
+
+struct net_address net_channels_take_silent(struct net_sessions *s) {
+    uint32_t *nodes = &s->channels->counters.silent_nodes;
+    assert(*nodes);
+    int number = __builtin_ctz(*nodes);
+    *nodes &= *nodes - 1;
+    return s->peers[number].address;
+}
+
 void channel_handshake_timers(struct net_sessions *s) {
     struct net_channels *all = s->channels;
     for (uint32_t i = 0; all->counters.pending && i < CHANNEL_HANDSHAKES; i++) {
@@ -237,9 +257,11 @@ void channel_handshake_timers(struct net_sessions *s) {
         if (!channel_handshake_pending(h))
             continue;
         if (all->now_us >= h->deadline_us) {
-            if (h->server || h->cookies) { /* otherwise the peer is just not running */
+            if (h->server || h->cookies) {
                 all->counters.handshakes_failed++;
                 note_refusal(s, h, h->refusal ? h->refusal : IDENTITY_TLS_FAILED);
+            } else if (h->phase == PHASE_CLIENT_HELLO) {
+                note_silence(all, i);
             }
             channel_handshake_cancel(all, h);
             continue;
@@ -255,6 +277,22 @@ void channel_handshake_timers(struct net_sessions *s) {
 
 /* ---- the TLS engine ---- */
 
+static bool is_stranger(const struct channel_handshake *h) {
+    return h->server && !h->member;
+}
+
+/* Members first, then the oldest, so that no handshake starves while the engine is behind. */
+static struct channel_handshake *next_to_request(struct net_channels *all) {
+    struct channel_handshake *best = NULL;
+    for (uint32_t i = 0; i < CHANNEL_HANDSHAKES; i++) {
+        struct channel_handshake *h = &all->handshakes[i];
+        if (h->request && (!best || (is_stranger(h) == is_stranger(best) ? h->serial < best->serial
+                                                                         : is_stranger(best))))
+            best = h;
+    }
+    return best;
+}
+
 bool net_channels_request_next(struct net_sessions *s, struct handshake_request *ret_request) {
     struct net_channels *all = s->channels;
     if (all->now_us >= all->due_us)
@@ -266,10 +304,8 @@ bool net_channels_request_next(struct net_sessions *s, struct handshake_request 
         ret_request->own_key = all->cancels[--all->cancel_count];
         return true;
     }
-    for (uint32_t i = 0; all->requests_due && i < CHANNEL_HANDSHAKES; i++) {
-        struct channel_handshake *h = &all->handshakes[i];
-        if (!h->request)
-            continue;
+    struct channel_handshake *h = all->requests_due ? next_to_request(all) : NULL;
+    if (h) {
         ret_request->kind = h->request;
         ret_request->server = h->server;
         ret_request->stage = s->own.stage;
@@ -279,7 +315,7 @@ bool net_channels_request_next(struct net_sessions *s, struct handshake_request 
         ret_request->ipv4 = h->address.ipv4;
         ret_request->port = h->address.port;
         ret_request->flight_bytes = h->in_bytes;
-        memcpy(ret_request->flight, all->flights[i].in, h->in_bytes);
+        memcpy(ret_request->flight, all->flights[number_of(all, h)].in, h->in_bytes);
         h->request = h->in_pieces = h->in_mask = 0;
         h->in_bytes = 0;
         return true;
@@ -462,9 +498,10 @@ static void make_cookie(const uint8_t secret[32], struct net_address source, uin
                        32);
 }
 
-/* Returns whether the step has a valid cookie; if not, sends one. */
+/* Returns whether the step has a valid cookie; if not, sends one. Members have no rate limit, because
+ * packets with their forged address would use it up. A COOKIE is shorter than the packet that causes it. */
 static bool check_cookie(struct net_channels *all, const struct wire_handshake *step,
-                         struct net_address source) {
+                         struct net_address source, bool member) {
     uint64_t period = all->now_us / NET_COOKIE_SECRET_US + 1;
     if (period != all->cookie_period) {
         all->cookie_period = period;
@@ -481,17 +518,18 @@ static bool check_cookie(struct net_channels *all, const struct wire_handshake *
         if (crypto_verify_16(step->cookie, previous) == 0)
             return true;
     }
-    if (session_limits_allow(&all->cookie_limits, source, all->now_us))
+    if (member || session_limits_allow(&all->cookie_limits, source, all->now_us))
         channel_send_step(all, source, response);
     return false;
 }
 
-/* A slot for a new handshake, or NULL if a limit is reached. Members are counted by address and port,
- * so that other programs on their hosts cannot lock them out. */
+/* Begins a handshake, or returns NULL if a limit is reached. Members are counted by address and port,
+ * so that other programs on their hosts cannot lock them out. In a full table, an address without a
+ * handshake displaces the newest extra one of another, so that a few hosts cannot hold every slot. */
 static struct channel_handshake *admit(struct net_sessions *s, struct net_address source,
                                        bool member) {
     struct net_channels *all = s->channels;
-    struct channel_handshake *slot = NULL;
+    struct channel_handshake *slot = NULL, *extra = NULL;
     uint32_t neighbors = 0, strangers = 0;
     for (uint32_t i = WIRE_NODES_MAX; i < CHANNEL_HANDSHAKES; i++) {
         struct channel_handshake *h = &all->handshakes[i];
@@ -499,6 +537,8 @@ static struct channel_handshake *admit(struct net_sessions *s, struct net_addres
             strangers += !h->member;
             neighbors += h->member == member && h->address.ipv4 == source.ipv4 &&
                          (!member || h->address.port == source.port);
+            if (h->extra && (!extra || h->serial > extra->serial))
+                extra = h;
         } else if (!slot ||
                    (all->now_us < slot->deadline_us && h->deadline_us < slot->deadline_us)) {
             slot = h;
@@ -507,6 +547,15 @@ static struct channel_handshake *admit(struct net_sessions *s, struct net_addres
     if (neighbors >= HANDSHAKES_PER_ADDRESS_MAX ||
         (!member && s->own.stage != WIRE_STAGE_INGRESS && strangers >= NODE_PORT_STRANGERS))
         return NULL;
+    if (!slot && !neighbors && extra) {
+        channel_handshake_cancel(all, extra);
+        slot = extra;
+    }
+    if (!slot)
+        return NULL;
+    begin(all, slot, true, source);
+    slot->member = member;
+    slot->extra = neighbors && !member;
     return slot;
 }
 
@@ -532,17 +581,15 @@ static enum wire_drop take_client_hello(struct net_sessions *s, const struct wir
     if (all->cookie_budget == 0)
         return WIRE_DROP_HANDSHAKE_LIMIT;
     all->cookie_budget--;
-    if (!check_cookie(all, step, source))
+    bool member = channel_node_near(s, source) != NULL;
+    if (!check_cookie(all, step, source, member))
         return sodium_is_zero(step->cookie, sizeof step->cookie) ? WIRE_DROP_NONE
                                                                  : WIRE_DROP_COOKIE;
     struct channel_handshake *h = as_server(all, step->client_key, source);
     if (!h) {
-        bool member = channel_node_near(s, source) != NULL;
         if ((h = admit(s, source, member)) == NULL)
             return WIRE_DROP_HANDSHAKE_LIMIT;
-        begin(all, h, true, source);
         h->peer_key = step->client_key;
-        h->member = member;
     }
     return h->phase == PHASE_CLIENT_HELLO ? collect(all, h, frame, HANDSHAKE_START)
                                           : respond_again(all, h);

@@ -57,6 +57,7 @@ struct channel_binding {
 struct channel_link {
     struct net_address invited_from; /* client: where the next handshake goes, if `invited` */
     bool invited;
+    bool silent; /* client: it has been reported as silent since its last channel */
     uint32_t retry_delay_us, invite_delay_us;
     uint64_t failed_us, retry_us;                /* client */
     uint64_t invited_after_us, restart_after_us; /* client: rate limits for INVITE */
@@ -82,6 +83,7 @@ struct channel_handshake {
     uint8_t refusal;     /* ours in PHASE_ENDED, otherwise the peer's */
     uint8_t cookies;     /* client: how many it has received */
     bool server, member; /* member: the client has the address of a configured node */
+    bool extra; /* server: the client's IP address already had a handshake when this one began */
     uint8_t in_pieces, in_mask, out_left;
     uint16_t in_bytes, out_bytes;
     uint32_t own_key, peer_key;

@@ -90,8 +90,13 @@ struct net_channel_counters {
     /* The last REFUSED step that named one of our handshakes or channels. It is not authenticated. */
     uint64_t refusals_received;
     struct net_address refused_by;
-    uint8_t refusal; /* enum identity_refusal */
+    uint8_t refusal;       /* enum identity_refusal */
+    uint32_t silent_nodes; /* a bit for each node that waits for net_channels_take_silent */
 };
+
+/* While silent_nodes is not 0: takes a node that did not respond to a handshake in `required` mode. Each
+ * node is reported once, and again only after it has had a channel or has moved. */
+struct net_address net_channels_take_silent(struct net_sessions *sessions);
 
 /* The pointer is valid for the life of the table. */
 const struct net_channel_counters *net_channel_counters(const struct net_sessions *sessions);

@@ -30,7 +30,10 @@ static enum wire_drop refuse_version(struct net_sessions *s, struct net_address 
 }
 
 void session_answer(struct net_sessions *s, const struct answer *answer) {
-    if (s->answer_count == ANSWERS_MAX)
+    /* Anyone can ask for a plaintext PONG, so half of the queue is reserved for channels. */
+    bool stranger =
+        s->channels && !answer->via.channel && s->channels->config.mode == SECURITY_REQUIRED;
+    if (s->answer_count >= (stranger ? ANSWERS_MAX / 2 : ANSWERS_MAX))
         return; /* the peer asks again */
     s->answers[(s->answer_first + s->answer_count++) % ANSWERS_MAX] = *answer;
 }

@@ -161,6 +161,11 @@ void port_security_end(struct port_security *p) {
     while (handshaker_has_room(p->link) && net_channels_request_next(p->sessions, &request))
         (void)handshaker_request(p->link, &request);
     const struct net_channel_counters *counters = p->counters;
+    while (counters->silent_nodes) {
+        struct net_address node = net_channels_take_silent(p->sessions);
+        handshaker_log(p->link, &(struct refusal_notice){
+                                    .kind = REFUSAL_SILENCE, .ipv4 = node.ipv4, .port = node.port});
+    }
     if (counters->refusals_received == p->refusals_seen)
         return;
     p->refusals_seen = counters->refusals_received;

@@ -101,6 +101,16 @@ def secured(cluster):
     deposit(cluster)
     cluster.wait_equal()
 
+    # A node with security off ignores handshakes, so the gateway can only report its silence.
+    node, gateway = cluster.nodes[2], cluster.gateways[0]
+    gateway.kill()
+    node.kill()
+    node.command = node.command + ["--security=off"]
+    node.start()
+    gateway.start()
+    wait_logged(node, "hello_refused reason=seal")
+    wait_logged(gateway, f"handshake_unanswered peer={cluster.node_addresses[2]}:", "may have security off")
+
 
 if __name__ == "__main__":
     scenario.main(secured, programs=(c.NODE, c.GATEWAY, c.CTL, LIBRARY_CLIENT))

@@ -197,14 +197,122 @@ static void pending_handshakes_are_limited(void **state) {
             assert_int_equal(start_from(0x0b000001 + ip, 100 + i), i < HANDSHAKES_PER_ADDRESS_MAX
                                                                        ? WIRE_DROP_NONE
                                                                        : WIRE_DROP_HANDSHAKE_LIMIT);
-    assert_int_equal(start_from(0x0c000001, 100), WIRE_DROP_HANDSHAKE_LIMIT);
+    /* Other addresses displace all but one handshake of each. */
+    uint32_t displaced =
+        HANDSHAKES_PENDING_MAX - HANDSHAKES_PENDING_MAX / HANDSHAKES_PER_ADDRESS_MAX;
+    for (uint32_t ip = 0; ip < displaced; ip++) {
+        assert_int_equal(start_from(0x0c000001 + ip, 100), WIRE_DROP_NONE);
+        assert_int_equal(start_from(0x0c000001 + ip, 101), WIRE_DROP_HANDSHAKE_LIMIT);
+    }
+    assert_int_equal(start_from(0x0d000001, 100), WIRE_DROP_HANDSHAKE_LIMIT);
     assert_int_equal(counters(b)->pending, HANDSHAKES_PENDING_MAX);
     run(HANDSHAKE_TIMEOUT_US);
     assert_int_equal(counters(b)->pending, 0);
     assert_int_equal(b->steps_sent[WIRE_STEP_SERVER_FLIGHT],
-                     HANDSHAKES_PENDING_MAX); /* no resends */
+                     HANDSHAKES_PENDING_MAX + displaced); /* no resends */
     side_start(a);
     assert_in_range(connect_us(a, b), 1, QUICK_US);
+}
+
+static void the_engine_gets_members_first_and_then_the_oldest(void **state) {
+    (void)state;
+    two_nodes(WIRE_STAGE_GOSSIP);
+    side_start(b);
+    const struct net_address from[] = {
+        {.ipv4 = 0x0b000001, .port = 1}, {.ipv4 = 0x0b000002, .port = 1}, a->address};
+    struct client_hello hellos[3];
+    for (uint32_t i = 0; i < 3; i++)
+        hellos[i] = with_cookie(from[i]);
+    start_from(0x0c000001, 1); /* holds the first slot until it times out */
+    run(HANDSHAKE_TIMEOUT_US - SECOND_US);
+    assert_int_equal(offer(from[0], &hellos[0]), WIRE_DROP_NONE);
+    net_channels_pass(b->table, world.now_us += 2 * SECOND_US);
+    for (uint32_t i = 1; i < 3; i++)
+        assert_int_equal(offer(from[i], &hellos[i]), WIRE_DROP_NONE);
+    static struct handshake_request request;
+    for (uint32_t i = 0; i < 3; i++) {
+        do
+            assert_true(net_channels_request_next(b->table, &request));
+        while (request.kind == HANDSHAKE_CANCEL);
+        assert_int_equal(request.ipv4, from[(i + 2) % 3].ipv4);
+    }
+}
+
+static void forged_packets_do_not_use_up_the_responses_to_a_member(void **state) {
+    (void)state;
+    two_nodes(WIRE_STAGE_GOSSIP);
+    side_start(a);
+    side_start(b);
+    struct client_hello forged = {
+        .step = {.step = WIRE_STEP_CLIENT_HELLO, .pieces = 1, .client_key = 5}};
+    struct wire_ping ping = {.nonce = 1};
+    for (uint32_t steps = 0; steps < QUICK_US / STEP_US; steps++, step()) {
+        offer(a->address, &forged);
+        for (uint32_t i = 0; i < 100; i++) {
+            forge((struct net_address){.ipv4 = 0x0b000000 + steps * 100 + i, .port = 1}, b, 0,
+                  WIRE_PING, &ping, sizeof ping, &packet);
+            deliver(b, &packet);
+        }
+    }
+    assert_true(reaches(a, b) && reaches(b, a));
+    assert_true(peer_of(a, b)->knows_us);
+
+    /* b responds to a HELLO behind the PINGs. */
+    net_session_set_ranges(a->table, a->config.ranges);
+    for (uint32_t steps = 0; steps < 4; steps++, step())
+        for (uint32_t i = 0; i < 100; i++) {
+            forge((struct net_address){.ipv4 = 0x0c000000 + steps * 100 + i, .port = 1}, b, 0,
+                  WIRE_PING, &ping, sizeof ping, &packet);
+            deliver(b, &packet);
+        }
+    assert_true(peer_of(a, b)->knows_us);
+}
+
+static uint64_t offered_us[SIDES_MAX];
+
+static bool loses_hellos_with_a_cookie(const struct packet *p) {
+    static const uint8_t none[WIRE_COOKIE_BYTES];
+    const struct wire_handshake *sent = step_of(p);
+    if (!sent || sent->step != WIRE_STEP_CLIENT_HELLO || !memcmp(sent->cookie, none, sizeof none))
+        return false;
+    for (uint32_t i = 0; i < SIDES_MAX; i++)
+        if (net_address_equal(world.sides[i].address, p->from))
+            offered_us[i] = world.now_us;
+    return true;
+}
+
+static void gateways_that_wait_for_a_slot_resend_at_different_times(void **state) {
+    (void)state;
+    node_and_gateway();
+    while (world.side_count < SIDES_MAX)
+        add_gateway(SECURITY_REQUIRED);
+    world.loses = loses_hellos_with_a_cookie;
+    for (uint32_t i = 0; i < SIDES_MAX; i++)
+        side_start(&world.sides[i]);
+    run(3 * SECOND_US);
+    uint32_t together = 0;
+    for (uint32_t i = 1; i < SIDES_MAX; i++)
+        together += offered_us[i] == offered_us[1];
+    assert_in_range(together, 1, HANDSHAKES_PER_ADDRESS_MAX);
+}
+
+static void a_silent_node_is_reported_once_per_outage(void **state) {
+    (void)state;
+    two_nodes(WIRE_STAGE_GOSSIP);
+    side_start(a);
+    run(HANDSHAKE_TIMEOUT_US - SECOND_US);
+    assert_int_equal(counters(a)->silent_nodes, 0);
+    for (uint32_t outage = 0; outage < 2; outage++) {
+        run(HANDSHAKE_TIMEOUT_US + SECOND_US);
+        assert_int_not_equal(counters(a)->silent_nodes, 0);
+        assert_true(net_address_equal(net_channels_take_silent(a->table), b->address));
+        run(2 * (uint64_t)HANDSHAKE_TIMEOUT_US);
+        assert_int_equal(counters(a)->silent_nodes, 0);
+        side_start(b);
+        connect_us(a, b);
+        side_stop(b);
+        net_channels_renew(a->table, world.now_us);
+    }
 }
 
 static void strangers_cannot_lock_out_a_member(void **state) {
@@ -447,6 +555,10 @@ int main(void) {
         WORLD_TEST(the_server_may_restart_at_any_step),
         WORLD_TEST(a_cookie_fits_one_address_and_key_for_a_limited_time),
         WORLD_TEST(pending_handshakes_are_limited),
+        WORLD_TEST(the_engine_gets_members_first_and_then_the_oldest),
+        WORLD_TEST(forged_packets_do_not_use_up_the_responses_to_a_member),
+        WORLD_TEST(gateways_that_wait_for_a_slot_resend_at_different_times),
+        WORLD_TEST(a_silent_node_is_reported_once_per_outage),
         WORLD_TEST(strangers_cannot_lock_out_a_member),
         WORLD_TEST(many_gateways_share_an_address),
         WORLD_TEST(channels_without_a_session_are_evicted),
