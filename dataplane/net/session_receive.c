@@ -364,9 +364,8 @@ receive_plaintext(struct net_sessions *s, bool secured, const void *packet, size
                                              &received.header, &received.cursor);
     if (reason != WIRE_DROP_NONE) {
         if (!secured && channel_packet_is_encrypted(packet, length_bytes)) {
-            if (s->own.role == WIRE_ROLE_NODE && s->own.stage == WIRE_STAGE_INGRESS)
-                session_ask(s, source, NULL,
-                            now_us); /* a permissive gateway returns to plaintext */
+            if (s->own.role == WIRE_ROLE_NODE) /* a permissive peer returns to plaintext */
+                session_ask(s, source, NULL, now_us);
             return drop(s, WIRE_DROP_SEAL);
         }
         if (reason == WIRE_DROP_VERSION)
