@@ -60,7 +60,7 @@ static void send_flight(struct net_channels *all, struct channel_handshake *h) {
         return;
     h->resend_us = all->now_us + h->resend_delay_us;
     /* A full server ignores us. Clients that resend in step would fill it again at the same moment. */
-    if (h->cookies && h->resend_delay_us > NET_HELLO_MIN_US)
+    if (h->resend_delay_us > NET_HELLO_MIN_US)
         h->resend_us -= channel_random(all) % (h->resend_delay_us / 2);
     h->resend_delay_us = session_backoff(h->resend_delay_us);
     channel_due_at(&all->due_us, h->resend_us);
