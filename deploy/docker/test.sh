@@ -97,7 +97,8 @@ for _ in $(seq 30); do
     sleep 1
 done
 echo "$targets"
-[ "$(echo "$targets" | grep -c '^up ')" = 8 ] && [ "$(echo "$targets" | wc -l)" = 8 ]
+[ "$(echo "$targets" | grep -c '^up ')" = 8 ]
+[ "$(echo "$targets" | wc -l)" = 8 ]
 for _ in $(seq 15); do # what was done just now comes with the next scrape
     led=$(prometheus 'query?query=sum(maroon_is_leader)' | jq -r '.data.result[0].value[1]')
     answered=$(prometheus 'query?query=sum(maroon_transaction_latency_seconds_count)' | jq -r '.data.result[0].value[1]')
@@ -105,7 +106,8 @@ for _ in $(seq 15); do # what was done just now comes with the next scrape
     sleep 1
 done
 echo "by its numbers $led node leads, and $answered transactions were answered"
-[ "$led" = 1 ] && [ "$answered" -gt 10000 ]
+[ "$led" = 1 ]
+[ "$answered" -gt 10000 ]
 
 step "a dump of the state in the S3 store"
 $compose ctl dump now --admin "$NODE_1:9100"
