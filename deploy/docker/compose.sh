@@ -77,7 +77,7 @@ ctl() {
 case "${1:-}" in
 up)
     [ "${SECURE:-}" != 1 ] || identities
-    compose up -d 2>&1 | grep -vE '^(Creating|Starting) .*\.\.\. *$' || true
+    compose up -d 2>&1 | grep -vE '^(Creating|Starting) .*\.\.\.[[:space:]]*$' || true
     for _ in $(seq 120); do
         set -- $(healthy)
         if [ "$1" -gt 0 ] && [ "$1" = "$2" ]; then
@@ -98,8 +98,8 @@ up)
     echo "compose: not all containers are healthy after 120 s; make compose-logs" >&2
     exit 1
     ;;
-down) compose down --remove-orphans 2>&1 | grep -v '\.\.\. *$' || true ;;
-clean) compose down --remove-orphans --volumes 2>&1 | grep -v '\.\.\. *$' || true ;;
+down) compose down --remove-orphans 2>&1 | grep -v '\.\.\.[[:space:]]*$' || true ;;
+clean) compose down --remove-orphans --volumes 2>&1 | grep -v '\.\.\.[[:space:]]*$' || true ;;
 logs) shift && compose logs --tail "${LINES_EACH:-200}" "$@" ;;
 status) ctl status ;;
 ctl) shift && ctl "$@" ;;
