@@ -150,6 +150,29 @@ static void a_late_or_forged_plaintext_hello_is_corrected(void **state) {
     assert_int_equal(a->starts, 1);
 }
 
+static void a_gateway_forgets_the_index_that_a_replayed_hello_gave_a_node(void **state) {
+    (void)state;
+    add_pair(true, SECURITY_PERMISSIVE, SECURITY_PERMISSIVE);
+    side_start(a);
+    side_start(b);
+    struct wire_hello hello = {.session = 5,
+                               .role = WIRE_ROLE_NODE,
+                               .index = (uint8_t)(b->config.index + 1),
+                               .configuration_id = b->config.configuration_id};
+    peer_of(a, b)->index = NET_INDEX_UNKNOWN; /* as in a real gateway */
+    struct wire_writer writer;
+    wire_writer_begin(&writer, packet.bytes, sizeof packet.bytes, WIRE_STAGE_INGRESS, 0);
+    memcpy(wire_writer_frame(&writer, WIRE_HELLO, WIRE_HELLO_SECURABLE, sizeof hello), &hello,
+           sizeof hello);
+    packet.length_bytes = wire_writer_end(&writer, 1, 0);
+    packet.from = b->address;
+    assert_int_equal(deliver(a, &packet), WIRE_DROP_NONE);
+    run(SECOND_US);
+    connect_us(a, b);
+    assert_connected(true);
+    assert_int_equal(peer_of(a, b)->index, b->config.index);
+}
+
 static void an_open_plaintext_packet_is_not_sent_in_plaintext_after_the_switch(void **state) {
     (void)state;
     struct wire_writer writer;
@@ -175,6 +198,7 @@ int main(void) {
         WORLD_TEST(a_gateway_finds_a_node_that_came_back_without_a_working_identity),
         WORLD_TEST(an_encrypted_session_never_returns_to_plaintext),
         WORLD_TEST(a_late_or_forged_plaintext_hello_is_corrected),
+        WORLD_TEST(a_gateway_forgets_the_index_that_a_replayed_hello_gave_a_node),
         WORLD_TEST(an_open_plaintext_packet_is_not_sent_in_plaintext_after_the_switch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
