@@ -77,7 +77,13 @@ ctl() {
 case "${1:-}" in
 up)
     [ "${SECURE:-}" != 1 ] || identities
-    compose up -d 2>&1 | grep -vE '^(Creating|Starting) .*\.\.\.[[:space:]]*$' || true
+    failed=
+    output=$(compose up -d 2>&1) || failed=1
+    printf '%s\n' "$output" | grep -vE '^(Creating|Starting) .*\.\.\.[[:space:]]*$' || true
+    if [ -n "$failed" ]; then
+        echo "compose: not all containers were started; see make compose-logs, then start the cluster again" >&2
+        exit 1
+    fi
     for _ in $(seq 120); do
         set -- $(healthy)
         if [ "$1" -gt 0 ] && [ "$1" = "$2" ]; then
