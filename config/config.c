@@ -179,7 +179,8 @@ static int scan(struct config *config, int argc, char *const argv[], const char 
 }
 
 /* Rules between keys begin with the key at fault: says where it was set. */
-static int check(struct config_reader *reader) {
+static int check(struct config_reader *reader, char *const environment[]) {
+    char name[64];
     struct config *config = reader->config;
     int error = config_check(config, reader->error);
     int index =
@@ -192,7 +193,9 @@ static int check(struct config_reader *reader) {
         (void)snprintf(reader->error + used, CONFIG_ERROR_BYTES - used, " (%s:%u)",
                        config->config_file, reader->line[index]);
     else if (index >= 0 && config->source[index] == CONFIG_SOURCE_ENVIRONMENT)
-        (void)snprintf(reader->error + used, CONFIG_ERROR_BYTES - used, " (environment)");
+        (void)snprintf(reader->error + used, CONFIG_ERROR_BYTES - used,
+                       " (environment variable %s)",
+                       config_environment_variable(&config_keys[index], environment, name));
     return error;
 }
 
@@ -230,5 +233,5 @@ int config_load(struct config *ret_config, enum config_program program, int argc
     reader.source = CONFIG_SOURCE_FLAG;
     if ((error = read_flags(&reader, argc, argv)) != 0)
         return error;
-    return check(&reader);
+    return check(&reader, environment);
 }

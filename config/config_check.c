@@ -258,7 +258,10 @@ static int check_node(struct config *config, char *error) {
     if (config->admin[0] == '\0')
         snprintf(config->admin, sizeof config->admin, "127.0.0.1:%" PRIu32, 9100 + config->index);
     else if (strchr(config->admin, ',') != NULL)
-        return refuse(error, "admin = \"%.80s\": a node has one", config->admin);
+        return refuse(error,
+                      "admin = \"%.80s\": a node has one address, and a list is for maroonctl; "
+                      "unset it, or pass --admin with this node's address",
+                      config->admin);
     else if (strlen(config->admin) > ADMIN_NODE_BYTES)
         return refuse(error, "admin = \"%.120s\": at most %d bytes", config->admin,
                       ADMIN_NODE_BYTES);

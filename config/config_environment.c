@@ -102,6 +102,17 @@ static int refuse_unknown(struct config_reader *reader, char *const environment[
     return 0;
 }
 
+const char *config_environment_variable(const struct config_key *key, char *const environment[],
+                                        char name[64]) {
+    const char *used = config_key_environment(key, name);
+    if (config_environment_value(environment, used) == NULL && key->environment != NULL)
+        used = key->environment;
+    if (config_environment_value(environment, used) == NULL &&
+        config_key_environment_before(key, name) != NULL)
+        used = name;
+    return used;
+}
+
 int config_environment_read(struct config_reader *reader, char *const environment[]) {
     char name[64];
     reader->where = "environment";
@@ -109,16 +120,8 @@ int config_environment_read(struct config_reader *reader, char *const environmen
         const struct config_key *key = &config_keys[i];
         if (key->field == NULL || (key->programs & reader->config->program) == 0)
             continue;
-        const char *used = config_key_environment(key, name);
+        const char *used = config_environment_variable(key, environment, name);
         const char *value = config_environment_value(environment, used);
-        if (value == NULL && key->environment != NULL) {
-            used = key->environment;
-            value = config_environment_value(environment, used);
-        }
-        if (value == NULL && config_key_environment_before(key, name) != NULL) {
-            used = name;
-            value = config_environment_value(environment, used);
-        }
         int error = value == NULL ? 0 : config_reader_set(reader, (int)i, used, value);
         if (error != 0)
             return error;

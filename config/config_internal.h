@@ -61,6 +61,10 @@ void config_note(struct config *config, const char *format, ...)
 /* Sets a key, `name` as the user wrote it; over what a weaker source said. */
 int config_reader_set(struct config_reader *reader, int index, const char *name, const char *value);
 
+/* The variable that sets `key`, if any of its names is set. The result may point to `name`. */
+const char *config_environment_variable(const struct config_key *key, char *const environment[],
+                                        char name[64]);
+
 /* Each reads one source. Returns as config_load. */
 int config_file_read(struct config_reader *reader, const char *path);
 int config_environment_read(struct config_reader *reader, char *const environment[]);

@@ -196,12 +196,34 @@ static void print_issued(const struct directory *directory, const json_t *descri
                : "passes it to maroonctl as --identity-file,\nor to curl as --cert and --cacert");
 }
 
+/* The lifetime of the certificate that --replace overwrites; 0: it never expires. */
+static bool read_lifetime(struct directory *directory, const char *path, int64_t *ret_lifetime_s) {
+    struct identity *old;
+    if (identity_load(path, &old, directory->error) != 0) {
+        fprintf(stderr,
+                "maroonctl: cannot read the lifetime of the old certificate; add --days, or delete "
+                "the file: %s\n",
+                directory->error);
+        return false;
+    }
+    *ret_lifetime_s = issuer_lifetime_s(old);
+    bool known =
+        *ret_lifetime_s != 0 || identity_facts(old)->own.expires_s == IDENTITY_NEVER_EXPIRES;
+    identity_release(old);
+    if (!known)
+        fprintf(
+            stderr,
+            "maroonctl: %s expires, but does not record its lifetime; add --days, or delete the "
+            "file for a certificate that never expires\n",
+            path);
+    return known;
+}
+
 static int issue(struct directory *directory, const struct ctl_options *options) {
-    struct issuer_request request = {
-        .name = options->words[3],
-        .roles = identity_roles_parse(options->roles),
-        .hosts = options->hosts,
-        .expires_s = options->days ? time(NULL) + (int64_t)options->days * DAY_S : 0};
+    struct issuer_request request = {.name = options->words[3],
+                                     .roles = identity_roles_parse(options->roles),
+                                     .hosts = options->hosts,
+                                     .lifetime_s = (int64_t)options->days * DAY_S};
     if (!load_issuer(directory))
         return 1;
     const char *path = path_of(directory, request.name, SUFFIX);
@@ -212,6 +234,10 @@ static int issue(struct directory *directory, const struct ctl_options *options)
                 path);
         return 1;
     }
+    if (!options->days && identity_name_is_valid(request.name) && exists(path) &&
+        !read_lifetime(directory, path, &request.lifetime_s))
+        return 1;
+    request.expires_s = request.lifetime_s ? time(NULL) + request.lifetime_s : 0;
     int error = issuer_issue(directory->issuer, &request, path, directory->error);
     if (error)
         return error == MRN_ERR_INVALID ? ctl_command_misused(options->command, directory->error)
@@ -365,6 +391,7 @@ static void print_step(const struct directory *directory, enum issuer_stage stag
     printf("%s\n\n", STEPS[stage].result);
     for (size_t i = 0; i < json_array_size(files); i++)
         printf("  %s\n", json_string_value(json_array_get(files, i)));
+    printf("\nIf a file in this list has a revoked name, delete it instead of copying it.\n");
     printf(
         "\nNext, copy them to their holders; nodes and gateways need no restart. Wait until this "
         "succeeds:\n\n  maroonctl security --step %s\n\n",

@@ -1,6 +1,7 @@
 /* cert show: describes an identity. */
 #include <inttypes.h>
 #include <string.h>
+#include <time.h>
 
 #include "common/text.h"
 #include "ctl/ctl_cert.h"
@@ -45,6 +46,13 @@ static json_t *cas_json(const char *path, const struct identity_facts *facts) {
     return array;
 }
 
+static bool fits_its_role(const struct identity_facts *facts,
+                          char ret_error[IDENTITY_ERROR_BYTES]) {
+    struct security_setup setup = {
+        .role = facts->own.roles & IDENTITY_ROLE_NODE ? IDENTITY_ROLE_NODE : IDENTITY_ROLE_GATEWAY};
+    return !(facts->own.roles & setup.role) || security_check_fit(&setup, facts, ret_error) == 0;
+}
+
 static json_t *warnings_json(const struct identity_facts *facts) {
     char text[IDENTITY_ERROR_BYTES];
     json_t *array = ctl_must(json_array());
@@ -52,11 +60,7 @@ static json_t *warnings_json(const struct identity_facts *facts) {
         json_array_append_new(array, json_string(text));
     if (facts->own.ca_id == 0)
         json_array_append_new(array, json_string(SECURITY_UNTRUSTED_WARNING));
-    if (facts->own.roles & (IDENTITY_ROLE_NODE | IDENTITY_ROLE_GATEWAY) &&
-        security_check_fit(&(struct security_setup){.role = facts->own.roles & IDENTITY_ROLE_NODE
-                                                                ? IDENTITY_ROLE_NODE
-                                                                : IDENTITY_ROLE_GATEWAY},
-                           facts, text) != 0)
+    if (!fits_its_role(facts, text))
         json_array_append_new(array, json_string(text));
     return array;
 }
@@ -73,10 +77,11 @@ json_t *ctl_cert_describe(const char *path) {
     identity_roles_format(facts->own.roles, roles);
     memcpy(hosts, facts->hosts, sizeof hosts);
     json_t *description = ctl_must(json_pack(
-        "{ss ss so ss so ss so so so so}", "file", file, "name", facts->own.name, "roles",
+        "{ss ss so ss so ss so so so so sb}", "file", file, "name", facts->own.name, "roles",
         split(roles), "cluster", facts->cluster, "hosts", split(hosts), "serial", facts->own.serial,
         "expires", expiry_json(facts->own.expires_s), "ca", id_json(facts->own.ca_id),
-        "trusted_cas", cas_json(path, facts), "warnings", warnings_json(facts)));
+        "trusted_cas", cas_json(path, facts), "warnings", warnings_json(facts), "usable",
+        time(NULL) <= facts->own.expires_s && fits_its_role(facts, error)));
     free(file);
     identity_release(identity);
     return description;
@@ -107,9 +112,10 @@ int ctl_cert_show(const struct ctl_options *options) {
     size_t i;
     if (!description)
         return 1;
+    int status = json_is_true(json_object_get(description, "usable")) ? 0 : 1;
     if (options->json) {
         ctl_cert_print_json(description);
-        return 0;
+        return status;
     }
     printf("name     %s\n", text_or(description, "name", ""));
     print_list(description, "roles");
@@ -123,5 +129,9 @@ int ctl_cert_show(const struct ctl_options *options) {
     json_array_foreach(json_object_get(description, "warnings"), i, item)
         printf("warning: %s\n", json_string_value(item));
     json_decref(description);
-    return 0;
+    if (status != 0) {
+        fflush(stdout);
+        fprintf(stderr, "maroonctl: %s cannot be used; see the warning above\n", options->words[2]);
+    }
+    return status;
 }

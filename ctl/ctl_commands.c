@@ -409,7 +409,9 @@ const struct ctl_command ctl_commands[] = {
                           "separated by commas. Required."},
                {"--days", "Expire after N days. By default the certificate never expires."},
                {"--host", "DNS names or IP addresses under which the holder serves TLS."},
-               {"--replace", "Replace an existing file. Copies of the old one stay valid."},
+               {"--replace",
+                "Replace an existing file. Without `--days`, the new certificate lasts as many "
+                "days as the old one. Copies of the old one stay valid."},
                {.name = "--json"}},
      .rejects = "--check",
      .takes_paths = true,
@@ -419,7 +421,8 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Check and describe an identity",
      .description = "Shows the name, roles, cluster, expiry and trusted CAs of a PEM file, or of a "
                     "directory with `tls.key`, `tls.crt` and `ca.crt`. It fails if the identity "
-                    "cannot be loaded.",
+                    "cannot be loaded, has expired, or is unfit for its role, as a node's "
+                    "certificate without its DNS name is.",
      .examples = {"cert show certs/node.pem"},
      .flags = {{.name = "--json"}},
      .takes_paths = true,

@@ -66,7 +66,7 @@ bool ctl_tls_explain(CURLcode code, const char *detail, char ret_message[CTL_TLS
         snprintf(
             ret_message, CTL_TLS_MESSAGE_BYTES,
             "the node's certificate is not valid now (%s); check this machine's clock, or give "
-            "the node a new one from `maroonctl cert issue`",
+            "the node a renewed one",
             detail);
     else
         snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,

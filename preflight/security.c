@@ -1,11 +1,13 @@
 /* What is still open to an attacker on the network or on this machine. */
 #include "security/security.h"
 
+#include <inttypes.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 
 #include "preflight/internal.h"
 #include "security/certificate.h"
@@ -30,13 +32,21 @@ static void check_mode(struct preflight *p) {
 static void check_certificate(struct preflight *p, const struct identity_facts *facts) {
     char text[IDENTITY_ERROR_BYTES];
     if (security_expiry_warning(facts, text))
-        preflight_say(p, PREFLIGHT_WARN, "identity", "%s", text);
+        preflight_say(p, time(NULL) > facts->own.expires_s ? PREFLIGHT_FAIL : PREFLIGHT_WARN,
+                      "identity", "%s", text);
     else if (facts->own.ca_id == 0)
         preflight_say(p, PREFLIGHT_WARN, "identity", SECURITY_UNTRUSTED_WARNING);
     else
         preflight_say(p, PREFLIGHT_OK, "identity", "\"%s\" of cluster %s; expires %s",
                       facts->own.name, facts->cluster,
                       certificate_format_time(facts->own.expires_s, text));
+}
+
+static void report_cas(struct preflight *p, const struct identity_facts *facts) {
+    for (unsigned i = 0; i < WIRE_TRUSTED_CAS_MAX && facts->ca_ids[i] != 0; i++)
+        preflight_say(p, PREFLIGHT_OK, "trusted ca", "%016" PRIx64 "%s", facts->ca_ids[i],
+                      facts->ca_ids[i] == facts->own.ca_id ? ", which signed this certificate"
+                                                           : "");
 }
 
 /* Looks for ca.key in the directory of `file`. */
@@ -78,6 +88,7 @@ static void check_identity(struct preflight *p) {
         preflight_say(p, PREFLIGHT_FAIL, "identity", "%s", error);
     } else if (identity) {
         check_certificate(p, identity_facts(identity));
+        report_cas(p, identity_facts(identity));
         check_files(p);
     }
     identity_release(identity);

@@ -137,6 +137,9 @@ static int add_names(gnutls_x509_crt_t leaf, const struct issuer_request *reques
 static int make_leaf(struct pem_blocks *blocks, const struct issuer *issuer,
                      const struct issuer_request *request) {
     int error = begin_certificate(blocks, request->cluster, request->starts_s, request->expires_s);
+    if (error >= 0 && request->lifetime_s != 0)
+        error = gnutls_x509_crt_set_private_key_usage_period(
+            blocks->certificates[0], request->expires_s - request->lifetime_s, request->expires_s);
     if (error < 0)
         return error;
     gnutls_x509_crt_t leaf = blocks->certificates[0];
@@ -324,6 +327,21 @@ int issuer_issue(const struct issuer *issuer, const struct issuer_request *reque
                      : write_and_free(&text, path, SECRET_MODE, ret_error);
 }
 
+int64_t issuer_lifetime_s(const struct identity *identity) {
+    const char *chain = identity_facts(identity)->chain_pem;
+    gnutls_datum_t pem = {(unsigned char *)chain, (unsigned)strlen(chain)};
+    gnutls_x509_crt_t leaf;
+    time_t from_s = 0, until_s = 0;
+    unsigned critical;
+    if (gnutls_x509_crt_init(&leaf) < 0)
+        return 0;
+    bool found =
+        gnutls_x509_crt_import(leaf, &pem, GNUTLS_X509_FMT_PEM) >= 0 &&
+        gnutls_x509_crt_get_private_key_usage_period(leaf, &from_s, &until_s, &critical) >= 0;
+    gnutls_x509_crt_deinit(leaf);
+    return found && from_s > 0 && until_s > from_s ? until_s - from_s : 0;
+}
+
 const char *issuer_cluster(const struct issuer *issuer) {
     return issuer->cluster;
 }
@@ -394,7 +412,8 @@ int issuer_update(const struct issuer *issuer, const struct identity *identity, 
                                          .hosts = facts->hosts,
                                          .cluster = facts->cluster,
                                          .starts_s = facts->starts_s,
-                                         .expires_s = facts->own.expires_s};
+                                         .expires_s = facts->own.expires_s,
+                                         .lifetime_s = issuer_lifetime_s(identity)};
         return issuer_issue(issuer, &request, path, ret_error);
     }
     struct pem_text text = {0};

@@ -26,6 +26,7 @@ struct issuer_request {
     const char *cluster; /* NULL: the issuer's */
     int64_t starts_s;    /* Unix time */
     int64_t expires_s;   /* Unix time; 0 or IDENTITY_NEVER_EXPIRES: never */
+    int64_t lifetime_s;  /* recorded for issuer_lifetime_s, if not 0; needs expires_s */
 };
 
 /* A new CA, in memory. */
@@ -46,6 +47,10 @@ int issuer_save_cas(const struct issuer *issuer, const char *path,
  * not allowed returns MRN_ERR_INVALID. */
 int issuer_issue(const struct issuer *issuer, const struct issuer_request *request,
                  const char *path, char ret_error[IDENTITY_ERROR_BYTES]);
+
+/* The `lifetime_s` with which the identity was first issued; 0 if it records none. Its validity does not
+ * show that, because it starts in 1970. */
+int64_t issuer_lifetime_s(const struct identity *identity);
 
 const char *issuer_cluster(const struct issuer *issuer);
 enum issuer_stage issuer_stage(const struct issuer *issuer);

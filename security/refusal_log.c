@@ -32,11 +32,10 @@ static const struct advice advice_for[IDENTITY_REFUSAL_COUNT] = {
          "role node, and a gateway the role gateway",
          "this process's certificate lacks the role for the peer's port: a node "
          "needs the role node, and a gateway the role gateway"},
-    [IDENTITY_EXPIRED] =
-        {"the peer's certificate has expired: replace it with maroonctl cert issue, "
-         "or correct this host's clock",
-         "this process's certificate has expired: replace it with maroonctl cert "
-         "issue, or correct the peer's clock"},
+    [IDENTITY_EXPIRED] = {"the peer's certificate has expired: give the peer a renewed one, "
+                          "or correct this host's clock",
+                          "this process's certificate has expired: renew it and replace the "
+                          "identity-file, or correct the peer's clock"},
     [IDENTITY_NOT_YET_VALID] = {"the peer's certificate is not valid yet: check this host's clock",
                                 "this process's certificate is not valid yet: check the peer's "
                                 "clock"},

@@ -142,25 +142,81 @@ static bool are_equal(const struct identity *a, const struct identity *b) {
            strcmp(identity_facts(a)->ca_pem, identity_facts(b)->ca_pem) == 0;
 }
 
-static void reload(struct security *security, const struct identity_files *files) {
-    char error[IDENTITY_ERROR_BYTES], text[IDENTITY_ERROR_BYTES] = "";
-    struct identity *identity, *current = security->identity;
-    if (identity_parse(files, &identity, error) ||
-        keep_if_fit(&security->setup, &identity, error)) {
-        snprintf(text, sizeof text,
-                 "the identity-file cannot be used, so the previous identity stays in use: %.430s",
-                 error);
-    } else if (are_equal(identity, current)) {
-        identity_release(identity);
+static bool share_a_ca(const struct identity_facts *a, const struct identity_facts *b) {
+    for (unsigned i = 0; i < WIRE_TRUSTED_CAS_MAX; i++)
+        for (unsigned j = 0; j < WIRE_TRUSTED_CAS_MAX; j++)
+            if (a->ca_ids[i] != 0 && a->ca_ids[i] == b->ca_ids[j])
+                return true;
+    return false;
+}
+
+/* Refuses an identity that would lock this process out. The result changes with time and revocations. */
+static int check_successor(const struct security *security, const struct identity_facts *next,
+                           char ret_error[IDENTITY_ERROR_BYTES]) {
+    const struct identity_facts *current = identity_facts(security->identity);
+    const char *path = security->path, *name = next->own.name;
+    char when[CERTIFICATE_TIME_BYTES];
+    int64_t now_s = time(NULL);
+    if (revocations_contain(security->revocations, name))
+        return pem_fail(MRN_ERR_INVALID, ret_error, path,
+                        "the name \"%s\" is revoked; use a certificate with a new name", name);
+    if (now_s > next->own.expires_s)
+        return pem_fail(MRN_ERR_INVALID, ret_error, path,
+                        "certificate \"%s\" or its CA expired at %s; renew it", name,
+                        certificate_format_time(next->own.expires_s, when));
+    bool is_locked_out = now_s > current->own.expires_s ||
+                         revocations_contain(security->revocations, current->own.name);
+    if (!is_locked_out && !share_a_ca(current, next))
+        return pem_fail(MRN_ERR_INVALID, ret_error, path,
+                        "the file trusts the CA %016" PRIx64 " and none that this process trusts, "
+                        "such as %016" PRIx64 "; use a file from this cluster's CA, or restart the "
+                        "process if the change of CA is deliberate",
+                        next->ca_ids[0], current->ca_ids[0]);
+    if (now_s < next->starts_s)
+        return pem_fail(MRN_ERR_INVALID, ret_error, path,
+                        "certificate \"%s\" or its CA is not valid before %s; wait until it is "
+                        "loaded then, or correct this host's clock",
+                        name, certificate_format_time(next->starts_s, when));
+    return 0;
+}
+
+static void refuse_file(struct security *security, const char *cause) {
+    char text[IDENTITY_ERROR_BYTES];
+    snprintf(text, sizeof text,
+             "the identity-file cannot be used, so the previous identity stays in use: %.430s",
+             cause);
+    set_alarm(security, SECURITY_ALARM_IDENTITY_FILE, text);
+}
+
+/* Returns NULL, and raises the alarm, if the files hold no identity that fits this process. */
+static struct identity *parse_candidate(struct security *security,
+                                        const struct identity_files *files) {
+    char error[IDENTITY_ERROR_BYTES];
+    struct identity *identity;
+    if (identity_parse(files, &identity, error) || keep_if_fit(&security->setup, &identity, error))
+        refuse_file(security, error);
+    return identity;
+}
+
+/* Takes the caller's reference and returns true, or raises the alarm. */
+static bool adopt(struct security *security, struct identity *candidate) {
+    char error[IDENTITY_ERROR_BYTES];
+    struct identity *current = security->identity;
+    if (are_equal(candidate, current)) {
+        identity_release(candidate);
+    } else if (check_successor(security, identity_facts(candidate), error)) {
+        refuse_file(security, error);
+        return false;
     } else {
         pthread_mutex_lock(&security->lock);
-        security->identity = identity;
+        security->identity = candidate;
         atomic_fetch_add(&security->version, 1);
         pthread_mutex_unlock(&security->lock);
         identity_release(current);
         log_identity(security, "identity_reloaded");
     }
-    set_alarm(security, SECURITY_ALARM_IDENTITY_FILE, text);
+    set_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "");
+    return true;
 }
 
 /* Returns false when the thread must stop. */
@@ -182,19 +238,24 @@ static bool wait_for_next_check(struct security *security) {
 static void *watch(void *argument) {
     struct security *security = argument;
     uint8_t seen[IDENTITY_DIGEST_BYTES] = {0}, tried[IDENTITY_DIGEST_BYTES] = {0};
+    struct identity *candidate = NULL; /* from the files `tried`, until it is adopted */
     pthread_setname_np(pthread_self(), "identity");
     while (wait_for_next_check(security)) {
         struct identity_files files;
         identity_files_read(security->path, &files);
-        if (memcmp(files.digest, seen, sizeof seen) == 0 &&
-            memcmp(files.digest, tried, sizeof tried) != 0) {
+        bool is_stable = memcmp(files.digest, seen, sizeof seen) == 0;
+        if (is_stable && memcmp(files.digest, tried, sizeof tried) != 0) {
             memcpy(tried, files.digest, sizeof tried);
-            reload(security, &files);
+            identity_release(candidate);
+            candidate = parse_candidate(security, &files);
         }
+        if (is_stable && candidate && adopt(security, candidate))
+            candidate = NULL;
         memcpy(seen, files.digest, sizeof seen);
         identity_files_free(&files);
         check_expiry(security);
     }
+    identity_release(candidate);
     return NULL;
 }
 
@@ -270,11 +331,17 @@ static struct security_setup setup_of(const struct config *config, enum identity
         .cluster = config->program == CONFIG_NODE ? config->cluster : NULL};
 }
 
-static int name_the_key(int error, char ret_error[IDENTITY_ERROR_BYTES]) {
+static int name_the_key(const struct config *config, int error,
+                        char ret_error[IDENTITY_ERROR_BYTES]) {
     char cause[IDENTITY_ERROR_BYTES];
     if (!error)
         return 0;
     snprintf(cause, sizeof cause, "%s", ret_error);
+    if (config_source_of(config, "identity-file") == CONFIG_SOURCE_ENVIRONMENT)
+        return pem_fail(error, ret_error, "identity-file",
+                        "%.360s (the path is from the environment variable MAROON_IDENTITY_FILE: "
+                        "change or unset it, or pass --identity-file)",
+                        cause);
     return pem_fail(error, ret_error, "identity-file", "%s", cause);
 }
 
@@ -285,7 +352,7 @@ int security_open_from_config(const struct config *config, enum identity_role ro
     *ret_security = NULL;
     return setup.mode == SECURITY_OFF
                ? 0
-               : name_the_key(security_open(&setup, ret_security, ret_error), ret_error);
+               : name_the_key(config, security_open(&setup, ret_security, ret_error), ret_error);
 }
 
 int security_check_config(const struct config *config, struct identity **ret_identity,
@@ -298,7 +365,7 @@ int security_check_config(const struct config *config, struct identity **ret_ide
         *ret_identity = identity;
     else
         identity_release(identity);
-    return name_the_key(error, ret_error);
+    return name_the_key(config, error, ret_error);
 }
 
 void security_close(struct security *security) {

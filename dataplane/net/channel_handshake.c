@@ -446,7 +446,9 @@ static enum wire_drop take_refused(struct net_sessions *s, const struct wire_han
     struct channel *channel = channel_find(all, step->client_key, source);
     if (!channel)
         channel = channel_find(all, step->server_key, source);
-    if (h ? h->refusal != 0 : !channel || channel->refused)
+    /* A channel from before our identity changed says nothing about the current one. */
+    if (h ? h->refusal != 0
+          : !channel || channel->refused || channel->serial <= all->renewed_serial)
         return WIRE_DROP_STALE;
     if (h) {
         h->refusal = reason;

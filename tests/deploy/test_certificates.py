@@ -1,4 +1,5 @@
 """`maroonctl cert`, its files in other TLS clients, and identities from a company's CA as docs/reference/identities.md describes them."""
+import calendar
 import contextlib
 import http.server
 import json
@@ -8,6 +9,7 @@ import re
 import shutil
 import ssl
 import threading
+import time
 
 import fake
 
@@ -24,6 +26,10 @@ def cert(*words, status=0):
 
 def show(path):
     return json.loads(cert("show", path, "--json"))
+
+
+def days_left(shown):
+    return (calendar.timegm(time.strptime(shown["expires"], "%Y-%m-%dT%H:%M:%SZ")) - time.time()) / 86400
 
 
 def contents(directory):
@@ -114,7 +120,16 @@ def commands(tree):
     assert contents(certs) == before
     cert("issue", certs, "a" * 63, "--role", "read", "--days", 36500, "--host", ",".join("a" * 16))
     cert("issue", certs, "ci", "--role", "read", "--replace")
-    assert show(certs / "ci.pem")["roles"] == ["read"]
+    replaced = show(certs / "ci.pem")
+    assert replaced["roles"] == ["read"] and round(days_left(replaced)) == 20, replaced
+    assert round(days_left(json.loads(cert("issue", certs, "ci", "--role", "read", "--replace", "--days", 50, "--json")))) == 50
+    assert "never expires" in cert("issue", certs, "admin", "--role", "admin", "--replace")
+
+    for program in ("maroon-node", "maroon-gateway"):
+        said = fake.run(["env", f"MAROON_IDENTITY_FILE={certs}/admin.pem", fake.BUILD / program, "--check-config"], 2)
+        assert "has the role admin" in said and "environment variable MAROON_IDENTITY_FILE" in said, said
+    said = fake.run(["env", "MAROON_ADMIN=127.0.0.1:1,127.0.0.1:2", fake.BUILD / "maroon-node", "--check-config"], 2)
+    assert "unset it" in said and "(environment variable MAROON_ADMIN)" in said, said
 
     cert("issue", certs, NODE_NAME, "--role", "data", "--host", "127.0.0.1")
     with server(certs / f"{NODE_NAME}.pem") as port:  # a name must not pass for a node's DNS name
@@ -154,7 +169,7 @@ def rotation(tree):
         if following:
             assert "gateway.pem has missed the step" in rotate(following, 1)
         cert("issue", certs, f"during-{step}", "--role", "read")
-        assert "skipping" in (said := rotate(step)) and f"security --step {step}" in said, said
+        assert "skipping" in (said := rotate(step)) and f"security --step {step}" in said and "revoked name, delete" in said, said
         new = state("node")[1][-1]
         expected = {"trust": (old, [old, new]), "switch": (new, [old, new]), "drop": (new, [new])}[step]
         assert new != old and all(state(name) == expected for name in ("admin", "ci", "gateway", "node", f"during-{step}"))
@@ -175,6 +190,7 @@ def rotation(tree):
     assert (certs / "foreign.pem").read_text() == (tree.path / "other/node.pem").read_text()
     with server(tree.path / "start/node.pem") as port:
         curl(certs / "ci.pem", port, status=60)
+    assert round(days_left(json.loads(cert("issue", certs, "ci", "--role", "read", "--replace", "--json")))) == 90
 
 
 def sign(name, issuer, extensions, key=EC, flags=()):
@@ -200,9 +216,11 @@ def company(tree):
 
     os.chdir(tree.path)
     sign("root", None, CA, ["-newkey", "rsa:2048"])
-    sign("maroon-ca", "root", CA)
     page = (fake.ROOT / "docs/reference/identities.md").read_text()
     recipe = re.search(r"```sh\n(umask.*?)```", page, re.S).group(1)
+    fake.run(["sh", "-ec", re.search(r"```sh\n(openssl req -x509.*?)```", page, re.S).group(1) + f'PATH="{fake.BUILD}:$PATH"\n{recipe}'])
+    check_clients("node.pem", "node.pem")
+    sign("maroon-ca", "root", CA)
     assert "roles    node" in fake.run(["sh", "-ec", f'PATH="{fake.BUILD}:$PATH"\n{recipe}'])
     root, ca, leaf, key, node = map(read, ("root.crt", "maroon-ca.crt", "node.crt", "node.key", "node.pem"))
     check(node)
@@ -228,6 +246,16 @@ def company(tree):
 
     def issued(extensions, issuer="maroon-ca", **options):
         return sign("bad", issuer, extensions, **options) + ca
+
+    assert "lacks the DNS name" in cert("show", write("nameless.pem", issued("subjectAltName = URI:maroon://main/node/n")), status=1)
+    write("old.pem", issued(NODE, flags=["-days", 0]))
+    time.sleep(1.1)  # it is valid in the second of its issue
+    assert "expired at" in cert("show", "old.pem", status=1) and not json.loads(cert("show", "old.pem", "--json", status=1))["usable"]
+    said = fake.run([fake.BUILD / "maroon-node", "--preflight", "--identity-file", "old.pem"], 1)
+    assert re.search(r"^fail +identity .* expired at", said, re.M) and re.search(rf"^ok +trusted ca +{show('node.pem')['ca']}", said, re.M), said
+    cert("init", "certs")
+    shutil.copy("node.pem", "certs")
+    assert "add --days" in cert("issue", "certs", "node", "--role", "node", "--replace", status=1)
 
     many = "".join(sign(f"ca{i}", None, CA).split("-----BEGIN PRIVATE")[0] for i in range(4))
     check(node + many[many.index("-----BEGIN", 1):])

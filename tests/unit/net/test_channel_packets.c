@@ -301,6 +301,9 @@ static void a_session_belongs_to_one_identity(void **state) {
     assert_true(reaches(a, b) && reaches(b, a));
     assert_string_equal(net_channel_facts(b->table, peer).identity->name, "renamed");
     assert_int_equal(peer->generation, generation);
+    run(SECOND_US / 10);
+    assert_int_equal(b->steps_sent[WIRE_STEP_REFUSED], 1);
+    assert_int_equal(net_channel_counters(a->table)->refusals_received, 0);
 }
 
 static void a_gateway_cannot_claim_to_be_a_node(void **state) {

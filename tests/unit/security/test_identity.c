@@ -193,10 +193,28 @@ static void changes_are_loaded_and_mistakes_raise_alarms(void **state) {
     assert_int_equal(security_identity_version(security), version);
     assert_int_equal(security_recheck(security, &known), IDENTITY_ACCEPTED);
 
+    publish("expired", ours, REQUEST(NODE, .expires_s = 1000));
+    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "expired at 1970"));
+    assert_int_equal(revocations_add(security_revocations(security), "gone"), 0);
+    publish("revoked", ours, REQUEST(.name = "gone", .roles = IDENTITY_ROLE_NODE));
+    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "\"gone\" is revoked"));
+    publish("early", ours, REQUEST(NODE, .starts_s = time(NULL) + DAY_S));
+    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "not valid before"));
+    assert_int_equal(security_identity_version(security), version);
+    int64_t starts_s = time(NULL) + 2;
+    publish("soon", ours,
+            REQUEST(.name = "soon", .roles = IDENTITY_ROLE_NODE, .starts_s = starts_s));
+    WAIT_UNTIL(security_identity_version(security) == version + 1);
+    assert_true(time(NULL) >= starts_s);
+
+    /* An unrelated CA is accepted only once the current identity is of no use. */
     publish("v3", theirs, REQUEST(NODE, .expires_s = time(NULL) + 29 * DAY_S));
+    WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, "restart the process"));
+    assert_int_equal(security_recheck(security, &known), IDENTITY_ACCEPTED);
+    assert_int_equal(revocations_add(security_revocations(security), "soon"), 0);
     WAIT_UNTIL(has_alarm(security, SECURITY_ALARM_EXPIRY, "renew"));
     assert_false(has_alarm(security, SECURITY_ALARM_IDENTITY_FILE, ""));
-    assert_int_equal(security_identity_version(security), version + 1);
+    assert_int_equal(security_identity_version(security), version + 2);
     assert_int_equal(security_recheck(security, &known), IDENTITY_WRONG_CA);
     known.expires_s = 1;
     assert_int_equal(security_recheck(security, &known), IDENTITY_EXPIRED);
