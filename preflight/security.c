@@ -42,9 +42,10 @@ static void check_certificate(struct preflight *p, const struct identity_facts *
                       certificate_format_time(facts->own.expires_s, text));
 }
 
+/* With the 8 digits that `maroonctl security` shows. */
 static void report_cas(struct preflight *p, const struct identity_facts *facts) {
     for (unsigned i = 0; i < WIRE_TRUSTED_CAS_MAX && facts->ca_ids[i] != 0; i++)
-        preflight_say(p, PREFLIGHT_OK, "trusted ca", "%016" PRIx64 "%s", facts->ca_ids[i],
+        preflight_say(p, PREFLIGHT_OK, "trusted ca", "%08" PRIx64 "%s", facts->ca_ids[i] >> 32,
                       facts->ca_ids[i] == facts->own.ca_id ? ", which signed this certificate"
                                                            : "");
 }

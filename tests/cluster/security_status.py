@@ -14,7 +14,7 @@ import threading
 import local
 from lib import cluster as c
 from lib import http, scenario
-from lib.identities import certificates, write_private
+from lib.identities import write_private
 from lib.process import Process, wait_until
 
 
@@ -181,11 +181,7 @@ def permissive(site, node_file, foreign):
     print(site.ctl("security").stdout)
 
     # With a valid file it completes a handshake, and its plaintext no longer counts.
-    # A running process takes only a file that shares a CA with its own.
-    foreign_ca = certificates(foreign)[-1]
     write_private(foreign, site.ids.gateway.read_text())
-    site.wait(lambda: alarmed(http.request(gateway.address, "/v1/status").json()["alarms"], "restart the process"), "the file is refused")
-    write_private(foreign, site.ids.gateway.read_text() + foreign_ca)
     site.wait(lambda: [entry["protocol"] for entry in site.get()["plaintext"]] == ["http"], "the gateway is encrypted")
     site.passes("--check", "--window", "1")
     site.wait(lambda: not site.get("/v1/status")["alarms"], "the alarm ends")

@@ -252,7 +252,8 @@ def company(tree):
     time.sleep(1.1)  # it is valid in the second of its issue
     assert "expired at" in cert("show", "old.pem", status=1) and not json.loads(cert("show", "old.pem", "--json", status=1))["usable"]
     said = fake.run([fake.BUILD / "maroon-node", "--preflight", "--identity-file", "old.pem"], 1)
-    assert re.search(r"^fail +identity .* expired at", said, re.M) and re.search(rf"^ok +trusted ca +{show('node.pem')['ca']}", said, re.M), said
+    assert re.search(r"^fail +identity .* expired at", said, re.M), said
+    assert re.search(rf"^ok +trusted ca +{show('node.pem')['ca'][:8]},", said, re.M), said
     cert("init", "certs")
     shutil.copy("node.pem", "certs")
     assert "add --days" in cert("issue", "certs", "node", "--role", "node", "--replace", status=1)
