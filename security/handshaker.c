@@ -9,6 +9,7 @@
 
 #include "common/clock.h"
 #include "common/queue.h"
+#include "security/gateway_log.h"
 #include "security/handshaker_tls.h"
 #include <maroon/error.h>
 
@@ -50,6 +51,8 @@ static struct {
     uint64_t credited_us, turn, swept_us;
     struct refusal_log log;
 } engine = {.life = PTHREAD_MUTEX_INITIALIZER, .mutex = PTHREAD_MUTEX_INITIALIZER};
+
+static struct gateway_log gateway_log; /* guarded by engine.mutex */
 
 /* ---- sessions ---- */
 
@@ -123,6 +126,8 @@ static void serve(struct handshaker_link *link, const struct handshake_request *
                                         .peer = event.peer};
         refusal_log_write(&engine.log, link->setup.security, &notice, why, now_us);
     }
+    if (event.kind == HANDSHAKE_DONE && link->setup.serves_gateways)
+        (void)gateway_log_write(&gateway_log, &event.peer, request->ipv4, request->port, now_us);
     uint64_t earlier_ns = pending->cpu_ns;
     if (event.kind != HANDSHAKE_FLIGHT)
         forget(pending);

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "security/gateway_log.h"
 #include "security/handshaker.h"
 #include "security/revocations.h"
 #include "tests/unit/handshakes/certificates.h"
@@ -402,6 +403,20 @@ static void log_lines_are_limited_by_reason_and_address(void **state) {
     assert_false(refusal_log_write(&log, gateway, &n, "", REFUSAL_LOG_QUIET_US + 4));
 }
 
+static void a_gateway_is_logged_once_for_each_address(void **state) {
+    (void)state;
+    static struct gateway_log log;
+    struct peer_identity peer = {.name = "edge", .serial = "0a"};
+    for (uint16_t port = 0; port < GATEWAY_LOG_LINES_PER_WINDOW; port++) {
+        assert_true(gateway_log_write(&log, &peer, 1, port, 1));
+        assert_false(gateway_log_write(&log, &peer, 1, port, 2));
+    }
+    assert_false(gateway_log_write(&log, &peer, 2, 0, 3));
+    assert_false(gateway_log_write(&log, &peer, 1, 0, GATEWAY_LOG_WINDOW_US));
+    assert_true(gateway_log_write(&log, &peer, 2, 0, GATEWAY_LOG_WINDOW_US));
+    assert_int_equal(logged("peer=0.0.0.2:0 peer_name=edge peer_serial=0a", "omitted=1"), 1);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(aes_is_used_only_if_both_have_it),
@@ -412,6 +427,7 @@ int main(void) {
         cmocka_unit_test(another_client_gets_the_specified_keys_or_is_refused),
         cmocka_unit_test(a_flood_gets_a_small_share_and_nodes_go_first),
         cmocka_unit_test(log_lines_are_limited_by_reason_and_address),
+        cmocka_unit_test(a_gateway_is_logged_once_for_each_address),
     };
     return cmocka_run_group_tests(tests, start, stop);
 }
