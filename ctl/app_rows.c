@@ -9,6 +9,7 @@
 #include "controlplane/restore/restore_code.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_dump.h"
+#include "ctl/ctl_http.h"
 #include "ctl/ctl_rows.h"
 #include "ctl/ctl_terminal.h"
 #include "maroon/error.h"
@@ -82,8 +83,11 @@ static int show(const struct ctl_options *options, const char *file, const char 
     if (status != 200) {
         fprintf(
             stderr, "maroonctl: %s: %s\n", options->nodes[0],
-            status ? "the node did not send its state; check --identity-file or --admin-token-file"
-                   : "no node answers; check --admin (the node of `app dev` is at 127.0.0.1:3001)");
+            ctl_http_no_node(
+                status
+                    ? "the node did not send its state; check --identity-file or --admin-token-file"
+                    : "no node answers; check --admin (the node of `app dev` is at "
+                      "127.0.0.1:3001)"));
         return 1;
     }
     restore_code_open(&state.code, file);

@@ -6,6 +6,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_help.h"
+#include "ctl/ctl_revoke.h"
 #include "ctl/ctl_security.h"
 #include "ctl/ctl_task.h"
 
@@ -327,7 +328,8 @@ const struct ctl_command ctl_commands[] = {
                {"--window", "Count plaintext of the last SECONDS instead of 60. A node or gateway "
                             "counts until it has been silent for at least 5 s."},
                {"--step", "Fail unless all nodes and connected gateways have the files of this "
-                          "step of `cert rotate`: `trust`, `switch` or `drop`."},
+                          "step of `cert rotate`: `trust`, `switch` or `drop`. For `drop`, the "
+                          "caller's identity must also trust only the new CA."},
                {.name = "--json"}},
      .sets = CTL_SET_NODES,
      .run = ctl_security},
@@ -441,6 +443,15 @@ const struct ctl_command ctl_commands[] = {
      .rejects = "--check",
      .sets = CTL_SET_NODES,
      .run = ctl_cert_revoke},
+    {.name = "cert revoked",
+     .summary = "List the revoked names",
+     .description = "Prints the names that any of the nodes has revoked, sorted, one on each line. "
+                    "The exit status is 1 if a node cannot be asked.",
+     .examples = {"cert revoked"},
+     .flags = {{.name = "--json"}},
+     .rejects = "--check",
+     .sets = CTL_SET_NODES,
+     .run = ctl_cert_revoked},
     {.name = "cert rotate",
      ARGUMENTS("DIR", 1, 1),
      .summary = "Replace the CA and all keys, in three steps",

@@ -15,6 +15,7 @@
 #include "controlplane/dump/dump_object.h"
 #include "ctl/app_language.h"
 #include "ctl/ctl_app.h"
+#include "ctl/ctl_http.h"
 #include "ctl/ctl_progress.h"
 #include "proto/wire_orders.h"
 #include "schema/plan.h"
@@ -114,7 +115,8 @@ static bool upload(const struct ctl_options *options, const struct file *file) {
         struct ctl_listed listed;
         ctl_list(options, &listed);
         if (!listed.answered) {
-            fprintf(stderr, "maroonctl: %s: no node answers\n", options->nodes[0]);
+            fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
+                    ctl_http_no_node("no node answers"));
             there = -1;
         } else {
             there = uploaded(options, &listed, file, &sent);
@@ -454,7 +456,8 @@ int ctl_versions(const struct ctl_options *options) {
     for (int i = 0; from < 0 && i < listed.count; i++)
         from = listed.nodes[i] ? i : from;
     if (from < 0) {
-        fprintf(stderr, "maroonctl: %s: no node answers\n", options->nodes[0]);
+        fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
+                ctl_http_no_node("no node answers"));
         ctl_list_free(&listed);
         return 1;
     }

@@ -1,3 +1,5 @@
+#include "ctl/ctl_http.h"
+
 #include <curl/curl.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -5,7 +7,6 @@
 
 #include "ctl/ctl.h"
 #include "ctl/ctl_progress.h"
-#include "ctl/ctl_tls.h"
 
 #define ANSWER_MAX_BYTES (16u << 20)
 #define STATUS_PATH "/v1/status"
@@ -51,6 +52,7 @@ long ctl_http(const char *address, const char *method, const char *path, char **
 static struct server {
     char address[208];
     bool is_node, reported;
+    enum ctl_obstacle obstacle;
     char failure[CTL_TLS_MESSAGE_BYTES]; /* the last one that was reported */
 } servers[2 * CTL_NODES_MAX];
 
@@ -72,6 +74,30 @@ static bool denied;
 
 bool ctl_http_was_denied(void) {
     return denied;
+}
+
+enum ctl_obstacle ctl_http_obstacle(const char *address) {
+    return server_at(address)->obstacle;
+}
+
+const char *ctl_http_no_node(const char *otherwise) {
+    for (size_t i = 0; i < sizeof servers / sizeof *servers; i++) {
+        if (servers[i].obstacle == CTL_OBSTACLE_NEEDS_TOKEN)
+            return "access was refused; check --identity-file or --admin-token-file";
+        if (servers[i].obstacle >= CTL_OBSTACLE_NO_TLS)
+            otherwise = "no TLS connection was made, for the reason above";
+        else if (servers[i].obstacle != CTL_OBSTACLE_NONE)
+            return "access was refused, for the reason above";
+    }
+    return otherwise;
+}
+
+static enum ctl_obstacle obstacle_of(long status) {
+    if (status == 401)
+        return ctl_tls_is_used() ? CTL_OBSTACLE_IDENTITY_REFUSED : CTL_OBSTACLE_NEEDS_TOKEN;
+    if (status == 403 && ctl_tls_is_used())
+        return CTL_OBSTACLE_FORBIDDEN;
+    return status == 426 ? CTL_OBSTACLE_NEEDS_IDENTITY : CTL_OBSTACLE_NONE;
 }
 
 void ctl_http_close(void) {
@@ -119,7 +145,9 @@ static long transfer(CURL *easy, const char *address, const char *path, struct a
     curl_slist_free_all(connect_to);
     if (!ctl_tls_is_used())
         ctl_http_close();
-    if (ctl_tls_explain(code, why, message)) {
+    enum ctl_obstacle handshake = ctl_tls_explain(code, why, message);
+    server_at(address)->obstacle = code ? handshake : obstacle_of(status);
+    if (handshake != CTL_OBSTACLE_NONE) {
         report_failure(address, message);
         *ret_body = strdup("no TLS connection");
     } else if (code) {
@@ -187,6 +215,7 @@ static long identify(struct server *server, uint32_t timeout_ms, char **ret_body
                 "9100 + index)\n",
                 server->address, is_gateway ? "a gateway" : "another HTTP server");
     server->reported = true;
+    server->obstacle = CTL_OBSTACLE_NONE;
     free(*ret_body);
     *ret_body = strdup("no node answers there");
     return 0;

@@ -1,11 +1,15 @@
 /* cert revoke NAME: checks on every node that the name is unused, revokes it through one node, and waits
- * until the others have it. It finds the nodes that --admin leaves out by their registered addresses. */
+ * until the others have it. It finds the nodes that --admin leaves out by their registered addresses.
+ * cert revoked lists the names. */
+#include "ctl/ctl_revoke.h"
+
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "ctl/ctl_cert.h"
 #include "ctl/ctl_commands.h"
 #include "proto/peer_identity.h"
 #include "proto/wire.h"
@@ -29,6 +33,7 @@ struct revoking {
     size_t node_count;
     char cluster_id[24];
     char used_by[128];
+    bool in_use; /* by anyone, even if the name is already revoked */
     bool used_by_node, used_by_caller, enforced_everywhere, backed_up;
 };
 
@@ -71,6 +76,7 @@ static void record(struct revoking *revoking, const char *address, const json_t 
         snprintf(revoking->used_by, sizeof revoking->used_by, "%s", user);
         text_clean_string(revoking->used_by);
     }
+    revoking->in_use |= user != NULL;
     revoking->used_by_node |= json_is_true(json_object_get(answer, "usedByNode"));
     revoking->used_by_caller |= json_is_true(json_object_get(answer, "usedByCaller"));
     revoking->enforced_everywhere &= strcmp(ctl_text(answer, "mode"), "required") == 0;
@@ -174,13 +180,20 @@ static int report(const struct revoking *revoking) {
     }
     printf("revoked \"%s\"; %zu of %zu nodes have confirmed it\n", revoking->name, confirmed,
            revoking->node_count);
-    printf("The name can never be used again: issue its replacement under another name.\n");
+    if (!revoking->in_use)
+        printf("Check the spelling: no node or connected gateway has this name, and maroon cannot "
+               "know whether it was ever issued.\n");
+    printf("The name can never be used again: delete %s.pem from the certificate directory, and "
+           "issue its replacement under another name.\n",
+           revoking->name);
     if (confirmed < revoking->node_count)
         printf("A node that is down reads the revoked names before it accepts a connection.\n");
-    printf("%s Admin clients do not check revocation, so whoever has its key can still pose as a "
-           "node to them: rotate the CA with `maroonctl cert rotate`.\n",
-           revoking->used_by_node ? "WARNING: this is a node's name."
-                                  : "Was this the name of a node?");
+    if (revoking->used_by_node)
+        printf("WARNING: this is a node's name. Admin clients do not check revocation, so whoever "
+               "has its key can still pose as a "
+               "node to them: rotate the CA with `maroonctl cert rotate`.\n");
+    else
+        printf("If its certificate had the role node, also rotate the CA.\n");
     if (!revoking->enforced_everywhere)
         printf("WARNING: a node is not in `required` mode, and accepts plaintext from anyone.\n");
     if (!revoking->backed_up)
@@ -203,6 +216,10 @@ int ctl_cert_revoke(const struct ctl_options *options) {
                 "maroonctl: \"%s\" is the name of %s, which would be locked out permanently; give "
                 "it another identity first, or add --force\n",
                 revoking.name, revoking.used_by);
+        if (strstr(revoking.used_by, " at ") != NULL)
+            fprintf(
+                stderr,
+                "If you do not know that address, it may be the thief's, and --force is right.\n");
         return 1;
     }
     if (!revoke_name(&revoking))
@@ -211,4 +228,59 @@ int ctl_cert_revoke(const struct ctl_options *options) {
     while (poll_nodes(&revoking) && clock_read_ns(CLOCK_MONOTONIC) < deadline_ns)
         (void)usleep(PAUSE_US);
     return report(&revoking);
+}
+
+/* ---- cert revoked ---- */
+
+/* Adds the node's revoked names to the keys of `names`. Returns false after an error on stderr. */
+static bool collect_names(const char *address, json_t *names) {
+    char *body = NULL;
+    long status = ctl_http(address, "GET", "/v1/revoked", &body);
+    json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+    const json_t *list = json_object_get(answer, "names");
+    bool ok = json_is_array(list);
+    for (size_t i = 0; ok && i < json_array_size(list); i++) {
+        const char *name = json_string_value(json_array_get(list, i));
+        ok = name && identity_name_is_valid(name);
+        if (ok && json_object_set_new(names, name, json_null()) != 0)
+            (void)ctl_must(NULL);
+    }
+    if (!ok)
+        fprintf(stderr, "maroonctl: %s: %s\n", address,
+                status == 200   ? "its response is invalid"
+                : status == 404 ? "its release does not support revocation"
+                : status        ? ctl_message(body)
+                                : ctl_line(body));
+    json_decref(answer);
+    free(body);
+    return ok;
+}
+
+static int by_name(const void *left, const void *right) {
+    return strcmp(*(const char *const *)left, *(const char *const *)right);
+}
+
+int ctl_cert_revoked(const struct ctl_options *options) {
+    json_t *names = ctl_must(json_object()), *array = ctl_must(json_array());
+    int answered = 0;
+    for (int i = 0; i < options->node_count; i++)
+        answered += collect_names(options->nodes[i], names);
+    const char **sorted = ctl_must(calloc(json_object_size(names) + 1, sizeof *sorted));
+    size_t count = 0;
+    for (void *at = json_object_iter(names); at; at = json_object_iter_next(names, at))
+        sorted[count++] = json_object_iter_key(at);
+    qsort((void *)sorted, count, sizeof *sorted, by_name);
+    for (size_t i = 0; i < count; i++)
+        if (!options->json)
+            printf("%s\n", sorted[i]);
+        else if (json_array_append_new(array, json_string(sorted[i])) != 0)
+            (void)ctl_must(NULL);
+    if (answered && options->json)
+        ctl_cert_print_json(ctl_must(json_pack("{sO}", "names", array)));
+    else if (answered && !count)
+        fprintf(stderr, "no name is revoked\n");
+    free((void *)sorted);
+    json_decref(array);
+    json_decref(names);
+    return answered == options->node_count ? 0 : 1;
 }

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "ctl/ctl_commands.h"
+#include "ctl/ctl_http.h"
 
 #define LINES_MAX 12 /* of one list; --json has all */
 #define CELL_BYTES 160
@@ -14,11 +15,12 @@
 
 /* The peers that differ only in address, name and expiry. They share one row. */
 struct group {
-    bool of_nodes;
+    bool of_nodes, silent;
     char link[CELL_BYTES], mode[CELL_BYTES], issuer[CELL_BYTES], trusts[CELL_BYTES];
     json_t *members, *names; /* objects whose keys are addresses or node indexes, and names */
     const json_t *expires_first;
-    uint32_t seen_by; /* a bit for each node index */
+    uint64_t silent_ms; /* the shortest */
+    uint32_t seen_by;   /* a bit for each node index */
 };
 
 struct groups {
@@ -98,7 +100,8 @@ static void nodes_print(const struct ctl_options *options, json_t *pages[CTL_NOD
         const json_t *page = pages[i], *identity = json_object_get(page, "identity");
         char issuer[CELL_BYTES], trusts[CELL_BYTES], expiry[CELL_BYTES], cipher[CELL_BYTES] = "";
         if (page == NULL) {
-            ctl_table_row(&table, 9, "?", options->nodes[i], "no answer", "", "", "", "", "", "");
+            ctl_table_row(&table, 9, "?", options->nodes[i], ctl_security_cause(options->nodes[i]),
+                          "", "", "", "", "", "");
             continue;
         }
         append_text(cipher, "", ctl_text(page, "cipher"));
@@ -112,26 +115,34 @@ static void nodes_print(const struct ctl_options *options, json_t *pages[CTL_NOD
     ctl_table_print(&table, stdout);
 }
 
+static bool is_silent(const json_t *peer) {
+    return ctl_number(peer, "silentMs") >= CTL_SECURITY_SILENT_MS;
+}
+
+/* Leaves out the length of a silence, which differs within a group. */
 static void describe_link(const json_t *peer, char ret_cell[CELL_BYTES]) {
     bool encrypted = json_is_true(json_object_get(peer, "encrypted"));
     bool connected = json_is_true(json_object_get(peer, "connected"));
     ret_cell[0] = '\0';
-    append_text(ret_cell, "", !connected ? "not heard" : encrypted ? "encrypted" : "PLAINTEXT");
-    if (json_is_string(json_object_get(peer, "refusal")))
-        append_text(ret_cell, ", refused: ", ctl_text(peer, "refusal"));
+    if (!is_silent(peer))
+        append_text(ret_cell, "", !connected ? "not heard" : encrypted ? "encrypted" : "PLAINTEXT");
+    if (json_is_string(json_object_get(peer, "refusal"))) {
+        append_text(ret_cell, ", ", "refused: ");
+        append_text(ret_cell, "", ctl_text(peer, "refusal"));
+    }
 }
 
 /* NULL if the peer needs a row and none is left. */
 static struct group *group_of(struct groups *groups, const json_t *peer, bool is_node) {
-    struct group key = {.of_nodes = is_node};
+    struct group key = {.of_nodes = is_node, .silent = is_silent(peer), .silent_ms = UINT64_MAX};
     describe_link(peer, key.link);
     append_text(key.mode, "", ctl_text(peer, "mode"));
     (void)issuer_cell(peer, key.issuer);
     (void)trusts_cell(peer, key.trusts);
     for (struct group *group = groups->rows; group < groups->rows + groups->count; group++)
-        if (group->of_nodes == is_node && strcmp(group->link, key.link) == 0 &&
-            strcmp(group->mode, key.mode) == 0 && strcmp(group->issuer, key.issuer) == 0 &&
-            strcmp(group->trusts, key.trusts) == 0)
+        if (group->of_nodes == is_node && group->silent == key.silent &&
+            strcmp(group->link, key.link) == 0 && strcmp(group->mode, key.mode) == 0 &&
+            strcmp(group->issuer, key.issuer) == 0 && strcmp(group->trusts, key.trusts) == 0)
             return group;
     if (groups->count == LINES_MAX)
         return NULL;
@@ -163,6 +174,8 @@ static void group_peers(struct groups *groups, const json_t *page, bool nodes) {
         (void)json_object_set_new(group->names, or_dash(ctl_text(peer, "name")), json_null());
         if (expiry_s(peer) < expiry_s(group->expires_first))
             group->expires_first = peer;
+        if (ctl_number(peer, "silentMs") < group->silent_ms)
+            group->silent_ms = ctl_number(peer, "silentMs");
         group->seen_by |= UINT32_C(1) << ctl_number(page, "node") % CTL_NODES_MAX;
     }
 }
@@ -211,14 +224,19 @@ static void peers_print(json_t *pages[CTL_NODES_MAX]) {
                   "EXPIRES");
     for (struct group *group = groups.rows; group < groups.rows + groups.count; group++) {
         char members[CELL_BYTES], seen_by[CELL_BYTES], names[CELL_BYTES], expiry[CELL_BYTES];
+        char link[CELL_BYTES] = "";
+        if (group->silent)
+            snprintf(link, sizeof link, "silent for %" PRIu64 " s", group->silent_ms / 1000);
+        if (group->link[0] != '\0')
+            append_text(link, ", ", group->link);
         if (json_object_size(group->names) == 1)
             snprintf(names, sizeof names, "%s",
                      json_object_iter_key(json_object_iter(group->names)));
         else
             snprintf(names, sizeof names, "%zu names", json_object_size(group->names));
         ctl_table_row(&table, 8, members_cell(group, members),
-                      indexes_cell(group->seen_by, seen_by), group->link, or_dash(group->mode),
-                      names, group->issuer, or_dash(group->trusts),
+                      indexes_cell(group->seen_by, seen_by), link, or_dash(group->mode), names,
+                      group->issuer, or_dash(group->trusts),
                       expiry_cell(group->expires_first, expiry));
         json_decref(group->members);
         json_decref(group->names);
@@ -283,6 +301,21 @@ static bool step_is_complete(const json_t *rotation, const char *step) {
            strcmp(ctl_text(rotation, "step"), strcmp(step, "drop") == 0 ? "none" : step) == 0;
 }
 
+static void step_print(const json_t *rotation, const char *step) {
+    const char *reached = json_string_value(json_object_get(rotation, "step"));
+    bool complete = step_is_complete(rotation, step), rotating = strcmp(reached, "none") != 0;
+    rotation_print(rotation);
+    if (complete && !rotating) { /* it looks the same before and after a rotation */
+        printf("all nodes and connected gateways trust only CA %.*s; if that is the new CA, step "
+               "drop is complete\n",
+               CA_DIGITS, ctl_text(rotation, "onlyCa"));
+        return;
+    }
+    printf("step %s is %s\n", step, complete ? "complete" : "not complete");
+    if (!complete)
+        printf("next: %s\n", json_string_value(json_object_get(rotation, "next")));
+}
+
 int ctl_security(const struct ctl_options *options) {
     const char *step = options->step;
     uint64_t window_s = options->window_s;
@@ -311,11 +344,8 @@ int ctl_security(const struct ctl_options *options) {
     } else if (options->check || step != NULL) {
         if (options->check)
             check_print(options, check);
-        if (step != NULL) {
-            rotation_print(rotation);
-            printf("step %s is %s\n", step,
-                   step_is_complete(rotation, step) ? "complete" : "not complete");
-        }
+        if (step != NULL)
+            step_print(rotation, step);
     } else {
         nodes_print(options, pages);
         peers_print(pages);

@@ -29,6 +29,10 @@ static const struct identity_facts *load(void) {
     return identity_facts(identity);
 }
 
+const struct identity_facts *ctl_tls_identity(void) {
+    return identity_file ? load() : NULL;
+}
+
 CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
                         struct curl_slist **ret_list) {
     char url[512];
@@ -47,31 +51,38 @@ CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
 }
 
 /* libcurl has one code for all faults of a certificate, so the cause comes from its text. */
-bool ctl_tls_explain(CURLcode code, const char *detail, char ret_message[CTL_TLS_MESSAGE_BYTES]) {
+enum ctl_obstacle ctl_tls_explain(CURLcode code, const char *detail,
+                                  char ret_message[CTL_TLS_MESSAGE_BYTES]) {
     if (!identity || (code != CURLE_SSL_CONNECT_ERROR && code != CURLE_PEER_FAILED_VERIFICATION))
-        return false;
-    if (code == CURLE_SSL_CONNECT_ERROR)
+        return CTL_OBSTACLE_NONE;
+    if (code == CURLE_SSL_CONNECT_ERROR) {
         snprintf(
             ret_message, CTL_TLS_MESSAGE_BYTES,
             "the TLS handshake failed (%s). The node may have no identity-file, or --admin may "
             "not name a node. For a node without TLS, leave out --identity-file and unset "
             "MAROON_IDENTITY_FILE",
             detail);
-    else if (strstr(detail, "subject name"))
+        return CTL_OBSTACLE_NO_TLS;
+    }
+    if (strstr(detail, "subject name")) {
         snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,
                  "wrong cluster: %s is for the cluster \"%s\", but the server is not one of its "
-                 "nodes; check --admin and --identity-file",
+                 "nodes; check --admin, --identity-file and the node's identity-file",
                  identity_file, identity_facts(identity)->cluster);
-    else if (strstr(detail, "expired") || strstr(detail, "not yet valid"))
+        return CTL_OBSTACLE_WRONG_CLUSTER;
+    }
+    if (strstr(detail, "expired") || strstr(detail, "not yet valid")) {
         snprintf(
             ret_message, CTL_TLS_MESSAGE_BYTES,
             "the node's certificate is not valid now (%s); check this machine's clock, or give "
             "the node a renewed one",
             detail);
-    else
-        snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,
-                 "wrong CA: %s does not trust the node's certificate (%s); use an identity of this "
-                 "cluster, or the current file if the CA was rotated",
-                 identity_file, detail);
-    return true;
+        return CTL_OBSTACLE_NODE_EXPIRED;
+    }
+    snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,
+             "wrong CA: %s does not trust the node's certificate (%s). If other nodes accept this "
+             "file, replace that node's identity-file; otherwise use an identity of this "
+             "cluster, or the current file if the CA was rotated",
+             identity_file, detail);
+    return CTL_OBSTACLE_WRONG_CA;
 }

@@ -7,19 +7,39 @@
 
 #define CTL_TLS_MESSAGE_BYTES 1024
 
+/* What kept a call from a node that is running. */
+enum ctl_obstacle {
+    CTL_OBSTACLE_NONE,
+    CTL_OBSTACLE_NEEDS_IDENTITY, /* the node refused the caller */
+    CTL_OBSTACLE_NEEDS_TOKEN,
+    CTL_OBSTACLE_IDENTITY_REFUSED,
+    CTL_OBSTACLE_FORBIDDEN,
+    CTL_OBSTACLE_NO_TLS, /* from here on, the handshake failed */
+    CTL_OBSTACLE_WRONG_CLUSTER,
+    CTL_OBSTACLE_NODE_EXPIRED,
+    CTL_OBSTACLE_WRONG_CA,
+    CTL_OBSTACLE_COUNT
+};
+
+struct identity_facts;
+
 /* Calls use TLS with this identity from now on; NULL or "": plain HTTP. The path stays the caller's.
  * The file is read at the first call, because many commands call no node; if that fails, the program
  * exits with status 2. */
 void ctl_tls_use(const char *identity_path);
 bool ctl_tls_is_used(void);
 
+/* The caller's identity, valid until the next ctl_tls_use; NULL with plain HTTP. */
+const struct identity_facts *ctl_tls_identity(void);
+
 /* Points a handle at a path on a node, with TLS if there is an identity. The caller frees *ret_list
  * with curl_slist_free_all after the transfer. */
 CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
                         struct curl_slist **ret_list);
 
-/* Whether a transfer failed in its TLS handshake; then the message gives the cause and the fix.
+/* Why a transfer failed in its TLS handshake, if it did; then the message gives the cause and the fix.
  * `detail` is libcurl's error text. */
-bool ctl_tls_explain(CURLcode code, const char *detail, char ret_message[CTL_TLS_MESSAGE_BYTES]);
+enum ctl_obstacle ctl_tls_explain(CURLcode code, const char *detail,
+                                  char ret_message[CTL_TLS_MESSAGE_BYTES]);
 
 #endif

@@ -9,7 +9,7 @@
 
 /* Collects the response. One that lacks a member is not sent: it could hide plaintext from a check. */
 struct page {
-    uint64_t now_us;
+    uint64_t now_us, published_us;
     bool failed;
 };
 
@@ -62,6 +62,11 @@ static json_t *peer_json(struct page *page, const struct report_peer *peer) {
     }
     set(page, object, "address", json_string(report_peer_address(peer, address)));
     set(page, object, "connected", json_boolean(peer->connected));
+    /* Counted up to the publication, so that an old record does not look like a silent peer. */
+    uint64_t silent_us =
+        page->published_us > peer->heard_us ? page->published_us - peer->heard_us : 0;
+    set(page, object, "silentMs",
+        peer->heard_us != 0 ? json_integer((json_int_t)(silent_us / 1000)) : json_null());
     set(page, object, "encrypted", json_boolean(peer->encrypted));
     set(page, object, "refusal",
         peer->refusal != IDENTITY_ACCEPTED ? json_string(identity_refusal_name(peer->refusal))
@@ -123,7 +128,8 @@ static char *security_json(const struct admin_setup *setup) {
     struct report_snapshot snapshot;
     if (security_report_read(security_report(security), &snapshot) != 0)
         return NULL;
-    struct page page = {.now_us = clock_read_us(CLOCK_MONOTONIC)};
+    struct page page = {.now_us = clock_read_us(CLOCK_MONOTONIC),
+                        .published_us = snapshot.counters.published_us};
     const struct report_counters *counters = &snapshot.counters;
     enum packet_suite suite =
         packet_cipher_has_aes() ? PACKET_AES_256_GCM : PACKET_CHACHA20_POLY1305;

@@ -133,12 +133,14 @@ class Test:
     def check_guards(self):
         for name, user in (("node", "node 0"), ("gateway", "the gateway at"), ("admin", "the caller")):
             wait_until(lambda: http.request(self.admins[0], f"/v1/revoked?name={name}").json()["usedBy"], 60, f"{name} is in use")
-            assert f"is the name of {user}" in self.ctl("cert", "revoke", name, status=1)
+            output = self.ctl("cert", "revoke", name, status=1)
+            assert f"is the name of {user}" in output and ("thief" in output) == (name == "gateway"), output
             assert self.post(f"name={name}").status == 409
         assert "NAME must be" in self.ctl("cert", "revoke", "Not/a&name", status=2)
         for query in ("", "name=", "name=../genesis", "name=" + "a" * 64, "name=x&force=0"):
             assert self.post(query).status == 400, query
         assert self.post("name=x", "ci").status == 403
+        assert "no name is revoked" in self.ctl("cert", "revoked")
         assert self.revoked() == set() and self.etcd.count() == 0
 
     def check_lockout(self):
@@ -159,10 +161,12 @@ class Test:
         for _ in range(2):
             output = self.revoke("ci", node=1)
             assert "3 of 3 nodes" in output and "never be used again" in output and "WARNING" not in output, output
+            assert "Check the spelling" in output and "delete ci.pem" in output and "pose as a node" not in output, output
         assert len(list(self.store.glob("revoked/main/[0-9a-f]*"))) == 1, "the list does not wait for a dump"
         for index, node in enumerate(self.nodes):
             self.expect_locked_out(node, index)
-        self.revoke("gateway", "--force")
+        assert "spelling" not in self.revoke("gateway", "--force")
+        assert json.loads(self.ctl("cert", "revoked", "--json")) == {"names": ["ci", "gateway"]}
         wait_until(lambda: not call(1), 60, "the gateway's calls fail")
         for admin in self.admins:
             wait_until(lambda: not http.request(admin, "/v1/revoked?name=gateway").json()["usedBy"], 60, "the gateway's channel closes")
@@ -202,6 +206,7 @@ class Test:
         self.etcd.put(more)
         wait_until(lambda: self.revoked() == self.names, 120, "the node has all names", interval=0.5)
         self.revoke("last")
+        assert self.ctl("cert", "revoked").splitlines() == sorted(self.names)
         assert "maximum of 10000" in self.ctl("cert", "revoke", "too-many", status=1)
         wait_until(lambda: http.request(self.admins[0], "/v1/revoked?name=last").json()["backedUp"], 120, "the list is stored")
         (stored,) = self.store.glob("revoked/main/[0-9a-f]*")

@@ -7,20 +7,22 @@ import contextlib
 import http.server as server
 import json
 import math
+import os
 import shutil
 import subprocess
 import threading
 
 import local
 from lib import cluster as c
-from lib import http, scenario
-from lib.identities import write_private
+from lib import http, rolling, scenario
+from lib.identities import Identities, write_private
 from lib.process import Process, wait_until
 
 
 def ctl(admin, *words, identity=None):
     flags = ["--identity-file", identity] if identity else []
-    return subprocess.run([c.absolute(c.CTL), "--admin", admin, *flags, *words], capture_output=True, text=True, timeout=120, check=False)
+    return subprocess.run([c.absolute(c.CTL), "--admin", admin, *flags, *words], capture_output=True, text=True, timeout=120, check=False,
+                          env={key: value for key, value in os.environ.items() if key != "MAROON_IDENTITY_FILE"})
 
 
 def lines(done, status):
@@ -94,6 +96,14 @@ def fixed_pages(stack):
     lines(ask(pages, "--check", "--window", "30"), 0)
     lines(ask(pages, "--check", "--window", "0"), 2)
 
+    stopped = page(0, "before", ["before"])
+    stopped["gateways"][0].update(mode="permissive", silentMs=900)
+    assert "restart them" in lines(ask([stopped, page(1, "before")]), 0)[-1]
+    stopped["gateways"][0]["silentMs"] = 3400
+    stopped["nodes"][0].update(connected=False, silentMs=61000)
+    shown = ask([stopped, page(1, "before")]).stdout
+    assert "silent for 3 s" in shown and "silent for 61 s" in shown and "restart" not in shown and "OPEN" not in shown, shown
+
     many = ["trust"] * 1000 + ["before"] * 1048
     hostile = page(0, "trust", many, alarms=["\x1b[2J\u202e\nsecure"])
     hostile["identity"]["name"] = "\x1b]0;title\x07"
@@ -150,11 +160,19 @@ def alarmed(alarms, *parts):
     return any(all(part in alarm for part in parts) for alarm in alarms)
 
 
+def expect_obstacle(site, identity, cause, next_step, last_line):
+    shown = lines(ctl(site.admin, "security", identity=identity), 1)
+    assert cause in shown[1] and next_step in shown[-1], shown
+    done = ctl(site.admin, "app", "versions", identity=identity)
+    assert done.returncode == 1 and last_line in done.stderr.splitlines()[-1], done
+
+
 def security_off(site):
     assert "cannot be asked" in lines(ctl(site.admin, "security", "--check"), 1)[0]
     site.start_node()
     assert "security: off" in lines(ctl(site.admin, "status"), 0)
-    assert "cert init" in lines(ctl(site.admin, "security"), 0)[-1]
+    assert "cert init certs --cluster main`" in lines(ctl(site.admin, "security"), 0)[-1]
+    expect_obstacle(site, site.ids.admin, "no TLS", "on the nodes without TLS", "no TLS connection")
     assert "node 0 has security off" in lines(ctl(site.admin, "security", "--check"), 1)[0]
     metrics = http.metrics(site.admin)
     assert (metrics["maroon_security_mode"], metrics["maroon_security_expiry_seconds"]) == (0, math.inf), metrics
@@ -189,6 +207,15 @@ def permissive(site, node_file, foreign):
     gateway.kill()
 
 
+def is_shown_as_silent(site, gateway):
+    """A silent gateway leaves the list after 5 s, so a slow machine may need another attempt."""
+    site.wait(lambda: "encrypted" in site.ctl("security").stdout, "the gateway is listed")
+    gateway.pause()
+    shown = site.wait(lambda: "encrypted" not in (text := site.ctl("security").stdout) and text, "the gateway is silent")
+    gateway.resume()
+    return "silent for" in shown
+
+
 def required(site, node_file, gateway_file):
     site.start_node("--identity-file", node_file)
     gateway = site.start_gateway(0, "--identity-file", gateway_file)
@@ -204,24 +231,42 @@ def required(site, node_file, gateway_file):
     site.wait_readyz(gateway, "ready")
     assert "security: required" in lines(site.ctl("status"), 0)
 
+    expect_obstacle(site, None, "requires an identity", "--identity-file", "access was refused")
+    expect_obstacle(site, site.ids.expired("old", "admin"), "refuses your identity", "use a valid identity", "access was refused")
+    other = Identities(c.absolute(c.CTL), site.cluster.workdir / "other", "main")
+    expect_obstacle(site, other.admin, "certificate from another CA", "that node's identity-file", "no TLS connection")
+
     site.ids.issue("gone", "node")
     lines(site.ctl("cert", "revoke", "gone"), 0)
     site.wait(lambda: http.metrics(gateway.address)["maroon_security_revoked_names"] == 1, "the gateway has the name")
     site.wait(lambda: [peer.get("revoked") for peer in site.get()["gateways"]] == [1], "the node knows that")
     assert lines(site.ctl("security"), 0)[-1].startswith("secure: ")
     print(site.ctl("security").stdout)
+    peer, = site.get()["gateways"]
+    connected = f"gateway_connected peer={peer['address']} peer_name=gateway peer_serial={peer['serial']}"
+    site.wait(lambda: rolling.logged(site.node, connected), "the node logs the gateway")
+    assert not rolling.logged(site.node, "gateway_connected", "peer_name=late")
 
     write_private(node_file, "broken")
     site.wait(lambda: alarmed(site.get("/v1/status")["alarms"], "identity-file cannot be used"), "the alarm about the file")
     write_private(node_file, site.ids.node.read_text())
 
+    assert "to start a rotation" in lines(site.ctl("security", "--step", "trust"), 1)[-1]
+    assert "if that is the new CA" in lines(site.ctl("security", "--step", "drop"), 0)[-1]
     for step in ("trust", "switch", "drop"):
+        previous = write_private(site.cluster.workdir / "previous.pem", site.ids.admin.read_text())
         site.ids.rotate(step)
+        shown = lines(site.ctl("security", "--step", step), 1)
+        assert shown[1].startswith("BEHIND node 0 still has") and "copy the current files" in shown[-1], shown
+        lines(site.ctl("security", "--step", "drop"), 1)
         write_private(node_file, site.ids.node.read_text())
         site.wait(lambda: "BEHIND gateway at" in site.ctl("security", "--step", step).stdout, "the gateway is behind")
         lines(site.ctl("security", "--step", step), 1)
         write_private(gateway_file, site.ids.gateway.read_text())
         site.passes("--step", step)
+    assert "BEHIND your identity file still trusts the old CA" in lines(ctl(site.admin, "security", "--step", "drop", identity=previous), 1)
+    assert rolling.logged(site.node, connected) == 1, "only the first handshake of a certificate is logged"
+    site.wait(lambda: is_shown_as_silent(site, gateway), "a paused gateway is shown as silent")
     return gateway
 
 
