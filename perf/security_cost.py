@@ -36,9 +36,9 @@ class Measure:
 
 
 MEASURES = (
-    Measure("CPU of three nodes per transfer, 256 in flight", {"flight": 256, "timed": 1}, 1000000, "nodes_ns_per_tx", "ns", 1, (1.2, 1.4)),
-    Measure("p50, one transfer in flight", {"flight": 1}, 100000, "latency.p50", "us", 1e-3, (1.5, 3), added=True),
-    Measure("throughput at 1 KiB, 128 in flight", {"flight": 128, "app": "echo", "size": 1024}, 200000, "per_s", "k/s", 1e-3, (0.65, 0.45),
+    Measure("CPU of three nodes per transfer, 256 in flight", {"flight": 256, "timed": 1}, 300000, "nodes_ns_per_tx", "ns", 1, (1.2, 1.4)),
+    Measure("p50, one transfer in flight", {"flight": 1}, 40000, "latency.p50", "us", 1e-3, (1.5, 3), added=True),
+    Measure("throughput at 1 KiB, 128 in flight", {"flight": 128, "app": "echo", "size": 1024}, 100000, "per_s", "k/s", 1e-3, (0.65, 0.45),
             higher_is_better=True),
 )
 

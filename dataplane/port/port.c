@@ -7,11 +7,13 @@
 #include "dataplane/port/port_report.h"
 
 #define REFUSAL_AGAIN_US UINT64_C(60000000)
+#define UPKEEP_US 50 /* far below every timer of a handshake, and far above a pass */
 
 int port_open(struct port *p, struct net *net, uint32_t queue,
               const struct net_session_config *config) {
     p->secure = NULL;
     p->report = NULL;
+    p->upkeep_us = 0;
     p->endpoint = net_endpoint_queue(net, (enum wire_stage)config->stage, queue);
     if (!p->endpoint)
         return MRN_ERR_INVALID;
@@ -84,8 +86,12 @@ receive(struct port *p, bool secured, uint64_t now_us, port_take take, void *con
     uint32_t count = net_rx(p->endpoint, now_us, packets, NET_BURST_COUNT);
     for (uint32_t i = 0; i < count; i++) {
         struct net_received received;
-        if (net_session_receive(p->sessions, packets[i].bytes, packets[i].length_bytes,
-                                packets[i].address, now_us, &received) != WIRE_DROP_NONE)
+        bool accepted =
+            net_session_receive(p->sessions, packets[i].bytes, packets[i].length_bytes,
+                                packets[i].address, now_us, &received) == WIRE_DROP_NONE;
+        if (secured && (!accepted || received.hello))
+            p->upkeep_us = 0; /* it may start or continue a handshake */
+        if (!accepted)
             continue;
         struct wire_frame frame;
         enum wire_drop drop;
@@ -104,10 +110,16 @@ receive(struct port *p, bool secured, uint64_t now_us, port_take take, void *con
 
 static __attribute__((noinline)) uint32_t receive_secured(struct port *p, uint64_t now_us,
                                                           port_take take, void *context) {
-    port_security_begin(p->secure, now_us);
+    bool due = now_us >= p->upkeep_us;
+    if (due) {
+        p->upkeep_us = now_us + UPKEEP_US;
+        port_security_begin(p->secure, now_us);
+    }
     uint32_t count = receive(p, true, now_us, take, context);
-    port_security_end(p->secure);
-    port_report_pass(p->report, now_us);
+    if (due || p->upkeep_us == 0) {
+        port_security_end(p->secure);
+        port_report_pass(p->report, now_us);
+    }
     return count;
 }
 

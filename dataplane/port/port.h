@@ -17,6 +17,7 @@ struct port {
     struct net_sessions *sessions;
     struct port_security *secure; /* NULL: security is off */
     struct port_report *report;   /* likewise */
+    uint64_t upkeep_us;           /* when these two run next, unless a packet needs them sooner */
     struct outbox outbox;
     _Atomic uint64_t dropped[WIRE_DROP_COUNT]; /* what the stage itself refused */
     const struct net_session_refusal *refusal; /* the last one */

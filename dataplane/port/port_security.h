@@ -21,7 +21,7 @@ void port_security_close(struct port_security *secure); /* NULL is allowed; wipe
 void port_security_wakes(struct port_security *secure, struct sleeper *sleeper);
 bool port_security_has_work(const struct port_security *secure);
 
-/* Before and after the packets of each pass. */
+/* Before and after the packets of a pass. Passes with nothing but data may skip both for a moment. */
 void port_security_begin(struct port_security *secure, uint64_t now_us);
 void port_security_end(struct port_security *secure);
 
