@@ -31,7 +31,12 @@ static void select_gcm(void) {
     IMB_MGR *manager = packet_cipher_has_aes() ? alloc_mb_mgr(0) : NULL;
     if (manager == NULL)
         return;
-    init_mb_mgr_auto(manager, NULL);
+    /* Without VAES, AVX-512 gains little, and such processors lower their clock when it is used. */
+    if ((manager->features & IMB_CPUFLAGS_AVX2) == IMB_CPUFLAGS_AVX2 &&
+        !(manager->features & IMB_FEATURE_VAES))
+        init_mb_mgr_avx2(manager);
+    else
+        init_mb_mgr_auto(manager, NULL);
     if (imb_get_errno(manager) == 0) {
         gcm.expand = manager->gcm256_pre;
         gcm.encrypt = manager->gcm256_enc;
