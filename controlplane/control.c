@@ -701,6 +701,7 @@ static void take_last_words(struct control *control) {
 static void *run(void *context) {
     struct control *control = context;
     struct control_log_full full = {0};
+    arbiter_resume(control->arbiter); /* the loop did not run while the dataplane opened */
     while (!atomic_load(&control->stop)) {
         loop_run_once(control->loop, PASS_MS);
         control_log_full(mailbox_status(control->mailbox), &full);

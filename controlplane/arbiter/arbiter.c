@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/random.h>
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "maroon/error.h"
 
@@ -168,6 +169,10 @@ const struct etcd_metrics *arbiter_etcd_metrics(const struct arbiter *arbiter) {
 
 const struct epochs *arbiter_epochs(const struct arbiter *arbiter) {
     return &arbiter->epochs;
+}
+
+void arbiter_resume(struct arbiter *arbiter) {
+    arbiter->resumed_ns = clock_read_ns(CLOCK_MONOTONIC);
 }
 
 const struct arbiter_health *arbiter_health(const struct arbiter *arbiter) {

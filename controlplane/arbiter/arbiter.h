@@ -169,6 +169,8 @@ const struct etcd_metrics *arbiter_etcd_metrics(const struct arbiter *arbiter); 
 struct etcd *arbiter_etcd_client(struct arbiter *arbiter);
 
 const struct epochs *arbiter_epochs(const struct arbiter *arbiter);
+/* The loop runs again after a pause. Requests that were sent before say nothing about etcd's latency. */
+void arbiter_resume(struct arbiter *arbiter);
 const struct arbiter_health *arbiter_health(const struct arbiter *arbiter);
 
 /* dump/latest as read lately; followed where a store is configured. An embedded arbiter knows what
@@ -266,6 +268,7 @@ struct arbiter { /* first member of an implementation's struct */
     struct arbiter_dump dump;
     uint64_t dump_turn_losses; /* turns of ours that another took over */
     struct arbiter_health health;
+    uint64_t resumed_ns; /* of arbiter_resume; CLOCK_MONOTONIC */
     uint64_t incarnation, store_token;
     uint64_t tokens[ARBITER_TOKENS]; /* drawn lately, a ring */
     uint32_t token_next;

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/decimal.h"
+#include "common/clock.h"
 #include "common/log.h"
 #include "controlplane/arbiter/arbiter_etcd.h"
 #include "maroon/error.h"
@@ -27,7 +28,8 @@ static void sync_page(struct arbiter_etcd *arbiter);
 
 void arbiter_etcd_latency(struct arbiter_etcd *arbiter, const struct etcd_answer *answer) {
     uint64_t *smoothed = &arbiter->base.health.latency_us;
-    if (!answer->error)
+    uint64_t running_us = (clock_read_ns(CLOCK_MONOTONIC) - arbiter->base.resumed_ns) / 1000;
+    if (!answer->error && answer->latency_us <= running_us)
         *smoothed = *smoothed
                         ? (*smoothed * (LATENCY_WEIGHT - 1) + answer->latency_us) / LATENCY_WEIGHT
                         : answer->latency_us;
