@@ -198,7 +198,7 @@ bool config_nodes_differ(const char *ours, const char *theirs,
 /* Whether the program uses its identity: the mode is `permissive` or `required`. */
 bool config_is_secured(const struct config *config);
 
-/* Whether plaintext is accepted without the operator having chosen it for good: the mode is
+/* Whether plaintext is accepted without the operator having chosen it permanently: the mode is
  * `permissive`, or there is no identity, no `security = off` and no binding to loopback. */
 bool config_udp_is_open(const struct config *config);
 #define CONFIG_UDP_OPEN_WARNING                                                                    \

@@ -228,7 +228,7 @@ static enum MHD_Result answer(void *context, struct MHD_Connection *connection, 
         return taken ? MHD_YES : MHD_NO;
     }
     enum MHD_Result result = respond(admin, request, method, url);
-    if (ours && ours->status) /* the work of an abandoned request goes on, and may succeed */
+    if (ours && ours->status) /* the work of an abandoned request continues, and may succeed */
         audit_result(admin, request, method,
                      request->abandoned && !request->answered ? 0 : ours->status);
     return result;

@@ -1,5 +1,5 @@
 /* net: the network of a program that uses mrn_gateway_open, by the keys of maroon-gateway
- * (maroon-gateway(8): node-urls, fabric, interface, ...).
+ * (maroon-gateway(8): node-urls, identity-file, fabric, interface, ...).
  *
  *   mrn_net_open --> mrn_gateway_open ... mrn_gateway_close --> mrn_net_close
  *
