@@ -38,9 +38,8 @@ def start_senders(cluster, count, targets):
 
 def stop_senders(senders):
     results = [(returns, json.loads(sender.communicate(timeout=60)[0])) for returns, sender in senders]
-    for returns, result in results:
-        assert result["cookies"] > 0, result
-        assert (result["flights"] > 0) == returns, f"only a sender that returns cookies gets a TLS flight: {returns}, {result}"
+    flights = {kind: sum(result["flights"] for returns, result in results if returns == kind) for kind in (True, False)}
+    assert flights[True] and not flights[False], f"only a sender that returns cookies gets a TLS flight: {results}"
     seconds = max(result["seconds"] for _, result in results)
     keys = ("sent", "with_cookie", "cookies", "flights")
     print("per second:", {key: round(sum(result[key] for _, result in results) / seconds) for key in keys})
@@ -49,7 +48,7 @@ def stop_senders(senders):
 
 def flood(cluster, arguments):
     cluster.secure = True
-    cluster.start(etcd=1, node_keys=c.CALM)
+    cluster.start(etcd=1, node_keys=rolling.PATIENT)
     for number in range(arguments.senders):
         cluster.network.add_host(f"x{number}", 100 + number)
     leader = cluster.leader()

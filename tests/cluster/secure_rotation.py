@@ -72,7 +72,7 @@ def rotation(cluster, arguments):
     cluster.secure = True
     for name in ("n0", "n1", "n2", "g0", "g1"):
         cluster.identity_files[name] = distribute(cluster, name)
-    cluster.start(gateways=2, etcd=1, node_keys={**c.CALM, **rolling.QUIET})
+    cluster.start(gateways=2, etcd=1, node_keys={**rolling.PATIENT, **rolling.QUIET})
     clients = rolling.Clients(cluster)
     clients.start(0, 1)
     leader = cluster.leader()

@@ -10,6 +10,8 @@ ANSWERED = "maroon_transaction_latency_seconds_count"
 SHORT_LOG = {"log-epochs": 128}  # a node that comes back empty after more epochs than this needs a snapshot
 # Fewer periodic packets and etcd requests, which are most of what a lightly loaded cluster costs.
 QUIET = {"heartbeat-interval-us": 20000, "vector-interval-idle-us": 50000, "publish-tick-us": 1000000}
+# For scenarios that forbid an election: a busy machine must not cause one.
+PATIENT = {"election-timeout-floor-us": 3000000, "election-timeout-max-us": 6000000}
 
 
 class Clients:
