@@ -144,7 +144,8 @@ static const struct admin_route *allowed(struct admin *admin, struct admin_reque
 static enum MHD_Result dispatch(struct admin *admin, struct admin_request *request,
                                 const char *method, const char *url) {
     enum MHD_Result result = MHD_NO;
-    if (request->change_number) /* it has started, so its caller gets the result even if revoked */
+    /* A change that has started sends its result even if the caller has been revoked since. */
+    if (request->route && request->change_number)
         return request->route->answer(admin, request);
     const struct admin_route *route = allowed(admin, request, method, url, &result);
     if (!route)

@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/decimal.h"
 #include "common/clock.h"
+#include "common/decimal.h"
 #include "common/log.h"
 #include "controlplane/arbiter/arbiter_etcd.h"
 #include "maroon/error.h"
