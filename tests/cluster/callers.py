@@ -138,7 +138,8 @@ class Test:
 
     def tighten_under_load(self):
         def load(number):
-            """Returns the epochs of the last call that succeeded and of the first that was refused."""
+            """Returns the epochs of the last call that succeeded and of the first that was refused. A gateway that has learned the new
+            rule refuses a call itself, without an epoch; the epoch of the next call then stands in."""
             count, epoch = 0, 0
             while True:
                 answer = self.call(self.guarded, "ann", "club/Count", {"id": number}, {"Idempotency-Key": f"{number}-{count}"})
@@ -150,8 +151,9 @@ class Test:
                 time.sleep(0.05)
             assert answer.status == 403 and '"staff"' in answer.json()["message"], answer
             assert self.call(self.guarded, "ann", "club/Count", {"id": number}, {"Idempotency-Key": f"{number}-0"}).status == 403
-            assert int(self.call(self.guarded, "bob", "club/Count", {"id": number}).json()["count"]) == count + 1
-            return epoch, int(answer.headers["maroon-epoch"])
+            following = self.call(self.guarded, "bob", "club/Count", {"id": number})
+            assert int(following.json()["count"]) == count + 1
+            return epoch, int(answer.headers.get("maroon-epoch") or following.headers["maroon-epoch"])
 
         started = set()
         self.deploy("club", CLUB.replace("RULE", "authenticated"), "mrn_caller()")
