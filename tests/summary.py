@@ -8,17 +8,22 @@ import sys
 PASSED = {"OK", "EXPECTEDFAIL"}
 SKIPPED = {"SKIP", "IGNORED"}
 BEGIN_LINES, END_LINES = 60, 400
+CAUSE_LINES = 8  # repeated in the summary, where a truncated log still has them
+
+
+def output(test):
+    return (test.get("stdout", "") + "\n" + test.get("stderr", "")).strip().splitlines()
 
 
 def reason(test):
     """The last line that a skipped test wrote."""
-    lines = (test.get("stdout", "") + "\n" + test.get("stderr", "")).strip().splitlines()
+    lines = output(test)
     return lines[-1] if lines else ""
 
 
 def show(name, test):
     """Of a long output the begin, where a scenario says how far it came, and the end."""
-    lines = (test.get("stdout", "") + "\n" + test.get("stderr", "")).strip().splitlines()
+    lines = output(test)
     if len(lines) > BEGIN_LINES + END_LINES:
         lines = lines[:BEGIN_LINES] + [f"... {len(lines) - BEGIN_LINES - END_LINES} lines ..."] + lines[-END_LINES:]
     print("\n".join(["", f"=== {name}", *(line[:500] for line in lines)]))
@@ -49,6 +54,7 @@ def main():
             else:
                 counts["failed"] += 1
                 notes.append(f"FAILED   {name}  ({result}, {test.get('duration', 0):.1f} s)")
+                notes += [f"           {text[:300]}" for text in output(test)[-CAUSE_LINES:]]
                 show(name, test)
     for broken in sorted(directory.glob("*.broken")):
         counts["failed"] += 1
