@@ -30,15 +30,20 @@ def lead(cluster, index):
 
 
 def one_packet(cluster):
-    for way in (("g0", "n0"), ("g0", "n1"), ("n0", "g0")):
-        cluster.network.watch("_".join(way), *way, BODY, 2 * BODY - 1)  # probes are longer
-    lead(cluster, 0)
-    for _ in range(REQUESTS):
-        echo(cluster, 0)
-    for way in ("g0_n0", "g0_n1", "n0_g0"):
-        counted = cluster.network.counted(way)
-        print(f"{way}: {counted} packets with the whole of {REQUESTS} bodies", flush=True)
-        assert counted >= REQUESTS, (way, counted)
+    """On a busy machine a late probe suspends long packets, or the leader changes; the requests are then repeated."""
+    ways = ("g0_n0", "g0_n1", "n0_g0")
+    for way in ways:
+        cluster.network.watch(way, *way.split("_"), BODY, 2 * BODY - 1)  # probes are longer
+
+    def all_were_long():
+        lead(cluster, 0)
+        before = [cluster.network.counted(way) for way in ways]
+        for _ in range(REQUESTS):
+            echo(cluster, 0)
+        counted = {way: cluster.network.counted(way) - earlier for way, earlier in zip(ways, before)}
+        print(f"packets with the whole of {REQUESTS} bodies: {counted}", flush=True)
+        return min(counted.values()) >= REQUESTS
+    wait_until(all_were_long, 120, "each request and response is one packet")
 
 
 def long_packets(cluster, old_node, old_gateway):
