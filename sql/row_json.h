@@ -1,0 +1,35 @@
+/* row_json: stored rows as the JSON that a gateway would return for them.
+ *
+ * The stored schema has no type names, so enums and well-known types come from the active version.
+ * Hidden fields are added under their stored names, such as "note#4". If a value is too wide for the
+ * active version, the whole row has its stored form, with the names of enum values.
+ *
+ * Threads: one at a time, as the runtime.
+ * Ownership: a printer is valid as long as its table (runtime/stored_rows.h). The caller frees texts.
+ * Errors: NULL if there is no memory, or a value has no JSON form. */
+#ifndef MAROON_SQL_ROW_JSON_H
+#define MAROON_SQL_ROW_JSON_H
+
+#include "runtime/stored_rows.h"
+
+struct row_json;
+
+/* The table must have a schema. The struct is copied. */
+struct row_json *row_json_open(const struct stored_table *table);
+void row_json_close(struct row_json *printer); /* accepts NULL */
+
+/* `row` is in the stored layout. */
+char *row_json_row(struct row_json *printer, const void *row);
+
+/* The value of one field of the stored message. */
+char *row_json_field(struct row_json *printer, const void *row, const struct schema_field *field);
+
+/* The active version's type of the table, or NULL if the table is hidden. */
+const ProtobufCMessageDescriptor *row_json_active_type(const struct row_json *printer);
+
+/* `row` is the struct of one of the schema's tables, with pointers in its spans. The schema's types are
+ * cached by its address until the program exits, so this is for short-lived tools. */
+char *row_json_struct(const struct schema *schema, const struct schema_table *table,
+                      const void *row);
+
+#endif
