@@ -140,6 +140,11 @@ bool build_has_rules(const Schema__File *file);
 void build_access(struct build *build, const struct build_place *place, int32_t at,
                   const Schema__Method *declared, bool external, struct schema_method *method);
 
+/* build_watch.c */
+/* Returns whether the rpc at this position of the service is a declared stream, and checks it if so. */
+bool build_stream(struct build *build, const struct build_place *place, const char *service_name,
+                  const Schema__Service *service, int32_t at);
+
 /* build_methods.c */
 void build_methods(struct build *build, const Schema__FileSet *set);
 

@@ -40,7 +40,8 @@ static void build_method(struct build *build, const struct build_place *place, c
     const Schema__MethodOptions *options = declared->options;
     if (declared->client_streaming || declared->server_streaming)
         build_report(build, place, PLACE_SERVICE_METHOD, at,
-                     "use a repeated field, and one call for each page",
+                     "use a repeated field, and one call for each page; to stream the changes of a "
+                     "read method, name it in `option (maroon.watch)`",
                      "%s.%s: a method takes one message and gives one: no `stream`", service,
                      declared->name);
     to->service = service;
@@ -64,6 +65,8 @@ static void build_service(struct build *build, const struct build_place *place, 
     bool external = is_external(declared);
     char *service = build_name_in(build, package, declared->name);
     for (size_t m = 0; m < declared->n_method; m++) {
+        if (build_stream(build, place, service, declared, (int32_t)m))
+            continue;
         struct schema_method *to = external ? &schema->outside[schema->outside_count++]
                                             : &schema->methods[schema->method_count++];
         build_method(build, place, service, declared->method[m], (int32_t)m, to);

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "schema/changes.h"
+#include "schema/watch.h"
 
 #define WELL_KNOWN "google.protobuf."
 
@@ -237,6 +238,65 @@ static void compare_outside(struct changes *c) {
     }
 }
 
+/* ---- declared streams ---- */
+
+/* Returns the method that a version's stream watches, or NULL if it has no stream of this name. */
+static const struct schema_method *find_watched(const struct schema *schema,
+                                                const struct schema_method *stream) {
+    const Schema__FileSet *set = schema->set;
+    const Schema__File *file = set->file[set->n_file - 1];
+    for (size_t s = 0; schema->abi >= 2 && s < file->n_service; s++) {
+        const Schema__Service *service = file->service[s];
+        if (strcmp(service->name, changes_short_name(stream->service)) != 0)
+            continue;
+        for (size_t m = 0; m < service->n_method; m++) {
+            int watched = strcmp(service->method[m]->name, stream->name) == 0
+                              ? schema_watched_method(service, service->method[m])
+                              : -1;
+            if (watched >= 0)
+                return changes_find_method(
+                    schema->methods, schema->method_count,
+                    &(struct schema_method){.service = stream->service,
+                                            .name = service->method[watched]->name});
+        }
+    }
+    return NULL;
+}
+
+/* `of`: the version that declares the stream. One that both have is compared once. */
+static void compare_stream(struct changes *c, const struct schema *of,
+                           const struct schema_method *stream) {
+    char name[SCHEMA_SUBJECT_BYTES];
+    const struct schema_method *a = find_watched(c->active, stream);
+    const struct schema_method *n = find_watched(c->next, stream);
+    changes_method_name(stream, name);
+    if (a != NULL && n == NULL)
+        changes_add(c, SCHEMA_BREAKS_CLIENTS, name, "calls of it are refused", "- stream");
+    else if (a == NULL && n != NULL)
+        changes_add(c, 0, name, "", "+ stream of %.60s", n->name);
+    else if (a != NULL && of == c->next && strcmp(a->name, n->name) != 0) {
+        changes_add(c, 0, name, "it gets the access rules of that method", "now a stream of %.60s",
+                    n->name);
+        compare_messages(c, a->request, n->request, CHANGES_CLIENT_REQUEST);
+        compare_messages(c, a->response, n->response, CHANGES_CLIENT_RESPONSE);
+    }
+}
+
+static void compare_streams(struct changes *c, const struct schema *of) {
+    const Schema__FileSet *set = of->set;
+    const Schema__File *file = set->file[set->n_file - 1];
+    char service[SCHEMA_NAME_BYTES];
+    for (size_t s = 0; of->abi >= 2 && s < file->n_service; s++) {
+        snprintf(service, sizeof service, "%s.%s", of->package, file->service[s]->name);
+        for (size_t m = 0; m < file->service[s]->n_method; m++) {
+            const Schema__Method *method = file->service[s]->method[m];
+            if (schema_has_watch_option(method))
+                compare_stream(c, of,
+                               &(struct schema_method){.service = service, .name = method->name});
+        }
+    }
+}
+
 void changes_clients(struct changes *c) {
     const struct schema *active = c->active, *next = c->next;
     char name[SCHEMA_SUBJECT_BYTES];
@@ -255,5 +315,7 @@ void changes_clients(struct changes *c) {
                     : n->durable ? "durable "
                                  : "");
     }
+    compare_streams(c, active);
+    compare_streams(c, next);
     compare_outside(c);
 }

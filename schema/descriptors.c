@@ -6,6 +6,7 @@
 
 #include "schema/descriptor.pb-c.h"
 #include "schema/places.h"
+#include "schema/watch.h"
 
 #define DEPTH_MAX 32 /* of messages declared in messages */
 
@@ -262,6 +263,17 @@ static void describe_routes(struct making *m, const Schema__Service *from,
     to->routes = routes;
 }
 
+static void describe_streams(struct making *m, const Schema__Service *from,
+                             struct descriptors_service *to) {
+    const ProtobufCMethodDescriptor **watches = keep(m, from->n_method, sizeof(void *));
+    for (size_t i = 0; i < from->n_method && !m->failed; i++) {
+        int watched = schema_watched_method(from, from->method[i]);
+        if (watched >= 0 && from->method[i]->server_streaming)
+            watches[i] = &to->descriptor->methods[watched];
+    }
+    to->watches = watches;
+}
+
 static void describe_service(struct making *m, const Schema__Service *from, const char *package,
                              struct descriptors_service *to) {
     enum { NO_SIDE_EFFECTS = 1 };
@@ -301,6 +313,7 @@ static void describe_service(struct making *m, const Schema__Service *from, cons
     to->allow = allow;
     to->external = from->options != NULL && from->options->external;
     describe_routes(m, from, to);
+    describe_streams(m, from, to);
 }
 
 static void describe_services(struct making *m, const Schema__FileSet *set) {

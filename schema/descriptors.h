@@ -24,8 +24,10 @@ struct descriptors_service {
     const bool *reads;    /* for each method: idempotency_level = NO_SIDE_EFFECTS */
     const bool *internal; /* for each method: not callable from outside */
     const bool *durable;  /* for each method: it may wait */
-    bool last;            /* of the set's last file: its own, the others are what it imports */
-    bool external;        /* somebody else's: called, not served */
+    /* For each method: if it is a declared stream, the read method that it watches; otherwise NULL. */
+    const ProtobufCMethodDescriptor *const *watches;
+    bool last;     /* of the set's last file: its own, the others are what it imports */
+    bool external; /* somebody else's: called, not served */
     const struct schema_access *allow; /* for each method: its access rules */
 
     const struct http_rules *routes; /* for each method: its option google.api.http */

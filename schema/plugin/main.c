@@ -4,6 +4,7 @@
 
 #include "schema/build.h"
 #include "schema/plugin/plugin.h"
+#include "schema/watch.h"
 
 #define READ_BYTES 65536
 #define SMALL_SCHEMA_MAX_BYTES 131072  /* WASM_SCHEMA_MAX_BYTES */
@@ -98,6 +99,14 @@ static void remove_files(Schema__PluginAnswer *answer) {
 
 /* ---- the schema ---- */
 
+static bool has_watch_option(const Schema__File *file) {
+    for (size_t s = 0; s < file->n_service; s++)
+        for (size_t m = 0; m < file->service[s]->n_method; m++)
+            if (schema_has_watch_option(file->service[s]->method[m]))
+                return true;
+    return false;
+}
+
 /* C stays on ABI 1 for as long as it can, so that it deploys to clusters below level 8. */
 static uint32_t choose_abi(struct plugin_report *report, const struct language *language) {
     const Schema__File *file = report->files[report->file_count - 1];
@@ -108,6 +117,14 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
         plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
     if (!language->has_abi_1 || declared >= 2)
         return 2;
+    if (has_watch_option(file)) {
+        if (declared == 1)
+            plugin_diagnose(
+                report, PLUGIN_ERROR, "",
+                "(maroon.watch) needs ABI 2 and level 8; remove `option (maroon.abi) = "
+                "1`, or remove the stream and watch the method with server-sent events");
+        return 2;
+    }
     if (plugin_has_rules(report)) {
         if (declared == 1)
             plugin_diagnose(report, PLUGIN_ERROR, "",
