@@ -56,6 +56,7 @@ foreach room : [
   ['gateway', ['proto', 'common', 'config', 'schema', 'applications', 'dataplane/net', 'dataplane/port', 'runtime', 'preflight', 'hugepages', 'common/http', 'security']],
   ['controlplane', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'dataplane/stages', 'runtime', 'common/http', 'security']],
   ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'common/http', 'security']],
+  ['reader', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/stages', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql']],
   ['node', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'preflight', 'controlplane', 'security']],
 ]
   subdir(room[0])
@@ -72,6 +73,8 @@ maroon_gateway = executable('maroon-gateway', gateway_server_sources, include_di
                  wslay_dep, md_dep, sodium_dep, nghttp2_dep, gnutls_dep, zlib_dep, cjose_dep], link_args: export_api)
 maroonctl_exe = executable('maroonctl', ctl_sources, include_directories: root_inc, install: true,
   dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, transcode_dep, tasks_proto_dep, sodium_dep, security_dep], link_args: export_api)
+maroon_reader = executable('maroon-reader', reader_sources, include_directories: root_inc, install: true, dependencies: reader_deps,
+  link_args: export_api)
 # Where scripts that were written for earlier builds look for it.
 custom_target('maroonctl-link', output: 'maroonctl-link', build_by_default: true,
   command: ['sh', '-c', 'mkdir -p controlplane/ctl && ln -sf ../../maroonctl controlplane/ctl/maroonctl && touch maroonctl-link'])

@@ -18,8 +18,8 @@ void metric_series(struct metric metric, const char *label, const char *of, uint
 void metrics_print_markdown(FILE *out) {
     fputs(
         "# Metrics\n\n"
-        "This page lists every metric. Nodes serve `GET /metrics` on their admin port and gateways "
-        "on their HTTP port, in the Prometheus text format. See "
+        "This page lists every metric. Nodes serve `GET /metrics` on their admin port, and gateways "
+        "and readers on their HTTP port, in the Prometheus text format. See "
         "[monitoring](../how-to/monitor.md) for the metrics to alert on.\n\n"
         "`make docs` generates this page from `common/metrics.def`.\n",
         out);
@@ -28,6 +28,7 @@ void metrics_print_markdown(FILE *out) {
 #define METRICS_BOOTSTRAP
 #define METRICS_DUMPS
 #define METRICS_GATEWAY
+#define METRICS_READER
 #define METRICS_SECURITY
 #define METRIC_GROUP(title) \
     fputs("\n## " title "\n\n| Metric | Type | Labels | Description |\n|---|---|---|---|\n", out);

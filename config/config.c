@@ -134,7 +134,7 @@ static int read_flags(struct config_reader *reader, int argc, char *const argv[]
         if (strcmp(argument, "--check-config") == 0) {
             reader->config->action = CONFIG_CHECK;
             i++;
-        } else if (reader->config->program != CONFIG_CTL &&
+        } else if (reader->config->program & (CONFIG_NODE | CONFIG_GATEWAY) &&
                    (strcmp(argument, "--preflight") == 0 ||
                     strncmp(argument, "--preflight=", 12) == 0)) {
             reader->config->action = CONFIG_PREFLIGHT;

@@ -33,9 +33,10 @@
 #define CONFIG_CPUS_MAX 7
 #define CONFIG_ERROR_BYTES 512
 #define CONFIG_RANGE_NONE UINT64_MAX
-#define CONFIG_KEYS_MAX 128
+#define CONFIG_KEYS_MAX 160
 
-enum config_program { CONFIG_NODE = 1, CONFIG_GATEWAY = 2, CONFIG_CTL = 4 }; /* bits in the table */
+/* Bits in the table. */
+enum config_program { CONFIG_NODE = 1, CONFIG_GATEWAY = 2, CONFIG_CTL = 4, CONFIG_READER = 8 };
 
 enum config_action { CONFIG_RUN = 0, CONFIG_HELP, CONFIG_VERSION, CONFIG_CHECK, CONFIG_PREFLIGHT };
 
@@ -168,7 +169,7 @@ void config_print_markdown(FILE *out);
 /* Writes the man page of a program, as roff. False for an unknown name. */
 bool config_print_man(const char *name, FILE *out);
 
-/* "maroon-node", "maroon-gateway", "maroonctl". */
+/* "maroon-node", "maroon-gateway", "maroonctl", "maroon-reader". */
 const char *config_program_name(enum config_program program);
 
 /* The word of a fabric, as in the table: "af_packet". */

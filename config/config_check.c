@@ -310,6 +310,64 @@ static int check_ctl(struct config *config, char *error) {
     return 0;
 }
 
+static int check_listen(const struct config *config, char *error) {
+    const char *listen = config->listen;
+    char host[sizeof config->listen];
+    uint32_t ipv4;
+    if (strchr(listen, ':') == NULL || strchr(listen, ',') != NULL)
+        return refuse(error, "listen = \"%s\": give one address, such as 127.0.0.1:5100", listen);
+    snprintf(host, sizeof host, "%.*s", (int)(strrchr(listen, ':') - listen), listen);
+    bool is_ipv4 = config_ipv4_parse(host, &ipv4, NULL) == 0;
+    if (!is_ipv4 && host[0] != '[')
+        return refuse(error, "listen = \"%s\": the host must be an IP address, such as 127.0.0.1",
+                      listen);
+    bool is_local = is_ipv4 ? is_loopback(ipv4) : strcmp(host, "[::1]") == 0;
+    bool needs_identity =
+        config_is_secured(config) && config->security != CONFIG_SECURITY_PERMISSIVE;
+    if (!is_local && !needs_identity && config->admin_token_file[0] == '\0')
+        return refuse(error,
+                      "listen = %s would let other hosts read all data: set admin-token-file, or "
+                      "identity-file with security = required, or listen on 127.0.0.1",
+                      listen);
+    return 0;
+}
+
+static bool is_gateway_address(const char *text) {
+    static const char allowed[] =
+        "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:[]";
+    size_t scheme = strncmp(text, "https://", 8) == 0  ? 8
+                    : strncmp(text, "http://", 7) == 0 ? 7
+                                                       : 0;
+    size_t length = strspn(text + scheme, allowed);
+    return length > 0 && text[scheme + length] == '\0' && (scheme || strchr(text, ':') != NULL);
+}
+
+static int check_reader(struct config *config, char *error) {
+    uint32_t admins = 1;
+    size_t length = strlen(config->gateway);
+    if (config->admin[0] == '\0')
+        strcpy(config->admin, "127.0.0.1:9100");
+    if (strcmp(config->admin, "off") == 0)
+        return refuse(error, "admin = off: a reader needs the admin addresses of the nodes");
+    for (const char *c = config->admin; *c != '\0'; c++)
+        admins += *c == ',';
+    if (admins > CONFIG_NODES_MAX)
+        return refuse(error,
+                      "admin lists %" PRIu32 " addresses, but a cluster has at most %d nodes",
+                      admins, CONFIG_NODES_MAX);
+    if (config_source_of(config, "data-dir") == CONFIG_SOURCE_DEFAULT)
+        strcpy(config->data_dir, "./.maroon-reader");
+    if (config->data_dir[0] == '\0')
+        return refuse(error, "data-dir is empty: a reader needs a directory of its own");
+    if (length > 1 && config->gateway[length - 1] == '/')
+        config->gateway[length - 1] = '\0';
+    if (length > 0 && !is_gateway_address(config->gateway))
+        return refuse(error, "gateway = \"%.80s\": write it as HOST:PORT or https://HOST:PORT",
+                      config->gateway);
+    int code = check_store(config, error);
+    return code != 0 ? code : check_listen(config, error);
+}
+
 /* FNV-1a over names and values: equal configs, equal digests; not a security feature. */
 static uint64_t digest(const struct config *config) {
     char text[CONFIG_VALUE_TEXT_BYTES];
@@ -339,6 +397,7 @@ int config_check(struct config *config, char *ret_error) {
     case CONFIG_NODE: error = check_node(config, ret_error); break;
     case CONFIG_GATEWAY: error = check_gateway(config, ret_error); break;
     case CONFIG_CTL: error = check_ctl(config, ret_error); break;
+    case CONFIG_READER: error = check_reader(config, ret_error); break;
     }
     if (error == 0 && config->program != CONFIG_CTL)
         error = check_security(config, ret_error);

@@ -31,6 +31,15 @@ static const struct page pages[] = {
      "0 after SIGINT or SIGTERM; 1 if the gateway could not start or another gateway holds its "
      "fixed key range; 2 if the configuration is invalid.",
      "maroon-node(8)"},
+    {CONFIG_READER, 8, "read replica of a maroon cluster",
+     "[--KEY VALUE]...\n--check-config [--KEY VALUE]...",
+     "maroon-reader loads a snapshot from a node's admin port, and then executes every committed "
+     "epoch. It serves the change feed, SQL and the console from its own copy of the state, so "
+     "that no query can delay a node. It also serves GET /v1/status, /readyz, /healthz and "
+     "/metrics.",
+     "0 after SIGINT or SIGTERM; 1 if the reader could not start; 2 if the configuration is "
+     "invalid.",
+     "maroon-node(8), maroonctl(1)"},
 };
 
 /* Text in which nothing is a request or an escape of roff. */
@@ -104,8 +113,8 @@ bool config_print_man(const char *name, FILE *out) {
         "Set a key with a flag, an environment variable (listed with each key below), or a "
         "`key = value` line in the file named by --config FILE or MAROON_CONFIG. Flags override "
         "the environment, which overrides the file. --check-config prints each value with its "
-        "source. --preflight checks that this machine suits the configuration. --help lists the "
-        "keys, and --version prints the version.",
+        "source. On a node or gateway, --preflight checks that this machine suits the "
+        "configuration. --help lists the keys, and --version prints the version.",
         out);
     for (uint32_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];

@@ -10,6 +10,7 @@ const char *config_program_name(enum config_program program) {
     case CONFIG_NODE: return "maroon-node";
     case CONFIG_GATEWAY: return "maroon-gateway";
     case CONFIG_CTL: return "maroonctl";
+    case CONFIG_READER: return "maroon-reader";
     }
     return "?";
 }
@@ -102,9 +103,9 @@ static void print_wrapped(const char *text, FILE *out) {
 void config_print_help(enum config_program program, FILE *out) {
     char flag[64], value[64], allowed[CONFIG_VALUE_TEXT_BYTES];
     const char *section = NULL;
+    bool uses_dpdk = program & (CONFIG_NODE | CONFIG_GATEWAY);
     fprintf(out, "usage: %s%s [--KEY VALUE | --KEY=VALUE]...%s\n", config_program_name(program),
-            program == CONFIG_CTL ? " COMMAND" : "",
-            program == CONFIG_CTL ? "" : " [-- EAL ARGUMENTS]");
+            program == CONFIG_CTL ? " COMMAND" : "", uses_dpdk ? " [-- EAL ARGUMENTS]" : "");
     if (program == CONFIG_CTL)
         fputs("commands: status, top, epochs, ranges, leader, dump, verify\n", out);
     fputs("\nSet a key with a flag, an environment variable (MAROON_KEY_NAME, or the short\n"
@@ -113,7 +114,7 @@ void config_print_help(enum config_program program, FILE *out) {
           "  --config FILE       read a config file (environment: MAROON_CONFIG)\n"
           "  --check-config      validate, print each value with its source, and exit\n",
           out);
-    if (program != CONFIG_CTL)
+    if (uses_dpdk)
         fputs("  --preflight[=ROOT]  check that this machine suits the configuration; print ok,\n"
               "                      warn or fail for each check, and exit with 1 if any fails\n"
               "                      (for tests, ROOT/sys and ROOT/proc replace /sys and /proc)\n",
@@ -155,8 +156,9 @@ static void print_cell(const char *text, FILE *out) {
 void config_print_markdown(FILE *out) {
     char flag[64], value[64], allowed[CONFIG_VALUE_TEXT_BYTES];
     fputs("# Configuration\n\n"
-          "This page lists the configuration keys of `maroon-node`, `maroon-gateway` and "
-          "`maroonctl`. `make docs` generates it from `config/config_keys.def`.\n\n"
+          "This page lists the configuration keys of `maroon-node`, `maroon-gateway`, "
+          "`maroon-reader` and `maroonctl`. `make docs` generates it from "
+          "`config/config_keys.def`.\n\n"
           "You can set a key in three ways, listed from highest to lowest precedence:\n\n"
           "1. A flag: `--heartbeat-interval-us 500`.\n"
           "2. An environment variable: `MAROON_HEARTBEAT_INTERVAL_US=500`. Some keys also have a "
@@ -168,8 +170,8 @@ void config_print_markdown(FILE *out) {
           "A config file also accepts `key: value` and quoted values, and `#` starts a comment. "
           "Sizes accept the suffixes K, M, G and T (powers of 1024; `4 MiB` equals `4M`). "
           "Durations accept us, ms, s, min and h.\n\n"
-          "In the tables, N stands for `maroon-node`, G for `maroon-gateway` and C for "
-          "`maroonctl`.\n",
+          "In the tables, N stands for `maroon-node`, G for `maroon-gateway`, C for "
+          "`maroonctl` and R for `maroon-reader`.\n",
           out);
     for (uint32_t i = 0; i < config_key_count; i++) {
         const struct config_key *key = &config_keys[i];
@@ -183,9 +185,10 @@ void config_print_markdown(FILE *out) {
         fprintf(out, "| `%s`", config_key_flag(key, flag));
         if (key->environment != NULL)
             fprintf(out, " (`%s`)", key->environment);
-        fprintf(out, " | %s%s%s | %s | ", (key->programs & CONFIG_NODE) != 0 ? "N" : "",
+        fprintf(out, " | %s%s%s%s | %s | ", (key->programs & CONFIG_NODE) != 0 ? "N" : "",
                 (key->programs & CONFIG_GATEWAY) != 0 ? "G" : "",
-                (key->programs & CONFIG_CTL) != 0 ? "C" : "", config_default_text(key, value));
+                (key->programs & CONFIG_CTL) != 0 ? "C" : "",
+                (key->programs & CONFIG_READER) != 0 ? "R" : "", config_default_text(key, value));
         print_cell(config_values_text(key, allowed), out);
         fputs(" | ", out);
         print_cell(key->sentence, out);

@@ -8,6 +8,7 @@
 #define N CONFIG_NODE
 #define G CONFIG_GATEWAY
 #define C CONFIG_CTL
+#define R CONFIG_READER
 #define FIELD_SIZE(field) sizeof(((struct config *)0)->field)
 
 /* A section's title is a row without a field, so that the table stays one list. */
@@ -57,6 +58,7 @@ const struct config_key config_keys[] = {
 #undef N
 #undef G
 #undef C
+#undef R
 
 const uint32_t config_key_count = sizeof config_keys / sizeof config_keys[0];
 _Static_assert(sizeof config_keys / sizeof config_keys[0] <= CONFIG_KEYS_MAX,

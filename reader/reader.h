@@ -19,6 +19,7 @@ struct config;
 struct reader;
 struct recorder;
 struct runtime;
+struct security;
 
 struct reader_position {
     uint64_t cluster_id;
@@ -28,6 +29,10 @@ struct reader_position {
 
 const struct config *reader_config(const struct reader *reader);
 struct recorder *reader_recorder(struct reader *reader);
+struct security *reader_security(const struct reader *reader); /* NULL: security is off */
+
+/* The admin address of a node, in the order of the key `admin`. NULL after the last one. */
+const char *reader_node_address(const struct reader *reader, uint32_t index);
 
 /* Takes the state lock and returns the runtime, which is between two epochs. The caller may read it, or
  * fork, and must call reader_unlock soon: the reader does not follow the cluster meanwhile.

@@ -35,6 +35,13 @@ const char *request_body(const struct request *request, size_t *ret_bytes);
 
 bool request_is_tls(const struct request *request);
 
+/* Whether the caller may read data: by a certificate, the token or a session, or because the reader
+ * requires none of these. For handlers of routes that need no role. */
+bool request_may_read(struct request *request);
+
+/* Whether `token` is that of admin-token-file. False if there is no such file. A failure is audited. */
+bool request_check_token(struct request *request, const char *token);
+
 /* Whether the client has closed the connection, its credential has lapsed, or the reader is stopping. */
 bool request_is_abandoned(struct request *request);
 

@@ -53,7 +53,12 @@ int security_check_fit(const struct security_setup *setup, const struct identity
                         "certificate \"%s\" is for cluster %s, but this process belongs to %s; use "
                         "a certificate from `maroonctl cert init DIR --cluster %s`",
                         facts->own.name, facts->cluster, setup->cluster, setup->cluster);
-    if (!(facts->own.roles & setup->role))
+    if (setup->role == IDENTITY_ROLE_DATA && !identity_roles_allow(facts->own.roles, setup->role))
+        return pem_fail(MRN_ERR_INVALID, ret_error, path,
+                        "certificate \"%s\" has the role %s, but a reader needs data; create one "
+                        "with `maroonctl cert issue DIR reader --role data --host HOST`",
+                        facts->own.name, listed);
+    if (setup->role != IDENTITY_ROLE_DATA && !(facts->own.roles & setup->role))
         return pem_fail(MRN_ERR_INVALID, ret_error, path,
                         "certificate \"%s\" has the role %s, but this process needs %s; use %s.pem",
                         facts->own.name, listed, needed, needed);
@@ -357,8 +362,10 @@ int security_open_from_config(const struct config *config, enum identity_role ro
 
 int security_check_config(const struct config *config, struct identity **ret_identity,
                           char ret_error[IDENTITY_ERROR_BYTES]) {
-    struct security_setup setup = setup_of(
-        config, config->program == CONFIG_NODE ? IDENTITY_ROLE_NODE : IDENTITY_ROLE_GATEWAY);
+    struct security_setup setup =
+        setup_of(config, config->program == CONFIG_NODE     ? IDENTITY_ROLE_NODE
+                         : config->program == CONFIG_READER ? IDENTITY_ROLE_DATA
+                                                            : IDENTITY_ROLE_GATEWAY);
     struct identity *identity = NULL;
     int error = setup.mode == SECURITY_OFF ? 0 : load(&setup, &identity, ret_error);
     if (ret_identity)

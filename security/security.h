@@ -20,8 +20,9 @@ struct security;
 struct security_setup {
     const char *identity_path;
     enum security_mode mode; /* not SECURITY_OFF */
-    enum identity_role role; /* that our certificate must list: node or gateway */
-    const char *cluster;     /* that it must name; NULL: any, and later files must name the same */
+    enum identity_role
+        role;            /* that our certificate must list: node, gateway, or data for a reader */
+    const char *cluster; /* that it must name; NULL: any, and later files must name the same */
 };
 
 /* Loads the identity, and starts a thread that loads it again within a second of a change. A file that

@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <errno.h>
-#include <gnutls/abstract.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -335,17 +334,6 @@ static int listen_at(const struct admin *admin, const char *address, int backlog
     return MRN_ERR_IO;
 }
 
-/* A TLS daemon does not start without a source of certificates. admin_tls_attach replaces it in each
- * session. */
-static int no_certificate(gnutls_session_t session, const gnutls_datum_t *authorities,
-                          int authority_count, const gnutls_pk_algorithm_t *algorithms,
-                          int algorithm_count, gnutls_pcert_st **chain, unsigned *chain_length,
-                          gnutls_privkey_t *key) {
-    (void)session, (void)authorities, (void)authority_count, (void)algorithms;
-    (void)algorithm_count, (void)chain, (void)chain_length, (void)key;
-    return -1;
-}
-
 static int descriptor_of(struct MHD_Daemon *daemon) {
     const union MHD_DaemonInfo *info = MHD_get_daemon_info(daemon, MHD_DAEMON_INFO_EPOLL_FD);
     return info ? info->epoll_fd : -1;
@@ -395,9 +383,9 @@ static bool start_secured(struct admin *admin) {
         admin_audit_open(admin->loop, admin->setup.config->data_dir, on_audited, admin);
     admin->daemons[0] =
         MHD_start_daemon(flags, 0, NULL, NULL, answer, admin, DAEMON_OPTIONS(admin));
-    admin->daemons[1] =
-        MHD_start_daemon(flags | MHD_USE_TLS, 0, NULL, NULL, answer, admin,
-                         MHD_OPTION_HTTPS_CERT_CALLBACK, no_certificate, DAEMON_OPTIONS(admin));
+    admin->daemons[1] = MHD_start_daemon(flags | MHD_USE_TLS, 0, NULL, NULL, answer, admin,
+                                         MHD_OPTION_HTTPS_CERT_CALLBACK, admin_tls_no_certificate,
+                                         DAEMON_OPTIONS(admin));
     if (admin->setup.audit && watch(admin, admin->daemons[0]) && watch(admin, admin->daemons[1]))
         admin->listener = admin_listener_open(&(struct admin_listener_setup){
             admin->loop, admin->fd, has_space, take_connection, admin});

@@ -197,14 +197,15 @@ static void on_progress(void *context) {
 /* ---- repeated data accesses ---- */
 
 /* Who read what, as malloc'ed text. NULL if the access always gets its own record. The client's port
- * and the cursor of the application log are left out, because they change from poll to poll. */
+ * and the cursors of the application log and of a reader are left out, because they change from poll to
+ * poll. */
 static char *access_key(const json_t *record, const char *path, const char *host) {
     json_t *copy = strcmp(path, "/v1/snapshot") != 0 ? json_deep_copy(record) : NULL;
     if (!copy)
         return NULL;
     (void)json_object_del(copy, "time");
     set(copy, "address", admin_text(host));
-    if (strcmp(path, "/v1/logs") == 0)
+    if (strcmp(path, "/v1/logs") == 0 || strcmp(path, "/v1/reader") == 0)
         (void)json_object_del(json_object_get(copy, "arguments"), "after");
     char *key = json_dumps(copy, JSON_COMPACT);
     json_decref(copy);

@@ -105,6 +105,15 @@ bool admin_tls_attach(struct admin_tls *ret_tls, struct security *security,
     return true;
 }
 
+int admin_tls_no_certificate(gnutls_session_t session, const gnutls_datum_t *authorities,
+                             int authority_count, const gnutls_pk_algorithm_t *algorithms,
+                             int algorithm_count, gnutls_pcert_st **chain, unsigned *chain_length,
+                             gnutls_privkey_t *key) {
+    (void)session, (void)authorities, (void)authority_count, (void)algorithms;
+    (void)algorithm_count, (void)chain, (void)chain_length, (void)key;
+    return -1;
+}
+
 void admin_tls_detach(struct admin_tls *tls) {
     identity_release(tls->identity);
     *tls = (struct admin_tls){0};

@@ -10,6 +10,8 @@
 #ifndef MAROON_ADMIN_GUARD_H
 #define MAROON_ADMIN_GUARD_H
 
+#include <gnutls/abstract.h>
+
 #include "controlplane/admin/admin_access.h"
 #include "security/security.h"
 
@@ -34,6 +36,10 @@ struct admin_tls {
 bool admin_tls_attach(struct admin_tls *ret_tls, struct security *security,
                       gnutls_session_t session);
 void admin_tls_detach(struct admin_tls *tls);
+
+/* A TLS server does not start without a source of certificates. This one has none, and admin_tls_attach
+ * replaces it in each session. */
+gnutls_certificate_retrieve_function2 admin_tls_no_certificate;
 
 /* Why a client left without sending a request, as far as it told us. It does not use the session. */
 const char *admin_tls_failure(const struct admin_tls *tls, char ret_text[IDENTITY_ERROR_BYTES]);

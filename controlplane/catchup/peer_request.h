@@ -17,7 +17,7 @@
 struct peer_request {
     struct http_client *http;
     const struct control_config *config;
-    char address[CONTROL_ADDRESS_MAX], path[96];
+    char address[CONTROL_ADDRESS_MAX], path[256];
     struct http_options options;
     struct http_call *call;
     struct identity *identity; /* NULL: plain HTTP */

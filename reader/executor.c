@@ -1,0 +1,337 @@
+#include "reader/executor.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "applications/applications.h"
+#include "common/clock.h"
+#include "config/config.h"
+#include "dataplane/stages/machines.h"
+#include "reader/reader_private.h"
+#include "reader/recorder.h"
+#include "runtime/snapshot/restore_file.h"
+#include "runtime/snapshot/snapshot_format.h"
+#include "wasm/wasm.h"
+
+#define HASHES_KEPT 65536
+#define PREPARED_ROWS 4096
+#define MODULES_INTERVAL_MS 100
+#define COMPILER_POLL_US 5000
+
+struct executor {
+    struct reader *reader;
+    struct machines *machines;
+    uint64_t modules_due_ms;
+    bool prepares;
+    uint64_t first_epoch, log_bytes;
+    uint32_t level;
+    struct wire_hash epoch_hash;
+    struct wire_hash result_hashes[HASHES_KEPT];
+    struct runtime_body bodies[WIRE_EPOCH_BODIES_MAX];
+};
+
+/* ---- modules ---- */
+
+static enum machines_verdict check_module(const void *file, size_t file_bytes,
+                                          char ret_error[MACHINES_ERROR_BYTES]) {
+    enum wasm_verdict verdict = wasm_check(file, file_bytes, ret_error);
+    return verdict == WASM_RIGHT   ? MACHINES_RIGHT
+           : verdict == WASM_WRONG ? MACHINES_REFUSED
+                                   : MACHINES_LATER;
+}
+
+static void *open_module(const void *file, size_t file_bytes, const char *directory,
+                         char ret_error[MACHINES_ERROR_BYTES]) {
+    return wasm_open_as(file, file_bytes, directory, WASM_START_QUICK_THEN_OPTIMIZE, ret_error);
+}
+
+static void close_module(void *machine) {
+    wasm_close(machine);
+}
+
+/* Starts to compile the modules that the state has, and frees all others. Needs the state lock.
+ * Returns why one cannot be compiled, or "" if it is still being compiled, or NULL if none is missing. */
+static const char *update_modules(struct executor *executor) {
+    const struct runtime *runtime = executor->reader->runtime;
+    struct wire_hash hash, kept[RUNTIME_CODES_MAX];
+    struct runtime_code code;
+    const char *problem = NULL;
+    const void *file;
+    uint32_t file_bytes, count = 0;
+    for (uint32_t i = 0; runtime_code_wanted(runtime, i, &hash, &file, &file_bytes); i++) {
+        machines_want(executor->machines, &hash, file, file_bytes);
+        problem = problem && *problem ? problem : machines_error(executor->machines, &hash);
+    }
+    if (!problem)
+        machines_clean(executor->machines);
+    for (uint32_t place = 0; place < RUNTIME_CODES_MAX; place++)
+        if (runtime_code_at(runtime, place, &code))
+            kept[count++] = code.hash;
+    machines_keep_only(executor->machines, kept, count);
+    return problem;
+}
+
+bool executor_prepare(struct executor *executor) {
+    struct reader *reader = executor->reader;
+    uint64_t now_ms = clock_now_ms();
+    if (!reader->runtime || (!executor->prepares && now_ms < executor->modules_due_ms))
+        return false;
+    executor->modules_due_ms = now_ms + MODULES_INTERVAL_MS;
+    reader_lock_state(reader);
+    executor->prepares = false;
+    if (runtime_has(reader->runtime, FEATURE_DEPLOYMENTS)) {
+        (void)update_modules(executor);
+        executor->prepares = runtime_prepare(reader->runtime, PREPARED_ROWS) > 0;
+    }
+    reader_unlock(reader);
+    return executor->prepares;
+}
+
+/* ---- loading ---- */
+
+static int open_runtime(struct executor *executor, const struct snapshot_head *head,
+                        struct runtime **ret_runtime, char ret_error[READER_ERROR_BYTES]) {
+    struct runtime_config config;
+    runtime_config_defaults(&config);
+    runtime_config_of_snapshot(head, &config);
+    config.configuration_id = head->configuration_id;
+    config.genesis_hash = head->origin;
+    config.applications = applications_list(&config.application_count);
+    config.machine = (struct runtime_machine){.find = machines_find,
+                                              .refused = machines_refused,
+                                              .call = wasm_call,
+                                              .save = wasm_save,
+                                              .resume = wasm_resume,
+                                              .spent = wasm_spent,
+                                              .trap_location = wasm_trap_location,
+                                              .span_calls = &wasm_span_calls,
+                                              .user = executor->machines};
+    int error = runtime_open(&config, ret_runtime);
+    if (error) {
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot create the state: %s",
+                 mrn_error_text(error));
+        return error;
+    }
+    struct wire_hash identity = runtime_identity(*ret_runtime);
+    if (!memcmp(&identity, &head->identity, sizeof identity))
+        return 0;
+    snprintf(
+        ret_error, READER_ERROR_BYTES,
+        "the nodes have other built-in applications than the reader (applications = \"%.200s\"): "
+        "set `applications` as on the nodes",
+        executor->reader->config->applications);
+    return MRN_ERR_UNSUPPORTED;
+}
+
+static int read_state(struct executor *executor, int fd, struct runtime **ret_runtime,
+                      struct runtime_snapshot_info *ret_info, char ret_error[READER_ERROR_BYTES]) {
+    struct snapshot_head head;
+    if (pread(fd, &head, sizeof head, 0) != sizeof head ||
+        memcmp(head.magic, SNAPSHOT_MAGIC, sizeof head.magic) != 0) {
+        snprintf(ret_error, READER_ERROR_BYTES, "the file is not a snapshot");
+        return MRN_ERR_CORRUPT;
+    }
+    if (!snapshot_format_known(head.format_version)) {
+        snprintf(ret_error, READER_ERROR_BYTES,
+                 "the state has level %" PRIu32 ", which this reader does not support: upgrade it",
+                 head.format_version);
+        return MRN_ERR_UNSUPPORTED;
+    }
+    int error = open_runtime(executor, &head, ret_runtime, ret_error);
+    if (error)
+        return error;
+    error = runtime_restore_file(*ret_runtime, fd, ret_info);
+    if (error)
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot load the snapshot: %s",
+                 mrn_error_text(error));
+    return error;
+}
+
+static int attach_recorder(struct reader *reader, bool resume, char ret_error[READER_ERROR_BYTES]) {
+    if (!resume) { /* no store has a position in cluster 0, so this empties it */
+        int error = recorder_attach(reader->recorder, reader->runtime, &(struct reader_position){0},
+                                    ret_error);
+        if (error)
+            return error;
+        recorder_detach(reader->recorder);
+    }
+    return recorder_attach(reader->recorder, reader->runtime, &reader->executed, ret_error);
+}
+
+int executor_load(struct executor *executor, const char *path, uint64_t cluster_id, bool resume,
+                  char ret_error[READER_ERROR_BYTES]) {
+    struct reader *reader = executor->reader;
+    struct runtime *runtime = NULL;
+    struct runtime_snapshot_info info = {0};
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int error = read_state(executor, fd, &runtime, &info, ret_error);
+    if (fd >= 0)
+        close(fd);
+    if (error) {
+        runtime_close(runtime);
+        return error;
+    }
+    executor->first_epoch = info.seq;
+    executor->level = (uint32_t)info.level;
+    executor->epoch_hash = info.epoch_hash;
+    executor->result_hashes[info.seq % HASHES_KEPT] = info.result_hash;
+    reader_lock_state(reader);
+    reader->runtime = runtime;
+    reader->executed = (struct reader_position){cluster_id, info.seq, info.logical_time_us};
+    error = attach_recorder(reader, resume, ret_error);
+    reader_unlock(reader);
+    if (!error)
+        error = executor_publish(executor, ret_error);
+    if (error)
+        executor_unload(executor);
+    else
+        reader_set_phase(reader, READER_FOLLOWING, "loaded the state of epoch %" PRIu64, info.seq);
+    return error;
+}
+
+void executor_unload(struct executor *executor) {
+    struct reader *reader = executor->reader;
+    if (!reader->runtime)
+        return;
+    reader_lock_state(reader);
+    recorder_detach(reader->recorder);
+    runtime_close(reader->runtime);
+    reader->runtime = NULL;
+    reader_unlock(reader);
+}
+
+/* ---- executing ---- */
+
+/* Needs the state lock. */
+static int publish(struct executor *executor, char ret_error[READER_ERROR_BYTES]) {
+    struct reader *reader = executor->reader;
+    int error = recorder_publish(reader->recorder, ret_error);
+    if (error)
+        return error;
+    struct reader_status *status = reader_status_begin(reader);
+    status->position = reader->executed;
+    status->level = executor->level;
+    status->log_bytes = executor->log_bytes;
+    reader_status_end(reader);
+    return 0;
+}
+
+/* Lets queries run while a module is compiled. Needs the state lock, and returns with it. */
+static int wait_for_modules(struct executor *executor) {
+    struct reader *reader = executor->reader;
+    const char *problem = update_modules(executor);
+    if (problem && *problem)
+        reader_set_alarm(reader, READER_ALARM_COMPILER,
+                         "the reader cannot follow, because a module does not compile: %s",
+                         problem);
+    reader_unlock(reader);
+    if (problem)
+        (void)usleep(COMPILER_POLL_US);
+    reader_lock_state(reader);
+    return reader_is_stopping(reader) ? MRN_ERR_CLOSED : 0;
+}
+
+static int run_epoch(struct executor *executor, const struct runtime_epoch *epoch,
+                     char ret_error[READER_ERROR_BYTES]) {
+    struct reader *reader = executor->reader;
+    recorder_begin_epoch(reader->recorder, epoch);
+    int error = runtime_execute_epoch(reader->runtime, epoch, recorder_on_result, reader->recorder);
+    bool waited = error == MRN_ERR_AGAIN;
+    while (error == MRN_ERR_AGAIN) {
+        error = wait_for_modules(executor);
+        if (!error)
+            error =
+                runtime_execute_epoch(reader->runtime, epoch, recorder_on_result, reader->recorder);
+    }
+    if (waited)
+        reader_clear_alarm(reader, READER_ALARM_COMPILER);
+    if (!error)
+        return recorder_end_epoch(reader->recorder, ret_error);
+    snprintf(ret_error, READER_ERROR_BYTES, "cannot execute epoch %" PRIu64 ": %s", epoch->seq,
+             mrn_error_text(error));
+    return error;
+}
+
+int executor_execute(struct executor *executor, const struct wire_record *record,
+                     char ret_error[READER_ERROR_BYTES]) {
+    struct reader *reader = executor->reader;
+    const struct wire_epoch_head *head = (const void *)record->epoch;
+    if (record->seq != reader->executed.epoch + 1 ||
+        memcmp(head->previous_hash, &executor->epoch_hash, sizeof head->previous_hash) != 0) {
+        snprintf(ret_error, READER_ERROR_BYTES,
+                 "its epoch %" PRIu64 " does not follow the reader's epoch %" PRIu64, record->seq,
+                 reader->executed.epoch);
+        return MRN_ERR_NOT_FOUND;
+    }
+    struct runtime_epoch epoch = runtime_epoch_of(record->epoch, record->hash);
+    const uint8_t *at = record->bodies;
+    for (uint32_t i = 0; i < record->body_count; i++) {
+        struct wire_record_body body;
+        const uint8_t *bytes = wire_record_body_next(&at, &body);
+        executor->bodies[i] = (struct runtime_body){body.id, bytes, body.length_bytes};
+    }
+    epoch.bodies = executor->bodies;
+    epoch.body_count = record->body_count;
+    reader_lock_state(reader);
+    int error = epoch.order ? publish(executor, ret_error) : 0; /* it may wait for the compiler */
+    if (!error)
+        error = run_epoch(executor, &epoch, ret_error);
+    if (!error) {
+        reader->executed.epoch = epoch.seq;
+        reader->executed.time_us = epoch.logical_time_us;
+        executor->result_hashes[epoch.seq % HASHES_KEPT] = runtime_result_hash(reader->runtime);
+        executor->level = runtime_level(reader->runtime);
+        executor->epoch_hash = record->hash;
+        executor->log_bytes += (uint64_t)(at - record->epoch);
+        executor->prepares |= epoch.order != NULL;
+    } else if (error != MRN_ERR_CLOSED) { /* before a query can see a partial epoch */
+        reader_set_phase(reader, READER_LOADING, "%s", ret_error);
+        error = error == MRN_ERR_NOT_FOUND ? MRN_ERR_IO : error;
+    }
+    reader_unlock(reader);
+    return error;
+}
+
+int executor_publish(struct executor *executor, char ret_error[READER_ERROR_BYTES]) {
+    reader_lock_state(executor->reader);
+    int error = publish(executor, ret_error);
+    reader_unlock(executor->reader);
+    return error;
+}
+
+const struct wire_hash *executor_epoch_hash(const struct executor *executor) {
+    return &executor->epoch_hash;
+}
+
+const struct wire_hash *executor_result_hash(const struct executor *executor, uint64_t epoch) {
+    uint64_t last = executor->reader->executed.epoch;
+    return epoch >= executor->first_epoch && epoch <= last && last - epoch < HASHES_KEPT
+               ? &executor->result_hashes[epoch % HASHES_KEPT]
+               : NULL;
+}
+
+struct executor *executor_open(struct reader *reader) {
+    static const struct machines_maker maker = {check_module, open_module, close_module,
+                                                wasm_clean};
+    char directory[sizeof reader->config->data_dir + sizeof "/code"];
+    struct executor *executor = calloc(1, sizeof *executor);
+    snprintf(directory, sizeof directory, "%s/code", reader->config->data_dir);
+    if (!executor || machines_open(&maker, directory, &executor->machines)) {
+        free(executor);
+        return NULL;
+    }
+    executor->reader = reader;
+    return executor;
+}
+
+void executor_close(struct executor *executor) {
+    if (!executor)
+        return;
+    executor_unload(executor);
+    machines_close(executor->machines);
+    free(executor);
+}

@@ -1,0 +1,521 @@
+#include "reader/follower.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "common/clock.h"
+#include "common/files.h"
+#include "common/io.h"
+#include "common/log.h"
+#include "config/config.h"
+#include "maroon/error.h"
+#include "reader/backfill.h"
+#include "reader/checkpoints.h"
+#include "reader/reader_private.h"
+#include "reader/verifier.h"
+
+#define TICK_MS 50
+#define PUBLISH_MS 20       /* the longest that executed epochs stay invisible during a catch-up */
+#define POLL_MS 100         /* between requests that found nothing new */
+#define RETRY_MS 1000       /* after a failure */
+#define RELOAD_MS 10000     /* after the disk or the memory has failed */
+#define STALLED_MS 2000     /* without an epoch from a node, while the cluster has newer ones */
+#define GONE_MS 3000        /* for which all nodes must lack our next epoch */
+#define SNAPSHOT_STALL_S 90 /* a node sends nothing until it has written the snapshot */
+#define REFRESH_US 4000000
+#define RECORD_MAX_BYTES (UINT32_C(64) << 20)
+
+struct follower {
+    struct reader *reader;
+    pthread_t thread;
+    struct loop *loop;
+    struct http_client *http;
+    struct executor *executor;
+    struct checkpoints *checkpoints;
+    struct verifier verifier;
+    struct nodes_view view;
+    char download_path[SNAPSHOTS_PATH_MAX];
+    uint64_t stopped_cluster_id; /* the reader does not follow this cluster; 0: none */
+    uint64_t published_ms;
+    uint64_t idle_until_ms;
+
+    /* The current request. */
+    struct peer_request request;
+    uint32_t node;
+    bool done;
+    long status; /* 0: the transfer failed */
+    char failure[256];
+    int download_fd;
+    struct dump_bytes partial; /* an incomplete record */
+    uint64_t progress_ms;      /* when it last brought an epoch, or there was none to bring */
+    int error;                 /* of the executor */
+    char message[READER_ERROR_BYTES];
+
+    uint64_t avoid_until_ms[WIRE_NODES_MAX];
+    /* Since when a node has lacked our next epoch, and when it last did. 0: it does not. */
+    uint64_t lacks_since_ms[WIRE_NODES_MAX], lacked_ms[WIRE_NODES_MAX];
+};
+
+static uint64_t own_epoch(const struct follower *f) {
+    return f->reader->executed.epoch;
+}
+
+static void set_node(struct follower *f, int node) {
+    reader_status_begin(f->reader)->node = node;
+    reader_status_end(f->reader);
+}
+
+/* ---- giving up the state ---- */
+
+static void unload(struct follower *f, enum reader_phase phase, const char *reason) {
+    reader_set_phase(f->reader, phase, "%s", reason);
+    peer_request_cancel(&f->request);
+    f->done = true;
+    checkpoints_abandon(f->checkpoints);
+    executor_unload(f->executor);
+    set_node(f, -1);
+    f->verifier = (struct verifier){0};
+    memset(f->lacks_since_ms, 0, sizeof f->lacks_since_ms);
+}
+
+static void stop(struct follower *f, uint64_t cluster_id, const char *reason) {
+    unload(f, READER_STOPPED, reason);
+    f->stopped_cluster_id = cluster_id;
+}
+
+static void start_over(struct follower *f, const char *reason) {
+    mrn_log_warning("reader_starts_over", "why=%s", mrn_log_quote(reason));
+    unload(f, READER_LOADING, reason);
+    checkpoints_discard(f->checkpoints);
+}
+
+static void diverge(struct follower *f, const char *evidence) {
+    char reason[READER_ERROR_BYTES];
+    snprintf(reason, sizeof reason,
+             "the reader has diverged from the nodes (%.200s): check that it has their release and "
+             "`applications`, then restart it, which loads a new snapshot",
+             evidence);
+    stop(f, f->reader->executed.cluster_id, reason);
+    checkpoints_discard(f->checkpoints);
+}
+
+/* The executor has failed in the middle of an epoch, or the recorder has. */
+static void handle_error(struct follower *f) {
+    if (f->error == MRN_ERR_MISMATCH || f->error == MRN_ERR_INVALID) {
+        diverge(f, f->message);
+    } else if (f->error && f->error != MRN_ERR_NOT_FOUND && f->error != MRN_ERR_CLOSED) {
+        unload(f, READER_LOADING, f->message);
+        f->idle_until_ms = clock_now_ms() + RELOAD_MS;
+    }
+}
+
+/* ---- watching the cluster ---- */
+
+/* Unloads the state if the reader must no longer serve it. */
+static void check_cluster(struct follower *f) {
+    const struct nodes_view *view = &f->view;
+    char reason[READER_ERROR_BYTES];
+    nodes_view(f->reader->nodes, &f->view);
+    if (!view->cluster_id || view->cluster_id == f->stopped_cluster_id)
+        return;
+    f->stopped_cluster_id = 0;
+    if (view->level > wire_level_newest) {
+        snprintf(reason, sizeof reason,
+                 "the cluster is at level %" PRIu32
+                 ", but this reader supports levels up to %" PRIu32 ": upgrade the reader",
+                 view->level, wire_level_newest);
+        stop(f, view->cluster_id, reason);
+    } else if (f->reader->runtime && view->cluster_id != f->reader->executed.cluster_id) {
+        start_over(f, "the nodes belong to another cluster now, as after a restore");
+    } else if (f->reader->runtime &&
+               verifier_check(&f->verifier, f->executor, own_epoch(f), view)) {
+        snprintf(reason, sizeof reason, "its result hash differs by epoch %" PRIu64, own_epoch(f));
+        diverge(f, reason);
+    }
+}
+
+/* Runs the loop once, and does the background work. */
+static void turn(struct follower *f) {
+    bool busy = executor_prepare(f->executor);
+    busy |= checkpoints_poll(f->checkpoints);
+    loop_run_once(f->loop, busy ? 1 : TICK_MS);
+    handle_error(f);
+    f->error = f->error == MRN_ERR_NOT_FOUND ? f->error : 0;
+    check_cluster(f);
+}
+
+/* Prefers a node that streams, then a follower, then the current node. -1: none can be used now. */
+static int choose_node(const struct follower *f) {
+    uint64_t now_ms = clock_now_ms();
+    int best = -1, best_score = -1;
+    for (uint32_t n = 0; n < f->view.count; n++) {
+        uint32_t i = (f->node + n) % f->view.count;
+        const struct node_state *node = &f->view.node[i];
+        int score = 2 * node->streams + (strcmp(node->role, "leader") != 0);
+        if (nodes_is_voter(&f->view, i) && (node->streams || node->durable) &&
+            now_ms >= f->avoid_until_ms[i] && score > best_score) {
+            best = (int)i;
+            best_score = score;
+        }
+    }
+    return best;
+}
+
+/* ---- requests ---- */
+
+static void on_done(void *context, const struct http_answer *answer) {
+    struct follower *f = context;
+    f->done = true;
+    f->status = answer->error ? 0 : answer->status;
+    nodes_describe_failure(answer, f->failure, sizeof f->failure);
+}
+
+static void begin_request(struct follower *f, uint32_t node, const char *path,
+                          struct http_options options) {
+    options.done = on_done;
+    options.context = f;
+    options.bulk = true;
+    f->node = node;
+    f->status = f->error = 0;
+    f->partial.count = 0;
+    f->progress_ms = clock_now_ms();
+    snprintf(f->failure, sizeof f->failure, "the node no longer responds");
+    f->done = nodes_request(f->reader->nodes, node, f->http, path, &options, &f->request) != 0;
+}
+
+static bool request_goes_on(const struct follower *f) {
+    return !f->done && !reader_is_stopping(f->reader) && nodes_is_voter(&f->view, f->node);
+}
+
+static void avoid_node(struct follower *f) {
+    f->avoid_until_ms[f->node] = clock_now_ms() + RETRY_MS;
+}
+
+/* ---- loading ---- */
+
+static bool on_snapshot_data(void *context, const char *bytes, size_t count) {
+    struct follower *f = context;
+    return io_write_all(f->download_fd, bytes, count) || !files_failed(f->download_path, "write");
+}
+
+static bool download_snapshot(struct follower *f, uint32_t node) {
+    char path[64];
+    /* A node retains epochs only since it heard from us, so an older snapshot would leave a gap. */
+    uint64_t epoch = f->view.node[node].newest_epoch;
+    snprintf(path, sizeof path, "/v1/snapshot?newer_than=%" PRIu64, epoch ? epoch - 1 : 0);
+    f->node = node;
+    f->download_fd = open(f->download_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (f->download_fd < 0) {
+        (void)files_failed(f->download_path, "create");
+        snprintf(f->failure, sizeof f->failure, "cannot create a file in data-dir");
+        return false;
+    }
+    begin_request(
+        f, node, path,
+        (struct http_options){.data = on_snapshot_data, .stall_timeout_s = SNAPSHOT_STALL_S});
+    while (request_goes_on(f))
+        turn(f);
+    peer_request_cancel(&f->request);
+    close(f->download_fd);
+    return f->status == 200;
+}
+
+static void load_snapshot(struct follower *f, uint32_t node) {
+    const char *address = reader_node_address(f->reader, node);
+    uint64_t cluster_id = f->view.cluster_id;
+    reader_set_phase(f->reader, READER_LOADING, "the reader is loading a snapshot from %s",
+                     address);
+    int error = MRN_ERR_UNAVAILABLE;
+    if (download_snapshot(f, node) && cluster_id == f->view.cluster_id)
+        error = executor_load(f->executor, f->download_path, cluster_id, false, f->message);
+    else
+        snprintf(f->message, sizeof f->message, "%s did not send a snapshot: %s", address,
+                 f->failure);
+    if (!error) {
+        reader_status_begin(f->reader)->snapshots++;
+        reader_status_end(f->reader);
+        checkpoints_adopt(f->checkpoints, f->download_path);
+        return;
+    }
+    (void)unlink(f->download_path);
+    avoid_node(f);
+    if (error == MRN_ERR_UNSUPPORTED)
+        stop(f, cluster_id, f->message);
+    else if (!f->stopped_cluster_id)
+        reader_set_phase(f->reader, READER_LOADING, "%s", f->message);
+    if (error != MRN_ERR_UNAVAILABLE)
+        f->idle_until_ms = clock_now_ms() + RELOAD_MS;
+}
+
+/* Returns false if there is no usable checkpoint. It is served even while no node responds. */
+static bool load_checkpoint(struct follower *f) {
+    char path[SNAPSHOTS_PATH_MAX];
+    uint64_t cluster_id;
+    if (!checkpoints_newest(f->checkpoints, path, &cluster_id))
+        return false;
+    if (f->view.cluster_id && f->view.cluster_id != cluster_id) {
+        start_over(f, "the checkpoint is from another cluster");
+        return false;
+    }
+    reader_set_phase(f->reader, READER_LOADING, "the reader is loading its checkpoint");
+    int error = executor_load(f->executor, path, cluster_id, true, f->message);
+    if (error == MRN_ERR_CORRUPT || error == MRN_ERR_MISMATCH) {
+        start_over(f, f->message);
+        return false;
+    }
+    if (error == MRN_ERR_UNSUPPORTED) {
+        stop(f, cluster_id, f->message);
+    } else if (error) {
+        reader_set_phase(f->reader, READER_LOADING, "%s", f->message);
+        f->idle_until_ms = clock_now_ms() + RELOAD_MS;
+    }
+    return true;
+}
+
+static void explain_wait(struct follower *f) {
+    for (uint32_t i = 0; i < f->view.count; i++)
+        if (nodes_is_voter(&f->view, i) && (f->view.node[i].streams || f->view.node[i].durable))
+            return; /* it has just failed, and that is the reason */
+    if (f->view.cluster_id)
+        reader_set_phase(f->reader, READER_LOADING,
+                         "nodes of an older release can be followed only with `durability = disk`: "
+                         "upgrade the nodes");
+    else
+        reader_set_phase(f->reader, READER_LOADING, "the reader is waiting for a node; %s: %s",
+                         reader_node_address(f->reader, 0),
+                         f->view.node[0].error[0] ? f->view.node[0].error : "it is not ready");
+}
+
+static void load(struct follower *f) {
+    struct timespec deadline = clock_deadline(REFRESH_US);
+    (void)nodes_refresh(f->reader->nodes, &deadline, &f->view);
+    check_cluster(f);
+    if (f->stopped_cluster_id || load_checkpoint(f))
+        return;
+    int node = choose_node(f);
+    if (node >= 0) {
+        load_snapshot(f, (uint32_t)node);
+        return;
+    }
+    explain_wait(f);
+    f->idle_until_ms = clock_now_ms() + POLL_MS;
+}
+
+/* ---- following ---- */
+
+static int publish(struct follower *f) {
+    f->published_ms = f->progress_ms = clock_now_ms();
+    return f->error = executor_publish(f->executor, f->message);
+}
+
+static int execute(struct follower *f, const struct wire_record *record) {
+    f->error = reader_is_stopping(f->reader) ? MRN_ERR_CLOSED
+                                             : executor_execute(f->executor, record, f->message);
+    if (f->error || clock_now_ms() - f->published_ms < PUBLISH_MS)
+        return f->error;
+    (void)checkpoints_poll(f->checkpoints);
+    return publish(f);
+}
+
+/* Executes the complete records. Returns the bytes consumed, or -1. */
+static int64_t execute_records(struct follower *f, const uint8_t *bytes, size_t count) {
+    struct wire_record_head head;
+    struct wire_record record;
+    size_t at = 0;
+    for (; count - at >= sizeof head; at += head.record_bytes) {
+        memcpy(&head, bytes + at, sizeof head);
+        if (head.record_bytes < sizeof head || head.record_bytes > RECORD_MAX_BYTES)
+            return -1;
+        if (head.record_bytes > count - at)
+            break;
+        bool is_keepalive = !head.epoch_bytes;
+        if (!is_keepalive &&
+            (wire_record_next(bytes + at, head.record_bytes, &record) < 0 || execute(f, &record)))
+            return -1;
+    }
+    return (int64_t)at;
+}
+
+static bool on_log_data(void *context, const char *bytes, size_t count) {
+    struct follower *f = context;
+    uint64_t before = own_epoch(f);
+    if (!dump_bytes_add(&f->partial, bytes, count))
+        return false;
+    int64_t used = execute_records(f, f->partial.at, f->partial.count);
+    if (!f->error && own_epoch(f) > before)
+        (void)publish(f);
+    if (used < 0 || f->error)
+        return false;
+    f->partial.count -= (size_t)used;
+    if (used)
+        memmove(f->partial.at, f->partial.at + used, f->partial.count);
+    if (f->partial.count) /* a long record on a slow link */
+        f->progress_ms = clock_now_ms();
+    return true;
+}
+
+/* Whether another node would serve better. A node that is stalled is avoided for a while. */
+static bool should_switch(struct follower *f) {
+    uint64_t now_ms = clock_now_ms();
+    if (own_epoch(f) >= f->view.newest_epoch)
+        f->progress_ms = now_ms;
+    if (now_ms - f->progress_ms >= STALLED_MS &&
+        f->view.node[f->node].executed_epoch <= own_epoch(f)) {
+        snprintf(f->failure, sizeof f->failure, "the node has fallen behind the others");
+        avoid_node(f);
+        return true;
+    }
+    int best = choose_node(f);
+    return best >= 0 && best != (int)f->node && !f->lacks_since_ms[best] &&
+           own_epoch(f) >= f->view.newest_epoch;
+}
+
+static void note_outcome(struct follower *f, uint64_t before) {
+    uint64_t now_ms = clock_now_ms();
+    bool has_newer = f->view.node[f->node].executed_epoch > own_epoch(f);
+    if (own_epoch(f) > before)
+        memset(f->lacks_since_ms, 0, sizeof f->lacks_since_ms);
+    if (f->error == MRN_ERR_NOT_FOUND || (f->status == 404 && has_newer)) {
+        f->lacks_since_ms[f->node] =
+            f->lacks_since_ms[f->node] ? f->lacks_since_ms[f->node] : now_ms;
+        f->lacked_ms[f->node] = now_ms;
+        f->avoid_until_ms[f->node] = now_ms + UINT64_C(2) * POLL_MS;
+    } else if (f->status != 200 && f->status != 404) {
+        mrn_log_warning("log_interrupted", "address=%s epoch=%" PRIu64 " why=%s",
+                        reader_node_address(f->reader, f->node), own_epoch(f),
+                        mrn_log_quote(f->failure));
+        avoid_node(f);
+    } else if (own_epoch(f) == before || !f->view.node[f->node].streams) {
+        f->idle_until_ms = now_ms + POLL_MS;
+    }
+    f->error = 0;
+}
+
+/* One request: a stream, or a finite range if we are far behind or the node is of an older release. */
+static void follow(struct follower *f, uint32_t node) {
+    char path[80];
+    uint64_t before = own_epoch(f);
+    snprintf(path, sizeof path, "/v1/log-range?after=%" PRIu64 "&follow=1", before);
+    set_node(f, (int)node);
+    begin_request(f, node, path,
+                  (struct http_options){.data = on_log_data, .stall_timeout_s = SNAPSHOT_STALL_S});
+    bool switches = false;
+    while (request_goes_on(f) && !switches) {
+        turn(f);
+        switches = !f->done && should_switch(f);
+    }
+    peer_request_cancel(&f->request);
+    if (switches)
+        memset(f->lacks_since_ms, 0, sizeof f->lacks_since_ms);
+    else if (f->reader->runtime && !reader_is_stopping(f->reader))
+        note_outcome(f, before);
+}
+
+/* A journal may lack an epoch for a moment, because it is still being written. */
+static bool next_epoch_is_gone(const struct follower *f) {
+    bool any = false;
+    for (uint32_t i = 0; i < f->view.count; i++) {
+        const struct node_state *node = &f->view.node[i];
+        if (!nodes_is_voter(&f->view, i) || !(node->streams || node->durable))
+            continue;
+        if (!f->lacks_since_ms[i] || f->lacked_ms[i] - f->lacks_since_ms[i] < GONE_MS)
+            return false;
+        any = true;
+    }
+    return any;
+}
+
+static int on_stored_epoch(void *context, const struct wire_record *record,
+                           const struct wire_hash *state_hash) {
+    (void)state_hash;
+    return execute(context, record);
+}
+
+static void bridge_gap(struct follower *f) {
+    char why[DUMP_TEXT_BYTES] = "", reason[READER_ERROR_BYTES];
+    uint64_t before = own_epoch(f);
+    set_node(f, -1);
+    int error = backfill(f->reader, executor_epoch_hash(f->executor), on_stored_epoch, f, why);
+    if (!f->error)
+        (void)publish(f);
+    handle_error(f);
+    f->error = 0;
+    memset(f->lacks_since_ms, 0, sizeof f->lacks_since_ms);
+    if (!f->reader->runtime || reader_is_stopping(f->reader))
+        return;
+    if (own_epoch(f) > before) {
+        mrn_log_info("epochs_from_store", "after=%" PRIu64 " to=%" PRIu64, before, own_epoch(f));
+        return;
+    }
+    snprintf(reason, sizeof reason,
+             "the nodes no longer have the epochs after %" PRIu64 ", and %s%.300s", before,
+             error == MRN_ERR_NOT_FOUND ? "" : "the object store failed: ", why);
+    start_over(f, reason);
+}
+
+static void *run(void *context) {
+    struct follower *f = context;
+    pthread_setname_np(pthread_self(), "follower");
+    while (!reader_is_stopping(f->reader)) {
+        bool rests = f->stopped_cluster_id || clock_now_ms() < f->idle_until_ms;
+        int node = choose_node(f);
+        if (!rests && !f->reader->runtime)
+            load(f);
+        else if (!rests && next_epoch_is_gone(f))
+            bridge_gap(f);
+        else if (!rests && node >= 0)
+            follow(f, (uint32_t)node);
+        else
+            turn(f);
+        if (!f->view.cluster_id)
+            set_node(f, -1);
+    }
+    checkpoints_finish(f->checkpoints);
+    reader_set_phase(f->reader, READER_LOADING, "the reader is shutting down");
+    return NULL;
+}
+
+/* ---- starting and stopping ---- */
+
+static void destroy(struct follower *f) {
+    checkpoints_close(f->checkpoints);
+    executor_close(f->executor);
+    http_client_destroy(f->http);
+    if (f->loop)
+        loop_destroy(f->loop);
+    dump_bytes_free(&f->partial);
+    free(f);
+}
+
+struct follower *follower_start(struct reader *reader) {
+    char path[SNAPSHOTS_PATH_MAX];
+    uint64_t cluster_id;
+    struct follower *f = calloc(1, sizeof *f);
+    if (!f)
+        return NULL;
+    f->reader = reader;
+    f->loop = loop_create();
+    f->http = f->loop ? http_client_create(f->loop) : NULL;
+    f->executor = executor_open(reader);
+    f->checkpoints = checkpoints_open(reader);
+    snprintf(f->download_path, sizeof f->download_path, "%s/checkpoints/download",
+             reader->config->data_dir);
+    (void)unlink(f->download_path);
+    if (f->checkpoints) /* so that our first request tells the nodes what to retain */
+        (void)checkpoints_newest(f->checkpoints, path, &cluster_id);
+    if (f->http && f->executor && f->checkpoints && !pthread_create(&f->thread, NULL, run, f))
+        return f;
+    destroy(f);
+    return NULL;
+}
+
+void follower_join(struct follower *follower) {
+    if (!follower)
+        return;
+    pthread_join(follower->thread, NULL);
+    destroy(follower);
+}

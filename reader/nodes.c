@@ -1,0 +1,394 @@
+#include "reader/nodes.h"
+
+#include <inttypes.h>
+#include <jansson.h>
+#include <sodium.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "common/decimal.h"
+#include "common/files.h"
+#include "common/log.h"
+#include "common/text.h"
+#include "config/config.h"
+#include "controlplane/dump/dump_bytes.h"
+#include "controlplane/revocation/revocation_file.h"
+#include "maroon/error.h"
+#include "reader/reader_private.h"
+#include "security/security.h"
+
+#define INTERVAL_MS 1000
+#define RETRY_MS 250
+#define TIMEOUT_MS 3000
+#define RESPONSE_MAX_BYTES (1 << 20)
+#define ID_FILE "reader-id"
+#define NAME_BYTES 64
+
+enum probe_question { ASK_READER, ASK_STATUS, ASK_REVOKED };
+
+struct probe {
+    struct nodes *nodes;
+    uint32_t index;
+    char address[CONFIG_ENTRY_BYTES];
+    struct peer_request request;
+    struct loop_timer timer;
+    enum probe_question question;
+    bool busy;
+    struct dump_bytes body;
+    uint64_t started_round;
+    uint64_t revoked_fetched; /* names that the node had when we last fetched its list */
+};
+
+struct nodes {
+    struct reader *reader;
+    struct loop *loop;
+    struct http_client *http;
+    struct control_config credentials;
+    uint64_t id;
+    char name[NAME_BYTES];
+    int wake_fd;
+    struct probe probes[WIRE_NODES_MAX];
+
+    pthread_mutex_t mutex; /* for the members below */
+    pthread_cond_t responded;
+    struct nodes_view view;
+    uint64_t wanted_round, finished_round[WIRE_NODES_MAX];
+};
+
+static void ask(struct probe *probe, enum probe_question question);
+
+/* ---- the view ---- */
+
+static bool votes(const struct node_state *node) {
+    return node->reachable && (!strcmp(node->role, "leader") || !strcmp(node->role, "follower"));
+}
+
+bool nodes_is_voter(const struct nodes_view *view, uint32_t index) {
+    return votes(&view->node[index]) && view->node[index].cluster_id == view->cluster_id;
+}
+
+/* In a tie, the previous cluster stays. */
+static uint64_t majority_cluster(const struct nodes_view *view) {
+    uint64_t best = 0;
+    uint32_t best_score = 0;
+    for (uint32_t i = 0; i < view->count; i++) {
+        uint64_t id = view->node[i].cluster_id;
+        uint32_t score = id == view->cluster_id;
+        for (uint32_t j = 0; j < view->count; j++)
+            score += votes(&view->node[j]) && view->node[j].cluster_id == id ? 2 : 0;
+        if (votes(&view->node[i]) && score > best_score) {
+            best = id;
+            best_score = score;
+        }
+    }
+    return best;
+}
+
+static void summarize(struct nodes_view *view) {
+    view->cluster_id = majority_cluster(view);
+    view->newest_epoch = view->level = view->reachable = 0;
+    view->has_leader = false;
+    for (uint32_t i = 0; i < view->count; i++) {
+        const struct node_state *node = &view->node[i];
+        view->reachable += node->reachable;
+        if (!nodes_is_voter(view, i))
+            continue;
+        view->has_leader |= !strcmp(node->role, "leader");
+        view->level = node->level > view->level ? node->level : view->level;
+        if (node->newest_epoch > view->newest_epoch)
+            view->newest_epoch = node->newest_epoch;
+    }
+}
+
+static void publish(struct probe *probe, const struct node_state *state) {
+    struct nodes *nodes = probe->nodes;
+    pthread_mutex_lock(&nodes->mutex);
+    bool newly_failed = state->error[0] && !nodes->view.node[probe->index].error[0];
+    nodes->view.node[probe->index] = *state;
+    nodes->finished_round[probe->index] = probe->started_round;
+    summarize(&nodes->view);
+    pthread_cond_broadcast(&nodes->responded);
+    pthread_mutex_unlock(&nodes->mutex);
+    if (newly_failed)
+        mrn_log_warning("node_unreachable", "address=%s why=%s", probe->address,
+                        mrn_log_quote(state->error));
+}
+
+void nodes_view(struct nodes *nodes, struct nodes_view *ret_view) {
+    pthread_mutex_lock(&nodes->mutex);
+    *ret_view = nodes->view;
+    pthread_mutex_unlock(&nodes->mutex);
+}
+
+static bool round_is_over(const struct nodes *nodes, uint64_t round) {
+    bool any = false;
+    for (uint32_t i = 0; i < nodes->view.count; i++) {
+        if (nodes->finished_round[i] < round && !nodes->view.node[i].error[0])
+            return false;
+        any |= nodes->finished_round[i] >= round;
+    }
+    return any;
+}
+
+bool nodes_refresh(struct nodes *nodes, const struct timespec *deadline,
+                   struct nodes_view *ret_view) {
+    pthread_mutex_lock(&nodes->mutex);
+    uint64_t round = ++nodes->wanted_round;
+    int error = eventfd_write(nodes->wake_fd, 1);
+    while (!error && !round_is_over(nodes, round))
+        error = pthread_cond_clockwait(&nodes->responded, &nodes->mutex, CLOCK_MONOTONIC, deadline);
+    *ret_view = nodes->view;
+    pthread_mutex_unlock(&nodes->mutex);
+    return !error;
+}
+
+/* ---- responses ---- */
+
+static uint64_t number_of(const json_t *object, const char *name) {
+    const json_t *value = json_object_get(object, name);
+    uint64_t number = 0;
+    if (json_is_string(value))
+        return decimal_read(json_string_value(value), &number) ? number : 0;
+    return (uint64_t)json_integer_value(value);
+}
+
+static bool parse_state(const json_t *json, struct node_state *ret_state) {
+    const char *role = json_string_value(json_object_get(json, "role"));
+    const char *hash = json_string_value(json_object_get(json, "resultHash"));
+    uint64_t committed = number_of(json, "commitSeq"), executing = number_of(json, "executingSeq");
+    if (!role || !hash ||
+        sodium_hex2bin(ret_state->result_hash.bytes, sizeof ret_state->result_hash.bytes, hash,
+                       strlen(hash), NULL, NULL, NULL))
+        return false;
+    snprintf(ret_state->role, sizeof ret_state->role, "%s", role);
+    (void)text_clean_string(ret_state->role);
+    ret_state->durable = json_is_true(json_object_get(json, "durable"));
+    ret_state->level = (uint32_t)number_of(json, "level");
+    ret_state->cluster_id = number_of(json, "clusterId");
+    ret_state->executed_epoch = number_of(json, "execSeq");
+    ret_state->newest_epoch = committed > executing ? committed : executing;
+    return true;
+}
+
+void nodes_describe_failure(const struct http_answer *answer, char *ret_text, size_t text_bytes) {
+    json_t *json = json_loadb(answer->body, answer->body_bytes, 0, NULL);
+    const char *message = json_string_value(json_object_get(json, "message"));
+    if (answer->error)
+        snprintf(ret_text, text_bytes, "%s", answer->text);
+    else
+        snprintf(ret_text, text_bytes, "HTTP status %ld: %s", answer->status,
+                 message ? message : "not the response of a node's admin port");
+    (void)text_clean_string(ret_text);
+    json_decref(json);
+}
+
+static void take_revoked(struct probe *probe, const json_t *names) {
+    struct reader *reader = probe->nodes->reader;
+    struct revocations *revocations = security_revocations(reader->security);
+    uint32_t before = revocations_count(revocations);
+    size_t index;
+    const json_t *name;
+    json_array_foreach(names, index, name) {
+        if (json_is_string(name))
+            (void)revocations_add(revocations, json_string_value(name));
+    }
+    probe->revoked_fetched = json_array_size(names);
+    if (revocations_count(revocations) >
+        before) /* it logs a failure; the nodes keep the list too */
+        (void)revocation_file_save(reader->config->data_dir, revocations);
+}
+
+static void on_timer(void *context) {
+    ask(context, ASK_READER);
+}
+
+static void rest(struct probe *probe) {
+    struct nodes *nodes = probe->nodes;
+    pthread_mutex_lock(&nodes->mutex);
+    bool usable = votes(&nodes->view.node[probe->index]) || nodes->view.cluster_id;
+    uint64_t delay_ms = nodes->wanted_round > probe->started_round ? 0
+                        : usable                                   ? INTERVAL_MS
+                                                                   : RETRY_MS;
+    pthread_mutex_unlock(&nodes->mutex);
+    probe->busy = false;
+    loop_timer_set(nodes->loop, &probe->timer, delay_ms, on_timer, probe);
+}
+
+/* Returns whether the node has revoked names that we have not fetched. */
+static bool take_state(struct probe *probe, const struct http_answer *answer, const json_t *json) {
+    struct node_state state = {.streams = probe->question == ASK_READER};
+    state.reachable = parse_state(json, &state);
+    if (!state.reachable)
+        nodes_describe_failure(answer, state.error, sizeof state.error);
+    publish(probe, &state);
+    return state.reachable && probe->nodes->reader->security &&
+           (!state.streams || number_of(json, "revokedNames") != probe->revoked_fetched);
+}
+
+static void on_done(void *context, const struct http_answer *answer) {
+    struct probe *probe = context;
+    json_t *json = !answer->error && answer->status == 200 && probe->body.count
+                       ? json_loadb((const char *)probe->body.at, probe->body.count, 0, NULL)
+                       : NULL;
+    if (probe->question == ASK_REVOKED) {
+        take_revoked(probe, json_object_get(json, "names"));
+        rest(probe);
+    } else if (probe->question == ASK_READER && answer->status == 404) {
+        ask(probe, ASK_STATUS);
+    } else if (take_state(probe, answer, json)) {
+        ask(probe, ASK_REVOKED);
+    } else {
+        rest(probe);
+    }
+    json_decref(json);
+}
+
+static bool on_data(void *context, const char *bytes, size_t count) {
+    struct probe *probe = context;
+    return probe->body.count + count <= RESPONSE_MAX_BYTES &&
+           dump_bytes_add(&probe->body, bytes, count);
+}
+
+/* ---- requests ---- */
+
+int nodes_request(const struct nodes *nodes, uint32_t index, struct http_client *http,
+                  const char *path, const struct http_options *options,
+                  struct peer_request *ret_request) {
+    return peer_request_start(ret_request, http, &nodes->credentials, nodes->probes[index].address,
+                              path, options);
+}
+
+/* A reader that has stopped needs no epochs, so it names none. */
+static void registration_path(struct nodes *nodes, char *ret_path, size_t path_bytes) {
+    struct reader_status status;
+    char after[32] = "";
+    reader_status(nodes->reader, &status);
+    if (status.phase != READER_STOPPED)
+        snprintf(after, sizeof after, "&after=%" PRIu64, status.checkpoint_epoch);
+    snprintf(ret_path, path_bytes, "/v1/reader?id=%" PRIu64 "&name=%s&level=%" PRIu32 "%s",
+             nodes->id, nodes->name, wire_level_newest, after);
+}
+
+static void ask(struct probe *probe, enum probe_question question) {
+    struct nodes *nodes = probe->nodes;
+    struct http_options options = {
+        .timeout_ms = TIMEOUT_MS, .data = on_data, .done = on_done, .context = probe};
+    char path[sizeof probe->request.path];
+    snprintf(path, sizeof path, "%s", question == ASK_STATUS ? "/v1/status" : "/v1/revoked");
+    if (question == ASK_READER) {
+        pthread_mutex_lock(&nodes->mutex);
+        probe->started_round = nodes->wanted_round;
+        pthread_mutex_unlock(&nodes->mutex);
+        registration_path(nodes, path, sizeof path);
+    }
+    loop_timer_clear(nodes->loop, &probe->timer);
+    probe->question = question;
+    probe->busy = true;
+    probe->body.count = 0;
+    if (nodes_request(nodes, probe->index, nodes->http, path, &options, &probe->request)) {
+        publish(probe, &(struct node_state){.error = "the request could not be made"});
+        rest(probe);
+    }
+}
+
+static void on_wake(void *context, int fd, uint32_t events) {
+    (void)events;
+    struct nodes *nodes = context;
+    eventfd_t count;
+    (void)eventfd_read(fd, &count);
+    for (uint32_t i = 0; i < nodes->view.count; i++)
+        if (!nodes->probes[i].busy)
+            ask(&nodes->probes[i], ASK_READER);
+}
+
+/* ---- starting and stopping ---- */
+
+/* The id survives a restart, so that nodes do not retain epochs for a reader that no longer exists. */
+static int load_id(struct nodes *nodes) {
+    const char *directory = nodes->reader->config->data_dir;
+    char *stored = NULL, text[24];
+    bool found =
+        !files_read(directory, ID_FILE, sizeof text, &stored) && decimal_read(stored, &nodes->id);
+    free(stored);
+    if (found)
+        return 0;
+    randombytes_buf(&nodes->id, sizeof nodes->id);
+    snprintf(text, sizeof text, "%" PRIu64, nodes->id);
+    return files_replace(directory, ID_FILE, text, strlen(text));
+}
+
+/* "HOST:PORT", by which operators recognize this reader. */
+static void make_name(struct nodes *nodes) {
+    char host[256] = "";
+    (void)gethostname(host, sizeof host - 1);
+    host[strspn(host, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._")] = '\0';
+    snprintf(nodes->name, sizeof nodes->name, "%.50s%.6s", host,
+             strrchr(nodes->reader->config->listen, ':'));
+}
+
+static int start(struct nodes *nodes) {
+    const struct config *config = nodes->reader->config;
+    int error = load_id(nodes);
+    if (!error && nodes->reader->security)
+        error =
+            revocation_file_load(config->data_dir, security_revocations(nodes->reader->security));
+    if (error && error != MRN_ERR_NOT_FOUND) {
+        mrn_log_error("data_dir_unusable",
+                      "path=%s error=%s do=\"check the files " ID_FILE " and " REVOCATION_FILE "\"",
+                      mrn_log_quote(config->data_dir), mrn_error_name(error));
+        return error;
+    }
+    make_name(nodes);
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
+        struct probe *probe = &nodes->probes[i];
+        *probe = (struct probe){.nodes = nodes, .index = i};
+        config_list_entry(config->admin, i, probe->address);
+        nodes->view.count += strcmp(probe->address, "none") != 0;
+    }
+    if (!nodes->http || nodes->wake_fd < 0)
+        return MRN_ERR_NO_MEMORY;
+    return loop_fd_set(nodes->loop, nodes->wake_fd, EPOLLIN, on_wake, nodes);
+}
+
+int nodes_open(struct reader *reader, struct loop *loop, struct nodes **ret_nodes) {
+    struct nodes *nodes = malloc(sizeof *nodes);
+    if (!nodes)
+        return MRN_ERR_NO_MEMORY;
+    *nodes = (struct nodes){.reader = reader,
+                            .loop = loop,
+                            .http = http_client_create(loop),
+                            .credentials = {.security = reader->security,
+                                            .admin_token_file = reader->config->admin_token_file},
+                            .wake_fd = eventfd(1, EFD_CLOEXEC | EFD_NONBLOCK),
+                            .mutex = PTHREAD_MUTEX_INITIALIZER,
+                            .responded = PTHREAD_COND_INITIALIZER};
+    int error = start(nodes);
+    if (error)
+        nodes_close(nodes);
+    else
+        *ret_nodes = nodes;
+    return error;
+}
+
+void nodes_close(struct nodes *nodes) {
+    if (!nodes)
+        return;
+    for (uint32_t i = 0; i < nodes->view.count; i++) {
+        peer_request_cancel(&nodes->probes[i].request);
+        loop_timer_clear(nodes->loop, &nodes->probes[i].timer);
+        dump_bytes_free(&nodes->probes[i].body);
+    }
+    http_client_destroy(nodes->http);
+    if (nodes->wake_fd >= 0) {
+        loop_fd_clear(nodes->loop, nodes->wake_fd);
+        close(nodes->wake_fd);
+    }
+    free(nodes);
+}
+
+const char *nodes_address(const struct nodes *nodes, uint32_t index) {
+    return index < nodes->view.count ? nodes->probes[index].address : NULL;
+}

@@ -1,0 +1,36 @@
+#include "reader/routes.h"
+
+#include <string.h>
+
+#include "reader/status.h"
+
+route_session_lookup *const route_session_token = NULL;
+
+static const struct route routes[] = {
+    {"GET", "/healthz", ROUTE_HEALTH, status_healthz},
+    {"GET", "/readyz", ROUTE_HEALTH, status_readyz},
+    {"GET", "/metrics", ROUTE_READ, status_metrics},
+    {"GET", "/v1/status", ROUTE_READ, status_get},
+};
+
+static bool matches(const char *pattern, const char *path) {
+    size_t length = strlen(pattern);
+    return pattern[length - 1] == '*' ? strncmp(pattern, path, length - 1) == 0
+                                      : strcmp(pattern, path) == 0;
+}
+
+bool route_takes_method(const struct route *route, const char *method) {
+    return strcmp(route->method, strcmp(method, "HEAD") == 0 ? "GET" : method) == 0;
+}
+
+const struct route *route_find(const char *method, const char *path) {
+    const struct route *found = NULL;
+    for (size_t i = 0; i < sizeof routes / sizeof *routes; i++) {
+        if (!matches(routes[i].path, path))
+            continue;
+        if (route_takes_method(&routes[i], method))
+            return &routes[i];
+        found = found ? found : &routes[i];
+    }
+    return found;
+}
