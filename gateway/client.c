@@ -198,6 +198,7 @@ static void publish(struct mrn_gateway *g) {
     g->undelivered = (struct mrn_gateway_undelivered){c.undelivered, c.undelivered_bytes};
     g->waiting_count = g->waiting.count;
     g->reads_told = g->reads_count;
+    g->watch_stats = gateway_calls_watch_stats(g);
     pthread_mutex_unlock(&g->mutex);
 }
 

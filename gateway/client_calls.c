@@ -66,8 +66,7 @@ static void put_ready(struct mrn_gateway *g, const struct mrn_gateway_answer *an
 /* The three flags took the place of padding, so programs built before it keep working. */
 static_assert(offsetof(struct mrn_gateway_answer, epoch_seq) == 24, "the layout is public");
 
-/* Replaces a stored reason with its text, which lives in `buffer`. */
-static void format_message(struct mrn_gateway_answer *answer, struct reason_message *buffer) {
+void gateway_format_message(struct mrn_gateway_answer *answer, struct reason_message *buffer) {
     if (answer->code == 0 ||
         !reason_format(answer->code, answer->bytes, answer->length_bytes, buffer))
         return;
@@ -84,7 +83,7 @@ void gateway_call_answer(struct mrn_gateway *g, struct call *call,
     call->answered = true;
     struct mrn_gateway_answer told = *answer;
     struct reason_message message;
-    format_message(&told, &message);
+    gateway_format_message(&told, &message);
     told.user = call->user;
     told.owner_mark = call->query || call->task ? call->owner_mark : retired_mark(g->owner);
     if (call->callback)
@@ -107,7 +106,7 @@ static void tell_late(struct mrn_gateway *g, const struct call *call,
                       const struct mrn_gateway_answer *answer) {
     struct mrn_gateway_answer told = *answer;
     struct reason_message message;
-    format_message(&told, &message);
+    gateway_format_message(&told, &message);
     told.user = g->late_user;
     told.owner_mark = retired_mark(g->owner);
     told.method_key = wire_method_key(call->service, call->method);

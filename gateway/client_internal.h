@@ -20,10 +20,13 @@
 #include "common/sleeper.h"
 #include "dataplane/port/port.h"
 #include "gateway/client_system.h"
+#include "gateway/client_watch.h"
 #include "gateway/core/gateway_core.h"
 #include "gateway/core/gateway_reads.h"
 #include "gateway/core/gateway_shed.h"
 #include "gateway/core/gateway_tasks.h"
+#include "gateway/core/gateway_watches.h"
+#include "proto/reasons.h"
 #include <maroon/gateway.h>
 
 struct call {
@@ -103,11 +106,13 @@ struct mrn_gateway {
     _Atomic uint64_t shed_after_us;
     struct gateway_reads reads;
     struct gateway_tasks tasks;
-    _Atomic uint32_t lasting_count;       /* told to any thread */
-    uint64_t lasting_seen_us;             /* when those whose time is over were looked for */
-    uint32_t generations[WIRE_NODES_MAX]; /* of the peers, as reads knows them */
-    bool has_tasks;                       /* nodes answer for durable calls: level 5 or more */
-    _Atomic(void (*)(void *)) begun;      /* gateway_on_begun */
+    struct gateway_watches watches;
+    struct gateway_watch_stats watch_stats; /* by mutex */
+    _Atomic uint32_t lasting_count;         /* told to any thread */
+    uint64_t lasting_seen_us;               /* when those whose time is over were looked for */
+    uint32_t generations[WIRE_NODES_MAX];   /* of the peers, as reads knows them */
+    bool has_tasks;                         /* nodes answer for durable calls: level 5 or more */
+    _Atomic(void (*)(void *)) begun;        /* gateway_on_begun */
     void *begun_user;
     _Atomic(const struct gateway_guest *) guest; /* gateway_host */
     uint64_t published_us;                       /* the facts */
@@ -126,6 +131,8 @@ void gateway_list_push(struct calls *calls, struct call *call);
 struct call *gateway_list_remove(struct calls *calls, struct call *call);
 void gateway_call_answer(struct mrn_gateway *g, struct call *call,
                          const struct mrn_gateway_answer *answer);
+/* Replaces a stored reason with its text, which lives in `buffer`. */
+void gateway_format_message(struct mrn_gateway_answer *answer, struct reason_message *buffer);
 void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error);
 /* Frees a call that is in no list. */
 void gateway_call_free(struct call *call);
@@ -149,6 +156,10 @@ void gateway_calls_reads_run(struct mrn_gateway *g);
 /* What frames for the core say of the nodes. */
 void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
                                 const struct wire_frame *frame);
+
+/* ---- client_watch.c ---- */
+void gateway_calls_watches_open(struct mrn_gateway *g);
+struct gateway_watch_stats gateway_calls_watch_stats(const struct mrn_gateway *g);
 
 /* ---- client_tasks.c: durable calls that go on ---- */
 void gateway_calls_tasks_open(struct mrn_gateway *g);

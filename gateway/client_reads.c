@@ -10,15 +10,18 @@
 
 /* ---- what the core of reads wants ---- */
 
-static void send(void *context, uint8_t node, enum wire_kind kind, const void *payload,
-                 uint32_t payload_bytes, const void *tail, uint32_t tail_bytes) {
+static void send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
+                 const void *payload, uint32_t payload_bytes, const void *tail,
+                 uint32_t tail_bytes) {
     struct mrn_gateway *g = context;
-    outbox_frame(&g->port.outbox, g->peers[node], g->now_us, kind, 0, payload, payload_bytes, tail,
-                 tail_bytes);
+    outbox_frame(&g->port.outbox, g->peers[node], g->now_us, kind, flags, payload, payload_bytes,
+                 tail, tail_bytes);
 }
 
 static uint8_t *room(void *context, struct gateway_read *read, uint32_t length_bytes) {
-    (void)context;
+    struct mrn_gateway *g = context;
+    if (read->tracked)
+        return gateway_watches_room(&g->watches, read, length_bytes);
     struct call *call = read->user;
     free(call->answer_memory);
     call->answer_memory = length_bytes <= ANSWER_MAX_BYTES ? malloc(length_bytes) : NULL;
@@ -27,6 +30,10 @@ static uint8_t *room(void *context, struct gateway_read *read, uint32_t length_b
 
 static void done(void *context, struct gateway_read *read, const struct gateway_reads_done *d) {
     struct mrn_gateway *g = context;
+    if (read->tracked) {
+        gateway_watches_done(&g->watches, g->now_us, read, d);
+        return;
+    }
     struct call *call = read->user;
     if (!d->ordered && read->service == wire_name_id(TASK_SERVICE, sizeof TASK_SERVICE - 1))
         g->has_tasks = true;
@@ -66,6 +73,7 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
 void gateway_calls_reads_open(struct mrn_gateway *g) {
     const struct gateway_reads_shell shell = {g, send, done, room};
     gateway_reads_init(&g->reads, &shell, (uint8_t)g->config.node_count);
+    gateway_calls_watches_open(g);
     g->leader = 255;
 }
 
@@ -106,6 +114,7 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
     if (configuration_id && configuration_id != before) {
         if (before) {
             gateway_reads_forget(&g->reads);
+            gateway_watches_forget(&g->watches);
             atomic_store(&g->callers, MRN_GATEWAY_CALLERS_UNKNOWN);
         }
         atomic_store(&g->configuration_id, configuration_id);
@@ -115,6 +124,7 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
             g->generations[i] = g->peers[i]->generation;
             gateway_reads_node_began(&g->reads, i);
         }
+    gateway_watches_tick(&g->watches, g->now_us, g->leader, gateway_callers_error(g));
     gateway_reads_tick(&g->reads, g->now_us, g->leader);
     gateway_tasks_tick(&g->tasks, g->now_us, g->leader);
 }

@@ -438,9 +438,10 @@ struct wire_pong {
 /* A call that changes nothing, answered by one node from its state as its newest executed epoch left
  * it (protocol.md §8). Several nodes may be asked under one nonce: equal epochs give equal
  * answers. In a READ_AS the request's bytes start with a caller (caller_write_prefix in caller.h). */
-struct wire_read {            /* then the request's bytes, at most WIRE_READ_MAX_BYTES */
-    uint64_t nonce;           /* echoed */
-    uint64_t from_seq;        /* the state must have this epoch */
+#define WIRE_READ_TRACKED 1 /* also return the read set (wire_watch.h); earlier builds ignore it */
+struct wire_read {          /* then the request's bytes, at most WIRE_READ_MAX_BYTES */
+    uint64_t nonce;         /* echoed */
+    uint64_t from_seq;      /* the state must have this epoch */
     uint32_t service, method; /* wire_name_id of each */
 };
 
@@ -456,7 +457,10 @@ struct wire_read_result { /* DONE: then a piece of the result's bytes, from offs
     uint64_t logical_time_us;
     uint32_t code : 8;    /* as in RESULT */
     uint32_t outcome : 8; /* enum wire_read_outcome */
-    uint32_t reserved : 16;
+    /* The node honored WIRE_READ_TRACKED. With ORDERED, `code` is then RESOURCE_EXHAUSTED if the
+     * response is too large, and otherwise UNIMPLEMENTED. */
+    uint32_t tracked : 1;
+    uint32_t reserved : 15;
     uint32_t total_bytes;
     uint32_t offset_bytes;
 };

@@ -200,6 +200,7 @@ struct runtime {
     struct runtime_facts counters; /* only the fields "since open" */
     struct runtime_reporting reporting;
     struct runtime_snapshot snapshot;
+    struct runtime_watch *watch; /* runtime/watch/ */
 };
 
 static inline const struct region_header *region(const struct runtime *runtime) {

@@ -30,6 +30,7 @@ runtime_lib = static_library('runtime',
   'tasks/parts.c', 'tasks/pieces.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
   'tasks/wait.c', 'tasks/wake.c',
+  'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
   task_legacy,
   task_schema[0], objects: task_schema_lib.extract_all_objects(recursive: false),
   include_directories: root_inc,
@@ -38,6 +39,7 @@ runtime_lib = static_library('runtime',
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
+watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
 runtime_inc = include_directories('.')
 runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,

@@ -6,6 +6,7 @@
 #include "runtime/internal.h"
 #include "runtime/tables/row_values.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/watch/hooks.h"
 
 static int open_parts(struct runtime *runtime) {
     int error = runtime_layout_make(runtime);
@@ -26,7 +27,9 @@ int runtime_open(const struct runtime_config *config, struct runtime **ret_runti
     runtime->config = *config;
     if (runtime_hash_none(&config->origin_hash))
         runtime->config.origin_hash = config->genesis_hash;
-    int error = open_parts(runtime);
+    int error = runtime_watch_open(runtime);
+    if (error == 0)
+        error = open_parts(runtime);
     if (error != 0) {
         runtime_close(runtime);
         return error;
@@ -42,6 +45,7 @@ void runtime_close(struct runtime *runtime) {
     runtime_context_close(runtime);
     runtime_state_close(&runtime->state);
     runtime_derived_close(runtime);
+    runtime_watch_close(runtime);
     free(runtime);
 }
 

@@ -185,6 +185,7 @@ static void take_read(struct ingress *in, uint32_t number, const struct wire_fra
     read.gateway = number;
     read.length_bytes = (uint16_t)(frame->length_bytes - sizeof read.head);
     read.prefix_bytes = 0;
+    read.tracked = frame->flags & WIRE_READ_TRACKED;
     memcpy(&read.head, frame->payload, sizeof read.head);
     memcpy(read.bytes, frame->payload + sizeof read.head, read.length_bytes);
     if (frame->kind == WIRE_READ_AS) {

@@ -132,6 +132,7 @@ struct read {
     uint32_t gateway;
     uint16_t length_bytes;
     uint16_t prefix_bytes; /* of `bytes`: the caller of a READ_AS, which was checked; else 0 */
+    bool tracked;          /* WIRE_READ_TRACKED */
     struct wire_read head;
     uint8_t bytes[WIRE_READ_MAX_BYTES];
 };
@@ -307,6 +308,7 @@ struct reads { /* those that wait for their epoch */
     } * held;
     uint32_t held_count, turn; /* turn: of the ingresses */
     int64_t credit_ns;         /* of time, by what epochs took; < 0: they took more than that */
+    uint64_t record_until_ns;  /* the runtime records changes for watches; 0: it does not */
 };
 
 /* Then the other stages on the thread have their turn, as soon as a transaction ends. */

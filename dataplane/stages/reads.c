@@ -4,6 +4,7 @@
 #include "dataplane/stages/internal.h"
 #include "runtime/exec/read.h"
 #include "runtime/reporting.h"
+#include "runtime/watch/watch.h"
 
 #define TURN_NS UINT64_C(100000) /* they may have so much of a pass, whatever epochs took */
 #define JUDGE_NS UINT64_C(10000000)
@@ -38,13 +39,18 @@ static void answer(struct stage *s, const struct read *read, struct wire_read_re
         stage_put_piece(s, to, &answer, bytes + head.offset_bytes, piece);
         head.offset_bytes += piece;
     } while (head.offset_bytes < head.total_bytes);
-    atomic_fetch_add_explicit(&s->status->reads_answered, head.outcome == WIRE_READ_DONE,
-                              memory_order_relaxed);
+    if (head.outcome == WIRE_READ_DONE && read->head.service != WIRE_WATCH_SERVICE)
+        atomic_fetch_add_explicit(&s->status->reads_answered, 1, memory_order_relaxed);
 }
 
-static void refuse(struct stage *s, const struct read *read, enum wire_read_outcome outcome) {
-    struct wire_read_result head = {.outcome = (uint8_t)outcome,
+static void refuse(struct stage *s, const struct read *read, int error) {
+    bool others_may = error == MRN_ERR_CLOSED || error == MRN_ERR_AGAIN;
+    struct wire_read_result head = {.outcome = others_may ? WIRE_READ_BEHIND : WIRE_READ_ORDERED,
+                                    .tracked = read->tracked,
                                     .epoch_seq = runtime_exec_seq(s->execute.runtime)};
+    if (read->tracked && !others_may)
+        head.code =
+            error == MRN_ERR_TOO_LARGE ? MRN_CODE_RESOURCE_EXHAUSTED : MRN_CODE_UNIMPLEMENTED;
     answer(s, read, head, NULL);
 }
 
@@ -62,20 +68,26 @@ static void answer_of_node(struct stage *s, const struct read *read) {
 static void answer_of_state(struct stage *s, const struct read *read) {
     struct runtime_result result;
     uint32_t caller_at = read->prefix_bytes ? sizeof read->prefix_bytes : 0;
-    int error = runtime_read_as(s->execute.runtime, (const char *)read->bytes + caller_at,
-                                read->prefix_bytes - caller_at, read->head.service,
-                                read->head.method, read->bytes + read->prefix_bytes,
-                                read->length_bytes - read->prefix_bytes, &result);
-    if (error || result.length_bytes > RESULT_AHEAD_BYTES) {
-        bool others_may = error == MRN_ERR_CLOSED || error == MRN_ERR_AGAIN;
-        refuse(s, read, others_may ? WIRE_READ_BEHIND : WIRE_READ_ORDERED);
+    if (read->tracked)
+        s->execute.reads.record_until_ns =
+            s->execute.worker->now_ns + WIRE_WATCH_RECORD_US * UINT64_C(1000);
+    int error = (read->tracked ? runtime_read_tracked : runtime_read_as)(
+        s->execute.runtime, (const char *)read->bytes + caller_at, read->prefix_bytes - caller_at,
+        read->head.service, read->head.method, read->bytes + read->prefix_bytes,
+        read->length_bytes - read->prefix_bytes, &result);
+    if (!error && !read->tracked && result.length_bytes > RESULT_AHEAD_BYTES)
+        error = MRN_ERR_TOO_LARGE;
+    if (error) {
+        refuse(s, read, error);
         return;
     }
     struct wire_read_result head = {.epoch_seq = result.epoch_seq,
                                     .logical_time_us = result.logical_time_us,
                                     .code = (uint8_t)result.code,
+                                    .tracked = read->tracked,
                                     .total_bytes = result.length_bytes};
-    runtime_report_read(s->execute.runtime, read->head.service, read->head.method, result.code);
+    if (read->head.service != WIRE_WATCH_SERVICE)
+        runtime_report_read(s->execute.runtime, read->head.service, read->head.method, result.code);
     answer(s, read, head, result.bytes);
 }
 
@@ -88,7 +100,7 @@ static bool take(struct stage *s, const struct read *read, bool may_wait) {
     if (shown && read->head.from_seq > runtime_exec_seq(x->runtime) && may_wait)
         return false;
     if (!shown || read->head.from_seq > runtime_exec_seq(x->runtime))
-        refuse(s, read, WIRE_READ_BEHIND);
+        refuse(s, read, MRN_ERR_AGAIN);
     else if (served_is(read->head.service))
         answer_of_node(s, read);
     else
@@ -171,10 +183,19 @@ static uint32_t answer_question(struct stage *s) {
     return 1;
 }
 
+static void stop_recording_if_idle(struct execute *x) {
+    if (x->worker->now_ns < x->reads.record_until_ns || x->handed_over)
+        return;
+    runtime_stop_recording(x->runtime);
+    x->reads.record_until_ns = 0;
+}
+
 uint32_t stage_reads_poll(struct stage *s, bool executed) {
     struct reads *r = &s->execute.reads;
     struct read read;
     uint32_t work = answer_question(s), empty = 0;
+    if (r->record_until_ns)
+        stop_recording_if_idle(&s->execute);
     if (!r->held_count && !stage_reads_wait(s) && !epochs_first(s)) {
         r->credit_ns = 0;
         return work;

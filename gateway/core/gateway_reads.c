@@ -3,6 +3,8 @@
 #include <assert.h>
 #include <string.h>
 
+#include "common/mutant.h"
+
 #define TRIES_MAX 3
 #define WAIT_LEAST_US 20000 /* a node may let one wait for its epoch for 10 ms */
 #define WAIT_MOST_US 500000
@@ -43,12 +45,12 @@ static void order(struct gateway_reads *r, struct gateway_read *read, bool silen
 /* Reads are spread over the nodes that are known to have the epoch. One that may lack it is asked
  * only when none has it: the leader first. 255: nobody. */
 static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_seq, uint8_t leader,
-                      uint8_t not_this) {
+                      uint32_t avoided_nodes) {
     uint8_t best = 255;
     for (uint8_t i = 0; i < r->node_count; i++) {
         uint8_t node = (uint8_t)((r->turn + i) % r->node_count);
         const struct gateway_reads_node *n = &r->nodes[node];
-        if (!n->able || node == not_this || now_us < n->away_until_us)
+        if (!n->able || (avoided_nodes >> node & 1) || now_us < n->away_until_us)
             continue;
         if (n->exec_seq >= from_seq) {
             r->turn = (uint8_t)(node + 1);
@@ -61,20 +63,35 @@ static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_se
     return best;
 }
 
+/* A node that tracks reads saves the gateway from repeating this one every second. */
+static uint32_t avoided_at_first(const struct gateway_reads *r, const struct gateway_read *read) {
+    uint32_t nodes = read->avoided_nodes;
+    for (uint8_t i = 0; read->tracked && i < r->node_count; i++)
+        nodes |= (uint32_t)r->nodes[i].untracked << i;
+    return nodes;
+}
+
+static uint8_t flags_of(const struct gateway_read *read) {
+    return read->tracked ? WIRE_READ_TRACKED : 0;
+}
+
 static void send_as(struct gateway_reads *r, const struct gateway_read *read,
                     const struct wire_read *head) {
     uint8_t payload[sizeof *head + CALLER_PREFIX_MAX_BYTES];
     memcpy(payload, head, sizeof *head);
     uint32_t payload_bytes =
         (uint32_t)sizeof *head + caller_write_prefix(read->caller, payload + sizeof *head);
-    r->shell.send(r->shell.context, read->own.node, WIRE_READ_AS, payload, payload_bytes,
-                  read->bytes, read->length_bytes);
+    r->shell.send(r->shell.context, read->own.node, WIRE_READ_AS, flags_of(read), payload,
+                  payload_bytes, read->bytes, read->length_bytes);
 }
 
 static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
                 struct gateway_read *read) {
     uint8_t before = read->own.try_count ? read->own.node : (uint8_t)255;
-    uint8_t node = choose(r, now_us, read->from_seq, leader, before);
+    uint32_t avoided = read->own.try_count ? 1u << before : avoided_at_first(r, read);
+    uint8_t node = choose(r, now_us, read->from_seq, leader, avoided);
+    if (node == 255 && avoided && !read->own.try_count)
+        node = choose(r, now_us, read->from_seq, leader, 0);
     if (node == 255) /* there may be no other one */
         node = before;
     if (node == 255 || !r->nodes[node].able || read->own.try_count == TRIES_MAX) {
@@ -88,8 +105,8 @@ static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
     if (caller_prefix_bytes(read->caller))
         send_as(r, read, &head);
     else
-        r->shell.send(r->shell.context, node, WIRE_READ, &head, sizeof head, read->bytes,
-                      read->length_bytes);
+        r->shell.send(r->shell.context, node, WIRE_READ, flags_of(read), &head, sizeof head,
+                      read->bytes, read->length_bytes);
 }
 
 static uint32_t slot_of(uint64_t nonce) {
@@ -171,7 +188,7 @@ void gateway_reads_begin(struct gateway_reads *r, uint64_t now_us, uint8_t leade
                          struct gateway_read *read) {
     memset(&read->own, 0, sizeof read->own);
     r->wanted = true;
-    if (read->from_seq < r->newest_seq)
+    if (read->from_seq < r->newest_seq && !MUTANT(watch_read_of_any_epoch))
         read->from_seq = r->newest_seq;
     read->own.since_us = now_us;
     uint32_t bytes = expected_bytes(r, read);
@@ -202,16 +219,22 @@ void gateway_reads_cancel(struct gateway_reads *r, struct gateway_read *read) {
 
 /* ---- answers ---- */
 
-/* Equal epochs give equal answers, whichever node they come from. True: all of it is here. */
-static bool assemble(struct gateway_reads *r, struct gateway_read *read,
+/* Equal epochs give equal answers, whichever node they come from; but nodes differ in what they track.
+ * True: all of it is here. */
+static bool assemble(struct gateway_reads *r, struct gateway_read *read, uint8_t node,
                      const struct wire_read_result *result, const uint8_t *piece, uint32_t bytes) {
-    if (!result->offset_bytes && read->own.epoch_seq != result->epoch_seq) {
+    bool continues = read->own.memory && read->own.epoch_seq == result->epoch_seq &&
+                     read->own.total_bytes == result->total_bytes &&
+                     (!read->tracked || read->own.source == node);
+    if (!result->offset_bytes && !continues) {
         read->own.memory = r->shell.room(r->shell.context, read, result->total_bytes);
         read->own.epoch_seq = result->epoch_seq;
+        read->own.total_bytes = result->total_bytes;
+        read->own.source = node;
         read->own.have_bytes = 0;
+        continues = read->own.memory != NULL;
     }
-    if (!read->own.memory || result->epoch_seq != read->own.epoch_seq ||
-        result->offset_bytes != read->own.have_bytes)
+    if (!continues || result->offset_bytes != read->own.have_bytes)
         return false;
     memcpy(read->own.memory + read->own.have_bytes, piece, bytes);
     read->own.have_bytes += bytes;
@@ -219,14 +242,17 @@ static bool assemble(struct gateway_reads *r, struct gateway_read *read,
 }
 
 static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read,
-                     const struct wire_read_result *result, const uint8_t *piece, uint32_t bytes) {
+                     uint8_t node, const struct wire_read_result *result, const uint8_t *piece,
+                     uint32_t bytes) {
     bool whole = bytes == result->total_bytes;
     read->own.sent_us = now_us; /* the rest is on its way */
     if (!result->offset_bytes)
         learn_size(r, read, result->total_bytes);
-    if (!whole && !assemble(r, read, result, piece, bytes))
+    if (!whole && !assemble(r, read, node, result, piece, bytes))
         return;
-    const struct gateway_reads_done done = {.code = result->code,
+    const struct gateway_reads_done done = {.tracked = result->tracked,
+                                            .node = node,
+                                            .code = result->code,
                                             .length_bytes = result->total_bytes,
                                             .epoch_seq = result->epoch_seq,
                                             .logical_time_us = result->logical_time_us,
@@ -252,11 +278,13 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
     struct gateway_read *read = r->slots[slot_of(result.nonce)];
     if (!read || read->own.nonce != result.nonce)
         return WIRE_DROP_STALE; /* two nodes were asked */
+    if (read->tracked)
+        n->untracked = !result.tracked;
     switch ((enum wire_read_outcome)result.outcome) {
     case WIRE_READ_DONE:
         if (result.epoch_seq < read->from_seq)
             return WIRE_DROP_FRAME_VALUE;
-        answered(r, now_us, read, &result, frame->payload + sizeof result,
+        answered(r, now_us, read, node, &result, frame->payload + sizeof result,
                  frame->length_bytes - (uint32_t)sizeof result);
         break;
     case WIRE_READ_BEHIND:
@@ -265,7 +293,11 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
         if (node == read->own.node)
             ask(r, now_us, leader, read);
         break;
-    case WIRE_READ_ORDERED: order(r, read, false); break;
+    case WIRE_READ_ORDERED:
+        end(r, read,
+            &(struct gateway_reads_done){
+                .ordered = true, .refused = true, .node = node, .code = result.code});
+        break;
     }
     return WIRE_DROP_NONE;
 }
@@ -281,12 +313,13 @@ static void probe(struct gateway_reads *r, uint64_t now_us) {
         uint64_t pause_us = n->probe_pause_us ? 2 * n->probe_pause_us : PROBE_FIRST_US;
         n->probe_pause_us = pause_us < PROBE_MOST_US ? pause_us : PROBE_MOST_US;
         n->probe_at_us = now_us + n->probe_pause_us;
-        r->shell.send(r->shell.context, i, WIRE_READ, &nothing, sizeof nothing, NULL, 0);
+        r->shell.send(r->shell.context, i, WIRE_READ, 0, &nothing, sizeof nothing, NULL, 0);
     }
 }
 
 void gateway_reads_node_began(struct gateway_reads *r, uint8_t node) {
     r->nodes[node].probe_at_us = r->nodes[node].probe_pause_us = 0;
+    r->nodes[node].untracked = false;
 }
 
 /* A node that has answered others meanwhile is not silent: this read was lost. */

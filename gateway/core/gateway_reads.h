@@ -36,20 +36,26 @@ struct gateway_read {
     uint64_t from_seq; /* at least: an epoch that the answer must have seen */
     void *user;
     const struct mrn_gateway_caller *caller; /* NULL: anonymous */
-    struct {                                 /* the module's */
+    bool tracked;          /* WIRE_READ_TRACKED; its first try avoids nodes that ignore the flag */
+    uint8_t avoided_nodes; /* bits of further nodes that its first try avoids */
+    struct {               /* the module's */
         uint64_t nonce, since_us, started_us, sent_us, epoch_seq;
-        uint32_t have_bytes;
+        uint32_t have_bytes, total_bytes;
         uint32_t window_bytes; /* its share of the window */
         uint8_t *memory;       /* of a long answer */
         uint8_t node, try_count;
+        uint8_t source; /* the node whose answer `memory` holds */
         bool queued;
         TAILQ_ENTRY(gateway_read) link;
     } own;
 };
 
 struct gateway_reads_done {
-    bool ordered; /* the rest is not set, but for `silent` */
+    bool ordered; /* the rest is not set, but for `silent` and `refused` */
     bool silent;  /* nodes that answer reads did not answer this one: later they may */
+    bool refused; /* `node` said WIRE_READ_ORDERED, with `code` */
+    bool tracked; /* the bytes start with a wire_watch_list */
+    uint8_t node; /* that answered */
     uint32_t code, length_bytes;
     uint64_t epoch_seq, logical_time_us, latency_us;
     const uint8_t *bytes;
@@ -58,8 +64,9 @@ struct gateway_reads_done {
 struct gateway_reads_shell {
     void *context;
     /* Sends one frame to a node: payload, then tail. May lose it. */
-    void (*send)(void *context, uint8_t node, enum wire_kind kind, const void *payload,
-                 uint32_t payload_bytes, const void *tail, uint32_t tail_bytes);
+    void (*send)(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
+                 const void *payload, uint32_t payload_bytes, const void *tail,
+                 uint32_t tail_bytes);
     /* Once for each; the read is the caller's again. */
     void (*done)(void *context, struct gateway_read *read, const struct gateway_reads_done *done);
     /* Room for a long answer, given back by the caller when the read is done; NULL: there is none.
@@ -69,6 +76,7 @@ struct gateway_reads_shell {
 
 struct gateway_reads_node {
     bool able;         /* it has answered one */
+    bool untracked;    /* it ignored WIRE_READ_TRACKED */
     uint64_t exec_seq; /* that it was seen to have executed */
     uint64_t probe_at_us, probe_pause_us;
     uint32_t silent_count;  /* tries in a row without an answer */

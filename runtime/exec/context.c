@@ -4,6 +4,7 @@
 
 #include "runtime/exec/flat.h"
 #include "runtime/internal.h"
+#include "runtime/watch/hooks.h"
 
 static void *arena_alloc(void *user, size_t length_bytes) {
     return runtime_context_alloc(user, length_bytes);
@@ -92,12 +93,19 @@ uint64_t mrn_transaction_id(const struct mrn_context *context) {
     return context->id;
 }
 
+static inline void track_volatile(const struct mrn_context *context) {
+    if (WATCH_ACTIVE(context->runtime->rows.read_set))
+        read_set_add_volatile(context->runtime->rows.read_set);
+}
+
 uint64_t mrn_logical_time_us(const struct mrn_context *context) {
+    track_volatile(context);
     return context->logical_time_us;
 }
 
 /* splitmix64 (Steele, Lea and Flood, 2014) */
 uint64_t mrn_random(struct mrn_context *context) {
+    track_volatile(context);
     uint64_t z = context->random += UINT64_C(0x9e3779b97f4a7c15);
     z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
     z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
@@ -174,13 +182,46 @@ static bool writes_exhausted(struct mrn_context *context) {
     return context->exhausted;
 }
 
+static uint32_t table_number(struct mrn_context *context, uint32_t table) {
+    return (uint32_t)(table_of(context, table) - context->runtime->tables);
+}
+
+/* Records a write. Returns false, and the call is lost, if it is a tracked read. */
+__attribute__((noinline)) static bool track_write(struct mrn_context *context, uint32_t table,
+                                                  const void *key) {
+    const struct rows *rows = &context->runtime->rows;
+    if (rows->read_set != NULL) {
+        read_set_refuse_write(rows->read_set);
+        context->exhausted = true;
+        return false;
+    }
+    change_ring_add_key(rows->change_ring, table_number(context, table), key,
+                        table_of(context, table)->coding.key_bytes);
+    return true;
+}
+
+/* Changes are always recorded during a tracked read, so one test covers both. */
+static inline bool write_refused(struct mrn_context *context, uint32_t table, const void *key) {
+    return WATCH_ACTIVE(context->runtime->rows.change_ring) && !track_write(context, table, key);
+}
+
+static inline void track_table(struct mrn_context *context, uint32_t table) {
+    if (WATCH_ACTIVE(context->runtime->rows.read_set))
+        read_set_add_table(context->runtime->rows.read_set, table_number(context, table));
+}
+
 const void *mrn_table_find(struct mrn_context *context, uint32_t table, const void *key) {
+    if (WATCH_ACTIVE(context->runtime->rows.read_set))
+        read_set_add_key(context->runtime->rows.read_set, table_number(context, table), key,
+                         table_of(context, table)->coding.key_bytes);
     uint64_t place = runtime_table_find(table_of(context, table), key);
     return place == 0 ? NULL : runtime_state_at(&context->runtime->state, place);
 }
 
 void *mrn_table_write(struct mrn_context *context, uint32_t table, const void *key) {
     struct table *t = table_of(context, table);
+    if (write_refused(context, table, key))
+        return NULL;
     uint64_t place = runtime_table_find(t, key);
     if (place == 0 || writes_exhausted(context))
         return NULL;
@@ -189,7 +230,7 @@ void *mrn_table_write(struct mrn_context *context, uint32_t table, const void *k
 
 void *mrn_table_insert(struct mrn_context *context, uint32_t table, const void *key) {
     struct table *t = table_of(context, table);
-    if (writes_exhausted(context))
+    if (write_refused(context, table, key) || writes_exhausted(context))
         return NULL;
     uint64_t place = runtime_table_insert(t, key);
     if (place == 0) {
@@ -202,18 +243,20 @@ void *mrn_table_insert(struct mrn_context *context, uint32_t table, const void *
 
 int mrn_table_erase(struct mrn_context *context, uint32_t table, const void *key) {
     struct table *t = table_of(context, table);
-    if (writes_exhausted(context))
+    if (write_refused(context, table, key) || writes_exhausted(context))
         return 0;
     return runtime_table_erase(t, key);
 }
 
 uint32_t mrn_table_count(struct mrn_context *context, uint32_t table) {
+    track_table(context, table);
     return runtime_table_count(table_of(context, table));
 }
 
 const void *mrn_table_at(struct mrn_context *context, uint32_t table, uint32_t place,
                          const void **ret_key) {
     struct table *t = table_of(context, table);
+    track_table(context, table);
     if (place >= runtime_table_count(t))
         return NULL;
     const uint8_t *entry = runtime_table_at(t, place);

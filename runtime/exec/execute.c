@@ -8,6 +8,7 @@
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
+#include "runtime/watch/hooks.h"
 
 /* Rows that move to another layout after an epoch, and after one without transactions. */
 enum { ROWS_MOVED = 64, ROWS_MOVED_IDLE = 1000 };
@@ -602,6 +603,8 @@ static int epoch_end(struct execution *execution) {
         return MRN_ERR_NO_MEMORY;
     runtime_growth_trim(runtime);
     executed(execution);
+    if (WATCH_ACTIVE(runtime->rows.change_ring))
+        change_ring_end_epoch(runtime->rows.change_ring, runtime, execution->epoch);
     return 0;
 }
 

@@ -290,7 +290,7 @@ uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
 }
 
 uint64_t mrn_call_time_us(void) {
-    return current->context->logical_time_us;
+    return mrn_logical_time_us(current->context);
 }
 
 uint64_t mrn_call_random(void) {

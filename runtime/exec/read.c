@@ -9,9 +9,10 @@
 #include "runtime/upcalls.h"
 
 /* Handlers of maroon/application.h may write, whatever their .proto says: only a schema's methods are
- * held to it, by the functions that write rows. */
-static bool changes_nothing(const struct method_entry *method) {
-    return method != NULL && method->schema != NULL && method->schema->reads;
+ * held to it, by the functions that write rows. A tracked read refuses the writes of such handlers. */
+static bool changes_nothing(const struct runtime *runtime, const struct method_entry *method) {
+    return method != NULL &&
+           (method->schema != NULL ? method->schema->reads : runtime->rows.read_set != NULL);
 }
 
 static const struct method_entry *find_method(struct runtime *runtime, uint32_t service,
@@ -35,7 +36,7 @@ int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller
     if (!runtime_deployment_ready(runtime) ||
         (caller_bytes > 0 && !runtime_has(runtime, FEATURE_CALLERS)))
         return MRN_ERR_AGAIN;
-    if (!changes_nothing(found) || request_bytes > runtime->rules.max_transaction_bytes)
+    if (!changes_nothing(runtime, found) || request_bytes > runtime->rules.max_transaction_bytes)
         return MRN_ERR_UNSUPPORTED;
     memcpy(&seed, header->epoch_hash.bytes, sizeof seed);
     runtime_context_begin(context, found, 0, header->logical_time_us, seed);

@@ -8,6 +8,7 @@
 #include "runtime/exec/row_slots.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
+#include "runtime/watch/hooks.h"
 #include "schema/index_extended.h"
 #include "wasm/limits.h"
 
@@ -203,8 +204,19 @@ static inline __attribute__((always_inline)) bool get_by_number(const struct row
     return true;
 }
 
+__attribute__((noinline, cold)) static bool get_tracked(const struct row_table *table,
+                                                        const void *key, void *ret_row) {
+    uint64_t stored[KEY_WORDS];
+    stored_key(table, key, stored);
+    read_set_add_key(module_rows()->read_set, watch_table_number(table), stored,
+                     table->schema->key_bytes);
+    return get_any(table, key, ret_row);
+}
+
 uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
     const struct row_table *t = module_table(table);
+    if (WATCH_ACTIVE(module_rows()->read_set))
+        return get_tracked(t, key, ret_row);
     bool as_they_lie = t->to_code == NULL && t->to_rows == NULL && t->rows.count <= 1;
     if (as_they_lie && t->schema->word_key)
         return get_by_number(t, key, sizeof(uint64_t), ret_row);
@@ -214,7 +226,10 @@ uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
 }
 
 uint64_t mrn_row_count(uint32_t table) {
-    return runtime_generations_count(&module_table(table)->rows);
+    const struct row_table *t = module_table(table);
+    if (WATCH_ACTIVE(module_rows()->read_set))
+        read_set_add_table(module_rows()->read_set, watch_table_number(t));
+    return runtime_generations_count(&t->rows);
 }
 
 /* One higher with each row that is stored, in all tables of the application. */
@@ -315,8 +330,11 @@ uint64_t module_change_of(const struct schema_table *table, const void *row) {
     return change;
 }
 
-/* Calls wait for rows to change: mostly there are none. */
+/* Calls and gateways wait for rows to change: mostly there are none. */
 static inline void wake(const struct row_table *table, const void *row) {
+    if (WATCH_ACTIVE(module_rows()->change_ring))
+        change_ring_add_key(module_rows()->change_ring, watch_table_number(table), row,
+                            table->schema->key_bytes);
     const struct table *watches = module_rows()->watches;
     if (watches != NULL && runtime_table_count(watches) > 0)
         tasks_wake(current->runtime, table, row);

@@ -5,6 +5,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/internal.h"
+#include "runtime/watch/hooks.h"
 
 struct scan {
     struct mrn_scan head;
@@ -188,8 +189,31 @@ __attribute__((noinline)) static uint32_t next_over(struct scan *scan,
     return there;
 }
 
+/* Adds the scan's fixed prefix to the read set, and the row that it is about to return. */
+__attribute__((noinline, cold)) static void track_next(const struct scan *scan) {
+    const struct row_table *table = module_table(scan->head.table);
+    const struct schema_index *code = index_at(table, scan->head.index);
+    const uint32_t place = index_place(table, scan->head.index);
+    const struct schema_index *index = &table->schema->indexes[place];
+    struct rows *rows = module_rows();
+    uint64_t position[BTREE_KEY_WORDS_MAX], key[KEY_WORDS] = {0};
+    uint32_t fixed_bytes;
+    const uint64_t *found = scan_find(scan, table, code, index,
+                                      &rows->btrees[table->first_index + place], &fixed_bytes);
+    if (table->to_rows != NULL)
+        (void)scan_position(scan, code, index, position);
+    read_set_add_prefix(rows->read_set, table->first_index + place, index,
+                        table->to_rows != NULL ? position : scan->key, fixed_bytes);
+    if (found == NULL)
+        return;
+    schema_index_row(index, found, key);
+    read_set_add_key(rows->read_set, watch_table_number(table), key, table->schema->key_bytes);
+}
+
 uint32_t mrn_scan_next(void *at, void *ret_row) {
     struct scan *scan = at;
+    if (WATCH_ACTIVE(module_rows()->read_set))
+        track_next(scan);
     const struct row_table *table = module_table(scan->head.table);
     const struct schema_index *code = index_at(table, scan->head.index);
     if (scan_over(scan, code, ret_row, table))

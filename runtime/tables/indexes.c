@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/watch/hooks.h"
 #include "schema/index_extended.h"
 
 #define DROPPED_BYTES (UINT64_C(2) << 20) /* unmapped at once: some 200 us */
@@ -124,6 +125,8 @@ static bool btree_change(struct rows *rows, uint32_t number, const uint64_t *key
 void runtime_index_change(struct rows *rows, uint32_t number, const uint64_t *key, bool in) {
     size_t key_bytes = rows->btrees[number].key_words * sizeof key[0];
     struct change change = {number, in};
+    if (WATCH_ACTIVE(rows->change_ring))
+        change_ring_add_entry(rows->change_ring, number, rows->indexes[number].schema, key);
     if (!btree_change(rows, number, key, in) || !rows->state->undo_on)
         return;
     assert(rows->undo_used_bytes + key_bytes + sizeof change <= rows->undo_room_bytes);

@@ -75,10 +75,13 @@ struct rows {
     uint64_t undo_used_bytes, undo_room_bytes;
     struct prefetch prefetch; /* of the scan under way */
     struct row_blobs blobs;
+    struct read_set *read_set;       /* of the tracked read under way, or NULL (runtime/watch/) */
+    struct change_ring *change_ring; /* NULL: changes are not recorded */
 };
 
 struct runtime;
 struct runtime_config;
+struct runtime_epoch;
 
 /* After the tables were placed; before methods are looked for. NO_MEMORY. */
 int runtime_rows_open(struct runtime *runtime);

@@ -4,6 +4,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/tasks.h"
+#include "runtime/watch/hooks.h"
 
 extern const struct mrn_module runtime_task_module; /* maroon_main.c, which is generated */
 
@@ -71,6 +72,8 @@ static_assert(sizeof(struct maroon_task) == 10 * sizeof(uint64_t) + 18 * sizeof(
 static uint64_t store_at(struct runtime *runtime, const struct maroon_task *task, uint64_t place) {
     const uint32_t key_bytes = sizeof task->id;
     uint64_t before;
+    if (WATCH_ACTIVE(runtime->rows.change_ring))
+        change_ring_add_durable_call(runtime->rows.change_ring);
     memcpy(&before, runtime_state_at(&runtime->state, place), sizeof before);
     memcpy(runtime_state_write(&runtime->state, place, sizeof *task - key_bytes),
            (const uint8_t *)task + key_bytes, sizeof *task - key_bytes);

@@ -29,8 +29,10 @@ struct world {
     uint8_t bytes[70000], memory[70000];
 };
 
-static void on_send(void *context, uint8_t node, enum wire_kind kind, const void *payload,
-                    uint32_t payload_bytes, const void *tail, uint32_t tail_bytes) {
+static void on_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
+                    const void *payload, uint32_t payload_bytes, const void *tail,
+                    uint32_t tail_bytes) {
+    assert_int_equal(flags, 0);
     struct world *w = context;
     struct wire_read head;
     (void)tail;

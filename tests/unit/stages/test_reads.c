@@ -11,6 +11,7 @@
 #include "dataplane/stages/internal.h"
 #include "runtime/exec/read.h"
 #include "runtime/reporting.h"
+#include "runtime/watch/watch.h"
 
 #define US UINT64_C(1000)
 #define QUEUED 1024
@@ -21,6 +22,7 @@
 static uint64_t clock_ns, read_ns;
 static uint64_t reads_count, exec_seq;
 static int read_error;
+static bool recording;
 static uint8_t outcome; /* of the last answer */
 static struct question question;
 
@@ -42,6 +44,19 @@ int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller
                     struct runtime_result *ret_result) {
     (void)caller, (void)caller_bytes;
     return runtime_read(runtime, service, method, request, request_bytes, ret_result);
+}
+
+int runtime_read_tracked(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
+                         uint32_t service, uint32_t method, const void *request,
+                         size_t request_bytes, struct runtime_result *ret_result) {
+    recording = true;
+    return runtime_read_as(runtime, caller, caller_bytes, service, method, request, request_bytes,
+                           ret_result);
+}
+
+void runtime_stop_recording(struct runtime *runtime) {
+    (void)runtime;
+    recording = false;
 }
 
 uint32_t runtime_clock_methods(struct runtime *runtime, struct runtime_clock_method *ret_methods,
@@ -221,6 +236,22 @@ static void test_none_within_an_epoch(void **state) {
     end(s);
 }
 
+static void test_recording_stops_when_nobody_asks(void **state) {
+    (void)state;
+    struct stage *s = begin();
+    const struct read read = {.tracked = true};
+    assert_true(queue_put(&s->ingress[0].reads, &read));
+    pass(s, 0);
+    clock_ns += (WIRE_WATCH_RECORD_US - 10000) * US;
+    fill(s, 1); /* an ordinary read does not prolong it */
+    pass(s, 0);
+    assert_true(recording);
+    clock_ns += 10000 * US;
+    pass(s, 0);
+    assert_false(recording);
+    end(s);
+}
+
 /* Who asks tries another node, or gives it a place in the order. */
 static void test_what_this_node_cannot_answer(void **state) {
     (void)state;
@@ -247,6 +278,7 @@ int main(void) {
                                        cmocka_unit_test(test_without_epochs_they_go_on),
                                        cmocka_unit_test(test_held_ones_share_too),
                                        cmocka_unit_test(test_none_within_an_epoch),
+                                       cmocka_unit_test(test_recording_stops_when_nobody_asks),
                                        cmocka_unit_test(test_what_this_node_cannot_answer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
