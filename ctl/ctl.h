@@ -12,12 +12,21 @@
 #define CTL_NODES_MAX 16
 #define CTL_WORDS_MAX 64
 #define CTL_LIST_BYTES 1024
+#define CTL_FLAGS_MAX 128
+
+/* The flags of `maroonctl import`. NULL: not given. */
+struct ctl_import_flags {
+    const char *format, *gateway, *token_file, *ca_file;
+    const char *encoding, *delimiter, *decimal, *date_order, *time_zone, *null, *quoted_empty;
+    char ignore[CTL_LIST_BYTES];
+    bool exponents, verbatim;
+};
 
 struct ctl_options {
     const struct config *config;
     const struct ctl_command *command; /* ctl_commands.h */
-    uint64_t given; /* ctl_flag_bit of each flag that is not a configuration key */
-    const char *words[CTL_WORDS_MAX]; /* the command, and what it is about */
+    bool given[CTL_FLAGS_MAX];         /* by ctl_flag_index; not for configuration keys */
+    const char *words[CTL_WORDS_MAX];  /* the command, and what it is about */
     uint32_t word_count;
     const char *nodes[CTL_NODES_MAX]; /* admin addresses "host:port" */
     int node_count;
@@ -32,7 +41,8 @@ struct ctl_options {
     const char *step;                                  /* cert rotate; NULL: not given */
     uint64_t days;                                     /* cert issue; 0: not given */
     char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue */
-    const char *stage, *older;                         /* NULL: not said */
+    struct ctl_import_flags import;
+    const char *stage, *older; /* NULL: not said */
 };
 
 /* Reads what config_load left: flags may stand anywhere. False with a sentence in ret_error.

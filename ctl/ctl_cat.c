@@ -94,6 +94,7 @@ static const char *order_name(const void *epoch) {
     case WIRE_ORDER_ACTIVATE: return "activate";
     case WIRE_ORDER_PRUNE: return "prune";
     case WIRE_ORDER_CALL: return "call";
+    case WIRE_ORDER_REMOVE: return "remove";
     }
     return "unknown";
 }

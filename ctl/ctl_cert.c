@@ -262,7 +262,7 @@ int ctl_cert_issue(const struct ctl_options *options) {
             options->roles, *options->roles ? " names an unknown role" : "is required");
         return ctl_command_misused(options->command, problem);
     }
-    if (options->given & ctl_flag_bit(ctl_flag_find("--days")) &&
+    if (options->given[ctl_flag_index(ctl_flag_find("--days"))] &&
         (options->days == 0 || options->days > DAYS_MAX)) {
         snprintf(problem, sizeof problem,
                  "--days takes 1 to %d; without it, the certificate never expires", DAYS_MAX);

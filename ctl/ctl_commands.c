@@ -152,6 +152,17 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--yes"}},
      .sets = CTL_SET_NODES,
      .run = ctl_app_prune},
+    {.name = "app remove",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Delete an application with all its data",
+     .description = "Permanently deletes the application's versions, tables and schedules, and "
+                    "frees its name. The command shows the row counts and asks for confirmation. "
+                    "The nodes refuse while one of the application's durable calls has not ended. "
+                    "The cluster must be at level 8 or later.",
+     .examples = {"app remove shop"},
+     .flags = {{.name = "--yes"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_app_remove},
     {.name = "app logs",
      ARGUMENTS("[NAME]", 0, 1),
      .summary = "Show the application log",

@@ -103,7 +103,7 @@ const struct ctl_flag ctl_flags[] = {
     {0},
 };
 
-_Static_assert(sizeof ctl_flags / sizeof *ctl_flags <= 64, "ctl_options.given has 64 bits");
+_Static_assert(sizeof ctl_flags / sizeof *ctl_flags <= CTL_FLAGS_MAX, "ctl_options.given has room");
 
 const struct ctl_flag *ctl_flag_find(const char *word) {
     size_t length = strcspn(word, "=");
@@ -113,8 +113,8 @@ const struct ctl_flag *ctl_flag_find(const char *word) {
     return NULL;
 }
 
-uint64_t ctl_flag_bit(const struct ctl_flag *flag) {
-    return UINT64_C(1) << (flag - ctl_flags);
+size_t ctl_flag_index(const struct ctl_flag *flag) {
+    return (size_t)(flag - ctl_flags);
 }
 
 bool ctl_flag_of_key(uint32_t index, char ret_flag[CTL_FLAG_BYTES]) {

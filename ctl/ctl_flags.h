@@ -45,8 +45,8 @@ extern const struct ctl_flag ctl_flags[];
 /* The flag that `word` names, as "--flag" or "--flag=VALUE"; NULL if there is none. */
 const struct ctl_flag *ctl_flag_find(const char *word);
 
-/* The flag's bit in ctl_options.given. */
-uint64_t ctl_flag_bit(const struct ctl_flag *flag);
+/* The flag's index in ctl_options.given. */
+size_t ctl_flag_index(const struct ctl_flag *flag);
 
 /* Writes configuration key number `index` as a flag, such as "--store-url". Returns false after the
  * last key. The keys of the other programs are included. */

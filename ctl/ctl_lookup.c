@@ -156,9 +156,9 @@ static void warn(const struct ctl_command *command, const char *flag) {
 /* Keys from the environment or a file get no warning, because they are shared by all commands. */
 static void warn_about_flags(const struct ctl_command *command, const struct ctl_options *options) {
     char key[CTL_FLAG_BYTES];
-    bool by_alias = options->given & ctl_flag_bit(ctl_flag_find("--to"));
+    bool by_alias = options->given[ctl_flag_index(ctl_flag_find("--to"))];
     for (const struct ctl_flag *flag = ctl_flags; flag->name; flag++)
-        if (options->given & ctl_flag_bit(flag) && !ctl_command_flag_text(command, flag))
+        if (options->given[ctl_flag_index(flag)] && !ctl_command_flag_text(command, flag))
             warn(command, flag->name);
     for (uint32_t i = 0; ctl_flag_of_key(i, key); i++) {
         const struct ctl_flag *flag = ctl_flag_find(key);
@@ -173,7 +173,7 @@ static void warn_about_flags(const struct ctl_command *command, const struct ctl
 static bool has_rejected_flag(const struct ctl_command *command,
                               const struct ctl_options *options) {
     for (const struct ctl_flag *flag = ctl_flags; flag->name; flag++) {
-        if (!(options->given & ctl_flag_bit(flag)) || !is_listed(command->rejects, flag->name))
+        if (!options->given[ctl_flag_index(flag)] || !is_listed(command->rejects, flag->name))
             continue;
         fprintf(stderr, "maroonctl: %s does not take %s; see `maroonctl %s --help`\n",
                 command->name, flag->name, command->name);

@@ -52,7 +52,7 @@ static int read_flag(struct ctl_options *o, struct config *config, const char *w
     const char *equals = strchr(word, '=');
     if (!flag || flag->kind == CTL_FLAG_CONFIG || (equals && !flag->value))
         return 0;
-    o->given |= ctl_flag_bit(flag);
+    o->given[ctl_flag_index(flag)] = true;
     if (!set_flag(o, config, flag, equals ? equals + 1 : next))
         return -1;
     return flag->value && !equals ? 2 : 1;
@@ -103,7 +103,7 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
         int took = read_flag(o, config, word, next);
         if (took < 0)
             return refuse_value(ret_error, word, next);
-        if (took == 0 && word[0] == '-')
+        if (took == 0 && word[0] == '-' && word[1] != '\0') /* "-" is standard input */
             return refuse_flag(ret_error, word);
         if (took == 0) {
             if (o->word_count == CTL_WORDS_MAX)

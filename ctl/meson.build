@@ -10,6 +10,7 @@ ctl_sources += files('app_rust.c')
 ctl_sources += files('ctl_cert.c', 'ctl_cert_show.c')
 ctl_sources += files('ctl_key.c', 'ctl_revoke.c')
 ctl_sources += files('ctl_tls.c')
+ctl_sources += files('app_remove.c')
 # What `app new` and `app example` write.
 ctl_sources += custom_target('app_examples', input: '../examples/index.txt', output: 'app_examples.c', depfile: 'app_examples.d',
   command: [import('python').find_installation('python3'), files('embed_examples.py'), '@INPUT@', '@OUTPUT@', '@DEPFILE@'])

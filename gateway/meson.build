@@ -33,6 +33,7 @@ gateway_server_sources = gateway_text_sources + files(
   'server/http2_head.c',
   'server/http2_link.c',
   'server/http2_streams.c',
+  'server/import.c',
   'server/learn.c',
   'server/limits.c',
   'server/listen.c',

@@ -25,7 +25,8 @@ enum wire_order_kind {
     WIRE_ORDER_PIECE = 2,    /* its next bytes: pieces come one after the other */
     WIRE_ORDER_ACTIVATE = 3, /* from here on its application is this code */
     WIRE_ORDER_PRUNE = 4,    /* what the active code does not have is gone: versions, tables */
-    WIRE_ORDER_CALL = 5      /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
+    WIRE_ORDER_CALL = 5,     /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
+    WIRE_ORDER_REMOVE = 6    /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
 };
 
 #pragma pack(push, 1)
@@ -86,7 +87,8 @@ static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     case WIRE_ORDER_OFFER: return length_bytes == sizeof(struct wire_order_offer);
     case WIRE_ORDER_PIECE: return length_bytes > sizeof(struct wire_order_piece);
     case WIRE_ORDER_ACTIVATE: return length_bytes == sizeof(struct wire_order_activate);
-    case WIRE_ORDER_PRUNE: return length_bytes == sizeof(struct wire_order_prune);
+    case WIRE_ORDER_PRUNE:
+    case WIRE_ORDER_REMOVE: return length_bytes == sizeof(struct wire_order_prune);
     case WIRE_ORDER_CALL: return length_bytes >= sizeof(struct wire_order_call);
     }
     return false;

@@ -186,13 +186,22 @@ unsigned admin_orders_give(const struct admin_setup *setup, const void *bytes, s
     return admin_say(MHD_HTTP_ACCEPTED, "ordered; see orders in /v1/applications", ret_body);
 }
 
-static unsigned prune(const struct admin_setup *setup, uint64_t nonce, const char *name,
-                      char **ret_body) {
-    struct wire_order_prune order = {.head = {WIRE_ORDER_PRUNE, nonce}};
+static unsigned prune_or_remove(const struct admin_setup *setup, uint16_t kind, uint64_t nonce,
+                                const char *name, char **ret_body) {
+    struct wire_order_prune order = {.head = {kind, nonce}};
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    if (kind == WIRE_ORDER_REMOVE && !level_has(facts.level, FEATURE_REMOVAL))
+        return admin_say(MHD_HTTP_CONFLICT,
+                         "removing an application needs cluster level 8; run `maroonctl upgrade`",
+                         ret_body);
     if (!name || !name[0] || strlen(name) >= sizeof order.name)
         return admin_say(MHD_HTTP_BAD_REQUEST, "name is missing, or no application's", ret_body);
     memcpy(order.name, name, strlen(name));
-    mrn_log_warning("prune_asked", "application=%s", mrn_log_quote(name));
+    if (kind == WIRE_ORDER_REMOVE)
+        mrn_log_warning("removal_asked", "application=%s", mrn_log_quote(name));
+    else
+        mrn_log_warning("prune_asked", "application=%s", mrn_log_quote(name));
     return admin_orders_give(setup, &order, sizeof order, ret_body);
 }
 
@@ -210,7 +219,10 @@ unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
     if (!nonce_text || !decimal_read(nonce_text, &nonce) || !nonce)
         return admin_say(MHD_HTTP_BAD_REQUEST, "nonce is missing, or no number above 0", ret_body);
     if (!strcmp(what, "prune"))
-        return prune(setup, nonce, argument(context, "name"), ret_body);
+        return prune_or_remove(setup, WIRE_ORDER_PRUNE, nonce, argument(context, "name"), ret_body);
+    if (!strcmp(what, "remove"))
+        return prune_or_remove(setup, WIRE_ORDER_REMOVE, nonce, argument(context, "name"),
+                               ret_body);
     if (!code_text || !dump_name_of_text(code_text, &code) ||
         (replaces_text && !dump_name_of_text(replaces_text, &replaces)))
         return admin_say(MHD_HTTP_BAD_REQUEST, "code or replaces is not 64 hex digits", ret_body);

@@ -3,10 +3,12 @@
  *   GET   /v1/applications                              what this node has, and what became of orders
  *         /v1/applications/plan?code=H&allow=A,B        what activating that code changes; `refused`: it is
  *                                                       `impossible`, or `needs` flags that `allow` lacks
+ *         /v1/applications/contents?name=A              its tables with their row counts
  *   POST  /v1/applications/upload                       the file; 202: see receivedBytes
  *         /v1/applications/prepare?code=H&nonce=N       its indexes are made: it is activated next
  *         /v1/applications/activate?code=H&replaces=H&nonce=N   `replaces`: the active one; absent: none
  *         /v1/applications/prune?name=A&nonce=N
+ *         /v1/applications/remove?name=A&nonce=N
  *
  * Codes are 64 hex digits, nonces are drawn by who asks: the outcome stands under it, also after a
  * change of leader, and a repeat changes nothing. The leader takes POSTs.
@@ -23,6 +25,8 @@ typedef const char *(*admin_argument)(void *context, const char *name);
 unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body);
 unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, const char *allow,
                            char **ret_body); /* admin_plan.c */
+unsigned admin_deploy_contents(const struct admin_setup *setup, const char *name,
+                               char **ret_body); /* admin_contents.c */
 /* `file` is malloc'ed and this function's. */
 unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t file_bytes,
                              char **ret_body);

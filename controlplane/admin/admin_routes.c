@@ -388,6 +388,12 @@ static enum MHD_Result get_plan(struct admin *admin, struct admin_request *reque
     return admin_reply(request->connection, code, "application/json", body);
 }
 
+static enum MHD_Result get_contents(struct admin *admin, struct admin_request *request) {
+    char *body;
+    unsigned code = admin_deploy_contents(&admin->setup, name_asked(request), &body);
+    return admin_reply(request->connection, code, "application/json", body);
+}
+
 static enum MHD_Result order(struct admin *admin, struct admin_request *request, const char *what) {
     char *body;
     unsigned code = admin_deploy_order(&admin->setup, what, admin_request_argument, request, &body);
@@ -401,6 +407,9 @@ static enum MHD_Result activate(struct admin *admin, struct admin_request *reque
 }
 static enum MHD_Result prune(struct admin *admin, struct admin_request *request) {
     return order(admin, request, "prune");
+}
+static enum MHD_Result remove_application(struct admin *admin, struct admin_request *request) {
+    return order(admin, request, "remove");
 }
 
 static enum MHD_Result upload(struct admin *admin, struct admin_request *request) {
@@ -478,10 +487,12 @@ static const struct admin_route routes[] = {
     {ADMIN_POST, "/v1/revoke", IDENTITY_ROLE_ADMIN, admin_revoke},
     {ADMIN_GET, "/v1/applications", IDENTITY_ROLE_READ, get_applications},
     {ADMIN_GET, "/v1/applications/plan", IDENTITY_ROLE_READ, get_plan},
+    {ADMIN_GET, "/v1/applications/contents", IDENTITY_ROLE_READ, get_contents},
     {ADMIN_POST, "/v1/applications/upload", IDENTITY_ROLE_DEPLOY, upload},
     {ADMIN_POST, "/v1/applications/prepare", IDENTITY_ROLE_DEPLOY, prepare},
     {ADMIN_POST, "/v1/applications/activate", IDENTITY_ROLE_DEPLOY, activate},
     {ADMIN_POST, "/v1/applications/prune", IDENTITY_ROLE_DEPLOY, prune},
+    {ADMIN_POST, "/v1/applications/remove", IDENTITY_ROLE_DEPLOY, remove_application},
     {ADMIN_GET, "/v1/logs", IDENTITY_ROLE_DATA, get_logs},
     {ADMIN_GET, "/v1/tasks", IDENTITY_ROLE_DATA, list_tasks},
     {ADMIN_GET, "/v1/tasks/show", IDENTITY_ROLE_DATA, show_task},

@@ -436,6 +436,9 @@ bool auth_refuse(struct request *r, enum auth_need need) {
         return true;
     if (!setup.required || need == AUTH_ANYONE)
         return false;
+    if (need == AUTH_OPERATOR)
+        return !matches(r, CALLER_ROLE_OPERATOR) &&
+               deny(r, "import rows, which needs the role " CALLER_ROLE_OPERATOR);
     if (need == AUTH_MONITOR)
         return !matches(r, ROLE_MONITOR) &&
                deny(r, "read this page, which needs the role " ROLE_MONITOR);

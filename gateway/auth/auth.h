@@ -59,9 +59,10 @@ void auth_request_free(struct request *r);
 bool auth_has_secret(const struct request *r);
 
 enum auth_need {
-    AUTH_ANYONE, /* no credential, or a good one */
-    AUTH_CALLER, /* any caller: service lists, OpenAPI and reflection */
-    AUTH_MONITOR /* the role `monitor` */
+    AUTH_ANYONE,  /* no credential, or a good one */
+    AUTH_CALLER,  /* any caller: service lists, OpenAPI and reflection */
+    AUTH_MONITOR, /* the role `monitor` */
+    AUTH_OPERATOR /* the role `operator`: imports */
 };
 
 /* Without an auth-file, only http-anonymous-rate applies. */

@@ -9,6 +9,7 @@
 #include "common/percent.h"
 #include "gateway/grpc/grpc.h"
 #include "gateway/rest/rest.h"
+#include "gateway/server/import.h"
 #include "gateway/server/learn.h"
 
 #define PATH_BYTES 256
@@ -230,6 +231,9 @@ bool server_route(struct request *r) {
                !auth_refuse(r, AUTH_CALLER) && server_start_query(r, path + 7);
     if (server_target_find(r, path, &target, &why))
         return start_call(r, method, &target);
+    const char *import = import_method(path);
+    if (import)
+        return method_is(r, method, "POST", "calls are POST") && import_start(r, import);
     if (grpc_is_standard(path))
         return method_is(r, method, "POST", "calls are POST") && grpc_serve_standard(r, path);
     if (!strcmp(method, "OPTIONS") && !strcmp(path, "*"))

@@ -336,18 +336,23 @@ static int stage_prune(struct runtime *runtime, uint32_t application, uint32_t c
     return error;
 }
 
+uint32_t runtime_application_find(const struct runtime *runtime,
+                                  const char name[WIRE_APPLICATION_NAME_BYTES],
+                                  struct runtime_order_outcome *outcome) {
+    const struct application_record *records = runtime_catalogue(runtime)->applications;
+    for (uint32_t place = 0; place < RUNTIME_CODES_MAX && name[0] != '\0'; place++)
+        if (strncmp(records[place].name, name, WIRE_APPLICATION_NAME_BYTES) == 0)
+            return place;
+    runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND, "there is no such application");
+    return RUNTIME_CODES_MAX;
+}
+
 int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
                   struct runtime_order_outcome *outcome) {
     const struct catalogue *catalogue = runtime_catalogue(runtime);
-    uint32_t place = 0;
-    while (place < RUNTIME_CODES_MAX &&
-           (order->name[0] == '\0' ||
-            strncmp(catalogue->applications[place].name, order->name, sizeof order->name) != 0))
-        place++;
-    if (place == RUNTIME_CODES_MAX) {
-        runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND, "there is no such application");
+    uint32_t place = runtime_application_find(runtime, order->name, outcome);
+    if (place == RUNTIME_CODES_MAX)
         return 0;
-    }
     uint32_t active = catalogue->applications[place].active;
     if (calls_go_on(runtime, place, outcome))
         return 0;

@@ -45,12 +45,14 @@ static uint16_t kind_of(const struct runtime_epoch *epoch) {
 }
 
 /* A client retries a command until it sees the outcome, and other commands may run in between.
- * An activation, a prune or a change to durable calls must therefore run only once per nonce. */
+ * An activation, a prune, a removal or a change to durable calls must therefore run only once per
+ * nonce. */
 static bool ended_before(const struct runtime *runtime, const struct runtime_epoch *epoch,
                          struct runtime_order_outcome *ret_outcome) {
     struct wire_order_head head;
     uint16_t kind = kind_of(epoch);
-    if (kind != WIRE_ORDER_ACTIVATE && kind != WIRE_ORDER_PRUNE && kind != WIRE_ORDER_CALL)
+    if (kind != WIRE_ORDER_ACTIVATE && kind != WIRE_ORDER_PRUNE && kind != WIRE_ORDER_CALL &&
+        kind != WIRE_ORDER_REMOVE)
         return false;
     memcpy(&head, epoch->order, sizeof head);
     return runtime_order_outcome(runtime, head.nonce, ret_outcome) && ret_outcome->kind == kind;
@@ -98,6 +100,8 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         return runtime_activate(runtime, &order.activate, epoch->logical_time_us, outcome);
     if (kind == WIRE_ORDER_PRUNE)
         return runtime_prune(runtime, &order.prune, outcome);
+    if (kind == WIRE_ORDER_REMOVE)
+        return runtime_remove(runtime, &order.prune, outcome);
     runtime_code_offer(runtime, &order.offer, outcome);
     return 0;
 }
@@ -121,7 +125,8 @@ int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                   struct runtime_order_outcome *ret_outcome) {
     struct wire_order_head head;
     uint16_t kind = kind_of(epoch);
-    if (runtime->deployment == NULL || kind == 0)
+    if (runtime->deployment == NULL || kind == 0 ||
+        (kind == WIRE_ORDER_REMOVE && !runtime_has(runtime, FEATURE_REMOVAL)))
         return MRN_ERR_INVALID;
     if (ended_before(runtime, epoch, ret_outcome))
         return 0;

@@ -137,6 +137,10 @@ void runtime_waste_clean(struct runtime *runtime) {
     }
 }
 
+bool runtime_waste_remains(const struct runtime *runtime) {
+    return head_of(runtime)->waste != 0;
+}
+
 /* ---- the check ---- */
 
 static bool run_fits(const struct runtime *runtime, uint32_t page, uint32_t order) {

@@ -128,5 +128,6 @@ void runtime_table_clear(struct runtime *runtime, uint32_t number);
 void runtime_waste(struct runtime *runtime, uint32_t page, uint32_t order, uint64_t used_pages);
 /* After an epoch: some more of the waste becomes zeros. */
 void runtime_waste_clean(struct runtime *runtime);
+bool runtime_waste_remains(const struct runtime *runtime);
 
 #endif

@@ -193,6 +193,18 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
 int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
                   struct runtime_order_outcome *outcome);
 
+/* Returns the position of the application with this name. If there is none, refuses the command and
+ * returns RUNTIME_CODES_MAX. */
+uint32_t runtime_application_find(const struct runtime *runtime,
+                                  const char name[WIRE_APPLICATION_NAME_BYTES],
+                                  struct runtime_order_outcome *outcome);
+
+/* ---- remove.c ---- */
+
+/* O(tables + rows with slots + external calls). NO_MEMORY. */
+int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order,
+                   struct runtime_order_outcome *outcome);
+
 /* ---- upload.c ---- */
 
 /* Returns the module's index, or RUNTIME_CODES_MAX. */

@@ -5,6 +5,7 @@
 #include "common/cache.h"
 #include "common/mutant.h"
 #include "runtime/exec/callers.h"
+#include "runtime/exec/import.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
@@ -245,6 +246,22 @@ static inline void transaction_end(struct runtime *runtime, enum mrn_code code) 
     runtime_state_transaction_end(&runtime->state);
 }
 
+/* For a method that no application has. */
+__attribute__((noinline, cold)) static enum mrn_code
+execute_unlisted(struct execution *execution, uint64_t id, const struct request *request) {
+    struct runtime *runtime = execution->runtime;
+    const struct method_entry *method =
+        runtime_import_method(runtime, request->header.service, request->header.method);
+    if (method == NULL)
+        return refuse(runtime, MRN_CODE_UNIMPLEMENTED, "no such service or method");
+    if (!(request->header.flags & WIRE_BODY_SYSTEM))
+        return refuse(runtime, MRN_CODE_PERMISSION_DENIED, "the system alone calls this method");
+    transaction_begin(execution, method, id);
+    enum mrn_code code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
+    transaction_end(runtime, code);
+    return code;
+}
+
 static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
                                      struct request *request) {
     struct runtime *runtime = execution->runtime;
@@ -272,7 +289,7 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
         }
     }
     if (method == NULL)
-        return refuse(runtime, MRN_CODE_UNIMPLEMENTED, "no such service or method");
+        return execute_unlisted(execution, id, request);
     bool tasks = method->schema != NULL && runtime->deployment != NULL;
     if (tasks && !door_open(method, request->header.flags))
         return refuse(runtime, MRN_CODE_PERMISSION_DENIED, "the system alone calls this method");

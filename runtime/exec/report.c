@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "proto/reasons.h"
+#include "runtime/exec/import.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/upcalls.h"
@@ -71,6 +72,11 @@ static bool find_names(const struct runtime *runtime, uint32_t version, uint64_t
     for (uint32_t i = 0; active != NULL && i < runtime->config.application_count; i++)
         if (find_configured(runtime->config.applications[i], ids, ret_names))
             return true;
+    const struct method_entry *import = runtime_import_method(runtime, service, method);
+    if (import != NULL) {
+        set_names(ret_names, "maroon", import->schema->service, import->schema->name);
+        return true;
+    }
     *ret_names = (struct names){"", "unknown"};
     return false;
 }

@@ -207,7 +207,8 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     uint64_t now_us = region(runtime)->logical_time_us, due_us = UINT64_MAX;
     if (runtime->deployment == NULL)
         return UINT64_MAX;
-    if (runtime_row_blobs_have_garbage(&runtime->state))
+    if (runtime_row_blobs_have_garbage(&runtime->state) ||
+        (runtime_waste_remains(runtime) && runtime_has(runtime, FEATURE_REMOVAL)))
         return now_us;
     bool paused = tasks_head(runtime)->paused != 0;
     if (!paused && (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn)))

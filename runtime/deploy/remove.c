@@ -1,0 +1,95 @@
+/* Removes an application: its versions, tables, schedules and name. The state's budget is free at
+ * once, and later epochs free the pages, blobs and indexes. Nothing here needs room in the state. */
+#include <inttypes.h>
+#include <string.h>
+
+#include "runtime/internal.h"
+#include "runtime/upcalls.h"
+
+static bool has_code(const struct catalogue *catalogue, uint32_t application, uint32_t code) {
+    return catalogue->codes[code].application == application + 1;
+}
+
+static uint64_t count_calls(const struct catalogue *catalogue, uint32_t application) {
+    uint64_t calls = 0;
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+        calls += has_code(catalogue, application, i) ? catalogue->tasks.codes[i] : 0;
+    return calls;
+}
+
+static bool declares_service(const struct schema *schema, uint64_t service) {
+    for (uint32_t i = 0; schema != NULL && i < schema->outside_count; i++)
+        if (wire_name_id(schema->outside[i].service, strlen(schema->outside[i].service)) == service)
+            return true;
+    return false;
+}
+
+/* An external call can outlive its caller, and a gateway needs the application's schema to send it.
+ * Returns the caller of one that has no answer yet, or 0. */
+static uint64_t find_external_call(const struct runtime *runtime, uint32_t application) {
+    const struct catalogue *catalogue = runtime_catalogue(runtime);
+    const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
+    const struct schema *active = runtime->deployment->applications[application].rows.schema;
+    for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
+        struct maroon_outside ask;
+        struct maroon_task task;
+        runtime_generations_at(asks, i, &ask);
+        if (ask.answered == 0 && declares_service(active, ask.service) &&
+            (!tasks_read(runtime, ask.task, &task) ||
+             (task.code != 0 && has_code(catalogue, application, task.code - 1))))
+            return ask.task;
+    }
+    return 0;
+}
+
+static bool refuses(const struct runtime *runtime, uint32_t application,
+                    struct runtime_order_outcome *outcome) {
+    char reason[REASON_STORED_BYTES];
+    const struct catalogue *catalogue = runtime_catalogue(runtime);
+    const uint64_t calls = count_calls(catalogue, application);
+    const uint64_t caller = calls == 0 ? find_external_call(runtime, application) : 0;
+    if (calls > 0)
+        reason_print(reason, REASON_REMOVE_CALLS, "%" PRIu64 "|%s", calls,
+                     catalogue->applications[application].name);
+    else if (caller != 0)
+        reason_print(reason, REASON_REMOVE_EXTERNAL_CALL, "%" PRIu64, caller);
+    else
+        return false;
+    runtime_order_refuse(outcome, MRN_CODE_FAILED_PRECONDITION, "%s", reason);
+    return true;
+}
+
+static void drop_tables(struct runtime *runtime, uint32_t application) {
+    struct catalogue *catalogue = runtime_catalogue_change(runtime);
+    struct application_record *record = &catalogue->applications[application];
+    /* Without a staged version, no field is kept. */
+    runtime_staged_close(&runtime->rows, &runtime->deployment->applications[application]);
+    runtime_prune_discard_values(runtime, application);
+    for (uint32_t i = 0; i < REGION_TABLES_MAX; i++) {
+        if (catalogue->tables[i].application != application + 1)
+            continue;
+        runtime_table_clear(runtime, i);
+        catalogue->tables[i] = (struct table_record){0};
+    }
+    for (uint32_t i = 0; i < GENERATIONS_MAX; i++) {
+        runtime_blob_drop(runtime, &record->layouts[i], record->layouts[i].length_bytes);
+        record->layouts[i] = (struct blob){0};
+    }
+    record->active = 0;
+}
+
+int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order,
+                   struct runtime_order_outcome *outcome) {
+    const uint32_t application = runtime_application_find(runtime, order->name, outcome);
+    if (application == RUNTIME_CODES_MAX || refuses(runtime, application, outcome))
+        return 0;
+    drop_tables(runtime, application);
+    int error = runtime_deployment_switch(runtime, application); /* to no version */
+    if (error != 0)
+        return error;
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+        if (has_code(runtime_catalogue(runtime), application, i))
+            runtime_code_drop(runtime, i); /* the last one takes the name with it */
+    tasks_schedules_fit(runtime);
+    return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
+}

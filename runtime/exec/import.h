@@ -1,0 +1,17 @@
+/* import: executes the transactions of `maroonctl import` (proto/wire_import.h).
+ *
+ * Its methods are not in the runtime's method table, so reads, child calls, compensations and schedules
+ * cannot reach them. Rows are written by the functions that applications call.
+ *
+ * Threads, determinism: as the runtime. */
+#ifndef MAROON_RUNTIME_IMPORT_H
+#define MAROON_RUNTIME_IMPORT_H
+
+#include "runtime/internal.h"
+
+/* Returns NULL for any other method, and below FEATURE_IMPORT. The caller must require
+ * WIRE_BODY_SYSTEM. The entry has no application. */
+const struct method_entry *runtime_import_method(const struct runtime *runtime, uint32_t service,
+                                                 uint32_t method);
+
+#endif
