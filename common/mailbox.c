@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/call_stats.h"
+#include "common/epoch_tap.h"
 #include "common/queue.h"
 #include "maroon/error.h"
 
@@ -18,6 +19,7 @@ struct mailbox {
     struct question *question;
     struct app_log *app_log, *failure_log;
     struct call_stats *call_stats;
+    struct epoch_tap *epoch_tap;
     struct sleeper control, dataplane; /* the readers of up and down */
     struct mailbox_epoch *epoch;
 };
@@ -34,9 +36,10 @@ struct mailbox *mailbox_create(uint32_t depth) {
     mailbox->app_log = app_log_create(APP_LOG_BYTES);
     mailbox->failure_log = app_log_create(FAILURE_LOG_BYTES);
     mailbox->call_stats = call_stats_create();
-    if (!mailbox->epoch || !mailbox->codes || !mailbox->question || !mailbox->app_log ||
-        !mailbox->failure_log || !mailbox->call_stats || sleeper_open(&mailbox->control) ||
-        sleeper_open(&mailbox->dataplane) ||
+    mailbox->epoch_tap = epoch_tap_create();
+    if (!mailbox->epoch_tap || !mailbox->epoch || !mailbox->codes || !mailbox->question ||
+        !mailbox->app_log || !mailbox->failure_log || !mailbox->call_stats ||
+        sleeper_open(&mailbox->control) || sleeper_open(&mailbox->dataplane) ||
         queue_open(&mailbox->up, depth, sizeof(struct mailbox_up)) ||
         queue_open(&mailbox->down, depth, sizeof(struct mailbox_down)) ||
         queue_open(&mailbox->orders, ORDERS, sizeof(struct mailbox_order))) {
@@ -64,6 +67,7 @@ void mailbox_destroy(struct mailbox *mailbox) {
     app_log_destroy(mailbox->app_log);
     app_log_destroy(mailbox->failure_log);
     free(mailbox->call_stats);
+    epoch_tap_destroy(mailbox->epoch_tap);
     free(mailbox);
 }
 
@@ -106,6 +110,10 @@ struct app_log *mailbox_app_log(const struct mailbox *mailbox) {
 
 struct app_log *mailbox_failure_log(const struct mailbox *mailbox) {
     return mailbox->failure_log;
+}
+
+struct epoch_tap *mailbox_epoch_tap(const struct mailbox *mailbox) {
+    return mailbox->epoch_tap;
 }
 
 struct call_stats *mailbox_call_stats(const struct mailbox *mailbox) {

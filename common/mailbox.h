@@ -236,6 +236,9 @@ struct app_log *mailbox_app_log(const struct mailbox *mailbox);
 struct app_log *mailbox_failure_log(const struct mailbox *mailbox);
 struct call_stats *mailbox_call_stats(const struct mailbox *mailbox);
 
+/* Executed epochs on their way to readers (common/epoch_tap.h). */
+struct epoch_tap *mailbox_epoch_tap(const struct mailbox *mailbox);
+
 /* ---- the status page: written by the dataplane only, read by the control plane ----
  * Plain counters are relaxed atomics, each right by itself. Facts that belong together (`facts`)
  * are read by mailbox_facts_read, which retries while the writer is at work (sequence lock: Lameter

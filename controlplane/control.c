@@ -55,8 +55,8 @@ struct control {
     struct arbiter *arbiter;
     struct arbiter_sink sink;
     struct snapshot *snapshot;
-    struct stretches *stretches; /* NULL: no journal, and no peers */
-    struct dump_turns dumps;     /* dumps.dumper NULL: no store is configured */
+    struct stretches *stretches;
+    struct dump_turns dumps; /* dumps.dumper NULL: no store is configured */
     struct upload *upload;
     struct revoker *revoker;
     struct admin *admin;
@@ -580,8 +580,6 @@ static int start_stretches(void *context) {
                                     .data_dir = config->data_dir,
                                     .journal = config->durable,
                                     .digest_key = control->identity.digest_key};
-    if (!config->durable && config->node_count == 1)
-        return 0;
     control->stretches = stretches_create(&setup);
     return control->stretches ? 0 : MRN_ERR_NO_MEMORY;
 }

@@ -69,6 +69,7 @@ struct control_config {
     char cluster[CONTROL_NAME_MAX]; /* [a-z0-9-], part of the etcd prefix /maroon/<cluster>/ */
     uint8_t node_index, node_count, quorum; /* node_index < node_count <= WIRE_NODES_MAX, 2q > n */
     bool durable;                    /* durability = disk: the incarnation is kept in data_dir */
+    uint64_t retain_bytes;           /* limits the catch-up log for readers */
     struct control_limits limits;    /* of a cluster that this node founds */
     char data_dir[MAILBOX_PATH_MAX]; /* exists, writable; holds control.lock, incarnation,
                                         embedded.json, tmp/ */

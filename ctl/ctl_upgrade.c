@@ -93,6 +93,26 @@ static void print_features(uint64_t level) {
 #undef LEVEL_FEATURE
 }
 
+/* Each reader is registered with all nodes, and is named once. */
+static void print_old_readers(const struct ctl_options *options, uint64_t level) {
+    json_t *statuses[CTL_NODES_MAX], *named = json_object(), *reader;
+    size_t index;
+    (void)ctl_statuses(options, statuses);
+    for (int i = 0; i < CTL_NODES_MAX; i++)
+        json_array_foreach(json_object_get(statuses[i], "readers"), index, reader) {
+            uint64_t newest = ctl_number(reader, "newestLevel");
+            if (newest >= level || !json_is_true(json_object_get(reader, "connected")) ||
+                json_object_get(named, ctl_text(reader, "id")))
+                continue;
+            (void)json_object_set_new(named, ctl_text(reader, "id"), json_true());
+            printf("the reader %s supports levels up to %" PRIu64 ": at level %" PRIu64
+                   " it stops serving data until it is upgraded\n",
+                   ctl_text(reader, "name"), newest, level);
+        }
+    json_decref(named);
+    ctl_statuses_free(statuses);
+}
+
 int ctl_upgrade(const struct ctl_options *options) {
     struct levels levels = levels_now(options);
     if (!levels.newest) {
@@ -113,6 +133,7 @@ int ctl_upgrade(const struct ctl_options *options) {
             ". After the upgrade, releases without this level cannot start: there is no way back\n",
             levels.level + 1);
         print_features(levels.level + 1);
+        print_old_readers(options, levels.level + 1);
         if (options->check)
             return 0;
         if (!step(options, &levels))

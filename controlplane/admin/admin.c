@@ -15,6 +15,7 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_bind.h"
 #include "controlplane/admin/admin_listener.h"
+#include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_routes.h"
 #include "maroon/error.h"
 #include "security/report.h"
@@ -400,7 +401,9 @@ int admin_start(struct admin *admin, const struct admin_setup *setup) {
     admin->reads = admin_reads_open(admin->loop, mailbox_question(setup->mailbox));
     if (!admin->reads)
         return MRN_ERR_IO;
-    if (!(setup->config->security ? start_secured(admin) : start_unsecured(admin))) {
+    admin->setup.readers = admin_readers_open(admin);
+    if (!admin->setup.readers ||
+        !(setup->config->security ? start_secured(admin) : start_unsecured(admin))) {
         admin_stop(admin);
         return MRN_ERR_IO;
     }
@@ -416,6 +419,7 @@ int admin_start(struct admin *admin, const struct admin_setup *setup) {
 void admin_stop(struct admin *admin) {
     admin->stopping = true;
     admin_waiting_look(admin, true);
+    admin_readers_stop(admin->setup.readers);
     admin_reads_close(admin->reads);
     admin->reads = NULL;
     run(admin); /* lets requests that were resumed just now be answered */
@@ -437,6 +441,7 @@ void admin_close(struct admin *admin) {
     loop_timer_clear(admin->loop, &admin->hangups_timer);
     admin_listener_close(admin->listener);
     admin_audit_close(admin->setup.audit);
+    admin_readers_close(admin->setup.readers);
     if (admin->fd >= 0)
         close(admin->fd);
     free(admin);

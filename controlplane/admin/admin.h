@@ -6,6 +6,7 @@
  *         /v1/stretch?after=S                  the log range after S, out of the journal or the
  *                                              trail: records as in proto/wire_record.h. 404: what
  *                                              is kept begins later
+ *         /v1/reader                           registers a reader: admin_readers.h
  *         /v1/epochs?from=S&limit=N&wait_ms=M  published epochs; waits for one when there is none
  *         /v1/settings                         of the cluster
  *         /v1/settings?name=N&value=V          can it have that one? 200, or 409 and why not
@@ -36,6 +37,7 @@
 
 struct admin;
 struct admin_audit;
+struct admin_readers;
 
 struct admin_setup {
     const struct control_config *config;
@@ -43,11 +45,12 @@ struct admin_setup {
     const struct control_identity *identity;
     struct mailbox *mailbox;
     struct snapshot *snapshot;
-    struct stretches *stretches; /* NULL: there is no journal */
-    struct dump_turns *dumps;    /* NULL: no store is configured */
-    struct upload *upload;       /* of applications */
-    struct revoker *revoker;     /* NULL: security is off, and no name is revoked */
-    struct admin_audit *audit;   /* admin_start sets it in its copy; NULL: security is off */
+    struct stretches *stretches;   /* NULL: there is no journal */
+    struct dump_turns *dumps;      /* NULL: no store is configured */
+    struct upload *upload;         /* of applications */
+    struct revoker *revoker;       /* NULL: security is off, and no name is revoked */
+    struct admin_audit *audit;     /* admin_start sets it in its copy; NULL: security is off */
+    struct admin_readers *readers; /* admin_start sets it in its copy */
     void (*send_down)(void *context, const struct mailbox_down *message);
     void *context;
 };
@@ -100,6 +103,7 @@ char *admin_metrics_text(const struct admin_setup *setup);
 /* Whether others than this machine may reach the admin port, and it takes changes from everybody.
  */
 bool admin_is_open(const struct control_config *config);
+const char *admin_role_name(enum mailbox_node_role role);
 /* Returns NULL when ready, otherwise why not. */
 const char *admin_not_ready(const struct mailbox_facts *facts);
 

@@ -16,6 +16,7 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
+#include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_revoked.h"
 #include "controlplane/admin/admin_security.h"
 #include "controlplane/admin/admin_tasks.h"
@@ -163,6 +164,10 @@ static enum MHD_Result get_stretch(struct admin *admin, struct admin_request *re
     if (!text || !decimal_read(text, &after))
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "after is not a number");
+    enum MHD_Result result;
+    const char *follow = admin_request_argument(request, "follow");
+    if (follow && strcmp(follow, "1") == 0 && admin_readers_stream(request, after, &result))
+        return result;
     mailbox_facts_read(mailbox_status(admin->setup.mailbox), &facts);
     if (!admin->setup.stretches || facts.exec_seq <= after ||
         facts.role == MAILBOX_ROLE_QUARANTINED)
@@ -478,6 +483,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/log-range", IDENTITY_ROLE_DATA, get_stretch},
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
      get_stretch}, /* its name before; what peers ask for */
+    {ADMIN_GET, "/v1/reader", IDENTITY_ROLE_DATA, admin_readers_register},
     {ADMIN_POST, "/v1/handover", IDENTITY_ROLE_OPERATE, handover},
     {ADMIN_POST, "/v1/dump", IDENTITY_ROLE_OPERATE, dump},
     {ADMIN_POST, "/v1/term-base", IDENTITY_ROLE_OPERATE, raise_term_base},

@@ -14,13 +14,14 @@
 #include "controlplane/admin/admin_access.h"
 #include "controlplane/admin/admin_callers.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_readers.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "security/security.h"
 #include "security/summary.h"
 
 #define READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
 
-static const char *admin_role_name(enum mailbox_node_role role) {
+const char *admin_role_name(enum mailbox_node_role role) {
     switch (role) {
     case MAILBOX_ROLE_STARTING: return "starting";
     case MAILBOX_ROLE_LEADER: return "leader";
@@ -287,6 +288,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "rangesRetired", json_integer(facts.ranges_retired));
     set(root, "ranges", ranges_json(&facts));
     set(root, "peers", peers_json(setup, &facts));
+    set(root, "readers", admin_readers_json(setup->readers));
     set(root, "etcd", etcd_json(setup));
     set(root, "dumps", admin_dumps_json(setup));
     set(root, "bootstrap", admin_bootstrap_json(setup));

@@ -14,6 +14,7 @@
 #include "common/files.h"
 #include "common/log.h"
 #include "common/pool.h"
+#include "controlplane/catchup/reader_log.h"
 #include "controlplane/dump/dump_journal.h"
 #include "controlplane/dump/dump_stretch.h"
 #include "dataplane/stages/trail.h"
@@ -93,12 +94,9 @@ static int read_records(const uint8_t *at, size_t count, struct writing *w) {
     return error;
 }
 
-static int read_trail(struct stretches *s, struct writing *w) {
-    char path[512];
+/* Takes `fd`, which may be -1. */
+static int read_file(int fd, struct writing *w) {
     struct stat facts;
-    snprintf(path, sizeof path, "%s/" TRAIL_NAME, s->dir);
-    snprintf(w->job->text, sizeof w->job->text, "no snapshot since then was given to a peer");
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
         return MRN_ERR_NOT_FOUND;
     size_t count = fstat(fd, &facts) ? 0 : (size_t)facts.st_size;
@@ -108,6 +106,16 @@ static int read_trail(struct stretches *s, struct writing *w) {
         return MRN_ERR_NOT_FOUND;
     int error = read_records(map, count, w);
     munmap(map, count);
+    return error;
+}
+
+static int read_trail(struct stretches *s, struct writing *w) {
+    char path[512];
+    snprintf(path, sizeof path, "%s/" TRAIL_NAME, s->dir);
+    snprintf(w->job->text, sizeof w->job->text, "no snapshot since then was given to a peer");
+    int error = read_file(open(path, O_RDONLY | O_CLOEXEC), w);
+    if (error == MRN_ERR_NOT_FOUND && !w->job->bytes)
+        error = read_file(reader_log_open_segment(s->dir, w->job->after_seq + 1), w);
     return error;
 }
 

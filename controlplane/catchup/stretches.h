@@ -1,6 +1,6 @@
 /* stretches: log ranges (committed epochs with their bodies), for a peer that lacks what we no
  * longer keep in memory: out of our journal, or, without one, out of the trail that begins with
- * each snapshot for a peer (dataplane/stages/trail.h).
+ * each snapshot for a peer (dataplane/stages/trail.h) or the log kept for readers (reader_log.h).
  *
  *   want --queue--> a thread reads either into data_dir/tmp/stretch-N --> ready, once
  *

@@ -1,6 +1,7 @@
 /* The runtime: committed epochs in, results out. */
 #include <stdlib.h>
 
+#include "common/epoch_tap.h"
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
 #include "runtime/reporting.h"
@@ -241,6 +242,7 @@ static void stepped(void *user, const struct runtime_step *step) {
 
 void stage_execute_begin(struct stage *s) {
     const struct mailbox *mailbox = s->setup.mailbox;
+    s->execute.tap = mailbox_epoch_tap(mailbox);
     runtime_on_step(s->execute.runtime, stepped, s);
     runtime_report_to(s->execute.runtime,
                       &(struct runtime_reporting){.log = mailbox_app_log(mailbox),
@@ -324,6 +326,15 @@ static void collect_bodies(struct stage *s, const struct delivery *d) {
     }
 }
 
+static void tap_epoch(const struct execute *x, const struct delivery *d) {
+    size_t record_bytes = trail_record(NULL, d->epoch, x->bodies, d->count);
+    void *record = epoch_tap_reserve(x->tap, (uint32_t)record_bytes);
+    if (!record)
+        return;
+    (void)trail_record(record, d->epoch, x->bodies, d->count);
+    epoch_tap_commit(x->tap);
+}
+
 /* Or goes on with it. An epoch that a restored snapshot covers was ordered before it came, and is passed
  * over. */
 static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
@@ -366,6 +377,8 @@ static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
     x->unfinished_seq = seq;
     if (x->trail_on && trail_goes_on(x->trail))
         trail_add(x->trail, d->epoch, x->bodies, d->count);
+    if (atomic_load_explicit(&x->tap->open, memory_order_relaxed))
+        tap_epoch(x, d);
 }
 
 /* Until the next turn. The more there was to hash, the longer. */

@@ -1,3 +1,4 @@
+#include "common/epoch_tap.h"
 #include "dataplane/stages/internal.h"
 
 #define RANGES_FULL_AGAIN_NS UINT64_C(600000000000)
@@ -111,6 +112,8 @@ static void journal_trim(struct stage *s, const struct replica_facts *f) {
     for (uint32_t i = 0; i < s->setup.identity->node_count; i++)
         if (i != s->setup.identity->node_index && f->peer_exec_seq[i] < floor)
             floor = f->peer_exec_seq[i];
+    uint64_t reader_floor = atomic_load(&mailbox_epoch_tap(s->setup.mailbox)->retain_after);
+    floor = reader_floor < floor ? reader_floor : floor;
     store(&s->status->log_floor_seq, floor);
     storage_trim(s->gossip.storage, floor, s->gossip.worker->now_ns);
 }

@@ -323,6 +323,7 @@ struct execute {
     struct runtime_body *bodies;
     struct snapshots *snapshots;
     struct trail *trail;           /* NULL: peers get what came since a snapshot from the journal */
+    struct epoch_tap *tap;         /* the mailbox's */
     bool trail_on;                 /* or ending */
     bool snapshot_on, handed_over; /* the runtime is being copied; is gossip's until CONTINUE */
     struct {
