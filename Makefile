@@ -74,7 +74,7 @@ run-local: build ## runs one node: PORT, CONSENSUS_NODES
 run-gateway: build ## runs a gateway: KEY_RANGE, NODE_URLS, GATEWAY_PORT
 	@exec $(GATEWAY) $(ARGS)
 
-cluster: build-test ## starts three nodes, a gateway and etcd in network namespaces (root); SECURE=1: with identities
+cluster: build-test ## starts three nodes, a gateway, a reader and etcd in network namespaces (root); SECURE=1: with identities
 	@python3 tests/cluster/play.py start
 
 stop-cluster: ## stops what `make cluster` started
@@ -86,7 +86,7 @@ deps-compose:
 build-mn: deps-compose ## builds the images of docker-compose.yml (settings in .env)
 	@DOCKER_HOST=$${DOCKER_HOST:-$$(sh deploy/docker/daemon.sh host)} sh deploy/docker/build.sh
 
-run-compose: build-mn ## starts three nodes, etcd, two gateways, S3 and Prometheus in containers; FABRIC=vhost|memif, SECURE=1
+run-compose: build-mn ## starts three nodes, etcd, two gateways, a reader, S3 and Prometheus in containers; FABRIC=vhost|memif, SECURE=1
 	@sh deploy/docker/compose.sh up
 
 stop-compose: ## stops the containers and keeps their volumes (sh deploy/docker/compose.sh clean deletes them)

@@ -1,4 +1,4 @@
-# Three etcd members, three nodes, two gateways, an S3-compatible store and Prometheus on this machine.
+# Three etcd members, three nodes, two gateways, a reader, an S3-compatible store and Prometheus on this machine.
 # `make run-compose`; settings in .env; docs/how-to/compose.md explains it. deploy/docker/memif.yml goes over it for the faster fabric.
 
 x-common: &common
@@ -162,6 +162,39 @@ services:
     networks: {fabric: {ipv4_address: "${GATEWAY_1}"}}
     ports: ["${PUBLISH_ADDRESS}:${GATEWAY_1_PORT}:5000"]
 
+  # Its port is published, so it needs a token: `sh deploy/docker/compose.sh token` prints the one that the first start generates.
+  reader:
+    <<: *common
+    image: ${MAROON_IMAGE}
+    command:
+      - sh
+      - -ec
+      - |
+        [ -s "$$MAROON_ADMIN_TOKEN_FILE" ] || od -An -N24 -tx1 -w24 /dev/urandom | tr -d ' ' >"$$MAROON_ADMIN_TOKEN_FILE"
+        exec maroon-reader
+    environment:
+      MAROON_ADMIN: ${NODE_0}:9100,${NODE_1}:9100,${NODE_2}:9100
+      MAROON_ADMIN_TOKEN_FILE: /var/lib/maroon/token
+      MAROON_LISTEN: 0.0.0.0:5100
+      MAROON_GATEWAY: ${GATEWAY_0}:5000
+      MAROON_STORE_URL: s3://${S3_BUCKET}/main
+      MAROON_STORE_ENDPOINT: http://s3:9000
+      MAROON_STORE_PATH_STYLE: "on"
+      AWS_ACCESS_KEY_ID: ${S3_ACCESS_KEY_ID}
+      AWS_SECRET_ACCESS_KEY: ${S3_SECRET_ACCESS_KEY}
+    stop_grace_period: 15s
+    networks: [fabric]
+    ports: ["${PUBLISH_ADDRESS}:${READER_PORT}:5100"]
+    volumes: ["reader:/var/lib/maroon"]
+    tmpfs: [/tmp]
+    healthcheck:
+      test: [CMD, curl, -fsS, -o, /dev/null, -m, "2", "http://127.0.0.1:5100/readyz"]
+      interval: 5s
+      timeout: 3s
+      retries: 3
+      start_period: 30s
+    depends_on: [node-0, node-1, node-2]
+
   s3:
     <<: *common
     image: ${S3_IMAGE}
@@ -204,5 +237,6 @@ volumes:
   node-0:
   node-1:
   node-2:
+  reader:
   s3:
   prometheus:

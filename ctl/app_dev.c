@@ -1,4 +1,4 @@
-/* app dev: builds the application, starts a node and a gateway of its own, and deploys to them, also
+/* app dev: builds the application, starts a node, a gateway and a reader of its own, and deploys to them, also
  * after each change: so rows stay. What is no WebAssembly file is served by a new node each time. What
  * the node keeps lies in memory and ends with it. */
 #include <errno.h>
@@ -30,6 +30,7 @@
 
 #define READY_MS 30000
 #define WAIT_US 5000
+#define READER_PORT 5100
 #define OUTSIDE_FILE "outside.conf" /* in the application's directory: where services outside are */
 #define AUTH_FILE "auth.conf"
 #define OUTSIDE_BYTES (APP_PATH_BYTES + 16)
@@ -45,7 +46,7 @@ struct dev {
     const struct app_language *language;
     char store[APP_PATH_BYTES]; /* what the node writes goes here */
     char node_port[8], http_port[8], admin[32];
-    pid_t node, gateway, logs;
+    pid_t node, gateway, reader, logs;
     sigset_t before;
     int signals;
     struct app_watch *sources;
@@ -110,6 +111,7 @@ static int remove_entry(const char *path, const struct stat *file, int kind, str
 
 /* And what the node wrote: the next one may have other tables. */
 static void stop(struct dev *dev) {
+    end(&dev->reader);
     end(&dev->gateway);
     end(&dev->logs);
     end(&dev->node);
@@ -186,13 +188,49 @@ static void follow_logs(struct dev *dev) {
         start(dev, (char *[]){self, "--admin", dev->admin, "app", "logs", "--follow", NULL});
 }
 
-/* The node keeps its machine code in the user's cache, so that the next run and the tests find it. */
-static void share_code_cache(const struct dev *dev) {
-    char cache[APP_PATH_BYTES], link[APP_PATH_BYTES + 8];
-    snprintf(link, sizeof link, "%s/code", dev->store);
-    (void)mkdir(dev->store, 0700);
+/* Machine code is kept in the user's cache, so that the next run and the tests find it. */
+static void share_code_cache(const char *data_dir) {
+    char cache[APP_PATH_BYTES], link[APP_PATH_BYTES + 16];
+    snprintf(link, sizeof link, "%s/code", data_dir);
+    (void)mkdir(data_dir, 0700);
     if (app_cache_directory(cache))
         (void)!symlink(cache, link);
+}
+
+/* The wanted port, or else one that the kernel picks. 0: there is none. */
+static unsigned long reader_port(void) {
+    const char *said = getenv("READER_PORT");
+    unsigned long wanted = said && *said ? strtoul(said, NULL, 10) : READER_PORT;
+    if (wanted && can_bind(SOCK_STREAM, wanted))
+        return wanted;
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t address_bytes = sizeof address;
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0)
+        return 0;
+    if (!bind(fd, (struct sockaddr *)&address, sizeof address))
+        (void)getsockname(fd, (struct sockaddr *)&address, &address_bytes);
+    close(fd);
+    return ntohs(address.sin_port);
+}
+
+/* The application is served without a reader too, so a failure is only reported. */
+static void start_reader(struct dev *dev, char *applications, char *gateway) {
+    char program[APP_PATH_BYTES], data_dir[APP_PATH_BYTES + 8], address[32];
+    app_program("maroon-reader", program);
+    snprintf(data_dir, sizeof data_dir, "%s/reader", dev->store);
+    snprintf(address, sizeof address, "127.0.0.1:%lu", reader_port());
+    share_code_cache(data_dir);
+    dev->reader =
+        start(dev, (char *[]){program, "--applications", applications, "--admin", dev->admin,
+                              "--gateway", gateway, "--listen", address, "--data-dir", data_dir,
+                              "--changes-bytes=256M", "--log-level=error", NULL});
+    if (dev->reader > 0 && ready(address, dev->reader)) {
+        printf("console: http://%s/\n", address);
+        return;
+    }
+    end(&dev->reader);
+    fputs("maroonctl: the reader did not start, so there is no console\n", stderr);
 }
 
 /* With these for the key `applications` of each. */
@@ -204,7 +242,7 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     snprintf(http, sizeof http, "127.0.0.1:%s", dev->http_port);
     if (!is_free(dev->admin) || !is_free(http))
         return false;
-    share_code_cache(dev);
+    share_code_cache(dev->store);
     dev->node = start(dev, (char *[]){node, "--applications", of_node, "--port", dev->node_port,
                                       "--admin", dev->admin, "--data-dir", dev->store,
                                       "--log-level", "error", "--address", "127.0.0.1", NULL});
@@ -227,7 +265,10 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
                                          "--key-range=1", "--http-port", dev->http_port,
                                          "--log-level=warn", "--outside-file", outside,
                                          "--auth-file", auth, tokens, "--address=127.0.0.1", NULL});
-    return dev->gateway > 0 && ready(http, dev->gateway);
+    if (dev->gateway < 0 || !ready(http, dev->gateway))
+        return false;
+    start_reader(dev, of_node, http);
+    return true;
 }
 
 /* ---- what is served ---- */
@@ -479,6 +520,9 @@ static bool watch(struct dev *dev) {
                 fprintf(stderr, "%s exited: waiting for a change\n",
                         ended(dev->node) ? "the node" : "the gateway");
                 stop(dev);
+            } else if (ended(dev->reader)) {
+                fputs("the reader exited, so there is no console\n", stderr);
+                end(&dev->reader);
             }
         }
         follow_file(dev, &dev->outside);

@@ -5,23 +5,25 @@ set -u
 node=${NODE:-build/maroon-node}
 gateway=${GATEWAY:-build/maroon-gateway}
 ctl=${CTL:-build/maroonctl}
+reader=$(dirname "$ctl")/maroon-reader
 root=$(dirname "$0")/..
 port=${PORT:-3000}
 http_port=${GATEWAY_PORT:-5000}
+reader_port=${READER_PORT:-5100}
 admin=${ADMIN:-127.0.0.1:9100}
 dir=$(mktemp -d "${TMPDIR:-/tmp}/maroon-demo.XXXXXX")
-node_pid= gateway_pid= payments_pid=
+node_pid= gateway_pid= reader_pid= payments_pid=
 
 end() {
     trap - EXIT INT TERM HUP
-    for pid in $gateway_pid $node_pid $payments_pid; do kill "$pid" 2>/dev/null; done
+    for pid in $reader_pid $gateway_pid $node_pid $payments_pid; do kill "$pid" 2>/dev/null; done
     for _ in $(seq 50); do
         alive=
-        for pid in $gateway_pid $node_pid $payments_pid; do kill -0 "$pid" 2>/dev/null && alive=$pid; done
+        for pid in $reader_pid $gateway_pid $node_pid $payments_pid; do kill -0 "$pid" 2>/dev/null && alive=$pid; done
         [ -z "$alive" ] && break
         sleep 0.1
     done
-    for pid in $gateway_pid $node_pid $payments_pid; do kill -9 "$pid" 2>/dev/null; done
+    for pid in $reader_pid $gateway_pid $node_pid $payments_pid; do kill -9 "$pid" 2>/dev/null; done
     wait 2>/dev/null
     rm -rf "$dir"
 }
@@ -31,7 +33,7 @@ trap 'exit 143' TERM HUP
 
 fail() {
     echo "demo: $1" >&2
-    for log in node gateway; do
+    for log in node gateway reader; do
         [ -s "$dir/$log.log" ] && { echo "--- end of $log.log" >&2; tail -n 20 "$dir/$log.log" >&2; }
     done
     exit 1
@@ -52,7 +54,7 @@ await() { # name pid url
     fail "the $1 is not ready after 120 s: $3"
 }
 
-for program in "$node" "$gateway" "$ctl"; do
+for program in "$node" "$gateway" "$reader" "$ctl"; do
     [ -x "$program" ] || fail "$program is not built"
 done
 
@@ -69,6 +71,18 @@ start_node() {
     "$node" --address 127.0.0.1 --port "$port" --admin "$admin" --durability disk --data-dir "$dir/node" >>"$dir/node.log" 2>&1 &
     node_pid=$!
     await node "$node_pid" "http://$admin/readyz"
+}
+
+# Sets $console to its address, or fails if the reader exits, as it does when the port is taken.
+start_reader() { # port
+    "$reader" --admin "$admin" --gateway "127.0.0.1:$http_port" --listen "127.0.0.1:$1" --data-dir "$dir/reader" >"$dir/reader.log" 2>&1 &
+    reader_pid=$!
+    while kill -0 "$reader_pid" 2>/dev/null; do
+        console=$(sed -n 's/.* reader_listening url=//p' "$dir/reader.log" 2>/dev/null)
+        [ -z "$console" ] || return 0
+        sleep 0.05
+    done
+    return 1
 }
 
 step() { printf '\n# %s\n' "$1"; }
@@ -114,8 +128,10 @@ start_node
     >"$dir/gateway.log" 2>&1 &
 gateway_pid=$!
 await gateway "$gateway_pid" "http://127.0.0.1:$http_port/readyz"
+start_reader "$reader_port" || start_reader 0 || fail "the reader ended"
+await reader "$reader_pid" "${console}readyz"
 
-step "A node, a gateway and a mock payment provider are running. Build examples/shop as WebAssembly and deploy it."
+step "A node, a gateway, a reader and a mock payment provider are running. Build examples/shop as WebAssembly and deploy it."
 mkdir "$dir/shop"
 cp "$root"/examples/shop/{Makefile,shop.proto,shop.c} "$dir/shop"
 control app deploy shop --yes
@@ -158,10 +174,11 @@ call bank.v1.Bank/Transfer '{"from":"1","to":"2","amount":"1000"}'
 call bank.v1.Bank/Total '{}'
 
 echo
+echo "console   $console   (tables, SQL, durable calls and logs)"
 echo "gateway   http://127.0.0.1:$http_port   (/v1/services, /v1/status, /metrics)"
 echo "node      http://$admin   (/v1/status, /metrics)"
 echo "next      docs/tutorial/first-application.md"
 [ -n "${DEMO_ONCE:-}" ] && exit 0
 echo "The cluster keeps running. Press Ctrl-C to stop it and delete its data."
-wait -n "$node_pid" "$gateway_pid"
-fail "the node or the gateway exited"
+wait -n "$node_pid" "$gateway_pid" "$reader_pid"
+fail "the node, the gateway or the reader exited"

@@ -9,8 +9,8 @@ ENV DEBIAN_FRONTEND=noninteractive
 COPY tree/deploy/install-deps.sh /tree/deploy/
 RUN apt-get update -q && sh /tree/deploy/install-deps.sh run && rm -rf /var/lib/apt/lists/*
 COPY tree /tree
-RUN meson setup --prefix=/usr /build /tree && ninja -C /build maroon-node maroon-gateway maroonctl \
-    && install -D -s -t /out/usr/bin /build/maroon-node /build/maroon-gateway /build/maroonctl
+RUN meson setup --prefix=/usr /build /tree && ninja -C /build maroon-node maroon-gateway maroon-reader maroonctl \
+    && install -D -s -t /out/usr/bin /build/maroon-node /build/maroon-gateway /build/maroon-reader /build/maroonctl
 # The packages of their shared libraries, and of the drivers that DPDK loads when it starts.
 RUN for library in $(ldd /out/usr/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u); do \
         dpkg -S "$library" "/usr$library" 2>/dev/null; done | cut -d: -f1 | sort -u >/out/packages \

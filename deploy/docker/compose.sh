@@ -1,6 +1,6 @@
 #!/bin/sh
 # docker-compose on our file, with the daemon and the fabric that were chosen.
-#   compose.sh up|down|clean|logs|status|ctl ARGS...|identities|OTHER...     (OTHER goes to docker-compose as it is)
+#   compose.sh up|down|clean|logs|status|ctl ARGS...|identities|token|OTHER...     (OTHER goes to docker-compose as it is)
 # environment: FABRIC=vhost or memif (deploy/docker/FABRIC.yml goes over docker-compose.yml), SECURE=1 (so does secure.yml),
 #              DOCKER, and all that .env sets
 set -eu
@@ -58,10 +58,20 @@ identities() {
         [ -s "$certs.new/prometheus.pem" ] || { echo "compose: cannot generate identities with $MAROON_IMAGE; run make build-mn" >&2 && exit 1; }
         mv "$certs.new" "$certs"
     fi
-    for name in node gateway prometheus admin; do
+    if [ ! -s "$certs/reader.pem" ]; then # also where an earlier release has made the others
+        tar -C "$certs" -cf - . | $DOCKER run --rm -i --network none --log-driver none "$MAROON_IMAGE" sh -ec '
+            mkdir -m 700 /tmp/certs && tar -C /tmp/certs -xf -
+            maroonctl cert issue /tmp/certs reader --role data --host reader,localhost,127.0.0.1 >/dev/null
+            tar -C /tmp/certs -cf - reader.pem' | tar -C "$certs" --no-same-owner -xf -
+    fi
+    [ -s "$private/token" ] || od -An -N24 -tx1 -w24 /dev/urandom | tr -d ' ' >"$private/token"
+    for name in node gateway reader prometheus admin; do
         install -d -m 755 "$private/mounts/$name"
         install -m 644 "$certs/$name.pem" "$private/mounts/$name/new"
         mv "$private/mounts/$name/new" "$private/mounts/$name/identity.pem"
+    done
+    for name in node reader; do
+        cmp -s "$private/token" "$private/mounts/$name/token" || install -m 644 "$private/token" "$private/mounts/$name/token"
     done
 }
 
@@ -88,6 +98,9 @@ up)
         set -- $(healthy)
         if [ "$1" -gt 0 ] && [ "$1" = "$2" ]; then
             echo "gateways   http://$PUBLISH_ADDRESS:$GATEWAY_0_PORT http://$PUBLISH_ADDRESS:$GATEWAY_1_PORT"
+            scheme=http
+            [ "${SECURE:-}" != 1 ] || scheme=https
+            echo "console    $scheme://$PUBLISH_ADDRESS:$READER_PORT/   sign in with: sh deploy/docker/compose.sh token"
             if [ "${SECURE:-}" = 1 ]; then
                 admin=$PUBLISH_ADDRESS:$NODE_0_ADMIN_PORT,$PUBLISH_ADDRESS:$NODE_1_ADMIN_PORT,$PUBLISH_ADDRESS:$NODE_2_ADMIN_PORT
                 echo "nodes      sh deploy/docker/compose.sh ctl security"
@@ -110,6 +123,7 @@ logs) shift && compose logs --tail "${LINES_EACH:-200}" "$@" ;;
 status) ctl status ;;
 ctl) shift && ctl "$@" ;;
 identities) identities ;;
+token) compose exec -T reader sh -c 'cat "$MAROON_ADMIN_TOKEN_FILE"' ;;
 cpu) # share of one core that the containers of nodes and gateways take together, health checks and all, over so many seconds
     seconds=${2:-20}
     spent_us() { # of a container, by the pid of its program
@@ -134,6 +148,6 @@ cpu) # share of one core that the containers of nodes and gateways take together
         { at[$1] = $2; spent[$1] = $3 }
         END { printf "%-10s %5.1f %% of a core\n", "together", total }'
     ;;
-'') echo "usage: $0 up|down|clean|logs|status|ctl ARGS...|identities|cpu [SECONDS]|OTHER..." >&2; exit 2 ;;
+'') echo "usage: $0 up|down|clean|logs|status|ctl ARGS...|identities|token|cpu [SECONDS]|OTHER..." >&2; exit 2 ;;
 *) compose "$@" ;;
 esac

@@ -14,6 +14,14 @@ scrape_configs:
   - job_name: maroon-gateway
     static_configs:
       - targets: ["gateway-0:5000", "gateway-1:5000"]
+  - job_name: maroon-reader
+    scheme: https
+    tls_config:
+      ca_file: /etc/maroon/identity/identity.pem
+      cert_file: /etc/maroon/identity/identity.pem
+      key_file: /etc/maroon/identity/identity.pem
+    static_configs:
+      - targets: ["reader:5100"]
   - job_name: etcd
     static_configs:
       - targets: ["etcd-0:2379", "etcd-1:2379", "etcd-2:2379"]

@@ -8,6 +8,9 @@ scrape_configs:
   - job_name: maroon-gateway
     static_configs:
       - targets: ["gateway-0:5000", "gateway-1:5000"]
+  - job_name: maroon-reader
+    static_configs:
+      - targets: ["reader:5100"]
   - job_name: etcd
     static_configs:
       - targets: ["etcd-0:2379", "etcd-1:2379", "etcd-2:2379"]

@@ -8,7 +8,7 @@ cd "$(dirname "$0")/../.."
 export COMPOSE_PROJECT_NAME=maroon-test SUBNET=172.30.78.0/24
 export NODE_0=172.30.78.10 NODE_1=172.30.78.11 NODE_2=172.30.78.12 GATEWAY_0=172.30.78.40 GATEWAY_1=172.30.78.41
 export GATEWAY_0_PORT=15000 GATEWAY_1_PORT=15001 NODE_0_ADMIN_PORT=19100 NODE_1_ADMIN_PORT=19101 NODE_2_ADMIN_PORT=19102
-export S3_PORT=19000 PROMETHEUS_PORT=19090
+export READER_PORT=15100 S3_PORT=19000 PROMETHEUS_PORT=19090
 export BASE_IMAGE=maroon-test-debian:bookworm MAROON_IMAGE=maroon-test:local ETCD_IMAGE=maroon-test-etcd:local
 export S3_IMAGE=maroon-test-s3:local PROMETHEUS_IMAGE=maroon-test-prometheus:local
 export PYTHONDONTWRITEBYTECODE=1
@@ -89,6 +89,12 @@ fi
 step "10,000 transfers through the published port $GATEWAY_0_PORT"
 ${DRILL_BY:-} python3 deploy/drills/drill.py transfers 10000 --on compose
 
+step "the reader serves data, and only with its token"
+reader=(curl -sS --noproxy '*' -o /dev/null -w '%{http_code}' "http://127.0.0.1:$READER_PORT/v1/tables")
+[ "${SECURE:-}" != 1 ] || reader=("${reader[@]/http:/https:}" --cacert "$private/certs/admin.pem")
+[ "$("${reader[@]}")" = 401 ]
+[ "$("${reader[@]}" -H "Authorization: Bearer $($compose token)")" = 200 ]
+
 step "Prometheus scrapes every target"
 prometheus() { curl -fsS "http://127.0.0.1:$PROMETHEUS_PORT/api/v1/$1"; }
 for _ in $(seq 30); do
@@ -97,8 +103,8 @@ for _ in $(seq 30); do
     sleep 1
 done
 echo "$targets"
-[ "$(echo "$targets" | grep -c '^up ')" = 8 ]
-[ "$(echo "$targets" | wc -l)" = 8 ]
+[ "$(echo "$targets" | grep -c '^up ')" = 9 ]
+[ "$(echo "$targets" | wc -l)" = 9 ]
 for _ in $(seq 15); do # what was done just now comes with the next scrape
     led=$(prometheus 'query?query=sum(maroon_is_leader)' | jq -r '.data.result[0].value[1]')
     answered=$(prometheus 'query?query=sum(maroon_transaction_latency_seconds_count)' | jq -r '.data.result[0].value[1]')

@@ -45,6 +45,8 @@ def developed(cluster, ctl, port):
                            text=True, timeout=120, check=False)
     assert other.returncode == 1 and f"another program is listening at 127.0.0.1:{port + 1}" in other.stderr, other
     assert "to use other ports" in other.stderr, other
+    console = re.search(r"^console: http://(127.0.0.1:\d+)/$", dev.tail(1000), re.M)[1]
+    assert http.request(console, "/v1/status").json()["following"] == f"127.0.0.1:{port + 1}"
     assert add(address, "a", 2) == 2 and add(address, "a", 3) == 5
     first = source.read_text()
     source.write_text(first.replace(", request->value,", ", 10 * request->value,"))

@@ -41,14 +41,17 @@ def demo(cluster):
         with socket.create_server(("127.0.0.1", taken)):
             done = run()
             assert done.returncode == 1 and f"another program listens at 127.0.0.1:{taken}:" in done.stderr, done
-    done = run()
+    environment["READER_PORT"] = str(port + 2)
+    with socket.create_server(("127.0.0.1", port + 2)):  # the reader takes another port
+        done = run()
     print(done.stdout)
     assert done.returncode == 0, done.stderr
+    assert int(re.search(r"^console   http://127.0.0.1:(\d+)/ ", done.stdout, re.M)[1]) != port + 2
     for expected in ('{"balance":"100"}', '"fromBalance":"70"', "failed_precondition", '{"total":"100"}', '"executed"'):
         assert expected in done.stdout.replace(" ", ""), f"{expected} is not shown"
     assert re.search(r'is served by 1 of 1 nodes.*kill -9 .*STAGE_PAID.*"charges":\[{"order":"\d+","cents":"900","reference":"pay-1"}]',
                      done.stdout, re.S)
-    found = subprocess.run(["pgrep", "-f", f"--port {port}|--http-port {port}|demo_payments"], capture_output=True, text=True).stdout
+    found = subprocess.run(["pgrep", "-f", f"--port {port}|--http-port {port}|--gateway 127.0.0.1:{port}|demo_payments"], capture_output=True, text=True).stdout
     left = [pid for pid in found.split() if network_of(pid) == network_of("self")]
     assert not left, f"left running: {left}"
     assert not list(temporary.iterdir()), "files are left"

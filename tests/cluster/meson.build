@@ -33,7 +33,7 @@ priorities = {'hugepages': -15, 'store_faults': -6, 'dump_kills': -7, 'increment
   'deploy': -8, 'two_gateways': -8, 'waits': -8, 'rejoin': -8, 'ctl': -8}
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
-  'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers']
+  'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers', 'reader_memory']
 # name: [script, seconds allowed, arguments]
 foreach name, scenario : {
   'harness': ['harness.py', 120, []],
@@ -111,6 +111,11 @@ foreach name, scenario : {
   'large_calls_released': ['large_calls.py', 900, ['--released']],
   'saga': ['saga.py', 500, []],
   'rest_routes': ['rest_routes.py', 600, []],
+  'reader_disk': ['reader_follow.py', 600, ['disk']],
+  'reader_memory': ['reader_follow.py', 600, ['memory']],
+  'reader_port': ['reader_port.py', 600, []],
+  'reader_cluster': ['reader_cluster.py', 600, []],
+  'reader_released': ['reader_released.py', 900, []],
   'reads': ['reads.py', 240, []],
   'bank': ['bank.py', 120, []],
   'transfer': ['transfer.py', 240, []],

@@ -1,11 +1,12 @@
-"""make cluster: three nodes, three etcd members and a gateway, left running to play with. make stop-cluster ends it.
+"""make cluster: three nodes, three etcd members, a gateway and a reader, left running to play with. make stop-cluster ends it.
 
 A background process owns the cluster and forwards ports of 127.0.0.1 into its namespaces, so the machine's own network
 is not touched and everything ends with that process. A program that ends is started again, as an init system would; drills
 (deploy/drills) find it by cluster.json, and hold a node down by a file cluster.down-n<index>.
 
-Environment: GATEWAY_PORT, DURABILITY (memory or disk), GATEWAYS (1), CLUSTER_STATE (directory of its files), CPU_GROUPS (1: each
-program in a scheduling group of its own, as containers are), SECURE (1: with identities, generated once into CLUSTER_STATE/certs)."""
+Environment: GATEWAY_PORT, READER_PORT, DURABILITY (memory or disk), GATEWAYS (1), CLUSTER_STATE (directory of its files), CPU_GROUPS
+(1: each program in a scheduling group of its own, as containers are), SECURE (1: with identities, generated once into
+CLUSTER_STATE/certs)."""
 import json
 import os
 import pathlib
@@ -19,6 +20,7 @@ import time
 from lib import cluster as c
 from lib import network, scenario
 from lib.identities import Identities
+from lib.reader import READER, Reader
 
 HERE = pathlib.Path(__file__).resolve().parent
 STATE = pathlib.Path(os.environ.get("CLUSTER_STATE") or c.ROOT / ".maroon")
@@ -26,6 +28,7 @@ FACTS_FILE = STATE / "cluster.json"
 PID_FILE = STATE / "cluster.pid"
 LOG_FILE = STATE / "cluster.log"
 NODES = 3
+READER_PORT = int(os.environ.get("READER_PORT") or 5100)
 GATEWAYS = int(os.environ.get("GATEWAYS") or 1)
 
 
@@ -92,10 +95,18 @@ def run():
     # In the machine's namespace; the cluster's start leaves it.
     http_listeners = [listen(http_port + index) for index in range(GATEWAYS)]
     admin_listeners = [listen(c.ADMIN_PORT + index) for index in range(NODES)]
+    try:
+        reader_listener = listen(READER_PORT)
+    except OSError:
+        reader_listener = listen(0)
     with c.Cluster(cpu_groups=os.environ.get("CPU_GROUPS") == "1") as cluster:
         if cluster.secure:
             cluster.identities = Identities(c.absolute(c.CTL), STATE.resolve() / "certs", "test")
         cluster.start(nodes=NODES, gateways=GATEWAYS, node_keys={"durability": os.environ.get("DURABILITY") or "memory"})
+        reader = Reader(cluster, keys={"listen": "127.0.0.1:5100"})
+        forward(reader_listener, ("127.0.0.1", 5100))
+        console = f"127.0.0.1:{reader_listener.getsockname()[1]}/"
+        print(f"console   https://{console} (needs a client certificate)" if cluster.secure else f"console   http://{console}")
         for index, listener in enumerate(http_listeners):
             forward(listener, (cluster.gateway_addresses[index].split(":")[0], c.HTTP_PORT))
             print(f"gateway   http://127.0.0.1:{http_port + index}")
@@ -114,7 +125,7 @@ def run():
         write_facts(cluster, http_port)
         print("ready", flush=True)
         while True:
-            revive(cluster.nodes + cluster.gateways + cluster.etcd.members)
+            revive(cluster.nodes + cluster.gateways + [reader.process] + cluster.etcd.members)
             time.sleep(0.1)
 
 
@@ -139,7 +150,7 @@ def give_identities_to_caller():
 def start():
     if os.geteuid() != 0:
         sys.exit("make cluster needs root (network namespaces); make demo does not")
-    scenario.need_programs(c.NODE, c.GATEWAY, *[c.CTL] * c.SECURE)
+    scenario.need_programs(c.NODE, c.GATEWAY, READER, *[c.CTL] * c.SECURE)
     if running():
         sys.exit("a cluster runs already; make stop-cluster ends it")
     subprocess.run([sys.executable, str(HERE / "cleanup.py")], check=True)
