@@ -29,6 +29,7 @@ gateway_server_sources = gateway_text_sources + files(
   'server/facts.c',
   'server/head.c',
   'server/http1.c',
+  'server/http1_streams.c',
   'server/http2.c',
   'server/http2_head.c',
   'server/http2_link.c',
@@ -62,6 +63,7 @@ subdir('auth')
 subdir('rest')
 subdir('transcode')
 subdir('grpc')
+subdir('watch')
 # libmaroon: the client library for programs outside this tree; only the names of include/maroon leave it.
 maroon_lib = shared_library('maroon', 'net_open.c', include_directories: root_inc, install: true,
   version: meson.project_version(), soversion: '0', link_whole: gateway_lib,

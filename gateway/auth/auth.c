@@ -451,7 +451,7 @@ static const struct schema_access *rules_of(const struct request *r, const struc
     return service ? &service->allow[target->method - service->descriptor->methods] : NULL;
 }
 
-static bool is_allowed(const struct request *r, const struct schema_access *allow) {
+bool auth_admits(const struct request *r, const struct schema_access *allow) {
     for (uint32_t i = 0; i < allow->count; i++)
         if (matches(r, allow->rules[i]))
             return true;
@@ -487,7 +487,7 @@ bool auth_refuse_call(struct request *r, const struct target *target) {
         return true;
     }
     const struct schema_access *allow = rules_of(r, target);
-    if (allow && is_allowed(r, allow))
+    if (allow && auth_admits(r, allow))
         return false;
     struct mrn_gateway_facts facts;
     mrn_gateway_facts(gateway, &facts);
@@ -579,4 +579,29 @@ struct auth_lease auth_lease_of(const struct request *r) {
 bool auth_lease_ended(struct auth_lease lease) {
     return lease.generation &&
            (lease.generation != refresh_generation() || unix_time_s() >= lease.expires_s);
+}
+
+bool auth_renew(struct request *r, struct verdict *ret_verdict) {
+    struct auth_identity *old = r->auth.identity;
+    size_t length = 0;
+    const char *token = bearer_token(r->head.values[HEAD_AUTHORIZATION], &length);
+    ret_verdict->kind = VERDICT_OK;
+    take_snapshot();
+    r->auth.identity = NULL;
+    r->auth.refresh = REFRESH_DONE; /* so that it does not wait */
+    (void)check_token(r, token, length, ret_verdict);
+    const struct auth_identity *renewed = r->auth.identity;
+    if (!renewed) {
+        set_identity(r, old);
+        return ret_verdict->kind
+                   ? false
+                   : verdict_refuse(ret_verdict, VERDICT_UNAVAILABLE,
+                                    "the gateway has no memory to check the credential");
+    }
+    bool same = renewed->caller.length_bytes == old->caller.length_bytes &&
+                !memcmp(renewed->caller.bytes, old->caller.bytes, old->caller.length_bytes);
+    auth_identity_release(old);
+    return same || verdict_refuse(ret_verdict, VERDICT_UNAVAILABLE,
+                                  "the auth-file now gives this credential other roles or claims; "
+                                  "connect again");
 }

@@ -19,6 +19,7 @@
 struct config;
 struct mrn_gateway;
 struct request;
+struct schema_access;
 struct target;
 
 /* The part of a request that belongs to this module. */
@@ -92,5 +93,10 @@ struct auth_lease {
 };
 struct auth_lease auth_lease_of(const struct request *r);
 bool auth_lease_ended(struct auth_lease lease);
+/* Verifies the credential of a request whose lease has ended, without waiting for keys. Returns true, and gives the request a
+ * new lease, if the credential still stands for the same caller. r->caller then points to an equal copy. */
+bool auth_renew(struct request *r, struct verdict *ret_verdict);
+/* Whether a method with these rules admits the request's caller. */
+bool auth_admits(const struct request *r, const struct schema_access *allow);
 
 #endif

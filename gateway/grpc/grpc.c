@@ -241,3 +241,10 @@ void grpc_end_stream(struct request *r, uint32_t code, const char *reason, const
         add_trailer(&trailers, "grpc-status", "0");
     end_trailers(&trailers);
 }
+
+void grpc_fail_stream(struct request *r, uint32_t code, struct bytes message,
+                      const struct details *details) {
+    struct trailers trailers = {.r = r};
+    add_error(&trailers, code, message, details);
+    end_trailers(&trailers);
+}

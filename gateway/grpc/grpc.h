@@ -32,6 +32,9 @@ void grpc_start_stream(struct request *r, const struct response_stream *stream, 
 void grpc_add_message(struct request *r, struct buffer *message);
 /* `reason` is NULL if the code is OK. */
 void grpc_end_stream(struct request *r, uint32_t code, const char *reason, const char *message);
+/* The same for an error that may be a method's own. */
+void grpc_fail_stream(struct request *r, uint32_t code, struct bytes message,
+                      const struct details *details);
 
 /* ---- standard.c: health and reflection ---- */
 

@@ -38,9 +38,9 @@ static bool refuse_simple_request(struct request *r) {
 
 /* The signature covers only the body. Whoever replays a delivery must not be able to change its handling. */
 static void drop_unsigned_headers(struct request *r) {
-    static const enum head_name UNSIGNED[] = {HEAD_KEY,     HEAD_PREFER,  HEAD_AUTHORIZATION,
-                                              HEAD_TIMEOUT, HEAD_VERSION, HEAD_EPOCH,
-                                              HEAD_CLUSTER, HEAD_READ,    HEAD_ENCODING};
+    static const enum head_name UNSIGNED[] = {
+        HEAD_KEY,   HEAD_PREFER,  HEAD_AUTHORIZATION, HEAD_TIMEOUT,  HEAD_VERSION,
+        HEAD_EPOCH, HEAD_CLUSTER, HEAD_READ,          HEAD_ENCODING, HEAD_ACCEPT};
     for (size_t i = 0; i < sizeof UNSIGNED / sizeof UNSIGNED[0]; i++)
         r->head.values[UNSIGNED[i]] = NULL;
 }

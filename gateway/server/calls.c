@@ -12,6 +12,7 @@
 #include "gateway/server/results.h"
 #include "gateway/server/waits.h"
 #include "gateway/transcode/transcode.h"
+#include "gateway/watch/watch.h"
 #include "proto/wire.h"
 #include <maroon/error.h>
 
@@ -154,8 +155,12 @@ bool server_target_find(struct request *r, const char *path, struct target *ret_
         *ret_why = "the method is a webhook, which only its REST route can call";
         m = NULL;
     }
-    if (m)
-        *ret_target = (struct target){s->descriptor->name, m, s->reads[m - s->descriptor->methods]};
+    const ProtobufCMethodDescriptor *watched = m ? s->watches[m - s->descriptor->methods] : NULL;
+    if (watched)
+        *ret_target = (struct target){s->descriptor->name, watched, true, m};
+    else if (m)
+        *ret_target =
+            (struct target){s->descriptor->name, m, s->reads[m - s->descriptor->methods], NULL};
     return m != NULL;
 }
 
@@ -194,14 +199,46 @@ static int submit(struct request *r, const struct mrn_gateway_request *call, uin
                     : mrn_gateway_submit_as(r->server->gateway, r->caller, call, on_answer, r);
 }
 
+/* Watches have their own limit, so a crowded gateway accepts them. */
+static bool start_watch(struct request *r, const struct target *target,
+                        struct mrn_gateway_request *call) {
+    struct query_cursor cursors[QUERY_CURSORS];
+    if (!watch_read_headers(r, target, cursors))
+        return false;
+    uint8_t *bytes = read_body(r, target->method, &call->length_bytes);
+    if (!bytes)
+        return r->routes_again;
+    server_body_free(r);
+    call->bytes = bytes;
+    bool waits = watch_open(r, target, call, cursors);
+    free(bytes);
+    return waits;
+}
+
+static bool refuse_watch(struct request *r) {
+    if (server_look(r)) /* a new version may have made it a read */
+        return r->routes_again = true;
+    server_refuse(r, MRN_CODE_UNKNOWN, 406,
+                  "only a read method can be watched; declare it with `option idempotency_level = "
+                  "NO_SIDE_EFFECTS`, or remove `Accept: text/event-stream`");
+    return false;
+}
+
 bool server_start_call(struct request *r, const struct target *target) {
+    bool watches = watch_choose(r, target);
     struct mrn_gateway_request call = {.service = target->service, .method = target->method->name};
     uint64_t epoch_seq;
     if (auth_refuse_call(r, target))
         return r->routes_again;
     if ((r->get && !r->route && !server_take_query(r)) || !check_headers(r, &call) ||
-        server_refuse_foreign(r) || server_refuse_crowded(r))
+        server_refuse_foreign(r))
         return false;
+    if (watches)
+        return start_watch(r, target, &call);
+    if (server_refuse_crowded(r))
+        return false;
+    if (!target->reads && watch_is_demanded(r))
+        return refuse_watch(r);
     r->reads = server_is_read(r, target, &epoch_seq);
     uint8_t *bytes =
         server_has_response(r) ? NULL : read_body(r, target->method, &call.length_bytes);

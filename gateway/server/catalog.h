@@ -43,6 +43,8 @@ struct catalog_service {
 
     const struct http_rules *routes;   /* for each method: its REST routes */
     const struct schema_access *allow; /* for each method: its access rules */
+    /* For each method: if it is a declared stream, the read method that it watches; otherwise NULL. */
+    const ProtobufCMethodDescriptor *const *watches;
 };
 
 struct catalog {

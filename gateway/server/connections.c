@@ -1,6 +1,8 @@
 #include "gateway/server/connections.h"
 
 #include <assert.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -15,11 +17,13 @@
 #define OTHER_DESCRIPTORS 64 /* of network, log, watchers */
 #define YOUNG_MS 2000        /* a request may be on its way */
 #define YOUNG_AT_END_MS 100
+#define UNSENT_BYTES 32768
 #define HANGUPS_MAX 256 /* at once; epoll goes round */
 
 static struct {
-    uint32_t max, open;
-    uint32_t sockets; /* includes the ended ones */
+    uint32_t max, streaming_max, open;
+    bool stream_ended; /* a STREAMING connection has begun to count again */
+    uint32_t sockets;  /* includes the ended ones */
     uint32_t by_protocol[CONNECTIONS_PROTOCOLS];
     uint64_t refusals[CONNECTIONS_REFUSALS];
     struct connection lists[CONNECTIONS_STATES]; /* heads; oldest first */
@@ -63,12 +67,36 @@ static uint32_t fitting(uint32_t max) {
     return fits;
 }
 
-uint32_t connections_start(uint32_t max) {
+/* Raises the soft limit further; returns how many STREAMING connections fit beside the others. */
+static uint32_t fitting_streams(uint32_t watches_max) {
+    struct rlimit limit;
+    rlim_t others = (rlim_t)all.max + CONNECTIONS_RESERVE + OTHER_DESCRIPTORS;
+    if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur >= others + watches_max)
+        return watches_max;
+    rlim_t before = limit.rlim_cur;
+    limit.rlim_cur = limit.rlim_max < others + watches_max ? limit.rlim_max : others + watches_max;
+    rlim_t allowed = setrlimit(RLIMIT_NOFILE, &limit) ? before : limit.rlim_cur;
+    uint32_t fits = allowed > others ? (uint32_t)(allowed - others) : 0;
+    if (fits < watches_max)
+        mrn_log_info("few_descriptors_for_watches",
+                     "watches_max=%u connections=%u do=\"let this process open more files (ulimit "
+                     "-n, LimitNOFILE), or lower http-connections-max\"",
+                     watches_max, fits);
+    return fits;
+}
+
+/* The open connections that count against `max`. */
+static uint32_t counted(void) {
+    return all.open - all.counts[CONNECTIONS_STREAMING];
+}
+
+uint32_t connections_start(uint32_t max, uint32_t watches_max) {
     all.max = fitting(max);
+    all.streaming_max = fitting_streams(watches_max);
     all.hangups = epoll_create1(EPOLL_CLOEXEC);
     for (int i = 0; i < CONNECTIONS_STATES; i++)
         all.lists[i].next = all.lists[i].previous = &all.lists[i];
-    return all.max + CONNECTIONS_RESERVE;
+    return all.max + CONNECTIONS_RESERVE + all.streaming_max;
 }
 
 static void end(struct connection *c) {
@@ -82,7 +110,7 @@ static void end(struct connection *c) {
 static struct connection *oldest(enum connections_state state) {
     struct connection *c = all.lists[state].next;
     assert(c); /* connections_start */
-    bool pressed = all.open > all.max + CONNECTIONS_RESERVE / 2;
+    bool pressed = counted() > all.max + CONNECTIONS_RESERVE / 2;
     return c != &all.lists[state] && (pressed || clock_now_ms() - c->since_ms >= YOUNG_MS) ? c
                                                                                            : NULL;
 }
@@ -95,7 +123,7 @@ static void change_state(struct connection *c, enum connections_state state) {
 
 static void make_room(void) {
     struct connection *c;
-    while (all.open - all.counts[CONNECTIONS_ABANDONED] > all.max &&
+    while (counted() - all.counts[CONNECTIONS_ABANDONED] > all.max &&
            ((c = oldest(CONNECTIONS_IDLE)) || (c = oldest(CONNECTIONS_HALF_CLOSED)) ||
             (c = oldest(CONNECTIONS_RECEIVING)) || (c = oldest(CONNECTIONS_ANSWERING)))) {
         if (c->state == CONNECTIONS_HALF_CLOSED)
@@ -107,7 +135,18 @@ static void make_room(void) {
 }
 
 bool connections_have_space(void) {
-    return all.sockets < all.max + CONNECTIONS_RESERVE;
+    return all.sockets - all.counts[CONNECTIONS_STREAMING] < all.max + CONNECTIONS_RESERVE;
+}
+
+bool connections_may_stream(void) {
+    return all.counts[CONNECTIONS_STREAMING] < all.streaming_max;
+}
+
+void connections_limit_queue(const struct connection *c) {
+    (void)setsockopt(c->socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &(int){UNSENT_BYTES}, sizeof(int));
+    /* TCP sends no keepalive probes while data is unacknowledged, as a keep-alive to a vanished host is. */
+    (void)setsockopt(c->socket, IPPROTO_TCP, TCP_USER_TIMEOUT, &(int){1000 * CONNECTIONS_IDLE_S},
+                     sizeof(int));
 }
 
 void connections_add(struct connection *c, int socket, enum connections_protocol protocol) {
@@ -118,7 +157,7 @@ void connections_add(struct connection *c, int socket, enum connections_protocol
     all.sockets++;
     all.by_protocol[protocol]++;
     all.open++;
-    bool full = all.open > all.max;
+    bool full = counted() > all.max;
     if (full)
         make_room();
     link_it(c, CONNECTIONS_IDLE);
@@ -141,6 +180,7 @@ enum connections_verdict connections_move(struct connection *c, enum connections
     enum connections_verdict verdict = CONNECTIONS_ENDED;
     c->request = NULL;
     if (!c->ended) {
+        all.stream_ended |= c->state == CONNECTIONS_STREAMING;
         unlink_it(c);
         if (state != CONNECTIONS_SERVING) /* those never make room */
             c->since_ms = clock_now_ms();
@@ -189,8 +229,9 @@ void connections_check_hangups(void) {
         else
             shutdown(c->socket, SHUT_RD); /* changes nothing, but wakes libmicrohttpd */
     }
-    if (all.counts[CONNECTIONS_HALF_CLOSED] && all.open > all.max)
+    if ((all.counts[CONNECTIONS_HALF_CLOSED] || all.stream_ended) && counted() > all.max)
         make_room();
+    all.stream_ended = false;
 }
 
 void **connections_abandoned(uint32_t *ret_count) {

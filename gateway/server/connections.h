@@ -10,6 +10,8 @@
  * HALF_CLOSED, RECEIVING, ANSWERING. A few more than `max` are accepted, so that /healthz is always
  * answered; calls on them are refused while `max` others are SERVING or WATCHING.
  *
+ * A connection that carries a watch is STREAMING. It does not count against `max`, and is never closed to make room.
+ *
  * An HTTP/2 connection is SERVING while any of its streams is, and is never HALF_CLOSED or ABANDONED.
  *
  * Threads: start: main's, before all else; the rest: the loop's.
@@ -34,6 +36,7 @@ enum connections_state {
     CONNECTIONS_ABANDONED,
     CONNECTIONS_ANSWERING,
     CONNECTIONS_WATCHING, /* a WebSocket */
+    CONNECTIONS_STREAMING,
     CONNECTIONS_STATES
 };
 
@@ -75,10 +78,14 @@ struct connections_facts {
 
 /* Returns how many sockets may be open. Fewer than asked for when the system gives fewer
  * descriptors; the log says so. */
-uint32_t connections_start(uint32_t max);
+uint32_t connections_start(uint32_t max, uint32_t watches_max);
 
 /* Whether another socket may be accepted. */
 bool connections_have_space(void);
+/* Whether there is a descriptor for another STREAMING connection. */
+bool connections_may_stream(void);
+/* Limits what the kernel queues for a connection that carries watches, so that a slow client skips to the newest response. */
+void connections_limit_queue(const struct connection *c);
 /* `c` starts IDLE. Others may be closed to make room. */
 void connections_add(struct connection *c, int socket, enum connections_protocol protocol);
 void connections_remove(struct connection *c);

@@ -16,6 +16,7 @@
 #include "gateway/server/learn.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
+#include "gateway/watch/watch.h"
 #include "proto/wire.h"
 #include "security/summary.h"
 
@@ -112,6 +113,8 @@ void server_metrics(struct request *r) {
     outside_facts(&outside);
     struct net_link link;
     net_link(r->server->net, &link);
+    const struct watch_facts watches = watch_facts();
+    const struct gateway_watch_stats watch_reads = gateway_watch_stats(r->server->gateway);
 #define METRICS_GATEWAY
 #include "common/metrics.def"
     security_write_metrics(net_security(r->server->net), out);

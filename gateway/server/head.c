@@ -31,6 +31,7 @@ static const struct {
     [HEAD_READ] = NAME("Maroon-Read"),
     [HEAD_MATCH] = NAME("If-None-Match"),
     [HEAD_AUTHORIZATION] = NAME("Authorization"),
+    [HEAD_ACCEPT] = NAME("Accept"),
     [HEAD_ACCEPT_ENCODING] = NAME("Accept-Encoding"),
     [HEAD_GRPC_TIMEOUT] = NAME("Grpc-Timeout"),
     [HEAD_GRPC_ENCODING] = NAME("Grpc-Encoding"),

@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "gateway/client_system.h"
 #include "gateway/server/connections.h"
+#include "gateway/server/http1_streams.h"
 #include "gateway/server/loop.h"
 #include "gateway/server/server.h"
 #include "gateway/server/tls.h"
@@ -34,7 +35,8 @@ struct daemon {
 struct http1_connection {
     struct connection connection;
     struct certificate *certificate;
-    uint64_t deadline_ms; /* of the TLS handshake; 0 once that has been checked */
+    struct http1_stream *stream; /* while a streamed response is being sent */
+    uint64_t deadline_ms;        /* of the TLS handshake; 0 once that has been checked */
     LIST_ENTRY(http1_connection) link;
 };
 
@@ -47,6 +49,10 @@ static struct {
 /* NULL if there was no memory for it; such a connection gets no request. */
 static struct connection *connection_of(struct MHD_Connection *connection) {
     return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+}
+
+static struct http1_connection *http1_of(const struct request *r) {
+    return (struct http1_connection *)connection_of(r->connection);
 }
 
 /* ---- waiting ---- */
@@ -151,7 +157,18 @@ static void abort_response(struct request *r) {
     (void)shutdown(socket, SHUT_RDWR);
 }
 
-static const struct transport HTTP1 = {each, peer, hold, suspend, resume, upgrade, abort_response};
+static void watch(struct request *r) {
+    connections_move(connection_of(r->connection), CONNECTIONS_STREAMING);
+    connections_limit_queue(connection_of(r->connection));
+}
+
+static void wake(struct request *r) {
+    if (http1_of(r)->stream)
+        http1_stream_wake(http1_of(r)->stream);
+}
+
+static const struct transport HTTP1 = {each,    peer,           hold,  suspend, resume,
+                                       upgrade, abort_response, watch, wake};
 
 /* ---- receiving ---- */
 
@@ -227,7 +244,26 @@ static struct MHD_Response *take_response(struct request *r) {
     return response;
 }
 
+/* on_request then closes the connection. */
+static void end_stream(struct request *r) {
+    http1_of(r)->stream = NULL;
+    MHD_resume_connection(r->connection);
+    loop_moved();
+}
+
+static enum MHD_Result start_stream(struct request *r) {
+    struct http1_connection *c = http1_of(r);
+    if (connections_move(&c->connection, CONNECTIONS_STREAMING) != CONNECTIONS_ENDED)
+        c->stream = http1_stream_open(r, &c->connection, end_stream);
+    if (!c->stream)
+        return MHD_NO;
+    MHD_suspend_connection(r->connection);
+    return MHD_YES;
+}
+
 static enum MHD_Result send_response(struct request *r) {
+    if (r->response.stream)
+        return start_stream(r);
     struct MHD_Response *response = server_has_response(r) ? take_response(r) : NULL;
     if (!response)
         return MHD_NO;
@@ -247,6 +283,8 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *connection,
     struct request *r = *context;
     if (r && r->submitted && still_waits(r))
         return MHD_YES;
+    if (r && r->response.stream)
+        return http1_of(r)->stream ? MHD_YES : MHD_NO;
     if (r && r->submitted) /* hundreds of other connections have used the cache since */
         cache_fetch(r, sizeof *r);
     loop_moved();
@@ -424,6 +462,7 @@ bool http1_has_work(void) {
 }
 
 void http1_stop(void) {
+    http1_streams_stop();
     for (struct daemon *daemon = all.daemons; daemon < all.daemons + 2; daemon++)
         if (daemon->handle)
             MHD_stop_daemon(daemon->handle);

@@ -9,7 +9,10 @@
 
 #define CONNECTION_WINDOW_BYTES (16 << 20)
 #define OUTPUT_BYTES 65536 /* for one connection in one round */
-#define GOAWAY_MS 500      /* between the two, if the client does not answer the PING */
+#define KEEP_ALIVE_MS \
+    20000 /* longer than that of server-sent events, which makes a PING unnecessary */
+#define WATCH_STREAMS_STEP 64
+#define GOAWAY_MS 500 /* between the two, if the client does not answer the PING */
 
 static struct {
     nghttp2_session_callbacks *callbacks;
@@ -46,6 +49,22 @@ static bool has_queued_frames(const struct http2_connection *c) {
     return c->link.established && nghttp2_session_get_outbound_queue_size(c->session);
 }
 
+/* The limit on concurrent streams follows the number of watches in steps, so that watches never keep a client from making
+ * calls. It changes only when the client has acknowledged the last change. Returns whether it did. */
+static bool adjust_stream_limit(struct http2_connection *c) {
+    if (c->watch_count < c->watch_streams + WATCH_STREAMS_STEP &&
+        c->watch_count + 2 * WATCH_STREAMS_STEP > c->watch_streams)
+        return false;
+    if (nghttp2_session_get_local_settings(c->session, NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS) !=
+        HTTP2_STREAMS_MAX + c->watch_streams)
+        return false;
+    c->watch_streams = c->watch_count / WATCH_STREAMS_STEP * WATCH_STREAMS_STEP;
+    const nghttp2_settings_entry limit = {NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                          HTTP2_STREAMS_MAX + c->watch_streams};
+    c->failed |= nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, &limit, 1) != 0;
+    return true;
+}
+
 /* nghttp2 may have queued a GOAWAY of its own, and keeps opening streams until that is sent. It then refuses them. So a
  * request may start only while no frame is queued. */
 static bool exchange(struct http2_connection *c) {
@@ -53,6 +72,7 @@ static bool exchange(struct http2_connection *c) {
         return false;
     bool changed = c->link.output_bytes < OUTPUT_BYTES && !has_queued_frames(c) &&
                    nghttp2_session_want_read(c->session) && http2_streams_start(c);
+    changed |= adjust_stream_limit(c);
     if (c->owes_window) {
         http2_streams_grant(c);
         changed = true;
@@ -105,6 +125,7 @@ void http2_send_last_goaway(struct http2_connection *c) {
 
 static void update_state(struct http2_connection *c) {
     enum connections_state state = c->serving_count     ? CONNECTIONS_SERVING
+                                   : c->watch_count     ? CONNECTIONS_STREAMING
                                    : c->answering_count ? CONNECTIONS_ANSWERING
                                    : c->stream_count    ? CONNECTIONS_RECEIVING
                                                         : CONNECTIONS_IDLE;
@@ -172,7 +193,19 @@ static void on_ready(struct loop_watcher *watcher, uint32_t events) {
 
 static bool is_idle(const struct http2_connection *c, uint64_t now_ms) {
     return now_ms - c->active_ms >= UINT64_C(1000) * CONNECTIONS_IDLE_S && !c->serving_count &&
-           (!c->streaming_count || c->link.output_bytes || c->unsent_bytes);
+           (!(c->streaming_count + c->watch_count) || c->link.output_bytes || c->unsent_bytes);
+}
+
+/* gRPC and Connect streams have no empty message, so the connection carries their keep-alive. */
+static bool needs_ping(const struct http2_connection *c, uint64_t now_ms) {
+    return c->watch_count && c->goaway == HTTP2_OPEN && now_ms - c->active_ms >= KEEP_ALIVE_MS &&
+           now_ms - c->pinged_ms >= KEEP_ALIVE_MS;
+}
+
+static void send_ping(struct http2_connection *c, uint64_t now_ms) {
+    c->pinged_ms = now_ms;
+    c->failed |= nghttp2_submit_ping(c->session, NGHTTP2_FLAG_NONE, NULL) != 0;
+    http2_schedule(c);
 }
 
 void http2_tick(void) {
@@ -186,6 +219,8 @@ void http2_tick(void) {
             terminate(c, true);
         else if (c->goaway == HTTP2_NOTIFIED && now_ms >= c->deadline_ms)
             http2_send_last_goaway(c);
+        else if (needs_ping(c, now_ms))
+            send_ping(c, now_ms);
         else if (c->streaming_count)
             http2_streams_poll(c);
         else if (c->owes_window) /* eviction may have freed memory */

@@ -12,7 +12,7 @@
 #include "gateway/server/tls.h"
 #include "gateway/server/transport.h"
 
-#define HTTP2_STREAMS_MAX 256
+#define HTTP2_STREAMS_MAX 256 /* beside watches */
 #define HTTP2_STREAM_WINDOW_BYTES 131072
 
 /* ---- http2_link.c: a byte stream, with or without TLS ---- */
@@ -100,6 +100,9 @@ struct http2_connection {
     struct http2_streams ready;   /* have arrived, and have not reached the routes */
     struct http2_stream *opening; /* whose headers are arriving */
     uint32_t stream_count, serving_count, answering_count, streaming_count;
+    uint32_t watch_count;   /* among stream_count, but not among the other three */
+    uint32_t watch_streams; /* that SETTINGS allows beyond HTTP2_STREAMS_MAX */
+    uint64_t pinged_ms;
     int32_t last_started_id; /* the highest that has reached the routes */
     size_t unsent_bytes;     /* of response bodies */
     size_t header_bytes;     /* decoded from the current read */

@@ -39,7 +39,7 @@ struct http2_stream {
     bool waiting;   /* from hold or suspend, until the loop has seen the resume */
     bool abandoned; /* it was closed while it waited */
     bool expects;   /* it asked for 100 Continue, and has sent no data */
-    bool duplex, streaming, aborted;
+    bool duplex, streaming, aborted, is_watch;
     bool wants_input;                /* its streamed response has nothing to send */
     size_t sent_bytes, unsent_bytes; /* of response.body */
     size_t ungranted_bytes;          /* received, and not yet returned to the stream's window */
@@ -61,13 +61,13 @@ static void set_phase(struct http2_stream *s, enum phase phase) {
     struct http2_connection *c = s->connection;
     if (s->phase == PHASE_READY)
         TAILQ_REMOVE(&c->ready, s, queue_link);
-    c->serving_count -= s->phase == PHASE_SERVING;
-    c->answering_count -= s->phase == PHASE_ANSWERING;
+    c->serving_count -= s->phase == PHASE_SERVING && !s->is_watch;
+    c->answering_count -= s->phase == PHASE_ANSWERING && !s->is_watch;
     s->phase = phase;
     if (phase == PHASE_READY)
         TAILQ_INSERT_TAIL(&c->ready, s, queue_link);
-    c->serving_count += phase == PHASE_SERVING;
-    c->answering_count += phase == PHASE_ANSWERING;
+    c->serving_count += phase == PHASE_SERVING && !s->is_watch;
+    c->answering_count += phase == PHASE_ANSWERING && !s->is_watch;
 }
 
 static void set_unsent(struct http2_stream *s, size_t bytes) {
@@ -76,7 +76,8 @@ static void set_unsent(struct http2_stream *s, size_t bytes) {
 }
 
 static void set_streaming(struct http2_stream *s, bool streaming) {
-    s->connection->streaming_count += (uint32_t)streaming - (uint32_t)s->streaming;
+    if (!s->is_watch)
+        s->connection->streaming_count += (uint32_t)streaming - (uint32_t)s->streaming;
     s->streaming = streaming;
 }
 
@@ -88,13 +89,15 @@ static void count_memory(struct http2_stream *s) {
 }
 
 static bool may_open(const struct http2_connection *c) {
-    return c->stream_count <
-           (all.stream_bytes < ALL_STREAMS_BYTES ? HTTP2_STREAMS_MAX : FEW_STREAMS);
+    return c->stream_count < (all.stream_bytes < ALL_STREAMS_BYTES
+                                  ? HTTP2_STREAMS_MAX + c->watch_streams
+                                  : FEW_STREAMS + c->watch_count);
 }
 
 static void leave_connection(struct http2_stream *s) {
     TAILQ_REMOVE(&s->connection->streams, s, link);
     s->connection->stream_count--;
+    s->connection->watch_count -= s->is_watch;
     s->connection = NULL;
 }
 
@@ -204,7 +207,35 @@ static void abort_response(struct request *r) {
     http2_schedule(s->connection);
 }
 
-static const struct transport HTTP2 = {each, peer, hold, suspend, resume, upgrade, abort_response};
+/* watches-max bounds the memory of these streams. */
+static void watch(struct request *r) {
+    struct http2_stream *s = r->connection;
+    struct http2_connection *c = s->connection;
+    s->is_watch = true;
+    c->serving_count--;
+    if (!c->watch_count++)
+        connections_limit_queue(&c->connection);
+    if (!c->serving_count) /* now, so that the requests of other connections don't find it serving */
+        (void)connections_move(&c->connection, CONNECTIONS_STREAMING);
+    all.stream_bytes -= s->counted_bytes;
+    s->counted_bytes = 0;
+}
+
+static void wake(const struct http2_stream *s) {
+    if (s->streaming && !s->unsent_bytes)
+        (void)nghttp2_session_resume_data(s->connection->session, s->id);
+}
+
+static void wake_watch(struct request *r) {
+    const struct http2_stream *s = r->connection;
+    if (s->unsent_bytes)
+        return; /* it asks for more when the client has read that */
+    wake(s);
+    http2_schedule(s->connection);
+}
+
+static const struct transport HTTP2 = {each,    peer,           hold,  suspend,   resume,
+                                       upgrade, abort_response, watch, wake_watch};
 
 /* ---- sending ---- */
 
@@ -393,15 +424,11 @@ void http2_streams_continue(void) {
     loop_moved();
 }
 
-static void wake(const struct http2_stream *s) {
-    if (s->streaming && !s->unsent_bytes)
-        (void)nghttp2_session_resume_data(s->connection->session, s->id);
-}
-
 void http2_streams_poll(struct http2_connection *c) {
     struct http2_stream *s;
     TAILQ_FOREACH(s, &c->streams, link) {
-        wake(s);
+        if (!s->is_watch)
+            wake(s);
     }
     http2_schedule(c);
 }

@@ -342,3 +342,12 @@ bool learn_request(struct request *request) {
     pthread_mutex_unlock(&learn.mutex);
     return takes;
 }
+
+bool learn_soon(void) {
+    pthread_mutex_lock(&learn.mutex);
+    bool runs = learn.runs;
+    learn.wanted = true;
+    pthread_cond_signal(&learn.cond);
+    pthread_mutex_unlock(&learn.mutex);
+    return runs;
+}

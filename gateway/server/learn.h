@@ -27,5 +27,7 @@ bool learn_settled(void);
 /* Lets the request wait for the next look: what it names may just have been deployed. Its `unseen` says that no node
  * answered. False: nobody looks. */
 bool learn_request(struct request *request);
+/* Asks for a look without waiting for it. Returns false if nobody looks. */
+bool learn_soon(void);
 
 #endif

@@ -27,6 +27,8 @@ static const struct {
     [LIMITS_BUFFERS] = {"http-buffer-bytes",
                         "large requests get 503, and responses that clients do not read are "
                         "dropped: raise the key if the clients are legitimate"},
+    [LIMITS_WATCHES] = {"watches-max", "more watches get 503: raise the key and the limit on open "
+                                       "files (LimitNOFILE), or add gateways"},
 };
 
 static struct { _Atomic uint64_t count, quiet_until_s; } reached[LIMITS_COUNT];

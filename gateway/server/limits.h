@@ -17,6 +17,7 @@ enum limits_kind {
     LIMITS_RESULTS,         /* http-results-bytes */
     LIMITS_WATCHERS,        /* of /v1/monitor */
     LIMITS_BUFFERS,         /* http-buffer-bytes */
+    LIMITS_WATCHES,         /* watches-max */
     LIMITS_COUNT
 };
 

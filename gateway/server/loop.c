@@ -10,6 +10,7 @@
 #include "gateway/server/http1.h"
 #include "gateway/server/http2.h"
 #include "gateway/server/server.h"
+#include "gateway/watch/watch.h"
 
 #define STEP_BYTES 1024 /* of a body take as long as a request without one */
 #define TICK_US 100000
@@ -112,6 +113,7 @@ static void tick(void) {
     http1_tick();
     http2_tick();
     buffers_tick();
+    watch_tick();
     if (loop.alone)
         return;
     http1_time_out_abandoned(loop.gateway);
@@ -132,6 +134,7 @@ static void run_round(void) {
     }
     loop.quiesced = draining;
     poll_sockets();
+    watch_run();
     http2_run();
     http1_run();
     accept_resume();
@@ -152,7 +155,7 @@ static void run_rounds(void) {
 /* To the library a held request is work that is left, so it cannot say then whether there is more. That waits for
  * the next pass, which comes within a millisecond while a call is under way. */
 static bool has_work(void) {
-    return loop.moved || atomic_load(&loop.woken) || http2_has_work() ||
+    return loop.moved || atomic_load(&loop.woken) || http2_has_work() || watch_has_work() ||
            (!loop.held && http1_has_work());
 }
 
@@ -161,8 +164,9 @@ bool loop_start(struct server *server, int listener, int local_listener) {
     loop.epoll = epoll_create1(EPOLL_CLOEXEC);
     buffers_start(server->config.http_buffer_bytes);
     if (loop.epoll < 0 ||
-        !http1_start(server, connections_start(server->config.http_connections_max)) ||
-        !http2_start(server) || !accept_start(listener, local_listener))
+        !http1_start(server, connections_start(server->config.http_connections_max,
+                                               server->config.watches_max)) ||
+        !watch_start(server) || !http2_start(server) || !accept_start(listener, local_listener))
         return false;
     loop.guest =
         (struct gateway_guest){.fds = {loop.epoll, http1_descriptor(false), http1_descriptor(true)},
@@ -176,6 +180,7 @@ void loop_stop(void) {
     http2_stop();
     http1_stop();
     accept_stop();
+    watch_stop();
     close(loop.epoll);
 }
 

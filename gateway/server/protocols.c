@@ -14,6 +14,7 @@
 
 #define BLANKS " \t"
 #define GRPC_TYPE "application/grpc"
+#define CONNECT_FLAG_END_OF_STREAM 0x02
 #define TIMEOUT_DIGITS_MAX 10 /* of Connect-Timeout-Ms */
 
 /* ---- the protocol ---- */
@@ -71,8 +72,8 @@ static void refuse_type(struct request *r, const char *type) {
     else if (starts_with(type, GRPC_TYPE))
         why = "the codec after '+' in Content-Type must be proto or json";
     else if (starts_with(type, "application/connect+"))
-        why = "Connect streams are not supported: unary calls are application/json or "
-              "application/proto";
+        why = "a Connect stream needs an rpc that is declared with (maroon.watch), and the codec "
+              "json or proto; unary calls are application/json or application/proto";
     server_refuse(r, MRN_CODE_UNKNOWN, 415, why);
     server_header(r, "Accept-Post",
                   "application/json, application/proto, application/grpc, application/grpc-web");
@@ -113,7 +114,7 @@ bool server_check_protocol(struct request *r, uint64_t *ret_timeout_us) {
     r->connect = version || r->protocol != PROTOCOL_CONNECT;
     if (r->protocol != PROTOCOL_CONNECT)
         return check_encoding(r) && grpc_check_headers(r, ret_timeout_us);
-    bool typed = !r->get && !r->route; /* those two have chosen already */
+    bool typed = !r->get && !r->route && !r->enveloped; /* those have chosen already */
     if (typed)
         r->json = type && head_type_is(type, "application/json");
     if (typed && (!type || (!r->json && !head_type_is(type, "application/proto"))))
@@ -167,11 +168,12 @@ bool server_decode_body(struct request *r) {
     const char *coding = r->get ? NULL : r->head.values[HEAD_ENCODING];
     if (server_refuse_body(r))
         return false;
-    if (r->decoded || (!coding && r->protocol == PROTOCOL_CONNECT))
+    bool has_frame = r->protocol != PROTOCOL_CONNECT || r->enveloped;
+    if (r->decoded || (!coding && !has_frame))
         return true;
     r->decoded = true;
     return check_encoding(r) && (gzip_coding(coding) != CODING_GZIP || server_inflate_body(r)) &&
-           (r->protocol == PROTOCOL_CONNECT || grpc_take_message(r));
+           (!has_frame || grpc_take_message(r));
 }
 
 /* ---- responses ---- */
@@ -203,27 +205,52 @@ static void find_details(const struct request *r, struct details *ret_details) {
             ret_details->retry_s = (uint32_t)strtoul(header.value, NULL, 10);
 }
 
-static void encode_connect_error(struct response *response, const struct details *details) {
-    struct buffer text = {.capacity_bytes = TEXT_ESCAPED_MAX(response->body_bytes) + 128};
-    char *start = malloc(text.capacity_bytes);
-    if (!start) {
-        response->no_memory = true;
+void server_write_error(struct buffer *out, uint32_t code, struct bytes message,
+                        const struct details *details) {
+    char *escaped = malloc(TEXT_ESCAPED_MAX(pb_length(message)) + 1);
+    if (!escaped) {
+        out->failed = true;
         return;
     }
-    text.bytes = (uint8_t *)start;
-    text.length_bytes =
-        (size_t)snprintf(start, 64, "{\"code\":\"%s\",\"message\":\"",
-                         response->code ? mrn_code_text(response->code) : "unknown");
-    text.length_bytes +=
-        text_escape(start + text.length_bytes, response->body, response->body_bytes);
-    buffer_add_text(&text, "\"");
+    buffer_add_text(out, "{\"code\":\"");
+    buffer_add_text(out, code ? mrn_code_text(code) : "unknown");
+    buffer_add_text(out, "\",\"message\":\"");
+    buffer_add(
+        out, pb_bytes(escaped, text_escape(escaped, (const char *)message.at, pb_length(message))));
+    buffer_add_text(out, "\"");
     if (*details->reason)
-        details_write_json(&text, details);
-    buffer_add_text(&text, "}");
+        details_write_json(out, details);
+    buffer_add_text(out, "}");
+    free(escaped);
+}
+
+void server_write_end_of_stream(struct buffer *out, uint32_t code, struct bytes message,
+                                const struct details *details) {
+    size_t start = out->length_bytes;
+    buffer_add(out, pb_bytes((uint8_t[GRPC_PREFIX_BYTES]){0}, GRPC_PREFIX_BYTES));
+    buffer_add_text(out, "{\"error\":");
+    server_write_error(out, code, message, details);
+    buffer_add_text(out, "}");
+    if (!out->failed)
+        grpc_write_prefix(out->bytes + start, CONNECT_FLAG_END_OF_STREAM,
+                          out->length_bytes - start - GRPC_PREFIX_BYTES);
+}
+
+const char *server_envelope_type(const struct request *r) {
+    return r->json ? "application/connect+json" : "application/connect+proto";
+}
+
+/* A Connect stream has the status 200 even if it fails at once. */
+static void encode_connect_error(struct request *r, const struct details *details) {
+    struct response *response = &r->response;
+    struct buffer text = {0};
+    (r->enveloped ? server_write_end_of_stream : server_write_error)(
+        &text, response->code, pb_bytes(response->body, response->body_bytes), details);
     free(response->body);
     response->body = (char *)text.bytes;
     response->body_bytes = text.length_bytes;
-    response->type = "application/json";
+    response->type = r->enveloped ? server_envelope_type(r) : "application/json";
+    response->status = r->enveloped ? 200 : response->status;
     response->no_memory |= text.failed;
 }
 
@@ -234,7 +261,7 @@ void server_encode_response(struct request *r) {
         struct details details;
         find_details(r, &details);
         if (r->protocol == PROTOCOL_CONNECT)
-            encode_connect_error(&r->response, &details);
+            encode_connect_error(r, &details);
         else
             grpc_encode_error(r, &details);
     } else if (r->protocol == PROTOCOL_CONNECT) {

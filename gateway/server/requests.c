@@ -7,6 +7,7 @@
 
 #include "common/percent.h"
 #include "gateway/server/loop.h"
+#include "gateway/watch/watch.h"
 
 struct mrn_gateway_limits server_limits(const struct server *server) {
     struct mrn_gateway_limits limits;
@@ -30,6 +31,8 @@ struct request *server_request_new(struct server *server, const struct transport
 }
 
 void server_request_free(struct request *r) {
+    if (r->watch)
+        watch_free(r->watch);
     catalog_give(r->catalog);
     auth_request_free(r);
     free(r->tag);
@@ -54,12 +57,14 @@ bool server_advance(struct request *r) {
         r->routes_again = false;
         if (server_route(r))
             return true;
-    } else if (!server_has_response(r) && server_answer(r))
+    } else if (r->watch)
+        watch_respond(r);
+    else if (!server_has_response(r) && server_answer(r))
         return true;
     if (r->response.status == 401)
         auth_add_challenge(r);
     /* Some proxies cache the response to a GET although the request had a credential. */
-    if (r->caller && !r->tag && strcmp(r->method, "POST") != 0)
+    if (r->caller && !r->tag && !r->response.stream && strcmp(r->method, "POST") != 0)
         server_header(r, "Cache-Control", "no-store");
     server_add_origin(r);
     server_encode_response(r);

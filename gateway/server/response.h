@@ -14,11 +14,11 @@
 
 struct request;
 
-/* Produces a response piece by piece. Only HTTP/2 supports it. The transport first sends the headers and the body that the
- * response already has. */
+/* Produces a response piece by piece. HTTP/1.1 supports it only for watches. The transport first sends the headers, and in
+ * HTTP/2 the body that the response already has. */
 struct response_stream {
     /* The transport calls this when it has sent r->response.body, when more of the request has arrived, when the gateway
-     * stops, and several times a second while the stream waits. To send something, set r->response.body (from malloc) and
+     * stops, and several times a second while the stream waits; for a watch, after `wake` instead. To send something, set r->response.body (from malloc) and
      * body_bytes. Return false to end the response after that body, with the trailers. It must not hold or suspend.
      *
      * A duplex request (server_is_duplex) collects its input in r->body: remove what you have handled with

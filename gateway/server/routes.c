@@ -73,7 +73,8 @@ static void answer_preflight(struct request *r, const char *methods) {
         headers
             ? headers
             : "Content-Type, Connect-Protocol-Version, Connect-Timeout-Ms, "
-              "Authorization, Idempotency-Key, Prefer, Maroon-Epoch, Maroon-Cluster, Maroon-Read");
+              "Authorization, Idempotency-Key, Prefer, Maroon-Epoch, Maroon-Cluster, Maroon-Read, "
+              "Last-Event-ID");
     server_header(r, "Access-Control-Max-Age", "7200");
 }
 

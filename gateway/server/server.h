@@ -16,6 +16,7 @@
 
 #include "config/config.h"
 #include "gateway/auth/auth.h"
+#include "gateway/grpc/details.h"
 #include "gateway/server/buffers.h"
 #include "gateway/server/catalog.h"
 #include "gateway/server/head.h"
@@ -43,6 +44,8 @@ struct target { /* what a path names */
     const char *service;
     const ProtobufCMethodDescriptor *method;
     bool reads; /* it changes nothing */
+    const ProtobufCMethodDescriptor
+        *stream; /* the declared stream that watches `method`, or NULL */
 };
 
 enum request_wait {
@@ -77,6 +80,7 @@ struct request {
     enum request_protocol protocol;
     bool decoded,
         framed;         /* the request's body is a bare message; the response's has gRPC's frames */
+    bool enveloped;     /* it is a Connect stream, whose messages and errors travel in frames */
     const char *reason; /* ErrorInfo.reason of the gateway's error; NULL for a method's */
     const char *service; /* of the call, in `catalog` */
     bool connect;        /* asked by a client of Connect or gRPC */
@@ -97,6 +101,7 @@ struct request {
     struct mrn_gateway_answer answer; /* bytes: malloc'ed copy */
     char *waits_for;                  /* of a durable call; malloc'ed */
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
+    struct watch *watch;              /* NULL unless it is one; see gateway/watch/watch.h */
     struct response response;
 };
 
@@ -211,6 +216,13 @@ bool server_inflate_body(struct request *r);
 
 /* Compresses the response's body if it is long and the client accepts gzip. Returns whether it did. */
 bool server_compress_body(struct request *r);
+/* Write a Connect error, and the frame that ends a Connect stream with that error. */
+void server_write_error(struct buffer *out, uint32_t code, struct bytes message,
+                        const struct details *details);
+void server_write_end_of_stream(struct buffer *out, uint32_t code, struct bytes message,
+                                const struct details *details);
+/* The content type of a Connect stream. */
+const char *server_envelope_type(const struct request *r);
 /* The last step before a response is sent. */
 void server_encode_response(struct request *r);
 

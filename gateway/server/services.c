@@ -64,8 +64,15 @@ static json_t *list_method(const struct catalog *catalog, const struct catalog_s
     json_t *method =
         json_pack("{s:s, s:s+++, s:s, s:s}", "name", m->name, "path", "/", s->name, "/", m->name,
                   "request", m->input->name, "response", m->output->name);
-    if (service->reads[place]) /* as in the .proto */
+    if (service->reads[place] && !service->watches[place]) /* as in the .proto */
         json_object_set_new(method, "idempotencyLevel", json_string("NO_SIDE_EFFECTS"));
+    if (service->watches[place]) { /* it has the access rules of that method */
+        json_object_set_new(method, "watches", json_string(service->watches[place]->name));
+        place = (unsigned)(service->watches[place] - s->methods);
+        if (service->allow[place].count)
+            json_object_set_new(method, "allow", list_rules(&service->allow[place]));
+        return method;
+    }
     if (service->durable[place])
         json_object_set_new(method, "durable", json_true());
     if (service->routes[place].count)
@@ -210,6 +217,29 @@ static void add_security(const struct document *into, json_t *operation,
         (void)json_object_set_new(operation, "x-maroon-allow", list_rules(allow));
 }
 
+/* OpenAPI cannot describe Connect's or gRPC's frames, so a declared stream appears as server-sent events. */
+static json_t *stream(const struct document *into, const struct catalog_service *of,
+                      unsigned place) {
+    const ProtobufCServiceDescriptor *service = of->descriptor;
+    const ProtobufCMethodDescriptor *m = &service->methods[place], *watched = of->watches[place];
+    json_t *events = json_pack("{s:s, s:{s:{s:{s:s}, s:o}}}", "description",
+                               "server-sent events: the data of each is the whole response, and "
+                               "the event `error` is the last",
+                               "content", "text/event-stream", "schema", "type", "string",
+                               "x-maroon-event-data", gateway_schema_reference(m->output));
+    json_t *last_id =
+        header_parameter("Last-Event-ID", "the id of the last event before a reconnect",
+                         json_pack("{s:s}", "type", "string"));
+    json_t *operation =
+        json_pack("{s:s++, s:[s], s:s, s:[o], s:{s:b, s:{s:{s:o}}}, s:{s:o, s:o}}", "operationId",
+                  service->name, ".", m->name, "tags", service->name, "x-maroon-watch",
+                  watched->name, "parameters", last_id, "requestBody", "required", 1, "content",
+                  "application/json", "schema", gateway_schema_reference(m->input), "responses",
+                  "200", events, "default", error_answer());
+    add_security(into, operation, &of->allow[watched - service->methods]);
+    return json_pack("{s:o}", "post", operation);
+}
+
 static bool describe_service(const struct document *into, const struct catalog_service *of) {
     const ProtobufCServiceDescriptor *service = of->descriptor;
     json_t *paths = into->paths, *schemas = into->schemas;
@@ -218,10 +248,11 @@ static bool describe_service(const struct document *into, const struct catalog_s
         if (of->internal[i] || http_rule_webhook(&of->allow[i]))
             continue;
         json_t *path = json_pack("s+++", "/", service->name, "/", m->name);
-        json_t *methods = call(service, m);
-        if (of->reads[i])
+        json_t *methods = of->watches[i] ? stream(into, of, i) : call(service, m);
+        if (of->reads[i] && !of->watches[i])
             json_object_set_new(methods, "get", get(service, m));
-        add_security(into, json_object_get(methods, "post"), &of->allow[i]);
+        if (!of->watches[i])
+            add_security(into, json_object_get(methods, "post"), &of->allow[i]);
         add_security(into, json_object_get(methods, "get"), &of->allow[i]);
         bool added = path && gateway_schema_add(schemas, m->input) &&
                      gateway_schema_add(schemas, m->output) &&

@@ -43,6 +43,10 @@ struct transport {
     const char *(*upgrade)(struct request *r);
     /* Gives up a response that is being sent, to free its memory. */
     void (*abort)(struct request *r);
+    /* The request is a watch: it no longer counts as a call, and its streamed response is not polled. */
+    void (*watch)(struct request *r);
+    /* The streamed response of a watch may have something to send. Call it from outside the transport. */
+    void (*wake)(struct request *r);
 };
 
 /* `method` and `url` must live as long as the request. `url` is the path as it was sent, without the query. Returns NULL if
