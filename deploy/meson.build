@@ -22,6 +22,8 @@ foreach example : ['counter', 'shop', 'orderbook', 'bank', 'reminder', 'jobs', '
     install_data('../examples' / example / file, install_dir: get_option('datadir') / 'doc' / 'maroon' / 'examples' / example)
   endforeach
 endforeach
+install_data('../examples/messenger/README.md', '../examples/messenger/index.html',
+  install_dir: get_option('datadir') / 'doc' / 'maroon' / 'examples' / 'messenger')
 install_data('etc/node.conf', 'etc/gateway.conf', install_dir: get_option('sysconfdir') / 'maroon')
 
 # Man pages: of the config's table, or of what the tool says of itself.

@@ -1,4 +1,4 @@
-/* messenger.v1.Messenger: rooms whose members wait for the next message. */
+/* messenger.v1.Messenger: rooms whose members watch the newest messages. */
 #include "messenger.h"
 
 #define PATIENCE (60 * MRN_SECOND)
@@ -12,6 +12,15 @@ enum mrn_code messenger_send(const struct messenger_message *request,
     *response = *request;
     response->number = room.count;
     messenger_message_insert(response);
+    return MRN_CODE_OK;
+}
+
+/* A watch of this method runs it again whenever a message is added to the room. */
+enum mrn_code messenger_recent(const struct messenger_recent_request *request,
+                               struct messenger_messages *response) {
+    struct messenger_message_scan scan = messenger_message_in_room_before(
+        request->room, request->before ? request->before : UINT64_MAX);
+    response->messages_count = mrn_list(response->messages, messenger_message_next, &scan);
     return MRN_CODE_OK;
 }
 

@@ -14,6 +14,22 @@ static void say(const char *text) {
     mrn_call_ok(messenger_send, &message, &message);
 }
 
+MRN_TEST(recent_messages_come_last_first_and_in_pages) {
+    struct messenger_recent_request request = {.room = "tea"};
+    struct messenger_messages got;
+    mrn_call_ok(messenger_recent, &request, &got);
+    mrn_check_equal(got.messages_count, 0);
+    for (uint32_t i = 0; i < 25; i++)
+        say("hello");
+    mrn_call_ok(messenger_recent, &request, &got);
+    mrn_check_equal(got.messages_count, 20);
+    mrn_check_equal(got.messages[0].number, 25);
+    request.before = got.messages[19].number;
+    mrn_call_ok(messenger_recent, &request, &got);
+    mrn_check_equal(got.messages_count, 5);
+    mrn_check_equal(got.messages[0].number, 5);
+}
+
 MRN_TEST(all_members_get_the_next_message) {
     uint64_t members[100];
     struct messenger_messages got;
