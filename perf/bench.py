@@ -1,6 +1,6 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security]
+    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security] [watches]
              [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
 
 The default is user (only as root), floor, epoch and throughput.
@@ -389,11 +389,16 @@ def security(options):
     security_cost.security(options)
 
 
+def watches(options):
+    import watches as profile
+    profile.watches(options)
+
+
 def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
                 "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
-                "security": security}
+                "security": security, "watches": watches}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)

@@ -304,10 +304,42 @@ service Other {{
     compiles()
 
 
+def streams():
+    read = "rpc Get(M) returns (M) { option idempotency_level = NO_SIDE_EFFECTS; }"
+    watch = 'option (maroon.watch) = "Get";'
+    check_annotated(f"""
+message M {{ bool a = 1; }} message N {{}}
+service S {{
+  {read} rpc Do(M) returns (M);
+  rpc Good(M) returns (stream M) {{ {watch} }}
+  rpc A(M) returns (M) {{ {watch} }}  // must take one request and return a stream
+  rpc B(stream M) returns (stream M) {{ {watch} }}  // must take one request and return a stream
+  rpc C(N) returns (stream M) {{ {watch} }}  // another request type
+  rpc D(M) returns (stream N) {{ {watch} }}  // another response type
+  rpc E(M) returns (stream M) {{ option (maroon.watch) = "S.Get"; }}  // no such method
+  rpc F(M) returns (stream M) {{ option (maroon.watch) = "Do"; }}  // only reads can be watched
+  rpc G(M) returns (stream M) {{ option (maroon.watch) = "Good"; }}  // that is a stream
+  rpc H(M) returns (stream M) {{ {watch} option (maroon.durable) = true; }}  // cannot have (maroon.durable)
+  rpc I(M) returns (stream M);  // name it in `option (maroon.watch)`
+}}
+service T {{ option (maroon.external) = true; {read} rpc J(M) returns (stream M) {{ {watch} }} }}  // cannot have streams""")
+    good = f"message M {{ bool a = 1; }} service S {{ rpc Follow(M) returns (stream M) {{ {watch} }} {read} }}"
+    assert generate(good) == (True, []) and '"call_v2"' in pathlib.Path("in_main.c").read_text()
+    assert "s_follow" not in pathlib.Path("in.h").read_text()
+    expect(generate(ABI_1 + good)[1], ("in.proto", "needs ABI 2"))
+    for language in ("ts", "rust"):
+        pathlib.Path(language).mkdir()
+        pathlib.Path("in.proto").write_text(HEAD + good)
+        subprocess.run(["protoc", f"--plugin={PLUGIN}", f"-I{INCLUDE}", "-I.", f"--maroon_out=lang={language}:{language}", "in.proto"],
+                       check=True)
+        code = "".join(path.read_text() for path in pathlib.Path(language).rglob("*") if path.is_file())
+        assert "shop.v1.S" in code and not re.search(r"\bfollow[(:]", code), "a stream needs no handler"
+
+
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
         for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, names,
-                     access_rules, unreadable_options):
+                     access_rules, unreadable_options, streams):
             test()
 
 
