@@ -16,7 +16,7 @@
 
 /* The flags of `maroonctl import`. NULL: not given. */
 struct ctl_import_flags {
-    const char *format, *gateway, *token_file, *ca_file;
+    const char *gateway, *token_file, *ca_file;
     const char *encoding, *delimiter, *decimal, *date_order, *time_zone, *null, *quoted_empty;
     char ignore[CTL_LIST_BYTES];
     bool exponents, verbatim;
@@ -42,6 +42,7 @@ struct ctl_options {
     uint64_t days;                                     /* cert issue; 0: not given */
     char roles[CTL_LIST_BYTES], hosts[CTL_LIST_BYTES]; /* cert issue */
     struct ctl_import_flags import;
+    const char *format;        /* NULL: not given */
     const char *stage, *older; /* NULL: not said */
 };
 

@@ -9,6 +9,7 @@
 #include "ctl/ctl_revoke.h"
 #include "ctl/ctl_security.h"
 #include "ctl/ctl_task.h"
+#include "ctl/import_command.h"
 
 #define ARGUMENTS(synopsis, least, most) \
     .arguments = (synopsis), .arguments_min = (least), .arguments_max = (most)
@@ -184,6 +185,36 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--applications"}},
      .sets = CTL_SET_NODES,
      .run = ctl_app_rows},
+    {.name = "import",
+     ARGUMENTS("TABLE [FILE]", 1, 2),
+     .summary = "Load rows from a CSV or JSON lines file",
+     .description =
+         "Validates the whole file, and then writes its rows to TABLE (APPLICATION.Table) through "
+         "a gateway, without running the application's code. Without FILE, or with `-`, it reads "
+         "standard input. An import is not atomic, but it skips rows that are already there, so "
+         "it can be run again. The cluster must be at level 8 or later.",
+     .examples = {"import shop.Item items.csv",
+                  "import shop.Item prices.csv --replace --decimal comma --gateway 10.0.0.4:5000"},
+     .flags = {{"--replace", "Overwrite a different row with the same key, instead of failing."},
+               {"--check", "Validate the file and compare it with the table, but write nothing."},
+               {"--format",
+                "`csv` or `jsonl`. By default, a file that starts with `{` is `jsonl`."},
+               {.name = "--gateway"},
+               {.name = "--token-file"},
+               {.name = "--ca-file"},
+               {.name = "--encoding"},
+               {.name = "--delimiter"},
+               {.name = "--decimal"},
+               {.name = "--date-order"},
+               {.name = "--time-zone"},
+               {.name = "--exponents"},
+               {.name = "--null"},
+               {.name = "--quoted-empty"},
+               {.name = "--ignore-columns"},
+               {.name = "--verbatim"}},
+     .rejects = "--to",
+     .takes_paths = true,
+     .run = ctl_import},
 
     {.section = "Manage durable calls",
      .name = "task list",

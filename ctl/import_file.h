@@ -1,0 +1,66 @@
+/* import_file: turns a CSV or JSON lines file into validated rows of one table (docs/reference/csv.md).
+ * It checks every value against the schema, and the keys and unique indexes across the file.
+ *
+ * Threads: one. Memory: about 32 bytes per row and unique key, and a copy of a file that is not UTF-8.
+ * Errors: reported through the sink; exits when out of memory. */
+#ifndef MAROON_CTL_IMPORT_FILE_H
+#define MAROON_CTL_IMPORT_FILE_H
+
+#include "schema/schema.h"
+
+#define IMPORT_MESSAGE_BYTES 1024
+
+struct ctl_options;
+
+struct import_table {
+    const struct schema_table *schema;
+    const ProtobufCMessageDescriptor *type; /* as a gateway makes it (schema/descriptors.h) */
+    size_t row_max_bytes;                   /* of a row's protobuf encoding */
+};
+
+enum import_format { IMPORT_FORMAT_DETECT, IMPORT_FORMAT_CSV, IMPORT_FORMAT_JSONL };
+enum import_date_order { IMPORT_DATES_UNKNOWN, IMPORT_DATES_DMY, IMPORT_DATES_MDY };
+enum import_zone { IMPORT_ZONE_UNKNOWN, IMPORT_ZONE_OFFSET, IMPORT_ZONE_LOCAL };
+enum import_empty { IMPORT_EMPTY_UNKNOWN, IMPORT_EMPTY_TEXT, IMPORT_EMPTY_UNSET };
+
+/* What the flags say about the file. Zeros: no flags. */
+struct import_rules {
+    enum import_format format;
+    const char *encoding; /* a name for iconv; NULL: Unicode */
+    char delimiter;
+    char decimal; /* '.' or ',' */
+    enum import_date_order date_order;
+    enum import_zone zone;
+    int32_t zone_offset_s;
+    enum import_empty quoted_empty;
+    const char *null;   /* cells with this text count as empty; may be NULL */
+    const char *ignore; /* names or numbers of columns, separated by commas; may be NULL */
+    bool exponents, verbatim;
+};
+
+/* Returns false, with a message, for an invalid value. A named time zone becomes the process's own. */
+bool import_rules_read(const struct ctl_options *options, struct import_rules *ret_rules,
+                       char ret_error[IMPORT_MESSAGE_BYTES]);
+
+/* Valid during the callback. */
+struct import_row {
+    uint64_t line;        /* on which the row begins, from 1 */
+    const uint8_t *bytes; /* canonical protobuf */
+    uint32_t length_bytes;
+    const void *fields;             /* the table's struct, with pointers in its spans */
+    size_t read_bytes, total_bytes; /* of the text */
+};
+
+struct import_sink {
+    void (*row)(void *user, const struct import_row *row);
+    /* One line that is safe on a terminal. A note says what the reader assumed or skipped. */
+    void (*message)(void *user, bool is_error, const char *text);
+    void *user;
+};
+
+/* Returns the number of errors, of which only the first few are reported. If it is not 0, the rows
+ * must be discarded. */
+uint64_t import_file_read(const struct import_table *table, const struct import_rules *rules,
+                          const char *bytes, size_t length_bytes, const struct import_sink *sink);
+
+#endif

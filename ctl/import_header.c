@@ -1,0 +1,233 @@
+/* Finds the header of a CSV file and its delimiter: among the first lines, the combination that names
+ * the most fields of the table. */
+#include <csv.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "ctl/ctl.h"
+#include "ctl/import_reader.h"
+
+#define SEARCHED_LINES 50
+#define HEADER_MAX_BYTES 65536
+#define DELIMITERS ",;\t|"
+
+/* ---- names ---- */
+
+/* Returns the next byte that counts in a name, in lowercase, or 0. */
+static int next_letter(const char **at, const char *end) {
+    while (*at < end) {
+        const unsigned char c = (unsigned char)*(*at)++;
+        if (c == 0xc2 && *at < end && **at == '\xa0') /* a no-break space */
+            ++*at;
+        else if (c >= 'A' && c <= 'Z')
+            return c - 'A' + 'a';
+        else if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c >= 0x80)
+            return c;
+    }
+    return 0;
+}
+
+bool import_names_alike(const char *a, size_t a_bytes, const char *b) {
+    const char *a_end = a + a_bytes, *b_end = b + strlen(b);
+    for (;;) {
+        const int letter = next_letter(&a, a_end);
+        if (letter != next_letter(&b, b_end))
+            return false;
+        if (letter == 0)
+            return true;
+    }
+}
+
+/* Returns NULL unless the name is a field's own, or is like that of exactly one field. */
+static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type,
+                                                  const char *name, size_t name_bytes) {
+    const ProtobufCFieldDescriptor *found = NULL;
+    unsigned count = 0;
+    for (unsigned i = 0; i < type->n_fields; i++) {
+        const ProtobufCFieldDescriptor *field = &type->fields[i];
+        if (strlen(field->name) == name_bytes && memcmp(field->name, name, name_bytes) == 0)
+            return field;
+        if (import_names_alike(name, name_bytes, field->name) ||
+            (field->reserved2 && import_names_alike(name, name_bytes, field->reserved2))) {
+            found = field;
+            count++;
+        }
+    }
+    return count == 1 ? found : NULL;
+}
+
+static bool is_ignored(const char *list, const char *name, size_t name_bytes, size_t number) {
+    char item[CTL_LIST_BYTES], digits[24];
+    snprintf(digits, sizeof digits, "%zu", number);
+    while (list && *list) {
+        const size_t length = strcspn(list, ",");
+        snprintf(item, sizeof item, "%.*s", (int)length, list);
+        if (!strcmp(item, digits) || (name_bytes && import_names_alike(name, name_bytes, item)))
+            return true;
+        list += length + (list[length] == ',');
+    }
+    return false;
+}
+
+static void list_append(char list[IMPORT_PROBLEM_BYTES], const char *name) {
+    const size_t at = strlen(list), room_bytes = IMPORT_PROBLEM_BYTES - at;
+    if ((size_t)snprintf(list + at, room_bytes, "%s%s", at ? ", " : "", name) >= room_bytes)
+        memcpy(list + IMPORT_PROBLEM_BYTES - 4, "...", 4);
+}
+
+static const char *field_names(const struct import_table *table, char list[IMPORT_PROBLEM_BYTES]) {
+    *list = '\0';
+    for (uint32_t i = 0; i < table->schema->message->field_count; i++)
+        list_append(list, table->schema->message->fields[i].name);
+    return list;
+}
+
+/* ---- one line ---- */
+
+struct candidate {
+    struct import_reader *reader;
+    const char *text;
+    size_t length_bytes;
+    uint64_t line;
+    char delimiter;
+    size_t score;
+    struct import_header *header;
+};
+
+static void split(struct candidate *candidate, void (*on_cell)(void *, size_t, void *)) {
+    struct csv_parser parser;
+    (void)csv_init(&parser, 0);
+    csv_set_delim(&parser, (unsigned char)candidate->delimiter);
+    (void)csv_parse(&parser, candidate->text, candidate->length_bytes, on_cell, NULL, candidate);
+    (void)csv_fini(&parser, on_cell, NULL, candidate);
+    csv_free(&parser);
+}
+
+/* "sku;name" is not a name if the delimiter is a comma, although "sku_name" may be one. */
+static void score_cell(void *bytes, size_t length_bytes, void *user) {
+    struct candidate *candidate = user;
+    for (const char *delimiter = DELIMITERS; length_bytes > 0 && *delimiter; delimiter++)
+        if (memchr(bytes, *delimiter, length_bytes))
+            return;
+    candidate->score +=
+        length_bytes > 0 && find_field(candidate->reader->table->type, bytes, length_bytes);
+}
+
+static void bind_column(const struct schema_table *table, struct import_column *column) {
+    for (uint32_t i = 0; i < table->message->field_count; i++)
+        if (table->message->fields[i].number == column->type->id)
+            column->field = &table->message->fields[i];
+    for (uint32_t i = 0; i < table->key_count; i++)
+        column->is_key |= table->key[i]->number == column->type->id;
+}
+
+static const struct import_column *column_of(const struct import_header *header, uint32_t number) {
+    for (size_t i = 0; i < header->column_count; i++)
+        if (header->columns[i].field && header->columns[i].field->number == number)
+            return &header->columns[i];
+    return NULL;
+}
+
+static void add_column(void *bytes, size_t length_bytes, void *user) {
+    char list[IMPORT_PROBLEM_BYTES];
+    const struct candidate *candidate = user;
+    struct import_reader *reader = candidate->reader;
+    struct import_header *header = candidate->header;
+    const size_t number = header->column_count + 1;
+    struct import_column *column = &header->columns[header->column_count];
+    (void)import_quote(length_bytes ? bytes : "", length_bytes, column->name);
+    column->ignored = is_ignored(reader->rules->ignore, bytes, length_bytes, number);
+    if (length_bytes > 0 && !column->ignored) {
+        column->type = find_field(reader->table->type, bytes, length_bytes);
+        const struct import_column *other =
+            column->type ? column_of(header, column->type->id) : NULL;
+        if (!column->type)
+            import_error(reader, candidate->line,
+                         "column %zu (%s): the table has no such field; rename the column, or pass "
+                         "--ignore-columns %zu. The fields are %s",
+                         number, column->name, number, field_names(reader->table, list));
+        else if (other)
+            import_error(reader, candidate->line,
+                         "column %zu (%s): column %zu has the same field; delete one, or pass "
+                         "--ignore-columns %zu",
+                         number, column->name, (size_t)(other - header->columns) + 1, number);
+        else
+            bind_column(reader->table->schema, column);
+    }
+    header->column_count++;
+}
+
+/* ---- the header ---- */
+
+/* Leaves the reader behind the best candidate. Its score is 0 if there is none. */
+static struct candidate find_header(struct import_reader *reader, uint64_t *ret_titles) {
+    const char given[2] = {reader->rules->delimiter, '\0'};
+    struct candidate best = {.text = reader->at, .line = reader->line};
+    for (uint64_t seen = 0; seen < SEARCHED_LINES && reader->at < reader->end;) {
+        struct candidate line = {.reader = reader, .text = reader->at, .line = reader->line};
+        line.length_bytes = import_next_line(reader);
+        if (import_names_alike(line.text, line.length_bytes, ""))
+            continue;
+        for (const char *delimiter = *given ? given : DELIMITERS;
+             *delimiter && line.length_bytes <= HEADER_MAX_BYTES; delimiter++) {
+            line.delimiter = *delimiter;
+            line.score = 0;
+            split(&line, score_cell);
+            if (line.score > best.score) {
+                best = line;
+                *ret_titles = seen;
+            }
+        }
+        seen++;
+    }
+    reader->at = best.text;
+    reader->line = best.line;
+    (void)import_next_line(reader);
+    return best;
+}
+
+static void check_fields(struct import_reader *reader, const struct candidate *found) {
+    const struct schema_table *table = reader->table->schema;
+    char missing[IMPORT_PROBLEM_BYTES] = "";
+    for (uint32_t i = 0; i < table->key_count; i++)
+        if (!column_of(found->header, table->key[i]->number))
+            import_error(reader, found->line, "the header has no column for the key field %s",
+                         table->key[i]->name);
+    for (uint32_t i = 0; i < table->message->field_count; i++)
+        if (!column_of(found->header, table->message->fields[i].number))
+            list_append(missing, table->message->fields[i].name);
+    if (*missing && reader->errors == 0)
+        import_note(reader, "these fields have no column, and get their defaults: %s", missing);
+}
+
+bool import_header_read(struct import_reader *reader, struct import_header *ret_header) {
+    char list[IMPORT_PROBLEM_BYTES];
+    uint64_t titles = 0;
+    struct candidate found = find_header(reader, &titles);
+    *ret_header = (struct import_header){.delimiter = found.delimiter};
+    if (found.score == 0) {
+        import_error(reader, 0,
+                     "none of the first %d lines is a header; add a line with the column names, or "
+                     "check --delimiter and --encoding. The fields are %s",
+                     SEARCHED_LINES, field_names(reader->table, list));
+        return false;
+    }
+    size_t cells = 1, padded = 0;
+    for (size_t i = 0; i < found.length_bytes; i++) {
+        cells += found.text[i] == found.delimiter;
+        padded += found.text[i] == found.delimiter && i + 1 < found.length_bytes &&
+                  found.text[i + 1] == ' ';
+    }
+    ret_header->padded = padded > 0 && padded == cells - 1;
+    ret_header->quoted = found.text[0] == '"';
+    ret_header->crlf = reader->at - found.text == (ptrdiff_t)found.length_bytes + 2;
+    ret_header->columns = ctl_must(calloc(cells, sizeof *ret_header->columns));
+    found.header = ret_header;
+    split(&found, add_column);
+    check_fields(reader, &found);
+    if (titles > 0 && reader->errors == 0)
+        import_note(reader, "the header is on line %" PRIu64 "; the text above it is skipped",
+                    found.line);
+    return reader->errors == 0;
+}

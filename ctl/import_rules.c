@@ -1,0 +1,76 @@
+/* Reads the flags that say how a file is written. */
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "common/io.h"
+#include "ctl/ctl.h"
+#include "ctl/import_reader.h"
+
+#define ZONES "/usr/share/zoneinfo/"
+
+/* Sets *ret_choice to 0 if the flag is absent, and otherwise to 1 or 2. */
+static bool choose(const char *flag, const char *value, const char *first, const char *second,
+                   int *ret_choice, char ret_error[IMPORT_MESSAGE_BYTES]) {
+    *ret_choice = !value ? 0 : !strcasecmp(value, first) ? 1 : 2;
+    if (*ret_choice < 2 || !strcasecmp(value, second))
+        return true;
+    snprintf(ret_error, IMPORT_MESSAGE_BYTES, "%s takes %s or %s, not %.100s", flag, first, second,
+             value);
+    return false;
+}
+
+/* The C library would take an unknown name for UTC, so this checks the zone's file. */
+static bool read_zone(const char *name, struct import_rules *rules) {
+    char path[256], magic[4];
+    rules->zone = IMPORT_ZONE_OFFSET;
+    if (import_offset_read(name, &rules->zone_offset_s))
+        return true;
+    rules->zone = IMPORT_ZONE_LOCAL;
+    if ((size_t)snprintf(path, sizeof path, ":" ZONES "%s", name) >= sizeof path ||
+        io_read_file(path + 1, magic, sizeof magic) != sizeof magic ||
+        memcmp(magic, "TZif", sizeof magic) != 0 || setenv("TZ", path, 1) != 0)
+        return false;
+    tzset();
+    return true;
+}
+
+static bool read_delimiter(const char *value, char *ret_delimiter) {
+    *ret_delimiter = !strcmp(value, "tab") || !strcmp(value, "\\t") ? (char)'\t' : *value;
+    return *ret_delimiter == '\t' || (value[1] == '\0' && !strchr("\"\r\n", *value));
+}
+
+bool import_rules_read(const struct ctl_options *options, struct import_rules *ret_rules,
+                       char ret_error[IMPORT_MESSAGE_BYTES]) {
+    const struct ctl_import_flags *flags = &options->import;
+    int format, decimal, dates, empty;
+    const bool is_json =
+        options->format && !strcmp(options->format, "json"); /* as `sql` calls it */
+    if (!choose("--format", is_json ? "jsonl" : options->format, "csv", "jsonl", &format,
+                ret_error) ||
+        !choose("--decimal", flags->decimal, "point", "comma", &decimal, ret_error) ||
+        !choose("--date-order", flags->date_order, "dmy", "mdy", &dates, ret_error) ||
+        !choose("--quoted-empty", flags->quoted_empty, "text", "unset", &empty, ret_error))
+        return false;
+    *ret_rules = (struct import_rules){.format = (enum import_format)format,
+                                       .encoding = flags->encoding,
+                                       .decimal = "\0.,"[decimal],
+                                       .date_order = (enum import_date_order)dates,
+                                       .quoted_empty = (enum import_empty)empty,
+                                       .null = flags->null,
+                                       .ignore = flags->ignore,
+                                       .exponents = flags->exponents,
+                                       .verbatim = flags->verbatim};
+    if (flags->delimiter && !read_delimiter(flags->delimiter, &ret_rules->delimiter))
+        snprintf(ret_error, IMPORT_MESSAGE_BYTES,
+                 "--delimiter takes one character or `tab`, not %.100s", flags->delimiter);
+    else if (flags->time_zone && !read_zone(flags->time_zone, ret_rules))
+        snprintf(ret_error, IMPORT_MESSAGE_BYTES,
+                 "--time-zone takes UTC, an offset such as +01:00, or a name from " ZONES
+                 " (package tzdata) such as Europe/Oslo, not %.100s",
+                 flags->time_zone);
+    else
+        return true;
+    return false;
+}
