@@ -25,6 +25,9 @@ struct metric metric_begin(FILE *out, const char *name, const char *type, const 
 /* The value of a metric without labels. */
 void metric_number(struct metric metric, uint64_t value);
 
+/* The same for a duration, which is written in seconds. */
+void metric_seconds(struct metric metric, uint64_t duration_us);
+
 /* One of its series: `of` is the value of its label. */
 void metric_series(struct metric metric, const char *label, const char *of, uint64_t value);
 

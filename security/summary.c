@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/alarms.h"
 #include "common/clock.h"
 #include "common/metrics.h"
 #include "security/revocations.h"
@@ -101,4 +102,13 @@ void security_write_metrics(struct security *security, FILE *out) {
     security_summarize(security, &summary);
 #define METRICS_SECURITY
 #include "common/metrics.def"
+}
+
+void security_write_alarms(struct metric metric, struct security *security) {
+    struct security_summary summary;
+    security_summarize(security, &summary);
+    uint64_t raised = 0;
+    for (uint32_t i = 0; i < summary.alarm_count; i++)
+        raised |= alarm_bit(summary.alarms[i]);
+    alarms_write(metric, ALARM_SOURCE_ANY, raised);
 }

@@ -7,6 +7,7 @@
 
 #include <stdio.h>
 
+#include "common/metrics.h"
 #include "security/report.h"
 #include "security/security.h"
 
@@ -26,6 +27,9 @@ void security_summarize(struct security *security, struct security_summary *ret_
 
 /* Writes the group METRICS_SECURITY of common/metrics.def. */
 void security_write_metrics(struct security *security, FILE *out);
+
+/* Writes the series of maroon_alarm for a program whose only alarms are about security. */
+void security_write_alarms(struct metric metric, struct security *security);
 
 /* Why a handshake failed, as a clause for people: "a certificate has expired". The reason does not say
  * which side refused the other. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/alarms.h"
 #include "common/clock.h"
 #include "common/log_relay.h"
 #include "common/metrics.h"
@@ -388,6 +389,16 @@ static void etcd_latency(struct metric metric, const struct etcd_metrics *etcd) 
             "\nmaroon_%s_sum %.6f\nmaroon_%s_count %" PRIu64 "\n",
             metric.name, etcd->latency_count, metric.name, (double)etcd->latency_sum_us * 1e-6,
             metric.name, etcd->latency_count);
+}
+
+static void node_alarms(struct metric metric, const struct admin_setup *setup,
+                        const struct mailbox_facts *facts) {
+    json_t *texts = admin_alarms(setup, facts);
+    uint64_t raised = 0;
+    for (size_t i = 0; i < json_array_size(texts); i++)
+        raised |= alarm_bit(json_string_value(json_array_get(texts, i)));
+    json_decref(texts);
+    alarms_write(metric, ALARM_SOURCE_NODE, raised);
 }
 
 static void write_metrics(const struct admin_setup *setup, FILE *out) {
