@@ -104,6 +104,7 @@ test: deps-test ## unit tests, a short simulation and real clusters; SUITES=styl
 test-long: deps-test ## all other tests that CI runs: linters, sanitizers, fuzzers, upgrades, size sweeps
 	-@$(MAKE) --no-print-directory -k rust typescript # after a failure, the other tests still run
 	-@sh deploy/install-deps.sh browser
+	-@sh deploy/install-deps.sh servers
 	@sh tests/run.sh --long
 
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie

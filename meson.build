@@ -57,6 +57,7 @@ foreach room : [
   ['controlplane', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'dataplane/stages', 'runtime', 'common/http', 'security']],
   ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'common/http', 'security']],
   ['reader', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/stages', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql']],
+  ['sink', ['common', 'common/http', 'security']],
   ['node', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'preflight', 'controlplane', 'security']],
 ]
   subdir(room[0])

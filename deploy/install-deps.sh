@@ -6,6 +6,7 @@
 #   install-deps.sh typescript  what builds the TypeScript engine, and Node.js
 #   install-deps.sh rust   the distribution's Rust toolchain, with the WebAssembly target (see rust.sh)
 #   install-deps.sh browser  Chromium, for one of the long tests
+#   install-deps.sh servers  PostgreSQL and Prometheus, for the long tests; their services stay off, also after a reboot
 #   install-deps.sh package  what builds run, and what makes and tries the Debian package
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
 #   install-deps.sh peers  the databases that `make bench-peers` measures beside maroon; their services stay off, also after a reboot
@@ -23,7 +24,7 @@ run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl
 develop_packages="clang lld"
 test_packages="$develop_packages wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 nftables ethtool openssl nghttp2-client systemd dbus
-  debootstrap flake8 mypy kmod"
+  debootstrap flake8 mypy kmod libpq-dev"
 kernel_package= kernel=/var/cache/maroon/kernel
 if [ "$(uname -m)" = x86_64 ]; then
     test_packages="$test_packages qemu-system-x86"
@@ -39,7 +40,7 @@ compose_packages="docker.io docker-compose debootstrap iptables python3 curl jq 
 
 peer_packages="redis-server postgresql"
 
-package_packages="$develop_packages build-essential debhelper dpkg-dev fakeroot lintian debootstrap util-linux iproute2 procps"
+package_packages="$develop_packages libpq-dev build-essential debhelper dpkg-dev fakeroot lintian debootstrap util-linux iproute2 procps"
 
 case "${1:-test}" in
 run) packages=$run_packages ;;
@@ -49,6 +50,7 @@ test) packages="$run_packages $test_packages $rust_packages" ;;
 rust) packages=$rust_packages ;;
 typescript) packages=$typescript_packages ;;
 browser) packages=chromium ;;
+servers) packages="postgresql prometheus" ;;
 peers) packages=$peer_packages ;;
 compose)
     packages=$compose_packages
@@ -57,7 +59,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|rust|typescript|browser|package|compose|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|rust|typescript|browser|servers|package|compose|peers" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 
@@ -102,9 +104,13 @@ if [ -n "$missing" ] && ! install; then # the lists may be older than the archiv
     apt-get update -q
     install
 fi
-if [ "${1:-test}" = peers ] && command -v systemctl >/dev/null; then # each service has its package's name
-    systemctl disable --quiet $missing || echo "install-deps: these services may start with the machine:$missing" >&2
-fi
+for package in $missing; do
+    case $package in
+    redis-server | postgresql | prometheus) # each has a service of the same name
+        ! command -v systemctl >/dev/null || systemctl disable --quiet "$package" || echo "install-deps: $package may start with the machine" >&2
+        ;;
+    esac
+done
 
 unpack_kernel() ( # the package named is empty and depends on the newest
     set -e

@@ -85,6 +85,7 @@ soak incremental_1gib incremental.py --mib 1024
 soak lost_all_directory lost_all.py --directory
 soak languages languages.py --all-compilers --rounds 3
 soak module_sizes module_sizes.py --all
+soak sink_three_nodes sink.py --nodes 3 --rounds 10
 soak revocation_released revocation.py --released
 try wasm_differential python3 "$here/unit/wasm/test_differential.py" "$BUILD/tests/unit/wasm/wasm_run" \
     "$BUILD/tests/unit/wasm/tricks.wasm" --seeds 300 --first 100

@@ -10,7 +10,7 @@ import llvm
 
 ROOT = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
 ROOMS = ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
-         "reader", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
+         "reader", "sink", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
 LINES_MAX = 900
 
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See runtime/README.md.
@@ -85,7 +85,7 @@ def check_file(path, name, text):
 
 def check_rooms():
     for room in ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
-                 "hugepages", "preflight", "schema", "wasm", "deploy", "tests"):
+                 "sink", "hugepages", "preflight", "schema", "wasm", "deploy", "tests"):
         if (ROOT / room).is_dir() and not (ROOT / room / "README.md").exists():
             yield f"{room}/README.md: missing: say in a few lines what the room does and which file does what"
 

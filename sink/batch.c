@@ -1,0 +1,303 @@
+#include "sink/batch.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/log.h"
+#include "sink/status.h"
+#include "sink/values.h"
+
+#define ENTRY_OVERHEAD_BYTES 160 /* Jansson's memory for one member, beyond its name and value */
+
+struct column {
+    const char *json_name;
+    enum value_type type;
+    bool is_key;
+    struct span value; /* in the record that is being added */
+};
+
+/* The temporary table has the columns seq, op, and c0, c1, ... for the fields. */
+struct table {
+    const json_t *json;
+    const char *name;
+    struct column *columns;
+    size_t column_count;
+    bool keeps_expired;
+    json_t *pending; /* COPY lines by key */
+    char stage[48];
+    bool stage_exists, stage_has_rows;
+};
+
+struct batch {
+    struct database *database;
+    const char *schema;
+    json_t *catalog;
+    struct table *tables;
+    size_t table_count, last_table, memory_bytes;
+    uint64_t sequence;
+    struct buffer line, key, scratch;
+};
+
+struct batch *batch_create(struct database *database, const char *schema, json_t *catalog) {
+    const json_t *tables = json_object_get(catalog, "tables");
+    struct batch *batch = sink_allocate(sizeof *batch);
+    batch->database = database;
+    batch->schema = schema;
+    batch->catalog = json_incref(catalog);
+    batch->table_count = json_array_size(tables);
+    batch->tables = sink_allocate(batch->table_count * sizeof *batch->tables);
+    for (size_t i = 0; i < batch->table_count; i++) {
+        struct table *table = &batch->tables[i];
+        table->json = json_array_get(tables, i);
+        table->name = member_text(table->json, "name");
+        table->keeps_expired = json_object_get(table->json, "expiredName") != NULL;
+        table->pending = json_object();
+        snprintf(table->stage, sizeof table->stage, "pg_temp.maroon_stage_%zu", i);
+        if (member_find(tables, "name", json_object_get(table->json, "name")) != table->json)
+            database_fail(database, "the feed has two tables named %s", table->name);
+        const json_t *fields = json_object_get(table->json, "fields");
+        table->column_count = json_array_size(fields);
+        table->columns = sink_allocate(table->column_count * sizeof *table->columns);
+        for (size_t c = 0; c < table->column_count; c++) {
+            const json_t *field = json_array_get(fields, c);
+            table->columns[c] = (struct column){.json_name = member_text(field, "jsonName"),
+                                                .type = value_type_of(field),
+                                                .is_key = member_flag(field, "isKey")};
+        }
+    }
+    return batch;
+}
+
+void batch_destroy(struct batch *batch) {
+    if (batch == NULL)
+        return;
+    struct buffer sql = {0};
+    for (size_t i = 0; i < batch->table_count; i++) {
+        if (batch->tables[i].stage_exists)
+            sql_add(&sql, "DROP TABLE %s;", batch->tables[i].stage);
+        json_decref(batch->tables[i].pending);
+        free(batch->tables[i].columns);
+    }
+    if (batch->database->connection != NULL)
+        database_run(batch->database, buffer_text(&sql));
+    buffer_free(&sql);
+    buffer_free(&batch->line);
+    buffer_free(&batch->key);
+    buffer_free(&batch->scratch);
+    json_decref(batch->catalog);
+    free(batch->tables);
+    free(batch);
+}
+
+size_t batch_memory_bytes(const struct batch *batch) {
+    return batch->memory_bytes;
+}
+
+/* ---- collecting ---- */
+
+static struct table *find_table(struct batch *batch, struct span name) {
+    for (size_t i = 0; i < batch->table_count; i++) {
+        size_t index = (batch->last_table + i) % batch->table_count;
+        if (span_equals(name, batch->tables[index].name)) {
+            batch->last_table = index;
+            return &batch->tables[index];
+        }
+    }
+    return NULL;
+}
+
+static bool find_values(struct table *table, struct span values) {
+    for (size_t c = 0; c < table->column_count; c++)
+        table->columns[c].value = (struct span){0};
+    struct span_members members = span_members(values);
+    size_t next = 0; /* members usually come in the order of the fields */
+    for (struct span name, value; span_next_member(&members, &name, &value);) {
+        struct column *column = NULL;
+        for (size_t tried = 0; tried < table->column_count && column == NULL; tried++) {
+            if (span_equals(name, table->columns[next].json_name))
+                column = &table->columns[next];
+            next = (next + 1) % table->column_count;
+        }
+        if (column == NULL)
+            return false;
+        column->value = value;
+    }
+    return !members.malformed;
+}
+
+bool batch_add(struct batch *batch, enum change_kind kind, struct span name, struct span values) {
+    struct table *table = find_table(batch, name);
+    if (table == NULL || !find_values(table, values))
+        return false;
+    struct buffer *line = &batch->line, *key = &batch->key;
+    key->length = line->length = 0;
+    line->length = (size_t)snprintf(buffer_reserve(line, 32), 32, "%" PRIu64 "\t%c",
+                                    batch->sequence++, (char)kind);
+    /* A row that expires needs its last value, so no change replaces another in such a table. */
+    if (table->keeps_expired)
+        buffer_add(key, line->data, line->length);
+    for (size_t c = 0; c < table->column_count; c++) {
+        const struct column *column = &table->columns[c];
+        size_t start = line->length;
+        buffer_add(line, "\t", 1);
+        enum value_result result = value_copy(column->type, column->value, &batch->scratch, line);
+        if (result == VALUE_MALFORMED || (column->is_key && column->value.at == NULL))
+            return false;
+        if (result == VALUE_ALTERED) {
+            sink_status.values_altered++;
+            mrn_log_warning("value_altered", "table=%s field=%s why=%s", mrn_log_quote(table->name),
+                            mrn_log_quote(column->json_name),
+                            "\"PostgreSQL cannot store U+0000 or an invalid time\"");
+        }
+        if (column->is_key)
+            buffer_add(key, line->data + start, line->length - start);
+    }
+    buffer_add(line, "\n", 1);
+    const json_t *replaced = json_object_get(table->pending, buffer_text(key));
+    if (replaced != NULL)
+        batch->memory_bytes -= json_string_length(replaced);
+    else
+        batch->memory_bytes += key->length + ENTRY_OVERHEAD_BYTES;
+    batch->memory_bytes += line->length;
+    json_object_set_new_nocheck(table->pending, key->data,
+                                json_stringn_nocheck(line->data, line->length));
+    return true;
+}
+
+/* ---- writing ---- */
+
+static const json_t *field_at(const struct table *table, size_t index) {
+    return json_array_get(json_object_get(table->json, "fields"), index);
+}
+
+static void stage_table(struct batch *batch, struct table *table) {
+    struct buffer sql = {0}, data = {0};
+    if (!table->stage_exists) {
+        sql_add(&sql, "CREATE TABLE %s (seq bigint, op \"char\"", table->stage);
+        for (size_t c = 0; c < table->column_count; c++)
+            buffer_printf(&sql, ", c%zu %s%s", c, member_text(field_at(table, c), "sqlType"),
+                          table->columns[c].type == VALUE_STRING ? " COLLATE \"C\"" : "");
+        sql_add(&sql, ") ON COMMIT DELETE ROWS;");
+    }
+    sql_add(&sql, "COPY %s FROM STDIN", table->stage);
+    const char *key;
+    json_t *line;
+    json_object_foreach(table->pending, key, line) {
+        buffer_add(&data, json_string_value(line), json_string_length(line));
+    }
+    json_decref(table->pending);
+    table->pending = json_object();
+    database_copy(batch->database, buffer_text(&sql), &data);
+    table->stage_exists = table->stage_has_rows = true;
+    buffer_free(&sql);
+    buffer_free(&data);
+}
+
+void batch_stage(struct batch *batch) {
+    for (size_t i = 0; i < batch->table_count; i++)
+        if (json_object_size(batch->tables[i].pending) > 0)
+            stage_table(batch, &batch->tables[i]);
+    batch->memory_bytes = 0;
+}
+
+/* Parts of the statements for one table, in which t is the table and s its temporary table. */
+enum part {
+    TARGET,
+    EXPIRED,
+    NAMES,
+    TARGET_VALUES,
+    STAGED_VALUES,
+    NEW_VALUES,
+    KEY_NAMES,
+    STAGED_KEY,
+    SAME_KEY,
+    PART_COUNT
+};
+
+static void build_parts(const struct batch *batch, const struct table *table,
+                        struct buffer parts[PART_COUNT]) {
+    sql_add(&parts[TARGET], "%I.%I", batch->schema, member_text(table->json, "sqlName"));
+    sql_add(&parts[EXPIRED], "%I.%I", batch->schema, member_text(table->json, "expiredName"));
+    for (size_t c = 0; c < table->column_count; c++) {
+        const char *name = member_text(field_at(table, c), "sqlName"), *comma = c > 0 ? ", " : "";
+        char staged[32];
+        snprintf(staged, sizeof staged, "s.c%zu", c);
+        sql_add(&parts[NAMES], "%s%I", comma, name);
+        sql_add(&parts[TARGET_VALUES], "%st.%I", comma, name);
+        sql_add(&parts[STAGED_VALUES], "%s%s", comma, staged);
+        sql_add(&parts[NEW_VALUES], "%sexcluded.%I", comma, name);
+        if (!table->columns[c].is_key)
+            continue;
+        bool is_first = parts[KEY_NAMES].length == 0;
+        sql_add(&parts[KEY_NAMES], "%s%I", is_first ? "" : ", ", name);
+        sql_add(&parts[STAGED_KEY], "%s%s", is_first ? "" : ", ", staged);
+        sql_add(&parts[SAME_KEY], "%st.%I = %s", is_first ? "" : " AND ", name, staged);
+    }
+}
+
+/* The last value of an expired row is the change before its expiry, or else in the table. */
+static void add_expired_rows(struct buffer *sql, const char *stage, const char *const *part) {
+    sql_add(sql,
+            "INSERT INTO %s (%s) SELECT %s FROM %s t JOIN"
+            " (SELECT DISTINCT ON (%s) * FROM %s s ORDER BY %s, seq) s ON %s WHERE s.op = 'x';",
+            part[EXPIRED], part[NAMES], part[TARGET_VALUES], part[TARGET], part[STAGED_KEY], stage,
+            part[STAGED_KEY], part[SAME_KEY]);
+    sql_add(sql,
+            "INSERT INTO %s (%s) SELECT %s FROM"
+            " (SELECT *, lead(op) OVER (PARTITION BY %s ORDER BY seq) AS next_op FROM %s s) s"
+            " WHERE op = 'p' AND next_op = 'x';",
+            part[EXPIRED], part[NAMES], part[STAGED_VALUES], part[STAGED_KEY], stage);
+}
+
+/* DELETE, because TRUNCATE would block queries and show an empty table to older snapshots. A row that vanished
+ * while the sink was away may have expired, so it is kept as if it had. */
+static void add_vanished_rows(struct buffer *sql, const struct table *table,
+                              const char *const *part) {
+    sql_add(sql, "ANALYZE %s;", table->stage);
+    if (table->keeps_expired)
+        sql_add(sql, "WITH gone AS (");
+    sql_add(sql, "DELETE FROM %s t WHERE NOT EXISTS (SELECT FROM %s s WHERE %s)", part[TARGET],
+            table->stage, part[SAME_KEY]);
+    if (table->keeps_expired)
+        sql_add(sql, " RETURNING %s) INSERT INTO %s (%s) SELECT * FROM gone", part[TARGET_VALUES],
+                part[EXPIRED], part[NAMES]);
+    sql_add(sql, ";");
+}
+
+static void apply_table(struct batch *batch, struct table *table, bool is_snapshot) {
+    struct buffer parts[PART_COUNT] = {0}, sql = {0};
+    const char *part[PART_COUNT];
+    build_parts(batch, table, parts);
+    for (size_t i = 0; i < PART_COUNT; i++)
+        part[i] = buffer_text(&parts[i]);
+    if (is_snapshot)
+        add_vanished_rows(&sql, table, part);
+    else if (table->keeps_expired)
+        add_expired_rows(&sql, table->stage, part);
+    sql_add(&sql,
+            "WITH latest AS (SELECT DISTINCT ON (%s) * FROM %s s ORDER BY %s, seq DESC),"
+            " gone AS (DELETE FROM %s t USING latest s WHERE s.op <> 'p' AND %s)"
+            " INSERT INTO %s (%s) SELECT %s FROM latest s WHERE op = 'p'"
+            " ON CONFLICT (%s) DO UPDATE SET (%s) = ROW(%s)",
+            part[STAGED_KEY], table->stage, part[STAGED_KEY], part[TARGET], part[SAME_KEY],
+            part[TARGET], part[NAMES], part[STAGED_VALUES], part[KEY_NAMES], part[NAMES],
+            part[NEW_VALUES]);
+    database_run(batch->database, buffer_text(&sql));
+    table->stage_has_rows = false;
+    buffer_free(&sql);
+    for (size_t i = 0; i < PART_COUNT; i++)
+        buffer_free(&parts[i]);
+}
+
+void batch_apply(struct batch *batch, bool is_snapshot) {
+    batch_stage(batch);
+    for (size_t i = 0; i < batch->table_count; i++) {
+        struct table *table = &batch->tables[i];
+        if (is_snapshot && !table->stage_has_rows)
+            stage_table(batch, table);
+        if (table->stage_has_rows)
+            apply_table(batch, table, is_snapshot);
+    }
+}

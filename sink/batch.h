@@ -1,0 +1,34 @@
+/* batch: collects the changes of one PostgreSQL transaction, and applies them to the tables.
+ *
+ * Memory holds the last change of each key. batch_stage moves these to temporary tables, so the caller
+ * can bound the memory of a transaction of any size. Rows reach PostgreSQL only as the data of COPY.
+ * Threads: the database's. Errors are recorded in the database. */
+#ifndef MAROON_SINK_BATCH_H
+#define MAROON_SINK_BATCH_H
+
+#include <jansson.h>
+
+#include "sink/database.h"
+#include "sink/json_span.h"
+
+enum change_kind { CHANGE_PUT = 'p', CHANGE_DELETE = 'd', CHANGE_EXPIRE = 'x' };
+
+struct batch;
+
+/* The batch keeps a reference to the catalog (catalog.h). */
+struct batch *batch_create(struct database *database, const char *schema, json_t *catalog);
+
+/* Also drops the temporary tables. Accepts NULL. */
+void batch_destroy(struct batch *batch);
+
+/* `values` is the record's row or key. Returns false if the record does not fit the catalog. */
+bool batch_add(struct batch *batch, enum change_kind kind, struct span table, struct span values);
+
+size_t batch_memory_bytes(const struct batch *batch);
+
+/* These need an open transaction. With `is_snapshot`, the batch has all rows, and others are deleted.
+ * After batch_apply the batch may be used again only in another transaction. */
+void batch_stage(struct batch *batch);
+void batch_apply(struct batch *batch, bool is_snapshot);
+
+#endif

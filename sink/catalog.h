@@ -1,0 +1,26 @@
+/* catalog: maps the feed's tables to PostgreSQL's, and plans the DDL for a new schema record.
+ *
+ * A catalog is a schema record with more members. Each table has `sqlName`, and `expiredName` if its expired
+ * rows are kept. Each of its fields has `sqlName`, `sqlType` and `isKey`. The cursor row stores the catalog,
+ * so it changes in the same transaction as the tables.
+ * Threads: the database's. Errors are recorded in the database. */
+#ifndef MAROON_SINK_CATALOG_H
+#define MAROON_SINK_CATALOG_H
+
+#include <jansson.h>
+
+#include "sink/database.h"
+
+struct catalog_change {
+    const char *schema;       /* in PostgreSQL */
+    const char *keep_expired; /* the option's list */
+    const json_t *before;     /* the current catalog, or NULL */
+    const json_t *record;     /* the schema record */
+    bool is_snapshot;         /* all rows follow, so missing tables may be created again */
+};
+
+/* Appends the statements to `ddl`, and returns the new catalog, which the caller owns. It only reads the database. */
+json_t *catalog_plan(struct database *database, const struct catalog_change *change,
+                     struct buffer *ddl);
+
+#endif

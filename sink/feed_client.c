@@ -1,0 +1,219 @@
+#include "sink/feed_client.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/http/http_identity.h"
+#include "security/identity.h"
+#include "sink/values.h"
+
+#define LINE_MAX_BYTES ((size_t)512 << 20)
+#define REFUSAL_MAX_BYTES 4096
+#define TOKEN_MAX_BYTES 900
+#define CONNECT_TIMEOUT_MS 5000L
+#define RECEIVE_BYTES (256L << 10)
+#define WAIT_MAX_MS 1000
+
+struct credentials {
+    struct curl_slist *headers;
+    struct identity *identity;
+};
+
+struct transfer {
+    const struct feed_request *request;
+    CURL *easy;
+    struct buffer partial; /* an incomplete line, or the body of a refusal */
+    uint64_t heard_ms;
+    bool stopped;
+    char *error;
+};
+
+static bool load_token(const char *path, struct credentials *credentials, char *ret_error) {
+    char token[TOKEN_MAX_BYTES + 3] = "", header[sizeof token + 32];
+    FILE *file = fopen(path, "re");
+    if (file == NULL) {
+        snprintf(ret_error, FEED_ERROR_BYTES, "cannot read the admin-token-file %s: %s", path,
+                 strerror(errno));
+        return false;
+    }
+    bool has_line = fgets(token, sizeof token, file) != NULL;
+    fclose(file);
+    token[strcspn(token, "\r\n")] = '\0';
+    if (!has_line || token[0] == '\0' || strlen(token) > TOKEN_MAX_BYTES) {
+        snprintf(ret_error, FEED_ERROR_BYTES,
+                 "the admin-token-file %s must start with a line of 1 to %d bytes", path,
+                 TOKEN_MAX_BYTES);
+        return false;
+    }
+    snprintf(header, sizeof header, "Authorization: Bearer %s", token);
+    credentials->headers = curl_slist_append(NULL, header);
+    return true;
+}
+
+static bool load_credentials(const struct sink_options *options, struct credentials *credentials,
+                             char *ret_error) {
+    if (options->token_file[0] != '\0' && !load_token(options->token_file, credentials, ret_error))
+        return false;
+    return options->identity_file[0] == '\0' ||
+           identity_load(options->identity_file, &credentials->identity, ret_error) == 0;
+}
+
+static void free_credentials(struct credentials *credentials) {
+    curl_slist_free_all(credentials->headers);
+    identity_release(credentials->identity);
+}
+
+bool feed_check_credentials(const struct sink_options *options, char ret_error[FEED_ERROR_BYTES]) {
+    struct credentials credentials = {0};
+    bool usable = load_credentials(options, &credentials, ret_error);
+    free_credentials(&credentials);
+    return usable;
+}
+
+static long http_status(CURL *easy) {
+    long status = 0;
+    curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+    return status;
+}
+
+static bool split_lines(struct transfer *transfer, const char *at, const char *end) {
+    struct buffer *partial = &transfer->partial;
+    for (const char *newline; (newline = memchr(at, '\n', (size_t)(end - at))) != NULL;
+         at = newline + 1) {
+        struct span line = {at, (size_t)(newline - at)};
+        if (partial->length > 0) {
+            buffer_add(partial, line.at, line.length);
+            line = (struct span){partial->data, partial->length};
+            partial->length = 0;
+        }
+        transfer->stopped = !transfer->request->on_line(transfer->request->context, line);
+        if (transfer->stopped)
+            return false;
+    }
+    if (partial->length > LINE_MAX_BYTES) {
+        snprintf(transfer->error, FEED_ERROR_BYTES, "a record is longer than %zu bytes",
+                 LINE_MAX_BYTES);
+        return false;
+    }
+    buffer_add(partial, at, (size_t)(end - at));
+    return true;
+}
+
+static size_t on_data(char *bytes, size_t size, size_t count, void *context) {
+    struct transfer *transfer = context;
+    count *= size;
+    if (http_status(transfer->easy) != 200) {
+        buffer_add(&transfer->partial, bytes, count);
+        return transfer->partial.length <= REFUSAL_MAX_BYTES ? count : 0;
+    }
+    bool continues = split_lines(transfer, bytes, bytes + count);
+    transfer->heard_ms = clock_now_ms(); /* time spent in PostgreSQL is not silence */
+    return continues ? count : 0;
+}
+
+/* Runs the transfer to its end, and returns libcurl's result. */
+static CURLcode run(struct transfer *transfer, CURLM *multi) {
+    const struct feed_request *request = transfer->request;
+    transfer->heard_ms = clock_now_ms();
+    for (int running = 1;;) {
+        if (curl_multi_perform(multi, &running) != CURLM_OK)
+            return CURLE_RECV_ERROR;
+        if (running == 0)
+            break;
+        uint64_t wait_ms = WAIT_MAX_MS, silence_ms = clock_now_ms() - transfer->heard_ms;
+        if (silence_ms > request->silence_max_ms) {
+            snprintf(transfer->error, FEED_ERROR_BYTES, "the reader sent nothing for %" PRIu64 " s",
+                     silence_ms / 1000);
+            return CURLE_OPERATION_TIMEDOUT;
+        }
+        transfer->stopped = !request->on_pause(request->context, &wait_ms);
+        if (transfer->stopped)
+            return CURLE_OK;
+        transfer->heard_ms = clock_now_ms() - silence_ms;
+        curl_multi_poll(multi, NULL, 0, (int)wait_ms, NULL);
+    }
+    int queued;
+    const CURLMsg *message = curl_multi_info_read(multi, &queued);
+    return message != NULL ? message->data.result : CURLE_RECV_ERROR;
+}
+
+static void describe_refusal(struct transfer *transfer, long status) {
+    json_t *body = json_loads(buffer_text(&transfer->partial), 0, NULL);
+    const char *remedy = "";
+    if (status == 401 || status == 403 || status == 426)
+        remedy = "; check --admin-token-file, or --identity-file and its role data";
+    else if (status == 404)
+        remedy = "; --from must name readers, whose default port is 5100";
+    snprintf(transfer->error, FEED_ERROR_BYTES, "HTTP %ld: %.400s%s", status,
+             member_text(body, "message"), remedy);
+    json_decref(body);
+}
+
+static long perform(struct transfer *transfer, const struct credentials *credentials,
+                    CURLM *multi) {
+    const struct feed_request *request = transfer->request;
+    const struct sink_options *options = request->options;
+    CURL *easy = transfer->easy;
+    struct curl_slist *connect_to = NULL;
+    struct buffer url = {0};
+    char detail[CURL_ERROR_SIZE] = "";
+    CURLcode code = CURLE_OK;
+    buffer_printf(&url, "%s://%s/v1/changes?after=%s%s%s%s",
+                  credentials->identity != NULL ? "https" : "http", request->reader, request->after,
+                  options->tables[0] != '\0' ? "&tables=" : "", options->tables,
+                  options->once ? "&follow=0" : "");
+    curl_easy_setopt(easy, CURLOPT_URL, buffer_text(&url));
+    buffer_free(&url);
+    curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, credentials->headers);
+    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, RECEIVE_BYTES);
+    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, detail);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer);
+    if (credentials->identity != NULL) {
+        const struct identity_facts *facts = identity_facts(credentials->identity);
+        struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem,
+                                    request->reader};
+        code = http_identity_apply(easy, &tls, &connect_to);
+    }
+    if (code == CURLE_OK) {
+        curl_multi_add_handle(multi, easy);
+        code = run(transfer, multi);
+        curl_multi_remove_handle(multi, easy);
+    }
+    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, NULL);
+    curl_slist_free_all(connect_to);
+    long status = http_status(easy);
+    if (status != 0 && status != 200)
+        describe_refusal(transfer, status);
+    else if (code != CURLE_OK && !transfer->stopped && transfer->error[0] == '\0')
+        snprintf(transfer->error, FEED_ERROR_BYTES, "%s%s",
+                 detail[0] != '\0' ? detail : curl_easy_strerror(code),
+                 code == CURLE_PEER_FAILED_VERIFICATION
+                     ? "; the reader needs a certificate from the same CA, issued with the --host "
+                       "that --from uses"
+                     : "");
+    return status;
+}
+
+long feed_read(const struct feed_request *request, char ret_error[FEED_ERROR_BYTES]) {
+    struct credentials credentials = {0};
+    struct transfer transfer = {.request = request, .easy = curl_easy_init(), .error = ret_error};
+    CURLM *multi = curl_multi_init();
+    long status = 0;
+    ret_error[0] = '\0';
+    if (transfer.easy == NULL || multi == NULL)
+        snprintf(ret_error, FEED_ERROR_BYTES, "libcurl is out of memory or file descriptors");
+    else if (load_credentials(request->options, &credentials, ret_error))
+        status = perform(&transfer, &credentials, multi);
+    curl_easy_cleanup(transfer.easy);
+    curl_multi_cleanup(multi);
+    free_credentials(&credentials);
+    buffer_free(&transfer.partial);
+    return status;
+}

@@ -1,0 +1,321 @@
+#include "sink/session.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "sink/batch.h"
+#include "sink/catalog.h"
+#include "sink/cursor_row.h"
+#include "sink/status.h"
+#include "sink/values.h"
+
+#define SILENCE_MAX_MS 10000 /* a reader sends a heartbeat every second */
+#define SNAPSHOT_SILENCE_MAX_MS 120000
+#define SNAPSHOT_IDLE_TIMEOUT "SET LOCAL idle_in_transaction_session_timeout = '180s'"
+#define STANDSTILL_MAX_MS 15000
+
+struct session {
+    const struct sink_options *options;
+    struct feed_request request;
+    struct session_result *result;
+    bool ended;
+
+    struct database database;
+    struct cursor_row row; /* its catalog includes the changes of the open transaction */
+    struct batch *batch;   /* NULL before the first schema record */
+    bool in_transaction;
+
+    struct feed_position received; /* of the last commit record */
+    uint64_t current_us;           /* what that record means for the lag */
+    bool wants_snapshot;           /* until it has been committed */
+    bool in_snapshot;              /* the snapshot record has arrived */
+    bool in_epoch;                 /* records have followed the last commit record */
+    bool has_unsaved_commit;
+    uint64_t change_count, saved_ms, moved_ms;
+};
+
+struct record {
+    struct span op, table, values, tx, n, cursor, time_us, behind_us;
+};
+
+static __attribute__((format(printf, 3, 4))) bool end(struct session *session, enum session_end why,
+                                                      const char *format, ...) {
+    if (!session->ended) {
+        va_list arguments;
+        va_start(arguments, format);
+        vsnprintf(session->result->error, FEED_ERROR_BYTES, format, arguments);
+        va_end(arguments);
+        session->result->end = why;
+        session->ended = true;
+    }
+    return false;
+}
+
+static bool is_healthy(struct session *session) {
+    if (database_failed(&session->database))
+        return end(session, SESSION_POSTGRES_FAILED, "%s", session->database.error);
+    return !session->ended;
+}
+
+static bool begin(struct session *session) {
+    if (session->in_transaction)
+        return is_healthy(session);
+    if (!cursor_row_begin(&session->database, session->options->schema, &session->row))
+        return is_healthy(session) &&
+               end(session, SESSION_CONFLICT, "another sink has written to this schema");
+    if (session->wants_snapshot)
+        database_run(&session->database, SNAPSHOT_IDLE_TIMEOUT);
+    session->in_transaction = true;
+    return is_healthy(session);
+}
+
+static void advance_status(const struct feed_position *position, uint64_t current_us) {
+    sink_status.epoch = position->epoch;
+    sink_status.current_us = current_us;
+}
+
+/* Brings PostgreSQL up to the last commit record. */
+static bool save(struct session *session) {
+    const struct feed_position *position = &session->received;
+    if (session->in_transaction || strcmp(position->cursor, session->row.position.cursor) != 0) {
+        if (!begin(session))
+            return false;
+        batch_apply(session->batch, session->in_snapshot);
+        cursor_row_commit(&session->database, session->options->schema, position);
+        if (!is_healthy(session))
+            return false;
+        sink_status.batches++;
+        sink_status.changes += session->change_count;
+        session->saved_ms = session->moved_ms = clock_now_ms();
+    }
+    if (session->in_snapshot) {
+        sink_status.snapshots++;
+        mrn_log_info("snapshot_loaded", "cursor=%s rows=%" PRIu64, position->cursor,
+                     session->change_count);
+    }
+    advance_status(position, session->current_us);
+    session->row.position = *position;
+    session->in_transaction = session->has_unsaved_commit = false;
+    session->in_snapshot = session->wants_snapshot = false;
+    session->request.silence_max_ms = SILENCE_MAX_MS;
+    session->change_count = 0;
+    session->result->progressed = true;
+    return true;
+}
+
+static bool on_pause(void *context, uint64_t *wait_ms) {
+    struct session *session = context;
+    if (session->in_epoch || session->wants_snapshot)
+        return true;
+    if (session->has_unsaved_commit) {
+        uint64_t now_ms = clock_now_ms(), due_ms = session->saved_ms + session->options->batch_ms;
+        if (now_ms < due_ms) {
+            *wait_ms = due_ms - now_ms;
+            return true;
+        }
+        if (!save(session))
+            return false;
+    }
+    /* A reader that is cut off from its cluster looks like an idle cluster. */
+    if (session->options->reader_count > 1 &&
+        clock_now_ms() - session->moved_ms > STANDSTILL_MAX_MS)
+        return end(session, SESSION_STANDSTILL, "the cursor has not moved");
+    return true;
+}
+
+/* ---- records ---- */
+
+static bool malformed(struct session *session, const char *what) {
+    return end(session, SESSION_FEED_FAILED,
+               "the feed has an invalid or unexpected %s record after epoch %" PRIu64
+               "; check that --from names readers, and upgrade maroon-sink if they are newer",
+               what, session->received.epoch);
+}
+
+static uint64_t number_of(struct span value) {
+    /* The closing quote ends the digits. */
+    return span_is_string(value) ? strtoull(value.at + 1, NULL, 10) : 0;
+}
+
+static bool on_change(struct session *session, const struct record *record, enum change_kind kind) {
+    if (session->batch == NULL || !batch_add(session->batch, kind, record->table, record->values))
+        return malformed(session, kind == CHANGE_PUT ? "put" : "delete");
+    session->in_epoch = true;
+    session->change_count++;
+    if (batch_memory_bytes(session->batch) < session->options->buffer_bytes)
+        return true;
+    if (begin(session))
+        batch_stage(session->batch);
+    return is_healthy(session);
+}
+
+static bool on_commit(struct session *session, const struct record *record) {
+    struct feed_position position = {.time_us = number_of(record->time_us)};
+    char cursor[CURSOR_BYTES + 1] = "";
+    if (span_is_string(record->cursor) && record->cursor.length <= sizeof cursor)
+        memcpy(cursor, record->cursor.at + 1, record->cursor.length - 2);
+    if (!cursor_parse(cursor, &position))
+        return malformed(session, "commit");
+    bool is_heartbeat = record->behind_us.at != NULL;
+    if (session->batch == NULL || (is_heartbeat && position.time_us == 0))
+        return true; /* the reader has not reached the cursor yet */
+    bool is_same_cluster = strncmp(cursor, session->received.cursor, CURSOR_CLUSTER_DIGITS) == 0;
+    if (session->in_snapshot && is_same_cluster && position.epoch < session->received.epoch)
+        return end(session, SESSION_FEED_FAILED,
+                   "the reader is at epoch %" PRIu64 ", before the stored epoch %" PRIu64
+                   "; wait until it has caught up",
+                   position.epoch, session->received.epoch);
+    if (!session->in_snapshot &&
+        (!is_same_cluster || position.epoch < session->received.epoch + session->in_epoch))
+        return malformed(session, "commit");
+    session->received = position;
+    session->current_us = position.time_us;
+    if (is_heartbeat) /* an idle cluster's logical time stands still */
+        session->current_us = clock_read_us(CLOCK_REALTIME) - number_of(record->behind_us);
+    session->in_epoch = false;
+    session->has_unsaved_commit = true;
+    bool is_due = clock_now_ms() >= session->saved_ms + session->options->batch_ms;
+    return (!session->in_snapshot && !is_due) || save(session);
+}
+
+static bool on_schema(struct session *session, const struct record *record, const json_t *json) {
+    const struct sink_options *options = session->options;
+    if (!json_is_array(json_object_get(json, "tables")) ||
+        session->wants_snapshot != session->in_snapshot ||
+        (session->in_snapshot && session->batch != NULL))
+        return malformed(session, "schema");
+    if (session->batch != NULL) { /* earlier changes have the old columns */
+        if (!begin(session))
+            return false;
+        batch_apply(session->batch, false);
+        batch_destroy(session->batch);
+    }
+    struct catalog_change change = {.schema = options->schema,
+                                    .keep_expired = options->keep_expired,
+                                    .before = session->row.catalog,
+                                    .record = json,
+                                    .is_snapshot = session->in_snapshot};
+    struct buffer ddl = {0};
+    json_t *catalog = catalog_plan(&session->database, &change, &ddl);
+    bool differs =
+        session->in_snapshot || ddl.length > 0 || !json_equal(catalog, session->row.catalog);
+    if (differs && begin(session)) {
+        database_run(&session->database, buffer_text(&ddl));
+        cursor_row_set_catalog(&session->database, options->schema, options->tables, catalog);
+        if (ddl.length > 0 && is_healthy(session))
+            mrn_log_info("schema_changed", "epoch=%s tables=%zu",
+                         mrn_log_quote(member_text(json, "epoch")),
+                         json_array_size(json_object_get(catalog, "tables")));
+    }
+    buffer_free(&ddl);
+    json_decref(session->row.catalog);
+    session->row.catalog = catalog;
+    session->batch = batch_create(&session->database, options->schema, catalog);
+    session->in_epoch |= record->n.at != NULL;
+    return is_healthy(session);
+}
+
+static bool on_other(struct session *session, const struct record *record, struct span line) {
+    json_t *json = json_loadb(line.at, line.length, 0, NULL);
+    if (span_equals(record->op, "schema")) {
+        on_schema(session, record, json);
+    } else if (span_equals(record->op, "snapshot") && session->wants_snapshot &&
+               !session->in_snapshot) {
+        session->in_snapshot = true;
+        mrn_log_info("snapshot_started", "reader=%s epoch=%s", session->request.reader,
+                     mrn_log_quote(member_text(json, "epoch")));
+    } else if (span_equals(record->op, "error")) {
+        end(session,
+            member_number(json, "status") == 410 ? SESSION_CURSOR_GONE : SESSION_FEED_FAILED,
+            "%.500s", member_text(json, "message"));
+    } else { /* to skip it might lose a change */
+        end(session, SESSION_FEED_FAILED,
+            "the feed has a record of the unexpected kind \"%.40s\"; upgrade maroon-sink",
+            member_text(json, "op"));
+    }
+    json_decref(json);
+    return !session->ended;
+}
+
+static bool on_line(void *context, struct span line) {
+    struct session *session = context;
+    struct record record = {0};
+    const struct {
+        const char *name;
+        struct span *value;
+    } wanted[] = {
+        {"op", &record.op},         {"table", &record.table},    {"n", &record.n},
+        {"tx", &record.tx},         {"row", &record.values},     {"key", &record.values},
+        {"cursor", &record.cursor}, {"timeUs", &record.time_us}, {"behindUs", &record.behind_us}};
+    struct span_members members = span_members(line);
+    for (struct span name, value; span_next_member(&members, &name, &value);) {
+        for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++) {
+            if (name.at[1] == wanted[i].name[0] && span_equals(name, wanted[i].name)) {
+                *wanted[i].value = value;
+                break;
+            }
+        }
+    }
+    if (members.malformed)
+        return malformed(session, "JSON");
+    if (span_equals(record.op, "put"))
+        return on_change(session, &record, CHANGE_PUT);
+    if (span_equals(record.op, "delete"))
+        return on_change(session, &record, record.tx.at != NULL ? CHANGE_DELETE : CHANGE_EXPIRE);
+    if (span_equals(record.op, "commit"))
+        return on_commit(session, &record);
+    return on_other(session, &record, line);
+}
+
+/* ---- the session ---- */
+
+static void follow(struct session *session, const char *reader) {
+    struct feed_position start = session->row.position;
+    session->request = (struct feed_request){
+        .options = session->options,
+        .reader = reader,
+        .after = session->wants_snapshot ? "snapshot" : start.cursor,
+        .silence_max_ms = session->wants_snapshot ? SNAPSHOT_SILENCE_MAX_MS : SILENCE_MAX_MS,
+        .on_line = on_line,
+        .on_pause = on_pause,
+        .context = session};
+    session->received = start;
+    session->moved_ms = clock_now_ms();
+    char error[FEED_ERROR_BYTES];
+    long status = feed_read(&session->request, error);
+    if (is_healthy(session) && session->has_unsaved_commit && !session->in_epoch)
+        save(session);
+    if (error[0] != '\0')
+        end(session, status == 410 ? SESSION_CURSOR_GONE : SESSION_FEED_FAILED, "%s", error);
+    else if (session->options->once && session->result->progressed && !session->in_epoch)
+        end(session, SESSION_CAUGHT_UP, "caught up");
+    else
+        end(session, SESSION_FEED_FAILED, "the reader ended the feed");
+}
+
+void session_run(const struct sink_options *options, const char *reader, bool resync,
+                 struct session_result *ret_result) {
+    *ret_result = (struct session_result){0};
+    struct session session = {.options = options, .result = ret_result};
+    database_open(&session.database, options->to);
+    cursor_row_load(&session.database, options->schema, options->tables, &session.row);
+    const struct feed_position *stored = &session.row.position;
+    session.wants_snapshot = resync || stored->cursor[0] == '\0';
+    if (stored->epoch > sink_status.epoch) /* from before this process, or by another sink */
+        advance_status(stored, stored->time_us);
+    if (is_healthy(&session) && !session.wants_snapshot && !session.row.same_tables)
+        end(&session, SESSION_OTHER_TABLES,
+            "the schema was loaded with --tables '%s', which differs from --tables '%.200s'",
+            session.row.tables, options->tables);
+    /* Lock early, or a second sink would always overtake the snapshot. */
+    if (is_healthy(&session) && (!session.wants_snapshot || begin(&session)))
+        follow(&session, reader);
+    database_close(&session.database);
+    batch_destroy(session.batch);
+    json_decref(session.row.catalog);
+}

@@ -1,0 +1,111 @@
+#include "sink/values.h"
+
+#include <sodium.h>
+#include <string.h>
+
+enum value_type value_element_type_of(const json_t *field) {
+    static const struct {
+        const char *name;
+        enum value_type type;
+    } types[] = {
+        {"int32", VALUE_INTEGER},     {"uint32", VALUE_BIGINT}, {"int64", VALUE_BIGINT},
+        {"uint64", VALUE_NUMERIC},    {"enum", VALUE_ENUM},     {"bool", VALUE_BOOL},
+        {"float", VALUE_FLOAT},       {"double", VALUE_DOUBLE}, {"string", VALUE_STRING},
+        {"bytes", VALUE_BYTES},       {"message", VALUE_JSON},  {"timestamp", VALUE_TIMESTAMP},
+        {"duration", VALUE_DURATION}, {"map", VALUE_JSON},
+    };
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++)
+        if (strcmp(member_text(field, "type"), types[i].name) == 0)
+            return types[i].type;
+    return VALUE_UNKNOWN;
+}
+
+enum value_type value_type_of(const json_t *field) {
+    return member_flag(field, "repeated") ? VALUE_JSON : value_element_type_of(field);
+}
+
+const char *value_sql_type(enum value_type type) {
+    switch (type) {
+    case VALUE_INTEGER: return "integer";
+    case VALUE_BIGINT: return "bigint";
+    case VALUE_NUMERIC: return "numeric(20)";
+    case VALUE_BOOL: return "boolean";
+    case VALUE_FLOAT: return "real";
+    case VALUE_DOUBLE: return "double precision";
+    case VALUE_ENUM:
+    case VALUE_STRING: return "text";
+    case VALUE_BYTES: return "bytea";
+    case VALUE_TIMESTAMP: return "timestamptz";
+    case VALUE_DURATION: return "interval";
+    case VALUE_JSON:
+    case VALUE_UNKNOWN: break;
+    }
+    return "jsonb";
+}
+
+json_t *member_find(const json_t *array, const char *name, const json_t *value) {
+    for (size_t i = 0; i < json_array_size(array); i++)
+        if (json_equal(json_object_get(json_array_get(array, i), name), value))
+            return json_array_get(array, i);
+    return NULL;
+}
+
+static void add_escaped(struct buffer *out, const char *text, size_t length) {
+    char *to = buffer_reserve(out, 2 * length);
+    for (size_t i = 0; i < length; i++) {
+        char c = text[i];
+        if (c == '\\' || c == '\n' || c == '\r' || c == '\t')
+            *to++ = '\\';
+        *to++ = (char)(c == '\n' ? 'n' : c == '\r' ? 'r' : c == '\t' ? 't' : c);
+    }
+    out->length = (size_t)(to - out->data);
+}
+
+/* jsonb refuses \u0000. */
+static enum value_result copy_json(struct span value, struct buffer *scratch, struct buffer *out) {
+    enum value_result result = VALUE_EXACT;
+    buffer_add(scratch, value.at, value.length);
+    for (size_t i = 0; i + 6 <= scratch->length; i++) {
+        if (scratch->data[i] != '\\')
+            continue;
+        if (memcmp(&scratch->data[++i], "u0000", 5) == 0) {
+            memcpy(&scratch->data[i], (const char[]){'u', 'f', 'f', 'f', 'd'}, 5);
+            result = VALUE_ALTERED;
+        }
+    }
+    add_escaped(out, scratch->data, scratch->length);
+    return result;
+}
+
+static enum value_result copy_bytes(struct buffer *base64, struct buffer *out) {
+    size_t count;
+    unsigned char *bytes = (unsigned char *)buffer_reserve(base64, base64->length);
+    if (sodium_base642bin(bytes, base64->length, base64->data, base64->length, NULL, &count, NULL,
+                          sodium_base64_VARIANT_ORIGINAL) != 0)
+        return VALUE_MALFORMED;
+    buffer_add_text(out, "\\\\x");
+    sodium_bin2hex(buffer_reserve(out, 2 * count), 2 * count + 1, bytes, count);
+    out->length += 2 * count;
+    return VALUE_EXACT;
+}
+
+enum value_result value_copy(enum value_type type, struct span value, struct buffer *scratch,
+                             struct buffer *out) {
+    scratch->length = 0;
+    bool is_time = type == VALUE_TIMESTAMP || type == VALUE_DURATION;
+    if (value.at == NULL || (is_time && !span_is_string(value))) {
+        buffer_add_text(out, "\\N");
+        return value.at == NULL ? VALUE_EXACT : VALUE_ALTERED;
+    }
+    if (type == VALUE_JSON)
+        return copy_json(value, scratch, out);
+    if (!span_is_string(value)) {
+        add_escaped(out, value.at, value.length);
+        return value.at[0] == '{' || value.at[0] == '[' ? VALUE_MALFORMED : VALUE_EXACT;
+    }
+    bool exact = span_decode(value, scratch);
+    if (type == VALUE_BYTES)
+        return copy_bytes(scratch, out);
+    add_escaped(out, scratch->data, scratch->length);
+    return exact ? VALUE_EXACT : VALUE_ALTERED;
+}

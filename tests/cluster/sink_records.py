@@ -1,0 +1,289 @@
+"""maroon-sink and a real PostgreSQL, with a scripted feed: what a cluster produces rarely or only at great cost. sink.py has the real feed."""
+import copy
+import json
+import pathlib
+import re
+import socket
+import subprocess
+import threading
+import time
+import urllib.parse
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+from lib import http, scenario
+from lib.postgres import PASSWORD, SINK, Postgres
+from lib.process import wait_until
+from lib.reader import free_address
+
+CLUSTER = "00000000000000ab"
+DEFAULTS = {"int64": "0", "uint64": "0", "string": "", "bytes": "", "bool": False, "map": {}}
+
+
+class Feed:
+    """Answers each request with `status` and `lines`, and then waits for `done`."""
+
+    def __init__(self):
+        self.status, self.lines, self.requests = 200, [], []
+        self.done = threading.Event()
+        self.done.set()
+        feed = self
+
+        class Handler(BaseHTTPRequestHandler):
+            def do_GET(self):
+                feed.requests.append(dict(urllib.parse.parse_qsl(self.path.partition("?")[2]), token=self.headers["authorization"]))
+                self.send_response(feed.status)
+                self.end_headers()
+                try:
+                    self.wfile.write("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in feed.lines).encode())
+                except OSError:
+                    return
+                feed.done.wait()
+
+            def log_message(self, *_):
+                pass
+        server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.address = f"127.0.0.1:{server.server_port}"
+
+
+def field(number, name, kind, **more):
+    optional = kind in ("message", "timestamp", "duration") and not more.get("repeated") or more.get("optional", False)
+    default = [] if more.get("repeated") else None if optional else more["values"]["0"] if kind == "enum" else DEFAULTS.get(kind, 0)
+    return {"number": number, "name": name, "jsonName": f"{name}#{number}" if more.get("hidden") else name, "type": kind,
+            "repeated": False, "optional": optional, "hidden": False, "default": default, **more}
+
+
+def table(number, name, *fields, **more):
+    return {"id": number, "name": name, "application": name.split(".")[0], "version": "1", "hidden": False, "was": [], "key": [1],
+            "fields": list(fields), **more}
+
+
+def put(name, /, **row):
+    return {"op": "put", "table": name, "tx": "1", "row": row}
+
+
+def expire(name, **key):
+    return {"op": "delete", "table": name, "key": key}
+
+
+def delete(name, **key):
+    return {**expire(name, **key), "tx": "1"}
+
+
+class Script:
+    """One PostgreSQL schema, and the feed that fills it."""
+
+    def __init__(self, postgres, feed, schema, *flags):
+        self.postgres, self.feed, self.schema, self.flags = postgres, feed, schema, ("--schema", schema, *flags)
+        self.epoch, self.record, self.cluster = 10, None, CLUSTER
+
+    def commit(self):
+        self.epoch += 1
+        return {"op": "commit", "cursor": f"{self.cluster}-{self.epoch}", "timeUs": str(time.time_ns() // 1000)}
+
+    def define(self, tables, messages=()):
+        self.record = copy.deepcopy({"op": "schema", "epoch": str(self.epoch + 1), "tables": tables, "messages": messages})
+        return self.record
+
+    def send(self, lines, *flags, status=0):
+        self.feed.lines = lines
+        return self.postgres.once([self.feed.address], *self.flags, *flags, status=status)
+
+    def snapshot(self, tables, rows, *flags, messages=(), status=0):
+        return self.send([{"op": "snapshot"}, self.define(tables, messages), *rows, self.commit()], *flags, status=status)
+
+    def changes(self, *records):
+        self.send([self.record, *records, self.commit()])
+
+    def deploy(self, tables, *records, messages=(), status=0):
+        return self.send([self.record, {**self.define(tables, messages), "n": 0}, *records, self.commit()], status=status)
+
+    def rows(self, name, columns="*"):
+        return [list(row.values()) for row in self.postgres.rows(f"select {columns} from {self.schema}.{name} order by 1, 2")]
+
+    def columns(self, name):
+        return self.postgres.columns(f"{self.schema}.{name}")
+
+    def tables(self):
+        return self.postgres.tables(self.schema) - {"maroon_sink"}
+
+
+def awkward_values(script):
+    texts = ["", "\\N", "\\.", "\n\\.\n", "a\tb\r\n\\", "'); drop table maroon_sink; --", '"$$ %I %s', "é😀\x1b\b\f/", "\\u0000", "a\0b"]
+    tables = [table(1, "a.Text", field(1, "id", "string"), field(2, "text", "string"), field(3, "map", "map", message=0)),
+              table(2, "a.Number", field(1, "id", "uint64"), field(2, "f", "float"), field(3, "d", "double"), field(4, "b", "bytes"),
+                    field(5, "at", "timestamp"), field(6, "span", "duration"))]
+    rows = [put("a.Text", id=text, text=text, map={text: text}) for text in texts]
+    rows += [put("a.Number", id="0", f="NaN", d="-Infinity", b="", at="0001-01-01T00:00:00Z", span="-315576000000.500s"),
+             put("a.Number", id="1", f=1e-45, d=5e-324, b="AFz/", at={"seconds": "999999999999", "nanos": 0}),
+             put("a.Number", id=str(2**64 - 1), f=3.4028235e38, d=0.1, b="AA==", at="2026-12-27T04:20:53.250Z", span="0.000001s")]
+    assert "value_altered" in script.snapshot(tables, rows)
+    stored = sorted((text.replace("\0", "\ufffd") for text in texts), key=str.encode)
+    assert script.rows("a_text") == [[text, text, {text: text}] for text in stored]
+    assert script.rows("a_number", "id, f::text, d::text, b, at, extract(epoch from span)::text") == [
+        [0, "NaN", "-Infinity", "\\x", "0001-01-01T00:00:00+00:00", "-315576000000.500000"], [1, "1e-45", "5e-324", "\\x005cff", None, None],
+        [2**64 - 1, "3.4028235e+38", "0.1", "\\x00", "2026-12-27T04:20:53.25+00:00", "0.000001"]]
+    script.changes(*(delete("a.Text", id=text) for text in texts[1:]))
+    assert script.rows("a_text") == [["", "", {"": ""}]]
+
+
+def awkward_names(script):
+    long = "x" * 70
+    script.postgres.run("create schema names authorization sink; create table names.a_mine as select 1 as id, 2 as mine")
+    names = ["select", "xmin", "Name", "name", long + "1", long + "2", "op", "c0"]
+    tables = [table(1, "a.OrderLine", *(field(number, name, "int32") for number, name in enumerate(names, 1)))]
+    others = ["a_order.Line", "a.OrderLinePkey", "a.Mine", "maroon.Sink", f"a.{long}1", f"a.{long}2"]
+    tables += [table(number, name, field(1, "id", "int32")) for number, name in enumerate(others, 2)]
+    script.snapshot(tables, [put("a.OrderLine", **{name: number for number, name in enumerate(names)}), put("a.Mine", id=7)])
+    assert script.tables() == {"a_order_line", "a_order_line_2", "a_order_line_pkey", "a_mine", "a_mine_2", "maroon_sink_2",
+                               "a_" + long[:61], "a_" + long[:59] + "_2"}, script.tables()
+    assert list(script.columns("a_order_line")) == ["select", "xmin_2", "name", "name_2", long[:63], long[:61] + "_2", "op", "c0"]
+    assert script.rows("a_order_line") == [list(range(8))] and script.rows("a_mine") == [[1, 2]]
+    tables[0]["fields"][6:] = [field(7, "c0", "int32"), field(8, "op", "int32")]
+    tables[3]["name"], tables[4]["name"] = tables[4]["name"], tables[3]["name"]
+    script.deploy(tables)
+    assert script.rows("a_order_line", "c0, op") == [[6, 7]] and script.rows("maroon_sink_2", "id, id + 1") == [[7, 8]]
+    script.deploy(tables[1:])  # the table that lost the name does not take it over
+    assert {"a_order_line_2", f"a_order_line_pruned_{script.epoch}"} <= script.tables() and "a_order_line" not in script.tables()
+    script.send([{"op": "snapshot"}, script.define(tables[:1]), script.commit()], "--schema", 'odd "name\'\\')
+    assert script.postgres.run('select count(*) from "odd ""name\'\\".a_order_line') == "0"
+
+
+def changed_types(script):
+    colors = {"0": "RED", "1": "GREEN"}
+    tree = {"name": "a.Tree", "fields": [field(1, "n", "int32"), field(2, "color", "enum", values=colors),
+                                         field(3, "kids", "message", repeated=True, message=0)]}
+    entry = {"name": "a.Entry", "fields": [field(1, "key", "string"), field(2, "value", "message", message=0)]}
+    fields = [field(1, "id", "int32"), field(2, "color", "enum", values=colors), field(3, "code", "uint32"),
+              field(4, "trees", "map", message=1), field(5, "at", "timestamp"), field(6, "note", "string")]
+    leaf = {"n": 2, "color": 5, "kids": []}
+    script.snapshot([table(1, "a.T", *fields)], [
+        put("a.T", id=1, color="GREEN", code=1, trees={"k": {"n": 1, "color": "GREEN", "kids": [leaf]}}, at="1969-12-31T23:59:58.250Z",
+            note="old"), put("a.T", id=2, color=5, code=9, trees={}, note="")], "--keep-expired", "a", messages=[tree, entry])
+    script.changes(expire("a.T", id=2))
+    colors = {"0": "RED", "1": "LIME", "5": "BLUE"}
+    tree["fields"] = [field(1, "size", "int64"), field(2, "color", "enum", values=colors), field(3, "kids", "message", repeated=True,
+                      message=1), field(4, "new", "bool")]
+    entry["fields"][1]["message"] = 1
+    fields = [field(1, "id", "int64"), field(2, "color", "enum", values=colors), field(3, "code", "enum", values=colors),
+              field(4, "trees", "map", message=0), field(5, "at", "message", message=2, hidden=True), field(6, "note", "string", hidden=True),
+              field(7, "note", "uint64")]
+    messages = [entry, tree, {"name": "", "fields": []}]
+
+    script.postgres.run("create view types.v as select id from types.a_t")
+    before = script.record
+    assert "drop the view" in script.deploy([table(1, "a.T", *fields)], messages=messages, status=1)
+    script.postgres.run("drop view types.v")
+    script.record = before
+    script.deploy([table(1, "a.T", *fields)], messages=messages)
+    trees = {"k": {"size": "1", "color": "LIME", "new": False, "kids": [{"size": "2", "color": "BLUE", "new": False, "kids": []}]}}
+    assert script.rows("a_t") == [[1, "LIME", "LIME", trees, {"seconds": "-2", "nanos": 250000000}, "old", 0]], script.rows("a_t")
+    assert script.rows("a_t_expired") == [[2, "BLUE", "9", {}, None, "", 0]]
+    assert list(script.columns("a_t"))[5:] == ["note_2", "note"]
+
+    fields[0], fields[1], fields[4] = field(1, "id", "int32"), field(2, "color", "int32"), field(5, "at", "timestamp")
+    fields[5] = field(6, "flag", "bool")
+    script.deploy([table(1, "a.T", *fields)], messages=messages)
+    pruned = f"note_2_pruned_{script.epoch}"
+    assert script.rows("a_t", f"color, at, flag, {pruned}") == [[1, "1969-12-31T23:59:58.25+00:00", False, "old"]]
+    assert script.columns("a_t")["id"] == "bigint" and script.columns("a_t") == script.columns("a_t_expired")
+
+
+def expired_rows(script):
+    tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "v", "int32"))]
+    script.snapshot(tables, [put("a.T", id=number, v=0) for number in range(1, 6)], "--keep-expired", "a.T")
+    script.changes(expire("a.T", id=1), put("a.T", id=1, v=1), put("a.T", id=1, v=2), expire("a.T", id=1), put("a.T", id=1, v=3),
+                   delete("a.T", id=2), put("a.T", id=3, v=1), expire("a.T", id=3))
+    assert script.rows("a_t") == [[1, 3], [4, 0], [5, 0]] and script.rows("a_t_expired") == [[1, 0], [1, 2], [3, 1]]
+
+    script.epoch = 1
+    assert "before the stored epoch" in script.snapshot(tables, [], "--resync", status=1)
+    script.cluster = "00000000000000cd"  # its ids mean other tables
+    script.snapshot([table(1, "a.Other", field(1, "id", "int32")), {**tables[0], "id": 2}], [put("a.T", id=4, v=9)], "--resync")
+    assert script.rows("a_t") == [[4, 9]] and script.rows("a_t_expired") == [[1, 0], [1, 2], [1, 3], [3, 1], [5, 0]]
+    script.postgres.run("drop table expiry.a_t_expired")
+    script.changes(expire("a.T", id=4))
+    assert script.tables() == {"a_t", "a_other"}
+
+
+def peak_bytes(process):
+    return 1024 * int(re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text()).group(1))
+
+
+def huge_epoch(script):
+    """24 MB in a snapshot, and again in one epoch. Queries see none of an epoch that is cut off."""
+    postgres, feed, text = script.postgres, script.feed, "x" * 6000
+    tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "v", "int32"), field(3, "text", "string"))]
+    feed.lines = [{"op": "snapshot"}, script.define(tables), *(put("a.T", id=n, v=0, text=text) for n in range(4000)), script.commit()]
+    loaded = script.epoch
+    feed.lines += [put("a.T", id=n % 3000, v=n, text=text) for n in range(4000)]
+    feed.done.clear()
+    metrics = free_address()
+    sink = postgres.sink("huge", [feed.address], *script.flags, "--buffer-bytes", "1000000", "--metrics", metrics).start()
+    wait_until(lambda: postgres.epoch("huge") == loaded and postgres.run(
+        "select 1 from pg_stat_activity where state = 'idle in transaction' and query ~ 'COPY'"), 300, "the epoch is staged", 0.2, [sink])
+    assert postgres.run("select count(*), sum(v) from huge.a_t") == "4000|0"
+    assert PASSWORD not in pathlib.Path(f"/proc/{sink.pid}/cmdline").read_text()
+    feed.lines = [script.record, *feed.lines[4003:], script.commit()]
+    feed.done.set()
+    wait_until(lambda: postgres.epoch("huge") == script.epoch, 300, "the epoch is applied", 0.2, [sink])
+    assert postgres.run("select count(*), sum(v) from huge.a_t") == f"4000|{sum(range(1000, 4000))}"
+    assert peak_bytes(sink) < 30 << 20, peak_bytes(sink)
+    wait_until(lambda: http.metrics(metrics)["maroon_sink_changes_total"] == 8000, 60, "each change is counted once")
+    assert sink.stop() == 0
+
+
+def failures(script):
+    postgres, feed, workdir = script.postgres, script.feed, script.postgres.cluster.workdir
+    tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "v", "int32"))]
+    script.send([{"op": "snapshot"}, script.define(tables), put("a.T", id=1, v=1)], status=1)
+    assert script.tables() == set()
+    (workdir / "token").write_text("open sesame\n")
+    script.snapshot(tables, [put("a.T", id=1, v=1)], "--admin-token-file", workdir / "token")
+    assert feed.requests[-1] == {"after": "snapshot", "follow": "0", "token": "Bearer open sesame"}
+    stored = script.epoch
+    for bad in ("<html>", '{"op":"put","table":"a.T","row":{"id":2,"v":"', put("a.Unknown", id=1), put("a.T", v=1), put("a.T", id=1, w=1),
+                {"op": "truncate"}, {"op": "commit", "cursor": f"{CLUSTER}-1"}, {"op": "error", "status": 500, "message": "\x1b[2J"}):
+        log = script.send([script.record, put("a.T", id=5, v=5), bad, script.commit()], status=1)
+        assert "feed_failed" in log and "\x1b" not in log, log
+    assert feed.requests[-1]["after"] == f"{CLUSTER}-{stored}" and script.rows("a_t") == [[1, 1]]
+    assert "--tables 'b'" in script.send([], "--tables", "b", status=3)
+    assert "--resync" in script.send([script.record, {"op": "error", "status": 410, "message": "too slow"}], status=3)
+
+    other = Feed()
+    other.status, other.lines = 410, [{"message": "too old"}]
+    assert "--resync" in postgres.once([other.address], *script.flags, status=3)
+    with socket.socket() as down:  # this reader may still have the cursor
+        down.bind(("127.0.0.1", 0))
+        postgres.once([other.address, f"127.0.0.1:{down.getsockname()[1]}"], *script.flags, status=1)
+    feed.lines = [script.record, put("a.T", id=2, v=2), script.commit()]
+    postgres.once([other.address, feed.address], *script.flags)
+    assert script.rows("a_t") == [[1, 1], [2, 2]]
+
+    postgres.run("drop table failures.a_t")
+    assert "a_t is missing" in script.send(feed.lines, status=1)
+    script.snapshot(tables, [put("a.T", id=3, v=3)], "--resync")
+    assert script.rows("a_t") == [[3, 3]]
+
+    assert "password authentication failed" in script.send([], "--to", postgres.target + "-wrong", status=1)
+    for target in (f"password=a {PASSWORD}", f"postgresql://sink:a@{PASSWORD}@[/db", f"postgresql://sink:a@{PASSWORD}@localhost/db",
+                   f"postgresql://localhost:{PASSWORD}/a@localhost/db"):
+        assert "--to is invalid" in script.send([], "--check-config", "--to", target, status=2)
+    for flags in (("--to", "host=a", f"password={PASSWORD}"), ("--batch-ms", "-1"), ("--from", "localhost"), ("--tables", "a&b"), ("--to",)):
+        script.send([], "--check-config", *flags, status=2)
+    config = workdir / "sink.conf"
+    config.write_text(f"# comment\r\nto = {postgres.target}\r\nfrom = {other.address} , {feed.address}\r\nschema=failures\r\n")
+    feed.lines = [script.record, delete("a.T", id=3), script.commit()]
+    subprocess.run([SINK, "postgres", "--once", "--config", config], check=True, capture_output=True)
+    assert script.rows("a_t") == []
+
+
+def run(cluster):
+    postgres, feed = Postgres(cluster), Feed()
+    for schema, check in {"texts": awkward_values, "names": awkward_names, "types": changed_types, "expiry": expired_rows,
+                          "huge": huge_epoch, "failures": failures}.items():
+        check(Script(postgres, feed, schema))
+
+
+if __name__ == "__main__":
+    scenario.main(run, programs=(), root=False)
