@@ -217,7 +217,10 @@ services:
     image: ${PROMETHEUS_IMAGE}
     networks: [fabric]
     ports: ["${PUBLISH_ADDRESS}:${PROMETHEUS_PORT}:9090"]
-    volumes: ["./deploy/docker/prometheus.yml:/etc/maroon/prometheus.yml:ro", "prometheus:/prometheus"]
+    volumes:
+      - ./deploy/docker/prometheus.yml:/etc/maroon/prometheus.yml:ro
+      - ./deploy/monitoring/alerts.yml:/etc/maroon/alerts.yml:ro
+      - prometheus:/prometheus
     healthcheck:
       test: [CMD, curl, -fsS, -o, /dev/null, -m, "2", "http://127.0.0.1:9090/-/ready"]
       interval: 5s

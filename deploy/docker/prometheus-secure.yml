@@ -1,6 +1,7 @@
 # Replaces prometheus.yml when SECURE=1: Prometheus scrapes the nodes over TLS, with an identity that has the role `read`.
 global:
   scrape_interval: 5s
+rule_files: [alerts.yml]
 scrape_configs:
   - job_name: maroon-node
     scheme: https

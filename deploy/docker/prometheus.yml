@@ -1,6 +1,7 @@
 # What Prometheus of docker-compose.yml reads.
 global:
   scrape_interval: 5s
+rule_files: [alerts.yml]
 scrape_configs:
   - job_name: maroon-node
     static_configs:

@@ -114,6 +114,7 @@ done
 echo "by its numbers $led node leads, and $answered transactions were answered"
 [ "$led" = 1 ]
 [ "$answered" -gt 10000 ]
+[ "$(prometheus rules | jq '[.data.groups[].rules[] | select(.health != "err")] | length')" = "$(grep -c 'alert:' deploy/monitoring/alerts.yml)" ]
 
 step "a dump of the state in the S3 store"
 $compose ctl dump now --admin "$NODE_1:9100"

@@ -189,6 +189,9 @@ foreach name, scenario : {
   'clock': ['clock.py', 180, []],
   'rejoin': ['rejoin.py', 300, []],
   'journal_bound': ['journal_bound.py', 240, []],
+  'sink': ['sink.py', 600, []],
+  'sink_records': ['sink_records.py', 300, []],
+  'monitoring': ['monitoring.py', 300, []],
   'filesystems': ['filesystems.py', 120, []],
 }
   test(name, python, args: [files(scenario[0]), scenario[2]], suite: name in short ? 'cluster' : ['cluster', 'long'],
