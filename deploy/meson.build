@@ -8,7 +8,7 @@ unit_dir = get_option('systemd_unit_dir')
 if unit_dir == ''
   unit_dir = get_option('prefix') / 'lib' / 'systemd' / 'system'
 endif
-foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-hugepages', 'maroon-nic@']
+foreach unit : ['maroon-node', 'maroon-gateway', 'maroon-reader', 'maroon-hugepages', 'maroon-nic@'] + (libpq_dep.found() ? ['maroon-sink'] : [])
   configure_file(input: 'systemd' / unit + '.service.in', output: unit + '.service', configuration: deploy_paths,
     install_dir: unit_dir)
 endforeach
@@ -24,10 +24,16 @@ foreach example : ['counter', 'shop', 'orderbook', 'bank', 'reminder', 'jobs', '
 endforeach
 install_data('../examples/messenger/README.md', '../examples/messenger/index.html',
   install_dir: get_option('datadir') / 'doc' / 'maroon' / 'examples' / 'messenger')
-install_data('etc/node.conf', 'etc/gateway.conf', install_dir: get_option('sysconfdir') / 'maroon')
+install_data('etc/node.conf', 'etc/gateway.conf', 'etc/reader.conf', install_dir: get_option('sysconfdir') / 'maroon')
+install_data('monitoring/alerts.yml', 'monitoring/dashboard.json', install_dir: get_option('datadir') / 'maroon' / 'monitoring')
+if libpq_dep.found()
+  install_data('etc/sink.conf', install_dir: get_option('sysconfdir') / 'maroon')
+  custom_target('maroon-sink.8', output: 'maroon-sink.8', capture: true, install: true, install_dir: get_option('mandir') / 'man8',
+    command: [find_program('man.sh'), 'maroon-sink', '8', 'copies the tables of a maroon cluster to PostgreSQL', maroon_sink])
+endif
 
 # Man pages: of the config's table, or of what the tool says of itself.
-foreach program : ['maroon-node', 'maroon-gateway']
+foreach program : ['maroon-node', 'maroon-gateway', 'maroon-reader']
   custom_target(program + '.8', output: program + '.8', command: [config_docs, program], capture: true, install: true,
     install_dir: get_option('mandir') / 'man8')
 endforeach

@@ -96,14 +96,19 @@ install() { # name, package files
 }
 
 install_packages() {
-    install "libmaroon" "$work"/libmaroon*.deb
-    clean_root_enter dpkg -V maroon maroon-dev libmaroon0 libmaroon-dev || fail "installed files differ from the package's"
-    for program in maroon-node maroon-gateway; do
+    install "libmaroon, maroon-sink" "$work"/libmaroon*.deb "$work"/maroon-sink_*.deb
+    clean_root_enter dpkg -V maroon maroon-sink maroon-dev libmaroon0 libmaroon-dev || fail "installed files differ from the package's"
+    for program in maroon-node maroon-gateway maroon-reader; do
         clean_root_enter "$program" --version
         clean_root_enter "$program" --check-config --config "/etc/maroon/${program#maroon-}.conf" >/dev/null
     done
     clean_root_enter maroon-hugepages plan --config /etc/maroon/node.conf | tail -n 1
-    [ -s "$root/lib/systemd/system/maroon-node.service" ] || fail "the unit is not installed"
+    clean_root_enter maroon-sink --version
+    clean_root_enter maroon-sink postgres --check-config --config /etc/maroon/sink.conf
+    for file in lib/systemd/system/maroon-{node,reader,sink}.service usr/share/maroon/monitoring/{alerts.yml,dashboard.json}; do
+        [ -s "$root/$file" ] || fail "/$file is not installed"
+    done
+    ! dpkg-deb -f "$work"/maroon_*.deb Depends | grep libpq || fail "maroon depends on libpq, which only maroon-sink needs"
 }
 
 # As the unit says: its user, its directories, no privileges, its command; the network is a loopback of its own.
@@ -147,6 +152,11 @@ try() {
     answer=$(call Balance '{"account":"1"}')
     echo "after kill -9 and a start: $answer"
     [ "$answer" = '{"balance":"100"}' ] || fail "the balance after a restart is: $answer"
+    clean_root_enter install -d -m 700 -o maroon -g maroon /var/lib/maroon-reader # its unit's StateDirectory
+    as_unit maroon-reader
+    await maroon-reader http://127.0.0.1:5100/readyz
+    ask -f -o /dev/null http://127.0.0.1:5100/ || fail "the reader does not serve the console"
+    stop TERM maroon-reader
     stop TERM maroon-gateway
     stop TERM maroon-node
     grep -q 'stopped why=signal' "$work/maroon-node.log" || { cat "$work/maroon-node.log" >&2; fail "the node did not end cleanly"; }
@@ -241,6 +251,7 @@ BOOT
     done
     echo "under systemd $(booted systemctl --version | head -n 1): $answer"
     [ "$answer" = '{"balance":"100"}' ] || fail "under systemd the balance is: $answer"
+    reader_and_sink
     hang
     shared_cores
     booted systemctl stop maroon-gateway maroon-node
@@ -250,6 +261,24 @@ BOOT
     boot=
 }
 booted() { nsenter -t "$one" -m -u -i -n -p -C -r -w env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin LC_ALL=C "$@"; }
+
+# The reader runs a query under its unit's restrictions. The root has no PostgreSQL, so the sink must keep retrying and report that.
+reader_and_sink() {
+    booted systemctl start maroon-reader maroon-sink || { booted journalctl --no-pager -n 30 >&2; fail "the reader and the sink do not start"; }
+    for _ in $(seq 150); do
+        rows=$(booted maroonctl sql --reader 127.0.0.1:5100 --format csv 'select 6 * 7 as n' 2>&1 | tail -n 1 || true)
+        errors=$(booted curl -s 127.0.0.1:5200/metrics | sed -n 's/^maroon_sink_errors_total{source="postgres"} //p' || true)
+        [ "$rows" = 42 ] && [ "${errors:-0}" -gt 1 ] && break
+        sleep 0.2
+    done
+    [ "$rows" = 42 ] || { booted journalctl --no-pager -n 30 -u maroon-reader >&2; fail "under systemd the reader's query gives: $rows"; }
+    [ "${errors:-0}" -gt 1 ] || { booted journalctl --no-pager -n 30 -u maroon-sink >&2; fail "under systemd the sink does not retry"; }
+    booted systemctl stop maroon-sink maroon-reader
+    for unit in maroon-reader maroon-sink; do
+        [ "$(booted systemctl show --value -p Result "$unit")" = success ] || fail "$unit does not stop cleanly"
+    done
+    echo "under systemd the reader answers a query, and the sink waits for PostgreSQL"
+}
 
 # A thread of the dataplane is held still: the node withholds the watchdog, and systemd ends it and starts it again.
 hang() {
@@ -303,7 +332,7 @@ shared_cores() {
 }
 
 purge() {
-    clean_root_enter apt-get purge -y -q maroon maroon-dev maroon-rust maroon-typescript libmaroon0 libmaroon-dev >"$work/purge.log" 2>&1 || { cat "$work/purge.log" >&2; fail "purge failed"; }
+    clean_root_enter apt-get purge -y -q maroon maroon-sink maroon-dev maroon-rust maroon-typescript libmaroon0 libmaroon-dev >"$work/purge.log" 2>&1 || { cat "$work/purge.log" >&2; fail "purge failed"; }
     left=$(find "$root" -xdev -name '*maroon*' -not -path '*/var/log/*' -not -path '*/var/cache/*' -not -path '*/run/*')
     [ -z "$left" ] || fail "after purge there are still: $left"
 }

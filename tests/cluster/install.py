@@ -22,6 +22,7 @@ def installed(root, *patterns):
 def man_pages(root):
     """Each key, and each line of what a tool says of itself."""
     for program, page in (("maroon-node", "man8/maroon-node.8"), ("maroon-gateway", "man8/maroon-gateway.8"),
+                          ("maroon-reader", "man8/maroon-reader.8"),
                           ("maroonctl", "man1/maroonctl.1"), ("maroon-hugepages", "man8/maroon-hugepages.8")):
         (path,) = root.glob(f"**/{page}")
         text = path.read_text().replace("\\-", "-")
@@ -67,6 +68,7 @@ def install(cluster):
     installed(root, "bin/maroon-node", "bin/maroon-gateway", "bin/maroonctl", "sbin/maroon-hugepages", "sbin/maroon-nic",
               "include/maroon/gateway.h", "include/maroon/error.def", "include/google/api/annotations.proto",
               "maroon.pc", "maroon-node.service", "maroon/node.conf",
+              "bin/maroon-reader", "maroon-reader.service", "maroon/reader.conf", "monitoring/alerts.yml", "monitoring/dashboard.json",
               "man8/maroon-nic.8", "man8/maroon-hugepages.8", "bash-completion/completions/maroonctl")
     man_pages(root)
     port = local.free_port()

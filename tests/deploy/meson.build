@@ -3,7 +3,7 @@ python = find_program('python3')
 deploy_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1'}
 foreach name : ['certificates', 'hugepages', 'nic', 'preflight', 'units']
   test('deploy-' + name, python, args: files('test_' + name + '.py'), suite: 'unit', timeout: 180, env: deploy_environment,
-    depends: [maroon_node, maroon_gateway, maroonctl_exe, hugepages_tool])
+    depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, hugepages_tool, get_variable('maroon_sink', [])])
 endforeach
 # The README's first command where nothing is installed. It may compile with this machine's ccache.
 ccache = find_program('ccache', required: false)
@@ -14,3 +14,5 @@ test('fresh_root', find_program('bash'), args: files('fresh_root.sh'), suite: ['
 test('deploy-make', find_program('sh'), suite: 'unit', env: ['NODE=/bin/echo', 'GATEWAY=/bin/echo', 'MAKEFLAGS='],
   args: ['-c', 'make -C "$1" -n run-local run-gateway | grep -c "exec .*/maroon-[ng]" | grep -qx 2', 'sh', meson.project_source_root()])
 test('version', python, args: [files('test_version.py'), meson.project_version(), maroon_node, maroon_gateway, maroonctl_exe], suite: 'unit')
+test('monitoring-coverage', python, args: files('monitoring_rules.py'), suite: 'unit')
+test('monitoring-rules', python, args: [files('monitoring_rules.py'), '--promtool'], suite: ['deploy', 'long'], timeout: 180)

@@ -7,7 +7,9 @@ import sys
 import fake
 
 DEPLOY = fake.BUILD / "deploy"
-EXPOSURE_MAX = {"maroon-node": 2.0, "maroon-gateway": 2.0, "maroon-hugepages": 2.5, "maroon-nic@": 4.0}
+EXPOSURE_MAX = {"maroon-node": 2.0, "maroon-gateway": 2.0, "maroon-hugepages": 2.5, "maroon-nic@": 4.0, "maroon-reader": 2.0}
+if (DEPLOY / "maroon-sink.service").exists():  # it needs libpq
+    EXPOSURE_MAX["maroon-sink"] = 2.0
 DROP_INS = {"af_packet": 2.5, "af_xdp": 2.5, "pci": 2.5}  # exposure with each, allowed
 
 
@@ -15,6 +17,7 @@ def units(tree, name, drop_in=None):
     """A copy with programs that exist here, so that only the unit is judged."""
     text = (DEPLOY / f"{name}.service").read_text()
     for program, path in (("maroon-node", "maroon-node"), ("maroon-gateway", "maroon-gateway"),
+                          ("maroon-reader", "maroon-reader"), ("maroon-sink", "sink/maroon-sink"),
                           ("maroon-hugepages", "hugepages/maroon-hugepages"), ("maroon-nic", fake.ROOT / "deploy/nic/maroon-nic")):
         text = re.sub(rf"(Exec\w+=)\S*/{program} ", rf"\g<1>{fake.BUILD / path} ", text)
     text = re.sub(r"^Documentation=.*\n", "", text, flags=re.M)  # man pages are not installed here
@@ -55,11 +58,13 @@ def keys_exist(tree):
     fake.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=localhost",
               "-keyout", tree.path / "privkey.pem", "-out", tree.path / "fullchain.pem"])
     fake.run([fake.BUILD / "maroonctl", "cert", "init", tree.path])
-    for program, name in (("maroon-node", "node.conf"), ("maroon-gateway", "gateway.conf")):
+    fake.run([fake.BUILD / "maroonctl", "cert", "issue", tree.path, "reader", "--role", "data", "--host", "localhost"])
+    configs = [("maroon-node", "node.conf"), ("maroon-gateway", "gateway.conf"), ("maroon-reader", "reader.conf")]
+    for program, name, *words in configs + [("sink/maroon-sink", "sink.conf", "postgres")] * ("maroon-sink" in EXPOSURE_MAX):
         text = (fake.ROOT / "deploy/etc" / name).read_text()
-        fake.run([fake.BUILD / program, "--check-config", "--config", tree.write(name, text)])
+        fake.run([fake.BUILD / program, *words, "--check-config", "--config", tree.write(name, text)])
         whole = re.sub("/etc/maroon(/tls)?", str(tree.path), re.sub(r"^# (?=[a-z-]+ = )", "", text, flags=re.M))
-        fake.run([fake.BUILD / program, "--check-config", "--config", tree.write(name, whole)])
+        fake.run([fake.BUILD / program, *words, "--check-config", "--config", tree.write(name, whole)])
 
 
 if not shutil.which("systemd-analyze") or subprocess.run(["systemd-analyze", "--version"], stdout=subprocess.DEVNULL).returncode:
