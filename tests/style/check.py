@@ -177,7 +177,7 @@ def check_operations():
     names = set(re.findall(r"^METRIC(?:_SERIES)?\((\w+)", (ROOT / "common/metrics.def").read_text(), re.M))
     for path in sorted((ROOT / "docs").rglob("*.md")):
         for metric in re.findall(r"\bmaroon_([a-z_]+[a-z])\b(?!-)", path.read_text()):
-            if re.sub(r"_(bucket|sum|count)$", "", metric) not in names and metric not in names:
+            if re.sub(r"_(bucket|sum|count)$", "", metric) not in names and metric not in (*names, "sink"):  # the sink's table
                 yield f"{path.name}: there is no metric maroon_{metric}"
 
 
