@@ -301,7 +301,7 @@ static void on_result(void *context, const struct runtime_result *result) {
 static void print_row(void *user, const struct ctl_row *row) {
     (void)user;
     if (row->starts_table)
-        printf("%s/%s\n", row->application->name, row->table->name);
+        printf("%s/%s\n", row->table->application, row->table->name);
     printf("  ");
     ctl_terminal_inline(row->key);
     printf(" %s\n", row->value);
@@ -319,7 +319,7 @@ static void print_json_row(void *user, const struct ctl_row *row) {
     bool *in_table = user;
     if (row->starts_table) {
         char name[2 * SCHEMA_NAME_BYTES];
-        snprintf(name, sizeof name, "%s/%s", row->application->name, row->table->name);
+        snprintf(name, sizeof name, "%s/%s", row->table->application, row->table->name);
         printf("%s\n   ", *in_table ? "\n   }," : "");
         print_json_string(name);
     }
@@ -341,7 +341,7 @@ static void print_state(const struct cat *cat) {
         printf("state after epoch %" PRIu64 ": hash %s, %u active and %u retired ranges, %u "
                "idempotency keys\n",
                s->seq, hash, facts.ranges_active, facts.ranges_retired, facts.idempotency_keys);
-        ctl_rows_visit(s->runtime, NULL, NULL, print_row, NULL);
+        ctl_rows_visit(s->runtime, print_row, NULL);
         return;
     }
     dump_name_text(&facts.result_hash, result_hash);
@@ -350,7 +350,7 @@ static void print_state(const struct cat *cat) {
     printf(",\n \"state\": {\n  \"seq\": \"%" PRIu64 "\",\n  \"stateHash\": \"%s\",\n"
            "  \"resultHash\": \"%s\",\n  \"tables\": {",
            s->seq, hash, result_hash);
-    ctl_rows_visit(s->runtime, NULL, NULL, print_json_row, &in_table);
+    ctl_rows_visit(s->runtime, print_json_row, &in_table);
     printf("%s\n  }\n }\n}\n", in_table ? "\n   }" : "");
 }
 

@@ -8,6 +8,7 @@
 #include "ctl/ctl_help.h"
 #include "ctl/ctl_revoke.h"
 #include "ctl/ctl_security.h"
+#include "ctl/ctl_sql.h"
 #include "ctl/ctl_task.h"
 #include "ctl/import_command.h"
 
@@ -179,12 +180,30 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("[NAME [TABLE]]", 0, 2),
      .summary = "Print the rows of an application's tables",
      .description =
-         "Downloads the whole state from the first node, and prints one line per row: "
+         "Downloads the whole state from a node, and prints one line per row: "
          "the table's name and the row as JSON. The exit status is 1 if there are no rows.",
      .examples = {"app rows shop Order", "app rows --admin 127.0.0.1:3001"},
      .flags = {{.name = "--applications"}},
      .sets = CTL_SET_NODES,
      .run = ctl_app_rows},
+    {.name = "sql",
+     ARGUMENTS("[STATEMENT]", 0, 1),
+     .summary = "Query tables and durable calls",
+     .description = "Runs one read-only statement in SQLite's dialect on a consistent snapshot. "
+                    "Without STATEMENT, it reads standard input. Without `--reader` or `--epoch`, "
+                    "it downloads the whole state from a node. `maroon_tables` lists the tables.",
+     .examples = {"sql 'select name, rows from maroon_tables'",
+                  "sql --reader 127.0.0.1:5100 --format csv 'select * from shop_order'",
+                  "sql --epoch 1200 --store-url dir:/mnt/dumps 'select count(*) from shop_order'"},
+     .flags = {{"--reader", "Run the query on this reader."},
+               {"--format", "`table` (the default), `csv`, `json` or `jsonl`."},
+               {"--json", "Same as `--format json`."},
+               {"--epoch", "Query the state after epoch N, from the object store."},
+               {.name = "--cluster-id"},
+               {.name = "--applications"}},
+     .rejects = "--to-epoch --from",
+     .sets = CTL_SET_NODES | CTL_SET_STORE,
+     .run = ctl_sql},
     {.name = "import",
      ARGUMENTS("TABLE [FILE]", 1, 2),
      .summary = "Load rows from a CSV or JSON lines file",

@@ -357,25 +357,33 @@ static int prune(struct dump_command *c) {
     return 0;
 }
 
-static int with_store(const struct ctl_options *o, int (*run)(struct dump_command *command)) {
+int ctl_dump_open(struct dump_command *c, const struct ctl_options *o) {
     static struct object_store_config store;
     const struct config *config = o->config;
-    struct dump_command c = {.options = o};
+    *c = (struct dump_command){.options = o};
     if (!store_from_config(config, &store)) {
         fprintf(stderr, "maroonctl: no object store is configured; pass --store-url "
                         "s3://BUCKET/PREFIX or dir:/PATH\n");
         return 2;
     }
-    if (config->dump_key_file[0] && dump_key_load(config->dump_key_file, &c.key, c.text)) {
-        fprintf(stderr, "maroonctl: %s\n", c.text);
+    if (config->dump_key_file[0] && dump_key_load(config->dump_key_file, &c->key, c->text)) {
+        fprintf(stderr, "maroonctl: %s\n", c->text);
         return 2;
     }
-    int error = dump_store_open(&c.store, &store, NULL);
+    int error = dump_store_open(&c->store, &store, NULL);
     if (error) {
-        fprintf(stderr, "maroonctl: %s\n", c.store.text);
+        fprintf(stderr, "maroonctl: %s\n", c->store.text);
         return 2;
     }
-    int status = run(&c);
+    return 0;
+}
+
+static int with_store(const struct ctl_options *o, int (*run)(struct dump_command *command)) {
+    struct dump_command c;
+    int status = ctl_dump_open(&c, o);
+    if (status)
+        return status;
+    status = run(&c);
     dump_store_close(&c.store);
     return status;
 }

@@ -16,6 +16,10 @@ struct dump_command {
     char text[DUMP_TEXT_BYTES];
 };
 
+/* Opens the configured store, which the caller closes. Returns 0, or the exit status after reporting an
+ * error. */
+int ctl_dump_open(struct dump_command *ret_command, const struct ctl_options *options);
+
 /* Says it on stderr; 1. */
 int ctl_dump_failed(const struct dump_command *command, const char *what, int error);
 

@@ -13,7 +13,6 @@
 #include "controlplane/restore/restore_code.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
-#include "ctl/ctl_rows.h"
 #include "ctl/ctl_task.h"
 #include "maroon/error.h"
 #include "proto/reasons.h"
@@ -22,6 +21,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "sql/row_json.h"
 
 #define ROWS_MAX 50 /* of a step */
 #define LINE_BYTES 400
@@ -138,7 +138,7 @@ static void on_row(void *user, const struct runtime_row *row) {
     bool system = !strcmp(row->schema->package, SYSTEM);
     if (system && (row->deleted || strcmp(table, "Outside") != 0))
         return;
-    char *text = row->deleted ? NULL : ctl_row_json(row->schema, row->table, row->row);
+    char *text = row->deleted ? NULL : row_json_struct(row->schema, row->table, row->row);
     if (system) {
         json_t *json = text ? json_loads(text, 0, NULL) : NULL;
         tell_outside(h, json);

@@ -309,6 +309,55 @@ long ctl_http_file(const char *address, const char *path, const char *file) {
     return sink.number ? 0 : status;
 }
 
+struct streaming {
+    struct ctl_http_stream *stream;
+    struct answer other; /* the body, unless it is a result */
+};
+
+static size_t on_stream_header(char *line, size_t size, size_t count, void *context) {
+    static const char EPOCH[] = "Maroon-Epoch:", STALE[] = "Maroon-Stale: true";
+    struct ctl_http_stream *stream = context;
+    char text[64];
+    snprintf(text, sizeof text, "%.*s", (int)(size * count), line);
+    if (!strncasecmp(text, EPOCH, strlen(EPOCH)))
+        stream->epoch = strtoull(text + strlen(EPOCH), NULL, 10);
+    stream->is_stale |= !strncasecmp(text, STALE, strlen(STALE));
+    return size * count;
+}
+
+static size_t on_stream(char *bytes, size_t size, size_t count, void *context) {
+    struct streaming *streaming = context;
+    struct ctl_http_stream *stream = streaming->stream;
+    long status = 0;
+    curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
+    if (status != 200 || stream->epoch == UINT64_MAX)
+        return on_body(bytes, size, count, &streaming->other);
+    stream->has_output = true;
+    return stream->write(stream->user, bytes, size * count) ? size * count : 0;
+}
+
+long ctl_http_post_stream(const char *address, const char *path, const char *json,
+                          struct ctl_http_stream *stream, char **ret_body) {
+    static char content_type[] = "Content-Type: application/json";
+    struct curl_slist headers = {content_type, ctl_tls_is_used() ? NULL : authorization};
+    struct streaming streaming = {.stream = stream};
+    CURL *easy = ctl_must(begin_transfer());
+    stream->epoch = UINT64_MAX;
+    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)SEND_TIMEOUT_MS);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
+    curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, 2 * SEND_TIMEOUT_MS / 1000L);
+    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, &headers);
+    curl_easy_setopt(easy, CURLOPT_POSTFIELDS, json);
+    curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_stream_header);
+    curl_easy_setopt(easy, CURLOPT_HEADERDATA, stream);
+    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_stream);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &streaming);
+    ctl_tls_expect_reader(true);
+    long status = transfer(easy, address, path, &streaming.other, ret_body);
+    ctl_tls_expect_reader(false);
+    return status;
+}
+
 int ctl_statuses(const struct ctl_options *options, json_t *ret_statuses[CTL_NODES_MAX]) {
     int answered = 0;
     for (int i = 0; i < options->node_count; i++) {

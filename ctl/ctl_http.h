@@ -1,6 +1,10 @@
-/* Why a call of ctl_http (ctl.h) did not get through to a secured node. Threads: one. */
+/* Why a call of ctl_http (ctl.h) did not get through to a secured node; streamed responses. Threads: one. */
 #ifndef MAROON_CTL_HTTP_H
 #define MAROON_CTL_HTTP_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
 
 #include "ctl/ctl_tls.h"
 
@@ -10,5 +14,19 @@ enum ctl_obstacle ctl_http_obstacle(const char *address);
 /* The last line of a command that could use no node: that access was refused, that TLS failed, or
  * `otherwise`. */
 const char *ctl_http_no_node(const char *otherwise);
+
+struct ctl_http_stream {
+    bool (*write)(void *user, const char *bytes, size_t length_bytes); /* false: abort */
+    void *user;
+    /* Set by the call. */
+    bool has_output;
+    uint64_t epoch; /* the header Maroon-Epoch; UINT64_MAX: the server is not a reader */
+    bool is_stale;  /* the header Maroon-Stale */
+};
+
+/* Posts JSON to a reader, with the identity or the token. A result goes to `stream` as it arrives, and
+ * any other response to *ret_body. Returns as ctl_http does, so 0 also for a truncated result. */
+long ctl_http_post_stream(const char *address, const char *path, const char *json,
+                          struct ctl_http_stream *stream, char **ret_body);
 
 #endif

@@ -9,6 +9,7 @@
 
 static const char *identity_file; /* NULL: plain HTTP */
 static struct identity *identity;
+static bool expects_reader;
 
 void ctl_tls_use(const char *identity_path) {
     identity_release(identity);
@@ -18,6 +19,10 @@ void ctl_tls_use(const char *identity_path) {
 
 bool ctl_tls_is_used(void) {
     return identity_file != NULL;
+}
+
+void ctl_tls_expect_reader(bool expect) {
+    expects_reader = expect;
 }
 
 static const struct identity_facts *load(void) {
@@ -41,7 +46,11 @@ CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
     if (identity_file) {
         const struct identity_facts *facts = load();
         struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem, address};
-        snprintf(url, sizeof url, "https://%s" IDENTITY_DNS_SUFFIX "%.200s", facts->cluster, path);
+        if (expects_reader)
+            snprintf(url, sizeof url, "https://%.200s%.200s", address, path);
+        else
+            snprintf(url, sizeof url, "https://%s" IDENTITY_DNS_SUFFIX "%.200s", facts->cluster,
+                     path);
         code = http_identity_apply(easy, &tls, ret_list);
     } else {
         snprintf(url, sizeof url, "http://%.200s%.200s", address, path);
@@ -63,6 +72,12 @@ enum ctl_obstacle ctl_tls_explain(CURLcode code, const char *detail,
             "MAROON_IDENTITY_FILE",
             detail);
         return CTL_OBSTACLE_NO_TLS;
+    }
+    if (strstr(detail, "subject name") && expects_reader) {
+        snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,
+                 "the server is not a reader with a certificate for this host; check --reader, or "
+                 "issue the reader's certificate with `maroonctl cert issue --host`");
+        return CTL_OBSTACLE_WRONG_CLUSTER;
     }
     if (strstr(detail, "subject name")) {
         snprintf(ret_message, CTL_TLS_MESSAGE_BYTES,

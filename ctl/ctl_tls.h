@@ -29,6 +29,9 @@ struct identity_facts;
 void ctl_tls_use(const char *identity_path);
 bool ctl_tls_is_used(void);
 
+/* While this is set, calls go to a reader, whose certificate names its host instead of the cluster. */
+void ctl_tls_expect_reader(bool expect);
+
 /* The caller's identity, valid until the next ctl_tls_use; NULL with plain HTTP. */
 const struct identity_facts *ctl_tls_identity(void);
 

@@ -10,6 +10,7 @@ ctl_sources += files('app_rust.c')
 ctl_sources += files('ctl_cert.c', 'ctl_cert_show.c')
 ctl_sources += files('ctl_key.c', 'ctl_revoke.c')
 ctl_sources += files('ctl_tls.c')
+ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('app_remove.c')
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')
 ctl_import_file_sources = files('import_cell.c', 'import_csv.c', 'import_file.c', 'import_header.c', 'import_number.c', 'import_rows.c',

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "reader/sql/routes.h"
 #include "reader/status.h"
 
 route_session_lookup *const route_session_token = NULL;
@@ -11,6 +12,8 @@ static const struct route routes[] = {
     {"GET", "/readyz", ROUTE_HEALTH, status_readyz},
     {"GET", "/metrics", ROUTE_READ, status_metrics},
     {"GET", "/v1/status", ROUTE_READ, status_get},
+    {"POST", "/v1/sql", ROUTE_DATA, sql_route_query},
+    {"GET", "/v1/tables", ROUTE_DATA, sql_route_tables},
 };
 
 static bool matches(const char *pattern, const char *path) {

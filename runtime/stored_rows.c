@@ -16,7 +16,8 @@ static_assert(STORED_TABLES_MAX == REGION_TABLES_MAX && STORED_ROW_WORDS == ROW_
 /* ---- the catalog ---- */
 
 static struct stored_table with_schema(const struct runtime *runtime, const char *application,
-                                       const struct schema *stored, const struct schema *active,
+                                       const struct schema *stored,
+                                       const struct row_application *owner,
                                        const struct row_table *rows) {
     return (struct stored_table){.runtime = runtime,
                                  .application = application,
@@ -26,7 +27,8 @@ static struct stored_table with_schema(const struct runtime *runtime, const char
                                  .key_bytes = rows->schema->key_bytes,
                                  .row_bytes = rows->schema->message->bytes,
                                  .stored_schema = stored,
-                                 .active_schema = active,
+                                 .active_schema = owner->schema,
+                                 .changes = owner->changes,
                                  .stored = rows->schema,
                                  .active = rows->code,
                                  .rows = rows};
@@ -40,7 +42,7 @@ static uint32_t list_configured(const struct runtime *runtime, struct stored_tab
         for (uint32_t t = 0; rows != NULL && t < rows->table_count; t++)
             ret_tables[count++] = with_schema(runtime, application->name,
                                               rows->stored != NULL ? rows->stored : rows->schema,
-                                              rows->schema, &rows->tables[t]);
+                                              rows, &rows->tables[t]);
         for (uint32_t t = 0; rows == NULL && t < application->table_count; t++) {
             const struct mrn_table_spec *spec = &application->tables[t];
             ret_tables[count++] =
@@ -66,12 +68,21 @@ uint32_t stored_tables(const struct runtime *runtime,
             assert(count < STORED_TABLES_MAX);
             ret_tables[count] =
                 with_schema(runtime, application->described->name, application->stored,
-                            application->rows.schema, runtime_deployed_rows(application, t));
+                            &application->rows, runtime_deployed_rows(application, t));
             ret_tables[count++].version =
                 runtime_catalogue(runtime)->codes[application->rows.code - 1].version;
         }
     }
     return count;
+}
+
+struct stored_table stored_change_counter(const struct stored_table *table) {
+    return (struct stored_table){.runtime = table->runtime,
+                                 .application = table->application,
+                                 .name = "changes",
+                                 .key_bytes = sizeof(uint64_t),
+                                 .row_bytes = 2 * sizeof(uint64_t),
+                                 .entries = table->changes};
 }
 
 const struct schema_field *stored_active_field(const struct schema_message *active,
@@ -223,25 +234,35 @@ const uint8_t *stored_slot_value(const struct stored_table *table, const void *s
     return buffer->memory;
 }
 
-const uint8_t *stored_encode(const struct stored_table *table, const void *row,
-                             struct stored_buffer *buffer, size_t *ret_length_bytes) {
-    const struct schema_message *message = table->stored->message;
-    uint64_t copy[STORED_ROW_WORDS];
+const uint8_t *stored_encode_struct(const struct schema_message *message, const void *value,
+                                    struct stored_buffer *buffer, size_t *ret_length_bytes) {
     char error[SCHEMA_ERROR_BYTES];
     struct schema_heap heap;
     size_t length_bytes = SIZE_MAX;
     error[0] = '\0';
-    memcpy(copy, row, message->bytes);
     schema_heap_open(&heap, UINT64_MAX);
-    if (!message->spans || runtime_row_expand(table->runtime, message, copy, &heap.memory))
-        for (size_t wanted_bytes = BUFFER_FIRST_BYTES;
-             length_bytes == SIZE_MAX && error[0] == '\0' && reserve(buffer, wanted_bytes);
-             wanted_bytes = 4 * buffer->capacity_bytes)
-            length_bytes = schema_encode_spans(message, copy, &heap.memory, buffer->memory,
-                                               buffer->capacity_bytes, error);
+    for (size_t wanted_bytes = BUFFER_FIRST_BYTES;
+         length_bytes == SIZE_MAX && error[0] == '\0' && reserve(buffer, wanted_bytes);
+         wanted_bytes = 4 * buffer->capacity_bytes)
+        length_bytes = schema_encode_spans(message, value, &heap.memory, buffer->memory,
+                                           buffer->capacity_bytes, error);
     schema_heap_close(&heap);
     if (length_bytes == SIZE_MAX)
         return NULL;
     *ret_length_bytes = length_bytes;
     return buffer->memory + buffer->capacity_bytes - length_bytes;
+}
+
+const uint8_t *stored_encode(const struct stored_table *table, const void *row,
+                             struct stored_buffer *buffer, size_t *ret_length_bytes) {
+    const struct schema_message *message = table->stored->message;
+    uint64_t copy[STORED_ROW_WORDS];
+    struct schema_heap heap;
+    const uint8_t *encoded = NULL;
+    memcpy(copy, row, message->bytes);
+    schema_heap_open(&heap, UINT64_MAX);
+    if (!message->spans || runtime_row_expand(table->runtime, message, copy, &heap.memory))
+        encoded = stored_encode_struct(message, copy, buffer, ret_length_bytes);
+    schema_heap_close(&heap);
+    return encoded;
 }

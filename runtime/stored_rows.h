@@ -35,12 +35,16 @@ struct stored_table {
     const struct schema_table *stored, *active;
     const struct row_table *rows; /* private */
     const struct table *entries;  /* private */
+    const struct table *changes;  /* the same for all tables of an application with a schema */
 };
 
 /* Lists the tables of all applications except the system's own: first those of the configuration, then
  * the deployed ones, each in the order of its stored schema. Returns their number. O(tables). */
 uint32_t stored_tables(const struct runtime *runtime,
                        struct stored_table ret_tables[STORED_TABLES_MAX]);
+
+/* For a table with a schema: the one-row table in which its application counts changes. */
+struct stored_table stored_change_counter(const struct stored_table *table);
 
 /* The active version's field for a field of a stored message, or NULL if that is hidden. `active` may
  * be NULL. */
@@ -110,5 +114,9 @@ const uint8_t *stored_slot_value(const struct stored_table *table, const void *s
  * and lies somewhere in `buffer`. A row of zeros behind a key gives the key alone. NULL: no memory. */
 const uint8_t *stored_encode(const struct stored_table *table, const void *row,
                              struct stored_buffer *buffer, size_t *ret_length_bytes);
+
+/* The same for a struct that has pointers in its spans. NULL also if a value is invalid. */
+const uint8_t *stored_encode_struct(const struct schema_message *message, const void *value,
+                                    struct stored_buffer *buffer, size_t *ret_length_bytes);
 
 #endif

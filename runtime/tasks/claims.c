@@ -238,7 +238,7 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
 
 #define KEY_BYTES sizeof(((struct maroon_ask *)0)->key)
 
-static void key_of(const struct maroon_outside *ask, char ret_key[KEY_BYTES]) {
+void tasks_external_key(const struct maroon_outside *ask, char ret_key[KEY_BYTES]) {
     snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu32, ask->cluster, ask->task,
              ask->place);
 }
@@ -270,7 +270,7 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     snprintf(response->service, sizeof response->service, "%s", text);
     snprintf(response->method, sizeof response->method, "%s", method);
     snprintf(response->message, sizeof response->message, "%s", ask.message);
-    key_of(&ask, response->key);
+    tasks_external_key(&ask, response->key);
     tasks_hold_show(&ask, response);
     memcpy(response->request, text + ask.names_bytes, response->request_bytes);
     return MRN_CODE_OK;
@@ -552,7 +552,7 @@ static void find_open(uint64_t task, const char *key, struct maroon_outside *ret
     struct maroon_outside_scan scan = maroon_outside_by_task(task);
     char has[KEY_BYTES];
     while (maroon_outside_next(&scan, ret_ask)) {
-        key_of(ret_ask, has);
+        tasks_external_key(ret_ask, has);
         if (!ret_ask->answered && strcmp(has, key) == 0)
             return;
     }

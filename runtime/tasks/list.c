@@ -95,8 +95,8 @@ static uint64_t version_of(const struct runtime *runtime, uint32_t code) {
     return code != 0 ? runtime_catalogue(runtime)->codes[code - 1].version : 0;
 }
 
-static void line_of(const struct runtime *runtime, const struct maroon_task *task,
-                    struct maroon_task_line *line) {
+void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task,
+                   struct maroon_task_line *line) {
     struct maroon_held held = {.turn = task->turn};
     if (task->stage == MAROON_STAGE_PAUSED)
         (void)maroon_held_get(task->id, &held);
@@ -181,7 +181,7 @@ enum mrn_code tasks_show(const struct maroon_task_key *request,
         return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND,
                         "there is no such call, or its end is no longer remembered");
     response->has_line = true;
-    line_of(runtime_here(), &task, &response->line);
+    tasks_line_of(runtime_here(), &task, &response->line);
     response->saved_bytes = task.saved_bytes;
     if (tasks_caller_bytes(&task) > 0)
         tasks_caller_id(runtime_here(), &task, response->caller);
@@ -214,7 +214,7 @@ enum mrn_code tasks_list(const struct maroon_list_request *request,
             break;
         }
         if (tasks_fits(runtime, request, &task) && tasks_is_visible(runtime, &task))
-            line_of(runtime, &task, &response->tasks[response->tasks_count++]);
+            tasks_line_of(runtime, &task, &response->tasks[response->tasks_count++]);
     }
     return MRN_CODE_OK;
 }

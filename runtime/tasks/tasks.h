@@ -330,6 +330,9 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 
 /* ---- claims.c ---- */
 
+/* Writes the call's Idempotency-Key. */
+void tasks_external_key(const struct maroon_outside *ask, char ret_key[65]);
+
 /* CHANGE_RESOLVE, within module_system. Stops the call if it cannot be done. */
 void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution);
 
@@ -350,6 +353,10 @@ bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]);
 /* "shop.v1.Shop/Checkout" */
 void tasks_method_name(const struct runtime *runtime, uint32_t code, uint32_t service,
                        uint32_t method, char ret_name[200]);
+
+/* Within module_system or a method of maroon.v1.Tasks: fills in a zeroed line. */
+void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task,
+                   struct maroon_task_line *line);
 
 /* ---- select.c: within a method of maroon.v1.Tasks ---- */
 

@@ -10,7 +10,7 @@ import llvm
 
 ROOT = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
 ROOMS = ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
-         "reader", "sink", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
+         "reader", "sink", "sql", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
 LINES_MAX = 900
 
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See runtime/README.md.
@@ -175,6 +175,7 @@ def check_operations():
         if not any(row.strip() in alarm for alarm in alarms):
             yield f"docs/reference/alarms.md: nobody raises {row!r}"
     names = set(re.findall(r"^METRIC(?:_SERIES)?\((\w+)", (ROOT / "common/metrics.def").read_text(), re.M))
+    names |= set(re.findall(r'\{"maroon_(\w+)"', (ROOT / "sql/system_tables.c").read_text()))  # not metrics, but named like them
     for path in sorted((ROOT / "docs").rglob("*.md")):
         for metric in re.findall(r"\bmaroon_([a-z_]+[a-z])\b(?!-)", path.read_text()):
             if re.sub(r"_(bucket|sum|count)$", "", metric) not in names and metric not in (*names, "sink"):  # the sink's table

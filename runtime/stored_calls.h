@@ -1,0 +1,87 @@
+/* stored_calls: read-only access to durable calls and their external calls, for SQL.
+ *
+ * Threads: as the runtime, between epochs. It works at every level, and needs no machine code.
+ * Ownership: a scan must not move, and ends when the runtime executes or restores. */
+#ifndef MAROON_RUNTIME_STORED_CALLS_H
+#define MAROON_RUNTIME_STORED_CALLS_H
+
+#include "runtime/stored_rows.h"
+
+#define STORED_CALL_TEXT_BYTES 1536
+
+enum stored_call_scan_kind {
+    STORED_SCAN_NONE,
+    STORED_SCAN_ONE,
+    STORED_SCAN_ROWS,
+    STORED_SCAN_INDEX,
+    STORED_SCAN_CHILDREN
+};
+
+/* All members are private. */
+struct stored_call_scan {
+    enum stored_call_scan_kind kind;
+    struct stored_table table;
+    struct stored_scan index;
+    uint64_t position; /* of the next row, or the id of the only one */
+    const void *row;   /* the current one */
+    uint64_t buffer[STORED_ROW_WORDS];
+};
+
+/* ---- durable calls ---- */
+
+struct stored_call {
+    uint64_t id;
+    const char *stage;       /* "waiting", "undoing", "paused" or "ended" */
+    const char *application; /* NULL: it is not deployed */
+    uint64_t version;
+    uint64_t started_us, changed_us;
+    uint64_t wakes_us; /* logical time; 0: it has no timer */
+    uint32_t code;     /* enum mrn_code, if it has ended */
+    uint32_t steps, open_children, external_calls, compensations, watched_rows, saved_bytes;
+    bool ended, blocked;
+};
+
+/* The calls with ids from `low` to `high`, in the order of their ids. */
+void stored_calls_by_id(struct stored_call_scan *ret_scan, const struct runtime *runtime,
+                        uint64_t low, uint64_t high, bool descending);
+void stored_calls_by_parent(struct stored_call_scan *ret_scan, const struct runtime *runtime,
+                            uint64_t parent);
+bool stored_calls_next(struct stored_call_scan *scan, struct stored_call *ret_call);
+
+/* The following two describe the scan's current call, and cost more than its other fields. */
+
+/* 0: it is not a child call. */
+uint64_t stored_call_parent(const struct stored_call_scan *scan);
+
+enum stored_call_text {
+    STORED_CALL_METHOD,
+    STORED_CALL_WAITS_FOR,
+    STORED_CALL_MESSAGE,
+    STORED_CALL_CALLER
+};
+/* Writes "" if the call has no such text. */
+void stored_call_text(const struct stored_call_scan *scan, enum stored_call_text which,
+                      char ret_text[STORED_CALL_TEXT_BYTES]);
+
+/* ---- external calls ---- */
+
+struct stored_external_call {
+    uint64_t id, task;
+    const char *state; /* "pending", "claimed", "held" or "answered" */
+    char method[304], idempotency_key[65], message[241];
+    uint64_t started_us;
+    uint64_t due_us; /* logical time; 0: it is held or answered */
+    uint32_t attempts;
+    uint32_t code; /* enum mrn_code, if it is answered */
+    bool answered, in_doubt, compensation;
+};
+
+void stored_external_calls_all(struct stored_call_scan *ret_scan, const struct runtime *runtime);
+void stored_external_calls_by_id(struct stored_call_scan *ret_scan, const struct runtime *runtime,
+                                 uint64_t id);
+void stored_external_calls_by_task(struct stored_call_scan *ret_scan, const struct runtime *runtime,
+                                   uint64_t task);
+bool stored_external_calls_next(struct stored_call_scan *scan,
+                                struct stored_external_call *ret_call);
+
+#endif

@@ -1,0 +1,288 @@
+#include "sql/row_json.h"
+
+#include <jansson.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "gateway/transcode/camel.h"
+#include "gateway/transcode/plan.h"
+#include "gateway/transcode/transcode.h"
+#include "schema/descriptor.pb-c.h"
+#include "schema/descriptors.h"
+#include "schema/spans.h"
+#include "schema/stored.h"
+
+#define ALL_FIELDS 0 /* in place of a field number */
+
+/* ---- types ---- */
+
+/* A table's message type, made as a gateway makes it. */
+struct table_type {
+    struct table_type *next; /* in the cache of row_json_struct */
+    const struct schema_table *table;
+    struct plan_owner plans;
+    struct descriptors *descriptors;
+    const ProtobufCMessageDescriptor *message; /* NULL: a gateway could not read it either */
+};
+
+static void type_open(struct table_type *type, const struct schema *schema,
+                      const struct schema_table *table) {
+    uint8_t *set = malloc(schema__file_set__get_packed_size(schema->set));
+    type->table = table;
+    if (set != NULL)
+        type->descriptors =
+            descriptors_open(set, schema__file_set__pack(schema->set, set), &type->plans);
+    type->plans.declared = type->descriptors;
+    free(set);
+    for (uint32_t i = 0; type->descriptors != NULL && i < type->descriptors->message_count; i++)
+        if (strcmp(type->descriptors->messages[i].name, table->message->name) == 0)
+            type->message = &type->descriptors->messages[i];
+}
+
+static void type_close(struct table_type *type) {
+    plan_owner_end(&type->plans);
+    descriptors_close(type->descriptors);
+}
+
+static char *transcode(const struct table_type *type, uint32_t number, const uint8_t *encoded,
+                       size_t length_bytes) {
+    char *text = NULL;
+    if (type->message == NULL || encoded == NULL)
+        return NULL;
+    int error =
+        number == ALL_FIELDS
+            ? gateway_transcode_out(type->message, encoded, length_bytes, &text)
+            : gateway_transcode_out_field(type->message, number, encoded, length_bytes, &text);
+    return error == 0 ? text : NULL;
+}
+
+char *row_json_struct(const struct schema *schema, const struct schema_table *table,
+                      const void *row) {
+    static struct table_type *cache;
+    struct table_type *type = cache;
+    while (type != NULL && type->table != table)
+        type = type->next;
+    if (type == NULL) {
+        if ((type = calloc(1, sizeof *type)) == NULL)
+            return NULL;
+        type_open(type, schema, table);
+        type->next = cache;
+        cache = type;
+    }
+    struct stored_buffer buffer = {0};
+    size_t length_bytes = 0;
+    const uint8_t *encoded = stored_encode_struct(table->message, row, &buffer, &length_bytes);
+    char *text = transcode(type, ALL_FIELDS, encoded, length_bytes);
+    free(buffer.memory);
+    return text;
+}
+
+/* ---- fields that only earlier versions have ---- */
+
+static const char *json_name(const ProtobufCFieldDescriptor *field, char room[SCHEMA_NAME_BYTES]) {
+    const char *name = field->name;
+    if (field->reserved2) /* schema/descriptors.h */
+        return field->reserved2;
+    for (size_t i = 0; i < SCHEMA_NAME_BYTES - 1 && (room[i] = camel_next(&name)); i++)
+        room[i + 1] = '\0';
+    return room;
+}
+
+/* The stored form of a map is a list of entries. Returns the map's value for one of them, or NULL. */
+static json_t *value_of_entry(const json_t *map, const json_t *entry) {
+    const json_t *key = json_object_get(entry, "key");
+    char *text = json_is_string(key) ? NULL : json_dumps(key, JSON_ENCODE_ANY);
+    json_t *value = json_object_get(map, text ? text : json_string_value(key));
+    free(text);
+    return value;
+}
+
+/* Copies the fields that `active` lacks from the stored form of a message, a list or a map. */
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the codec allows */
+static void add_hidden(const ProtobufCMessageDescriptor *stored, const json_t *from,
+                       const ProtobufCMessageDescriptor *active, json_t *to) {
+    bool is_map = json_is_object(to) && stored->n_fields == 2 && active->n_fields == 2 &&
+                  active->fields[1].type == PROTOBUF_C_TYPE_MESSAGE;
+    for (size_t i = 0; i < json_array_size(from); i++) {
+        const json_t *element = json_array_get(from, i);
+        if (is_map)
+            add_hidden(stored->fields[1].descriptor, json_object_get(element, "value"),
+                       active->fields[1].descriptor, value_of_entry(to, element));
+        else
+            add_hidden(stored, element, active, json_array_get(to, i));
+    }
+    for (unsigned i = 0; json_is_object(to) && i < stored->n_fields; i++) {
+        char room[SCHEMA_NAME_BYTES];
+        const ProtobufCFieldDescriptor *field = &stored->fields[i];
+        const ProtobufCFieldDescriptor *kept =
+            protobuf_c_message_descriptor_get_field(active, field->id);
+        const char *name = json_name(field, room);
+        json_t *value = json_object_get(from, name);
+        if (value && !kept && !json_object_get(to, name))
+            (void)json_object_set(to, name, value);
+        else if (kept && kept->type == PROTOBUF_C_TYPE_MESSAGE && field->type == kept->type)
+            add_hidden(field->descriptor, value, kept->descriptor,
+                       json_object_get(to, json_name(kept, room)));
+    }
+}
+
+/* Replaces an enum's number, or a list of numbers, by the names. Returns a new reference. */
+static json_t *enum_names(const ProtobufCEnumDescriptor *type,
+                          json_t *value) { /* NOLINT(misc-no-recursion) */
+    for (size_t i = 0; i < json_array_size(value); i++)
+        (void)json_array_set_new(value, i, enum_names(type, json_array_get(value, i)));
+    json_int_t number = json_integer_value(value);
+    const ProtobufCEnumValue *named = json_is_integer(value) && number == (int32_t)number
+                                          ? protobuf_c_enum_descriptor_get_value(type, (int)number)
+                                          : NULL;
+    return named ? json_string(named->name) : json_incref(value);
+}
+
+/* Names the enum values in the stored form of a message, or of a list of messages. */
+/* NOLINTNEXTLINE(misc-no-recursion): at most SCHEMA_DEPTH_MAX messages deep */
+static void name_enums(const ProtobufCMessageDescriptor *stored, json_t *message,
+                       const ProtobufCMessageDescriptor *active) {
+    for (size_t i = 0; i < json_array_size(message); i++)
+        name_enums(stored, json_array_get(message, i), active);
+    for (unsigned i = 0; json_is_object(message) && i < stored->n_fields; i++) {
+        char room[SCHEMA_NAME_BYTES];
+        const ProtobufCFieldDescriptor *field = &stored->fields[i];
+        const ProtobufCFieldDescriptor *kept =
+            protobuf_c_message_descriptor_get_field(active, field->id);
+        const char *name = json_name(field, room);
+        json_t *value = json_object_get(message, name);
+        if (value && kept && kept->type == PROTOBUF_C_TYPE_ENUM)
+            (void)json_object_set_new(message, name, enum_names(kept->descriptor, value));
+        else if (kept && kept->type == PROTOBUF_C_TYPE_MESSAGE && field->type == kept->type)
+            name_enums(field->descriptor, value, kept->descriptor);
+    }
+}
+
+/* ---- one table ---- */
+
+struct row_json {
+    struct stored_table table;
+    struct table_type stored, active;
+    struct schema_conversion *to_active; /* NULL: the table is hidden */
+    bool hides_fields;
+    struct stored_buffer buffer;
+};
+
+/* Whether the stored type has a field, at any depth, that the active one lacks. */
+/* NOLINTNEXTLINE(misc-no-recursion): bounded by `budget` */
+static bool hides_fields(const struct schema_message *stored, const struct schema_message *active,
+                         uint32_t *budget) {
+    if (*budget == 0)
+        return true; /* probably a recursive type */
+    --*budget;
+    for (uint32_t i = 0; i < stored->field_count; i++) {
+        const struct schema_field *from = &stored->fields[i];
+        const struct schema_field *to = stored_active_field(active, from);
+        if (to == NULL)
+            return true;
+        from = from->element != NULL ? from->element : from;
+        to = to->element != NULL ? to->element : to;
+        if (from->message != NULL && hides_fields(from->message, to->message, budget))
+            return true;
+    }
+    return false;
+}
+
+struct row_json *row_json_open(const struct stored_table *table) {
+    struct row_json *printer = calloc(1, sizeof *printer);
+    uint32_t budget = 200;
+    if (printer == NULL)
+        return NULL;
+    printer->table = *table;
+    type_open(&printer->stored, table->stored_schema, table->stored);
+    if (table->active == NULL)
+        return printer;
+    type_open(&printer->active, table->active_schema, table->active);
+    printer->hides_fields = hides_fields(table->stored->message, table->active->message, &budget);
+    printer->to_active = schema_conversion_open(table->stored, table->active);
+    if (printer->to_active != NULL)
+        return printer;
+    row_json_close(printer);
+    return NULL;
+}
+
+void row_json_close(struct row_json *printer) {
+    if (printer == NULL)
+        return;
+    schema_conversion_close(printer->to_active);
+    type_close(&printer->stored);
+    type_close(&printer->active);
+    free(printer->buffer.memory);
+    free(printer);
+}
+
+const ProtobufCMessageDescriptor *row_json_active_type(const struct row_json *printer) {
+    return printer->active.message;
+}
+
+/* NULL if the active version cannot represent the row. */
+static char *active_form(struct row_json *printer, const void *row, uint32_t number) {
+    uint64_t converted[STORED_ROW_WORDS];
+    struct schema_heap heap;
+    const uint8_t *encoded = NULL;
+    size_t length_bytes = 0;
+    schema_heap_open(&heap, UINT64_MAX);
+    if (printer->to_active != NULL &&
+        runtime_row_convert(printer->table.runtime, printer->to_active, row, converted,
+                            &heap.memory))
+        encoded = stored_encode_struct(printer->table.active->message, converted, &printer->buffer,
+                                       &length_bytes);
+    schema_heap_close(&heap);
+    return transcode(&printer->active, number, encoded, length_bytes);
+}
+
+static char *stored_form(struct row_json *printer, const void *row, uint32_t number) {
+    size_t length_bytes = 0;
+    const uint8_t *encoded = stored_encode(&printer->table, row, &printer->buffer, &length_bytes);
+    return transcode(&printer->stored, number, encoded, length_bytes);
+}
+
+char *row_json_row(struct row_json *printer, const void *row) {
+    char *text = active_form(printer, row, ALL_FIELDS);
+    if (text != NULL && !printer->hides_fields)
+        return text;
+    char *stored_text = stored_form(printer, row, ALL_FIELDS);
+    if (stored_text == NULL || printer->active.message == NULL)
+        return text != NULL ? text : stored_text;
+    json_t *from = json_loads(stored_text, JSON_ALLOW_NUL, NULL);
+    json_t *to = text != NULL ? json_loads(text, JSON_ALLOW_NUL, NULL) : json_incref(from);
+    if (text != NULL)
+        add_hidden(printer->stored.message, from, printer->active.message, to);
+    else
+        name_enums(printer->stored.message, to, printer->active.message);
+    char *merged = from != NULL ? json_dumps(to, JSON_COMPACT) : NULL;
+    json_decref(from);
+    json_decref(to);
+    if (merged == NULL) { /* jansson refuses U+0000 in the key of a map */
+        merged = text != NULL ? text : stored_text;
+        free(text != NULL ? stored_text : NULL);
+        return merged;
+    }
+    free(stored_text);
+    free(text);
+    return merged;
+}
+
+static uint32_t smaller(uint32_t a, uint32_t b) {
+    return a < b ? a : b;
+}
+
+char *row_json_field(struct row_json *printer, const void *row, const struct schema_field *field) {
+    /* Other fields are left out: they might be long, or too wide for the active version. */
+    uint64_t alone[STORED_ROW_WORDS];
+    const uint32_t start = smaller(smaller(field->offset, field->has_offset),
+                                   smaller(field->count_offset, field->length_offset));
+    const uint32_t end =
+        field->offset + field->value_bytes * (field->max_count > 0 ? field->max_count : 1);
+    memset(alone, 0, printer->table.row_bytes);
+    memcpy((uint8_t *)alone + start, (const uint8_t *)row + start, end - start);
+    const struct schema_table *active = printer->table.active;
+    bool is_visible = active != NULL && stored_active_field(active->message, field) != NULL;
+    char *text = is_visible ? active_form(printer, alone, field->number) : NULL;
+    return text != NULL ? text : stored_form(printer, alone, field->number);
+}

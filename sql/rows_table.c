@@ -1,0 +1,229 @@
+/* The virtual table of an application's rows, which are read in place. */
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "schema/bytes.h"
+#include "sql/pushdown.h"
+#include "sql/row_json.h"
+
+struct cursor {
+    sqlite3_vtab_cursor base;
+    const struct sql_table *table;
+    const uint8_t *row; /* NULL at the end */
+    bool by_index;
+    uint64_t position, end; /* of a full scan */
+    struct stored_scan scan;
+    struct stored_buffer blob;
+    uint64_t buffer[STORED_ROW_WORDS];
+};
+
+static int cursor_open(sqlite3_vtab *vtab, sqlite3_vtab_cursor **ret_cursor) {
+    struct cursor *cursor = sqlite3_malloc(sizeof *cursor);
+    if (cursor == NULL)
+        return SQLITE_NOMEM;
+    *cursor = (struct cursor){.table = ((struct sql_vtab *)vtab)->table};
+    *ret_cursor = &cursor->base;
+    return SQLITE_OK;
+}
+
+static int cursor_close(sqlite3_vtab_cursor *base) {
+    free(((struct cursor *)base)->blob.memory);
+    sqlite3_free(base);
+    return SQLITE_OK;
+}
+
+static int cursor_next(sqlite3_vtab_cursor *base) {
+    struct cursor *cursor = (struct cursor *)base;
+    if (cursor->position < cursor->end)
+        cursor->row = stored_at(&cursor->table->stored, cursor->position++, cursor->buffer);
+    else
+        cursor->row = cursor->by_index ? stored_scan_next(&cursor->scan, cursor->buffer) : NULL;
+    return SQLITE_OK;
+}
+
+static int cursor_is_at_end(sqlite3_vtab_cursor *base) {
+    return ((struct cursor *)base)->row == NULL;
+}
+
+/* ---- starting a scan ---- */
+
+/* False: the values don't determine a key, so all rows must be read. */
+static bool start_by_key(struct cursor *cursor, uint32_t count, sqlite3_value **values) {
+    const struct sql_table *table = cursor->table;
+    uint64_t key[STORED_ROW_WORDS];
+    memset(key, 0, table->stored.key_bytes);
+    for (uint32_t i = 0; i < count; i++) {
+        const enum pushdown_result result = pushdown_bound(pushdown_key_column(table, i), values[i],
+                                                           PUSHDOWN_EQUAL, (uint8_t *)key);
+        if (result != PUSHDOWN_BOUND)
+            return result == PUSHDOWN_EMPTY;
+    }
+    cursor->row = stored_find(&table->stored, key, cursor->buffer);
+    return true;
+}
+
+static void start_by_index(struct cursor *cursor, union pushdown_plan plan,
+                           sqlite3_value **values) {
+    const struct sql_table *table = cursor->table;
+    const struct schema_part *parts = table->stored.stored->indexes[plan.index].parts;
+    uint64_t low[STORED_ROW_WORDS], high[STORED_ROW_WORDS];
+    enum pushdown_result equal = PUSHDOWN_BOUND;
+    enum pushdown_result from = PUSHDOWN_UNBOUNDED, to = PUSHDOWN_UNBOUNDED;
+    uint32_t fixed = 0;
+    memset(low, 0, table->stored.row_bytes);
+    while (fixed < plan.equal_count && equal == PUSHDOWN_BOUND) {
+        equal = pushdown_bound(sql_table_column(table, parts[fixed].field), *values++,
+                               PUSHDOWN_EQUAL, (uint8_t *)low);
+        fixed += equal == PUSHDOWN_BOUND;
+    }
+    memcpy(high, low, table->stored.row_bytes);
+    if (equal == PUSHDOWN_BOUND && plan.has_low)
+        from = pushdown_bound(sql_table_column(table, parts[fixed].field), *values++, PUSHDOWN_LOW,
+                              (uint8_t *)low);
+    if (equal == PUSHDOWN_BOUND && plan.has_high)
+        to = pushdown_bound(sql_table_column(table, parts[fixed].field), *values, PUSHDOWN_HIGH,
+                            (uint8_t *)high);
+    if (equal == PUSHDOWN_EMPTY || from == PUSHDOWN_EMPTY || to == PUSHDOWN_EMPTY)
+        return;
+    stored_scan_begin(&cursor->scan, &table->stored, plan.index,
+                      (struct stored_bound){low, fixed + (from == PUSHDOWN_BOUND)},
+                      (struct stored_bound){high, fixed + (to == PUSHDOWN_BOUND)}, plan.descending);
+    cursor->by_index = true;
+}
+
+static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *description, int count,
+                         sqlite3_value **values) {
+    struct cursor *cursor = (struct cursor *)base;
+    const union pushdown_plan plan = {.number = number};
+    (void)description, (void)count;
+    cursor->row = NULL;
+    cursor->by_index = false;
+    cursor->position = cursor->end = 0;
+    if (plan.by_key && start_by_key(cursor, plan.equal_count, values))
+        return SQLITE_OK;
+    if (plan.by_index)
+        start_by_index(cursor, plan, values);
+    else
+        cursor->end = stored_count(&cursor->table->stored);
+    return cursor_next(base);
+}
+
+/* ---- values ---- */
+
+static inline int64_t load_integer(const struct schema_field *field, const uint8_t *row) {
+    int64_t wide;
+    uint32_t narrow;
+    if (field->value_bytes == sizeof wide) {
+        memcpy(&wide, row + field->offset, sizeof wide);
+        return wide;
+    }
+    if (field->kind == SCHEMA_BOOL)
+        return row[field->offset] != 0;
+    memcpy(&narrow, row + field->offset, sizeof narrow);
+    return field->kind == SCHEMA_UINT32 ? (int64_t)narrow : (int64_t)(int32_t)narrow;
+}
+
+static void result_real(sqlite3_context *context, const struct schema_field *field,
+                        const uint8_t *row) {
+    double value;
+    float narrow;
+    if (field->kind == SCHEMA_FLOAT) {
+        memcpy(&narrow, row + field->offset, sizeof narrow);
+        value = (double)narrow;
+    } else {
+        memcpy(&value, row + field->offset, sizeof value);
+    }
+    if (isnan(value)) /* SQLite would turn it into NULL */
+        sqlite3_result_text(context, "NaN", -1, SQLITE_STATIC);
+    else
+        sqlite3_result_double(context, value);
+}
+
+static void result_bytes(sqlite3_context *context, struct cursor *cursor,
+                         const struct sql_column *column) {
+    const struct schema_field *field = &column->value;
+    const uint8_t *bytes = cursor->row + field->offset;
+    size_t length_bytes = field->max_bytes;
+    if (field->kind == SCHEMA_SPAN)
+        bytes = stored_slot_value(&cursor->table->stored, bytes, &cursor->blob, &length_bytes);
+    else if (field->kind == SCHEMA_TEXT)
+        length_bytes = strnlen((const char *)bytes, field->max_bytes);
+    else if (field->length_offset != SCHEMA_NOWHERE)
+        length_bytes = bytes_length(field, cursor->row);
+    if (bytes == NULL)
+        sqlite3_result_error_nomem(context);
+    else if (column->type == SQL_STRING)
+        sqlite3_result_text(context, (const char *)bytes, (int)length_bytes, SQLITE_TRANSIENT);
+    else
+        sqlite3_result_blob(context, bytes, (int)length_bytes, SQLITE_TRANSIENT);
+}
+
+static void result_enum(sqlite3_context *context, const struct sql_column *column,
+                        const uint8_t *row) {
+    const int64_t number = load_integer(&column->value, row);
+    const ProtobufCEnumValue *named =
+        number == (int32_t)number ? protobuf_c_enum_descriptor_get_value(column->names, (int)number)
+                                  : NULL;
+    char digits[SQL_UINT64_DIGITS + 1];
+    if (named != NULL) {
+        sqlite3_result_text(context, named->name, -1, SQLITE_STATIC);
+        return;
+    }
+    snprintf(digits, sizeof digits, "%" PRId64, number);
+    sqlite3_result_text(context, digits, -1, SQLITE_TRANSIENT);
+}
+
+static void result_time(sqlite3_context *context, const struct sql_column *column,
+                        const uint8_t *row) {
+    struct known_time time = {.seconds = load_integer(&column->value, row)};
+    memcpy(&time.nanos, row + column->nanos_offset, sizeof time.nanos);
+    sql_result_time(context, column->type, time);
+}
+
+static void result_json(sqlite3_context *context, const struct cursor *cursor,
+                        const struct sql_column *column) {
+    char *text = row_json_field(cursor->table->printer, cursor->row, column->field);
+    if (text != NULL) /* the copy counts against the memory limit */
+        sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
+    else
+        sqlite3_result_error(context, "cannot convert a stored value to JSON", -1);
+    free(text);
+}
+
+static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int position) {
+    struct cursor *cursor = (struct cursor *)base;
+    const struct sql_column *column = &cursor->table->columns[position];
+    const uint8_t *row = cursor->row;
+    if (column->nullable && row[column->field->has_offset] == 0)
+        return SQLITE_OK;
+    switch (column->type) {
+    case SQL_BOOL:
+    case SQL_INT32:
+    case SQL_UINT32:
+    case SQL_INT64: sqlite3_result_int64(context, load_integer(&column->value, row)); break;
+    case SQL_UINT64: sql_result_uint64(context, (uint64_t)load_integer(&column->value, row)); break;
+    case SQL_FLOAT:
+    case SQL_DOUBLE: result_real(context, &column->value, row); break;
+    case SQL_STRING:
+    case SQL_BYTES: result_bytes(context, cursor, column); break;
+    case SQL_ENUM: result_enum(context, column, row); break;
+    case SQL_TIMESTAMP:
+    case SQL_DURATION: result_time(context, column, row); break;
+    case SQL_JSON: result_json(context, cursor, column); break;
+    case SQL_EXPRESSION: break;
+    }
+    return SQLITE_OK;
+}
+
+const sqlite3_module sql_rows_module = {.xConnect = sql_vtab_connect,
+                                        .xBestIndex = pushdown_best_index,
+                                        .xDisconnect = sql_vtab_disconnect,
+                                        .xOpen = cursor_open,
+                                        .xClose = cursor_close,
+                                        .xFilter = cursor_filter,
+                                        .xNext = cursor_next,
+                                        .xEof = cursor_is_at_end,
+                                        .xColumn = cursor_column};
