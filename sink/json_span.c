@@ -78,10 +78,6 @@ bool span_next_member(struct span_members *members, struct span *ret_name, struc
     return true;
 }
 
-bool span_is_string(struct span value) {
-    return value.length >= 2 && value.at[0] == '"';
-}
-
 bool span_equals(struct span value, const char *text) {
     if (!span_is_string(value))
         return false;

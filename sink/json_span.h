@@ -27,7 +27,9 @@ struct span_members span_members(struct span object);
 /* Returns false after the last member, or with `malformed` set. */
 bool span_next_member(struct span_members *members, struct span *ret_name, struct span *ret_value);
 
-bool span_is_string(struct span value);
+static inline bool span_is_string(struct span value) {
+    return value.at != NULL && value.length >= 2 && value.at[0] == '"';
+}
 
 /* Whether the value is a string with these contents. */
 bool span_equals(struct span value, const char *text);

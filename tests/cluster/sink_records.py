@@ -1,4 +1,4 @@
-"""maroon-sink and a real PostgreSQL, with a scripted feed: what a cluster produces rarely or only at great cost. sink.py has the real feed."""
+"""maroon-sink and a real PostgreSQL, with a scripted feed: what a cluster produces rarely or at great cost. sink.py has the real feed."""
 import copy
 import json
 import pathlib
@@ -121,7 +121,8 @@ def awkward_values(script):
     stored = sorted((text.replace("\0", "\ufffd") for text in texts), key=str.encode)
     assert script.rows("a_text") == [[text, text, {text: text}] for text in stored]
     assert script.rows("a_number", "id, f::text, d::text, b, at, extract(epoch from span)::text") == [
-        [0, "NaN", "-Infinity", "\\x", "0001-01-01T00:00:00+00:00", "-315576000000.500000"], [1, "1e-45", "5e-324", "\\x005cff", None, None],
+        [0, "NaN", "-Infinity", "\\x", "0001-01-01T00:00:00+00:00", "-315576000000.500000"],
+        [1, "1e-45", "5e-324", "\\x005cff", None, None],
         [2**64 - 1, "3.4028235e+38", "0.1", "\\x00", "2026-12-27T04:20:53.25+00:00", "0.000001"]]
     script.changes(*(delete("a.Text", id=text) for text in texts[1:]))
     assert script.rows("a_text") == [["", "", {"": ""}]]
@@ -166,8 +167,8 @@ def changed_types(script):
                       message=1), field(4, "new", "bool")]
     entry["fields"][1]["message"] = 1
     fields = [field(1, "id", "int64"), field(2, "color", "enum", values=colors), field(3, "code", "enum", values=colors),
-              field(4, "trees", "map", message=0), field(5, "at", "message", message=2, hidden=True), field(6, "note", "string", hidden=True),
-              field(7, "note", "uint64")]
+              field(4, "trees", "map", message=0), field(5, "at", "message", message=2, hidden=True),
+              field(6, "note", "string", hidden=True), field(7, "note", "uint64")]
     messages = [entry, tree, {"name": "", "fields": []}]
 
     script.postgres.run("create view types.v as select id from types.a_t")
@@ -269,7 +270,8 @@ def failures(script):
     for target in (f"password=a {PASSWORD}", f"postgresql://sink:a@{PASSWORD}@[/db", f"postgresql://sink:a@{PASSWORD}@localhost/db",
                    f"postgresql://localhost:{PASSWORD}/a@localhost/db"):
         assert "--to is invalid" in script.send([], "--check-config", "--to", target, status=2)
-    for flags in (("--to", "host=a", f"password={PASSWORD}"), ("--batch-ms", "-1"), ("--from", "localhost"), ("--tables", "a&b"), ("--to",)):
+    for flags in (("--to", "host=a", f"password={PASSWORD}"), ("--batch-ms", "-1"), ("--from", "localhost"), ("--tables", "a&b"),
+                  ("--to",)):
         script.send([], "--check-config", *flags, status=2)
     config = workdir / "sink.conf"
     config.write_text(f"# comment\r\nto = {postgres.target}\r\nfrom = {other.address} , {feed.address}\r\nschema=failures\r\n")
