@@ -53,8 +53,10 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("[DIR]", 0, 1),
      .summary = "Run an application locally and redeploy it on every change",
      .description =
-         "Builds the application in DIR (default: the current directory), starts a node and a "
-         "gateway, and deploys the application again whenever a source file changes. Rows survive "
+         "Builds the application in DIR (default: the current directory), starts a node, a "
+         "gateway and a reader, and deploys the application again whenever a source file changes. "
+         "The reader serves the console on $READER_PORT (default 5100), or on a free port if that "
+         "one is taken. Rows survive "
          "a redeployment, but are lost when the command stops. The gateway listens on "
          "$GATEWAY_PORT (default 5000). The node uses the UDP ports $PORT (default 3000), "
          "$PORT + 10000 and $PORT + 20000, and its admin port is $PORT + 1. The gateway accepts "

@@ -24,6 +24,7 @@
 #define RETRY_MS 1000       /* after a failure */
 #define RELOAD_MS 10000     /* after the disk or the memory has failed */
 #define STALLED_MS 2000     /* without an epoch from a node, while the cluster has newer ones */
+#define SILENT_MS 30000     /* the same for a node that has them, and may be reading its journal */
 #define GONE_MS 3000        /* for which all nodes must lack our next epoch */
 #define SNAPSHOT_STALL_S 90 /* a node sends nothing until it has written the snapshot */
 #define REFRESH_US 4000000
@@ -42,6 +43,7 @@ struct follower {
     uint64_t stopped_cluster_id; /* the reader does not follow this cluster; 0: none */
     uint64_t published_ms;
     uint64_t idle_until_ms;
+    uint64_t sampled_ms, sampled_epoch, earlier_epoch; /* a node below earlier_epoch is stale */
 
     /* The current request. */
     struct peer_request request;
@@ -138,6 +140,16 @@ static void check_cluster(struct follower *f) {
     }
 }
 
+/* A node's report is up to a second old, so it is compared with where we were before that. */
+static void sample_epoch(struct follower *f) {
+    uint64_t now_ms = clock_now_ms();
+    if (now_ms - f->sampled_ms < STALLED_MS)
+        return;
+    f->earlier_epoch = f->sampled_epoch;
+    f->sampled_epoch = f->reader->runtime ? own_epoch(f) : 0;
+    f->sampled_ms = now_ms;
+}
+
 /* Runs the loop once, and does the background work. */
 static void turn(struct follower *f) {
     bool busy = executor_prepare(f->executor);
@@ -146,18 +158,26 @@ static void turn(struct follower *f) {
     handle_error(f);
     f->error = f->error == MRN_ERR_NOT_FOUND ? f->error : 0;
     check_cluster(f);
+    sample_epoch(f);
 }
 
-/* Prefers a node that streams, then a follower, then the current node. -1: none can be used now. */
+/* A node of an older release has log ranges only if it has a journal. */
+static bool can_serve(const struct follower *f, uint32_t index) {
+    const struct node_state *node = &f->view.node[index];
+    return nodes_is_voter(&f->view, index) && (node->streams || node->durable);
+}
+
+/* Prefers a node that is not stale, then one that streams, then a follower, then the current one.
+ * -1: none can be used now. */
 static int choose_node(const struct follower *f) {
     uint64_t now_ms = clock_now_ms();
     int best = -1, best_score = -1;
     for (uint32_t n = 0; n < f->view.count; n++) {
         uint32_t i = (f->node + n) % f->view.count;
         const struct node_state *node = &f->view.node[i];
-        int score = 2 * node->streams + (strcmp(node->role, "leader") != 0);
-        if (nodes_is_voter(&f->view, i) && (node->streams || node->durable) &&
-            now_ms >= f->avoid_until_ms[i] && score > best_score) {
+        int score = 4 * (node->newest_epoch >= f->earlier_epoch) + 2 * node->streams +
+                    (strcmp(node->role, "leader") != 0);
+        if (can_serve(f, i) && now_ms >= f->avoid_until_ms[i] && score > best_score) {
             best = (int)i;
             best_score = score;
         }
@@ -278,7 +298,7 @@ static bool load_checkpoint(struct follower *f) {
 
 static void explain_wait(struct follower *f) {
     for (uint32_t i = 0; i < f->view.count; i++)
-        if (nodes_is_voter(&f->view, i) && (f->view.node[i].streams || f->view.node[i].durable))
+        if (can_serve(f, i))
             return; /* it has just failed, and that is the reason */
     if (f->view.cluster_id)
         reader_set_phase(f->reader, READER_LOADING,
@@ -302,7 +322,7 @@ static void load(struct follower *f) {
         return;
     }
     explain_wait(f);
-    f->idle_until_ms = clock_now_ms() + POLL_MS;
+    f->idle_until_ms = clock_now_ms() + RETRY_MS / 2;
 }
 
 /* ---- following ---- */
@@ -363,9 +383,8 @@ static bool should_switch(struct follower *f) {
     uint64_t now_ms = clock_now_ms();
     if (own_epoch(f) >= f->view.newest_epoch)
         f->progress_ms = now_ms;
-    if (now_ms - f->progress_ms >= STALLED_MS &&
-        f->view.node[f->node].executed_epoch <= own_epoch(f)) {
-        snprintf(f->failure, sizeof f->failure, "the node has fallen behind the others");
+    bool is_behind = f->view.node[f->node].executed_epoch <= own_epoch(f);
+    if (now_ms - f->progress_ms >= (is_behind ? STALLED_MS : SILENT_MS)) {
         avoid_node(f);
         return true;
     }
@@ -420,7 +439,7 @@ static bool next_epoch_is_gone(const struct follower *f) {
     bool any = false;
     for (uint32_t i = 0; i < f->view.count; i++) {
         const struct node_state *node = &f->view.node[i];
-        if (!nodes_is_voter(&f->view, i) || !(node->streams || node->durable))
+        if (!can_serve(f, i) || (node->executed_epoch <= own_epoch(f) && !f->lacks_since_ms[i]))
             continue;
         if (!f->lacks_since_ms[i] || f->lacked_ms[i] - f->lacks_since_ms[i] < GONE_MS)
             return false;

@@ -21,7 +21,7 @@
 #include "security/security.h"
 
 #define INTERVAL_MS 1000
-#define RETRY_MS 250
+#define RETRY_MS 500
 #define TIMEOUT_MS 3000
 #define RESPONSE_MAX_BYTES (1 << 20)
 #define ID_FILE "reader-id"
@@ -138,11 +138,18 @@ bool nodes_refresh(struct nodes *nodes, const struct timespec *deadline,
     pthread_mutex_lock(&nodes->mutex);
     uint64_t round = ++nodes->wanted_round;
     int error = eventfd_write(nodes->wake_fd, 1);
-    while (!error && !round_is_over(nodes, round))
+    while (!error && !round_is_over(nodes, round) && !reader_is_stopping(nodes->reader))
         error = pthread_cond_clockwait(&nodes->responded, &nodes->mutex, CLOCK_MONOTONIC, deadline);
+    bool over = round_is_over(nodes, round);
     *ret_view = nodes->view;
     pthread_mutex_unlock(&nodes->mutex);
-    return !error;
+    return over;
+}
+
+void nodes_wake(struct nodes *nodes) {
+    pthread_mutex_lock(&nodes->mutex);
+    pthread_cond_broadcast(&nodes->responded);
+    pthread_mutex_unlock(&nodes->mutex);
 }
 
 /* ---- responses ---- */

@@ -50,6 +50,9 @@ void nodes_view(struct nodes *nodes, struct nodes_view *ret_view);
 bool nodes_refresh(struct nodes *nodes, const struct timespec *deadline,
                    struct nodes_view *ret_view);
 
+/* Makes nodes_refresh notice that the reader is stopping. */
+void nodes_wake(struct nodes *nodes);
+
 /* Whether the node is a leader or follower of the view's cluster. */
 bool nodes_is_voter(const struct nodes_view *view, uint32_t index);
 

@@ -39,6 +39,8 @@ void reader_stop(struct reader *reader) {
     (void)reader_status_begin(reader);
     atomic_store(&reader->stopping, true);
     reader_status_end(reader);
+    if (reader->nodes)
+        nodes_wake(reader->nodes);
 }
 
 /* ---- the status ---- */

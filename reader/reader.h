@@ -1,8 +1,7 @@
 /* reader: a read replica outside the protocol, as its HTTP handlers see it.
  *
  * The executor thread loads a snapshot, fetches committed epochs from a node's admin port and executes
- * them. It holds the state lock while it executes, and releases it between epochs whenever another
- * thread waits for it.
+ * them. It takes the state lock for one epoch at a time.
  *
  * Threads: any thread may call these functions. They may block.
  * Ownership: a reader outlives all of its requests. */

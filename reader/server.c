@@ -19,6 +19,8 @@
 
 #define BACKLOG 1024
 #define TICK_MS 250
+/* admin_callers enforces the limit, but learns of a connection only after a daemon has started it. */
+#define DAEMON_CONNECTIONS_MAX (ADMIN_CALLERS_MAX + ADMIN_LISTENER_WAITING_MAX)
 #define CONNECTION_BYTES (128 << 10)        /* for the headers, and one chunk of a stream */
 #define ANONYMOUS_BODY_MAX_BYTES (64 << 10) /* of a caller who may not read data */
 
@@ -174,7 +176,7 @@ static struct MHD_Daemon *start_daemon(struct server *server, bool tls) {
     return MHD_start_daemon(MHD_USE_THREAD_PER_CONNECTION | MHD_USE_POLL_INTERNAL_THREAD |
                                 MHD_USE_ITC | MHD_USE_NO_LISTEN_SOCKET | (tls ? MHD_USE_TLS : 0),
                             0, NULL, NULL, on_request, server, MHD_OPTION_ARRAY, &tls_options[!tls],
-                            MHD_OPTION_CONNECTION_LIMIT, (unsigned)ADMIN_CALLERS_MAX,
+                            MHD_OPTION_CONNECTION_LIMIT, (unsigned)DAEMON_CONNECTIONS_MAX,
                             MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)SERVER_SILENCE_S,
                             MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_BYTES,
                             MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,

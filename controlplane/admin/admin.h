@@ -45,7 +45,7 @@ struct admin_setup {
     const struct control_identity *identity;
     struct mailbox *mailbox;
     struct snapshot *snapshot;
-    struct stretches *stretches;   /* NULL: there is no journal */
+    struct stretches *stretches;   /* NULL: no log ranges are served */
     struct dump_turns *dumps;      /* NULL: no store is configured */
     struct upload *upload;         /* of applications */
     struct revoker *revoker;       /* NULL: security is off, and no name is revoked */

@@ -1,0 +1,66 @@
+"""Profile `reader`: the CPU time that a node spends per transfer while a reader follows it, compared with the same node alone."""
+import argparse
+import pathlib
+import statistics
+import sys
+import threading
+
+import bench
+
+sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
+from lib import cluster as c  # noqa: E402
+from lib.reader import Reader  # noqa: E402
+from lib.solo import Solo  # noqa: E402
+from local import free_port  # noqa: E402
+
+CASES = ("no reader", "reader", "reader with queries")
+TARGET = 1.15
+
+
+def cpu_ns(pid: int) -> int:
+    return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat"))
+
+
+def query(reader: Reader, done: threading.Event) -> None:
+    while not done.wait(0.1):
+        answer = reader.request("/v1/sql", "POST", "select * from maroon_tables")
+        assert answer.status == 200, answer
+
+
+def measure(durability: str, case: str, count: int) -> float:
+    """Returns the node's microseconds per transfer."""
+    with c.Cluster() as cluster:
+        solo = Solo(cluster, free_port(), "--applications", "bank", "--durability", durability, "--address", "127.0.0.1")
+        solo.call(c.BANK, "Total", {})
+        cluster.gateway_addresses.append(solo.address)
+        reader = Reader(cluster, solo) if case != CASES[0] else None
+        done = threading.Event()
+        queries = threading.Thread(target=query, args=(reader, done))
+        if case == CASES[2]:
+            queries.start()
+        before_ns = cpu_ns(solo.node.pid)
+        try:
+            cluster.load(count=count)
+        finally:
+            done.set()
+        if reader:
+            reader.wait_current()
+        spent_ns = cpu_ns(solo.node.pid) - before_ns
+        if case == CASES[2]:
+            queries.join()
+    return spent_ns / count / 1000
+
+
+def reader_profile(options: argparse.Namespace) -> None:
+    count, rounds = (5000, 1) if options.quick else (100000, options.repeat)
+    lines = ["| durability | case | node CPU per transfer | compared | target |", "|---|---|---|---|---|"]
+    for durability in ("disk", "memory"):
+        runs = [{case: measure(durability, case, count) for case in CASES} for _ in range(rounds)]
+        for case in CASES:
+            ratio = statistics.median(run[case] / run[CASES[0]] for run in runs)
+            verdict = "" if case == CASES[0] else f"{TARGET}: {'met' if ratio <= TARGET else 'missed'}"
+            lines.append(f"| {durability} | {case} | {statistics.median(run[case] for run in runs):.2f} us | {ratio:.2f} | {verdict} |")
+    text = "\n".join(lines) + f"\n\nOne node, one gateway and 64 HTTP connections; medians of {rounds} rounds of {count:,} transfers.\n"
+    print(f"\n{text}", end="")
+    bench.OUT.mkdir(parents=True, exist_ok=True)
+    (bench.OUT / "reader.md").write_text(text)
