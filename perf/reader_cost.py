@@ -17,8 +17,11 @@ CASES = ("no reader", "reader", "reader with queries")
 TARGET = 1.15
 
 
-def cpu_ns(pid: int) -> int:
-    return sum(int(path.read_text().split()[0]) for path in pathlib.Path(f"/proc/{pid}/task").glob("*/schedstat"))
+def cpu_ns(pid: int) -> tuple[int, int]:
+    """Of all threads, and of those that serve readers. The data plane's time includes spinning, which varies from run to run."""
+    threads = [((task / "comm").read_text().strip(), int((task / "schedstat").read_text().split()[0]))
+               for task in pathlib.Path(f"/proc/{pid}/task").iterdir()]
+    return sum(ns for _, ns in threads), sum(ns for name, ns in threads if name in ("control", "reader-log", "stretches"))
 
 
 def query(reader: Reader, done: threading.Event) -> None:
@@ -27,8 +30,8 @@ def query(reader: Reader, done: threading.Event) -> None:
         assert answer.status == 200, answer
 
 
-def measure(durability: str, case: str, count: int) -> float:
-    """Returns the node's microseconds per transfer."""
+def measure(durability: str, case: str, count: int) -> list[float]:
+    """Returns the figures of cpu_ns, in microseconds per transfer."""
     with c.Cluster() as cluster:
         solo = Solo(cluster, free_port(), "--applications", "bank", "--durability", durability, "--address", "127.0.0.1")
         solo.call(c.BANK, "Total", {})
@@ -45,21 +48,22 @@ def measure(durability: str, case: str, count: int) -> float:
             done.set()
         if reader:
             reader.wait_current()
-        spent_ns = cpu_ns(solo.node.pid) - before_ns
+        after_ns = cpu_ns(solo.node.pid)
         if case == CASES[2]:
             queries.join()
-    return spent_ns / count / 1000
+    return [(after - before) / count / 1000 for before, after in zip(before_ns, after_ns)]
 
 
 def reader_profile(options: argparse.Namespace) -> None:
     count, rounds = (5000, 1) if options.quick else (100000, options.repeat)
-    lines = ["| durability | case | node CPU per transfer | compared | target |", "|---|---|---|---|---|"]
+    lines = ["| durability | case | node CPU per transfer | of it, control plane | compared | target |", "|---|---|---|---|---|---|"]
     for durability in ("disk", "memory"):
         runs = [{case: measure(durability, case, count) for case in CASES} for _ in range(rounds)]
         for case in CASES:
-            ratio = statistics.median(run[case] / run[CASES[0]] for run in runs)
+            ratio = statistics.median(run[case][0] / run[CASES[0]][0] for run in runs)
             verdict = "" if case == CASES[0] else f"{TARGET}: {'met' if ratio <= TARGET else 'missed'}"
-            lines.append(f"| {durability} | {case} | {statistics.median(run[case] for run in runs):.2f} us | {ratio:.2f} | {verdict} |")
+            total, control = (statistics.median(run[case][column] for run in runs) for column in (0, 1))
+            lines.append(f"| {durability} | {case} | {total:.2f} us | {control:.2f} us | {ratio:.2f} | {verdict} |")
     text = "\n".join(lines) + f"\n\nOne node, one gateway and 64 HTTP connections; medians of {rounds} rounds of {count:,} transfers.\n"
     print(f"\n{text}", end="")
     bench.OUT.mkdir(parents=True, exist_ok=True)

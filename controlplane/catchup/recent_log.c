@@ -30,7 +30,8 @@ size_t log_chunk_offset(const struct log_chunk *chunk, uint64_t epoch) {
 static void drop_oldest(struct recent_log *log) {
     struct log_chunk *chunk = log->oldest;
     log->oldest = chunk->next;
-    log->newest = log->oldest ? log->newest : NULL;
+    if (log->newest == chunk)
+        log->newest = NULL;
     log->bytes -= sizeof *chunk + chunk->bytes;
     chunk->next = NULL;
     log_chunk_release(chunk);
