@@ -31,6 +31,7 @@ WORKLOADS = {
     "loaded_1024_bytes": (4000, {"app": "echo", "size": 1024, "flight": 128, "virtual-step-ns": 20000}),
     "16_gateways": (6000, {"app": "echo", "gateways": 16, "flight": 256, "virtual-step-ns": 20000}),
     "orders": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000}),
+    "orders_watched": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000, "changes-every": 200}),
     "wasm": (2000, {"app": "accounts", "flight": 256, "virtual-step-ns": 20000}),
     "durable_calls": (1000, {"app": "steps", "flight": 64, "virtual-step-ns": 20000}),
     "json": (500, {}),
@@ -116,6 +117,7 @@ def callgrind(probe, measurement, measured, options, out):
 
 def count(probe, name, workdir):
     transactions, options = WORKLOADS[name]
+    workdir = tempfile.mkdtemp(dir=workdir)  # workloads may build the same application
     if options.get("app") == "orderbook":
         options = {**options, **orderbook(probe, workdir)}
     if options.get("app") in MODULES:

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "dataplane/port/port.h"
+#include "proto/wire_watch.h"
 
 struct perf_client {
     struct perf_client_config config;
@@ -12,6 +13,7 @@ struct perf_client {
     struct gateway_core *core;
     struct net_peer *peers[WIRE_NODES_MAX];
     uint64_t now_us;
+    uint64_t changes_seq, change_lists;
 };
 
 static void core_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
@@ -87,13 +89,24 @@ void perf_client_close(struct perf_client *c) {
     free(c);
 }
 
+static void take_changes(struct perf_client *c, const struct wire_frame *frame) {
+    const struct wire_read_result *result = (const void *)frame->payload;
+    const struct wire_watch_list *list = (const void *)(result + 1);
+    if (result->offset_bytes || frame->length_bytes < sizeof *result + sizeof *list)
+        return;
+    c->changes_seq = result->epoch_seq;
+    c->change_lists += list->hash_count > 0;
+}
+
 static void take_frame(void *context, struct net_received *received,
                        const struct wire_frame *frame) {
     struct perf_client *c = context;
     uint8_t node = 0;
     while (node < c->config.node_count && c->peers[node] != received->peer)
         node++;
-    if (node < c->config.node_count && frame->kind != WIRE_HELLO)
+    if (frame->kind == WIRE_READ_RESULT)
+        take_changes(c, frame);
+    else if (node < c->config.node_count && frame->kind != WIRE_HELLO)
         (void)gateway_core_frame(c->core, c->now_us, node, frame);
 }
 
@@ -121,6 +134,17 @@ void perf_client_claim(struct perf_client *c, uint64_t now_us, uint64_t range) {
     c->now_us = now_us;
     for (uint32_t i = 0; i < c->config.node_count; i++)
         core_send(c, (uint8_t)i, WIRE_RANGE_RENEW, 0, &renew, sizeof renew, NULL, 0);
+}
+
+void perf_client_ask_changes(struct perf_client *c, uint64_t now_us, uint8_t node) {
+    const struct wire_read read = {1, c->changes_seq, WIRE_WATCH_SERVICE, WIRE_WATCH_CHANGES};
+    const struct wire_changes_request request = {c->changes_seq, WIRE_WATCH_CHANGE_HASHES_MAX};
+    c->now_us = now_us;
+    core_send(c, node, WIRE_READ, WIRE_READ_TRACKED, &read, sizeof read, &request, sizeof request);
+}
+
+uint64_t perf_client_change_lists(const struct perf_client *c) {
+    return c->change_lists;
 }
 
 bool perf_client_ready(const struct perf_client *c, uint64_t now_us) {

@@ -42,6 +42,11 @@ void perf_client_flush(struct perf_client *client, uint64_t now_us);
 /* Says to every node that this gateway holds `range`, which opens it once the arbiter agrees. */
 void perf_client_claim(struct perf_client *client, uint64_t now_us, uint64_t range);
 
+/* Asks a node what changed since the last answer, as a gateway with watches does. */
+void perf_client_ask_changes(struct perf_client *client, uint64_t now_us, uint8_t node);
+/* How many answers have listed changed keys. */
+uint64_t perf_client_change_lists(const struct perf_client *client);
+
 /* Holds a range and has heard a leader. */
 bool perf_client_ready(const struct perf_client *client, uint64_t now_us);
 /* gateway_core_patience_us. */

@@ -29,6 +29,10 @@ struct run {
     struct perf_hops hops;
     bool watched; /* an open loop, where a stall makes others late */
     struct perf_stalls stalls;
+    struct { /* a gateway with watches asks the nodes in turn, once per `every` transactions */
+        uint64_t every, next, count;
+        uint32_t node_count;
+    } changes;
 };
 
 static void on_done(void *context, void *user, const struct gateway_core_done *done) {
@@ -62,6 +66,12 @@ static void submit(struct run *run, uint64_t now_ns) {
     }
 }
 
+static void ask_for_changes(struct run *run, uint64_t now_ns) {
+    run->changes.next = run->load.answered + run->changes.every;
+    perf_client_ask_changes(perf_cluster_client(run->cluster, 0), now_ns / 1000,
+                            (uint8_t)(run->changes.count++ % run->changes.node_count));
+}
+
 static void pass(struct run *run) {
     uint64_t now_ns = perf_clock_ns();
     if (run->watched) {
@@ -75,6 +85,8 @@ static void pass(struct run *run) {
     if (!run->answer_count)
         return;
     now_ns = perf_clock_ns();
+    if (run->changes.every && run->load.answered >= run->changes.next)
+        ask_for_changes(run, now_ns);
     for (uint32_t i = 0; i < run->answer_count; i++)
         perf_load_done(&run->load, run->answers[i].ticket,
                        run->answers[i].at_ns ? run->answers[i].at_ns : now_ns,
@@ -190,6 +202,8 @@ int probe_inproc(void) {
     uint64_t stall_ns = probe_number("stall-ms", 0) * 1000000;
     run.window_count = run.window_at = windows ? load.count / windows : 0;
     run.windows = json_array();
+    run.changes.every = probe_number("changes-every", 0);
+    run.changes.node_count = config.node_count;
     probe_options_end();
     if (load.app == PERF_LOAD_APPS || load.payload_bytes > PERF_LOAD_REQUEST_MAX || !load.flight ||
         load.flight > 8192 || !config.gateway_count ||
@@ -227,6 +241,10 @@ int probe_inproc(void) {
     cpu_ns = perf_clock_cpu_ns() - cpu_ns;
     nodes_ns = perf_cluster_nodes_ns(run.cluster) - nodes_ns;
     perf_cluster_facts(run.cluster, 0, &after);
+    uint64_t lists = perf_client_change_lists(perf_cluster_client(run.cluster, 0));
+    if (lists < run.changes.count / 2)
+        probe_die("nodes answered only %llu of %llu questions for changes with a list of keys",
+                  (unsigned long long)lists, (unsigned long long)run.changes.count);
     uint64_t tx_full, no_buffer, other = perf_cluster_lost(run.cluster, &tx_full, &no_buffer);
     double took_ns = (double)(run.load.end_ns - run.load.first_ns);
     double count = (double)run.load.latency.count;

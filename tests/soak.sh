@@ -96,11 +96,13 @@ try plan_histories "$BUILD/tests/unit/runtime/test_runtime_plan_histories" 1000 
 # One hour of publication ticks: etcd stays flat.
 try etcd_flat env MAROON_TICKS=57600 "$BUILD/tests/unit/controlplane/test_controlplane_arbiter_publish"
 try sim_channels "$BUILD/tests/sim/sim-channels" --seeds 10000 --all-faults
+try sim_watches "$BUILD/tests/sim/watches/sim-watches" --seeds 3000 --all-faults
 try model_channels "$BUILD/tests/model/channels" 3
 try fuzz_auth "$BUILD/tests/fuzz/fuzz_auth" -max_total_time=600 -max_len=9000 -dict="$here/fuzz/fuzz_auth.dict"
 try fuzz_channels "$BUILD/tests/fuzz/fuzz_channels" -max_total_time=600 -max_len=4096
 try fuzz_grpc "$BUILD/tests/fuzz/fuzz_grpc" -max_total_time=600 -max_len=5000 -dict="$here/fuzz/fuzz_grpc.dict"
 try fuzz_packet "$BUILD/tests/fuzz/fuzz_packet" -max_total_time=600 -max_len=9000
+try fuzz_watches "$BUILD/tests/fuzz/fuzz_watches" -max_total_time=300 -max_len=4096
 try fuzz_routes "$BUILD/tests/fuzz/fuzz_routes" -max_total_time=600 -max_len=4096 -dict="$here/fuzz/fuzz_routes.dict"
 echo "$summary"
 exit $status

@@ -1,7 +1,6 @@
 /* The ring of recent changes: the hashes that each epoch wrote, and the latest change of each table. */
 #include "common/mutant.h"
 #include "proto/wire_orders.h"
-#include "runtime/upcalls.h"
 #include "runtime/watch/private.h"
 
 #define DUPLICATE_SLOTS 512
@@ -10,7 +9,8 @@ static void find_system_tables(struct change_ring *ring, const struct runtime *r
     memset(ring->is_system, 0, sizeof ring->is_system);
     if (runtime->deployment == NULL)
         return;
-    const struct row_application *system = tasks_application(runtime);
+    const struct row_application *system =
+        &runtime->deployment->applications[CATALOGUE_SYSTEM].rows;
     for (uint32_t i = 0; i < system->table_count; i++)
         ring->is_system[watch_table_number(&system->tables[i])] = true;
 }

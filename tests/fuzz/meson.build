@@ -10,6 +10,13 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
   test('fuzz_packet', find_program('env'), depends: fuzz_packet, args: [fuzz_packet, '-runs=10000000', '-max_total_time=10', '-max_len=9000', '-print_final_stats=1'], suite: ['fuzz', 'long'],
     timeout: 180)
 
+  fuzz_watches = custom_target('fuzz_watches', input: ['fuzz_watches.c', wire_sources, gateway_watch_core_sources], output: 'fuzz_watches',
+    command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize=alignment',
+              '-fno-sanitize-recover=undefined', '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include',
+              '@INPUT@', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_watches', find_program('env'), depends: fuzz_watches, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_watches, '-max_total_time=3', '-max_len=256', '-len_control=0'])
+
   fuzz_channels = custom_target('fuzz_channels', output: 'fuzz_channels',
     input: [files('fuzz_channels.c', '../../proto/packet_cipher.c', '../../proto/peer_identity.c'), wire_sources, channel_world_sources,
             net_session_sources],

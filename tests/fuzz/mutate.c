@@ -4,6 +4,7 @@
 
 #include "proto/wire_orders.h"
 #include "proto/wire_security.h"
+#include "proto/wire_watch.h"
 
 uint64_t mutate_random(struct mutator *m) { /* splitmix64 (Steele, Lea, Flood, 2014) */
     uint64_t z = m->random += UINT64_C(0x9e3779b97f4a7c15);
@@ -138,6 +139,13 @@ static void aim_order(struct mutator *m, uint8_t *epoch, uint32_t length) {
     memcpy(epoch + sizeof head + sizeof control, &order, sizeof order);
 }
 
+/* Half of the reads ask for changes. The frame's random flags decide whether they are tracked. */
+static void aim_changes(struct mutator *m, uint8_t *payload) {
+    const struct wire_read read = {mutate_random(m), 0, WIRE_WATCH_SERVICE, WIRE_WATCH_CHANGES};
+    if (mutate_random(m) & 1)
+        memcpy(payload, &read, sizeof read);
+}
+
 /* In either version. */
 static void begin(struct mutator *m, const struct mutate_endpoint *e, struct wire_writer *writer,
                   uint8_t *packet, uint32_t session) {
@@ -170,6 +178,8 @@ static uint32_t frames(struct mutator *m, struct mutate_endpoint *e, uint8_t *pa
         fill_fields(m, payload, length);
         if (kind == WIRE_TX && e->range != WIRE_RANGE_NONE)
             aim(m, e, payload);
+        if (kind == WIRE_READ)
+            aim_changes(m, payload);
         if (kind == WIRE_PROPOSE || kind == WIRE_EPOCH)
             aim_order(m, payload + sizeof(struct wire_propose),
                       length - (uint32_t)sizeof(struct wire_propose));

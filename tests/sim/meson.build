@@ -58,3 +58,5 @@ sim_channels = executable('sim-channels', sim_channels_sources, dependencies: ch
 executable('sim-channels-mutant', sim_channels_sources, channel_world_sources, net_session_sources, c_args: '-DMAROON_MUTANTS',
   dependencies: [proto_dep, packet_cipher_dep], build_by_default: false)
 test('sim_channels', sim_channels, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--all-faults'])
+
+subdir('watches')

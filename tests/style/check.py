@@ -14,12 +14,12 @@ ROOMS = ("proto", "common", "config", "security", "applications", "dataplane", "
 LINES_MAX = 900
 
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See runtime/README.md.
-RUNTIME_LAYERS = ("state", "tables", "deploy", "exec", "tasks", "", "snapshot")
+RUNTIME_LAYERS = ("state", "tables", "watch", "deploy", "exec", "tasks", "", "snapshot")
 # Files directly in runtime/ that belong to a lower layer, which limits what they may include and call.
 RUNTIME_LAYER_OF = {"legacy.c": "tables", "legacy.h": "tables", "runtime.h": "state", "deployed.h": "state", "reporting.h": "state",
-                    "internal.h": "exec", "upcalls.h": "tasks"}
+                    "internal.h": "exec", "upcalls.h": "tasks", "watch/tracked_read.c": "exec"}
 # Headers that lower layers may include as well, and the lowest such layer.
-RUNTIME_SHARED = {"internal.h": "state", "upcalls.h": "deploy"}
+RUNTIME_SHARED = {"internal.h": "state", "upcalls.h": "deploy", "watch/hooks.h": "tables"}
 # Functions that these headers declare may be called from any layer that can include them.
 RUNTIME_INTERFACES = ("runtime.h", "deployed.h", "upcalls.h")
 # All other calls from a lower layer to a higher one, by calling file.
@@ -28,6 +28,8 @@ RUNTIME_UPWARD_CALLS = {
     "state/growth.c": ("runtime_catalogue", "runtime_catalogue_bytes", "runtime_catalogue_holds", "runtime_catalogue_runs",
                        "runtime_context_fit", "runtime_indexes_trim", "runtime_waste_clean"),
     "state/layout.c": ("runtime_methods_make", "runtime_rows_open"),
+    # Watches depend on the entries of indexes.
+    "tables/indexes.c": ("change_ring_add_entry",),
     # Controls that change the level or a setting.
     "state/ranges.c": ("runtime_level_raise",),
     "state/settings.c": ("runtime_context_transaction_most",),
