@@ -13,187 +13,45 @@
 #include "controlplane/restore/restore_code.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
+#include "ctl/ctl_events.h"
 #include "ctl/ctl_task.h"
 #include "maroon/error.h"
-#include "proto/reasons.h"
 #include "proto/tasks.pb-c.h"
 #include "proto/wire_record.h"
 #include "runtime/exec/read.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
-#include "sql/row_json.h"
+#include "trace/decoder.h"
+#include "trace/trace.h"
 
-#define ROWS_MAX 50 /* of a step */
-#define LINE_BYTES 400
-#define SYSTEM "maroon.v1" /* the runtime's own application */
-
-struct rows { /* lines */
-    char *lines[ROWS_MAX];
-    uint32_t count; /* there may be more than lines */
-};
+#define PAGE_TIMEOUT_MS 30000
 
 struct history {
     const char *node;
     char folder[512], file[600], text[DUMP_TEXT_BYTES];
-    uint64_t id, seq, time_us;
+    uint64_t id, seq;
     struct restore_code code;
     struct runtime *runtime;
     struct runtime_body *bodies;
-    struct rows rows; /* written since the last call or step ended */
-    struct {          /* the call's last step: whether it failed is known by what comes next */
-        bool there, undoes;
-        uint64_t time_us, waited_us;
-        struct rows rows;
-    } step;
-    bool told, ended;
-    uint32_t code_ended;
-    char message[REASON_TEXT_BYTES];
+    struct trace *trace;
+    struct decoder *decoder;
+    struct ctl_events events;
 };
 
-/* ---- what is told ---- */
+/* ---- the call's frames ---- */
 
-static void rows_free(struct rows *rows) {
-    for (uint32_t i = 0; i < rows->count && i < ROWS_MAX; i++)
-        free(rows->lines[i]);
-    rows->count = 0;
-}
-
-static void rows_add(struct rows *rows, char *line) {
-    if (rows->count < ROWS_MAX)
-        rows->lines[rows->count] = strdup(text_clean_string(line));
-    rows->count++;
-}
-
-static void rows_print(const struct rows *rows) {
-    for (uint32_t i = 0; i < rows->count && i < ROWS_MAX; i++)
-        printf("%21s  %s\n", "", rows->lines[i]);
-    if (rows->count > ROWS_MAX)
-        printf("%21s  and %u more rows\n", "", rows->count - ROWS_MAX);
-}
-
-static void tell(struct history *h, uint64_t time_us, const char *what) {
-    char at[CTL_SPAN_BYTES];
-    printf("%s  %s\n", ctl_task_time(time_us, at), what);
-    h->told = true;
-}
-
-static void tell_step(struct history *h, bool failed) {
-    char what[LINE_BYTES], span[CTL_SPAN_BYTES];
-    if (!h->step.there)
-        return;
-    h->step.there = false;
-    snprintf(what, sizeof what, "%s after %s%s", h->step.undoes ? "compensates" : "resumes",
-             ctl_task_span(h->step.waited_us, span),
-             failed ? ", and fails; the step's writes are rolled back" : "");
-    tell(h, h->step.time_us, what);
-    if (!failed)
-        rows_print(&h->step.rows);
-    rows_free(&h->step.rows);
-}
-
-static void tell_end(struct history *h) {
-    char what[LINE_BYTES + REASON_TEXT_BYTES];
-    if (!h->ended)
-        return;
-    h->ended = false;
-    snprintf(what, sizeof what, "ends: %s%s%s", mrn_code_text(h->code_ended),
-             h->message[0] ? ": " : "", h->message);
-    tell(h, h->time_us, what);
-}
-
-/* Outside calls are rows of the runtime, which others than the call's steps write, too. */
-static void tell_outside(struct history *h, const json_t *row) {
-    char what[2 * LINE_BYTES], name[RUNTIME_OUTSIDE_NAME_BYTES];
-    struct reason_message reason;
-    uint64_t taken = ctl_number(row, "taken");
-    if (ctl_number(row, "task") != h->id || ctl_number(row, "answered") == 2)
-        return;
-    runtime_outside_name(h->runtime, ctl_number(row, "text"),
-                         (uint32_t)ctl_number(row, "namesBytes"), name);
-    if (!taken && !ctl_number(row, "answered")) { /* the step that asks writes it */
-        snprintf(what, sizeof what, "calls %s", name);
-        rows_add(&h->rows, what);
-        return;
-    }
-    tell_step(h, false);
-    if (ctl_number(row, "answered"))
-        snprintf(what, sizeof what, "%s responded: %s", name,
-                 mrn_code_text((uint32_t)ctl_number(row, "code")));
-    else if (ctl_number(row, "gateway"))
-        snprintf(what, sizeof what, "%s, attempt %" PRIu64, name, taken);
-    else if (ctl_number(row, "freeUs") == UINT64_MAX)
-        snprintf(what, sizeof what, "%s is held: %.400s", name,
-                 reason_text(MRN_CODE_UNKNOWN, ctl_said(row, "message"), &reason));
-    else if (!*ctl_said(row, "message"))
-        snprintf(what, sizeof what, "%s is due again", name);
-    else
-        snprintf(what, sizeof what, "%s: outcome unknown: %s", name, ctl_said(row, "message"));
-    tell(h, h->time_us, text_clean_string(what));
-}
-
-static void on_row(void *user, const struct runtime_row *row) {
+static void on_frame(void *user, const struct trace_frame *frame) {
     struct history *h = user;
-    const char *table = schema_table_name(row->schema, row->table);
-    char key[151], line[LINE_BYTES];
-    bool system = !strcmp(row->schema->package, SYSTEM);
-    if (system && (row->deleted || strcmp(table, "Outside") != 0))
-        return;
-    char *text = row->deleted ? NULL : row_json_struct(row->schema, row->table, row->row);
-    if (system) {
-        json_t *json = text ? json_loads(text, 0, NULL) : NULL;
-        tell_outside(h, json);
-        json_decref(json);
-    } else {
-        schema_key_text(row->table, row->row, key, sizeof key);
-        snprintf(line, sizeof line, "%.60s %.150s %s", table, key,
-                 row->deleted ? "is deleted"
-                 : text       ? text
-                              : "");
-        if (strlen(line) == sizeof line - 1)
-            memcpy(line + sizeof line - sizeof " ...", " ...", sizeof " ...");
-        rows_add(&h->rows, line);
+    struct json_write text = {0};
+    if (frame->kind == TRACE_SCHEMA) {
+        decoder_close(h->decoder);
+        h->decoder = ctl_must(decoder_open(frame, NULL));
+    } else if (frame->call == h->id && decoder_write_event(h->decoder, frame, &text)) {
+        json_t *event = ctl_must(json_loadb(text.text, text.bytes, JSON_ALLOW_NUL, NULL));
+        ctl_events_print(&h->events, event);
+        json_decref(event);
     }
-    free(text);
-}
-
-static void on_result(void *user, const struct runtime_result *result) {
-    struct history *h = user;
-    bool mine = result->id == h->id;
-    if (mine && result->ended) { /* with a step, which is told first */
-        h->ended = true;
-        h->code_ended = result->code;
-        snprintf(h->message, sizeof h->message, "%.*s",
-                 result->code ? (int)result->length_bytes : 0, (const char *)result->bytes);
-        struct reason_message reason;
-        if (reason_format(result->code, result->bytes, result->length_bytes, &reason))
-            memcpy(h->message, reason.text, reason.length_bytes + 1);
-        (void)text_clean_string(h->message);
-        return;
-    }
-    if (mine) {
-        tell(h, h->time_us,
-             result->code == WIRE_CODE_BEGUN ? "starts and waits" : "starts and ends");
-        rows_print(&h->rows);
-    }
-    rows_free(&h->rows);
-}
-
-static void on_step(void *user, const struct runtime_step *step) {
-    struct history *h = user;
-    if (step->id != h->id) {
-        rows_free(&h->rows);
-        return;
-    }
-    tell_step(h, step->undoes && !h->step.undoes);
-    h->step.there = true;
-    h->step.undoes = step->undoes;
-    h->step.time_us = h->time_us;
-    h->step.waited_us = step->waited_us;
-    h->step.rows = h->rows;
-    h->rows.count = 0;
-    if (h->ended)
-        tell_step(h, h->code_ended && !step->undoes);
-    tell_end(h);
+    free(text.text);
 }
 
 /* ---- the state ---- */
@@ -213,13 +71,13 @@ static int read_call(const struct history *h, struct runtime_result *ret_result)
 
 /* Of a call that had begun by then. */
 static void tell_cut(struct history *h) {
+    char at[CTL_SPAN_BYTES];
     struct runtime_result result = {.code = MRN_CODE_UNIMPLEMENTED};
     int error = read_call(h, &result);
     if (error == MRN_ERR_AGAIN && !restore_code_make(&h->code, h->runtime, h->text))
         error = read_call(h, &result);
     if (!error && result.code == MRN_CODE_OK)
-        tell(h, result.logical_time_us, "the node's last snapshot; earlier steps are not kept");
-    h->told = false;
+        printf("%s  the node's last snapshot; earlier steps are not kept\n", ctl_task_time(result.logical_time_us, at));
 }
 
 /* The newest snapshot that the node has on its disk; none: the state before the first epoch, whose sizes
@@ -230,7 +88,7 @@ static bool open_state(struct history *h) {
     bool kept = ctl_http_file(h->node, "/v1/snapshot?kept=1", h->file) == 200;
     if (!kept && ctl_http_file(h->node, "/v1/log-range?after=0", h->file) == 404)
         return say(h, "it is read from a node's journal, which exists with `durability = disk` "
-                      "only, and not in `maroonctl app dev`");
+                      "only, and not in `maroonctl app dev`; use --reader instead");
     if (!kept && ctl_http_file(h->node, "/v1/snapshot", h->file) != 200)
         return say(h,
                    "the node did not send a snapshot; check --identity-file or --admin-token-file");
@@ -249,8 +107,9 @@ static bool open_state(struct history *h) {
     h->seq = kept ? info.seq : 0;
     if (kept)
         tell_cut(h);
-    runtime_on_row(h->runtime, on_row, h);
-    runtime_on_step(h->runtime, on_step, h);
+    h->trace = ctl_must(trace_open(h->runtime, on_frame, h));
+    const struct trace_frame schema = trace_schema(h->trace);
+    on_frame(h, &schema);
     return true;
 }
 
@@ -266,14 +125,15 @@ static bool execute(struct history *h, const struct wire_record *record) {
     }
     epoch.bodies = h->bodies;
     epoch.body_count = record->body_count;
-    h->time_us = epoch.logical_time_us;
-    int error = runtime_execute_epoch(h->runtime, &epoch, on_result, h);
+    trace_begin_epoch(h->trace, &epoch);
+    int error = runtime_execute_epoch(h->runtime, &epoch, trace_on_result, h->trace);
     while (error == MRN_ERR_AGAIN) {
         if (restore_code_make(&h->code, h->runtime, h->text))
             return say(h, "cannot compile the application");
-        error = runtime_execute_epoch(h->runtime, &epoch, on_result, h);
+        error = runtime_execute_epoch(h->runtime, &epoch, trace_on_result, h->trace);
     }
-    rows_free(&h->rows);
+    if (!error && trace_end_epoch(h->trace) < 0)
+        error = MRN_ERR_NO_MEMORY;
     h->seq = record->seq;
     return !error || say(h, mrn_error_text(error));
 }
@@ -316,10 +176,54 @@ static bool run(struct history *h) {
     }
 }
 
+/* ---- from a reader ---- */
+
+/* Returns the page after `cursor`, or NULL with the reason in h->text. */
+static json_t *fetch_page(struct history *h, const char *reader, const char *cursor) {
+    char path[160], *body = NULL;
+    snprintf(path, sizeof path, "/v1/calls/%" PRIu64 "/history%s%s", h->id,
+             *cursor ? "?after=" : "", cursor);
+    long status = ctl_http_wait(reader, "GET", path, PAGE_TIMEOUT_MS, &body);
+    json_t *page = body ? json_loads(body, JSON_ALLOW_NUL, NULL) : NULL;
+    free(body);
+    if (status == 200 && json_is_array(json_object_get(page, "events")))
+        return page;
+    if (status <= 0)
+        snprintf(h->text, sizeof h->text, "no response from %.200s; check --reader", reader);
+    else
+        snprintf(h->text, sizeof h->text, "HTTP status %ld: %.300s", status,
+                 ctl_said(page, "message"));
+    (void)text_clean_string(h->text);
+    json_decref(page);
+    return NULL;
+}
+
+static bool ask_reader(struct history *h, const char *reader) {
+    char cursor[64] = "";
+    for (bool more = true; more;) {
+        json_t *page = fetch_page(h, reader, cursor);
+        if (!page)
+            return say(h, "the reader did not send it");
+        const json_t *events = json_object_get(page, "events");
+        if (h->events.count == 0 && !ctl_events_is_start(json_array_get(events, 0)))
+            printf("the reader has no events before epoch %" PRIu64 "\n",
+                   ctl_number(page, "oldestEpoch"));
+        for (size_t i = 0; i < json_array_size(events); i++)
+            ctl_events_print(&h->events, json_array_get(events, i));
+        snprintf(cursor, sizeof cursor, "%s", ctl_said(page, "cursor"));
+        more = json_is_true(json_object_get(page, "more"));
+        json_decref(page);
+    }
+    ctl_events_end(&h->events);
+    return true;
+}
+
 bool ctl_history(const struct ctl_options *options, uint64_t id) {
     static struct history h;
     const char *temporary = getenv("TMPDIR");
     h = (struct history){.id = id, .node = options->nodes[0]};
+    if (options->reader)
+        return ask_reader(&h, options->reader);
     snprintf(h.folder, sizeof h.folder, "%.400s/maroonctl-XXXXXX",
              temporary && *temporary ? temporary : "/tmp");
     h.bodies = calloc(WIRE_EPOCH_BODIES_MAX, sizeof *h.bodies);
@@ -330,9 +234,11 @@ bool ctl_history(const struct ctl_options *options, uint64_t id) {
     snprintf(h.file, sizeof h.file, "%s/state", h.folder);
     restore_code_open(&h.code, h.file);
     bool good = open_state(&h) && run(&h);
-    tell_step(&h, false);
-    if (good && !h.told)
+    ctl_events_end(&h.events);
+    if (good && h.events.count == 0)
         printf("the call has done nothing since the node's last snapshot\n");
+    decoder_close(h.decoder);
+    trace_close(h.trace);
     runtime_close(h.runtime);
     restore_code_close(&h.code);
     free(h.bodies);

@@ -1,5 +1,6 @@
 /* ctl_history: what a durable call did, out of a node's newest snapshot on disk and the journal behind it:
- * all epochs since are executed again, here. The cluster has no work with it but to send them. */
+ * all epochs since are executed again, here. The cluster has no work with it but to send them.
+ * With --reader, it comes from that reader's stored history instead. */
 #ifndef MAROON_CTL_HISTORY_H
 #define MAROON_CTL_HISTORY_H
 

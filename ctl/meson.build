@@ -1,7 +1,7 @@
 ctl_sources = files('maroonctl.c', 'ctl_cat.c', 'ctl_rows.c', 'ctl_dump.c', 'ctl_dump_now.c', 'ctl_etcd.c', 'ctl_http.c', 'ctl_options.c', 'ctl_epochs.c', 'ctl_restore.c', 'ctl_settings.c', 'ctl_status.c',
   'ctl_term.c', 'ctl_top.c', 'ctl_upgrade.c', 'ctl_tables.c', 'ctl_verify.c', 'ctl_app.c', 'ctl_deploy.c', 'ctl_orders.c', 'ctl_task.c', 'ctl_history.c', 'app_logs.c', 'app_new.c', 'app_wasm.c', 'app_dev.c', 'app_plan.c', 'app_rows.c', 'app_test.c', 'app_checks.c', 'app_calls.c', 'app_epochs.c', 'app_outside.c')
 ctl_sources += files('app_make.c', 'app_watch.c', 'ctl_terminal.c')
-ctl_sources += files('ctl_task_change.c', 'ctl_task_held.c')
+ctl_sources += files('ctl_task_change.c', 'ctl_events.c', 'ctl_task_held.c')
 ctl_sources += files('ctl_commands.c', 'ctl_flags.c', 'ctl_lookup.c', 'ctl_help.c', 'ctl_completion.c', 'ctl_progress.c')
 ctl_sources += files('app_language.c', 'app_c.c', 'app_typescript.c')
 ctl_sources += files('app_cache.c', 'app_image.c', 'app_sandbox.c')

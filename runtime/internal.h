@@ -13,6 +13,7 @@
 #include "runtime/deploy/catalogue.h"
 #include "runtime/deploy/deployment.h"
 #include "runtime/exec/digests.h"
+#include "runtime/observer.h"
 #include "runtime/reporting.h"
 #include "runtime/runtime.h"
 #include "runtime/state/growth.h"
@@ -186,8 +187,7 @@ struct runtime {
     bool stopped;
     runtime_step_callback stepped; /* runtime_on_step; NULL: nobody asks */
     void *stepped_user;
-    runtime_row_callback row_written; /* runtime_on_row; NULL: nobody asks */
-    void *row_written_user;
+    const struct runtime_observer *observer; /* NULL: there is none */
     bool pause;  /* wanted after this transaction */
     bool paused; /* within the epoch of this hash, so far: */
     struct wire_hash paused_hash;

@@ -217,26 +217,13 @@ struct runtime_step { /* of a durable call */
     uint32_t service, method; /* wire_name_id of each */
     uint64_t waited_us;       /* since its last one: so long took what it waited for */
     bool undoes;              /* the call has failed, and this is an undo step */
+    bool keeps_turn;          /* its next step follows at once */
 };
 typedef void (*runtime_step_callback)(void *user, const struct runtime_step *step);
 
 /* From now on this is called after each step of a durable call: a step has a result only when the call
  * ends. It may ask for a pause. */
 void runtime_on_step(struct runtime *runtime, runtime_step_callback callback, void *user);
-
-struct schema;
-struct schema_table;
-struct runtime_row { /* of a table with a schema, written by the call under way */
-    const struct schema *schema;
-    const struct schema_table *table;
-    const void *row; /* as the schema's struct, with pointers in spans; if deleted, the key */
-    bool deleted;
-};
-typedef void (*runtime_row_callback)(void *user, const struct runtime_row *row);
-
-/* For who executes epochs again, to see what calls did: called for each row that is written, also when the
- * call fails and has not written it. */
-void runtime_on_row(struct runtime *runtime, runtime_row_callback callback, void *user);
 
 #define RUNTIME_BLOCKED_BYTES 448 /* stored with a blocked call, so it belongs to the level */
 

@@ -510,6 +510,9 @@ static int execute_controls(struct execution *execution) {
         if (error != 0)
             return error;
     }
+    const struct runtime_observer *observer = execution->runtime->observer;
+    if (epoch->control_count > 0 && observer != NULL)
+        observer->controlled(observer->user);
     return 0;
 }
 

@@ -127,20 +127,26 @@ static bool is_read(const struct mrn_context *context) {
     return !context->runtime->state.undo_on;
 }
 
+static void append_line(const struct runtime *runtime, const struct app_log_line *line) {
+    if (runtime->reporting.log != NULL)
+        app_log_append(runtime->reporting.log, line);
+    if (runtime->observer != NULL && !line->read)
+        runtime->observer->log(runtime->observer->user, line);
+}
+
 void mrn_call_log(uint32_t level, const char *text, uint32_t text_bytes) {
     if (module_current == NULL) /* a test called a function of the application directly */
         return;
     const struct mrn_context *context = module_current->context;
-    struct app_log *log = context->runtime->reporting.log;
     struct names names;
-    if (log == NULL)
+    if (context->runtime->reporting.log == NULL && context->runtime->observer == NULL)
         return;
     current_names(context, &names);
     struct app_log_line line = line_begin(context->runtime, &names, context->id, is_read(context));
     line.level = level < MRN_LOG_ERROR ? (enum mrn_log_level)level : MRN_LOG_ERROR;
     line.text = text;
     line.text_bytes = text_bytes;
-    app_log_append(log, &line);
+    append_line(context->runtime, &line);
 }
 
 /* A trap or failure. Its text is `prefix`, the name of the code, and the message. */
@@ -188,8 +194,7 @@ static void log_failure(const struct runtime *runtime, const struct failure *fai
     line.code = failure->code;
     line.text = text;
     line.text_bytes = used_bytes + message_bytes;
-    if (reporting->log != NULL)
-        app_log_append(reporting->log, &line);
+    append_line(runtime, &line);
     if (reporting->stats != NULL)
         call_stats_increment(&reporting->stats->by_kind[failure->kind]);
     if (reporting->failures != NULL && failure->stats != NULL)

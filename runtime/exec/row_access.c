@@ -340,22 +340,20 @@ static inline void wake(const struct row_table *table, const void *row) {
         tasks_wake(current->runtime, table, row);
 }
 
-/* Somebody who executes epochs again looks on. */
-static inline void tell_row(const struct row_table *table, const void *row, bool deleted) {
+__attribute__((noinline, cold)) static void observe_row(const struct row_table *table,
+                                                        const void *row) {
     const struct runtime *runtime = current->runtime;
-    if (runtime->row_written == NULL)
+    uint64_t key[KEY_WORDS];
+    if (runtime->deployment != NULL && current->application == tasks_application(runtime))
         return;
-    if (!deleted && (table->code->message->spans || table->code->message->chooses))
-        module_slots_report(table, row);
-    else
-        runtime->row_written(
-            runtime->row_written_user,
-            &(struct runtime_row){current->application->schema, table->code, row, deleted});
+    stored_key(table, row, key);
+    runtime->observer->row(runtime->observer->user, table->lasting, key, table->schema->key_bytes);
 }
 
-void runtime_on_row(struct runtime *runtime, runtime_row_callback callback, void *user) {
-    runtime->row_written = callback;
-    runtime->row_written_user = user;
+/* Reports a written or deleted row, which starts with its key as the code has it, to the observer. */
+static inline void tell_row(const struct row_table *table, const void *row) {
+    if (current->runtime->observer != NULL)
+        observe_row(table, row);
 }
 
 static uint64_t *change_of(const struct schema_table *table, void *row) {
@@ -557,7 +555,7 @@ void mrn_row_save(uint32_t table, void *row) {
     may_write();
     if (!t->schema->simple || !save_seen(t, row, true))
         save_other(t, row);
-    tell_row(t, row, false);
+    tell_row(t, row);
 }
 
 void mrn_row_insert(uint32_t table, void *row) {
@@ -567,7 +565,7 @@ void mrn_row_insert(uint32_t table, void *row) {
         insert_plain(t, row, MRN_CODE_ALREADY_EXISTS);
     else
         insert_any(t, row);
-    tell_row(t, row, false);
+    tell_row(t, row);
 }
 
 /* The short way for a row that was read by the only index of its table. False: it was not; nothing was done. */
@@ -597,7 +595,7 @@ uint32_t mrn_row_delete(uint32_t table, const void *key) {
     may_write();
     stored_key(t, key, copy);
     if (delete_seen(t, copy)) {
-        tell_row(t, key, true);
+        tell_row(t, key);
         return 1;
     }
     if (!look(t, copy, before, &place))
@@ -609,6 +607,6 @@ uint32_t mrn_row_delete(uint32_t table, const void *key) {
         module_slots_discard(t, before);
     change_indexes(t, before, NULL);
     wake(t, before);
-    tell_row(t, key, true);
+    tell_row(t, key);
     return 1;
 }

@@ -45,19 +45,6 @@ const struct schema_field *module_slots_give(const struct row_table *table, cons
     return narrow;
 }
 
-void module_slots_report(const struct row_table *table, const void *row) {
-    const struct runtime *runtime = module_current->runtime;
-    uint64_t stored[ROW_WORDS], converted[ROW_WORDS];
-    struct schema_heap heap;
-    schema_heap_open(&heap, UINT64_MAX);
-    (void)module_read_stored(table, row, stored);
-    if (runtime_row_convert(runtime, table->to_code, stored, converted, &heap.memory))
-        runtime->row_written(runtime->row_written_user,
-                             &(struct runtime_row){module_current->application->schema, table->code,
-                                                   converted, false});
-    schema_heap_close(&heap);
-}
-
 /* ---- building the new row ---- */
 
 _Noreturn static void stop_too_large(const struct schema_value *value) {

@@ -25,7 +25,4 @@ bool module_slots_commit(const struct row_table *table, const void *before, void
 /* Discards the blobs of a deleted row. It needs no memory of a method, and no room. */
 void module_slots_discard(const struct row_table *table, const void *before);
 
-/* Passes a row that was just saved to the callback of runtime_on_row. Charges no fuel. */
-void module_slots_report(const struct row_table *table, const void *row);
-
 #endif

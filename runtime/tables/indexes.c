@@ -135,7 +135,16 @@ void runtime_index_change(struct rows *rows, uint32_t number, const uint64_t *ke
     rows->undo_used_bytes += key_bytes + sizeof change;
 }
 
+/* Every rollback comes through here, so this is where the observer learns of it. */
+static void observe_undo(const struct rows *rows) {
+    const struct runtime *runtime =
+        (const void *)((const uint8_t *)rows - offsetof(struct runtime, rows));
+    if (runtime->observer != NULL)
+        runtime->observer->undone(runtime->observer->user);
+}
+
 void runtime_index_undo(struct rows *rows) {
+    observe_undo(rows);
     while (rows->undo_used_bytes > 0 && !rows->state->failed) {
         struct change change;
         uint64_t key[BTREE_KEY_WORDS_MAX];

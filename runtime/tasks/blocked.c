@@ -4,6 +4,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/observe.h"
 
 /* Whether any table has rows in an older layout. `settled` alone would not do: a node that has just
  * restored its state has not set it yet. */
@@ -64,6 +65,7 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, enum mrn
     struct blocking blocking = {.runtime = runtime, .step = step};
     (void)tasks_copy_message(blocking.reason, sizeof blocking.reason, message, length_bytes);
     report_task_blocked(runtime, &step->task, code);
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE, .call = step->task.id, .code = (uint32_t)code, .text = message, .text_bytes = length_bytes});
     tasks_transact_turn(runtime, block, &blocking);
     return true;
 }

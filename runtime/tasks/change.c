@@ -6,6 +6,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 
 #define CHANGED_MAX 100 /* calls, in one transaction */
@@ -124,7 +125,7 @@ static bool retry(struct runtime *runtime, struct maroon_task *task) {
 }
 
 /* False: there was nothing to change. */
-static bool change(struct runtime *runtime, struct maroon_task *task,
+static bool apply(struct runtime *runtime, struct maroon_task *task,
                    const struct maroon_change_request *request) {
     enum maroon_change what = request->change;
     bool ends = task->stage == MAROON_STAGE_UNDOING || task->result != MRN_CODE_OK;
@@ -155,6 +156,18 @@ static bool change(struct runtime *runtime, struct maroon_task *task,
     return false;
 }
 
+static void observe_change(const struct runtime *runtime, uint64_t id, enum maroon_change what) {
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR, .call = id, .number = (uint32_t)what});
+}
+
+static bool change(struct runtime *runtime, struct maroon_task *task,
+                   const struct maroon_change_request *request) {
+    bool changed = apply(runtime, task, request);
+    if (changed)
+        observe_change(runtime, task->id, request->change);
+    return changed;
+}
+
 /* All of them, at once: also those that begin later. */
 static bool change_all(struct runtime *runtime, const struct maroon_change_request *request,
                        struct maroon_change_response *response) {
@@ -177,6 +190,7 @@ static bool change_one(struct runtime *runtime, const struct maroon_change_reque
                        struct maroon_change_response *response) {
     struct maroon_task task;
     if (request->change == MAROON_CHANGE_RESOLVE) {
+        observe_change(runtime, request->id, request->change);
         tasks_external_resolve(request->id, &request->resolution);
         response->count = 1;
         return true;
@@ -251,6 +265,7 @@ void tasks_order(struct runtime *runtime, const struct runtime_epoch *epoch,
         runtime_order_refuse(outcome, code, "%.*s", (int)context->response_bytes, bytes);
         return;
     }
+    tasks_observe_kept(runtime);
     struct maroon_change_response response = {0};
     (void)schema_decode(method->schema->response, bytes, context->response_bytes, &response, error);
     snprintf(outcome->text, sizeof outcome->text, "{\"count\":\"%llu\",\"after\":\"%llu\"}",

@@ -7,6 +7,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/observe.h"
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -223,7 +224,10 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) 
 
 void tasks_child_ended(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_child link;
-    if (!tasks_child_link(runtime, task->id, &link) || link.state == CHILD_RELEASED)
+    if (!tasks_child_link(runtime, task->id, &link))
+        return;
+    tasks_observe_method(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_CHILD_ENDED, .call = link.parent, .other = task->id, .code = task->result}, task->code, task->service, task->method);
+    if (link.state == CHILD_RELEASED)
         return;
     assert(link.state == CHILD_RUNNING);
     struct maroon_task parent = read_call(runtime, link.parent);

@@ -8,6 +8,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/external_routes.h"
 
@@ -198,6 +199,7 @@ static void take(const struct maroon_claim_request *request, uint64_t service, u
             if (ask.taken++ == 0 && !tasks_is_legacy(runtime))
                 ask.claimed_us = region(runtime)->logical_time_us;
             response->asks[response->asks_count++].id = ask.id;
+            tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, &ask);
         }
         maroon_outside_save(&ask);
     }
@@ -406,6 +408,7 @@ void tasks_external_settled(struct maroon_task *task, const struct maroon_outsid
 
 static void settle(struct maroon_outside *ask, struct answer answer) {
     struct maroon_task task;
+    tasks_observe_response(runtime_here(), ask, answer.code, answer.bytes, answer.length_bytes);
     tasks_parts_drop(ask);
     bool there = maroon_task_get(ask->task, &task),
          ended = !there || task.stage == MAROON_STAGE_ENDED;
@@ -447,6 +450,7 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
         if (request->message[0] != '\0')
             keep_message(ask, request->message);
     }
+    tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
     if (ask->taken == 0 && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
         tasks_is_compensating(&task))
         tasks_external_settled(&task, ask);
@@ -465,10 +469,12 @@ static void give_back(struct maroon_outside *ask, const struct maroon_answer_req
     keep_message(ask, request->message);
     if (!legacy)
         tasks_claim_ended(ask, request->attempts, true);
-    if (!legacy && tasks_has_hold_message(ask))
+    if (!legacy && tasks_has_hold_message(ask)) {
         tasks_hold(ask, ask->message);
-    else
-        maroon_outside_save(ask);
+        return;
+    }
+    maroon_outside_save(ask);
+    tasks_observe_external(runtime_here(), tasks_has_hold_message(ask) ? RUNTIME_EVENT_EXTERNAL_HELD : RUNTIME_EVENT_EXTERNAL_UNKNOWN, ask);
 }
 
 /* The operator sees it: something may have been done that nobody undoes. */

@@ -9,6 +9,7 @@
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 
 /* Limits per call, because one transaction deletes all of its compensations. */
@@ -67,6 +68,11 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                                      .request_bytes = deferred->request_bytes};
     task->undo_bytes += undo.names_bytes + undo.request_bytes;
     maroon_on_failure_insert(&undo);
+    if (!tasks_observed(module_current->runtime))
+        return;
+    char name[200];
+    snprintf(name, sizeof name, TASKS_NAME_FORMAT, method->service, method->name);
+    tasks_observe(module_current->runtime, (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_REGISTERED, .call = task->id, .name = name});
 }
 
 static void forget(struct maroon_task *task) {
@@ -170,6 +176,7 @@ static void ask(void *user) {
                                  .request_bytes = undo->request_bytes,
                                  .cluster = u->task.cluster};
     maroon_outside_insert(&row);
+    tasks_observe_external(u->runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &row);
     tasks_turn(&u->task, TURN_NEVER);
 }
 
@@ -257,6 +264,7 @@ static void run(struct execution *execution, struct compensating *u) {
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
     report_compensation(runtime, &u->task, u->undo.service, u->undo.method, code);
+    tasks_observe_method(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_ENDED, .call = u->task.id, .code = (uint32_t)code, .text = context->response + sizeof(uint32_t), .text_bytes = code != MRN_CODE_OK ? context->response_bytes : 0}, u->task.code, u->undo.service, u->undo.method);
     if (code == MRN_CODE_OK)
         return;
     (void)tasks_copy_message(u->message, sizeof u->message, context->response + sizeof(uint32_t),

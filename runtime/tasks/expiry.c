@@ -91,9 +91,6 @@ int tasks_expire(struct runtime *runtime, uint32_t transaction_count) {
     if (tasks_head(runtime)->paused != 0 ||
         tasks_expiry_us(runtime) > region(runtime)->logical_time_us)
         return 0;
-    /* That callback reports what calls write, and would credit these rows to the next call. */
-    const runtime_row_callback row_written = runtime->row_written;
-    runtime->row_written = NULL;
     /* Each table first gets an equal share, so that a backlog in one does not delay the others. */
     const uint32_t share = left / table_count;
     for (uint32_t turn = 0; turn < 2 * table_count && left > 0; turn++) {
@@ -102,6 +99,5 @@ int tasks_expire(struct runtime *runtime, uint32_t transaction_count) {
         left -= count;
         runtime->counters.rows_expired += count;
     }
-    runtime->row_written = row_written;
     return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
 }

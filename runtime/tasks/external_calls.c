@@ -12,6 +12,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 
 /* Per call, counting those whose response is unread; below level 8, and from then on. */
@@ -56,6 +57,7 @@ void tasks_external_store(const struct runtime *runtime, const struct maroon_tas
         .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)),
         .cluster = task->cluster};
     maroon_outside_insert(&ask);
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &ask);
 }
 
 void tasks_external_delete(const struct maroon_outside *ask) {

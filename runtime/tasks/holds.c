@@ -8,6 +8,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 
 #define LOOKED_AT_MAX 2000 /* rows, for one page of Holds */
@@ -92,6 +93,7 @@ void tasks_hold(struct maroon_outside *ask, const char *message) {
     ask->taken += ask->taken == 0; /* compensations wait for calls that were taken */
     ask->free_us = UINT64_MAX;
     maroon_outside_save(ask);
+    tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, ask);
 }
 
 bool tasks_holds_release(uint64_t task) {

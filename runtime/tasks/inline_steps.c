@@ -20,8 +20,10 @@ static bool keeps_turn(const struct mrn_context *context, const struct task_step
 }
 
 static void report_step(const struct runtime *runtime, struct runtime_step *made) {
+    made->keeps_turn = true;
     if (runtime->stepped != NULL)
         runtime->stepped(runtime->stepped_user, made);
+    made->keeps_turn = false;
     made->waited_us = 0;
 }
 

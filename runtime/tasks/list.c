@@ -7,6 +7,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
@@ -64,7 +65,7 @@ static void watch_text(const struct maroon_task *task, const struct maroon_watch
              name);
 }
 
-static void waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
+void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
                        char text[200]) {
     char until[64] = "";
     struct maroon_watch watch;
@@ -112,7 +113,7 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
         return;
     }
     char text[200]; /* keys in it may be cut */
-    waits_text(runtime, task, held.turn, text);
+    tasks_waits_text(runtime, task, held.turn, text);
     (void)tasks_copy_message(line->waits_for, sizeof line->waits_for, text, strlen(text));
 }
 

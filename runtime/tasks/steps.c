@@ -9,6 +9,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
 
@@ -206,6 +207,8 @@ static void suspend(void *user) {
     tasks_store_at(runtime, task, step->place);
     tasks_check_room(runtime);
     step->stored = true;
+    if (tasks_observed(runtime))
+        tasks_observe_wait(runtime, task);
 }
 
 enum mrn_code tasks_suspend(struct mrn_context *context,
@@ -245,6 +248,7 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
                            "the state has no room for one more durable call: raise state-bytes",
                            "%" PRIu64, runtime->rules.state_bytes);
     tasks_store(runtime, &task);
+    tasks_observe_method(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_CREATED, .call = task.id}, code, service, method);
     return task.id;
 }
 
@@ -461,6 +465,7 @@ static void failed(struct execution *execution, enum mrn_code code) {
     struct ending ending = {runtime, &task, message, length_bytes, (uint32_t)code};
     read_again(runtime, &task);
     report_task_failed(runtime, &task, code, message, length_bytes);
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE, .call = task.id, .code = (uint32_t)code, .text = message, .text_bytes = length_bytes});
     if (tasks_try(runtime, fail, &ending))
         return;
     ending.length_bytes = 0;
@@ -537,6 +542,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
                                       .waited_us =
                                           execution->epoch->logical_time_us - step->task.changed_us,
                                       .undoes = step->task.stage == MAROON_STAGE_UNDOING};
+    if (tasks_observed(runtime))
+        tasks_observe_turn(runtime, &step->task);
     if (tasks_caller_bytes(&step->task) > 0)
         tasks_caller_load(runtime, &step->task);
     if (step_other(execution, &step->task, woken))
@@ -595,6 +602,8 @@ bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user
     }
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
+    if (code == MRN_CODE_OK)
+        tasks_observe_kept(runtime);
     return code == MRN_CODE_OK;
 }
 

@@ -247,7 +247,7 @@ def history(cluster):
     client.request(address, f"/v1/tx/{sent['id']}", headers={"Prefer": "wait=60"}, timeout=90)
     command = [c.absolute(c.CTL), "--admin", cluster.admin(cluster.leader()), "task", "show", sent["id"], "--history"]
     told = ctl(cluster, *command[3:], "--applications", cluster.workdir / "errand/errand.wasm")
-    for line in ("starts and waits", "calls errand.v1.Shelf/Get", "ends: ok"):
+    for line in ("starts", "waits for errand.v1.Shelf/Get", "calls errand.v1.Shelf/Get", "ends: ok"):
         assert line in told, told
     refused = subprocess.run(command, check=False, capture_output=True, text=True)
     assert refused.returncode == 1 and "give --applications as the nodes have it" in refused.stderr, refused

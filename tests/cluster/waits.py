@@ -176,7 +176,7 @@ def operators(cluster):
     wait_until(lambda: any("calls are paused" in alarm for alarm in cluster.status(0)["alarms"]), 60, "an alarm says so")
     ctl(cluster, "task", "resume", "--all", "--yes")
     history = ctl(cluster, "task", "show", one, "--history")
-    assert "starts and waits" in history and "ends: ok" in history and '"steps":"1"' in history, history
+    assert "starts" in history and "resumes after" in history and "ends: ok" in history and '"steps":"1"' in history, history
     print(history, flush=True)
     assert f"{4 * PORTION} calls" in ctl(cluster, "task", "cancel", f"{WAITS}/Sleep", "--yes")
     wait_until(lambda: not json.loads(ctl(cluster, "task", "list", "--json")), 60, "all have ended")

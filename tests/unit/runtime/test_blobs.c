@@ -268,22 +268,6 @@ static void rows_have_one_nan(void **state) {
     documents_close();
 }
 
-static void compare_reported(void *document, const struct runtime_row *row) {
-    documents_assert_row(row->row, document);
-    ((struct document *)document)->id++;
-}
-
-static void observers_see_the_values_of_saved_rows(void **state) {
-    struct document document = {
-        .id = 1, .text = {4000, 0}, .item_count = 1, .items = {{.name = {50, 1}}}};
-    (void)state;
-    documents_open(DOCUMENTS_OLD, 16 * MIB);
-    runtime_on_row(documents_feed->runtime, compare_reported, &document);
-    save(&document);
-    assert_int_equal(document.id, 2);
-    documents_close();
-}
-
 /* ---- waiting calls of older versions ---- */
 
 struct edit {
@@ -674,7 +658,6 @@ int main(int argc, char **argv) {
         cmocka_unit_test(nodes_refuse_what_stored_values_cannot_follow),
         cmocka_unit_test(a_new_member_of_a_oneof_replaces_the_stored_one),
         cmocka_unit_test(rows_have_one_nan),
-        cmocka_unit_test(observers_see_the_values_of_saved_rows),
         cmocka_unit_test(a_waiting_call_keeps_the_values_that_it_does_not_know),
         cmocka_unit_test(a_waiting_call_with_bounds_reads_and_writes_blobs),
         cmocka_unit_test(a_waiting_call_saves_a_row_that_has_no_slots_yet),

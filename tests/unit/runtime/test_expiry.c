@@ -158,23 +158,6 @@ static void a_past_time_is_due_at_once(void **state) {
     keys_close();
 }
 
-static void count_row(void *user, const struct runtime_row *row) {
-    (void)row;
-    ++*(uint32_t *)user;
-}
-
-/* `task show --history` would list the row as a write of the epoch's first call. */
-static void expiry_is_not_reported_as_a_write_of_a_call(void **state) {
-    uint32_t reported = 0;
-    (void)state;
-    keys_open(KEYS_FULL, STATE_BYTES);
-    put(LEASE("past", at_us(1)));
-    runtime_on_row(keys_feed->runtime, count_row, &reported);
-    put(LEASE("next"));
-    assert_true(reported == 1 && count(KEYS_LEASE) == 1);
-    keys_close();
-}
-
 static void only_the_last_committed_time_counts(void **state) {
     (void)state;
     keys_open(KEYS_FULL, STATE_BYTES);
@@ -383,7 +366,6 @@ int main(int argument_count, char **arguments) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_row_expires_at_its_time_and_not_before),
         cmocka_unit_test(a_past_time_is_due_at_once),
-        cmocka_unit_test(expiry_is_not_reported_as_a_write_of_a_call),
         cmocka_unit_test(only_the_last_committed_time_counts),
         cmocka_unit_test(expiry_frees_the_values_of_a_row),
         cmocka_unit_test(expiry_wakes_the_calls_that_wait_for_the_row),

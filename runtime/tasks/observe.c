@@ -1,0 +1,126 @@
+#include "runtime/tasks/observe.h"
+
+#include <string.h>
+
+#include "runtime/exec/read.h"
+
+void runtime_observe(struct runtime *runtime, const struct runtime_observer *observer) {
+    runtime->observer = observer;
+}
+
+/* ---- events ---- */
+
+void tasks_observe(const struct runtime *runtime, struct runtime_event event) {
+    if (tasks_observed(runtime))
+        runtime->observer->event(runtime->observer->user, &event);
+}
+
+void tasks_observe_method(const struct runtime *runtime, struct runtime_event event, uint32_t code,
+                          uint32_t service, uint32_t method) {
+    char name[200];
+    if (!tasks_observed(runtime))
+        return;
+    tasks_method_name(runtime, code, service, method, name);
+    event.name = name;
+    tasks_observe(runtime, event);
+}
+
+void tasks_observe_turn(const struct runtime *runtime, const struct maroon_task *task) {
+    struct runtime_event event = {
+        .kind = RUNTIME_EVENT_TURN, .call = task->id, .number = task->steps};
+    if (task->stage == TASKS_SCHEDULE || task->stage == MAROON_STAGE_PAUSED)
+        event.turn = RUNTIME_TURN_IDLE;
+    else if (task->stage == MAROON_STAGE_UNDOING)
+        event.turn = RUNTIME_TURN_COMPENSATION;
+    tasks_observe_method(runtime, event, task->code, task->service, task->method);
+}
+
+void tasks_observe_wait(const struct runtime *runtime, const struct maroon_task *task) {
+    char text[200];
+    tasks_waits_text(runtime, task, task->turn, text);
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_WAIT,
+                                                  .call = task->id,
+                                                  .text = text,
+                                                  .text_bytes = strlen(text)});
+}
+
+static void observe_ask(const struct runtime *runtime, const struct maroon_outside *ask,
+                        struct runtime_event event) {
+    char name[RUNTIME_OUTSIDE_NAME_BYTES];
+    if (!tasks_observed(runtime))
+        return;
+    runtime_outside_name(runtime, ask->text, ask->names_bytes, name);
+    event.call = ask->task;
+    event.other = ask->id;
+    event.number = ask->taken;
+    event.compensation = ask->undoes != 0;
+    event.name = name;
+    tasks_observe(runtime, event);
+}
+
+void tasks_observe_external(const struct runtime *runtime, enum runtime_event_kind kind,
+                            const struct maroon_outside *ask) {
+    size_t text_bytes = kind != RUNTIME_EVENT_EXTERNAL_ATTEMPT ? strlen(ask->message) : 0;
+    observe_ask(
+        runtime, ask,
+        (struct runtime_event){
+            .kind = kind, .code = MRN_CODE_UNKNOWN, .text = ask->message, .text_bytes = text_bytes});
+}
+
+void tasks_observe_response(const struct runtime *runtime, const struct maroon_outside *ask,
+                            uint32_t code, const void *message, uint32_t message_bytes) {
+    observe_ask(runtime, ask,
+                (struct runtime_event){.kind = RUNTIME_EVENT_EXTERNAL_RESPONDED,
+                                       .code = code,
+                                       .text = message,
+                                       .text_bytes = code != MRN_CODE_OK ? message_bytes : 0});
+}
+
+void tasks_observe_kept(const struct runtime *runtime) {
+    if (tasks_observed(runtime))
+        runtime->observer->kept(runtime->observer->user);
+}
+
+/* ---- methods and versions ---- */
+
+static void visit_schema(const struct schema *schema, runtime_method_callback callback,
+                         void *user) {
+    for (uint32_t i = 0; schema != NULL && i < schema->method_count; i++)
+        callback(user, schema->methods[i].service, schema->methods[i].name, &schema->methods[i]);
+}
+
+void runtime_visit_methods(const struct runtime *runtime, runtime_method_callback callback,
+                           void *user) {
+    for (uint32_t a = 0; a < runtime->config.application_count; a++) {
+        const struct mrn_application *application = runtime->config.applications[a];
+        visit_schema(application->schema, callback, user);
+        for (uint32_t s = 0; application->schema == NULL && s < application->service_count; s++) {
+            const struct mrn_service *service = &application->services[s];
+            for (uint32_t m = 0; m < service->method_count; m++)
+                callback(user, service->descriptor->name, service->methods[m].name, NULL);
+        }
+    }
+    for (uint32_t a = 0; runtime->deployment != NULL && a < RUNTIME_APPLICATIONS_MAX; a++)
+        visit_schema(runtime->deployment->applications[a].rows.schema, callback, user);
+}
+
+uint32_t runtime_version_schemas(const struct runtime *runtime, const char *application,
+                                 const struct schema *ret_schemas[RUNTIME_CODES_MAX]) {
+    uint64_t ranks[RUNTIME_CODES_MAX];
+    uint32_t count = 0;
+    for (uint32_t place = 0; runtime->deployment != NULL && place < RUNTIME_CODES_MAX; place++) {
+        const struct code_record *code = &runtime_catalogue(runtime)->codes[place];
+        const struct schema *schema = runtime->deployment->codes[place];
+        if (schema == NULL || code->version == 0 || strcmp(schema->name, application) != 0)
+            continue;
+        uint64_t rank = code->status == RUNTIME_CODE_ACTIVE ? UINT64_MAX : code->version;
+        uint32_t at = count++;
+        for (; at > 0 && ranks[at - 1] < rank; at--) {
+            ranks[at] = ranks[at - 1];
+            ret_schemas[at] = ret_schemas[at - 1];
+        }
+        ranks[at] = rank;
+        ret_schemas[at] = schema;
+    }
+    return count;
+}
