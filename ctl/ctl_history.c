@@ -132,8 +132,8 @@ static bool execute(struct history *h, const struct wire_record *record) {
             return say(h, "cannot compile the application");
         error = runtime_execute_epoch(h->runtime, &epoch, trace_on_result, h->trace);
     }
-    if (!error && trace_end_epoch(h->trace) < 0)
-        error = MRN_ERR_NO_MEMORY;
+    if (!error)
+        error = trace_end_epoch(h->trace);
     h->seq = record->seq;
     return !error || say(h, mrn_error_text(error));
 }

@@ -19,7 +19,7 @@ int recorder_open(const char *directory, uint64_t limit_bytes, struct recorder *
                   char ret_error[READER_ERROR_BYTES]);
 void recorder_close(struct recorder *recorder); /* accepts NULL */
 
-/* Starts to record `runtime`, which is at `position`, and sets its row, step and log hooks. If the store
+/* Starts to record `runtime`, which is at `position`, and becomes its observer and step callback. If the store
  * has that position, it is cut back to it. Otherwise it is emptied, and older cursors are gone. */
 int recorder_attach(struct recorder *recorder, struct runtime *runtime,
                     const struct reader_position *position, char ret_error[READER_ERROR_BYTES]);

@@ -448,9 +448,9 @@ void trace_begin_epoch(struct trace *trace, const struct runtime_epoch *epoch) {
     trace->sequence = trace->change_count = 0;
 }
 
-int64_t trace_end_epoch(struct trace *trace) {
+int trace_end_epoch(struct trace *trace) {
     flush(trace, NULL);
-    return trace->failed ? MRN_ERR_NO_MEMORY : (int64_t)trace->sequence;
+    return trace->failed ? MRN_ERR_NO_MEMORY : 0;
 }
 
 struct trace *trace_open(struct runtime *runtime, trace_callback callback, void *user) {

@@ -26,8 +26,8 @@ void trace_close(struct trace *trace);
 void trace_begin_epoch(struct trace *trace, const struct runtime_epoch *epoch);
 /* The callback for runtime_execute_epoch; its `user` is the trace. */
 void trace_on_result(void *trace, const struct runtime_result *result);
-/* Returns the number of the epoch's frames, or MRN_ERR_NO_MEMORY. It produces no TRACE_COMMIT. */
-int64_t trace_end_epoch(struct trace *trace);
+/* Returns 0 or MRN_ERR_NO_MEMORY. It produces no TRACE_COMMIT. */
+int trace_end_epoch(struct trace *trace);
 
 /* A TRACE_SCHEMA frame for the current state. Its payload lives until the next epoch starts. */
 struct trace_frame trace_schema(const struct trace *trace);
