@@ -55,9 +55,10 @@ foreach room : [
   ['preflight', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'security']],
   ['gateway', ['proto', 'common', 'config', 'schema', 'applications', 'dataplane/net', 'dataplane/port', 'runtime', 'preflight', 'hugepages', 'common/http', 'security']],
   ['controlplane', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'dataplane/stages', 'runtime', 'common/http', 'security']],
+  ['trace', ['proto', 'common', 'schema', 'runtime', 'gateway']],
   ['sql', ['proto', 'common', 'schema', 'runtime', 'gateway']],
-  ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql']],
-  ['reader', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/stages', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql']],
+  ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql', 'trace']],
+  ['reader', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/stages', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql', 'trace']],
   ['sink', ['common', 'common/http', 'security']],
   ['node', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'preflight', 'controlplane', 'security']],
 ]
@@ -74,7 +75,7 @@ maroon_gateway = executable('maroon-gateway', gateway_server_sources, include_di
   dependencies: [allocator_dep, common_dep, config_dep, version_dep, net_config_dep, preflight_dep, gateway_dep, transcode_dep, tasks_proto_dep, http_client_dep, runtime_dep, microhttpd_dep,
                  wslay_dep, md_dep, sodium_dep, nghttp2_dep, gnutls_dep, zlib_dep, cjose_dep], link_args: export_api)
 maroonctl_exe = executable('maroonctl', ctl_sources, include_directories: root_inc, install: true,
-  dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, sql_dep, transcode_dep, tasks_proto_dep, sodium_dep, csv_dep, security_dep], link_args: export_api)
+  dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, sql_dep, trace_dep, transcode_dep, tasks_proto_dep, sodium_dep, csv_dep, security_dep], link_args: export_api)
 maroon_reader = executable('maroon-reader', reader_sources, include_directories: root_inc, install: true, dependencies: reader_deps,
   link_args: export_api)
 # Where scripts that were written for earlier builds look for it.

@@ -33,6 +33,7 @@ void metrics_print_markdown(FILE *out) {
 #define METRICS_DUMPS
 #define METRICS_GATEWAY
 #define METRICS_READER
+#define METRICS_FEED
 #define METRICS_SINK
 #define METRICS_SECURITY
 #define METRIC_GROUP(title) \

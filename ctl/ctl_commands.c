@@ -257,8 +257,9 @@ const struct ctl_command ctl_commands[] = {
      .description = "Shows what the call waits for, its external calls and compensations, and the "
                     "commands that would affect it.",
      .examples = {"task show 4711 --history"},
-     .flags = {{"--history", "Also show what each step did since the node's last snapshot. This "
-                             "needs `durability = disk`."},
+     .flags = {{"--history", "Also show what each step did. Without `--reader`, this needs "
+                             "`durability = disk`, and starts at the node's last snapshot."},
+               {"--reader", "Get the history from this reader, which keeps it much longer."},
                {.name = "--json"},
                {.name = "--applications"}},
      .sets = CTL_SET_NODES,

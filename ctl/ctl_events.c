@@ -75,7 +75,8 @@ static void print_external(const json_t *event) {
     else if (is(event, "state", "unknown"))
         print_line(event, false, "%s: outcome unknown", name);
     else
-        print_line(event, false, "%s is %s", name, is(event, "state", "held") ? "held" : "due again");
+        print_line(event, false, "%s is %s", name,
+                   is(event, "state", "held") ? "held" : "due again");
 }
 
 static void print_other(const json_t *event) {
@@ -87,9 +88,9 @@ static void print_other(const json_t *event) {
         print_line(event, true, "logs %s: %s", ctl_said(event, "level"), ctl_said(event, "text"));
     else if (is(event, "type", "wait"))
         print_line(event, true, "waits%s%s",
-                   !*ctl_said(event, "for")                             ? ""
+                   !*ctl_said(event, "for")                            ? ""
                    : strncmp(ctl_said(event, "for"), "until ", 6) == 0 ? " "
-                                                                        : " for ",
+                                                                       : " for ",
                    ctl_said(event, "for"));
     else if (is(event, "type", "child") && is(event, "state", "started"))
         print_line(event, true, "starts call %s %s", ctl_said(event, "id"),

@@ -77,7 +77,8 @@ static void tell_cut(struct history *h) {
     if (error == MRN_ERR_AGAIN && !restore_code_make(&h->code, h->runtime, h->text))
         error = read_call(h, &result);
     if (!error && result.code == MRN_CODE_OK)
-        printf("%s  the node's last snapshot; earlier steps are not kept\n", ctl_task_time(result.logical_time_us, at));
+        printf("%s  the node's last snapshot; earlier steps are not kept\n",
+               ctl_task_time(result.logical_time_us, at));
 }
 
 /* The newest snapshot that the node has on its disk; none: the state before the first epoch, whose sizes

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "reader/feed/routes.h"
 #include "reader/sql/routes.h"
 #include "reader/status.h"
 
@@ -12,6 +13,9 @@ static const struct route routes[] = {
     {"GET", "/readyz", ROUTE_HEALTH, status_readyz},
     {"GET", "/metrics", ROUTE_READ, status_metrics},
     {"GET", "/v1/status", ROUTE_READ, status_get},
+    {"GET", "/v1/changes", ROUTE_DATA, feed_changes},
+    {"GET", "/v1/calls/*", ROUTE_DATA, feed_history},
+    {"GET", "/v1/logs", ROUTE_DATA, feed_logs},
     {"POST", "/v1/sql", ROUTE_DATA, sql_route_query},
     {"GET", "/v1/tables", ROUTE_DATA, sql_route_tables},
 };

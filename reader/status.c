@@ -6,6 +6,7 @@
 #include "common/metrics.h"
 #include "config/config.h"
 #include "controlplane/admin/admin.h"
+#include "reader/feed/routes.h"
 #include "reader/nodes.h"
 #include "reader/reader_private.h"
 #include "reader/server.h"
@@ -57,6 +58,7 @@ void status_metrics(struct reader *reader, struct request *request) {
     if (out) {
 #define METRICS_READER
 #include "common/metrics.def"
+        feed_write_metrics(reader, out);
         security_write_metrics(reader->security, out);
     }
     if (out && fclose(out) == 0)

@@ -20,13 +20,13 @@ enum runtime_event_kind {
     RUNTIME_EVENT_FAILURE, /* its step has failed: code, text */
     RUNTIME_EVENT_CREATED, /* name */
     RUNTIME_EVENT_WAIT,    /* text */
-    RUNTIME_EVENT_EXTERNAL_REQUESTED, /* these six: other (its id), name, compensation */
-    RUNTIME_EVENT_EXTERNAL_ATTEMPT,   /* number */
-    RUNTIME_EVENT_EXTERNAL_RESPONDED, /* code, text */
-    RUNTIME_EVENT_EXTERNAL_UNKNOWN,   /* text */
-    RUNTIME_EVENT_EXTERNAL_DUE,       /* text */
-    RUNTIME_EVENT_EXTERNAL_HELD,      /* text */
-    RUNTIME_EVENT_CHILD_ENDED,        /* other (the child), name, code */
+    RUNTIME_EVENT_EXTERNAL_REQUESTED,      /* these six: other (its id), name, compensation */
+    RUNTIME_EVENT_EXTERNAL_ATTEMPT,        /* number */
+    RUNTIME_EVENT_EXTERNAL_RESPONDED,      /* code, text */
+    RUNTIME_EVENT_EXTERNAL_UNKNOWN,        /* text */
+    RUNTIME_EVENT_EXTERNAL_DUE,            /* text */
+    RUNTIME_EVENT_EXTERNAL_HELD,           /* text */
+    RUNTIME_EVENT_CHILD_ENDED,             /* other (the child), name, code */
     RUNTIME_EVENT_COMPENSATION_REGISTERED, /* name */
     RUNTIME_EVENT_COMPENSATION_ENDED,      /* name, code, text */
     RUNTIME_EVENT_OPERATOR                 /* number (enum Change of proto/tasks.proto) */

@@ -141,8 +141,8 @@ static json_t *describe_field(struct describing *d, const struct type *type,
     const struct schema_field *declared = declared_field(type, field->number);
     enum schema_kind kind = join_value_kind(element);
     bool is_map = field->span == SCHEMA_SPAN_MAP, repeated = join_is_repeated(field) && !is_map;
-    bool optional = !join_is_repeated(field) &&
-                    (kind == SCHEMA_MESSAGE || field->has_offset != SCHEMA_NOWHERE);
+    bool optional =
+        !join_is_repeated(field) && (kind == SCHEMA_MESSAGE || field->has_offset != SCHEMA_NOWHERE);
     json_t *to = json_pack("{s:I,s:s#,s:o,s:s,s:b,s:b,s:b}", "number", (json_int_t)field->number,
                            "name", field->name, (int)strcspn(field->name, "#"), "jsonName",
                            json_name(type, field), "type", scalar_name(kind), "repeated", repeated,

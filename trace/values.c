@@ -205,8 +205,9 @@ void value_write_string(struct json_write *out, const void *text, size_t length_
         char *escaped = malloc(TEXT_ESCAPED_MAX(length_bytes - plain));
         out->failed |= !escaped;
         if (escaped)
-            json_write_bytes(out, escaped,
-                             text_escape(escaped, (const char *)text + plain, length_bytes - plain));
+            json_write_bytes(
+                out, escaped,
+                text_escape(escaped, (const char *)text + plain, length_bytes - plain));
         free(escaped);
     }
     json_write_bytes(out, "\"", 1);
@@ -324,7 +325,8 @@ static bool write_collection(struct json_write *out, const struct field *field, 
         struct bytes rest = item.bytes;
         if (!packed && item.wire != field->wire)
             return false;
-        for (bool more = !packed || rest.at != rest.end; more; more = packed && rest.at != rest.end) {
+        for (bool more = !packed || rest.at != rest.end; more;
+             more = packed && rest.at != rest.end) {
             if (packed && !take_value(&rest, field->wire, &item))
                 return false;
             if (count++ > 0)

@@ -177,7 +177,7 @@ static int take_frame(struct stream *s, const struct trace_frame *frame) {
     }
     bool is_row = frame->kind == TRACE_PUT || frame->kind == TRACE_DELETE;
     return is_new && is_row && decoder_selects(s->decoder, frame->other) ? write_change(s, frame)
-                                                                          : 0;
+                                                                         : 0;
 }
 
 /* Takes frames up to `last_epoch`, which is visible. Returns 1 once it has taken them all, 0 if there are
@@ -337,8 +337,8 @@ static unsigned begin(struct stream *s, const struct request *request,
         s->cluster_id = position.cluster_id;
         s->cursor = position.epoch;
     }
-    unsigned status = from_snapshot ? begin_snapshot(s, ret_error)
-                                    : (is_gone(s, &view, ret_error) ? 410 : 0);
+    unsigned status =
+        from_snapshot ? begin_snapshot(s, ret_error) : (is_gone(s, &view, ret_error) ? 410 : 0);
     if (follow && *follow == '0')
         s->until_epoch = position.epoch > s->cursor ? position.epoch : s->cursor;
     return status;

@@ -12,7 +12,8 @@
 #define VARINT_MAX_BYTES 10
 #define FIXED_BYTES 3
 #define NUMBER_COUNT 6
-#define CHECKSUM_SEED 0x66656564 /* a new format needs another one; older files are then discarded */
+#define CHECKSUM_SEED \
+    0x66656564 /* a new format needs another one; older files are then discarded */
 
 struct prefix {
     uint32_t length_bytes, checksum;
@@ -68,7 +69,8 @@ static int fetch(struct frame_reader *reader, uint64_t offset_bytes, size_t leng
         return MRN_ERR_NOT_FOUND;
     if (offset_bytes < reader->start_bytes ||
         offset_bytes + length_bytes > reader->start_bytes + buffer->used_bytes) {
-        size_t wanted_bytes = length_bytes > reader->ahead_bytes ? length_bytes : reader->ahead_bytes;
+        size_t wanted_bytes =
+            length_bytes > reader->ahead_bytes ? length_bytes : reader->ahead_bytes;
         if (wanted_bytes > reader->end_bytes - offset_bytes)
             wanted_bytes = (size_t)(reader->end_bytes - offset_bytes);
         if (!reserve(buffer, wanted_bytes))

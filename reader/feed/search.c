@@ -201,8 +201,8 @@ int search_seek_newest(struct search *s) {
          !error && epoch > s->view.oldest_cursor && wanted > 0 && v.examined < EXAMINED_MAX;
          epoch = v.segment.after_epoch) {
         error = enter_segment(&v, epoch);
-        for (size_t run = v.runs.count; !error && run > 0 && wanted > 0 && v.examined < EXAMINED_MAX;
-             run--) {
+        for (size_t run = v.runs.count;
+             !error && run > 0 && wanted > 0 && v.examined < EXAMINED_MAX; run--) {
             error = count_run(&v, run - 1, 0, &count);
             if (!error && count > wanted)
                 error = count_run(&v, run - 1, count - wanted, &count);

@@ -227,12 +227,12 @@ static void append_commit(struct store *store) {
 
 /* Starts a segment after the last committed epoch. */
 static void begin_segment(struct store *store, const struct trace_frame *schema) {
-    const struct trace_frame head = {
-        .kind = TRACE_SEGMENT,
-        .epoch = store->epoch,
-        .time_us = store->time_us,
-        .call = store->view.cluster_id,
-        .other = store->file_count > 0 ? newest(store)->after_epoch : NO_PREVIOUS};
+    const struct trace_frame head = {.kind = TRACE_SEGMENT,
+                                     .epoch = store->epoch,
+                                     .time_us = store->time_us,
+                                     .call = store->view.cluster_id,
+                                     .other = store->file_count > 0 ? newest(store)->after_epoch
+                                                                    : NO_PREVIOUS};
     struct trace_frame first = *schema;
     first.epoch = store->epoch;
     int fd = create_file(store, store->epoch, "log");
@@ -241,7 +241,8 @@ static void begin_segment(struct store *store, const struct trace_frame *schema)
     if (store->fd >= 0)
         close(store->fd);
     store->fd = fd;
-    add_file(store, (struct store_file){.after_epoch = store->epoch, .after_time_us = store->time_us});
+    add_file(store,
+             (struct store_file){.after_epoch = store->epoch, .after_time_us = store->time_us});
     store->unsynced_from = 0;
     store->written_epoch = store->epoch;
     append(store, &head);
@@ -442,7 +443,8 @@ static void recover(struct store *store, const struct found *found, size_t count
         if (!found[first - 1].valid || found[first - 1].file.index_bytes == 0 ||
             found[first].previous != found[first - 1].file.after_epoch)
             break;
-    for (size_t i = count; i > end; i--) /* before the cut, so that they cannot join the chain later */
+    for (size_t i = count; i > end;
+         i--) /* before the cut, so that they cannot join the chain later */
         unlink_segment(store, found[i - 1].file.after_epoch);
     for (size_t i = first; i < end; i++)
         add_file(store, found[i].file);

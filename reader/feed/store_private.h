@@ -36,11 +36,11 @@ struct store {
     uint64_t allowed_bytes; /* the limit, or less since the disk was full */
     int fd;                 /* of the newest segment; -1 before store_start */
     struct frame_buffer buffer;
-    uint64_t head_bytes;      /* of the newest segment's first two frames */
-    uint64_t unsynced_from;   /* the kernel has been asked to write all before this offset */
-    uint64_t epoch, time_us;  /* of the last store_commit */
-    uint64_t written_epoch;   /* of the last TRACE_COMMIT */
-    uint64_t run_call;        /* of the last frame */
+    uint64_t head_bytes;     /* of the newest segment's first two frames */
+    uint64_t unsynced_from;  /* the kernel has been asked to write all before this offset */
+    uint64_t epoch, time_us; /* of the last store_commit */
+    uint64_t written_epoch;  /* of the last TRACE_COMMIT */
+    uint64_t run_call;       /* of the last frame */
     bool epoch_has_frames;
     int error, error_number;
 };

@@ -65,7 +65,11 @@ bool tasks_block(struct runtime *runtime, const struct task_step *step, enum mrn
     struct blocking blocking = {.runtime = runtime, .step = step};
     (void)tasks_copy_message(blocking.reason, sizeof blocking.reason, message, length_bytes);
     report_task_blocked(runtime, &step->task, code);
-    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE, .call = step->task.id, .code = (uint32_t)code, .text = message, .text_bytes = length_bytes});
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE,
+                                                  .call = step->task.id,
+                                                  .code = (uint32_t)code,
+                                                  .text = message,
+                                                  .text_bytes = length_bytes});
     tasks_transact_turn(runtime, block, &blocking);
     return true;
 }

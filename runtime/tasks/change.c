@@ -126,7 +126,7 @@ static bool retry(struct runtime *runtime, struct maroon_task *task) {
 
 /* False: there was nothing to change. */
 static bool apply(struct runtime *runtime, struct maroon_task *task,
-                   const struct maroon_change_request *request) {
+                  const struct maroon_change_request *request) {
     enum maroon_change what = request->change;
     bool ends = task->stage == MAROON_STAGE_UNDOING || task->result != MRN_CODE_OK;
     if (task->stage == MAROON_STAGE_ENDED) /* external calls that it did not wait for may be open */
@@ -157,7 +157,9 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
 }
 
 static void observe_change(const struct runtime *runtime, uint64_t id, enum maroon_change what) {
-    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR, .call = id, .number = (uint32_t)what});
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
+                                                  .call = id,
+                                                  .number = (uint32_t)what});
 }
 
 static bool change(struct runtime *runtime, struct maroon_task *task,

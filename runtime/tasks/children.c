@@ -226,7 +226,12 @@ void tasks_child_ended(struct runtime *runtime, struct maroon_task *task) {
     struct maroon_child link;
     if (!tasks_child_link(runtime, task->id, &link))
         return;
-    tasks_observe_method(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_CHILD_ENDED, .call = link.parent, .other = task->id, .code = task->result}, task->code, task->service, task->method);
+    tasks_observe_method(runtime,
+                         (struct runtime_event){.kind = RUNTIME_EVENT_CHILD_ENDED,
+                                                .call = link.parent,
+                                                .other = task->id,
+                                                .code = task->result},
+                         task->code, task->service, task->method);
     if (link.state == CHILD_RELEASED)
         return;
     assert(link.state == CHILD_RUNNING);

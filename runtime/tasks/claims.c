@@ -474,7 +474,10 @@ static void give_back(struct maroon_outside *ask, const struct maroon_answer_req
         return;
     }
     maroon_outside_save(ask);
-    tasks_observe_external(runtime_here(), tasks_has_hold_message(ask) ? RUNTIME_EVENT_EXTERNAL_HELD : RUNTIME_EVENT_EXTERNAL_UNKNOWN, ask);
+    tasks_observe_external(runtime_here(),
+                           tasks_has_hold_message(ask) ? RUNTIME_EVENT_EXTERNAL_HELD
+                                                       : RUNTIME_EVENT_EXTERNAL_UNKNOWN,
+                           ask);
 }
 
 /* The operator sees it: something may have been done that nobody undoes. */

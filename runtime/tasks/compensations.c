@@ -72,7 +72,10 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
         return;
     char name[200];
     snprintf(name, sizeof name, TASKS_NAME_FORMAT, method->service, method->name);
-    tasks_observe(module_current->runtime, (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_REGISTERED, .call = task->id, .name = name});
+    tasks_observe(module_current->runtime,
+                  (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_REGISTERED,
+                                         .call = task->id,
+                                         .name = name});
 }
 
 static void forget(struct maroon_task *task) {
@@ -264,7 +267,14 @@ static void run(struct execution *execution, struct compensating *u) {
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
     report_compensation(runtime, &u->task, u->undo.service, u->undo.method, code);
-    tasks_observe_method(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_ENDED, .call = u->task.id, .code = (uint32_t)code, .text = context->response + sizeof(uint32_t), .text_bytes = code != MRN_CODE_OK ? context->response_bytes : 0}, u->task.code, u->undo.service, u->undo.method);
+    tasks_observe_method(
+        runtime,
+        (struct runtime_event){.kind = RUNTIME_EVENT_COMPENSATION_ENDED,
+                               .call = u->task.id,
+                               .code = (uint32_t)code,
+                               .text = context->response + sizeof(uint32_t),
+                               .text_bytes = code != MRN_CODE_OK ? context->response_bytes : 0},
+        u->task.code, u->undo.service, u->undo.method);
     if (code == MRN_CODE_OK)
         return;
     (void)tasks_copy_message(u->message, sizeof u->message, context->response + sizeof(uint32_t),

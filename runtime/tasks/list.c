@@ -66,7 +66,7 @@ static void watch_text(const struct maroon_task *task, const struct maroon_watch
 }
 
 void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *task, uint64_t turn,
-                       char text[200]) {
+                      char text[200]) {
     char until[64] = "";
     struct maroon_watch watch;
     enum turn_kind kind = turn_kind(turn);

@@ -61,10 +61,11 @@ static void observe_ask(const struct runtime *runtime, const struct maroon_outsi
 void tasks_observe_external(const struct runtime *runtime, enum runtime_event_kind kind,
                             const struct maroon_outside *ask) {
     size_t text_bytes = kind != RUNTIME_EVENT_EXTERNAL_ATTEMPT ? strlen(ask->message) : 0;
-    observe_ask(
-        runtime, ask,
-        (struct runtime_event){
-            .kind = kind, .code = MRN_CODE_UNKNOWN, .text = ask->message, .text_bytes = text_bytes});
+    observe_ask(runtime, ask,
+                (struct runtime_event){.kind = kind,
+                                       .code = MRN_CODE_UNKNOWN,
+                                       .text = ask->message,
+                                       .text_bytes = text_bytes});
 }
 
 void tasks_observe_response(const struct runtime *runtime, const struct maroon_outside *ask,

@@ -248,7 +248,9 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
                            "the state has no room for one more durable call: raise state-bytes",
                            "%" PRIu64, runtime->rules.state_bytes);
     tasks_store(runtime, &task);
-    tasks_observe_method(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_CREATED, .call = task.id}, code, service, method);
+    tasks_observe_method(runtime,
+                         (struct runtime_event){.kind = RUNTIME_EVENT_CREATED, .call = task.id},
+                         code, service, method);
     return task.id;
 }
 
@@ -465,7 +467,11 @@ static void failed(struct execution *execution, enum mrn_code code) {
     struct ending ending = {runtime, &task, message, length_bytes, (uint32_t)code};
     read_again(runtime, &task);
     report_task_failed(runtime, &task, code, message, length_bytes);
-    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE, .call = task.id, .code = (uint32_t)code, .text = message, .text_bytes = length_bytes});
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE,
+                                                  .call = task.id,
+                                                  .code = (uint32_t)code,
+                                                  .text = message,
+                                                  .text_bytes = length_bytes});
     if (tasks_try(runtime, fail, &ending))
         return;
     ending.length_bytes = 0;

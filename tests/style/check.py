@@ -10,7 +10,7 @@ import llvm
 
 ROOT = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
 ROOMS = ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
-         "reader", "sink", "sql", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
+         "reader", "sink", "sql", "trace", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
 LINES_MAX = 900
 
 # The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See runtime/README.md.
