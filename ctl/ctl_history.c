@@ -192,7 +192,7 @@ static json_t *fetch_page(struct history *h, const char *reader, const char *cur
     if (status <= 0)
         snprintf(h->text, sizeof h->text, "no response from %.200s; check --reader", reader);
     else
-        snprintf(h->text, sizeof h->text, "HTTP status %ld: %.300s", status,
+        snprintf(h->text, sizeof h->text, "HTTP status %ld: %.250s", status,
                  ctl_said(page, "message"));
     (void)text_clean_string(h->text);
     json_decref(page);
