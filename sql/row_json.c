@@ -18,7 +18,6 @@
 
 /* A table's message type, made as a gateway makes it. */
 struct table_type {
-    struct table_type *next; /* in the cache of row_json_struct */
     const struct schema_table *table;
     struct plan_owner plans;
     struct descriptors *descriptors;
@@ -54,27 +53,6 @@ static char *transcode(const struct table_type *type, uint32_t number, const uin
             ? gateway_transcode_out(type->message, encoded, length_bytes, &text)
             : gateway_transcode_out_field(type->message, number, encoded, length_bytes, &text);
     return error == 0 ? text : NULL;
-}
-
-char *row_json_struct(const struct schema *schema, const struct schema_table *table,
-                      const void *row) {
-    static struct table_type *cache;
-    struct table_type *type = cache;
-    while (type != NULL && type->table != table)
-        type = type->next;
-    if (type == NULL) {
-        if ((type = calloc(1, sizeof *type)) == NULL)
-            return NULL;
-        type_open(type, schema, table);
-        type->next = cache;
-        cache = type;
-    }
-    struct stored_buffer buffer = {0};
-    size_t length_bytes = 0;
-    const uint8_t *encoded = stored_encode_struct(table->message, row, &buffer, &length_bytes);
-    char *text = transcode(type, ALL_FIELDS, encoded, length_bytes);
-    free(buffer.memory);
-    return text;
 }
 
 /* ---- fields that only earlier versions have ---- */

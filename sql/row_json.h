@@ -27,9 +27,4 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
 /* The active version's type of the table, or NULL if the table is hidden. */
 const ProtobufCMessageDescriptor *row_json_active_type(const struct row_json *printer);
 
-/* `row` is the struct of one of the schema's tables, with pointers in its spans. The schema's types are
- * cached by its address until the program exits, so this is for short-lived tools. */
-char *row_json_struct(const struct schema *schema, const struct schema_table *table,
-                      const void *row);
-
 #endif

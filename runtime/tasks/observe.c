@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/wire_import.h"
 #include "runtime/exec/read.h"
 
 void runtime_observe(struct runtime *runtime, const struct runtime_observer *observer) {
@@ -103,6 +104,8 @@ void runtime_visit_methods(const struct runtime *runtime, runtime_method_callbac
     }
     for (uint32_t a = 0; runtime->deployment != NULL && a < RUNTIME_APPLICATIONS_MAX; a++)
         visit_schema(runtime->deployment->applications[a].rows.schema, callback, user);
+    callback(user, WIRE_IMPORT_SERVICE, WIRE_IMPORT_DESCRIBE, NULL);
+    callback(user, WIRE_IMPORT_SERVICE, WIRE_IMPORT_ROWS, NULL);
 }
 
 uint32_t runtime_version_schemas(const struct runtime *runtime, const char *application,
