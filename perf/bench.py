@@ -1,6 +1,6 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security] [reader] [watches]
+    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security] [reader] [feed] [watches]
              [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
 
 The default is user (only as root), floor, epoch and throughput.
@@ -394,6 +394,11 @@ def watches(options):
     profile.watches(options)
 
 
+def feed(options):
+    import feed_latency
+    feed_latency.feed(options)
+
+
 def reader(options):
     import reader_cost
     reader_cost.reader_profile(options)
@@ -403,7 +408,7 @@ def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
                 "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
-                "security": security, "reader": reader, "watches": watches}
+                "security": security, "reader": reader, "feed": feed, "watches": watches}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)

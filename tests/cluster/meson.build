@@ -33,7 +33,7 @@ priorities = {'hugepages': -15, 'store_faults': -6, 'dump_kills': -7, 'increment
   'deploy': -8, 'two_gateways': -8, 'waits': -8, 'rejoin': -8, 'ctl': -8}
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
-  'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers', 'reader_memory']
+  'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers', 'reader_memory', 'feed_history']
 # name: [script, seconds allowed, arguments]
 foreach name, scenario : {
   'harness': ['harness.py', 120, []],
