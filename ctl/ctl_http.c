@@ -232,13 +232,15 @@ static long require_node(const char *address, uint32_t timeout_ms, char **ret_bo
     return status;
 }
 
-/* Only a node is sent a command or the token. Gateways serve the paths that are exempt. */
+/* Only a node is sent a command or the token. Gateways and readers serve the paths that are
+ * exempt. */
 static long call(const char *address, const char *method, const char *path, uint32_t timeout_ms,
                  const void *sent, size_t sent_bytes, char **ret_body) {
     *ret_body = NULL;
     if (strcmp(path, STATUS_PATH) == 0)
         return identify(server_at(address), timeout_ms, ret_body);
-    bool exempt = strncmp(path, "/v1/", 4) != 0 || strcmp(path, "/v1/services") == 0;
+    bool exempt = strncmp(path, "/v1/", 4) != 0 || strcmp(path, "/v1/services") == 0 ||
+                  strncmp(path, "/v1/calls/", 10) == 0;
     long status = exempt ? 200 : require_node(address, timeout_ms, ret_body);
     return status == 200 ? exchange(address, method, path, timeout_ms, sent, sent_bytes, ret_body)
                          : status;

@@ -6,6 +6,7 @@ The expected tables come from a model of the application in this file, and from 
     feed.py disk|memory"""
 import copy
 import json
+import os
 import sys
 
 from lib import cluster as c
@@ -158,6 +159,7 @@ def check_same_bytes(readers, cursor):
 
 
 def changes(cluster):
+    os.environ["MAROON_COMPILERS"] = "tcc"  # five processes compile each version
     cluster.start(etcd=1, node_keys={"durability": sys.argv[1], **c.CALM}, gateway_keys={"http-import": "on"})
     first, second = feed.notes_version(cluster, 1), feed.notes_version(cluster, 2)
     cluster.ctl("app", "deploy", first, "--yes")
@@ -188,7 +190,7 @@ def changes(cluster):
     readers[0].start()
     assert readers[0].metric("maroon_reader_snapshots_total") == 0
 
-    cluster.ctl("app", "rollback", "notes", "--yes")
+    cluster.ctl("app", "deploy", first, "--yes", "--allow", "stored-values,waiting-calls")  # a rollback
     model.put(1, [PINNED], legacy="FINAL", size=6)
     readers[0].wait_current()
     assert hidden(readers[0]) == {"notes.Note": ["pinned#11"], "notes.Draft": [], "notes.Tick": []}

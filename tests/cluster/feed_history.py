@@ -2,6 +2,7 @@
 import concurrent.futures
 import http.server
 import json
+import os
 import pathlib
 import threading
 
@@ -164,6 +165,7 @@ def check_retention(solo, reader, cluster_id, saga):
 
 
 def histories(cluster):
+    os.environ["MAROON_COMPILERS"] = "tcc"
     post = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Post)
     threading.Thread(target=post.serve_forever, daemon=True).start()
     (cluster.workdir / "outside.conf").write_text(f"[notes.v1.Post]\nurl = http://127.0.0.1:{post.server_port}\n")
