@@ -170,6 +170,8 @@ def changes(cluster):
     ticks = model.call("Ticks", {"id": 100000}, 202, prefer="respond-async").json()["id"]
     first_version(model)
     watchers.append(Watcher(readers[::-1]))  # its snapshot has blobs
+    assert readers[0].process.stop() == 0  # writes the checkpoint from which it repeats the deployment after its crash
+    readers[0].start()
     expire(model, watchers[0])
 
     leader = cluster.leader()
@@ -182,7 +184,6 @@ def changes(cluster):
     assert hidden(readers[1]) == {"notes.Note": ["legacy#9"], "notes.Draft": ["id#1", "text#2", "table"], "notes.Tick": []}
     watchers.append(Watcher(readers[::-1]))  # its snapshot has hidden data
 
-    wait_until(lambda: readers[0].status()["checkpointEpoch"], 120, "the reader has a checkpoint")
     readers[0].process.kill()
     with max((readers[0].data_dir / "changes").glob("*.log")).open("ab") as torn:
         torn.write(b"\x20\0\0\0torn")

@@ -190,7 +190,8 @@ static void another_position_empties_the_store(void **state) {
     assert_has(51, 51);
     publish(52, 90);
     uint64_t generation = view().generation;
-    assert_int_equal(store_start(store, &(struct reader_position){CLUSTER + 1, 60, 60}, &SCHEMA), 0);
+    assert_int_equal(store_start(store, &(struct reader_position){CLUSTER + 1, 60, 60}, &SCHEMA),
+                     0);
     assert_has(60, 60);
     assert_true(directory_bytes() < 200);
     assert_int_equal(store_segment_open(store, generation, 60, 0, &segment), MRN_ERR_CLOSED);
@@ -265,7 +266,8 @@ static void the_newest_lines_are_found_across_segments(void **state) {
     struct search all = {.store = store, .view = view(), .logs_only = true, .limit = 200};
     assert_int_equal(search_seek_newest(&all), 0);
     assert_true(all.cursor.epoch == 34 && all.cursor.sequence == 1);
-    struct search one = {.store = store, .view = view(), .logs_only = true, .call = 1003, .limit = 1};
+    struct search one = {
+        .store = store, .view = view(), .logs_only = true, .call = 1003, .limit = 1};
     assert_int_equal(search_seek_newest(&one), 0);
     assert_true(one.cursor.epoch == 3 && one.cursor.sequence == 2);
 }
