@@ -404,11 +404,16 @@ def reader(options):
     reader_cost.reader_profile(options)
 
 
+def sql(options):
+    import sql_cost
+    sql_cost.sql(options)
+
+
 def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
                 "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
-                "security": security, "reader": reader, "feed": feed, "watches": watches}
+                "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)
@@ -426,7 +431,7 @@ def main():
                                                     "profile user (default 4, with --quick 0.3)")
     parser.add_argument("--calls", type=int, help="profile gateway: calls in each measurement (default 200000, with --quick 10000)")
     parser.add_argument("--own-core", action="store_true", help="profile gateway: run the gateway on a core of its own")
-    parser.add_argument("--accounts", type=int, help="profile user: rows in the table (default 1000000, with --quick 2000)")
+    parser.add_argument("--accounts", type=int, help="profiles user and sql: rows in the table (default 1000000, fewer with --quick)")
     parser.add_argument("--connections", type=int, help="profile user: connections for throughput (default 256, with --quick 8)")
     parser.add_argument("--out", type=pathlib.Path, default=OUT, help="directory for the results (default perf/out)")
     options = parser.parse_args()

@@ -170,12 +170,21 @@ static bool is_operator_of(unsigned char op, enum pushdown_side side) {
     return op == SQLITE_INDEX_CONSTRAINT_EQ;
 }
 
+/* A number can equal several texts, such as '1' and '01', so it fixes no position in an index. */
+static bool compares_text_with_number(sqlite3_index_info *info, int constraint,
+                                      const struct sql_column *column) {
+    sqlite3_value *value;
+    if (column->type != SQL_STRING || sqlite3_vtab_rhs_value(info, constraint, &value) != SQLITE_OK)
+        return false;
+    return sqlite3_value_type(value) == SQLITE_INTEGER || sqlite3_value_type(value) == SQLITE_FLOAT;
+}
+
 int pushdown_constraint(sqlite3_index_info *info, const struct sql_table *table,
                         const struct sql_column *column, enum pushdown_side side) {
     for (int i = 0; i < info->nConstraint; i++) {
         const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
         if (constraint->usable && constraint->iColumn == column - table->columns &&
-            is_operator_of(constraint->op, side) &&
+            is_operator_of(constraint->op, side) && !compares_text_with_number(info, i, column) &&
             sqlite3_stricmp(sqlite3_vtab_collation(info, i), sql_types[column->type].collation) ==
                 0)
             return i;

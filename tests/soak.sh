@@ -84,6 +84,7 @@ rm -rf "$state"
 soak incremental_1gib incremental.py --mib 1024
 soak lost_all_directory lost_all.py --directory
 soak languages languages.py --all-compilers --rounds 3
+soak sql sql.py --plain --queries 10000
 soak module_sizes module_sizes.py --all
 soak sink_three_nodes sink.py --nodes 3 --rounds 10
 soak revocation_released revocation.py --released

@@ -174,6 +174,7 @@ foreach name, scenario : {
   'secure_flood': ['secure_flood.py', 400, []],
   'loopback': ['loopback.py', 120, []],
   'paused_reads': ['paused_reads.py', 180, []],
+  'sql': ['sql.py', 600, []],
   'expiry': ['expiry.py', 400, []],
   'million_rows': ['row_counts.py', 600, ['1000000', '--restart-only']],
   'epochs': ['epochs.py', 900, []],
