@@ -267,6 +267,19 @@ def check_deployment(site):
     kept.close()
 
 
+def check_messenger(site):
+    """The example, whose long poll must keep working for existing clients."""
+    service = "messenger.v1.Messenger"
+    site.solo.ctl("app", "example", "messenger")
+    site.solo.ctl("app", "deploy", "messenger", "--yes")
+    assert site.solo.call(service, "Recent", {}).status == 200
+    with site.watch(f"/{service}/WatchRecent", {"room": "tea"}) as room:
+        assert room.next() == {"messages": []}
+        for name in ("coffee", "tea"):
+            sent = site.solo.call(service, "Send", {"room": name, "from": "ann", "text": "Hello"}).json()
+        assert room.next() == site.solo.call(service, "Next", {"room": "tea"}).json() == {"messages": [sent]}
+
+
 def check_limit(site):
     """Called with WATCHES_MAX watches open, which is far more than http-connections-max."""
     refused = site.watch("/items/12")
@@ -342,6 +355,7 @@ def run_all(cluster, scripts, grpcurl):
         assert idle.event() == (":", None, "keep-alive")
     sign.close()
     check_deployment(site)
+    check_messenger(site)
     site.wait_for_watches(0)
     check_many_connections(site)
     check_many_streams(site)
