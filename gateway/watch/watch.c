@@ -106,7 +106,8 @@ static void fail_for_error(struct watch *w, int error) {
         fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE",
              "the gateway now serves another cluster, such as a restored one; connect again");
         break;
-    default: fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE", mrn_error_text(error));
+    default: /* the other values of enum mrn_error */
+        fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE", mrn_error_text(error));
     }
 }
 
@@ -298,7 +299,7 @@ static struct watch *new_watch(const struct target *target) {
         return NULL;
     char *method = stpcpy(w->names, target->service) + 1;
     char *after = stpcpy(method, target->method->name) + 1;
-    memcpy(after, stream, strlen(stream));
+    memcpy(after, stream, strlen(stream) + 1);
     w->method = method;
     w->stream = after;
     return w;

@@ -86,14 +86,14 @@ class Site:
     def wait_for_watches(self, count):
         wait_until(lambda: self.metric("watches") == count, 120, f"the gateway has {count} watches", alive=[self.gateway])
 
-    def connect(self, path, receive_bytes=None):
+    def connect(self, path, receive_bytes=None, header=""):
         """A watch on a bare socket, whose client reads only when the test does."""
         client = socket.socket()
         if receive_bytes:
             client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, receive_bytes)
         client.settimeout(300)
         client.connect(("127.0.0.1", int(self.address.split(":")[1])))
-        client.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n\r\n".encode())
+        client.sendall(f"GET {path} HTTP/1.1\r\nHost: localhost\r\nAccept: text/event-stream\r\n{header}\r\n".encode())
         return client
 
 
@@ -162,6 +162,10 @@ def check_reconnects(site):
         for headers in ({"last-event-id": f"{cluster}-{1 << 60}"}, {"maroon-epoch": 1 << 60}):
             refused = site.watch("/items/6", headers={**headers, "connect-timeout-ms": 200})
             assert (refused.status, refused.error()[0]) == (504, "deadline_exceeded")
+        with http2.Connection(site.address) as connection, site.connect("/items/6", header=f"Maroon-Epoch: {1 << 60}\r\n"):
+            connection.send(http2.get(1, "/items/6", ACCEPT, ("maroon-epoch", str(1 << 60))))
+            site.wait_for_watches(4)
+        site.wait_for_watches(2)  # clients that leave before their first response are freed too
         for number in range(20):  # a client that joins sees its own write
             site.put(6, str(number))
             with site.connect("/items/6") as client:
