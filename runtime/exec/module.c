@@ -9,6 +9,7 @@
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
+#include "runtime/watch/hooks.h"
 
 _Thread_local struct module_call *module_current __attribute__((tls_model("initial-exec")));
 #define current module_current
@@ -290,7 +291,9 @@ uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
 }
 
 uint64_t mrn_call_time_us(void) {
-    return mrn_logical_time_us(current->context);
+    if (WATCH_ACTIVE(module_rows()->read_set))
+        return mrn_logical_time_us(current->context); /* which notes it in the read set */
+    return current->context->logical_time_us;
 }
 
 uint64_t mrn_call_random(void) {
