@@ -54,9 +54,9 @@ void read_set_add_key(struct read_set *set, uint32_t table, const void *key, uin
 
 void read_set_add_prefix(struct read_set *set, uint32_t number, const struct schema_index *index,
                          const uint64_t *key, uint32_t fixed_bytes) {
-    uint32_t hashes[PREFIX_PARTS_MAX + 1];
+    uint32_t hashes[PREFIX_PARTS_MAX + 1] = {0};
     uint32_t parts = watch_prefix_hashes(number, index, key, hashes) - 1;
-    while (schema_index_bytes(index, parts) > fixed_bytes)
+    while (parts > 0 && schema_index_bytes(index, parts) > fixed_bytes)
         parts--;
     if (!MUTANT(watch_scan_without_prefix))
         add_hash(set, number / SCHEMA_INDEXES_MAX, hashes[parts]);
