@@ -89,8 +89,10 @@ static void measure_lag(struct reader *reader, uint64_t *current_ms) {
     nodes_view(reader->nodes, &view);
     struct reader_status *status = reader_status_begin(reader);
     if (status->phase == READER_FOLLOWING && view.cluster_id &&
-        status->position.epoch >= view.newest_epoch)
+        status->position.epoch >= view.newest_epoch) {
         *current_ms = now_ms;
+        status->was_current = true;
+    }
     status->lag_ms = now_ms - *current_ms;
     reader_status_end(reader);
 }

@@ -27,6 +27,7 @@ struct reader_status {
     int node; /* index of the node that it follows; -1: none */
     uint64_t checkpoint_epoch, checkpoint_failures, log_bytes, snapshots;
     uint64_t lag_ms;
+    bool was_current; /* at some time since the start */
 };
 
 struct reader {

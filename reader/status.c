@@ -26,7 +26,8 @@ static const char *not_ready(const struct reader_status *status, const struct no
         return status->reason;
     if (!cluster->cluster_id)
         return "no leader or follower responds";
-    return status->lag_ms > READY_LAG_MS ? "the reader lags behind the cluster" : NULL;
+    bool lags = !status->was_current || status->lag_ms > READY_LAG_MS;
+    return lags ? "the reader lags behind the cluster" : NULL;
 }
 
 void status_healthz(struct reader *reader, struct request *request) {

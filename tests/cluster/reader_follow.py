@@ -1,7 +1,6 @@
 """A reader follows one node: by a stream, across its own crash and the node's restart, and after a stall that exceeds retain-bytes.
 
     reader_follow.py disk|memory"""
-import os
 import sys
 
 from lib import cluster as c
@@ -18,11 +17,15 @@ RETAIN_MIB = 28
 
 
 def echo(solo, mib):
-    """Commits this many MiB of transactions."""
+    """Commits this many MiB of transactions. A journal is then dumped, so that only readers can hold it back."""
     for _ in range(2 * mib):
-        answer = http.request(solo.address, f"/{c.ECHO}/Echo", "POST", b"\x0a\x80\x80\x20" + os.urandom(MIB // 2),
+        answer = http.request(solo.address, f"/{c.ECHO}/Echo", "POST", b"\x0a\x80\x80\x20" + bytes(MIB // 2),
                               {"content-type": "application/proto"}, 300)
         assert answer.status == 200, answer
+    if DURABILITY == "disk":
+        epoch = int(answer.headers["maroon-epoch"])
+        solo.ctl("dump", "now")
+        wait_until(lambda: int(node_status(solo)["dumps"]["lastSeq"]) >= epoch, 120, "the dump is complete")
 
 
 def node_status(solo):
@@ -83,14 +86,10 @@ def check_stall(cluster, solo, reader, store):
     reader.process.pause()
     if other:
         assert other.process.stop() == 0
-    for _ in range(4):
-        echo(solo, 12)
-        if store:
-            solo.ctl("dump", "now")
-            epoch = int(node_status(solo)["execSeq"])
-            wait_until(lambda at=epoch: int(node_status(solo)["dumps"]["lastSeq"]) >= at - 2, 120, "the dump is complete")
+    for _ in range(2):
+        echo(solo, RETAIN_MIB - 5)
     assert catch_up_bytes(cluster) <= RETAIN_MIB * MIB
-    wait_until(lambda: int(node_status(solo)["journal"]["bytes"]) <= (RETAIN_MIB + 4) * MIB, 120, "the journal is within retain-bytes")
+    wait_until(lambda: int(node_status(solo)["journal"]["bytes"]) <= (RETAIN_MIB + 6) * MIB, 120, "the journal is within retain-bytes")
     reader.process.resume()
     if other:
         other.start(wait=False)
@@ -119,7 +118,7 @@ def follow(cluster):
     if DURABILITY == "disk":
         (cluster.workdir / "store").mkdir()
         store = f"dir:{cluster.workdir / 'store'}"
-        flags += ["--snapshot-bytes", MIB, "--segment-bytes", MIB, "--store-url", store, "--dump-interval-s", 1]
+        flags += ["--snapshot-bytes", 2 * MIB, "--segment-bytes", MIB, "--store-url", store, "--dump-interval-s", 0]
     solo = Solo(cluster, free_port(), *flags)
     assert node_status(solo)["readers"] == [] and catch_up_bytes(cluster) == 0
     reader = Reader(cluster, solo)

@@ -1,4 +1,6 @@
 """Who may use a reader's port without TLS, and when a reader refuses to start or to serve data."""
+import contextlib
+import http.client as http_client
 import http.server as http_server
 import json
 import socket
@@ -66,10 +68,9 @@ def check_token(cluster, solo):
     with reader.open("/v1/changes?after=snapshot") as stream:
         assert stream.status == 200 and stream.readline()
         path.write_text(TOKEN[::-1])
-        for _ in range(120):  # the feed sends a line every second
-            if not stream.read1():
-                break
-        else:
+        with contextlib.suppress(http_client.IncompleteRead):
+            for _ in range(120):  # the feed sends a line every second
+                stream.read1()
             raise AssertionError("a stream outlives its token")
 
 
