@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <microhttpd.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -59,6 +60,7 @@ static json_t *entry_json(const struct codes_entry *entry) {
     admin_number(object, "bytes", entry->length_bytes);
     admin_number(object, "receivedBytes", entry->received_bytes);
     admin_number(object, "changedUs", entry->changed_us);
+    admin_number(object, "calls", entry->calls);
     (void)json_object_set_new(object, "error",
                               entry->error[0] ? admin_text(entry->error) : json_null());
     return object;
@@ -115,6 +117,34 @@ unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body) {
     (void)json_object_set_new(root, "uploadError",
                               *upload_error(setup->upload) ? admin_text(upload_error(setup->upload))
                                                            : json_null());
+    *ret_body = text_of(root);
+    return MHD_HTTP_OK;
+}
+
+json_t *admin_descriptor_set_json(const void *set, size_t set_bytes) {
+    size_t room = sodium_base64_encoded_len(set_bytes, sodium_base64_VARIANT_ORIGINAL);
+    char *text = set ? malloc(room) : NULL;
+    json_t *root = text ? json_object() : NULL;
+    if (root)
+        (void)json_object_set_new(root, "descriptorSet",
+                                  json_string(sodium_bin2base64(text, room, set, set_bytes,
+                                                                sodium_base64_VARIANT_ORIGINAL)));
+    free(text);
+    return root;
+}
+
+unsigned admin_deploy_schema(const struct admin_setup *setup, const char *code, char **ret_body) {
+    struct wire_hash hash;
+    struct codes_copy copy;
+    if (!code || !dump_name_of_text(code, &hash))
+        return admin_say(MHD_HTTP_BAD_REQUEST, "code is missing, or not 64 hex digits", ret_body);
+    codes_copy_open(mailbox_codes(setup->mailbox), &hash, &copy);
+    const struct codes_entry *entry = codes_find(&copy.page, &hash);
+    const struct codes_schema *set = entry ? &copy.schemas[entry - copy.page.entries] : NULL;
+    json_t *root = set ? admin_descriptor_set_json(set->bytes, set->length_bytes) : NULL;
+    codes_copy_close(&copy);
+    if (!root)
+        return admin_say(MHD_HTTP_NOT_FOUND, "this node does not have that code", ret_body);
     *ret_body = text_of(root);
     return MHD_HTTP_OK;
 }

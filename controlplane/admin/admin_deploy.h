@@ -23,6 +23,7 @@ typedef const char *(*admin_argument)(void *context, const char *name);
 
 /* Each returns the HTTP status and a body that the caller frees (NULL without memory). */
 unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body);
+unsigned admin_deploy_schema(const struct admin_setup *setup, const char *code, char **ret_body);
 unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, const char *allow,
                            char **ret_body); /* admin_plan.c */
 unsigned admin_deploy_contents(const struct admin_setup *setup, const char *name,
@@ -33,6 +34,9 @@ unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t
 /* `what`: the path's last word. */
 unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
                             admin_argument argument, void *context, char **ret_body);
+
+/* {"descriptorSet": Base64}; NULL if `set` is NULL, or without memory. */
+json_t *admin_descriptor_set_json(const void *set, size_t set_bytes);
 
 /* Why this node takes no orders, with an HTTP status; NULL: it does. */
 const char *admin_orders_refused(const struct admin_setup *setup, unsigned *ret_status);

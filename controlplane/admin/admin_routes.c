@@ -399,6 +399,13 @@ static enum MHD_Result get_contents(struct admin *admin, struct admin_request *r
     return admin_reply(request->connection, code, "application/json", body);
 }
 
+static enum MHD_Result get_schema(struct admin *admin, struct admin_request *request) {
+    char *body;
+    unsigned code =
+        admin_deploy_schema(&admin->setup, admin_request_argument(request, "code"), &body);
+    return admin_reply(request->connection, code, "application/json", body);
+}
+
 static enum MHD_Result order(struct admin *admin, struct admin_request *request, const char *what) {
     char *body;
     unsigned code = admin_deploy_order(&admin->setup, what, admin_request_argument, request, &body);
@@ -494,6 +501,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/applications", IDENTITY_ROLE_READ, get_applications},
     {ADMIN_GET, "/v1/applications/plan", IDENTITY_ROLE_READ, get_plan},
     {ADMIN_GET, "/v1/applications/contents", IDENTITY_ROLE_READ, get_contents},
+    {ADMIN_GET, "/v1/applications/schema", IDENTITY_ROLE_DATA, get_schema},
     {ADMIN_POST, "/v1/applications/upload", IDENTITY_ROLE_DEPLOY, upload},
     {ADMIN_POST, "/v1/applications/prepare", IDENTITY_ROLE_DEPLOY, prepare},
     {ADMIN_POST, "/v1/applications/activate", IDENTITY_ROLE_DEPLOY, activate},

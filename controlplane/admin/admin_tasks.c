@@ -389,18 +389,6 @@ void admin_tasks_held(const struct admin_setup *setup, struct admin_reads *reads
 
 /* ---- the schema of a call's version ---- */
 
-static json_t *set_json(const void *set, size_t set_bytes) {
-    size_t room = sodium_base64_encoded_len(set_bytes, sodium_base64_VARIANT_ORIGINAL);
-    char *text = set ? malloc(room) : NULL;
-    json_t *root = text ? json_object() : NULL;
-    if (root)
-        (void)json_object_set_new(root, "descriptorSet",
-                                  json_string(sodium_bin2base64(text, room, set, set_bytes,
-                                                                sodium_base64_VARIANT_ORIGINAL)));
-    free(text);
-    return root;
-}
-
 static bool has_service(const void *set, size_t set_bytes, const char *service) {
     struct schema_error error;
     struct schema *schema = set ? schema_open(set, set_bytes, &error) : NULL;
@@ -424,7 +412,7 @@ static json_t *deployed_set_json(struct codes *codes, const char *service, uint6
         const struct codes_entry *found = codes_find(&copy.page, &e->hash);
         const struct codes_schema *set = found ? &copy.schemas[found - copy.page.entries] : NULL;
         if (set && has_service(set->bytes, set->length_bytes, service))
-            root = set_json(set->bytes, set->length_bytes);
+            root = admin_descriptor_set_json(set->bytes, set->length_bytes);
         codes_copy_close(&copy);
     }
     return root;
@@ -436,7 +424,7 @@ static json_t *configured_set_json(const struct control_config *config, const ch
         if (!mrn_service_find(&config->applications[i], 1, service))
             continue;
         const void *set = applications_schema_of(config->applications[i], &set_bytes);
-        return set_json(set, set_bytes);
+        return admin_descriptor_set_json(set, set_bytes);
     }
     return NULL;
 }
