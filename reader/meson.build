@@ -7,3 +7,4 @@ reader_deps += sql_dep
 feed_store_sources = files('feed/frame_file.c', 'feed/search.c', 'feed/store.c', 'feed/store_read.c')
 reader_sources += feed_store_sources + files('feed/changes.c', 'feed/history.c', 'feed/recorder.c', 'feed/snapshot.c')
 reader_deps += trace_dep
+subdir('console')

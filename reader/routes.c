@@ -1,3 +1,6 @@
+#include "reader/console/files.h"
+#include "reader/console/proxy.h"
+#include "reader/console/sessions.h"
 #include "reader/routes.h"
 
 #include <string.h>
@@ -6,9 +9,19 @@
 #include "reader/sql/routes.h"
 #include "reader/status.h"
 
-route_session_lookup *const route_session_token = NULL;
+route_session_lookup *const route_session_token = console_session_token;
 
 static const struct route routes[] = {
+    {"GET", "/", ROUTE_PUBLIC, console_serve_file},
+    {"GET", "/console", ROUTE_PUBLIC, console_serve_file},
+    {"GET", "/console/api/session", ROUTE_PUBLIC, console_get_session},
+    {"POST", "/console/api/sign-in", ROUTE_PUBLIC, console_sign_in},
+    {"POST", "/console/api/sign-out", ROUTE_PUBLIC, console_sign_out},
+    {"GET", CONSOLE_NODES_PREFIX "*", ROUTE_DATA, console_proxy_node},
+    {"POST", CONSOLE_NODES_PREFIX "*", ROUTE_DATA, console_proxy_node},
+    {"GET", CONSOLE_GATEWAY_PREFIX "/*", ROUTE_DATA, console_proxy_gateway},
+    {"POST", CONSOLE_GATEWAY_PREFIX "/*", ROUTE_DATA, console_proxy_gateway},
+    {"GET", "/console/*", ROUTE_PUBLIC, console_serve_file},
     {"GET", "/healthz", ROUTE_HEALTH, status_healthz},
     {"GET", "/readyz", ROUTE_HEALTH, status_readyz},
     {"GET", "/metrics", ROUTE_READ, status_metrics},

@@ -1,8 +1,8 @@
 """Linters for TypeScript and Rust: lint_languages.py SOURCE BUILD
 
-ESLint and rustfmt read the repository's files, and tsc --strict the builder of TypeScript applications. The code that maroon generates,
-which includes the SDK, is checked in the shop example: by tsc --strict and ESLint, and by clippy and rustfmt. A check that passed is
-repeated only when its files or its tool have changed (see lint.py for the cache).
+ESLint and rustfmt read the repository's files, and tsc --strict the console and the builder of TypeScript applications. The code that
+maroon generates, which includes the SDK, is checked in the shop example: by tsc --strict and ESLint, and by clippy and rustfmt. A check
+that passed is repeated only when its files or its tool have changed (see lint.py for the cache).
 The exit status is 1 if there are complaints, and 77 if a toolchain is missing."""
 import hashlib
 import os
@@ -11,11 +11,13 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from fnmatch import fnmatch
 
 import lint
 
 SOURCE, BUILD = (pathlib.Path(path).resolve() for path in sys.argv[1:3])
 NPM = SOURCE / "tests/style/npm"
+CONSOLE = "reader/console/web"
 ENVIRONMENT = {**os.environ, "MAROONCTL": str(BUILD / "maroonctl"), "CARGO_INCREMENTAL": "0", "CARGO_TERM_COLOR": "never"}
 CHECK_JS = ("--strict", "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--module", "nodenext", "--target", "es2022",
             "--lib", "es2023,dom", "--types", "node")
@@ -29,7 +31,7 @@ def run(directory, *command):
 
 def copy_sources(work, *patterns):
     """Copies the repository's files that match, and returns their relative paths."""
-    names = [name for name in lint.new_files(SOURCE) if (SOURCE / name).is_file() and any(map(pathlib.Path(name).match, patterns))]
+    names = [name for name in lint.new_files(SOURCE) if (SOURCE / name).is_file() and any(fnmatch(name, glob) for glob in patterns)]
     for name in names:
         (work / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(SOURCE / name, work / name)
@@ -56,7 +58,8 @@ def cached(work, tool, check):
 
 def typescript(work):
     """Returns the complaints, or None without the tools."""
-    names = copy_sources(work, "*.ts", "*.mjs")
+    names = copy_sources(work, "*.ts", "*.mjs", f"{CONSOLE}/*.js")
+    shutil.copy(SOURCE / CONSOLE / "tsconfig.json", work / CONSOLE)
     shutil.copy(NPM / "eslint.config.mjs", work)
 
     def check():
@@ -67,6 +70,7 @@ def typescript(work):
         (work / "node_modules").symlink_to(packages / "node_modules")
         tsc, eslint = (packages / "node_modules/.bin" / name for name in ("tsc", "eslint"))
         return [*run(work, tsc, *CHECK_JS, *(name for name in names if name.startswith("sdk/") and name.endswith(".mjs"))),
+                *run(work, tsc, "--strict", "--checkJs", "--project", CONSOLE),
                 *run(work, tsc, "--strict", "--project", "shop"),
                 *run(work, tsc, "--strict", "--project", "shop/test"),
                 *run(work, eslint, "--max-warnings=0", *names, "shop/gen/*.ts")]

@@ -1,0 +1,42 @@
+#include "reader/console/files.h"
+
+#include <string.h>
+
+#define STATIC_PREFIX "/console/static/"
+#define API_PREFIX "/console/api/"
+
+/* Trusted Types make the browser refuse innerHTML and the like, so data cannot become markup. */
+#define POLICY                                                                              \
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src " \
+    "'self'; "                                                                              \
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                         \
+    "require-trusted-types-for 'script'; trusted-types 'none'"
+
+static const struct console_file *find_file(const char *path) {
+    if (!strncmp(path, API_PREFIX, strlen(API_PREFIX)))
+        return NULL;
+    const char *name = strncmp(path, STATIC_PREFIX, strlen(STATIC_PREFIX))
+                           ? "index.html"
+                           : path + strlen(STATIC_PREFIX);
+    for (const struct console_file *file = console_files; file->path; file++)
+        if (!strcmp(file->path, name))
+            return file;
+    return NULL;
+}
+
+void console_serve_file(struct reader *reader, struct request *request) {
+    (void)reader;
+    const struct console_file *file = find_file(request_path(request));
+    if (!file) {
+        request_reply_error(request, 404, "the console has no such file");
+        return;
+    }
+    const char *cached = request_header(request, "If-None-Match");
+    request_add_header(request, "Content-Security-Policy", POLICY);
+    request_add_header(request, "Cross-Origin-Opener-Policy", "same-origin");
+    request_add_header(request, "Referrer-Policy", "same-origin");
+    request_add_header(request, "Cache-Control", "no-cache");
+    request_add_header(request, "ETag", file->etag);
+    request_reply(request, cached && !strcmp(cached, file->etag) ? 304 : 200, file->content_type,
+                  file->bytes, file->length_bytes);
+}

@@ -1,0 +1,89 @@
+// The nodes' admin API, through the reader's proxy.
+/** @import { Applications, Query } from "../types.js" */
+import { ApiError, getJson, queryString, sendOk, session } from "./api.js";
+import { sleep } from "./timing.js";
+
+const POLL_TIMEOUT_MS = 4000;
+const COMMAND_TIMEOUT_MS = 30_000;
+const RESEND_MS = 1000;
+
+let preferred = 0; // the node that responded last, or that ran the last command
+
+/** @param {number} place in session.nodes @param {string} path */
+export const nodePath = (place, path) => `/console/api/nodes/${place}${path}`;
+
+/** @param {unknown} error */
+const isUnavailable = (error) => error instanceof ApiError && error.status >= 500;
+
+/**
+ * Asks every node. The result has a response or an error for each of session.nodes.
+ * @template T @param {string} path @returns {Promise<(T | Error)[]>}
+ */
+export function askAll(path) {
+  return Promise.all(session.nodes.map((_, place) => getJson(nodePath(place, path), {}, AbortSignal.timeout(POLL_TIMEOUT_MS)).catch((error) => error)));
+}
+
+/** Drops the errors, but throws one if no node responded. @template T @param {(T | Error)[]} results @returns {T[]} */
+export function responded(results) {
+  const responses = /** @type {T[]} */ (results.filter((result) => !(result instanceof Error)));
+  if (!responses.length) throw results[0];
+  return responses;
+}
+
+/** Asks one node, and the others if it is down. @template T @param {string} path @param {Query} [query] @returns {Promise<T>} */
+export async function askAny(path, query = {}) {
+  const first = preferred;
+  for (let tried = 0; ; tried++) {
+    const place = (first + tried) % session.nodes.length;
+    try {
+      const response = await getJson(nodePath(place, path), query);
+      if (tried) preferred = place;
+      return /** @type {T} */ (response);
+    } catch (error) {
+      if (!isUnavailable(error) || tried + 1 >= session.nodes.length) throw error;
+    }
+  }
+}
+
+export const newNonce = () => String(crypto.getRandomValues(new BigUint64Array(1))[0] | 1n);
+
+/** @param {(Applications | Error)[]} lists */
+export const leaderOf = (lists) => lists.findIndex((list) => !(list instanceof Error) && list.leads);
+
+/** Sends a command once. It may get lost in a failover. @param {number} leader @param {string} path @param {Query} query */
+export async function offer(leader, path, query) {
+  try {
+    await sendOk(nodePath(leader, path), { method: "POST", body: queryString(query).slice(1) });
+  } catch (error) {
+    const lostLeadership = error instanceof ApiError && error.status === 409 && error.message.includes("does not lead");
+    if (!lostLeadership && !isUnavailable(error)) throw error;
+  }
+}
+
+/**
+ * Sends a command to the leader until its outcome is known, and returns the outcome's message. The nonce makes resending safe.
+ * @param {string} path @param {Query} query
+ */
+export async function command(path, query) {
+  const nonce = newNonce();
+  const deadline = performance.now() + COMMAND_TIMEOUT_MS;
+  let sentAt = -Infinity;
+  for (let pauseMs = 10; performance.now() < deadline; pauseMs = Math.min(2 * pauseMs, 400)) {
+    /** @type {(Applications | Error)[]} */
+    const lists = await askAll("/v1/applications");
+    for (const [place, list] of lists.entries()) {
+      const outcome = list instanceof Error ? undefined : list.orders.find((order) => order.nonce === nonce);
+      if (!outcome) continue;
+      preferred = place; // the next read must see the command's effect
+      if (outcome.code !== "ok") throw new ApiError(409, outcome.message);
+      return outcome.message;
+    }
+    if (sentAt < 0) responded(lists);
+    if (leaderOf(lists) >= 0 && performance.now() >= sentAt + RESEND_MS) {
+      sentAt = performance.now();
+      await offer(leaderOf(lists), path, { ...query, nonce });
+    }
+    await sleep(pauseMs);
+  }
+  throw new ApiError(504, "The command has no result after 30 s, and may still take effect. Check that the cluster has a leader, and that the reader's --admin includes it.");
+}

@@ -1,0 +1,57 @@
+// Lists what is wrong in the cluster, each with its remedy.
+/** @import { Child, Tone } from "../../types.js" */
+/** @import { Sample } from "./samples.js" */
+import { session } from "../../lib/api.js";
+import { h } from "../../lib/dom.js";
+import { capitalize } from "../../lib/format.js";
+import { href } from "../../lib/router.js";
+import { notice } from "../../ui/widgets.js";
+import { isPrivate } from "./samples.js";
+import { nodeName } from "./topology.js";
+
+// Most alarms end with their remedy. These do not; docs/reference/alarms.md has the details.
+const REMEDIES = [
+  ["etcd does not answer", "Bring etcd back, or fix the cause above."],
+  ["etcd refuses this node", "Correct the node's etcd credentials or its role."],
+  ["dumps fail", "Fix the object store's error. The node retries every few seconds."],
+  ["the object store lost", "Run maroonctl dump verify --all to see which dumps are intact."],
+  ["the journal was truncated", "Bring the object store back, and raise retain-bytes."],
+  ["the audit log cannot", "Make the file writable, or free some space."],
+  ["execution is stalled", "Install gcc or tcc on the node, or free space in its data-dir."],
+  ["the last run of a scheduled", "The Logs screen has the message. A successful run clears the alarm."],
+  ["the interface has no link", "Check the cable and the switch port."],
+];
+
+/** @param {Sample} sample @returns {{tone: Tone, text: string, sources: string[]}[]} */
+export function findAlarms(sample) {
+  /** @type {Map<string, {tone: Tone, text: string, sources: string[]}>} */
+  const found = new Map();
+  /** @param {Tone} tone @param {string} source @param {string} text */
+  const add = (tone, source, text) => found.set(text, { tone, text, sources: [...(found.get(text)?.sources ?? []), source] });
+  sample.nodes.forEach(({ status, error }, place) => {
+    const name = nodeName(sample, place);
+    if (!status) add("bad", name, `${name} is down: ${error}; check the process and its log, and start it again`);
+    else if (status.notReady) add("warn", name, `not ready: ${status.notReady}; if this lasts, check the node's log and that a quorum is running`);
+    for (const alarm of status?.alarms ?? []) add("bad", name, alarm);
+    for (const note of status?.notes ?? []) add("info", name, note);
+  });
+  const { gateway } = sample;
+  if (gateway instanceof Error) {
+    if (!isPrivate(gateway)) add("bad", session.gateway ?? "", `the gateway is down: ${gateway.message}; start it, or correct the reader's --gateway`);
+  } else {
+    for (const alarm of gateway?.alarms ?? []) add("bad", "Gateway", alarm);
+  }
+  for (const alarm of sample.reader.alarms) add("bad", "Reader", alarm);
+  return [...found.values()];
+}
+
+/** @param {ReturnType<typeof findAlarms>[number]} alarm @returns {Child} */
+export function alarmNotice({ tone, text, sources }) {
+  const [, title, rest] = /^(.*?)(?:: (.*))?$/s.exec(text) ?? [];
+  const [cause, ...remedy] = (rest ?? "").split("; ");
+  const advice = remedy.length ? `${capitalize(remedy.join("; "))}.` : REMEDIES.find(([start]) => text.startsWith(start))?.[1];
+  return notice(tone,
+    h("div", h("strong", title.startsWith("etcd") ? title : capitalize(title)), h("span.muted", ` · ${sources.join(", ")}`)),
+    cause && `${capitalize(cause)}. `, advice,
+    /durable call/.test(text) && [" ", h("a", { href: href(["calls"]) }, "Show durable calls")]);
+}
