@@ -5,8 +5,17 @@ import { queryString } from "./api.js";
 /** @param {string[]} segments @param {Query} [query] */
 export const href = (segments, query = {}) => `/console/${segments.map(encodeURIComponent).join("/")}${queryString(query)}`;
 
+/** @param {string} segment */
+function decode(segment) {
+  try {
+    return decodeURIComponent(segment);
+  } catch {
+    return segment;
+  }
+}
+
 export function currentRoute() {
-  const [name = "cluster", ...args] = location.pathname.split("/").slice(2).filter(Boolean).map(decodeURIComponent);
+  const [name = "cluster", ...args] = location.pathname.split("/").slice(2).filter(Boolean).map(decode);
   return { name, args, query: new URLSearchParams(location.search) };
 }
 

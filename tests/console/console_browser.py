@@ -1,0 +1,187 @@
+"""The console in Chromium, on three nodes that run a variant of examples/shop. tour.mjs uses every screen, and asks this script to change
+the cluster in between. With SHOTS=DIRECTORY, it also saves screenshots of every screen in both themes, under load."""
+import http.server
+import json
+import os
+import pathlib
+import random
+import re
+import shutil
+import subprocess
+import tempfile
+import threading
+import time
+
+from lib import clients, scenario
+from lib import cluster as c
+from lib import http as client
+from lib.identities import write_private
+from lib.process import wait_until
+from lib.reader import READER, Reader
+
+HERE = pathlib.Path(__file__).resolve().parent
+TOKEN = "console-test-token-0123456789"
+SHOP = "shop.v1.Shop"
+MARKUP = '<img src=x onerror="alert(1)"><b>bold</b>'
+ITEMS = {"assam-tea": 450, "cocoa": 620, "espresso-beans": 1290, "green-tea": 540, "honey": 780, "oat-biscuits": 310}
+NAMES = ("ada", "alan", "barbara", "edsger", "frances", "grace", "john", "leslie", "margaret", "niklaus")
+# What a checkout of tea does depends on its count.
+WAITS, PAID, REFUSED = 1, 2, 3
+
+C_EDITS = {
+    "    if (shop_order_wait(task, order, 10 * MRN_SECOND))": """    for (int i = 0; request->count == 2 && i < 8; i++)
+        mrn_sleep(task, MRN_SECOND / 20);
+    if (shop_order_wait(task, order, request->count == 1 ? 3600 * MRN_SECOND : MRN_SECOND / 4))""",
+    "    shop_order_insert(response);\n": """    shop_order_insert(response);
+    mrn_log(item.stock < 10 ? MRN_LOG_WARNING : MRN_LOG_INFO, "sold %u of %s", request->count, item.sku);\n""",
+    "    shop_customer_insert(response);": '    mrn_log(MRN_LOG_INFO, "registered %s", request->email);\n    shop_customer_insert(response);',
+}
+
+
+class Payments(http.server.BaseHTTPRequestHandler):
+    """Refuses the payment of REFUSED teas, and never responds to its refund."""
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self):
+        charge = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        refused = int(charge["cents"]) == REFUSED * ITEMS["assam-tea"]
+        if refused and self.path.endswith("/Refund"):
+            threading.Event().wait()
+        time.sleep(0.2)
+        reply = {"code": "failed_precondition", "message": "card refused"} if refused else {"reference": f"rcpt-{charge['order']}"}
+        body = json.dumps(reply).encode()
+        self.send_response(400 if refused else 200)
+        self.send_header("Content-Type", "application/json")
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, *_):
+        pass
+
+
+def edit(path, edits):
+    text = path.read_text()
+    for old, new in edits.items():
+        assert old in text, (path, old)
+        text = text.replace(old, new, 1)
+    path.write_text(text)
+
+
+def with_rule(match):
+    name, signature, options = match.groups()
+    rule = "staff" if name == "Stock" else "anyone"
+    return match[0] if "internal" in match[0] else f'rpc {name}{signature} {{ option (maroon.allow) = "{rule}"; {options or ""} }}'
+
+
+class Stage:
+    """The public methods are what tour.mjs may ask for."""
+
+    def __init__(self, cluster):
+        self.cluster, self.loaded, self.customers = cluster, threading.Event(), []
+        self.token_file = write_private(cluster.workdir / "token", TOKEN + "\n")
+        self.shop = cluster.copy_application(c.ROOT / "examples/shop")
+        cluster.start_network()
+        payments = http.server.ThreadingHTTPServer((cluster.network.hosts["client"], 0), Payments)
+        payments.daemon_threads = True
+        threading.Thread(target=payments.serve_forever, daemon=True).start()
+        services = cluster.workdir / "services"
+        services.write_text(f"[shop.v1.Payments]\nurl = http://{cluster.network.hosts['client']}:{payments.server_port}\ntimeout-ms = 600000\n")
+        cluster.compilers = dict.fromkeys(range(3), "tcc") if shutil.which("tcc") else {}
+        cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services},
+                           node_keys={**c.CALM, "admin-token-file": self.token_file, "admin-token-for": "data"})
+        self.reader = Reader(cluster)
+
+    def ctl(self, *words):
+        return self.cluster.ctl("--admin-token-file", self.token_file, *words)
+
+    def call(self, method, message, headers=None):
+        def sent():
+            answer = client.call(self.cluster.gateway_addresses[0], SHOP, method, message, 120, headers)
+            return ("maroon-tx-id" in answer.headers or answer.status not in (404, 503)) and answer
+        return wait_until(sent, 120, f"{method} is sent").json()
+
+    def deploy(self):
+        edit(self.shop / "shop.c", C_EDITS)
+        self.ctl("app", "deploy", self.shop, "--yes")
+        for sku, cents in ITEMS.items():
+            self.call("Stock", {"sku": sku, "stock": 250000, "cents": cents})
+        self.call("Stock", {"sku": "sugar", "stock": str(2**64 - 1), "cents": 90})
+        self.call("Stock", {"sku": "saffron", "stock": 5, "cents": 2400})
+        self.customers = [self.call("Register", {"email": f"{name}@example.com"})["id"] for name in NAMES]
+        for number in range(60):
+            self.call("Buy", {"customer": self.customers[number % 7], "sku": list(ITEMS)[number % 6], "count": 1 + number % 4})
+        self.call("Buy", {"customer": self.customers[0], "sku": "saffron", "count": 1})
+        self.call("Register", {"email": MARKUP})
+        return {"customers": self.customers, "markup": MARKUP, "waiting": [self.checkout(WAITS) for _ in range(6)],
+                "paid": self.checkout(PAID), "refused": self.checkout(REFUSED)}
+
+    def checkout(self, count):
+        return self.call("Checkout", {"customer": self.customers[1], "sku": "assam-tea", "count": count}, {"prefer": "respond-async"})["id"]
+
+    def upload_risky_version(self):
+        """It has access rules and needs two --allow flags, so maroonctl stores it and stops."""
+        proto = self.shop / "shop.proto"
+        edit(proto, {"STAGE_OPEN": "STAGE_NEW", "receipt = 7 [(maroon.max_bytes) = 64]": "receipt = 7 [(maroon.max_bytes) = 128]"})
+        own, rest = proto.read_text().split("service Payments")
+        proto.write_text(re.sub(r"rpc (\w+)(\(\w+\) returns \(\w+\))(?:;| \{(.*)\})", with_rule, own) + "service Payments" + rest)
+        done = subprocess.run([c.absolute(c.CTL), "--admin", ",".join(self.reader.admins), "--admin-token-file", self.token_file,
+                               "app", "deploy", self.shop, "--yes"], capture_output=True, text=True, check=False)
+        assert done.returncode == 1 and "--allow" in done.stdout, done
+
+    def load(self, running):
+        """Turns a light, uneven load on or off."""
+        def shop(stopped):
+            while not stopped.wait(random.uniform(0.005, 0.03)):
+                customer = random.choice(self.customers[2:7])
+                self.call("Buy", {"customer": customer, "sku": random.choice(list(ITEMS)), "count": random.randint(1, 4)})
+                if random.random() < 0.4:
+                    self.call("Orders", {"customer": customer})
+        self.loaded.set()
+        self.loaded = threading.Event()
+        for _ in range(3 * running):
+            threading.Thread(target=shop, args=[self.loaded], daemon=True).start()
+
+    def kill_leader(self):
+        leader = self.cluster.leader()
+        self.cluster.nodes[leader].kill()
+        return leader
+
+    def kill_nodes(self):
+        for node in self.cluster.nodes:
+            node.kill()
+
+    def kill_reader(self):
+        self.reader.process.kill()
+
+    def start_bare_reader(self):
+        """One with no state and no gateway, at the same address."""
+        Reader(self.cluster, name="bare", keys={"listen": self.reader.address, "gateway": None}, wait=False)
+        wait_until(lambda: self.reader.request("/healthz").status == 200, 120, "the new reader responds")
+
+
+def run(cluster, scripts):
+    stage = Stage(cluster)
+    settings = {"url": stage.reader.url, "token": TOKEN, "chromium": shutil.which("chromium"), "shots": os.environ.get("SHOTS")}
+    with subprocess.Popen(["node", scripts / "tour.mjs", json.dumps(settings)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+                          text=True) as tour:
+        try:
+            for line in tour.stdout:
+                name, *arguments = json.loads(line)
+                print(json.dumps(getattr(stage, name)(*arguments)), file=tour.stdin, flush=True)
+        except BaseException:
+            tour.terminate()
+            raise
+    assert tour.returncode == 0, "the tour failed; see above"
+
+
+if __name__ == "__main__":
+    if not shutil.which("chromium"):
+        scenario.skip("needs chromium (deploy/install-deps.sh browser)")
+    packages = clients.install("console-npm", HERE)
+    if subprocess.run(["node", "-e", "process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)"], check=False).returncode:
+        scenario.skip("Playwright needs Node.js 20 or later")
+    with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as parent:
+        copy = pathlib.Path(shutil.copytree(HERE, pathlib.Path(parent) / "console"))
+        (copy / "node_modules").symlink_to(packages)
+        scenario.main(lambda cluster: run(cluster, copy), programs=(c.NODE, c.GATEWAY, c.CTL, READER))

@@ -1,0 +1,95 @@
+// The browser, and the helpers that the steps of tour.mjs share. Requests to console_browser.py go over stdout and stdin.
+import assert from "node:assert/strict";
+import { readFile } from "node:fs/promises";
+import { createInterface } from "node:readline";
+import { chromium } from "playwright-core";
+
+export const settings = JSON.parse(process.argv[2]);
+const replies = createInterface({ input: process.stdin })[Symbol.asyncIterator]();
+const VIEWPORT = { width: 1360, height: 860 };
+
+// The resolver rule keeps Chromium's own background requests on this machine.
+const browser = await chromium.launch({
+  executablePath: settings.chromium,
+  args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+});
+export const context = await browser.newContext({
+  viewport: VIEWPORT, reducedMotion: "reduce", ignoreHTTPSErrors: true, permissions: ["clipboard-read", "clipboard-write"],
+});
+context.setDefaultTimeout(Number(process.env.STEP_TIMEOUT_MS ?? 120_000));
+export const page = await context.newPage();
+
+let problems = [];
+let failures = 0;
+page.on("pageerror", (error) => problems.push(`exception: ${error.stack}`));
+page.on("console", (message) => ["error", "warning"].includes(message.type()) && problems.push(`${message.text()} ${message.location().url}`));
+page.on("dialog", (alert) => problems.push(`a script opened a dialog: ${alert.message()}`) && alert.dismiss());
+
+/** Calls a method of Stage in console_browser.py. */
+export async function stage(...request) {
+  console.log(JSON.stringify(request));
+  return JSON.parse((await replies.next()).value);
+}
+
+/** Runs a step. It fails if the browser's console has any error but the failed requests that match `expected`. */
+export async function step(name, body, expected = /$^/) {
+  try {
+    await body();
+    assert.deepEqual(problems.filter((text) => !(text.startsWith("Failed to load resource") && expected.test(text))), []);
+    console.error(`ok: ${name}`);
+  } catch (error) {
+    failures++;
+    console.error(`FAILED: ${name}\n${error.stack}\n${problems.join("\n")}\n${(await page.locator("body").innerText()).slice(0, 1500)}`);
+    await page.keyboard.press("Escape");
+  }
+  problems = [];
+}
+
+export async function finish() {
+  await browser.close();
+  process.exit(failures ? 1 : 0);
+}
+
+export const button = (name, scope = page) => scope.locator("button").filter({ hasText: new RegExp(`^${name}$`) });
+export const link = (name, scope = page) => scope.locator("a").filter({ hasText: new RegExp(`^${name}`) }).first();
+export const labeled = (name) => page.locator(`[aria-label="${name}"]`).first();
+export const field = (name) => page.locator(`label:has(> span:text-is("${name}")) > :is(input, select)`);
+export const dialog = page.locator("dialog");
+export const rows = (table) => page.locator(`table[aria-label="${table}"] tbody tr`);
+
+/** Waits until the scope has this text. */
+export const see = (text, scope = page.locator("body")) => scope.filter({ hasText: text }).first().waitFor();
+export const seeToast = (text) => see(text, page.locator(".toasts"));
+
+export async function seeCount(locator, count) {
+  if (count) await locator.nth(count - 1).waitFor();
+  await locator.nth(count).waitFor({ state: "detached" });
+}
+
+/** Opens a URL as a link does, without loading the page again. */
+export const go = (path) => page.evaluate((url) => {
+  history.pushState(null, "", url);
+  dispatchEvent(new PopStateEvent("popstate"));
+}, `/console/${path}`);
+
+export async function download(name) {
+  const [file] = await Promise.all([page.waitForEvent("download"), button(name).click()]);
+  return readFile(await file.path(), "utf8");
+}
+
+/** Saves the screen in both themes, if screenshots were asked for. */
+export async function shot(name, fullPage = false) {
+  for (const theme of settings.shots ? ["dark", "light"] : []) {
+    await page.evaluate((value) => (document.documentElement.dataset.theme = value), theme);
+    await page.screenshot({ path: `${settings.shots}/${name}-${theme}.png`, fullPage });
+  }
+}
+
+/** Checks that the screen fits a phone. */
+export async function checkNarrow(name) {
+  await page.setViewportSize({ width: 390, height: 800 });
+  const width = await page.evaluate(() => document.documentElement.scrollWidth);
+  if (settings.shots) await page.screenshot({ path: `${settings.shots}/${name}-narrow.png` });
+  await page.setViewportSize(VIEWPORT);
+  assert.equal(width, 390, `${name} scrolls sideways in a narrow window`);
+}
