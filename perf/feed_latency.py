@@ -94,10 +94,10 @@ def feed(options: argparse.Namespace) -> None:
         reader.wait_current()
         sender = multiprocessing.Process(target=send_calls, args=(solo.address, count, rate), daemon=True)
         with reader.open("/v1/changes") as stream:
-            start, before_ns = time.monotonic(), cpu_ns(reader.process.pid)
+            start, before_ns = time.monotonic(), cpu_ns(reader.process.pid)[0]
             sender.start()
             found = latencies_ms(stream, sender, 2 * count)
-            seconds, spent_ns = time.monotonic() - start, cpu_ns(reader.process.pid) - before_ns
+            seconds, spent_ns = time.monotonic() - start, cpu_ns(reader.process.pid)[0] - before_ns
         sender.join()
         stored_bytes = reader.metric("maroon_feed_stored_bytes")
     p99 = found[len(found) * 99 // 100]

@@ -6,7 +6,6 @@ The expected tables come from a model of the application in this file, and from 
     feed.py disk|memory"""
 import copy
 import json
-import os
 import sys
 
 from lib import cluster as c
@@ -159,11 +158,11 @@ def check_same_bytes(readers, cursor):
 
 
 def changes(cluster):
-    os.environ["MAROON_COMPILERS"] = "tcc"  # five processes compile each version
+    cluster.compilers = dict.fromkeys(range(3), "tcc")  # five processes compile each version
     cluster.start(etcd=1, node_keys={"durability": sys.argv[1], **c.CALM}, gateway_keys={"http-import": "on"})
     first, second = feed.notes_version(cluster, 1), feed.notes_version(cluster, 2)
     cluster.ctl("app", "deploy", first, "--yes")
-    readers = [Reader(cluster, name=name) for name in ("first", "second")]
+    readers = [Reader(cluster, name=name, environment={"MAROON_COMPILERS": "tcc"}) for name in ("first", "second")]
     start = f"{readers[0].status()['clusterId']:016x}-{max(reader.wait_current() for reader in readers)}"
     model = Model(cluster)
     watchers = [Watcher(readers)]

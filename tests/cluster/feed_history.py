@@ -2,7 +2,6 @@
 import concurrent.futures
 import http.server
 import json
-import os
 import pathlib
 import threading
 
@@ -165,12 +164,11 @@ def check_retention(solo, reader, cluster_id, saga):
 
 
 def histories(cluster):
-    os.environ["MAROON_COMPILERS"] = "tcc"
     post = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Post)
     threading.Thread(target=post.serve_forever, daemon=True).start()
     (cluster.workdir / "outside.conf").write_text(f"[notes.v1.Post]\nurl = http://127.0.0.1:{post.server_port}\n")
     solo = Solo(cluster, free_port(), gateway_flags=("--outside-file", cluster.workdir / "outside.conf"))
-    reader = Reader(cluster, solo, keys={"changes-bytes": LIMIT_BYTES})
+    reader = Reader(cluster, solo, keys={"changes-bytes": LIMIT_BYTES}, environment={"MAROON_COMPILERS": "tcc"})
     solo.ctl("app", "deploy", feed.notes_version(cluster, 1), "--yes")
     cluster_id = f"{reader.status()['clusterId']:016x}"
     check_transactions(solo, reader)

@@ -28,7 +28,7 @@ def flag_of(process, name):
 
 
 class Reader:
-    def __init__(self, cluster, solo=None, name="reader", keys=None, wait=True):
+    def __init__(self, cluster, solo=None, name="reader", keys=None, wait=True, environment=None):
         """`keys` are configuration keys. `applications` and `admin-token-file` default to the nodes'."""
         node = solo.node if solo else cluster.nodes[0]
         self.admins = [solo.admin] if solo else [cluster.admin(index) for index in range(len(cluster.nodes))]
@@ -48,7 +48,7 @@ class Reader:
         self.headers = {"authorization": f"Bearer {self.token}"} if self.token else {}
         if self.identities:
             http.SECURED[self.address] = self.tls
-        self.process = Process(name, [c.absolute(READER), *c.flags(values)], cluster.workdir)
+        self.process = Process(name, [c.absolute(READER), *c.flags(values)], cluster.workdir, environment=environment)
         cluster.others.append(self.process)
         self.start(wait)
 
