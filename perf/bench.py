@@ -409,11 +409,16 @@ def sql(options):
     sql_cost.sql(options)
 
 
+def bulk_load(options):
+    import bulk_load as profile
+    profile.bulk_load(options)
+
+
 def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
                 "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
-                "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql}
+                "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql, "import": bulk_load}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, default=3)

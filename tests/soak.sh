@@ -39,6 +39,7 @@ soak handover_disk handover.py --count 20 --most-ms 10 --durability disk
 soak failover failover.py --rounds "$((rounds / 2 + 1))" --quiet-seconds 60 --p50-ms 30 --max-ms 150
 soak etcd_away etcd_away.py --seconds 60 --return-seconds 2 --gap-ms 500 --least-share 0.5
 soak etcd_slow etcd_slow.py --delays 20,50,200 --rounds 5
+soak import_failover bulk_import.py --failover
 soak row_counts row_counts.py --sweep 2000000
 try expiry_million "$BUILD/tests/unit/runtime/test_runtime_expiry" 1000000
 try blob_histories env BLOBS_SEEDS=300 meson test -C "$BUILD" --timeout-multiplier 10 runtime_blobs

@@ -127,6 +127,7 @@ foreach name, scenario : {
   'versions': ['versions.py', 240, []],
   'plan': ['plan.py', 900, []],
   'blocked_calls': ['blocked_calls.py', 300, []],
+  'bulk_import': ['bulk_import.py', 600, []],
   'row_limits': ['row_limits.py', 300, []],
   'value_sizes': ['value_sizes.py', 900, []],
   'rust_tutorial': ['rust_tutorial.py', 600, []],

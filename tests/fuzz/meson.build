@@ -54,6 +54,16 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
               '@INPUT@', '-ljansson', '-lprotobuf-c', '-lsodium', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
   test('fuzz_routes', find_program('env'), depends: fuzz_routes, suite: ['fuzz', 'long'], timeout: 180,
     args: [fuzz_routes, '-max_total_time=4', '-max_len=1024', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_routes.dict'])
+
+  # Only the readers are instrumented; the codecs behind them have their own tests.
+  fuzz_import = custom_target('fuzz_import', output: 'fuzz_import',
+    input: ['fuzz_import.c', ctl_import_file_sources, import_embedded, '../../common/text.c', '../../gateway/transcode/known.c',
+            '../../gateway/transcode/number.c', '../../gateway/transcode/json_read.c', transcode_lib, runtime_lib, schema_lib, schema_proto_lib],
+    command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
+              '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
+              '@INPUT@', '-lcsv', '-ljansson', '-lprotobuf-c', '-lsodium', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_import', find_program('env'), depends: fuzz_import, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_import, '-max_total_time=3', '-max_len=512', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_import.dict'])
 endif
 
 # A whole node, in one process: no privileges, no DPDK ports.

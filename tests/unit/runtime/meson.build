@@ -41,6 +41,8 @@ foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new'
 endforeach
 test('runtime_blobs', executable('test_runtime_blobs', 'test_blobs.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 300)
+test('runtime_import', executable('test_runtime_import', 'test_import.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
+  args: documents_sets, suite: 'unit', timeout: 120)
 # Long keys, the index kinds of ABI 2, and expiry. Each version of keys.proto is a sed script.
 keys_versions = []
 foreach name, script : {

@@ -129,6 +129,12 @@ struct runtime_order_outcome orders_prune(struct feed *feed, const char *name) {
     return orders_run(feed, &order, sizeof order);
 }
 
+struct runtime_order_outcome orders_remove(struct feed *feed, const char *name) {
+    struct wire_order_prune order = {{WIRE_ORDER_REMOVE, ++orders_nonce}, {0}};
+    snprintf(order.name, sizeof order.name, "%s", name);
+    return orders_run(feed, &order, sizeof order);
+}
+
 /* ---- calls ---- */
 
 uint64_t orders_call(struct feed *feed, const char *name, struct version_request request) {
@@ -165,13 +171,17 @@ struct feed *orders_feed(struct version **versions) {
     return orders_feed_of(&config);
 }
 
-struct feed *orders_feed_of(const struct runtime_config *config) {
-    struct feed *feed = feed_new(config);
-    for (uint64_t level = WIRE_LEVEL_FIRST + 1; level <= level_of(FEATURE_DEPLOYMENTS); level++) {
+void orders_raise_level(struct feed *feed, uint32_t last) {
+    for (uint64_t level = runtime_level(feed->runtime) + 1; level <= last; level++) {
         feed->controls[feed->control_count++] =
             (struct wire_control){WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, level};
         feed_run(feed);
     }
+}
+
+struct feed *orders_feed_of(const struct runtime_config *config) {
+    struct feed *feed = feed_new(config);
+    orders_raise_level(feed, level_of(FEATURE_DEPLOYMENTS));
     feed_open(feed, 1, 7);
     feed_run(feed);
     feed->next_id = wire_tx_id(1, 0);

@@ -10,6 +10,7 @@ extern uint64_t orders_nonce; /* of the last order */
 /* Of the newest level, with an open range. */
 struct feed *orders_feed(struct version **versions);
 struct feed *orders_feed_of(const struct runtime_config *config);
+void orders_raise_level(struct feed *feed, uint32_t last);
 void orders_end(struct feed *feed, struct version **versions);
 
 /* `to` goes on where `from` is, by a snapshot. */
@@ -32,6 +33,7 @@ struct wire_order_activate orders_activation(const struct version *version,
 struct runtime_order_outcome orders_activate(struct feed *feed, const struct version *version,
                                              const struct version *replaces);
 struct runtime_order_outcome orders_prune(struct feed *feed, const char *name);
+struct runtime_order_outcome orders_remove(struct feed *feed, const char *name);
 
 /* Adds a call of the application's method to the next epoch. Returns its id. */
 uint64_t orders_call(struct feed *feed, const char *name, struct version_request request);

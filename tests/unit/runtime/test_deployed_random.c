@@ -82,9 +82,39 @@ static void play_activation(struct play *play, uint32_t application) {
     }
 }
 
+/* The name then gets any version, and no rows. A version may be staged, and rows may be moving. */
+static void play_removal(struct play *play, uint32_t application) {
+    const struct version *staged = play->versions[2 * draw(play, VERSIONS_MAX / 2) + application];
+    const struct version *next = play->versions[2 * draw(play, VERSIONS_MAX / 2) + application];
+    const struct version_request request = {VERSION_SAVE, 1, 1, 1};
+    const bool copies = draw(play, 2) == 0;
+    uint64_t at = orders_nonce;
+    for (uint32_t f = 0; f < 2; f++) {
+        orders_nonce = at;
+        orders_upload(play->feeds[f], staged);
+        if (f == 0)
+            runtime_prepare(play->feeds[f]->runtime, 5);
+        assert_int_equal(orders_remove(play->feeds[f], next->name).code, MRN_CODE_OK);
+        assert_int_equal(orders_answer(play->feeds[f], next->name, request),
+                         MRN_CODE_UNIMPLEMENTED);
+    }
+    assert_equal(play);
+    if (copies)
+        orders_copy(play->feeds[0], play->feeds[1]);
+    at = orders_nonce;
+    for (uint32_t f = 0; f < 2; f++) {
+        orders_nonce = at;
+        orders_upload(play->feeds[f], next);
+        assert_int_equal(orders_activate(play->feeds[f], next, NULL).code, MRN_CODE_OK);
+        assert_int_equal(orders_count(play->feeds[f], next->name), 0);
+    }
+    play->active[application] = next;
+    memset(play->ranks[application], 0, sizeof play->ranks[application]);
+}
+
 static void play_step(struct play *play) {
     uint32_t application = (uint32_t)draw(play, 2);
-    uint64_t what = draw(play, 12), at = orders_nonce;
+    uint64_t what = draw(play, 13), at = orders_nonce;
     if (what == 0)
         orders_copy(play->feeds[0], play->feeds[1]);
     else if (what == 1)
@@ -95,6 +125,8 @@ static void play_step(struct play *play) {
         }
     else if (what < 5)
         play_activation(play, application);
+    else if (what == 12 && runtime_has(play->feeds[0]->runtime, FEATURE_REMOVAL))
+        play_removal(play, application);
     else
         play_calls(play, application);
     if (draw(play, 2) == 0)
@@ -112,6 +144,8 @@ static void test_nodes_stay_equal(void **state) {
         for (uint32_t f = 0; f < 2; f++) {
             orders_nonce = 0;
             play.feeds[f] = orders_feed(play.versions);
+            if (seed % 2 == 0)
+                orders_raise_level(play.feeds[f], level_of(FEATURE_REMOVAL));
             for (uint32_t a = 0; a < 2; a++) {
                 orders_upload(play.feeds[f], play.versions[a]);
                 assert_int_equal(orders_activate(play.feeds[f], play.versions[a], NULL).code,

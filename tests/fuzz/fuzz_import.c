@@ -1,0 +1,54 @@
+/* Fuzzes the readers of `maroonctl import`. The first byte selects the flags and a header, and the rest
+ * is the file. Every row must be valid protobuf, and every message safe on a terminal. */
+#include "common/text.h"
+#include "gateway/transcode/transcode.h"
+#include "tests/unit/ctl/import_fixture.h"
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static void on_row(void *user, const struct import_row *row) {
+    const struct import_table *table = user;
+    char error[TRANSCODE_TEXT_BYTES];
+    uint8_t *checked = NULL;
+    size_t length_bytes;
+    if (row->line == 0 || row->length_bytes > table->row_max_bytes ||
+        gateway_transcode_check(table->type, row->bytes, row->length_bytes, &checked, &length_bytes,
+                                error))
+        abort();
+    free(checked);
+}
+
+static void on_message(void *user, bool is_error, const char *text) {
+    (void)user, (void)is_error;
+    if (!text_is_utf8(text, strlen(text)) || strpbrk(text, "\x1b\r\n"))
+        abort();
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
+    static const char *const HEADERS[] = {"",
+                                          "id,seen\n1,",
+                                          "id;unit_price;delta\r\n1;",
+                                          "id,name,code,note,card,cash\n",
+                                          "id\tstatus\tactive\tweight\tlimit\tshelf_life\n1\t",
+                                          "id|sizes|counts|address|data\n1|",
+                                          "{\"id\":1,",
+                                          "\xff\xfe"};
+    if (size == 0)
+        return 0;
+    const char *header = HEADERS[data[0] & 7];
+    const size_t header_bytes = strlen(header);
+    const struct import_rules rules = {
+        .decimal = "\0.,"[data[0] >> 3 & 3],
+        .date_order = data[0] & 32 ? IMPORT_DATES_DMY : IMPORT_DATES_UNKNOWN,
+        .zone = data[0] & 64 ? IMPORT_ZONE_LOCAL : IMPORT_ZONE_UNKNOWN,
+        .ignore = data[0] & 128 ? "3,x" : NULL,
+        .exponents = data[0] & 128};
+    struct import_table table = import_fixture_table(0);
+    char *file = ctl_must(malloc(header_bytes + size));
+    memcpy(file + 1, header, header_bytes); /* the text ends with the allocation */
+    memcpy(file + 1 + header_bytes, data + 1, size - 1);
+    (void)import_file_read(&table, &rules, file + 1, header_bytes + size - 1,
+                           &(struct import_sink){on_row, on_message, &table});
+    free(file);
+    return 0;
+}
