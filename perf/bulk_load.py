@@ -1,6 +1,7 @@
 """Profile `import`: the time that `maroonctl import` takes for a million small rows, from its start to its exit.
 
-Three nodes on disk and a gateway run in network namespaces. The table is `Customer` of examples/shop, which has a unique index. Needs root."""
+Three nodes on disk and a gateway run in network namespaces. The table is `Customer` of examples/shop, which has a unique index.
+Needs root."""
 import argparse
 import resource
 import sys

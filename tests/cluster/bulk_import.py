@@ -39,8 +39,8 @@ OTHER_SOURCE = """
 enum mrn_code other_get(const struct stock_item *key, struct stock_item *item) {
     return stock_item_get(key->id, item) ? MRN_CODE_OK : MRN_CODE_NOT_FOUND;
 }"""
-TEXTS = ["", "=1+1", "'=1", "'t Hooft", '"quoted"', " padded ", "a,b;c\td", "two\r\nlines\n", "007", "1.2E+17", "TRUE", "-", "@x", "é\u202e\x1b[2J",
-         "nul\0", "NULL", "x" * 200000]
+TEXTS = ["", "=1+1", "'=1", "'t Hooft", '"quoted"', " padded ", "a,b;c\td", "two\r\nlines\n", "007", "1.2E+17", "TRUE", "-", "@x",
+         "é\u202e\x1b[2J", "nul\0", "NULL", "x" * 200000]
 ROWS = [{"id": str(number), "name": text, "note": text} for number, text in enumerate(TEXTS)] + [
     {"id": str(2**64 - 1), "code": "", "unitPrice": 0.1 + 0.2, "delta": 0, "active": True, "status": "STATUS_PAID", "data": "+/8=",
      "seen": "2026-03-04T09:30:00.000000001Z", "address": {}, "sizes": [str(-2**63), "0"], "counts": {"=a": 1}, "weight": 0.1, "cash": 0},
@@ -85,8 +85,8 @@ def begin_waiting(solo, number):
 
 def access(cluster, solo, port):
     """Two more gateways: one with the default, and one with an auth-file."""
-    (solo.workdir / "auth.conf").write_text("".join(f"[key {role}]\nsha256 = {hashlib.sha256(secret.encode()).hexdigest()}\nroles = {role}\n"
-                                                    for role, secret in SECRETS.items()))
+    keys = [f"[key {role}]\nsha256 = {hashlib.sha256(secret.encode()).hexdigest()}\nroles = {role}\n" for role, secret in SECRETS.items()]
+    (solo.workdir / "auth.conf").write_text("".join(keys))
     for role, secret in SECRETS.items():
         (solo.workdir / role).write_text(secret + "\n")
     closed, guarded = f"127.0.0.1:{port + 2}", f"127.0.0.1:{port + 3}"
