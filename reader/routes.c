@@ -1,7 +1,7 @@
+#include "reader/routes.h"
 #include "reader/console/files.h"
 #include "reader/console/proxy.h"
 #include "reader/console/sessions.h"
-#include "reader/routes.h"
 
 #include <string.h>
 
