@@ -54,7 +54,7 @@ def run(cluster):
     assert solo.call("tiny.v1.Tiny", "Add", {"id": "1"}).status == 200
 
     def fires():
-        assert solo.call("tiny.v1.Tiny", "Add", {"id": "2"}).status == 429
+        assert solo.call("tiny.v1.Tiny", "Add", {"id": "2"}).json()["code"] == "resource_exhausted"
         return [alert for alert in api("alerts")["alerts"] if alert["labels"]["alertname"] == "MaroonTableFull"]
     (alert,) = wait_until(fires, 300, "the alert fires", 0.5)
     assert alert["state"] == "firing" and alert["labels"]["instance"] == solo.admin and "runbook" in alert["annotations"], alert

@@ -135,8 +135,9 @@ class Test:
 
 def faults(test, rounds):
     postgres, stop = test.postgres, threading.Event()
-    test.move()
     test.sinks[0].start()
+    test.catch_up()  # before the first event expires
+    test.move()
     test.catch_up()
     # PostgreSQL checks the total at the end of every transaction of a sink, and keeps what it saw.
     postgres.run("""create table seen (total numeric); grant insert on seen to sink;
@@ -177,9 +178,10 @@ def faults(test, rounds):
     thread.join()
     wait_until(lambda: postgres.run(f"select 1 from till_event_expired where id = {test.moves - 1}"), 300, "all events have expired", 0.2)
     test.compare_with_snapshot()
-    assert postgres.run("select distinct total from seen") == str(TOTAL)
+    assert postgres.run("drop trigger see on maroon_sink; select distinct total from seen") == str(TOTAL)
     # This table has no key, so it would show a change that was applied twice.
-    assert [row["id"] for row in postgres.rows("select id from till_event_expired order by id")] == list(range(test.moves))
+    expired = [row["id"] for row in postgres.rows("select id from till_event_expired order by id")]
+    assert expired == list(range(test.moves)), (expired, postgres.rows("select id from till_event"))
     wait_until(lambda: http.metrics(test.metrics[0])["maroon_sink_lag_seconds"] < 1, 300, "the lag is gone", 0.2)
     print(f"{test.moves} moves, {postgres.run('select count(*) / 2 from seen')} transactions")
 
@@ -199,7 +201,7 @@ def deployments(test):
     test.deploy(0)
     test.compare_with_snapshot()
     test.deploy(1)
-    test.ctl("app", "prune", "till")
+    test.ctl("app", "prune", "till", "--yes")
     test.compare_with_snapshot()
     (gone,) = [name for name in postgres.columns("till_thing") if name.startswith("gone_pruned_")]
     assert postgres.run(f"select {gone} from till_thing where id = 1") == "5"
