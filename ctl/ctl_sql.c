@@ -23,7 +23,8 @@ static const struct format {
 struct command {
     const char *sql;
     const struct format *format;
-    bool is_raw;     /* CSV for a file or a pipe, which must keep its control characters */
+    bool
+        is_raw; /* a file or a pipe: CSV keeps its control characters, and other formats escape them */
     int write_error; /* errno */
     /* What a reader has sent after SQL_FAILURE_MARK. */
     bool has_failed;
@@ -174,7 +175,7 @@ int ctl_sql(const struct ctl_options *options) {
     if (!sql)
         return 2;
     command.sql = sql;
-    command.is_raw = command.format->format == SQL_FORMAT_CSV && !isatty(STDOUT_FILENO);
+    command.is_raw = !isatty(STDOUT_FILENO);
     const int status = options->reader ? run_on_reader(&command, options->reader)
                        : from_store    ? ctl_state_from_store(options, run_locally, &command)
                                        : ctl_state_from_node(options, run_locally, &command);

@@ -91,7 +91,7 @@ static const char *stage_name(uint32_t stage) {
     case MAROON_STAGE_WAITING: return "waiting";
     case MAROON_STAGE_UNDOING: return "undoing";
     case MAROON_STAGE_PAUSED: return "paused";
-    default: return "ended";
+    default: return "ended"; /* `stage` is a plain number */
     }
 }
 

@@ -169,6 +169,18 @@ const void *stored_at(const struct stored_table *table, uint64_t position,
     return join_entry(table, entry, entry + table->entries->value_at, buffer);
 }
 
+struct stored_run stored_run_at(const struct stored_table *table, uint64_t position,
+                                uint64_t buffer[STORED_ROW_WORDS]) {
+    const void *row = stored_at(table, position, buffer);
+    if (row == buffer)
+        return (struct stored_run){row, 1, 0};
+    const struct table *newest =
+        table->rows != NULL ? table->rows->rows.list[0].rows : table->entries;
+    const uint64_t adjacent = runtime_segments_run(&newest->entries, (uint32_t)position);
+    const uint64_t left = runtime_table_count(newest) - position;
+    return (struct stored_run){row, adjacent < left ? adjacent : left, newest->entry_bytes};
+}
+
 void stored_scan_begin(struct stored_scan *ret_scan, const struct stored_table *table,
                        uint32_t index, struct stored_bound low, struct stored_bound high,
                        bool descending) {

@@ -77,6 +77,16 @@ const void *stored_find(const struct stored_table *table, const void *key,
 const void *stored_at(const struct stored_table *table, uint64_t position,
                       uint64_t buffer[STORED_ROW_WORDS]);
 
+/* Rows that follow each other in memory, for a fast scan. */
+struct stored_run {
+    const uint8_t *first;
+    uint64_t count; /* at least 1 */
+    uint32_t stride_bytes;
+};
+/* The row that stored_at returns, and as many of the next ones as lie behind it. */
+struct stored_run stored_run_at(const struct stored_table *table, uint64_t position,
+                                uint64_t buffer[STORED_ROW_WORDS]);
+
 /* A range of an index of table->stored. The runtime must not execute anything while it is in use. */
 struct stored_scan {
     const struct stored_table *table;

@@ -339,7 +339,13 @@ static void collect_table_row(struct output *output, cell_source *source) {
         const size_t start = output->cells.bytes;
         if (cell.kind == CELL_NULL)
             APPEND(&output->cells, "NULL");
-        for (size_t at = 0, step; at < cell.length_bytes; at += step) {
+        size_t plain_bytes = 0;
+        while (plain_bytes < cell.length_bytes && cell.text[plain_bytes] >= ' ' &&
+               cell.text[plain_bytes] <= '~')
+            plain_bytes++;
+        if (plain_bytes > 0)
+            json_write_bytes(&output->cells, cell.text, plain_bytes);
+        for (size_t at = plain_bytes, step; at < cell.length_bytes; at += step) {
             char visible[TEXT_VISIBLE_MAX(ESCAPE_CHUNK_BYTES)];
             step = chunk_bytes(cell.text + at, cell.length_bytes - at);
             json_write_bytes(&output->cells, visible, text_visible(visible, cell.text + at, step));

@@ -9,12 +9,16 @@
 #include "sql/pushdown.h"
 #include "sql/row_json.h"
 
+#define PREFETCH_ROWS 16
+
 struct cursor {
     sqlite3_vtab_cursor base;
     const struct sql_table *table;
     const uint8_t *row; /* NULL at the end */
     bool by_index;
     uint64_t position, end; /* of a full scan */
+    uint64_t run_left;      /* rows that lie directly behind this one */
+    uint32_t stride_bytes;
     struct stored_scan scan;
     struct stored_buffer blob;
     uint64_t buffer[STORED_ROW_WORDS];
@@ -35,12 +39,27 @@ static int cursor_close(sqlite3_vtab_cursor *base) {
     return SQLITE_OK;
 }
 
+__attribute__((noinline)) static int next_run(struct cursor *cursor) {
+    if (cursor->position == cursor->end) {
+        cursor->row = cursor->by_index ? stored_scan_next(&cursor->scan, cursor->buffer) : NULL;
+        return SQLITE_OK;
+    }
+    const struct stored_run run =
+        stored_run_at(&cursor->table->stored, cursor->position, cursor->buffer);
+    cursor->row = run.first;
+    cursor->run_left = run.count - 1;
+    cursor->stride_bytes = run.stride_bytes;
+    cursor->position += run.count;
+    return SQLITE_OK;
+}
+
 static int cursor_next(sqlite3_vtab_cursor *base) {
     struct cursor *cursor = (struct cursor *)base;
-    if (cursor->position < cursor->end)
-        cursor->row = stored_at(&cursor->table->stored, cursor->position++, cursor->buffer);
-    else
-        cursor->row = cursor->by_index ? stored_scan_next(&cursor->scan, cursor->buffer) : NULL;
+    if (cursor->run_left == 0)
+        return next_run(cursor);
+    cursor->run_left--;
+    cursor->row += cursor->stride_bytes;
+    __builtin_prefetch(cursor->row + PREFETCH_ROWS * (size_t)cursor->stride_bytes);
     return SQLITE_OK;
 }
 
@@ -101,7 +120,7 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *desc
     (void)description, (void)count;
     cursor->row = NULL;
     cursor->by_index = false;
-    cursor->position = cursor->end = 0;
+    cursor->position = cursor->end = cursor->run_left = 0;
     if (plan.by_key && start_by_key(cursor, plan.equal_count, values))
         return SQLITE_OK;
     if (plan.by_index)
@@ -193,12 +212,11 @@ static void result_json(sqlite3_context *context, const struct cursor *cursor,
     free(text);
 }
 
-static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int position) {
-    struct cursor *cursor = (struct cursor *)base;
-    const struct sql_column *column = &cursor->table->columns[position];
+__attribute__((noinline)) static void result_any(sqlite3_context *context, struct cursor *cursor,
+                                                 const struct sql_column *column) {
     const uint8_t *row = cursor->row;
     if (column->nullable && row[column->field->has_offset] == 0)
-        return SQLITE_OK;
+        return;
     switch (column->type) {
     case SQL_BOOL:
     case SQL_INT32:
@@ -215,6 +233,19 @@ static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, in
     case SQL_JSON: result_json(context, cursor, column); break;
     case SQL_EXPRESSION: break;
     }
+}
+
+/* Plain 64-bit integers, which most sums and joins read, have a short path. */
+static int cursor_column(sqlite3_vtab_cursor *base, sqlite3_context *context, int position) {
+    struct cursor *cursor = (struct cursor *)base;
+    const struct sql_column *column = &cursor->table->columns[position];
+    int64_t value = -1;
+    if ((column->type == SQL_UINT64 || column->type == SQL_INT64) && !column->nullable)
+        memcpy(&value, cursor->row + column->value.offset, sizeof value);
+    if (value >= 0)
+        sqlite3_result_int64(context, value);
+    else
+        result_any(context, cursor, column);
     return SQLITE_OK;
 }
 

@@ -77,7 +77,8 @@ struct sum {
     int64_t count, real_count;
 } __attribute__((packed, aligned(8))); /* SQLite aligns its allocations to 8 bytes */
 
-static void sum_other(sqlite3_context *context, struct sum *sum, sqlite3_value *value, int sign) {
+__attribute__((noinline)) static void sum_other(sqlite3_context *context, struct sum *sum,
+                                                sqlite3_value *value, int sign) {
     uint64_t large;
     if (sqlite3_value_type(value) == SQLITE_TEXT) {
         const char *text = (const char *)sqlite3_value_text(value);

@@ -385,7 +385,7 @@ def check_versions(lab):
     lab.solo.ctl("app", "activate", "lab", first, "--yes", "--allow", "stored-values,waiting-calls")
     assert lab.post('select *, "extra#4" from lab_note where id = 3', format="objects").json() == \
         [{"id": "3", "amount": wide["amount"], "title": wide["name"], "extra#4": wide["extra"]}]
-    assert lab.rows("select name, (select count(*) from lab_later) from maroon_tables where hidden") == [["lab_later", 0]]
+    assert lab.rows('select name, (select count("id#1") from lab_later) from maroon_tables where hidden') == [["lab_later", 0]]
     assert lab.rows("select version, status from maroon_versions order by 1") == [["1", "active"], ["2", "replaced"]]
     assert lab.solo.ctl("app", "rows", "lab", "Note").stdout.splitlines()[2] == \
         f'lab/Note {{"id":"3","amount":"{2**40}","title":"much too long","extra#4":"{"x" * 100}"}}'
