@@ -31,7 +31,7 @@ static int print_tables(struct runtime *runtime, void *context) {
             (selection->table && strcmp(selection->table, table->name) != 0))
             continue;
         ctl_rows_visit_table(table, print_row, NULL);
-        row_count += stored_count(table);
+        row_count += stored_row_count(table);
     }
     if (row_count == 0)
         fprintf(stderr, "maroonctl: there are no such rows\n");

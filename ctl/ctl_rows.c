@@ -61,7 +61,7 @@ static void number_or_hex(const uint8_t *bytes, uint32_t count, char *text, size
 }
 
 void ctl_rows_visit_table(const struct stored_table *table, ctl_row_callback callback, void *user) {
-    const uint32_t count = (uint32_t)stored_count(table);
+    const uint32_t count = (uint32_t)stored_row_count(table);
     if (count == 0)
         return;
     struct row_json *printer = table->stored ? ctl_must(row_json_open(table)) : NULL;

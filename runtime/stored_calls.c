@@ -53,7 +53,7 @@ static const void *scan_next(struct stored_call_scan *scan) {
         scan->kind = STORED_SCAN_NONE;
         return stored_find(&scan->table, &scan->position, scan->buffer);
     case STORED_SCAN_ROWS:
-        if (scan->position == stored_count(&scan->table))
+        if (scan->position == stored_row_count(&scan->table))
             break;
         return memmove(scan->buffer, stored_at(&scan->table, scan->position++, scan->buffer),
                        scan->table.row_bytes);

@@ -95,7 +95,7 @@ const struct schema_field *stored_active_field(const struct schema_message *acti
 
 /* ---- sizes ---- */
 
-uint64_t stored_count(const struct stored_table *table) {
+uint64_t stored_row_count(const struct stored_table *table) {
     return table->rows != NULL ? runtime_generations_count(&table->rows->rows)
                                : runtime_table_count(table->entries);
 }
@@ -103,7 +103,7 @@ uint64_t stored_count(const struct stored_table *table) {
 struct stored_usage stored_usage(const struct stored_table *table) {
     const struct row_table *rows = table->rows;
     const struct table *newest = rows != NULL ? rows->rows.list[0].rows : table->entries;
-    struct stored_usage usage = {.rows = stored_count(table),
+    struct stored_usage usage = {.rows = stored_row_count(table),
                                  .bytes_per_row = newest->entry_bytes + (uint32_t)sizeof(uint32_t),
                                  .table_bytes = runtime_table_owned_bytes(newest)};
     for (uint32_t i = 1; rows != NULL && i < rows->rows.count; i++)
@@ -133,7 +133,7 @@ uint64_t stored_blob_bytes(const struct stored_table *table) {
     struct blob_sum sum = {0};
     if (table->stored == NULL || !table->stored->message->spans)
         return 0;
-    for (uint64_t i = stored_count(table); i-- > 0;) {
+    for (uint64_t i = stored_row_count(table); i-- > 0;) {
         sum.row = stored_at(table, i, buffer);
         schema_slots_each(table->stored->message, NULL, add_blob, &sum);
     }

@@ -51,7 +51,7 @@ struct stored_table stored_change_counter(const struct stored_table *table);
 const struct schema_field *stored_active_field(const struct schema_message *active,
                                                const struct schema_field *stored);
 
-uint64_t stored_count(const struct stored_table *table);
+uint64_t stored_row_count(const struct stored_table *table);
 
 struct stored_usage {
     uint64_t rows;
@@ -73,7 +73,7 @@ uint64_t stored_blob_bytes(const struct stored_table *table);
 const void *stored_find(const struct stored_table *table, const void *key,
                         uint64_t buffer[STORED_ROW_WORDS]);
 
-/* Row number `position`, which is below stored_count. The order is arbitrary, and changes with writes. */
+/* Row number `position`, which is below stored_row_count. The order is arbitrary, and changes with writes. */
 const void *stored_at(const struct stored_table *table, uint64_t position,
                       uint64_t buffer[STORED_ROW_WORDS]);
 

@@ -278,7 +278,7 @@ static double cost_with_sort(const struct candidate *candidate, const sqlite3_in
 
 static struct candidate choose(const struct sql_table *table, sqlite3_index_info *info) {
     const struct schema_table *schema = table->stored.stored;
-    const double rows = fmax((double)stored_count(&table->stored), ROWS_ASSUMED_MIN);
+    const double rows = fmax((double)stored_row_count(&table->stored), ROWS_ASSUMED_MIN);
     struct candidate best = {.plan.number = 0, .rows = 1, .cost = INDEX_ROW_COST};
     if (has_whole_key(table, info, &best.plan))
         return best;

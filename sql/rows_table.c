@@ -126,7 +126,7 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *desc
     if (plan.by_index)
         start_by_index(cursor, plan, values);
     else
-        cursor->end = stored_count(&cursor->table->stored);
+        cursor->end = stored_row_count(&cursor->table->stored);
     return cursor_next(base);
 }
 

@@ -42,7 +42,7 @@ static void write_frame(struct writer *writer, struct trace_frame frame) {
 
 static void write_table(struct writer *writer, const struct stored_table *table,
                         struct stored_buffer *encoded) {
-    uint64_t buffer[STORED_ROW_WORDS], count = stored_count(table);
+    uint64_t buffer[STORED_ROW_WORDS], count = stored_row_count(table);
     for (uint64_t i = 0; i < count; i++) {
         struct trace_frame frame = {.kind = TRACE_PUT, .other = table->lasting_id};
         frame.payload =
