@@ -136,6 +136,7 @@ static struct sql_column make_column(const struct sql_table *table,
 static bool make_name_unique(struct sql_column *columns, uint32_t index) {
     struct sql_column *column = &columns[index];
     for (uint32_t i = 0; i < index; i++) {
+        /* NOLINTNEXTLINE(clang-analyzer-core.NonNullParamChecker): every column has a name */
         if (strcasecmp(columns[i].name, column->name) != 0)
             continue;
         char *name;
