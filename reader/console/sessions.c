@@ -157,7 +157,7 @@ void console_sign_in(struct reader *reader, struct request *request) {
     else if (!token)
         request_reply_error(request, 400, "the body must be a JSON object with the member token");
     else if (strlen(token) >= ADMIN_TOKEN_BYTES || !request_check_token(request, token))
-        request_reply_error(request, 401, "that is not the token in the reader's admin-token-file");
+        request_reply_error(request, 401, "that is not the token of this reader");
     else
         start_session(request, token);
     json_decref(json);

@@ -20,6 +20,7 @@ from lib.process import wait_until
 from lib.reader import READER, Reader
 
 HERE = pathlib.Path(__file__).resolve().parent
+SHOTS = os.environ.get("SHOTS")
 TOKEN = "console-test-token-0123456789"
 SHOP = "shop.v1.Shop"
 MARKUP = '<img src=x onerror="alert(1)"><b>bold</b>'
@@ -86,7 +87,8 @@ class Stage:
         payments.daemon_threads = True
         threading.Thread(target=payments.serve_forever, daemon=True).start()
         services = cluster.workdir / "services"
-        services.write_text(f"[shop.v1.Payments]\nurl = http://{cluster.network.hosts['client']}:{payments.server_port}\ntimeout-ms = 600000\n")
+        url = f"http://{cluster.network.hosts['client']}:{payments.server_port}"
+        services.write_text(f"[shop.v1.Payments]\nurl = {url}\ntimeout-ms = 600000\n")
         cluster.compilers = dict.fromkeys(range(3), "tcc") if shutil.which("tcc") else {}
         cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services},
                            node_keys={**c.CALM, "admin-token-file": self.token_file, "admin-token-for": "data"})
@@ -139,7 +141,7 @@ class Stage:
                     self.call("Orders", {"customer": customer})
         self.loaded.set()
         self.loaded = threading.Event()
-        for _ in range(3 * running):
+        for _ in range(running * (3 if SHOTS else 1)):
             threading.Thread(target=shop, args=[self.loaded], daemon=True).start()
 
     def kill_leader(self):
@@ -162,7 +164,7 @@ class Stage:
 
 def run(cluster, scripts):
     stage = Stage(cluster)
-    settings = {"url": stage.reader.url, "token": TOKEN, "chromium": shutil.which("chromium"), "shots": os.environ.get("SHOTS")}
+    settings = {"url": stage.reader.url, "token": TOKEN, "chromium": shutil.which("chromium"), "shots": SHOTS}
     with subprocess.Popen(["node", scripts / "tour.mjs", json.dumps(settings)], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as tour:
         try:

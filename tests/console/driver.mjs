@@ -11,18 +11,32 @@ const VIEWPORT = { width: 1360, height: 860 };
 // The resolver rule keeps Chromium's own background requests on this machine.
 const browser = await chromium.launch({
   executablePath: settings.chromium,
-  args: ["--disable-gpu", "--disable-quic", "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"],
+  args: [
+    "--disable-gpu",
+    "--disable-software-rasterizer",
+    "--disable-smooth-scrolling",
+    "--disable-quic",
+    "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",
+  ],
 });
 export const context = await browser.newContext({
-  viewport: VIEWPORT, reducedMotion: "reduce", ignoreHTTPSErrors: true, permissions: ["clipboard-read", "clipboard-write"],
+  viewport: VIEWPORT,
+  reducedMotion: "reduce",
+  ignoreHTTPSErrors: true,
+  permissions: ["clipboard-read", "clipboard-write"],
 });
 context.setDefaultTimeout(Number(process.env.STEP_TIMEOUT_MS ?? 120_000));
 export const page = await context.newPage();
 
 let problems = [];
 let failures = 0;
+let expectedBefore = /$^/; // a request of one step may fail during the next
 page.on("pageerror", (error) => problems.push(`exception: ${error.stack}`));
-page.on("console", (message) => ["error", "warning"].includes(message.type()) && problems.push(`${message.text()} ${message.location().url}`));
+page.on(
+  "console",
+  (message) =>
+    ["error", "warning"].includes(message.type()) && problems.push(`${message.text()} ${message.location().url}`),
+);
 page.on("dialog", (alert) => problems.push(`a script opened a dialog: ${alert.message()}`) && alert.dismiss());
 
 /** Calls a method of Stage in console_browser.py. */
@@ -35,14 +49,21 @@ export async function stage(...request) {
 export async function step(name, body, expected = /$^/) {
   try {
     await body();
-    assert.deepEqual(problems.filter((text) => !(text.startsWith("Failed to load resource") && expected.test(text))), []);
-    console.error(`ok: ${name}`);
+    assert.deepEqual(
+      problems.filter(
+        (text) => !(text.startsWith("Failed to load resource") && (expected.test(text) || expectedBefore.test(text))),
+      ),
+      [],
+    );
+    console.error(`ok: ${name} (at ${process.uptime().toFixed(0)} s)`);
   } catch (error) {
     failures++;
-    console.error(`FAILED: ${name}\n${error.stack}\n${problems.join("\n")}\n${(await page.locator("body").innerText()).slice(0, 1500)}`);
+    console.error(
+      `FAILED: ${name}\n${error.stack}\n${problems.join("\n")}\n${(await page.locator("body").innerText()).slice(0, 1500)}`,
+    );
     await page.keyboard.press("Escape");
   }
-  problems = [];
+  [problems, expectedBefore] = [[], expected];
 }
 
 export async function finish() {
@@ -51,7 +72,11 @@ export async function finish() {
 }
 
 export const button = (name, scope = page) => scope.locator("button").filter({ hasText: new RegExp(`^${name}$`) });
-export const link = (name, scope = page) => scope.locator("a").filter({ hasText: new RegExp(`^${name}`) }).first();
+export const link = (name, scope = page) =>
+  scope
+    .locator("a")
+    .filter({ hasText: new RegExp(`^${name}`) })
+    .first();
 export const labeled = (name) => page.locator(`[aria-label="${name}"]`).first();
 export const field = (name) => page.locator(`label:has(> span:text-is("${name}")) > :is(input, select)`);
 export const dialog = page.locator("dialog");
@@ -67,10 +92,11 @@ export async function seeCount(locator, count) {
 }
 
 /** Opens a URL as a link does, without loading the page again. */
-export const go = (path) => page.evaluate((url) => {
-  history.pushState(null, "", url);
-  dispatchEvent(new PopStateEvent("popstate"));
-}, `/console/${path}`);
+export const go = (path) =>
+  page.evaluate((url) => {
+    history.pushState(null, "", url);
+    dispatchEvent(new PopStateEvent("popstate"));
+  }, `/console/${path}`);
 
 export async function download(name) {
   const [file] = await Promise.all([page.waitForEvent("download"), button(name).click()]);
@@ -79,7 +105,9 @@ export async function download(name) {
 
 /** Saves the screen in both themes, if screenshots were asked for. */
 export async function shot(name, fullPage = false) {
-  for (const theme of settings.shots ? ["dark", "light"] : []) {
+  if (!settings.shots) return;
+  await page.mouse.move(0, 0);
+  for (const theme of ["dark", "light"]) {
     await page.evaluate((value) => (document.documentElement.dataset.theme = value), theme);
     await page.screenshot({ path: `${settings.shots}/${name}-${theme}.png`, fullPage });
   }

@@ -3,7 +3,25 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import {
-  button, checkNarrow, context, dialog, download, field, finish, go, labeled, link, page, rows, see, seeCount, seeToast, settings, shot, stage, step,
+  button,
+  checkNarrow,
+  context,
+  dialog,
+  download,
+  field,
+  finish,
+  go,
+  labeled,
+  link,
+  page,
+  rows,
+  see,
+  seeCount,
+  seeToast,
+  settings,
+  shot,
+  stage,
+  step,
 } from "./driver.mjs";
 
 const heading = page.locator("h1");
@@ -19,17 +37,21 @@ async function openCall(id, state) {
   await see(state, heading);
 }
 
-await step("sign-in", async () => {
-  await page.goto(`${settings.url}/console/applications`);
-  await signIn("not-the-token-0123456789");
-  await see("not the token");
-  await shot("sign-in");
-  await signIn(settings.token);
-  await see("Applications", heading);
-  const [{ httpOnly, sameSite }] = await context.cookies();
-  assert.deepEqual([httpOnly, sameSite], [true, "Strict"]);
-  assert.ok(!(await page.evaluate(() => JSON.stringify([document.cookie, localStorage]))).includes(settings.token));
-}, /401.*sign-in/);
+await step(
+  "sign-in",
+  async () => {
+    await page.goto(`${settings.url}/console/applications`);
+    await signIn("not-the-token-0123456789");
+    await see("not the token");
+    await shot("sign-in");
+    await signIn(settings.token);
+    await see("Applications", heading);
+    const [{ httpOnly, sameSite }] = await context.cookies();
+    assert.deepEqual([httpOnly, sameSite], [true, "Strict"]);
+    assert.ok(!(await page.evaluate(() => JSON.stringify([document.cookie, localStorage]))).includes(settings.token));
+  },
+  /401.*sign-in/,
+);
 
 await step("empty states", async () => {
   await see("No application is deployed");
@@ -83,7 +105,7 @@ await step("tables", async () => {
   await checkNarrow("tables");
   await button("Next").click();
   await seeCount(orders, 19);
-  assert.equal(new Set([...firstPage, ...await ids()]).size, 69);
+  assert.equal(new Set([...firstPage, ...(await ids())]).size, 69);
   await button("Previous").click();
   await seeCount(orders, 50);
   assert.deepEqual(await ids(), firstPage);
@@ -91,69 +113,88 @@ await step("tables", async () => {
   await seeCount(rows("Result"), 69);
 });
 
-await step("SQL", async () => {
-  const run = async (sql) => {
-    await labeled("SQL statement").fill(sql);
-    await page.keyboard.press("Control+Enter");
-  };
-  await go("sql");
-  await button("Calls by stage").click();
-  await see(/Checkoutwaiting/, rows("Result"));
-  await page.locator("summary", { hasText: "shop_item" }).click();
-  await button("Select rows", page.locator("details[open]")).click();
-  await seeCount(rows("Result"), 9);
-  await run("-- The best customers\nselect c.email, count(*) as orders, sum(o.cents) / 100.0 as spent\nfrom shop_order o join shop_customer c on c.id = o.customer\n" +
-    "where o.stage != 'STAGE_CANCELLED'\ngroup by c.email order by spent desc limit 10");
-  await see("ada@example.com", rows("Result"));
-  await shot("sql");
-  await checkNarrow("sql");
-  await run("select 9007199254740993 as exact, '=1+1' as formula");
-  await see("9007199254740993", rows("Result"));
-  assert.match(await download("Download CSV"), /9007199254740993,"?'=1\+1/);
-  await run("select * from missing");
-  await see(/no such table/i, page.locator("[role=alert]"));
-  await labeled("SQL statement").fill("with recursive n(i) as (values (1) union all select i + 1 from n) select count(*) from n");
-  await button("Run").click();
-  await button("Cancel").click();
-  await see("The query was canceled");
-}, /400.*v1\/sql/);
+await step(
+  "SQL",
+  async () => {
+    const run = async (sql) => {
+      await labeled("SQL statement").fill(sql);
+      await page.keyboard.press("Control+Enter");
+    };
+    await go("sql");
+    await button("Calls by stage").click();
+    await see(/Checkoutwaiting/, rows("Result"));
+    await page.locator("summary", { hasText: "shop_item" }).click();
+    await button("Select rows", page.locator("details[open]")).click();
+    await seeCount(rows("Result"), 9);
+    await run(
+      "-- The best customers\nselect c.email, count(*) as orders, sum(o.cents) / 100.0 as spent\nfrom shop_order o join shop_customer c on c.id = o.customer\n" +
+        "where o.stage != 'STAGE_CANCELLED'\ngroup by c.email order by spent desc limit 10",
+    );
+    await see("ada@example.com", rows("Result"));
+    await shot("sql");
+    await checkNarrow("sql");
+    await run("select 9007199254740993 as exact, '=1+1' as formula");
+    await see("9007199254740993", rows("Result"));
+    assert.match(await download("Download CSV"), /9007199254740993,"?'=1\+1/);
+    await run("select * from missing");
+    await see(/no such table/i, page.locator("[role=alert]"));
+    await labeled("SQL statement").fill(
+      "with recursive n(i) as (values (1) union all select i + 1 from n) select count(*) from n",
+    );
+    await button("Run").click();
+    await button("Cancel").click();
+    await see("The query was canceled");
+  },
+  /400.*v1\/sql/,
+);
 
-await step("try", async () => {
-  const [body, response] = [labeled("Request body"), labeled("Response")];
-  await go("try/shop.v1.Shop/Buy");
-  assert.deepEqual(JSON.parse(await body.inputValue()), { customer: "0", sku: "", count: 0 });
-  await button("Send").click();
-  await see("no such customer", response);
-  await body.fill(JSON.stringify({ customer: customers[9], sku: "saffron", count: 2 }, null, 2));
-  await button("New key").click();
-  await button("Send").click();
-  await see(/shop.Item.*stock 2/, labeled("Changed rows"));
-  await see("sold 2 of saffron", labeled("Log lines"));
-  await shot("try");
-  await checkNarrow("try");
-  const first = await response.locator("pre").innerText();
-  await button("Send").click();
-  await see("The call changed no rows");
-  assert.equal(await response.locator("pre").innerText(), first, "a retry with the same key returns the first result");
+await step(
+  "try",
+  async () => {
+    const [body, response] = [labeled("Request body"), labeled("Response")];
+    await go("try/shop.v1.Shop/Buy");
+    assert.deepEqual(JSON.parse(await body.inputValue()), { customer: "0", sku: "", count: 0 });
+    await button("Send").click();
+    await see("no such customer", response);
+    await body.fill(JSON.stringify({ customer: customers[9], sku: "saffron", count: 2 }, null, 2));
+    await button("New key").click();
+    await button("Send").click();
+    await see(/shop.Item.*stock 2/, labeled("Changed rows"));
+    await see("sold 2 of saffron", labeled("Log lines"));
+    await shot("try");
+    await checkNarrow("try");
+    const first = await response.locator("pre").innerText();
+    await button("Send").click();
+    await see("The call changed no rows");
+    assert.equal(
+      await response.locator("pre").innerText(),
+      first,
+      "a retry with the same key returns the first result",
+    );
 
-  await body.fill(`{"sku": "it's"}`);
-  await field("Token").fill("typed-secret");
-  await button("Copy as curl").click();
-  await seeToast("Copied");
-  const curl = await page.evaluate(() => navigator.clipboard.readText());
-  assert.match(curl, /^curl 'http:.*:5000\/shop.v1.Shop\/Buy'.*Bearer \$TOKEN.*idempotency-key.*'\{"sku": "it'\\''s"\}'$/s);
-  await field("Token").fill("");
-  await button("Reset").click();
-  assert.match(await body.inputValue(), /"count": 0/);
+    await body.fill(`{"sku": "it's"}`);
+    await field("Token").fill("typed-secret");
+    await button("Copy as curl").click();
+    await seeToast("Copied");
+    const curl = await page.evaluate(() => navigator.clipboard.readText());
+    assert.match(
+      curl,
+      /^curl 'http:.*:5000\/shop.v1.Shop\/Buy'.*Bearer \$TOKEN.*idempotency-key.*'\{"sku": "it'\\''s"\}'$/s,
+    );
+    await field("Token").fill("");
+    await button("Reset").click();
+    assert.match(await body.inputValue(), /"count": 0/);
 
-  await link("Checkout").click();
-  await see("Shop/Checkout", labeled("Request"));
-  await body.fill(JSON.stringify({ customer: customers[9], sku: "cocoa", count: 4 }));
-  await button("Send").click();
-  await see("STAGE_PAID", response);
-  await response.locator("a").click();
-  await see("Completed", labeled("Timeline"));
-}, /404.*Shop\/Buy|404.*tasks\/outside/);
+    await link("Checkout").click();
+    await see("Shop/Checkout", labeled("Request"));
+    await body.fill(JSON.stringify({ customer: customers[9], sku: "cocoa", count: 4 }));
+    await button("Send").click();
+    await see("STAGE_PAID", response);
+    await response.locator("a").click();
+    await see("Completed", labeled("Timeline"));
+  },
+  /404.*Shop\/Buy|404.*tasks\/outside/,
+);
 
 await step("watch", async () => {
   await go("try/shop.v1.Shop/Orders");
@@ -167,95 +208,126 @@ await step("watch", async () => {
   await see("stopped", labeled("Response"));
 });
 
-await step("logs", async () => {
-  await link("Logs").click();
-  await see(markup, rows("Log lines"));
-  await shot("logs");
-  await checkNarrow("logs");
-  await field("Level").selectOption("warning");
-  await seeCount(rows("Log lines"), 2);
-  await link("Clear").click();
-  await field("Method").fill("shop.v1.Shop/Register");
-  await button("Filter").click();
-  await seeCount(rows("Log lines"), 11);
-  await button("Pause").click();
-  await stage("call", "Register", { email: "tony@example.com" });
-  await button("Resume").click();
-  await see("registered tony", rows("Log lines").first());
-  await rows("Log lines").first().locator("a[href*=calls]").click();
-  await see("shop.Customer", labeled("Timeline"));
-  await link("Log lines").click();
-  await seeCount(rows("Log lines"), 1);
-}, /404.*tasks\/show/);
+await step(
+  "logs",
+  async () => {
+    await link("Logs").click();
+    await see(markup, rows("Log lines"));
+    await shot("logs");
+    await checkNarrow("logs");
+    await field("Level").selectOption("warning");
+    await seeCount(rows("Log lines"), 3);
+    await link("Clear").click();
+    await field("Method").fill("shop.v1.Shop/Register");
+    await button("Filter").click();
+    await seeCount(rows("Log lines"), 11);
+    await button("Pause").click();
+    await stage("call", "Register", { email: "tony@example.com" });
+    await button("Resume").click();
+    await see("registered tony", rows("Log lines").first());
+    await rows("Log lines").first().locator("a[href*=calls]").click();
+    await see("shop.Customer", labeled("Timeline"));
+    await link("Log lines").click();
+    await seeCount(rows("Log lines"), 1);
+  },
+  /404.*tasks\/show/,
+);
 
-await step("timelines", async () => {
-  await link("Durable calls").click();
-  await see("undoing", rows("Durable calls"));
-  await seeCount(rows("Durable calls"), 7);
-  await shot("calls");
-  await checkNarrow("calls");
-  await labeled("Call or transaction ID").fill(paid);
-  await button("Open").click();
-  await see(/Started.*shop.Order.*Repeated \d+ more times.*Payments\/Pay.*Completed.*rcpt-/s, labeled("Timeline"));
-  await shot("call-completed", true);
-  const entries = page.locator(".timeline li");
-  const folded = await entries.count();
-  await page.locator(".fold").click();
-  await entries.nth(folded + 8).waitFor();
+await step(
+  "timelines",
+  async () => {
+    await link("Durable calls").click();
+    await see("undoing", rows("Durable calls"));
+    await seeCount(rows("Durable calls"), 7);
+    await shot("calls");
+    await checkNarrow("calls");
+    await labeled("Call or transaction ID").fill(paid);
+    await button("Open").click();
+    await see(/Started.*shop.Order.*Repeated \d+ more times.*Payments\/Pay.*Completed.*rcpt-/s, labeled("Timeline"));
+    await shot("call-completed", true);
+    const entries = page.locator(".timeline li");
+    const folded = await entries.count();
+    await page.locator(".fold").click();
+    await entries.nth(folded + 8).waitFor();
 
-  await openCall(refused, "undoing");
-  await see("card refused", labeled("Timeline"));
-  await see("Payments/Refund", labeled("Open external calls"));
-  await shot("call-compensating", true);
-  await checkNarrow("call");
-  await button("Retry").click();
-  await seeToast(refused);
-  await button("Skip…").click();
-  await see("counts as done", dialog);
-  await button("Skip step").click();
-  await see("failed_precondition", heading);
-  await see(/skip.*Shop\/Release.*STAGE_CANCELLED/s, labeled("Timeline"));
-  await go("calls/12345");
-  await see("No such call");
-}, /404.*tasks\/(show|outside)/);
+    await openCall(refused, "undoing");
+    await see("card refused", labeled("Timeline"));
+    await see("Payments/Refund", labeled("Open external calls"));
+    await shot("call-compensating", true);
+    await checkNarrow("call");
+    await button("Retry").click();
+    await seeToast(refused);
+    await button("Skip…").click();
+    await see("counts as done", dialog);
+    await button("Skip step").click();
+    await see("failed_precondition", heading);
+    await see(/skip.*STAGE_CANCELLED.*Failed/s, labeled("Timeline"));
+    await go("calls/12345");
+    await see("No such call");
+  },
+  /404.*tasks\/(show|outside)/,
+);
 
-await step("applications", async () => {
-  await stage("upload_risky_version");
-  await link("Applications").click();
-  await see(/v1active.*3 of 36$/, rows("Versions"));
-  await see(/^Order7\d/, rows("Tables"));
-  await see("index by_customer (customer, id)", labeled("Schema"));
-  await link("new", labeled("Versions")).click();
-  await see(/Shop\/Stock.*staff/, rows("Methods"));
-  await button("Activate…").click();
-  await see("STAGE_OPEN", dialog);
-  const boxes = dialog.locator("input");
-  assert.equal(await boxes.count(), 2);
-  await boxes.first().check();
-  assert.ok(await button("Activate", dialog).isDisabled(), "each flag needs its own confirmation");
-  await shot("activate");
-  await boxes.last().check();
-  await button("Activate", dialog).click();
-  await seeToast("Activated");
-  await see("v2active", rows("Versions"));
-  await shot("applications", true);
-  await checkNarrow("applications");
-  await link("Shop/Stock").click();
-  await button("Send").click();
-  await see("unauthenticated", labeled("Response"));
-  assert.equal(await button("Sign out").count(), 1, "the gateway's 401 does not end the session");
-}, /401.*Shop\/Stock/);
+await step(
+  "applications",
+  async () => {
+    await stage("upload_risky_version");
+    await link("Applications").click();
+    await see(/v1active.*3 of 36$/, rows("Versions"));
+    await see(/^Order7\d/, rows("Tables"));
+    await see("index by_customer (customer, id)", labeled("Schema"));
+    await link("new", labeled("Versions")).click();
+    await see(/Shop\/Stock.*staff/, rows("Methods"));
+    await button("Activate…").click();
+    await see("STAGE_OPEN", dialog);
+    const boxes = dialog.locator("input");
+    assert.equal(await boxes.count(), 2);
+    await boxes.first().check();
+    assert.ok(await button("Activate", dialog).isDisabled(), "each flag needs its own confirmation");
+    await shot("activate");
+    await boxes.last().check();
+    await button("Activate", dialog).click();
+    await seeToast("Activated");
+    await see("v2active", rows("Versions"));
+    await shot("applications", true);
+    await checkNarrow("applications");
+    await link("Shop/Stock").click();
+    await button("Send").click();
+    await see("unauthenticated", labeled("Response"));
+    assert.equal(await button("Sign out").count(), 1, "the gateway's 401 does not end the session");
+  },
+  /401.*Shop\/Stock/,
+);
 
 await step("a page of another origin", async () => {
-  const server = createServer((_, response) => response.writeHead(200, { "content-type": "text/html" }).end(`<iframe src="${settings.url}/"></iframe>`));
+  const server = createServer((_, response) =>
+    response.writeHead(200, { "content-type": "text/html" }).end(`<iframe src="${settings.url}/"></iframe>`),
+  );
   await once(server.listen(0, "127.0.0.1"), "listening");
   const foreign = await context.newPage();
   await foreign.goto(`http://127.0.0.1:${server.address().port}/`);
-  const outcomes = await foreign.evaluate(({ url, id }) => Promise.all([
-    ...[0, 1, 2].map((node) => fetch(`${url}/console/api/nodes/${node}/v1/tasks/change`,
-      { method: "POST", mode: "no-cors", credentials: "include", body: `change=cancel&nonce=7&id=${id}` })),
-    fetch(`${url}/v1/tables`, { credentials: "include" }),
-  ].map((request) => request.then((response) => response.status, () => 0))), { url: settings.url, id: waiting[0] });
+  const outcomes = await foreign.evaluate(
+    ({ url, id }) =>
+      Promise.all(
+        [
+          ...[0, 1, 2].map((node) =>
+            fetch(`${url}/console/api/nodes/${node}/v1/tasks/change`, {
+              method: "POST",
+              mode: "no-cors",
+              credentials: "include",
+              body: `change=cancel&nonce=7&id=${id}`,
+            }),
+          ),
+          fetch(`${url}/v1/tables`, { credentials: "include" }),
+        ].map((request) =>
+          request.then(
+            (response) => response.status,
+            () => 0,
+          ),
+        ),
+      ),
+    { url: settings.url, id: waiting[0] },
+  );
   assert.deepEqual(outcomes, [0, 0, 0, 0]);
   assert.notEqual(await foreign.frames()[1].title(), "maroon");
   await foreign.close();
@@ -282,6 +354,8 @@ await step("changing one call, by keyboard", async () => {
   await button("Move…").click();
   await button("Move call").click();
   await see("v2", labeled("Details"));
+  await see(/move.*STAGE_CANCELLED.*Failed/s, labeled("Timeline")); // the new run finds its order ID taken
+  await shot("call-moved", true);
 });
 
 await step("shortcuts and themes", async () => {
@@ -314,7 +388,8 @@ await step("cluster", async () => {
   await see("Healthy", labeled("Status"));
   await see(/[1-9][\d.]* tx\/s.*[1-9][\d.]* epochs\/s/, labeled("Flows"));
   await see(/\d [µm]?s/, labeled("Commit latency"));
-  if (settings.shots) await page.locator(".chart").first().locator(".readout").nth(12).waitFor({ state: "attached" });
+  if (settings.shots)
+    await page.locator(".chart").first().locator(".readout").nth(12).waitFor({ state: "attached", timeout: 120_000 });
   await shot("cluster");
   await shot("cluster-full", true);
   await checkNarrow("cluster");
@@ -323,54 +398,71 @@ await step("cluster", async () => {
   await rows("Recent epochs").first().waitFor();
 });
 
-await step("the leader is killed", async () => {
-  const old = await stage("kill_leader");
-  await see(`Node ${old} is down`, labeled("Alarms"));
-  await see(new RegExp(`Node [^${old}]leader`), rows("Nodes"));
-  await see("Degraded", labeled("Status"));
-  await shot("cluster-degraded");
-  await stage("load", false);
+await step(
+  "the leader is killed",
+  async () => {
+    const old = await stage("kill_leader");
+    await see(`Node ${old} is down`, labeled("Alarms"));
+    await see(new RegExp(`Node [^${old}]leader`), rows("Nodes"));
+    await see("Degraded", labeled("Status"));
+    await shot("cluster-degraded");
+    await stage("load", false);
 
-  await go("calls?method=shop.v1.Shop");
-  for (const [label, done, stageAfter] of [["Pause", "Paused", "paused"], ["Resume", "Resumed", "waiting"], ["Cancel", "Canceled", null]]) {
-    await labeled(`${label} all matching calls`).click();
-    await see(`${label} 5 calls?`, dialog);
-    if (!stageAfter) await shot("bulk");
-    await button(`${label} 5 calls`).click();
-    await seeToast(`${done} 5 calls`);
-    await see(stageAfter ?? "No calls match", stageAfter ? rows("Durable calls") : labeled("Calls"));
-  }
-  await field("Stage").selectOption("ended");
-  await see("canceled", rows("Durable calls"));
-  await field("Idle for").selectOption("3600");
-  await see("No calls match");
-  await stage("ctl", "task", "pause", "--all", "--yes");
-  await button("Resume all…").click();
-  await button("Resume all", dialog).click();
-  await seeCount(button("Resume all…"), 0);
-}, /502.*api\/nodes/);
+    await go("calls?method=shop.v1.Shop");
+    for (const label of ["Retry", "Move"]) {
+      await labeled(`${label} all matching calls`).click();
+      await see(`${label} 4 calls?`, dialog);
+      await button("Close").click();
+    }
+    for (const [label, done, stageAfter] of [
+      ["Pause", "Paused", "paused"],
+      ["Resume", "Resumed", "waiting"],
+      ["Cancel", "Canceled", null],
+    ]) {
+      await labeled(`${label} all matching calls`).click();
+      await see(`${label} 4 calls?`, dialog);
+      if (!stageAfter) await shot("bulk");
+      await button(`${label} 4 calls`).click();
+      await seeToast(`${done} 4 calls`);
+      await see(stageAfter ?? "No calls match", stageAfter ? rows("Durable calls") : labeled("Calls"));
+    }
+    await field("Stage").selectOption("ended");
+    await see("canceled", rows("Durable calls"));
+    await field("Idle for").selectOption("3600");
+    await see("No calls match");
+    await stage("ctl", "task", "pause", "--all", "--yes");
+    await button("Resume all…").click();
+    await button("Resume all", dialog).click();
+    await seeCount(button("Resume all…"), 0);
+  },
+  /502.*api\/nodes/,
+);
 
-await step("the nodes and the reader are gone", async () => {
-  await stage("kill_nodes");
-  await go("tables/shop_item");
-  await see("are as of epoch", page.locator(".banner"));
-  await see(/vanilla.*stale/s);
-  await shot("stale");
-  await link("Durable calls").click();
-  await button("Try again").click();
-  await see("does not respond", page.locator("[role=alert]"));
-  await stage("kill_reader");
-  await see("The reader does not respond", page.locator(".banner"));
-  await stage("start_bare_reader");
-  await see("Your session has ended");
-  await signIn(settings.token);
-  await see("are not available", page.locator(".banner"));
-  await link("Try").click();
-  await see("This reader has no gateway");
-  await shot("loading-no-gateway");
-  await button("Sign out").click();
-  await see("Sign in", heading);
-  assert.deepEqual(await context.cookies(), []);
-}, /50[23]|401|ERR_(CONNECTION|EMPTY)/);
+await step(
+  "the nodes and the reader are gone",
+  async () => {
+    await stage("kill_nodes");
+    await go("tables/shop_item");
+    await see("are as of epoch", page.locator(".banner"));
+    await see(/vanilla.*stale/s);
+    await shot("stale");
+    await link("Durable calls").click();
+    await button("Try again").click();
+    await see("does not respond", page.locator("[role=alert]"));
+    await stage("kill_reader");
+    await see("The reader does not respond", page.locator(".banner"));
+    await stage("start_bare_reader");
+    await see("Your session has ended");
+    await signIn(settings.token);
+    await see("are not available", page.locator(".banner"));
+    await link("Try").click();
+    await see("This reader has no gateway");
+    await shot("loading-no-gateway");
+    await button("Sign out").click();
+    await see("Sign in", heading);
+    assert.deepEqual(await context.cookies(), []);
+  },
+  /50[23]|401|ERR_(CONNECTION|EMPTY)/,
+);
 
 await finish();

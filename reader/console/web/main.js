@@ -26,8 +26,12 @@ function showScreen(movesFocus) {
   document.title = [args.at(-1), screen?.title, "maroon"].filter(Boolean).join(" · ");
   frame.markScreen(name);
   frame.content.replaceChildren();
-  patch(frame.content, screen ? screen.draw({ args, query, signal: showing.signal })
-    : h("div.card", emptyState("search", "No such page", h("a", { href: href(["cluster"]) }, "Go to the cluster"))));
+  patch(
+    frame.content,
+    screen
+      ? screen.draw({ args, query, signal: showing.signal })
+      : h("div.card", emptyState("search", "No such page", h("a", { href: href(["cluster"]) }, "Go to the cluster"))),
+  );
   // A filter keeps the focus. Otherwise the heading gets it, so that screen readers announce the new screen.
   if (movesFocus) (document.getElementById(focusedId ?? "") ?? document.querySelector("h1"))?.focus();
 }
@@ -41,7 +45,12 @@ async function start(expired = false) {
   try {
     await loadSession();
   } catch (error) {
-    document.body.replaceChildren(h("main.sign-in", errorState(error, () => start())));
+    document.body.replaceChildren(
+      h(
+        "main.sign-in",
+        errorState(error, () => start()),
+      ),
+    );
     return;
   }
   if (session.canRead) frame = createFrame(framing.signal, () => start());

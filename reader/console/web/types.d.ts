@@ -46,6 +46,7 @@ export interface Table {
   name: string;
   application?: string;
   table?: string;
+  version?: string | null;
   system: boolean;
   hidden: boolean;
   rows?: string;
@@ -72,12 +73,17 @@ export interface LogLine {
   call: string;
   method: string;
   level: string;
-  kind: string;
-  code?: string;
   text: string;
 }
 
-export type RowEvent = { type: "row"; op: string; table: string; row?: object; key?: object; rowBytes?: string | number };
+export type RowEvent = {
+  type: "row";
+  op: string;
+  table: string;
+  row?: object;
+  key?: object;
+  rowBytes?: string | number;
+};
 
 export type HistoryEvent = { epoch: string; timeUs: string; code?: string; message?: string } & (
   | { type: "created"; method: string; parent?: string }

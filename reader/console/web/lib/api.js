@@ -18,7 +18,9 @@ export const session = { nodes: [], gateway: null, hasToken: false, signedIn: fa
 /** @param {Query} query Empty values are left out. */
 export function queryString(query) {
   const pairs = Object.entries(query).filter(([, value]) => value !== undefined && value !== null && value !== "");
-  return pairs.map(([name, value], i) => `${i ? "&" : "?"}${encodeURIComponent(name)}=${encodeURIComponent(String(value))}`).join("");
+  return pairs
+    .map(([name, value], i) => `${i ? "&" : "?"}${encodeURIComponent(name)}=${encodeURIComponent(String(value))}`)
+    .join("");
 }
 
 /** @param {Response} response */
@@ -39,7 +41,12 @@ export async function send(path, init = {}) {
   const headers = new Headers({ ...init.headers, "maroon-console": localStorage.getItem(KEY_ITEM) ?? "1" });
   const response = await fetch(path, { ...init, headers, cache: "no-store" }).catch((error) => {
     if (error.name === "AbortError") throw error;
-    throw new ApiError(0, error.name === "TimeoutError" ? "The request timed out." : "The reader does not respond. Check that maroon-reader is running.");
+    throw new ApiError(
+      0,
+      error.name === "TimeoutError"
+        ? "The request timed out."
+        : "The reader does not respond. Check that maroon-reader is running.",
+    );
   });
   if (response.status === 401 && !response.headers.has("maroon-relayed") && path !== "/console/api/sign-in") {
     dispatchEvent(new Event("signin-needed"));
@@ -61,7 +68,12 @@ export async function getJson(path, query = {}, signal = undefined) {
 
 /** @param {string} path @param {unknown} body @param {AbortSignal} [signal] */
 export function postJson(path, body, signal) {
-  return sendOk(path, { method: "POST", headers: { "content-type": "application/json" }, body: JSON.stringify(body), signal });
+  return sendOk(path, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+    signal,
+  });
 }
 
 export async function loadSession() {

@@ -8,8 +8,27 @@
  * @typedef {{messages: Message[], enums: {name: string, values: string[]}[], methods: Method[]}} Schema
  */
 
-const SCALARS = ["", "double", "float", "int64", "uint64", "int32", "fixed64", "fixed32", "bool", "string", "group", "", "bytes", "uint32", "",
-  "sfixed32", "sfixed64", "sint32", "sint64"];
+const SCALARS = [
+  "",
+  "double",
+  "float",
+  "int64",
+  "uint64",
+  "int32",
+  "fixed64",
+  "fixed32",
+  "bool",
+  "string",
+  "group",
+  "",
+  "bytes",
+  "uint32",
+  "",
+  "sfixed32",
+  "sfixed64",
+  "sint32",
+  "sint64",
+];
 const OPTION = 50700; // maroon/options.proto numbers its options from 50701
 
 /** The fields of one encoded message, by number. */
@@ -36,7 +55,8 @@ class Wire {
   }
 
   /** @param {number} number */
-  #chunks = (number) => this.#fields.flatMap(([own, value]) => (own === number && typeof value !== "number" ? [value] : []));
+  #chunks = (number) =>
+    this.#fields.flatMap(([own, value]) => (own === number && typeof value !== "number" ? [value] : []));
   /** @param {number} number */
   integer = (number) => Number(this.#fields.findLast(([own]) => own === number)?.[1] ?? 0);
   /** @param {number} number */
@@ -64,20 +84,23 @@ function readField(field, message) {
     name: field.text(1),
     number: field.integer(3),
     type: entry ? `map<${entry.list(2).map(typeOf).join(", ")}>` : label + typeOf(field),
-    limit: [maxCount && `${maxCount} items`, maxBytes && `${maxBytes} bytes`].filter(Boolean).join(", "),
+    limit: [maxCount, maxBytes && `${maxBytes} bytes`].filter(Boolean).join(", "),
   };
 }
 
 /** @param {Wire[]} messages @param {Wire[]} enums @param {string} scope @param {Schema} schema */
 function addTypes(messages, enums, scope, schema) {
-  for (const type of enums) schema.enums.push({ name: scope + type.text(1), values: type.list(2).map((value) => value.text(1)) });
+  for (const type of enums)
+    schema.enums.push({ name: scope + type.text(1), values: type.list(2).map((value) => value.text(1)) });
   for (const message of messages.filter((type) => !type.message(7).integer(7))) {
     const table = message.message(7).message(OPTION + 1);
     schema.messages.push({
       name: scope + message.text(1),
       fields: message.list(2).map((field) => readField(field, message)),
       key: table.texts(1),
-      indexes: table.list(2).map((index) => ({ name: index.text(1), fields: index.texts(2), unique: Boolean(index.integer(3)) })),
+      indexes: table
+        .list(2)
+        .map((index) => ({ name: index.text(1), fields: index.texts(2), unique: Boolean(index.integer(3)) })),
       expires: table.text(6),
     });
     addTypes(message.list(3), message.list(4), `${scope}${message.text(1)}.`, schema);
@@ -114,6 +137,9 @@ export function decodeSchema(base64) {
     addTypes(file.list(4), file.list(5), "", schema);
   }
   const own = files.at(-1);
-  schema.methods = own?.list(6).flatMap((service) => service.list(2).map((method) => readMethod(method, service, `${own.text(2)}.`))) ?? [];
+  schema.methods =
+    own
+      ?.list(6)
+      .flatMap((service) => service.list(2).map((method) => readMethod(method, service, `${own.text(2)}.`))) ?? [];
   return schema;
 }

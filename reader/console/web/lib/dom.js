@@ -19,7 +19,9 @@ function listen(element, byType) {
 function toNodes(child) {
   if (Array.isArray(child)) return child.flatMap(toNodes);
   if (child instanceof Node) return [child];
-  return child === null || child === undefined || child === false || child === "" ? [] : [document.createTextNode(String(child))];
+  return child === null || child === undefined || child === false || child === ""
+    ? []
+    : [document.createTextNode(String(child))];
 }
 
 /** @param {HTMLElement | SVGElement} element @param {string[]} classes @param {(Props | Child)[]} content */
@@ -31,7 +33,8 @@ function fill(element, classes, content) {
     if (value === false || value === null || value === undefined) continue;
     if (typeof value === "function") byType[name.slice(2)] = /** @type {(event: Event) => void} */ (value);
     else if (name === "class") classes.push(String(value));
-    else if (name === "style") element.style.cssText = String(value); // the CSP forbids the attribute, but not the CSSOM
+    else if (name === "style")
+      element.style.cssText = String(value); // the CSP forbids the attribute, but not the CSSOM
     else element.setAttribute(name, value === true ? "" : String(value));
   }
   if (classes.length) element.setAttribute("class", classes.join(" "));
@@ -64,7 +67,10 @@ const keyOf = (node) => (node instanceof Element ? node.getAttribute("data-key")
 
 /** @param {Node} old @param {Node} next */
 function update(old, next) {
-  if (!(old instanceof HTMLElement || old instanceof SVGElement) || !(next instanceof HTMLElement || next instanceof SVGElement)) {
+  if (
+    !(old instanceof HTMLElement || old instanceof SVGElement) ||
+    !(next instanceof HTMLElement || next instanceof SVGElement)
+  ) {
     if (old.nodeValue !== next.nodeValue) old.nodeValue = next.nodeValue;
     return;
   }
@@ -82,6 +88,7 @@ function update(old, next) {
 /**
  * Makes the children of `parent` equal to `content` while keeping existing nodes, so that focus, selection, scroll positions and
  * animations survive a refresh. Nodes are matched by their data-key attribute, or else by position.
+ * The content must be newly built: its nodes are taken apart, and cannot be passed again.
  * @param {Element} parent @param {Child[]} content
  */
 export function patch(parent, ...content) {

@@ -10,7 +10,9 @@ export async function* readEvents(response) {
     const blocks = (pending + value).split("\n\n");
     pending = blocks.pop() ?? "";
     for (const block of blocks) {
-      const fields = Object.fromEntries([...block.matchAll(/(?<=^|\n)(event|id|data): ?([^\n]*)/g)].map(([, name, text]) => [name, text]));
+      const fields = Object.fromEntries(
+        [...block.matchAll(/(?<=^|\n)(event|id|data): ?([^\n]*)/g)].map(([, name, text]) => [name, text]),
+      );
       if ("data" in fields) yield { event: fields.event ?? "", id: fields.id ?? "", data: fields.data };
     }
   }

@@ -10,7 +10,8 @@ export const plural = (count, noun) => `${integer(count)} ${noun}${BigInt(count)
 const short = (value) => String(Number(value.toFixed(value < 10 ? 1 : 0)));
 
 /** An approximate figure, such as 12.3K. @param {number} value */
-export const compact = (value) => (value < 1000 ? short(value) : value.toLocaleString("en-US", { notation: "compact", maximumSignificantDigits: 3 }));
+export const compact = (value) =>
+  value < 1000 ? short(value) : value.toLocaleString("en-US", { notation: "compact", maximumSignificantDigits: 3 });
 
 /** @param {string | number} count */
 export function bytes(count) {
@@ -19,7 +20,13 @@ export function bytes(count) {
 }
 
 /** @type {[string, number][]} */
-const UNITS = [["d", 86400e6], ["h", 3600e6], ["min", 60e6], ["s", 1e6], ["ms", 1e3]];
+const UNITS = [
+  ["d", 86400e6],
+  ["h", 3600e6],
+  ["min", 60e6],
+  ["s", 1e6],
+  ["ms", 1e3],
+];
 
 /** @param {number} us */
 export function duration(us) {
@@ -50,4 +57,7 @@ export const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1)
 
 /** Shows control characters, and those that change the direction of text, as escapes. @param {string} text */
 export const visible = (text) =>
-  text.replace(/(?![\n\t])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`);
+  text.replace(
+    /(?![\n\t])[\p{Cc}\u202a-\u202e\u2066-\u2069]/gu,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );

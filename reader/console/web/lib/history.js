@@ -26,7 +26,11 @@ export class History {
   async #fetch() {
     for (let more = true; more;) {
       /** @type {{events: HistoryEvent[], epoch: string, cursor: string, more: boolean}} */
-      const page = await getJson(`/v1/calls/${encodeURIComponent(this.id)}/history`, { after: this.#cursor, limit: 5000 }, this.signal);
+      const page = await getJson(
+        `/v1/calls/${encodeURIComponent(this.id)}/history`,
+        { after: this.#cursor, limit: 5000 },
+        this.signal,
+      );
       if (page.events.length) this.events = this.events.concat(page.events).slice(-EVENTS_MAX);
       [this.epoch, this.#cursor, more] = [BigInt(page.epoch), page.cursor, page.more];
     }

@@ -14,7 +14,9 @@ export function parseMetrics(text) {
  */
 export function growth(before, after, prefix) {
   if (!before || !after) return [];
-  return [...after].filter(([series]) => series.startsWith(prefix)).map(([series, value]) => [series, Math.max(0, value - (before.get(series) ?? 0))]);
+  return [...after]
+    .filter(([series]) => series.startsWith(prefix))
+    .map(([series, value]) => [series, Math.max(0, value - (before.get(series) ?? 0))]);
 }
 
 /**
@@ -27,7 +29,8 @@ export function quantileUs(before, after, name, quantile) {
   let [lower, below] = [0, 0];
   for (const [series, count] of rank ? buckets : []) {
     const upper = Number(series.split('"')[1]) * 1e6;
-    if (count >= rank) return Number.isFinite(upper) ? lower + ((upper - lower) * (rank - below)) / (count - below) : lower;
+    if (count >= rank)
+      return Number.isFinite(upper) ? lower + ((upper - lower) * (rank - below)) / (count - below) : lower;
     [lower, below] = [upper, count];
   }
   return null;

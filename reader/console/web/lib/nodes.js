@@ -20,7 +20,11 @@ const isUnavailable = (error) => error instanceof ApiError && error.status >= 50
  * @template T @param {string} path @returns {Promise<(T | Error)[]>}
  */
 export function askAll(path) {
-  return Promise.all(session.nodes.map((_, place) => getJson(nodePath(place, path), {}, AbortSignal.timeout(POLL_TIMEOUT_MS)).catch((error) => error)));
+  return Promise.all(
+    session.nodes.map((_, place) =>
+      getJson(nodePath(place, path), {}, AbortSignal.timeout(POLL_TIMEOUT_MS)).catch((error) => error),
+    ),
+  );
 }
 
 /** Drops the errors, but throws one if no node responded. @template T @param {(T | Error)[]} results @returns {T[]} */
@@ -85,5 +89,8 @@ export async function command(path, query) {
     }
     await sleep(pauseMs);
   }
-  throw new ApiError(504, "The command has no result after 30 s, and may still take effect. Check that the cluster has a leader, and that the reader's --admin includes it.");
+  throw new ApiError(
+    504,
+    "The command has no result after 30 s, and may still take effect. Check that the cluster has a leader, and that the reader's --admin includes it.",
+  );
 }

@@ -3,7 +3,8 @@
 import { queryString } from "./api.js";
 
 /** @param {string[]} segments @param {Query} [query] */
-export const href = (segments, query = {}) => `/console/${segments.map(encodeURIComponent).join("/")}${queryString(query)}`;
+export const href = (segments, query = {}) =>
+  `/console/${segments.map(encodeURIComponent).join("/")}${queryString(query)}`;
 
 /** @param {string} segment */
 function decode(segment) {

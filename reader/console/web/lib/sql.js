@@ -9,7 +9,9 @@ export const quoteName = (name) => `"${name.replaceAll('"', '""')}"`;
 export async function loadTables(signal) {
   /** @type {{tables: Table[]}} */
   const { tables } = await getJson("/v1/tables", {}, signal);
-  return tables.toSorted((a, b) => Number(a.system) - Number(b.system) || a.name.localeCompare(b.name));
+  /** Deployed applications come before built-in ones. @param {Table} table */
+  const rank = (table) => (table.system ? 2 : Number(table.version) > 0 ? 0 : 1);
+  return tables.toSorted((a, b) => rank(a) - rank(b) || a.name.localeCompare(b.name));
 }
 
 /** A query that fails late aborts its response, whose last bytes may have the message. @param {Response} response */
@@ -23,7 +25,7 @@ async function readResult(response) {
     if (error instanceof DOMException && error.name === "AbortError") throw error;
     const tail = await new Blob(chunks).slice(-2048).text();
     const [, json, plain] = /"error": ?("(?:[^"\\]|\\.)*")\}\s*$|\ufffd([^\ufffd]+)$/.exec(tail) ?? [];
-    throw new ApiError(500, json ? JSON.parse(json) : plain ?? "The query failed after it had returned some rows.");
+    throw new ApiError(500, json ? JSON.parse(json) : (plain ?? "The query failed after it had returned some rows."));
   }
   return new Blob(chunks, { type: response.headers.get("content-type") ?? "" });
 }

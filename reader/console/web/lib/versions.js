@@ -18,7 +18,10 @@ export async function loadVersions() {
       const error = copies.find((copy) => copy?.error)?.error ?? null;
       return { ...version, error, readyNodes: copies.filter((copy) => copy?.ready).length, nodes: lists.length };
     })
-    .sort((a, b) => Number(b.status === "active") - Number(a.status === "active") || Number(b.changedUs) - Number(a.changedUs));
+    .sort(
+      (a, b) =>
+        Number(b.status === "active") - Number(a.status === "active") || Number(b.changedUs) - Number(a.changedUs),
+    );
 }
 
 /** @type {Map<string, Schema>} */

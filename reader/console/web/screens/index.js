@@ -17,6 +17,12 @@ export const SCREENS = [
   { name: "try", title: "Try", icon: "play", key: "r", draw: tryScreen },
   { name: "tables", title: "Tables", icon: "table", key: "t", draw: tablesScreen },
   { name: "sql", title: "SQL", icon: "terminal", key: "s", draw: sqlScreen },
-  { name: "calls", title: "Durable calls", icon: "clock", key: "d", draw: (route) => (route.args.length ? callDetail : callList)(route) },
+  {
+    name: "calls",
+    title: "Durable calls",
+    icon: "clock",
+    key: "d",
+    draw: (route) => (route.args.length ? callDetail : callList)(route),
+  },
   { name: "logs", title: "Logs", icon: "lines", key: "l", draw: logsScreen },
 ];

@@ -23,10 +23,25 @@ async function showReaderState(indicator, banner) {
     return;
   }
   const stale = status.state === "following";
-  patch(indicator, h("i.dot", { class: status.ready ? "good" : "warn" }), status.ready ? `Epoch ${integer(status.epoch)}` : stale ? "Stale" : capitalize(status.state));
-  patch(banner, !status.ready && notice("warn",
-    h("strong", stale ? `Tables, SQL, timelines and logs are as of epoch ${integer(status.epoch)}. ` : "Tables, SQL, timelines and logs are not available. "),
-    `${capitalize(status.notReady ?? status.state)}.`));
+  patch(
+    indicator,
+    h("i.dot", { class: status.ready ? "good" : "warn" }),
+    status.ready ? `Epoch ${integer(status.epoch)}` : stale ? "Stale" : capitalize(status.state),
+  );
+  patch(
+    banner,
+    !status.ready &&
+      notice(
+        "warn",
+        h(
+          "strong",
+          stale
+            ? `Tables, SQL, timelines and logs are as of epoch ${integer(status.epoch)}. `
+            : "Tables, SQL, timelines and logs are not available. ",
+        ),
+        `${capitalize(status.notReady ?? status.state)}.`,
+      ),
+  );
 }
 
 /** @param {AbortSignal} signal @param {() => unknown} restart Called when the session has changed. */
@@ -37,17 +52,34 @@ export function createFrame(signal, restart) {
   const content = h("div.stack");
   const main = h("main", { tabindex: -1 }, banner, content);
   const plain = { class: "plain" };
-  const element = h("div.frame",
+  const element = h(
+    "div.frame",
     h("button.skip", { type: "button", onclick: () => main.focus() }, "Skip to content"),
-    h("aside.sidebar", h("a", { href: href(["cluster"]) }, brand()), links, h("div.sidebar-end",
-      session.signedIn ? button("Sign out", "exit", () => signOut().then(restart, (error) => toast("bad", messageOf(error))), plain)
-        : session.hasToken && button("Sign in", "key", async () => await signInDialog() && restart(), plain),
-      button("Switch theme", "theme", toggleTheme, plain), button("Shortcuts", "keyboard", showShortcuts, plain), indicator)),
-    main);
+    h(
+      "aside.sidebar",
+      h("a", { href: href(["cluster"]) }, brand()),
+      links,
+      h(
+        "div.sidebar-end",
+        session.signedIn
+          ? button("Sign out", "exit", () => signOut().then(restart, (error) => toast("bad", messageOf(error))), plain)
+          : session.hasToken && button("Sign in", "key", async () => (await signInDialog()) && restart(), plain),
+        button("Switch theme", "theme", toggleTheme, plain),
+        button("Shortcuts", "keyboard", showShortcuts, plain),
+        indicator,
+      ),
+    ),
+    main,
+  );
   repeat(signal, 2000, () => showReaderState(indicator, banner));
 
   /** @param {string} current */
-  const markScreen = (current) => patch(links, SCREENS.map(({ name, title, icon: iconName }) =>
-    h("a", { href: href([name]), "aria-current": name === current && "page" }, icon(iconName), title)));
+  const markScreen = (current) =>
+    patch(
+      links,
+      SCREENS.map(({ name, title, icon: iconName }) =>
+        h("a", { href: href([name]), "aria-current": name === current && "page" }, icon(iconName), title),
+      ),
+    );
   return { element, content, markScreen };
 }

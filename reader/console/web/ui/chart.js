@@ -26,19 +26,45 @@ export function lineChart(label, timesMs, series, format) {
   const lines = series.map(({ values }, place) => {
     /** @type {number[][][]} */
     const runs = [[]];
-    values.forEach((value, i) => (value === null ? runs.push([]) : runs[runs.length - 1].push([xs[i], HEIGHT * (1 - value / top)])));
+    values.forEach((value, i) =>
+      value === null ? runs.push([]) : runs[runs.length - 1].push([xs[i], HEIGHT * (1 - value / top)]),
+    );
     const drawn = runs.filter((run) => run.length);
-    return svg("g", { class: `series-${place}` },
-      place === 0 && svg("path.area", { d: drawn.map((run) => `M${run[0][0]},${HEIGHT}L${run.join("L")}V${HEIGHT}z`).join("") }),
-      svg("path.line", { d: drawn.map((run) => `M${run.join("L")}h0`).join("") }));
+    return svg(
+      "g",
+      { class: `series-${place}` },
+      place === 0 &&
+        svg("path.area", { d: drawn.map((run) => `M${run[0][0]},${HEIGHT}L${run.join("L")}V${HEIGHT}z`).join("") }),
+      svg("path.line", { d: drawn.map((run) => `M${run.join("L")}h0`).join("") }),
+    );
   });
-  const readouts = xs.map((x, i) => svg("rect.readout", { x: xs[i - 1] ?? 0, width: x - (xs[i - 1] ?? 0), height: HEIGHT },
-    svg("title", series.map((line) => `${line.label}: ${text(line.values[i])}`).join("\n"))));
+  const readouts = xs.map((x, i) =>
+    svg(
+      "rect.readout",
+      { x: xs[i - 1] ?? 0, width: x - (xs[i - 1] ?? 0), height: HEIGHT },
+      svg("title", series.map((line) => `${line.label}: ${text(line.values[i])}`).join("\n")),
+    ),
+  );
 
-  return h("figure.chart",
-    h("figcaption", series.map((line, place) => h("span", { class: `series-${place}` }, h("i"), line.label, h("strong", text(line.values.at(-1)))))),
-    h("div.y-axis", [top, top / 2, 0].map((value) => h("span", value ? format(value) : "0"))),
-    svg("svg", { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
-      svg("path.grid", { d: `M0,0H${WIDTH}M0,${HEIGHT / 2}H${WIDTH}M0,${HEIGHT}H${WIDTH}` }), lines, readouts),
-    h("div.x-axis", h("span", `${duration(spanMs * 1000)} ago`), h("span", "now")));
+  return h(
+    "figure.chart",
+    h(
+      "figcaption",
+      series.map((line, place) =>
+        h("span", { class: `series-${place}` }, h("i"), line.label, h("strong", text(line.values.at(-1)))),
+      ),
+    ),
+    h(
+      "div.y-axis",
+      [top, top / 2, 0].map((value) => h("span", value ? format(value) : "0")),
+    ),
+    svg(
+      "svg",
+      { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: "none", role: "img", "aria-label": label },
+      svg("path.grid", { d: `M0,0H${WIDTH}M0,${HEIGHT / 2}H${WIDTH}M0,${HEIGHT}H${WIDTH}` }),
+      lines,
+      readouts,
+    ),
+    h("div.x-axis", h("span", `${duration(spanMs * 1000)} ago`), h("span", "now")),
+  );
 }

@@ -33,10 +33,15 @@ export function resultGrid(label, { columns, rows }, rowProps) {
   /** @type {Map<unknown[], number>} */
   const numbers = new Map(rows.map((row, i) => [row, i + 1]));
   /** @param {unknown[]} row */
-  const opener = (row) => h("button.row-number", { type: "button", "aria-label": `Show row ${numbers.get(row)}`, onclick: () => showRow(columns, row) }, numbers.get(row));
+  const opener = (row) =>
+    h(
+      "button.row-number",
+      { type: "button", "aria-label": `Show row ${numbers.get(row)}`, onclick: () => showRow(columns, row) },
+      numbers.get(row),
+    );
   /** @type {[Child, (row: unknown[]) => Child, string][]} */
   const cells = columns.map(({ name, type }, i) => [
-    [visible(name), h("small", type)],
+    [visible(name), type && h("small", type)],
     (row) => cell(row[i]),
     (type ? /int|float|double/.test(type) : typeof rows[0]?.[i] === "number") ? "number" : "",
   ]);
@@ -45,8 +50,14 @@ export function resultGrid(label, { columns, rows }, rowProps) {
 
 /** @param {RowEvent} event */
 export function rowChange({ op, table: name, row, key, rowBytes }) {
-  const values = Object.entries(row ?? key ?? {}).map(([field, value]) => h("span.pair", h("span.muted", `${field} `), cell(value)));
-  return h("div.detail", badge(op, op === "put" ? "good" : "bad"), h("div", h("strong.pair", name), values, rowBytes !== undefined && h("span.muted", bytes(rowBytes))));
+  const values = Object.entries(row ?? key ?? {}).map(([field, value]) =>
+    h("span.pair", h("span.muted", `${field} `), cell(value)),
+  );
+  return h(
+    "div.detail",
+    badge(op, op === "put" ? "good" : "bad"),
+    h("div", h("strong.pair", name), values, rowBytes !== undefined && h("span.muted", bytes(rowBytes))),
+  );
 }
 
 /** @type {Record<string, Tone>} */
@@ -56,7 +67,4 @@ const LEVELS = { info: "info", warning: "warn", error: "bad" };
 export const levelBadge = ({ level }) => badge(level, LEVELS[level]);
 
 /** @param {LogLine} line */
-export const logText = ({ kind, code, text }) => [kind !== "message" && h("span.muted", `${kind}${code ? ` (${code})` : ""}: `), visible(text)];
-
-/** @param {LogLine} line */
-export const logLine = (line) => h("div.detail", levelBadge(line), h("div", logText(line)));
+export const logLine = (line) => h("div.detail", levelBadge(line), h("div", visible(line.text)));

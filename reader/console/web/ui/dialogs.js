@@ -24,7 +24,8 @@ export function toast(tone, text) {
  */
 export function showDialog(title, body, action) {
   const status = h("div.dialog-status");
-  const submit = action && button(action.label, null, null, { type: "submit", class: action.danger ? "danger" : "primary" });
+  const submit =
+    action && button(action.label, null, null, { type: "submit", class: action.danger ? "danger" : "primary" });
   const close = button("Close", null, () => dialog.close(), { autofocus: true });
   let running = false;
 
@@ -51,10 +52,12 @@ export function showDialog(title, body, action) {
   document.body.append(dialog);
   checkInputs();
   dialog.showModal();
-  return new Promise((resolve) => dialog.addEventListener("close", () => {
-    dialog.remove();
-    resolve(dialog.returnValue === "done");
-  }));
+  return new Promise((resolve) =>
+    dialog.addEventListener("close", () => {
+      dialog.remove();
+      resolve(dialog.returnValue === "done");
+    }),
+  );
 }
 
 /** Runs something that changes the cluster, if the user may, and reports its error. @param {() => Promise<unknown>} change */
@@ -62,8 +65,12 @@ export async function act(change) {
   if (session.canAct) {
     await change().catch((error) => toast("bad", messageOf(error)));
   } else {
-    toast("warn", session.hasToken ? "Sign in with the admin token to make changes."
-      : "This console is read-only. To make changes, give the reader and the nodes the same admin-token-file, and sign in.");
+    toast(
+      "warn",
+      session.hasToken
+        ? "Sign in with the admin token to make changes."
+        : "This console is read-only. To make changes, give the reader and the nodes the same admin-token-file, and sign in.",
+    );
   }
 }
 
@@ -72,7 +79,8 @@ export async function copyText(text) {
   try {
     await navigator.clipboard.writeText(text);
     toast("good", "Copied to the clipboard.");
-  } catch { // pages on plain HTTP have no clipboard, except on localhost
+  } catch {
+    // pages on plain HTTP have no clipboard, except on localhost
     await showDialog("Copy this text", h("pre.code.select-all", text));
   }
 }

@@ -8,7 +8,8 @@ const COLORED_MAX_CHARACTERS = 200_000;
 
 /** @param {string} text Shown as it is if it is not JSON, or very long. */
 export function jsonView(text) {
-  if (text.length > COLORED_MAX_CHARACTERS || !/^\s*[{["]/.test(text)) return h("pre.code", { tabindex: 0 }, visible(text));
+  if (text.length > COLORED_MAX_CHARACTERS || !/^\s*[{["]/.test(text))
+    return h("pre.code", { tabindex: 0 }, visible(text));
   /** @type {Child[]} */
   const parts = [];
   let depth = 0;
@@ -25,7 +26,13 @@ export function jsonView(text) {
     } else if (token.endsWith(":")) {
       parts.push(h("span.token-key", visible(token)), " ");
     } else {
-      parts.push(h("span", { class: token.startsWith('"') ? "token-string" : /^[{[]/.test(token) ? null : "token-number" }, visible(token)));
+      parts.push(
+        h(
+          "span",
+          { class: token.startsWith('"') ? "token-string" : /^[{[]/.test(token) ? null : "token-number" },
+          visible(token),
+        ),
+      );
     }
   }
   return h("pre.code", { tabindex: 0 }, parts);

@@ -7,12 +7,27 @@ import { repeat } from "../lib/timing.js";
 import { button, emptyState, notice, skeleton } from "./widgets.js";
 
 /** @type {Record<number, string>} */
-const TITLES = { 0: "No connection", 400: "Invalid request", 403: "Access denied", 404: "Not found", 502: "No response", 503: "Not available yet" };
+const TITLES = {
+  0: "No connection",
+  400: "Invalid request",
+  403: "Access denied",
+  404: "Not found",
+  502: "No response",
+  503: "Not available yet",
+};
 
 /** @param {unknown} error @param {() => unknown} retry */
 export const errorState = (error, retry) =>
-  h("div.card", { role: "alert", "data-key": "error" }, emptyState("warning", (error instanceof ApiError && TITLES[error.status]) || "Something went wrong",
-    capitalize(messageOf(error)), button("Try again", "retry", retry)));
+  h(
+    "div.card",
+    { role: "alert", "data-key": "error" },
+    emptyState(
+      "warning",
+      (error instanceof ApiError && TITLES[error.status]) || "Something went wrong",
+      capitalize(messageOf(error)),
+      button("Try again", "retry", retry),
+    ),
+  );
 
 /**
  * After an error, the last data stays on the screen below a warning.
@@ -27,7 +42,10 @@ export function live({ signal, everyMs, load, draw, paused }) {
 
   async function refresh() {
     const own = ++newest;
-    const outcome = await load().then((value) => ({ value }), (error) => ({ error }));
+    const outcome = await load().then(
+      (value) => ({ value }),
+      (error) => ({ error }),
+    );
     if (own !== newest || signal.aborted) return;
     element.classList.remove("outdated");
     if ("value" in outcome) {

@@ -30,7 +30,8 @@ async function loadPlan(code) {
   for (let tried = 0; tried < PLAN_TRIES; tried++) {
     /** @type {Plan} */
     const plan = await getJson(nodePath(leader, "/v1/applications/plan"), { code });
-    if (plan.needs === undefined) throw new Error("The leader runs an older release, whose plan lacks some checks. Use maroonctl.");
+    if (plan.needs === undefined)
+      throw new Error("The leader runs an older release, whose plan lacks some checks. Use maroonctl.");
     if (BigInt(plan.execSeq) >= BigInt(execSeq)) return plan;
     await sleep(100);
   }
@@ -58,8 +59,14 @@ async function prepare(code, progress) {
 async function activate(code, shown, progress) {
   await prepare(code, progress);
   const plan = await loadPlan(code);
-  if (plan.impossible || plan.replaces !== shown.replaces || flagsOf(plan).some((flag) => !flagsOf(shown).includes(flag))) {
-    throw new Error("The plan has changed since it was shown, so nothing was activated. Close this dialog and review it again.");
+  if (
+    plan.impossible ||
+    plan.replaces !== shown.replaces ||
+    flagsOf(plan).some((flag) => !flagsOf(shown).includes(flag))
+  ) {
+    throw new Error(
+      "The plan has changed since it was shown, so nothing was activated. Close this dialog and review it again.",
+    );
   }
   progress("Activating…");
   await command("/v1/applications/activate", { code, replaces: plan.replaces });
@@ -69,17 +76,33 @@ async function activate(code, shown, progress) {
 export async function reviewActivation({ name, version, code }) {
   const plan = await loadPlan(code);
   const title = `${name} ${version === "0" ? code.slice(0, 12) : `version ${version}`}`;
-  const lines = h("pre.code.plan", { tabindex: 0 }, plan.plan.map((line) => h("span", { class: line.startsWith("!") && "marked" }, `${line}\n`)));
+  const lines = h(
+    "pre.code.plan",
+    { tabindex: 0 },
+    plan.plan.map((line) => h("span", { class: line.startsWith("!") && "marked" }, line)),
+  );
   if (plan.impossible) {
-    await showDialog(`Cannot activate ${title}`, [lines, notice("bad", "The marked lines give the reason and the fix.")]);
+    await showDialog(`Cannot activate ${title}`, [
+      lines,
+      notice("bad", "The marked lines give the reason and the fix."),
+    ]);
     return;
   }
-  const activated = await showDialog(`Activate ${title}?`, [
-    h("p.muted", "New calls run in this version from the next epoch on. Waiting calls finish in their own version."),
-    lines,
-    plan.widensAccess && notice("warn", "This version admits callers that the active version refuses."),
-    flagsOf(plan).map((flag) =>
-      h("label.consent", h("input", { type: "checkbox", required: true }), h("span", h("code", `--allow ${flag}`), " ", RISKS[flag]))),
-  ], { label: "Activate", run: (progress) => activate(code, plan, progress) });
+  const activated = await showDialog(
+    `Activate ${title}?`,
+    [
+      h("p.muted", "New calls run in this version from the next epoch on. Waiting calls finish in their own version."),
+      lines,
+      plan.widensAccess && notice("warn", "This version admits callers that the active version refuses."),
+      flagsOf(plan).map((flag) =>
+        h(
+          "label.consent",
+          h("input", { type: "checkbox", required: true }),
+          h("span", h("code", `--allow ${flag}`), " ", RISKS[flag]),
+        ),
+      ),
+    ],
+    { label: "Activate", run: (progress) => activate(code, plan, progress) },
+  );
   if (activated) toast("good", `Activated ${title}.`);
 }

@@ -14,17 +14,51 @@ const COUNT_PAGES_MAX = 200;
 
 /** @type {Change[]} */
 export const CHANGES = [
-  { name: "retry", label: "Retry", icon: "retry", done: "Retried", stages: ["waiting", "undoing"],
-    effect: "The next attempt of an external call or compensation becomes due now, and held external calls are sent again." },
-  { name: "pause", label: "Pause", icon: "pause", done: "Paused", stages: ["waiting", "undoing"],
-    effect: "A paused call runs no step until you resume it." },
-  { name: "resume", label: "Resume", icon: "play", done: "Resumed", stages: ["paused"],
-    effect: "A resumed call continues where it stopped." },
-  { name: "move", label: "Move", icon: "move", done: "Moved", stages: ["waiting", "paused"], danger: true,
-    effect: "A moved call runs its compensations, and then restarts from the beginning in the active version. " +
-      "Work that has no compensation stays and is done again, and external calls get new keys." },
-  { name: "cancel", label: "Cancel", icon: "cross", done: "Canceled", stages: ["waiting", "paused"], danger: true,
-    effect: "A canceled call fails with the code canceled, cancels its running children, and runs its compensations." },
+  {
+    name: "retry",
+    label: "Retry",
+    icon: "retry",
+    done: "Retried",
+    stages: ["waiting", "undoing"],
+    effect:
+      "The next attempt of an external call or compensation becomes due now, and held external calls are sent again.",
+  },
+  {
+    name: "pause",
+    label: "Pause",
+    icon: "pause",
+    done: "Paused",
+    stages: ["waiting", "undoing"],
+    effect: "A paused call runs no step until you resume it.",
+  },
+  {
+    name: "resume",
+    label: "Resume",
+    icon: "play",
+    done: "Resumed",
+    stages: ["paused"],
+    effect: "A resumed call continues where it stopped.",
+  },
+  {
+    name: "move",
+    label: "Move",
+    icon: "move",
+    done: "Moved",
+    stages: ["waiting", "paused"],
+    danger: true,
+    effect:
+      "A moved call runs its compensations, and then restarts from the beginning in the active version. " +
+      "Work that has no compensation stays and is done again, and external calls get new keys.",
+  },
+  {
+    name: "cancel",
+    label: "Cancel",
+    icon: "cross",
+    done: "Canceled",
+    stages: ["waiting", "paused"],
+    danger: true,
+    effect: "A canceled call fails with the code canceled, cancels its running children, and runs its compensations.",
+  },
 ];
 
 /** @param {Query} query @returns {Promise<{count: string, after: string}>} */
@@ -35,7 +69,9 @@ async function checkMovable(calls) {
   const active = new Set((await activeMethods()).map((method) => method.name));
   const stuck = calls.find((call) => call.version !== "0" && !active.has(call.method));
   if (!stuck) return;
-  throw new Error(`Call ${stuck.id} cannot be moved, because the active version has no method ${stuck.method}. Let it finish, or cancel it.`);
+  throw new Error(
+    `Call ${stuck.id} cannot be moved, because the active version has no method ${stuck.method}. Let it finish, or cancel it.`,
+  );
 }
 
 /** @param {Change} change @param {Call} call */
@@ -46,32 +82,41 @@ export async function changeCall({ name, label, done, effect, danger }, call) {
     else toast("info", `Call ${call.id} had nothing to ${name}.`);
   }
   if (name === "move") await checkMovable([call]);
-  await (danger ? showDialog(`${label} call ${call.id}?`, h("p", effect), { label: `${label} call`, danger, run }) : run());
+  await (danger
+    ? showDialog(`${label} call ${call.id}?`, h("p", effect), { label: `${label} call`, danger, run })
+    : run());
 }
 
 /** What a compensating call is stuck on, if it can be skipped. @param {Call} call @param {ExternalCall[]} externals */
 export function skippable({ stage, undo: [undo] }, [external]) {
   if (stage !== "undoing") return null;
   if (external) {
-    const risk = external.undoes ? "this compensation counts as done although it may not be, and is never retried"
+    const risk = external.undoes
+      ? "this compensation counts as done although it may not be, and is never retried"
       : "the compensations run although the work may be done, or still in progress";
-    const warning = `The outcome of ${external.service}/${external.method} is not known (idempotency key ${external.key}). ` +
+    const warning =
+      `The outcome of ${external.service}/${external.method} is not known (idempotency key ${external.key}). ` +
       `If you skip it, ${risk}. Ask the service first.`;
     return { step: external.id, warning };
   }
   if (!Number(undo?.attempts)) return null;
-  const warning = `${undo.method} has failed ${plural(undo.attempts, "time")}: ${undo.message}. ` +
+  const warning =
+    `${undo.method} has failed ${plural(undo.attempts, "time")}: ${undo.message}. ` +
     "If you skip it, what it would undo stays as it is, and the next compensation runs.";
   return { step: undo.step, warning };
 }
 
 /** @param {string} id @param {{step: string, warning: string}} target */
 export function skipStep(id, { step, warning }) {
-  return showDialog(`Skip this step of call ${id}?`, notice("warn", warning), { label: "Skip step", danger: true, async run() {
-    const { count } = await sendChange({ change: "skip", id, step });
-    if (Number(count)) toast("good", "Skipped the step.");
-    else toast("info", "The call no longer waits for that step.");
-  } });
+  return showDialog(`Skip this step of call ${id}?`, notice("warn", warning), {
+    label: "Skip step",
+    danger: true,
+    async run() {
+      const { count } = await sendChange({ change: "skip", id, step });
+      if (Number(count)) toast("good", "Skipped the step.");
+      else toast("info", "The call no longer waits for that step.");
+    },
+  });
 }
 
 /** Lists all calls that a filter selects. @param {Query} filter */
@@ -111,14 +156,24 @@ export async function changeCalls(change, filter, description) {
   if (!calls.length) return toast("info", `None of the matching calls can be ${change.done.toLowerCase()}.`);
   if (change.name === "move") await checkMovable(calls);
   const label = `${change.label} ${plural(calls.length, "call")}`;
-  await showDialog(`${label}?`, [
-    h("p", change.effect),
-    h("p.muted", `The filter selects ${description}. Calls that start to match before you confirm are changed too.`),
-  ], { label, danger: change.danger, run: (progress) => changeInBatches(change, filter, progress) });
+  await showDialog(
+    `${label}?`,
+    [
+      h("p", change.effect),
+      h("p.muted", `The filter selects ${description}. Calls that start to match before you confirm are changed too.`),
+    ],
+    { label, danger: change.danger, run: (progress) => changeInBatches(change, filter, progress) },
+  );
 }
 
 /** Ends the pause of the whole cluster, as after a restore. @param {string} count */
 export function resumeCluster(count) {
-  const warning = notice("warn", "Make sure that no other cluster runs on the same data, or both would make the same external calls.");
-  return showDialog(`Resume ${plural(count, "call")}?`, warning, { label: "Resume all", run: () => sendChange({ change: "resume" }) });
+  const warning = notice(
+    "warn",
+    "Make sure that no other cluster runs on the same data, or both would make the same external calls.",
+  );
+  return showDialog(`Resume ${plural(count, "call")}?`, warning, {
+    label: "Resume all",
+    run: () => sendChange({ change: "resume" }),
+  });
 }

@@ -28,24 +28,40 @@ function nullIfMissing(error) {
 /** The call is null if it never waited, or the nodes have forgotten it. @param {string} id */
 async function askNodes(id) {
   const call = /** @type {Call | null} */ (await askAny("/v1/tasks/show", { id }).catch(nullIfMissing));
-  const asked = (call?.outside ?? []).slice(0, EXTERNALS_MAX).map((external) => askAny("/v1/tasks/outside", external).catch(nullIfMissing));
+  const asked = (call?.outside ?? [])
+    .slice(0, EXTERNALS_MAX)
+    .map((external) => askAny("/v1/tasks/outside", external).catch(nullIfMissing));
   return { call, externals: /** @type {ExternalCall[]} */ ((await Promise.all(asked)).filter(Boolean)) };
 }
 
 /** @param {ExternalCall} external */
 function externalItem({ service, method, key, gateway, held, untaken, inDoubt, message }) {
-  const state = held ? badge("held", "bad") : untaken ? badge("no gateway", "bad") : gateway !== "0" ? badge("in flight", "info") : badge("pending");
-  return h("li", h("div", h("code", shortName(`${service}/${method}`)), h("span", inDoubt && badge("in doubt", "warn"), state)),
-    h("p.muted", "Key ", h("code", key)), message && h("p.message", visible(message)));
+  const state = held
+    ? badge("held", "bad")
+    : untaken
+      ? badge("no gateway", "bad")
+      : gateway !== "0"
+        ? badge("in flight", "info")
+        : badge("pending");
+  return h(
+    "li",
+    h("div", h("code", shortName(`${service}/${method}`)), h("span", inDoubt && badge("in doubt", "warn"), state)),
+    h("p.muted", "Key ", h("code", key)),
+    message && h("p.message", visible(message)),
+  );
 }
 
 /** @param {Call["undo"][number]} undo */
 const compensationItem = ({ method, attempts, message }) =>
-  h("li", h("div", h("code", shortName(method)), Number(attempts) > 0 && badge(plural(attempts, "failure"), "bad")),
-    message && h("p.message", visible(message)));
+  h(
+    "li",
+    h("div", h("code", shortName(method)), Number(attempts) > 0 && badge(plural(attempts, "failure"), "bad")),
+    message && h("p.message", visible(message)),
+  );
 
 /** @param {Call["children"][number]} child */
-const childItem = (child) => h("li", h("div", h("span", callLink(child.id), " ", h("code", shortName(child.method))), stageBadge(child)));
+const childItem = (child) =>
+  h("li", h("div", h("span", callLink(child.id), " ", h("code", shortName(child.method))), stageBadge(child)));
 
 /** @param {Call} call @param {ExternalCall[]} externals */
 function stateCards(call, externals) {
@@ -53,21 +69,34 @@ function stateCards(call, externals) {
   const list = (title, items, aside) => items.length > 0 && card(title, h("ul.items", items), aside);
   return [
     list("Open external calls", externals.map(externalItem), call.outside.length > EXTERNALS_MAX && "there are more"),
-    list("Compensations", call.undo.map(compensationItem),
-      Number(call.undoCount) > call.undo.length ? `the next of ${integer(call.undoCount)}` : "in running order"),
+    list(
+      "Compensations",
+      call.undo.map(compensationItem),
+      Number(call.undoCount) > call.undo.length ? `the next of ${integer(call.undoCount)}` : "in running order",
+    ),
     list("Child calls", call.children.map(childItem), call.moreChildren && "there are more"),
   ];
 }
 
 /** @param {Call} call */
-const waitNotice = ({ stage, waitsFor, message }) => notice(stage === "waiting" ? "info" : "warn",
-  h("strong", { paused: "Paused", undoing: "Compensating" }[stage] ?? "Waiting"), waitsFor && ` · ${visible(waitsFor)}`, h("div", visible(message)));
+const waitNotice = ({ stage, waitsFor, message }) =>
+  notice(
+    stage === "waiting" ? "info" : "warn",
+    h("strong", { paused: "Paused", undoing: "Compensating" }[stage] ?? "Waiting"),
+    waitsFor && h("div", `Waits for: ${visible(waitsFor)}`),
+    h("div", visible(message)),
+  );
 
 /** Why the timeline is incomplete, if it is. @param {State} state */
 function gapIn({ events: [first], problem }) {
   if (problem) return `The history is not available: ${problem}`;
   if (!first) return "The reader has no events of this call.";
-  return first.type !== "created" && first.type !== "joined" && !(first.type === "step" && first.first) && "Earlier events are no longer kept.";
+  return (
+    first.type !== "created" &&
+    first.type !== "joined" &&
+    !(first.type === "step" && first.first) &&
+    "Earlier events are no longer kept."
+  );
 }
 
 /** @param {Call} call @param {ExternalCall[]} externals @param {() => unknown} refresh */
@@ -77,9 +106,19 @@ function actionButtons(call, externals, refresh) {
   const target = skippable(call, externals);
   return [
     CHANGES.filter((change) => change.stages.includes(call.stage)).map((change) =>
-      button(change.danger ? `${change.label}…` : change.label, change.icon, run(() => changeCall(change, call)),
-        { title: change.effect, "data-key": change.name === "resume" ? "pause" : change.name })), // one button, which keeps the focus
-    target && button("Skip…", "skip", run(() => skipStep(call.id, target))),
+      button(
+        change.danger ? `${change.label}…` : change.label,
+        change.icon,
+        run(() => changeCall(change, call)),
+        { title: change.effect, "data-key": change.name === "resume" ? "pause" : change.name },
+      ),
+    ), // one button, which keeps the focus
+    target &&
+      button(
+        "Skip…",
+        "skip",
+        run(() => skipStep(call.id, target)),
+      ),
   ];
 }
 
@@ -104,31 +143,57 @@ export function callDetail({ args: [id], signal }) {
     patch(title, method ? shortName(method) : "Call", call ? stageBadge(call) : end && codeBadge(end.code));
     patch(actions, running && actionButtons(call, externals, () => view.refresh()));
     if (!call && !events.length) {
-      const reason = problem ? capitalize(problem) : "Neither the nodes nor the reader remember this ID. Reads leave no history.";
+      const reason = problem
+        ? capitalize(problem)
+        : "Neither the nodes nor the reader remember this ID. Reads leave no history.";
       return h("div.card", emptyState("search", "No such call", reason));
     }
     const begunUs = Number(call?.begunUs ?? events[0].timeUs);
-    const endUs = Math.max(Number(events.at(-1)?.timeUs ?? 0), running ? nowUs(call.logicalTimeUs) : Number(call?.changedUs ?? 0));
+    const endUs = Math.max(
+      Number(events.at(-1)?.timeUs ?? 0),
+      running ? nowUs(call.logicalTimeUs) : Number(call?.changedUs ?? 0),
+    );
     const gap = gapIn(state);
-    return [running && waitNotice(call), h("div.with-aside", { "data-key": "body" },
-      card("Timeline", [
-        h("div", overview(events, endUs), gap && quiet(gap)),
-        events.length > 0 && timeline(events, unfolded, () => view.refresh()),
-      ], h("a", { href: href(["logs"], { call: id }) }, "Log lines")),
-      h("div.stack", card("Details", facts([
-        ["Method", method && h("a.mono", { href: href(["calls"], { method, stage: "all" }) }, method)],
-        ["Version", call && call.version !== "0" && `v${call.version}`],
-        ["Started", dateTime(begunUs)],
-        [running ? "Running for" : "Duration", endUs > begunUs && duration(endUs - begunUs)],
-        ["Steps", call && integer(call.steps)],
-        ["Caller", call?.caller && visible(call.caller)],
-        ["Parent", call && call.parent !== "0" && callLink(call.parent)],
-        ["Error", !running && call?.message && visible(call.message)],
-      ])), call && stateCards(call, externals)))];
+    return [
+      running && waitNotice(call),
+      h(
+        "div.with-aside",
+        { "data-key": "body" },
+        card(
+          "Timeline",
+          [
+            h("div", overview(events, endUs), gap && quiet(gap)),
+            events.length > 0 && timeline(events, unfolded, () => view.refresh()),
+          ],
+          h("a", { href: href(["logs"], { call: id }) }, "Log lines"),
+        ),
+        h(
+          "div.stack",
+          card(
+            "Details",
+            facts([
+              ["Method", method && h("a.mono", { href: href(["calls"], { method, stage: "all" }) }, method)],
+              ["Version", call && call.version !== "0" && `v${call.version}`],
+              ["Started", dateTime(begunUs)],
+              [running ? "Running for" : "Duration", endUs > begunUs && duration(endUs - begunUs)],
+              ["Steps", call && integer(call.steps)],
+              ["Caller", call?.caller && visible(call.caller)],
+              ["Parent", call && call.parent !== "0" && callLink(call.parent)],
+              ["Error", !running && call?.message && visible(call.message)],
+            ]),
+          ),
+          call && stateCards(call, externals),
+        ),
+      ),
+    ];
   }
 
   /** @param {State} [state] */
-  const isFinal = (state) => Boolean(state?.events.some((event) => event.type === "end") && (state.call?.stage ?? "ended") === "ended");
+  const isFinal = (state) =>
+    Boolean(state?.events.some((event) => event.type === "end") && (state.call?.stage ?? "ended") === "ended");
   const view = live({ signal, everyMs: 1000, load, draw, paused: isFinal });
-  return [pageHead(title, [h("a", { href: href(["calls"]) }, "Durable calls"), " / ", h("span.mono", id)], actions), view.element];
+  return [
+    pageHead(title, [h("a", { href: href(["calls"]) }, "Durable calls"), " / ", h("span.mono", id)], actions),
+    view.element,
+  ];
 }

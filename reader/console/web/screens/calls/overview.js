@@ -17,7 +17,8 @@ function findSpans(events, endUs) {
   for (const event of events) {
     const timeUs = Number(event.timeUs);
     /** @param {string} key @param {string} lane @param {Tone} tone */
-    const begin = (key, lane, tone) => open.set(key, spans[spans.push({ lane, tone, fromUs: timeUs, toUs: endUs }) - 1]);
+    const begin = (key, lane, tone) =>
+      open.set(key, spans[spans.push({ lane, tone, fromUs: timeUs, toUs: endUs }) - 1]);
     /** @param {string} key @param {Tone} [tone] */
     const finish = (key, tone) => {
       const span = open.get(key);
@@ -27,7 +28,12 @@ function findSpans(events, endUs) {
     const outcome = event.code === "ok" ? "good" : "bad";
     if (event.type === "step" || event.type === "wait" || event.type === "end") finish("wait");
     if (event.type === "step") {
-      spans.push({ lane: "Steps", tone: event.failed ? "bad" : event.compensating ? "warn" : "accent", fromUs: timeUs, toUs: timeUs });
+      spans.push({
+        lane: "Steps",
+        tone: event.failed ? "bad" : event.compensating ? "warn" : "accent",
+        fromUs: timeUs,
+        toUs: timeUs,
+      });
     } else if (event.type === "wait") {
       begin("wait", "Waits", "neutral");
     } else if (event.type === "external") {
@@ -50,9 +56,25 @@ export function overview(events, endUs) {
   const percent = (us) => `${((100 * us) / (endUs - startUs)).toFixed(2)}%`;
   /** @param {Span} span */
   const bar = ({ tone, fromUs, toUs }) =>
-    h("i", { class: tone, style: `left: ${percent(fromUs - startUs)}; width: ${percent(toUs - fromUs)}`, title: toUs > fromUs && duration(toUs - fromUs) });
-  return h("div.overview", { role: "img", "aria-label": "Steps, waits, external calls and child calls over time" },
-    [...new Set(spans.map((span) => span.lane))].slice(0, LANES_MAX).map((lane) =>
-      [h("span", lane), h("div.lane", spans.filter((span) => span.lane === lane).slice(-BARS_MAX).map(bar))]),
-    h("span"), h("div.x-axis", h("span", "0"), h("span", duration((endUs - startUs) / 2)), h("span", duration(endUs - startUs))));
+    h("i", {
+      class: tone,
+      style: `left: ${percent(fromUs - startUs)}; width: ${percent(toUs - fromUs)}`,
+      title: toUs > fromUs && duration(toUs - fromUs),
+    });
+  return h(
+    "div.overview",
+    { role: "img", "aria-label": "Steps, waits, external calls and child calls over time" },
+    [...new Set(spans.map((span) => span.lane))].slice(0, LANES_MAX).map((lane) => [
+      h("span", lane),
+      h(
+        "div.lane",
+        spans
+          .filter((span) => span.lane === lane)
+          .slice(-BARS_MAX)
+          .map(bar),
+      ),
+    ]),
+    h("span"),
+    h("div.x-axis", h("span", "0"), h("span", duration((endUs - startUs) / 2)), h("span", duration(endUs - startUs))),
+  );
 }

@@ -27,17 +27,28 @@ export function findAlarms(sample) {
   /** @type {Map<string, {tone: Tone, text: string, sources: string[]}>} */
   const found = new Map();
   /** @param {Tone} tone @param {string} source @param {string} text */
-  const add = (tone, source, text) => found.set(text, { tone, text, sources: [...(found.get(text)?.sources ?? []), source] });
+  const add = (tone, source, text) =>
+    found.set(text, { tone, text, sources: [...(found.get(text)?.sources ?? []), source] });
   sample.nodes.forEach(({ status, error }, place) => {
     const name = nodeName(sample, place);
     if (!status) add("bad", name, `${name} is down: ${error}; check the process and its log, and start it again`);
-    else if (status.notReady) add("warn", name, `not ready: ${status.notReady}; if this lasts, check the node's log and that a quorum is running`);
+    else if (status.notReady)
+      add(
+        "warn",
+        name,
+        `not ready: ${status.notReady}; if this lasts, check the node's log and that a quorum is running`,
+      );
     for (const alarm of status?.alarms ?? []) add("bad", name, alarm);
     for (const note of status?.notes ?? []) add("info", name, note);
   });
   const { gateway } = sample;
   if (gateway instanceof Error) {
-    if (!isPrivate(gateway)) add("bad", session.gateway ?? "", `the gateway is down: ${gateway.message}; start it, or correct the reader's --gateway`);
+    if (!isPrivate(gateway))
+      add(
+        "bad",
+        session.gateway ?? "",
+        `the gateway is down: ${gateway.message}; start it, or correct the reader's --gateway`,
+      );
   } else {
     for (const alarm of gateway?.alarms ?? []) add("bad", "Gateway", alarm);
   }
@@ -49,9 +60,18 @@ export function findAlarms(sample) {
 export function alarmNotice({ tone, text, sources }) {
   const [, title, rest] = /^(.*?)(?:: (.*))?$/s.exec(text) ?? [];
   const [cause, ...remedy] = (rest ?? "").split("; ");
-  const advice = remedy.length ? `${capitalize(remedy.join("; "))}.` : REMEDIES.find(([start]) => text.startsWith(start))?.[1];
-  return notice(tone,
-    h("div", h("strong", title.startsWith("etcd") ? title : capitalize(title)), h("span.muted", ` · ${sources.join(", ")}`)),
-    cause && `${capitalize(cause)}. `, advice,
-    /durable call/.test(text) && [" ", h("a", { href: href(["calls"]) }, "Show durable calls")]);
+  const advice = remedy.length
+    ? `${capitalize(remedy.join("; "))}.`
+    : REMEDIES.find(([start]) => text.startsWith(start))?.[1];
+  return notice(
+    tone,
+    h(
+      "div",
+      h("strong", title.startsWith("etcd") ? title : capitalize(title)),
+      !title.startsWith(sources[0]) && h("span.muted", ` · ${sources.join(", ")}`),
+    ),
+    cause && `${capitalize(cause)}. `,
+    advice,
+    /durable call/.test(text) && [" ", h("a", { href: href(["calls"]) }, "Show durable calls")],
+  );
 }

@@ -30,7 +30,10 @@ let previous;
 
 /** @param {string} path */
 const loadMetrics = (path) =>
-  sendOk(path, { signal: AbortSignal.timeout(TIMEOUT_MS) }).then((response) => response.text()).then(parseMetrics).catch(() => undefined);
+  sendOk(path, { signal: AbortSignal.timeout(TIMEOUT_MS) })
+    .then((response) => response.text())
+    .then(parseMetrics)
+    .catch(() => undefined);
 
 /** A gateway with an auth-file shows its status only to the role `monitor`. @param {Sample["gateway"] | undefined} gateway */
 export const isPrivate = (gateway) => gateway instanceof ApiError && [401, 403].includes(gateway.status);
@@ -38,7 +41,9 @@ export const isPrivate = (gateway) => gateway instanceof ApiError && [401, 403].
 /** @returns {Promise<Sample["gateway"]>} */
 async function loadGateway() {
   if (previous && isPrivate(previous.gateway)) return previous.gateway;
-  return session.gateway ? getJson("/console/api/gateway/v1/status", {}, AbortSignal.timeout(TIMEOUT_MS)).catch((error) => error) : null;
+  return session.gateway
+    ? getJson("/console/api/gateway/v1/status", {}, AbortSignal.timeout(TIMEOUT_MS)).catch((error) => error)
+    : null;
 }
 
 /** @returns {Promise<Sample>} */
@@ -47,12 +52,22 @@ async function takeSample() {
   /** @type {[(NodeStatus | Error)[], ReaderStatus, Sample["gateway"]]} */
   const [statuses, reader, gateway] = await Promise.all([askAll("/v1/status"), getJson("/v1/status"), loadGateway()]);
   /** @type {NodeSample[]} */
-  const nodes = statuses.map((status, place) => ({ address: session.nodes[place], ...(status instanceof Error ? { error: status.message } : { status }) }));
-  const [first] = nodes.flatMap(({ status }, place) => (status ? [{ ...status, place }] : []))
-    .sort((a, b) => Number(b.term) - Number(a.term) || Number(b.role === "leader") - Number(a.role === "leader") || Number(b.commitSeq) - Number(a.commitSeq));
+  const nodes = statuses.map((status, place) => ({
+    address: session.nodes[place],
+    ...(status instanceof Error ? { error: status.message } : { status }),
+  }));
+  const [first] = nodes
+    .flatMap(({ status }, place) => (status ? [{ ...status, place }] : []))
+    .sort(
+      (a, b) =>
+        Number(b.term) - Number(a.term) ||
+        Number(b.role === "leader") - Number(a.role === "leader") ||
+        Number(b.commitSeq) - Number(a.commitSeq),
+    );
   const best = first?.place ?? -1;
   /** @param {string} path @returns {Promise<{epochs?: Epoch[], settings?: Setting[]}>} */
-  const askBest = async (path) => (first ? getJson(nodePath(best, path), {}, AbortSignal.timeout(TIMEOUT_MS)).catch(() => ({})) : {});
+  const askBest = async (path) =>
+    first ? getJson(nodePath(best, path), {}, AbortSignal.timeout(TIMEOUT_MS)).catch(() => ({})) : {};
   const [{ epochs = [] }, { settings = [] }, gatewayMetrics] = await Promise.all([
     askBest("/v1/epochs?limit=6"),
     askBest("/v1/settings"),
@@ -68,11 +83,16 @@ async function takeSample() {
 function pointOf(now, before, rate) {
   const [earlier, later] = [before?.nodes[now.best]?.metrics, now.nodes[now.best]?.metrics];
   /** @param {[string, number][]} series */
-  const perSecond = (series) => (before && later ? series.reduce((sum, [, count]) => sum + count, 0) / ((now.timeMs - before.timeMs) / 1000) : null);
+  const perSecond = (series) =>
+    before && later ? series.reduce((sum, [, count]) => sum + count, 0) / ((now.timeMs - before.timeMs) / 1000) : null;
   return {
     timeMs: now.timeMs,
     transactions: rate((sample) => sample.nodes[now.best]?.status?.transactionsCommitted),
-    reads: perSecond(now.nodes.flatMap((node, place) => growth(before?.nodes[place]?.metrics, node.metrics, "maroon_reads_answered_total"))),
+    reads: perSecond(
+      now.nodes.flatMap((node, place) =>
+        growth(before?.nodes[place]?.metrics, node.metrics, "maroon_reads_answered_total"),
+      ),
+    ),
     errors: perSecond(growth(earlier, later, "maroon_calls_total").filter(([series]) => !series.includes('code="ok"'))),
     commit50: quantileUs(earlier, later, "maroon_epoch_latency_seconds", 0.5),
     commit99: quantileUs(earlier, later, "maroon_epoch_latency_seconds", 0.99),
@@ -83,7 +103,8 @@ function pointOf(now, before, rate) {
 /** Takes a sample, and adds it to the history of this tab. */
 export async function observe() {
   const sample = await takeSample();
-  const before = previous && sample.timeMs > previous.timeMs && sample.timeMs - previous.timeMs < GAP_MS ? previous : undefined;
+  const before =
+    previous && sample.timeMs > previous.timeMs && sample.timeMs - previous.timeMs < GAP_MS ? previous : undefined;
   /** @type {Rate} */
   const rate = (read) => {
     const [from, to] = [before && read(before), read(sample)];

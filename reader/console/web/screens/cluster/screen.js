@@ -12,7 +12,14 @@ import { observe } from "./samples.js";
 import { nodeName, topology } from "./topology.js";
 
 /** @param {string} label @param {Child} value @param {Child} detail */
-const tile = (label, value, detail) => h("div.card.tile", { role: "group", "aria-label": label }, h("span.muted", label), h("strong", value), h("span.muted", detail));
+const tile = (label, value, detail) =>
+  h(
+    "div.card.tile",
+    { role: "group", "aria-label": label },
+    h("span.muted", label),
+    h("strong", value),
+    h("span.muted", detail),
+  );
 
 /** @param {number | null | undefined} value @param {(value: number) => string} format */
 const orDash = (value, format) => (typeof value === "number" ? format(value) : "–");
@@ -21,17 +28,38 @@ const orDash = (value, format) => (typeof value === "number" ? format(value) : "
 function tiles({ nodes, best, settings }, point, alarmed) {
   const status = nodes[best]?.status;
   const ready = nodes.filter((node) => node.status?.ready).length;
-  const [health, tone] = status?.role !== "leader" ? ["No leader", "bad"] : alarmed ? ["Degraded", "warn"] : ["Healthy", "good"];
+  const [health, tone] =
+    status?.role !== "leader" ? ["No leader", "bad"] : alarmed ? ["Degraded", "warn"] : ["Healthy", "good"];
   const state = settings.find((setting) => setting.name === "state-bytes");
   const calls = status?.durableCalls;
-  return h("div.tiles", { "data-key": "tiles" },
-    tile("Status", h("span.health", { class: tone }, h("i.dot"), status ? health : "Down"), `${ready} of ${plural(nodes.length, "node")} ready`),
-    tile("Transactions", [orDash(point?.transactions, compact), h("small", " /s")], `${orDash(point?.reads, compact)} reads/s`),
+  return h(
+    "div.tiles",
+    { "data-key": "tiles" },
+    tile(
+      "Status",
+      h("span.health", { class: tone }, h("i.dot"), status ? health : "Down"),
+      `${ready} of ${plural(nodes.length, "node")} ready`,
+    ),
+    tile(
+      "Transactions",
+      [orDash(point?.transactions, compact), h("small", " /s")],
+      `${orDash(point?.reads, compact)} reads/s`,
+    ),
     tile("Commit latency", orDash(point?.commit50, duration), `p99 ${orDash(point?.commit99, duration)}`),
-    tile("Durable calls", calls ? h("a", { href: href(["calls"]) }, integer(calls.living)) : "–",
-      calls && `${integer(calls.undoing)} compensating, ${integer(calls.held)} held`),
-    tile("State", state?.inUse ? bytes(state.inUse) : "–",
-      state?.inUse && [meter(Number(state.inUse) / Number(state.value), "Share of state-bytes in use"), `of ${bytes(state.value)}`]));
+    tile(
+      "Durable calls",
+      calls ? h("a", { href: href(["calls"]) }, integer(calls.living)) : "–",
+      calls && `${integer(calls.undoing)} compensating, ${integer(calls.held)} held`,
+    ),
+    tile(
+      "State",
+      state?.inUse ? bytes(state.inUse) : "–",
+      state?.inUse && [
+        meter(Number(state.inUse) / Number(state.value), "Share of state-bytes in use"),
+        `of ${bytes(state.value)}`,
+      ],
+    ),
+  );
 }
 
 /** @param {Point[]} points */
@@ -40,26 +68,63 @@ function charts(points) {
   /** @param {string} label @param {keyof Point} name */
   const series = (label, name) => ({ label, values: points.map((point) => point[name]) });
   const gateway = points.some((point) => point.gateway99 !== null) ? [series("Gateway p99", "gateway99")] : [];
-  return h("div.columns", { "data-key": "charts" },
-    card("Throughput", lineChart("Calls per second", times,
-      [series("Transactions", "transactions"), series("Reads", "reads"), series("Errors", "errors")], compact), "per second"),
-    card("Latency", lineChart("Latency", times, [series("Commit p50", "commit50"), series("Commit p99", "commit99"), ...gateway], duration)));
+  return h(
+    "div.columns",
+    { "data-key": "charts" },
+    card(
+      "Throughput",
+      lineChart(
+        "Calls per second",
+        times,
+        [series("Transactions", "transactions"), series("Reads", "reads"), series("Errors", "errors")],
+        compact,
+      ),
+      "per second",
+    ),
+    card(
+      "Latency",
+      lineChart(
+        "Latency",
+        times,
+        [series("Commit p50", "commit50"), series("Commit p99", "commit99"), ...gateway],
+        duration,
+      ),
+    ),
+  );
 }
 
 /** @param {Sample} sample */
 function nodeTable(sample) {
   const peers = sample.nodes[sample.best]?.status?.peers ?? [];
-  const rows = sample.nodes.map((node, place) => ({ ...node, place, peer: peers.find((peer) => peer.node === node.status?.node) }));
-  return card("Nodes", table("Nodes", [
-    ["Node", ({ place }) => h("strong", nodeName(sample, place))],
-    ["Role", ({ status }) => badge(status?.role ?? "down", !status ? "bad" : !status.ready ? "warn" : status.role === "leader" ? "accent" : "good")],
-    ["Admin address", ({ address }) => address, "mono"],
-    ["Term", ({ status }) => status && integer(status.term), "number"],
-    ["Committed", ({ status }) => status && integer(status.commitSeq), "number"],
-    ["Executed", ({ status }) => status && integer(status.execSeq), "number"],
-    ["Delay to leader", ({ peer }) => peer?.delayNs && duration(Number(peer.delayNs) / 1000), "number"],
-    ["Journal", ({ status }) => status && (status.durable ? bytes(status.journal.bytes) : "in memory"), "number"],
-  ], rows));
+  const rows = sample.nodes.map((node, place) => ({
+    ...node,
+    place,
+    peer: peers.find((peer) => peer.node === node.status?.node),
+  }));
+  return card(
+    "Nodes",
+    table(
+      "Nodes",
+      [
+        ["Node", ({ place }) => h("strong", nodeName(sample, place))],
+        [
+          "Role",
+          ({ status }) =>
+            badge(
+              status?.role ?? "down",
+              !status ? "bad" : !status.ready ? "warn" : status.role === "leader" ? "info" : "good",
+            ),
+        ],
+        ["Admin address", ({ address }) => address, "mono"],
+        ["Term", ({ status }) => status && integer(status.term), "number"],
+        ["Committed", ({ status }) => status && integer(status.commitSeq), "number"],
+        ["Executed", ({ status }) => status && integer(status.execSeq), "number"],
+        ["Delay to leader", ({ peer }) => peer?.delayNs && duration(Number(peer.delayNs) / 1000), "number"],
+        ["Journal", ({ status }) => status && (status.durable ? bytes(status.journal.bytes) : "in memory"), "number"],
+      ],
+      rows,
+    ),
+  );
 }
 
 /** @param {Sample} sample */
@@ -71,40 +136,77 @@ function rangeTable(sample) {
     return found ? [h("span.muted", `${integer(found.received)} / `), integer(found.committed)] : "–";
   };
   /** @type {[string, (range: string) => Child, string][]} */
-  const columns = sample.nodes.map((_, place) => [nodeName(sample, place), (range) => position(range, place), "number"]);
-  return card("Key ranges", ranges.length ? table("Key ranges", [["Range", (range) => range, "mono"], ...columns], ranges)
-    : quiet("No gateway has opened a key range yet."), "received / committed");
+  const columns = sample.nodes.map((_, place) => [
+    nodeName(sample, place),
+    (range) => position(range, place),
+    "number",
+  ]);
+  return card(
+    "Key ranges",
+    ranges.length
+      ? table("Key ranges", [["Range", (range) => range, "mono"], ...columns], ranges)
+      : quiet("No gateway has opened a key range yet."),
+    "received / committed",
+  );
 }
 
 /** @param {Sample} sample */
 function epochTable({ epochs }) {
-  return card("Recent epochs", epochs.length ? table("Recent epochs", [
-    ["Epoch", (epoch) => integer(epoch.seq), "mono"],
-    ["Term", (epoch) => integer(epoch.term), "number"],
-    ["Time (UTC)", (epoch) => clock(epoch.logicalTimeUs), "mono"],
-    ["Result hash", (epoch) => h("span.muted", { title: epoch.resultHash }, epoch.resultHash.slice(0, 12)), "mono"],
-  ], epochs.toReversed()) : quiet("No epoch has been published yet."), "as published by the leader");
+  return card(
+    "Recent epochs",
+    epochs.length
+      ? table(
+          "Recent epochs",
+          [
+            ["Epoch", (epoch) => integer(epoch.seq), "mono"],
+            ["Term", (epoch) => integer(epoch.term), "mono"],
+            ["Time (UTC)", (epoch) => clock(epoch.logicalTimeUs), "mono"],
+            [
+              "Result hash",
+              (epoch) => h("span.muted", { title: epoch.resultHash }, epoch.resultHash.slice(0, 12)),
+              "mono",
+            ],
+          ],
+          epochs.toReversed(),
+        )
+      : quiet("No epoch has been published yet."),
+    "as published by the leader",
+  );
 }
 
 /** @type {Screen} */
 export function clusterScreen({ signal }) {
   const subtitle = h("span", "\u00a0");
-  const view = live({ signal, everyMs: 1500, load: observe, draw({ sample, rate, points }) {
-    const status = sample.nodes[sample.best]?.status;
-    const alarms = findAlarms(sample);
-    subtitle.textContent = !status ? "No node responds" : [status.cluster, `level ${status.level}`, `quorum ${status.quorum} of ${status.nodeCount}`,
-      status.durable ? "on disk" : "in memory", `security ${status.security}`].join(" · ");
-    const urgent = alarms.filter((alarm) => alarm.tone !== "info");
-    const notes = alarms.filter((alarm) => alarm.tone === "info");
-    return [
-      urgent.length > 0 && h("section.stack.tight", { "aria-label": "Alarms", "data-key": "alarms" }, urgent.map(alarmNotice)),
-      tiles(sample, points.at(-1), urgent.length > 0),
-      card("Flows", topology(sample, rate), urgent.length ? plural(urgent.length, "alarm") : "no alarms"),
-      charts(points),
-      nodeTable(sample),
-      h("div.columns", { "data-key": "positions" }, rangeTable(sample), epochTable(sample)),
-      notes.length > 0 && h("section.stack.tight", { "aria-label": "Notes", "data-key": "notes" }, notes.map(alarmNotice)),
-    ];
-  } });
+  const view = live({
+    signal,
+    everyMs: 1500,
+    load: observe,
+    draw({ sample, rate, points }) {
+      const status = sample.nodes[sample.best]?.status;
+      const alarms = findAlarms(sample);
+      subtitle.textContent = !status
+        ? "No node responds"
+        : [
+            status.cluster,
+            `level ${status.level}`,
+            `quorum ${status.quorum} of ${status.nodeCount}`,
+            status.durable ? "on disk" : "in memory",
+            `security ${status.security}`,
+          ].join(" · ");
+      const urgent = alarms.filter((alarm) => alarm.tone !== "info");
+      const notes = alarms.filter((alarm) => alarm.tone === "info");
+      return [
+        urgent.length > 0 &&
+          h("section.stack.tight", { "aria-label": "Alarms", "data-key": "alarms" }, urgent.map(alarmNotice)),
+        tiles(sample, points.at(-1), urgent.length > 0),
+        card("Flows", topology(sample, rate), "at their measured rates"),
+        charts(points),
+        nodeTable(sample),
+        h("div.columns", { "data-key": "positions" }, rangeTable(sample), epochTable(sample)),
+        notes.length > 0 &&
+          h("section.stack.tight", { "aria-label": "Notes", "data-key": "notes" }, notes.map(alarmNotice)),
+      ];
+    },
+  });
   return [pageHead("Cluster", subtitle), view.element];
 }

@@ -14,12 +14,17 @@ const GATEWAYS_MAX = 4;
 
 /** @param {Box} box @param {number} x @param {number} middle */
 function drawBox({ title, state, tone, lines }, x, middle) {
-  return svg("g.box", { class: tone, transform: `translate(${x} ${middle - BOX.height / 2})`, "data-key": title },
+  return svg(
+    "g.box",
+    { class: tone, transform: `translate(${x} ${middle - BOX.height / 2})`, "data-key": title },
     svg("title", [title, state, ...lines].join("\n")),
     svg("rect", { width: BOX.width, height: BOX.height, rx: 9 }),
     svg("text.title", { x: 12, y: 22 }, title),
     svg("text.state", { x: BOX.width - 12, y: 22 }, state),
-    lines.map((line, i) => svg("text.detail", { x: 12, y: 42 + 17 * i }, line.length > 23 ? `${line.slice(0, 22)}…` : line)));
+    lines.map((line, i) =>
+      svg("text.detail", { x: 12, y: 42 + 17 * i }, line.length > 23 ? `${line.slice(0, 22)}…` : line),
+    ),
+  );
 }
 
 /** @param {string} key @param {number[]} from @param {number[]} to @param {number | null} rate @param {string} unit */
@@ -29,32 +34,57 @@ function drawFlow(key, [x1, y1], [x2, y2], rate, unit) {
   const level = Math.round(Math.log10(1 + (rate ?? 0))); // in steps, because each new duration makes the animation jump
   const text = rate === null ? "" : `${compact(rate)} ${unit}/s`;
   const width = 14 + 6.3 * text.length;
-  return svg("g.flow", { "data-key": `flow ${key}` },
+  return svg(
+    "g.flow",
+    { "data-key": `flow ${key}` },
     svg("path.track", { d }),
-    Boolean(rate) && svg("path.moving", { d, style: `stroke-width: ${3 + level}; animation-duration: ${(1.2 / (1 + level)).toFixed(2)}s` }),
-    text && [svg("rect", { x: x - width / 2, y: y - (y1 === y2 ? 28 : 10), width, height: 20, rx: 10 }), svg("text", { x, y: y + (y1 === y2 ? -14 : 4) }, text)]);
+    Boolean(rate) &&
+      svg("path.moving", {
+        d,
+        style: `stroke-width: ${3 + level}; animation-duration: ${(1.2 / (1 + level)).toFixed(2)}s`,
+      }),
+    text && [
+      svg("rect", { x: x - width / 2, y: y - (y1 === y2 ? 28 : 10), width, height: 20, rx: 10 }),
+      svg("text", { x, y: y + (y1 === y2 ? -14 : 4) }, text),
+    ],
+  );
 }
 
 /** Nodes know a gateway by its key range. Only the reader's own gateway has a known address. @param {Sample} sample @param {Rate} rate */
 function gatewayBoxes({ nodes, best, gateway }, rate) {
   const own = gateway instanceof Error ? null : gateway;
   /** @type {Box[]} */
-  const boxes = (nodes[best]?.status?.ranges ?? []).filter(({ range }) => range !== "0").map(({ range, committed }) => ({
-    title: `Gateway ${range}`,
-    state: own?.range === range ? (own.ready ? "ready" : "not ready") : "",
-    tone: own?.range === range ? (own.ready ? "good" : "warn") : "neutral",
-    lines: [(own?.range === range && session.gateway) || `key range ${range}`, `${integer(committed)} committed`],
-    rate: rate((sample) => sample.nodes[best]?.status?.ranges.find((other) => other.range === range)?.committed),
-  }));
+  const boxes = (nodes[best]?.status?.ranges ?? [])
+    .filter(({ range }) => range !== "0")
+    .map(({ range, committed }) => ({
+      title: `Gateway ${range}`,
+      state: own?.range === range ? (own.ready ? "ready" : "not ready") : "",
+      tone: own?.range === range ? (own.ready ? "good" : "warn") : "neutral",
+      lines: [(own?.range === range && session.gateway) || `key range ${range}`, `${integer(committed)} committed`],
+      rate: rate((sample) => sample.nodes[best]?.status?.ranges.find((other) => other.range === range)?.committed),
+    }));
   boxes.sort((a, b) => Number(Boolean(b.state)) - Number(Boolean(a.state)));
   if (gateway && !isPrivate(gateway) && !boxes[0]?.state) {
-    boxes.unshift({ title: "Gateway", state: own ? (own.ready ? "ready" : "not ready") : "down", tone: own ? (own.ready ? "good" : "warn") : "bad", lines: [session.gateway ?? ""], rate: null });
+    boxes.unshift({
+      title: "Gateway",
+      state: own ? (own.ready ? "ready" : "not ready") : "down",
+      tone: own ? (own.ready ? "good" : "warn") : "bad",
+      lines: [session.gateway ?? ""],
+      rate: null,
+    });
   }
   if (boxes.length > GATEWAYS_MAX) {
     const rest = boxes.splice(GATEWAYS_MAX - 1);
-    boxes.push({ title: "Other gateways", state: "", tone: "neutral", lines: [plural(rest.length, "key range")], rate: rest.reduce((sum, box) => sum + (box.rate ?? 0), 0) });
+    boxes.push({
+      title: "Other gateways",
+      state: "",
+      tone: "neutral",
+      lines: [plural(rest.length, "key range")],
+      rate: rest.reduce((sum, box) => sum + (box.rate ?? 0), 0),
+    });
   }
-  if (!boxes.length) boxes.push({ title: "No gateway", state: "", tone: "neutral", lines: ["none has a key range"], rate: null });
+  if (!boxes.length)
+    boxes.push({ title: "No gateway", state: "", tone: "neutral", lines: ["none has a key range"], rate: null });
   return boxes;
 }
 
@@ -70,7 +100,7 @@ function nodeBoxes(sample, rate) {
   return sample.nodes.map(({ address, status }, place) => ({
     title: nodeName(sample, place),
     state: status?.role ?? "down",
-    tone: !status ? "bad" : !status.ready ? "warn" : status.role === "leader" ? "accent" : "good",
+    tone: !status ? "bad" : !status.ready ? "warn" : status.role === "leader" ? "info" : "good",
     lines: [address, status ? `epoch ${integer(status.commitSeq)}` : "no response"],
     rate: rate((other) => other.nodes[place]?.status?.commitSeq),
   }));
@@ -88,16 +118,43 @@ export function topology(sample, rate) {
   const y = (place, column) => middle + (place - (column.length - 1) / 2) * pitch;
   const { reader } = sample;
   const followed = sample.nodes.findIndex((node) => node.address === reader.following);
-  const readerLines = [followed < 0 ? "has no node" : `from ${nodeName(sample, followed)}`, `epoch ${integer(reader.epoch)}`];
+  const readerLines = [
+    followed < 0 ? "has no node" : `from ${nodeName(sample, followed)}`,
+    `epoch ${integer(reader.epoch)}`,
+  ];
 
-  return h("div.topology", svg("svg", { viewBox: `0 0 ${X.end} ${height}`, role: "img", "aria-label": "Flows between gateways, nodes and the reader" },
-    svg("rect.group", { x: X.group, y: 1, width: X.groupEnd - X.group, height: height - 2, rx: 14 }),
-    gateways.map((box, i) => drawFlow(box.title, [X.gateways + BOX.width, y(i, gateways)], [X.group, middle], box.rate, "tx")),
-    leader && followers.map((box, i) => drawFlow(box.title, [X.leader + BOX.width, middle], [X.followers, y(i, followers)], box.rate, "epochs")),
-    drawFlow("reader", [X.groupEnd, middle], [X.reader, middle], rate((other) => other.reader.epoch), "epochs"),
-    gateways.map((box, i) => drawBox(box, X.gateways, y(i, gateways))),
-    drawBox(leader ?? { title: "No leader", state: "", tone: "warn", lines: ["transactions wait"], rate: null },
-      followers.length ? X.leader : (X.group + X.groupEnd - BOX.width) / 2, middle),
-    followers.map((box, i) => drawBox(box, X.followers, y(i, followers))),
-    drawBox({ title: "Reader", state: reader.state, tone: reader.ready ? "good" : "warn", lines: readerLines, rate: null }, X.reader, middle)));
+  return h(
+    "div.topology",
+    svg(
+      "svg",
+      { viewBox: `0 0 ${X.end} ${height}`, role: "img", "aria-label": "Flows between gateways, nodes and the reader" },
+      svg("rect.group", { x: X.group, y: 1, width: X.groupEnd - X.group, height: height - 2, rx: 14 }),
+      gateways.map((box, i) =>
+        drawFlow(box.title, [X.gateways + BOX.width, y(i, gateways)], [X.group, middle], box.rate, "tx"),
+      ),
+      leader &&
+        followers.map((box, i) =>
+          drawFlow(box.title, [X.leader + BOX.width, middle], [X.followers, y(i, followers)], box.rate, "epochs"),
+        ),
+      drawFlow(
+        "reader",
+        [X.groupEnd, middle],
+        [X.reader, middle],
+        rate((other) => other.reader.epoch),
+        "epochs",
+      ),
+      gateways.map((box, i) => drawBox(box, X.gateways, y(i, gateways))),
+      drawBox(
+        leader ?? { title: "No leader", state: "", tone: "warn", lines: ["transactions wait"], rate: null },
+        followers.length ? X.leader : (X.group + X.groupEnd - BOX.width) / 2,
+        middle,
+      ),
+      followers.map((box, i) => drawBox(box, X.followers, y(i, followers))),
+      drawBox(
+        { title: "Reader", state: reader.state, tone: reader.ready ? "good" : "warn", lines: readerLines, rate: null },
+        X.reader,
+        middle,
+      ),
+    ),
+  );
 }

@@ -1,15 +1,24 @@
 // A text area for SQL. A colored copy of the text lies behind it.
 import { h } from "../../lib/dom.js";
 
-const KEYWORDS = "select|from|where|group|by|order|having|limit|offset|join|left|inner|cross|on|using|as|and|or|not|in|is|null|like|" +
+const KEYWORDS =
+  "select|from|where|group|by|order|having|limit|offset|join|left|inner|cross|on|using|as|and|or|not|in|is|null|like|" +
   "between|case|when|then|else|end|with|recursive|union|all|distinct|values|asc|desc|over|partition|exists|explain";
-const TOKENS = new RegExp(`(--[^\\n]*)|('[^']*'?)|\\b(\\d+(?:\\.\\d+)?)\\b|\\b(${KEYWORDS})\\b|"[^"]*"|\\w+|[^\\w'"-]+|[^]`, "gi");
+const TOKENS = new RegExp(
+  `(--[^\\n]*)|('[^']*'?)|\\b(\\d+(?:\\.\\d+)?)\\b|\\b(${KEYWORDS})\\b|"[^"]*"|\\w+|[^\\w'"-]+|[^]`,
+  "gi",
+);
 const CLASSES = ["muted", "token-string", "token-number", "token-key"];
 
 /** @param {string} initial */
 export function sqlEditor(initial) {
   const colored = h("pre", { "aria-hidden": "true" });
-  const text = h("textarea", { "aria-label": "SQL statement", spellcheck: "false", autocapitalize: "off", oninput: paint });
+  const text = h("textarea", {
+    "aria-label": "SQL statement",
+    spellcheck: "false",
+    autocapitalize: "off",
+    oninput: paint,
+  });
 
   function paint() {
     colored.replaceChildren();

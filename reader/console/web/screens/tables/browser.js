@@ -40,13 +40,23 @@ function settingsInUrl() {
 function filterForm(table, add) {
   const columns = table.columns.filter((column) => !column.hidden);
   const suggestions = h("datalist", { id: "filter-values" });
-  const name = select(columns.map((column) => [column.name]), null, { onchange: suggest });
-  const operator = select(OPERATORS.map((text) => [text]), null);
+  const name = select(
+    columns.map((column) => [column.name]),
+    null,
+    { onchange: suggest },
+  );
+  const operator = select(
+    OPERATORS.map((text) => [text]),
+    null,
+  );
   const value = input("", { list: "filter-values", "data-search": true });
 
   function suggest() {
     const { values, type } = columns[name.selectedIndex] ?? {};
-    patch(suggestions, (type === "bool" ? ["true", "false"] : values ?? []).map((text) => h("option", { value: text })));
+    patch(
+      suggestions,
+      (type === "bool" ? ["true", "false"] : (values ?? [])).map((text) => h("option", { value: text })),
+    );
   }
 
   function submit() {
@@ -62,8 +72,15 @@ function filterForm(table, add) {
   }
 
   suggest();
-  return form("toolbar grow", submit, field("Column", name), field("Operator", operator), field("Value", value, { class: "grow" }), suggestions,
-    button("Filter", "plus", null, { type: "submit" }));
+  return form(
+    "toolbar grow",
+    submit,
+    field("Column", name),
+    field("Operator", operator),
+    field("Value", value, { class: "grow" }),
+    suggestions,
+    button("Filter", "plus", null, { type: "submit" }),
+  );
 }
 
 /** @typedef {{settings: Settings, result: SqlResult, earlier?: Set<string>}} Page `earlier` has the rows before a refresh. */
@@ -76,9 +93,16 @@ function drawRows(table, { settings, result, earlier }) {
       class: earlier?.has(JSON.stringify(row)) === false && "changed",
     }));
   }
-  if (settings.filters.length || settings.cursor) return emptyState("search", "No rows match", "Remove a filter, or go back to the first page.");
-  return emptyState("table", "This table is empty",
-    !table.system && ["Rows appear here as soon as a method saves them. ", h("a", { href: href(["try"]) }, "Try a method")]);
+  if (settings.filters.length || settings.cursor)
+    return emptyState("search", "No rows match", "Remove a filter, or go back to the first page.");
+  return emptyState(
+    "table",
+    "This table is empty",
+    !table.system && [
+      "Rows appear here as soon as a method saves them. ",
+      h("a", { href: href(["try"]) }, "Try a method"),
+    ],
+  );
 }
 
 /** @param {Table} table @param {AbortSignal} signal */
@@ -109,26 +133,60 @@ export function tableBrowser(table, signal) {
   function change(changes, earlierPages = []) {
     [settings, trail] = [{ ...settings, cursor: 0, ...changes }, earlierPages];
     const { index, descending, filters, cursor } = settings;
-    remember({ index, desc: descending ? 1 : null, where: filters.length ? JSON.stringify(filters) : null, after: cursor ? JSON.stringify(cursor) : null });
+    remember({
+      index,
+      desc: descending ? 1 : null,
+      where: filters.length ? JSON.stringify(filters) : null,
+      after: cursor ? JSON.stringify(cursor) : null,
+    });
     drawChips();
     view.reload();
   }
 
-  const drawChips = () => patch(chips, settings.filters.map((filter) => h("button.chip", {
-    type: "button",
-    "aria-label": `Remove filter ${filter.join(" ")}`,
-    onclick: () => change({ filters: settings.filters.filter((other) => other !== filter) }),
-  }, filter.join(" "), icon("cross"))));
+  const drawChips = () =>
+    patch(
+      chips,
+      settings.filters.map((filter) =>
+        h(
+          "button.chip",
+          {
+            type: "button",
+            "aria-label": `Remove filter ${filter.join(" ")}`,
+            onclick: () => change({ filters: settings.filters.filter((other) => other !== filter) }),
+          },
+          filter.join(" "),
+          icon("cross"),
+        ),
+      ),
+    );
 
   /** @param {Page} page */
   function draw(page) {
-    const { result, settings: { cursor } } = page;
+    const {
+      result,
+      settings: { cursor },
+    } = page;
     const previous = () => change({ cursor: trail.at(-1) ?? 0 }, trail.slice(0, -1));
-    const next = () => page.settings === settings && change({ cursor: nextCursor(table, settings, result) }, [...trail, cursor]);
-    return h("div.card", { "data-key": "rows" }, drawRows(table, page), h("footer",
-      h("span.muted", `${plural(result.rows.length, "row")} at epoch ${integer(result.epoch)}`), h("span", result.stale && badge("stale", "warn")),
-      h("div.actions", button(trail.length || !cursor ? "Previous" : "First page", "left", previous, { class: "small", disabled: !cursor }),
-        button("Next", "right", next, { class: "small", disabled: !result.more }))));
+    const next = () =>
+      page.settings === settings && change({ cursor: nextCursor(table, settings, result) }, [...trail, cursor]);
+    return h(
+      "div.card",
+      { "data-key": "rows" },
+      drawRows(table, page),
+      h(
+        "footer",
+        h("span.muted", `${plural(result.rows.length, "row")} at epoch ${integer(result.epoch)}`),
+        h("span", result.stale && badge("stale", "warn")),
+        h(
+          "div.actions",
+          button(trail.length || !cursor ? "Previous" : "First page", "left", previous, {
+            class: "small",
+            disabled: !cursor,
+          }),
+          button("Next", "right", next, { class: "small", disabled: !result.more }),
+        ),
+      ),
+    );
   }
 
   async function download() {
@@ -141,14 +199,39 @@ export function tableBrowser(table, signal) {
     ...table.indexes.map((index) => [index.name, `${index.name} (${index.columns.join(", ")})`]),
   ];
   const order = select(orders, settings.index, { onchange: () => change({ index: order.value }) });
-  const direction = select([["", "ascending"], ["desc", "descending"]], settings.descending ? "desc" : "",
-    { onchange: () => change({ descending: direction.value !== "" }) });
+  const direction = select(
+    [
+      ["", "ascending"],
+      ["desc", "descending"],
+    ],
+    settings.descending ? "desc" : "",
+    { onchange: () => change({ descending: direction.value !== "" }) },
+  );
   const view = live({ signal, everyMs: 1500, load, draw, paused: () => !isLive.checked });
   drawChips();
-  return h("div.stack",
-    h("div.toolbar", h("h2.mono.grow", table.name, table.hidden && badge("hidden")), h("label.switch", isLive, "Live"),
-      h("a.button", { href: href(["sql"], { q: `select * from ${table.name} limit 100` }) }, icon("terminal"), "Open in SQL"),
-      button("Download CSV", "download", () => download().catch((error) => signal.aborted || toast("bad", messageOf(error))))),
-    h("div.toolbar", filterForm(table, (filter) => change({ filters: [...settings.filters, filter] })), field("Order", order), field("Direction", direction)),
-    chips, view.element);
+  return h(
+    "div.stack",
+    h(
+      "div.toolbar",
+      h("h2.mono.grow", table.name, table.hidden && badge("hidden")),
+      h("label.switch", isLive, "Live"),
+      h(
+        "a.button",
+        { href: href(["sql"], { q: `select * from ${table.name} limit 100` }) },
+        icon("terminal"),
+        "Open in SQL",
+      ),
+      button("Download CSV", "download", () =>
+        download().catch((error) => signal.aborted || toast("bad", messageOf(error))),
+      ),
+    ),
+    h(
+      "div.toolbar",
+      filterForm(table, (filter) => change({ filters: [...settings.filters, filter] })),
+      field("Order", order),
+      field("Direction", direction),
+    ),
+    chips,
+    view.element,
+  );
 }

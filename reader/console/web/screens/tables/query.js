@@ -27,7 +27,10 @@ function parameter({ name, type }, value) {
     if (!valid) throw new ApiError(400, `"${text}" is not a value of ${name}, which needs ${expected}.`);
   };
   if (type?.includes("int")) {
-    check((type.startsWith("u") ? /^\d+$/ : /^-?\d+$/).test(text), type.startsWith("u") ? "a whole number from 0 up" : "a whole number");
+    check(
+      (type.startsWith("u") ? /^\d+$/ : /^-?\d+$/).test(text),
+      type.startsWith("u") ? "a whole number from 0 up" : "a whole number",
+    );
     return type === "uint64" ? { uint64: text } : { int64: text };
   }
   if (type === "float" || type === "double") {
@@ -52,7 +55,9 @@ export function condition(table, [name, operator, value]) {
 
 /** @param {Table} table @param {Settings} settings */
 const orderOf = (table, { index }) =>
-  (table.indexes.find((candidate) => candidate.name === index)?.columns ?? table.key).map((name) => columnOf(table, name));
+  (table.indexes.find((candidate) => candidate.name === index)?.columns ?? table.key).map((name) =>
+    columnOf(table, name),
+  );
 
 /** @param {Table} table @param {Settings} settings @param {boolean} paged */
 export function buildQuery(table, settings, paged) {
@@ -75,7 +80,8 @@ export function buildQuery(table, settings, paged) {
 }
 
 /** @param {SqlResult} result @param {unknown[]} row @param {string[]} names */
-export const valuesOf = (result, row, names) => names.map((name) => row[result.columns.findIndex((column) => column.name === name)]);
+export const valuesOf = (result, row, names) =>
+  names.map((name) => row[result.columns.findIndex((column) => column.name === name)]);
 
 /**
  * NULL and NaN do not compare, so an order that may have them counts rows instead.
@@ -83,6 +89,14 @@ export const valuesOf = (result, row, names) => names.map((name) => row[result.c
  */
 export function nextCursor(table, settings, result) {
   const order = orderOf(table, settings);
-  const counts = !order.length || order.some(({ nullable, hidden, type }) => nullable || hidden || type === "float" || type === "double");
-  return counts ? Number(settings.cursor) + PAGE_ROWS : valuesOf(result, result.rows[result.rows.length - 1], order.map(({ name }) => name));
+  const counts =
+    !order.length ||
+    order.some(({ nullable, hidden, type }) => nullable || hidden || type === "float" || type === "double");
+  return counts
+    ? Number(settings.cursor) + PAGE_ROWS
+    : valuesOf(
+        result,
+        result.rows[result.rows.length - 1],
+        order.map(({ name }) => name),
+      );
 }

@@ -19,13 +19,20 @@ function exampleString({ format, pattern, enum: values }) {
 function exampleOf(schema, schemas, parents) {
   if (schema.$ref) {
     const name = schema.$ref.slice(schema.$ref.lastIndexOf("/") + 1);
-    return parents.includes(name) || parents.length >= DEPTH_MAX ? undefined : exampleOf(schemas[name] ?? {}, schemas, [...parents, name]);
+    return parents.includes(name) || parents.length >= DEPTH_MAX
+      ? undefined
+      : exampleOf(schemas[name] ?? {}, schemas, [...parents, name]);
   }
   switch (schema.type) {
-    case "string": return exampleString(schema);
-    case "integer": case "number": return 0;
-    case "boolean": return false;
-    case "array": return [exampleOf(schema.items ?? {}, schemas, parents)].filter((item) => item !== undefined);
+    case "string":
+      return exampleString(schema);
+    case "integer":
+    case "number":
+      return 0;
+    case "boolean":
+      return false;
+    case "array":
+      return [exampleOf(schema.items ?? {}, schemas, parents)].filter((item) => item !== undefined);
     case "object": {
       if (schema.properties?.["@type"]) return undefined;
       // Only the first member of a oneof remains.
@@ -33,7 +40,8 @@ function exampleOf(schema, schemas, parents) {
       const members = Object.entries(schema.properties ?? {}).filter(([name]) => !excluded.includes(name));
       return Object.fromEntries(members.map(([name, member]) => [name, exampleOf(member, schemas, parents)]));
     }
-    default: return undefined;
+    default:
+      return undefined;
   }
 }
 

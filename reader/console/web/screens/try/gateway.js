@@ -11,19 +11,24 @@ const GET_MAX_BYTES = 4000;
 export const isRead = (method) => method.idempotencyLevel === "NO_SIDE_EFFECTS";
 
 /** fetch sends each character as one byte, so this encodes UTF-8 itself. @param {Record<string, string | false | undefined>} values */
-const headersOf = (values) => Object.fromEntries(Object.entries(values)
-  .flatMap(([name, value]) => (value ? [[name, String.fromCharCode(...new TextEncoder().encode(value))]] : [])));
+const headersOf = (values) =>
+  Object.fromEntries(
+    Object.entries(values).flatMap(([name, value]) =>
+      value ? [[name, String.fromCharCode(...new TextEncoder().encode(value))]] : [],
+    ),
+  );
 
 /** @param {string} token @param {AbortSignal} signal */
 export async function loadCatalog(token, signal) {
   /** @param {string} path */
-  const get = async (path) => (await sendOk(PREFIX + path, { headers: headersOf({ "maroon-gateway-token": token }), signal })).json();
-  /** @type {[{services: {name: string, version: number, methods: GatewayMethod[]}[]}, {components: {schemas: Record<string, JsonSchema>}}]} */
+  const get = async (path) =>
+    (await sendOk(PREFIX + path, { headers: headersOf({ "maroon-gateway-token": token }), signal })).json();
+  /** @type {[{services: {name: string, code?: string, methods: GatewayMethod[]}[]}, {components: {schemas: Record<string, JsonSchema>}}]} */
   const [listed, openapi] = await Promise.all([get("/v1/services"), get("/v1/openapi.json")]);
   const services = listed.services
     .map((service) => ({ ...service, methods: service.methods.filter((method) => method.path && !method.watches) }))
     .filter((service) => service.methods.length)
-    .sort((a, b) => Number(b.version > 0) - Number(a.version > 0) || a.name.localeCompare(b.name)); // built-in ones last
+    .sort((a, b) => Number(!a.code) - Number(!b.code) || a.name.localeCompare(b.name)); // built-in ones last
   return { services, schemas: openapi.components.schemas };
 }
 
@@ -50,7 +55,12 @@ export function call({ method, body, token, key }, watch, signal) {
  * @returns {Promise<{state: string, epoch?: string, waitsFor?: string, result?: unknown, code?: string, message?: string}>}
  */
 export async function transactionState(id, token, signal) {
-  return (await sendOk(`${PREFIX}/v1/tx/${id}`, { headers: headersOf({ "maroon-gateway-token": token, prefer: "wait=1" }), signal })).json();
+  return (
+    await sendOk(`${PREFIX}/v1/tx/${id}`, {
+      headers: headersOf({ "maroon-gateway-token": token, prefer: "wait=1" }),
+      signal,
+    })
+  ).json();
 }
 
 /** @param {string} text */
@@ -65,5 +75,7 @@ export function curlCommand({ method, body, token, key }) {
     token && '-H "authorization: Bearer $TOKEN"',
     key && `-H ${shellQuote(`idempotency-key: ${key}`)}`,
     `--data-raw ${shellQuote(body.replace(/\s*\n\s*/g, " "))}`,
-  ].filter(Boolean).join(" \\\n  ");
+  ]
+    .filter(Boolean)
+    .join(" \\\n  ");
 }
