@@ -22,6 +22,7 @@ from lib.reader import READER, Reader
 HERE = pathlib.Path(__file__).resolve().parent
 SHOTS = os.environ.get("SHOTS")
 TOKEN = "console-test-token-0123456789"
+QUIET = {"heartbeat-interval-us": 50000, "vector-interval-idle-us": 50000}  # the nodes mostly wait for the browser
 SHOP = "shop.v1.Shop"
 MARKUP = '<img src=x onerror="alert(1)"><b>bold</b>'
 ITEMS = {"assam-tea": 450, "cocoa": 620, "espresso-beans": 1290, "green-tea": 540, "honey": 780, "oat-biscuits": 310}
@@ -35,7 +36,8 @@ C_EDITS = {
     if (shop_order_wait(task, order, request->count == 1 ? 3600 * MRN_SECOND : MRN_SECOND / 4))""",
     "    shop_order_insert(response);\n": """    shop_order_insert(response);
     mrn_log(item.stock < 10 ? MRN_LOG_WARNING : MRN_LOG_INFO, "sold %u of %s", request->count, item.sku);\n""",
-    "    shop_customer_insert(response);": '    mrn_log(MRN_LOG_INFO, "registered %s", request->email);\n    shop_customer_insert(response);',
+    "    shop_customer_insert(response);":
+        '    mrn_log(MRN_LOG_INFO, "registered %s", request->email);\n    shop_customer_insert(response);',
 }
 
 
@@ -91,7 +93,7 @@ class Stage:
         services.write_text(f"[shop.v1.Payments]\nurl = {url}\ntimeout-ms = 600000\n")
         cluster.compilers = dict.fromkeys(range(3), "tcc") if shutil.which("tcc") else {}
         cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services},
-                           node_keys={**c.CALM, "admin-token-file": self.token_file, "admin-token-for": "data"})
+                           node_keys={**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data"})
         self.reader = Reader(cluster)
 
     def ctl(self, *words):
