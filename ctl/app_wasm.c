@@ -9,6 +9,7 @@
 #include "common/io.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
+#include "schema/descriptors.h"
 #include "schema/schema.h"
 #include "wasm/wasm.h"
 
@@ -51,6 +52,34 @@ static bool check(const char *path, const char *name) {
                     ? "; this needs ABI 2: add `option (maroon.abi) = 2;` to the .proto file"
                     : "");
     return right;
+}
+
+static const char *first_stream(const struct descriptors_service *service) {
+    for (unsigned i = 0; service->last && i < service->descriptor->n_methods; i++)
+        if (service->watches[i] != NULL)
+            return service->descriptor->methods[i].name;
+    return NULL;
+}
+
+bool app_wasm_refuse_streams(const void *file, size_t file_bytes) {
+    char error[WASM_ERROR_BYTES];
+    size_t set_bytes;
+    const void *set = wasm_schema(file, file_bytes, &set_bytes, error);
+    struct descriptors *all = set != NULL ? descriptors_open(set, set_bytes, NULL) : NULL;
+    if (all == NULL)
+        return false;
+    const char *stream = NULL;
+    for (uint32_t i = 0; stream == NULL && i < all->service_count; i++) {
+        stream = first_stream(&all->services[i]);
+        if (stream != NULL)
+            fprintf(stderr,
+                    "maroonctl: %s/%s is a declared stream, which needs cluster level 8; once all "
+                    "nodes run this release, run `maroonctl upgrade`, or remove the stream and "
+                    "watch its method with server-sent events\n",
+                    all->services[i].descriptor->name, stream);
+    }
+    descriptors_close(all);
+    return stream != NULL;
 }
 
 void app_wasm_explain_abi(const void *file, size_t file_bytes) {

@@ -17,6 +17,7 @@
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_http.h"
 #include "ctl/ctl_progress.h"
+#include "proto/levels.h"
 #include "proto/wire_orders.h"
 #include "schema/plan.h"
 #include "wasm/wasm.h"
@@ -84,8 +85,12 @@ static int uploaded(const struct ctl_options *options, const struct ctl_listed *
     if (listed->leader < 0)
         return 0;
     const json_t *node = listed->nodes[listed->leader];
+    const uint32_t level = (uint32_t)ctl_number(node, "level");
     /* Checked here too, because a node of an earlier release cannot give this advice. */
-    if (wasm_needs_upgrade(file->bytes, file->count, (uint32_t)ctl_number(node, "level"))) {
+    if (!level_has(level, FEATURE_WATCH_STREAMS) &&
+        app_wasm_refuse_streams(file->bytes, file->count))
+        return -1;
+    if (wasm_needs_upgrade(file->bytes, file->count, level)) {
         fputs("maroonctl: " WASM_UPGRADE_ADVICE "\n", stderr);
         app_wasm_explain_abi(file->bytes, file->count);
         return -1;
