@@ -44,9 +44,10 @@ def bearer(token):
 class Site:
     """An open gateway, and one with TLS and an auth-file."""
     def __init__(self, cluster, sign):
-        self.sign = sign
+        self.cluster, self.sign = cluster, sign
         self.solo = Solo(cluster, local.free_port(), gateway_flags=(
-            "--http-allowed-origins", PAGE, "--http-connections-max", 50, "--watch-interval-ms", 10, "--request-timeout-ms", 300000))
+            "--http-allowed-origins", PAGE, "--http-connections-max", 50, "--watch-interval-ms", 10, "--request-timeout-ms", 300000,
+            "--http-import=on"))
         self.gateway, self.address = cluster.others[-1], self.solo.address
         self.certificate, key = tls.make_certificate(cluster.workdir, "gateway")
         (cluster.workdir / "keys.json").write_text(json.dumps({"keys": [sign("key", name="p256", curve="P-256")]}))
@@ -149,6 +150,16 @@ def check_ranges_and_expiry(site):
         assert shelf.error()[:2] == ("resource_exhausted", "LIMIT_EXCEEDED")
 
 
+def check_import(site):
+    rows = site.solo.workdir / "items.csv"
+    rows.write_text("id,shelf,text\n20,20,imported\n21,20,too\n")
+    with site.watch("/shelves/20") as shelf, site.watch("/items/20") as row:
+        assert (shelf.next(), row.next()["text"]) == ([], "")
+        site.solo.ctl("import", "live.Item", rows, "--gateway", site.address)
+        shelf.until(lambda items: [item["id"] for item in items] == [20, 21])
+        assert row.next()["text"] == "imported"
+
+
 def check_reconnects(site):
     written = site.put(6, "first").headers
     cluster, epoch = written["maroon-cluster"], int(written["maroon-epoch"])
@@ -190,6 +201,17 @@ def check_refusals(site):
     assert site.metric("transactions_submitted_total") == submitted, "a watch never becomes a transaction"
     either = http.call(site.address, SERVICE, "Get", {}, headers={"accept": "application/json, text/event-stream"})
     assert either.headers["content-type"] == "application/json", either
+
+
+def check_disabled(site):
+    gateway, port = stock.add_gateway(site.cluster, site.solo, 3, "--watches-max", 0)
+    address = f"127.0.0.1:{port}"
+    wait_until(lambda: http.request(address, "/items/99").status == 200, 300, "the gateway serves plain reads", alive=[gateway])
+    for method in ("Get", "WatchGet"):
+        refused = sse.Stream(f"http://{address}/{SERVICE}/{method}", {})
+        code, _, message = refused.error()
+        assert (refused.status, code) == (501, "unimplemented") and "watches-max is 0" in message, (refused.status, message)
+    assert gateway.stop() == 0, gateway.tail()
 
 
 def check_descriptions(site):
@@ -284,6 +306,20 @@ def check_messenger(site):
         assert room.next() == site.solo.call(service, "Next", {"room": "tea"}).json() == {"messages": [sent]}
 
 
+def check_removal(site):
+    """Removing an application ends its watches, and only those."""
+    rooms = [site.watch(f"/messenger.v1.Messenger/{method}", {"room": "tea"}) for method in ("Recent", "WatchRecent")]
+    with site.watch("/items/15") as other:
+        for stream in (*rooms, other):
+            stream.next()
+        site.solo.ctl("app", "remove", "messenger", "--yes")
+        for room in rooms:
+            code, _, message = room.error()
+            assert code == "unimplemented" and "removed" in message, (code, message)
+        site.put(15, "still here")
+        assert other.next()["text"] == "still here"
+
+
 def check_limit(site):
     """Called with WATCHES_MAX watches open, which is far more than http-connections-max."""
     refused = site.watch("/items/12")
@@ -353,13 +389,14 @@ def run_all(cluster, scripts, grpcurl):
     site = Site(cluster, sign)
     with site.watch("/items/99") as idle:
         idle.next()
-        for check in (check_transports, check_ranges_and_expiry, check_reconnects, check_refusals, check_descriptions,
-                      lambda site: check_clients(site, scripts, grpcurl), check_slow_clients, check_credentials):
+        for check in (check_transports, check_ranges_and_expiry, check_import, check_reconnects, check_refusals, check_disabled,
+                      check_descriptions, lambda site: check_clients(site, scripts, grpcurl), check_slow_clients, check_credentials):
             check(site)
         assert idle.event() == (":", None, "keep-alive")
     sign.close()
     check_deployment(site)
     check_messenger(site)
+    check_removal(site)
     site.wait_for_watches(0)
     check_many_connections(site)
     check_many_streams(site)
