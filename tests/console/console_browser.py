@@ -183,8 +183,6 @@ if __name__ == "__main__":
     if not shutil.which("chromium"):
         scenario.skip("needs chromium (deploy/install-deps.sh browser)")
     packages = clients.install("console-npm", HERE)
-    if subprocess.run(["node", "-e", "process.exit(parseInt(process.versions.node) >= 20 ? 0 : 1)"], check=False).returncode:
-        scenario.skip("Playwright needs Node.js 20 or later")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as parent:
         copy = pathlib.Path(shutil.copytree(HERE, pathlib.Path(parent) / "console"))
         (copy / "node_modules").symlink_to(packages)
