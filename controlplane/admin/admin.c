@@ -95,6 +95,11 @@ static unsigned authorize(struct admin *admin, struct admin_request *request,
     return status;
 }
 
+bool admin_request_is_allowed(struct admin_request *request, const struct admin_route *route) {
+    char why[ADMIN_ACCESS_BYTES];
+    return !authorize(request->admin, request, route, why);
+}
+
 static enum MHD_Result refuse(struct admin *admin, struct admin_request *request,
                               const char *method, const char *path, unsigned status,
                               const char *why) {

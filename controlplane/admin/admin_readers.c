@@ -15,6 +15,7 @@
 #define STREAMING_TICK_MS 10
 #define TICK_MS 50
 #define KEEPALIVE_MS 1000
+#define RECHECK_MS 1000
 #define CONNECTED_MS 10000
 #define BLOCK_BYTES 16384
 #define NAME_BYTES 64
@@ -29,11 +30,12 @@ struct registration {
 struct stream {
     struct admin_readers *readers;
     struct stream *next;
-    struct MHD_Connection *connection;
+    struct admin_request *request; /* valid until the response has ended */
+    const struct admin_route *route;
     struct log_chunk *chunk; /* that is being sent, or was last; NULL before the first */
     size_t offset;
     uint64_t after; /* the epochs up to here are sent, or in `chunk` */
-    uint64_t sent_ms;
+    uint64_t sent_ms, checked_ms;
     bool suspended;
 };
 
@@ -54,7 +56,7 @@ static void resume(struct stream *stream) {
     if (!stream->suspended)
         return;
     stream->suspended = false;
-    MHD_resume_connection(stream->connection);
+    MHD_resume_connection(stream->request->connection);
     admin_run_soon(stream->readers->admin);
 }
 
@@ -126,10 +128,28 @@ static int advance(struct stream *stream) {
     return 1;
 }
 
-static bool is_quarantined(const struct admin *admin) {
+/* Whether an epoch above `after` was executed without reaching the recent log: the tap was full or closed,
+ * or the node loaded a snapshot. In an idle cluster, no later epoch would reveal that gap. */
+static bool has_missed(const struct admin_readers *readers, const struct mailbox_facts *facts,
+                       uint64_t after) {
+    return facts->exec_seq > after && !recent_log_find(&readers->recent, after + 1) &&
+           atomic_load(&readers->tap->head) == atomic_load(&readers->tap->tail);
+}
+
+static bool may_continue(struct stream *stream) {
     struct mailbox_facts facts;
-    mailbox_facts_read(mailbox_status(admin->setup.mailbox), &facts);
-    return facts.role == MAILBOX_ROLE_QUARANTINED;
+    uint64_t now_ms = clock_now_ms();
+    if (!stream->readers->tap)
+        return false;
+    if (now_ms - stream->checked_ms < RECHECK_MS)
+        return true;
+    mailbox_facts_read(mailbox_status(stream->readers->admin->setup.mailbox), &facts);
+    if (facts.role == MAILBOX_ROLE_QUARANTINED ||
+        has_missed(stream->readers, &facts, stream->after) ||
+        !admin_request_is_allowed(stream->request, stream->route))
+        return false;
+    stream->checked_ms = now_ms;
+    return true;
 }
 
 static ssize_t read_stream(void *context, uint64_t position, char *buffer, size_t capacity_bytes) {
@@ -138,7 +158,7 @@ static ssize_t read_stream(void *context, uint64_t position, char *buffer, size_
     struct stream *stream = context;
     struct admin *admin = stream->readers->admin;
     size_t count = 0;
-    int state = stream->readers->tap ? 1 : -1;
+    int state = may_continue(stream) ? 1 : -1;
     admin->idle_runs = 0;
     while (state > 0 && count < capacity_bytes && (state = advance(stream)) > 0) {
         size_t left = stream->chunk->bytes - stream->offset;
@@ -151,8 +171,6 @@ static ssize_t read_stream(void *context, uint64_t position, char *buffer, size_
         return MHD_CONTENT_READER_END_OF_STREAM;
     if (!count && clock_now_ms() - stream->sent_ms >= KEEPALIVE_MS &&
         capacity_bytes >= sizeof keepalive) {
-        if (is_quarantined(admin))
-            return MHD_CONTENT_READER_END_OF_STREAM;
         count = sizeof keepalive;
         memcpy(buffer, &keepalive, count);
     }
@@ -160,7 +178,7 @@ static ssize_t read_stream(void *context, uint64_t position, char *buffer, size_
         stream->sent_ms = clock_now_ms();
     } else if (!stream->suspended) {
         stream->suspended = true;
-        MHD_suspend_connection(stream->connection);
+        MHD_suspend_connection(stream->request->connection);
     }
     return (ssize_t)count;
 }
@@ -178,14 +196,17 @@ static void free_stream(void *context) {
 bool admin_readers_stream(struct admin_request *request, uint64_t after,
                           enum MHD_Result *ret_result) {
     struct admin_readers *readers = request->admin->setup.readers;
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(request->admin->setup.mailbox), &facts);
     if (readers->stream_count >= ADMIN_READERS_MAX || after == UINT64_MAX ||
-        is_quarantined(request->admin))
+        facts.role == MAILBOX_ROLE_QUARANTINED)
         return false;
     uint64_t executing = open_tap(readers);
     fill(readers);
     const struct recent_log *recent = &readers->recent;
     bool is_next = recent->newest && recent->newest->last_epoch == after && after + 1 >= executing;
-    if (after < executing && !is_next && !recent_log_find(recent, after + 1))
+    bool is_to_come = facts.exec_seq <= after && (after >= executing || is_next);
+    if (!is_to_come && !recent_log_find(recent, after + 1))
         return false;
     *ret_result = MHD_NO;
     struct stream *stream = malloc(sizeof *stream);
@@ -193,8 +214,10 @@ bool admin_readers_stream(struct admin_request *request, uint64_t after,
         return true;
     *stream = (struct stream){.readers = readers,
                               .next = readers->streams,
-                              .connection = request->connection,
-                              .after = after};
+                              .request = request,
+                              .route = request->route,
+                              .after = after,
+                              .checked_ms = clock_now_ms()};
     readers->streams = stream;
     readers->stream_count++;
     struct MHD_Response *response = MHD_create_response_from_callback(

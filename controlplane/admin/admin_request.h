@@ -99,6 +99,9 @@ void admin_request_resume(struct admin_request *request);
 void admin_request_wake(struct admin_request *request);
 void admin_request_free(struct admin_request *request);
 
+/* For a response that does not end: whether its caller could use `route` now (admin.c). */
+bool admin_request_is_allowed(struct admin_request *request, const struct admin_route *route);
+
 /* Makes the loop run libmicrohttpd, which may be on the stack now (admin.c). */
 void admin_run_soon(struct admin *admin);
 

@@ -28,6 +28,7 @@ struct reader_log {
     struct pool *pool;
     bool busy;
     uint64_t due_ms, copied_epoch;
+    struct log_chunk *copied; /* ends at copied_epoch, and saves a search; may be NULL */
 
     /* The thread's while `busy`. */
     struct log_chunk *batch[BATCH_CHUNKS];
@@ -117,19 +118,29 @@ static void end_batch(struct pool_job *job) {
     log->busy = false;
 }
 
+static void set_copied(struct reader_log *log, struct log_chunk *chunk) {
+    log_chunk_release(log->copied);
+    log->copied = chunk ? log_chunk_retain(chunk) : NULL;
+}
+
 bool reader_log_update(struct reader_log *log, const struct recent_log *recent,
                        uint64_t retain_after) {
     uint64_t now_ms = clock_now_ms();
     if (log->busy || now_ms < log->due_ms)
         return true;
-    struct log_chunk *chunk = recent_log_find(recent, log->copied_epoch + 1);
+    struct log_chunk *chunk = log->copied && log->copied->next
+                                  ? log->copied->next
+                                  : recent_log_find(recent, log->copied_epoch + 1);
     if (!chunk && recent->oldest && recent->oldest->first_epoch > log->copied_epoch)
         chunk = recent->oldest;
     for (; chunk && log->batch_count < BATCH_CHUNKS; chunk = chunk->next) {
         if (chunk->last_epoch > retain_after)
             log->batch[log->batch_count++] = log_chunk_retain(chunk);
         log->copied_epoch = chunk->last_epoch;
+        set_copied(log, chunk);
     }
+    if (!recent->newest)
+        set_copied(log, NULL);
     if (!log->batch_count && (!log->oldest || log->oldest->last_epoch > retain_after))
         return log->oldest != NULL;
     log->retain_after = retain_after;
@@ -160,6 +171,7 @@ void reader_log_destroy(struct reader_log *log) {
         return;
     (void)pool_stop(log->pool);
     end_batch(&log->job);
+    set_copied(log, NULL);
     while (log->oldest)
         delete_oldest(log);
     free(log);
