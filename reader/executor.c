@@ -188,7 +188,9 @@ int executor_load(struct executor *executor, const char *path, uint64_t cluster_
         error = executor_publish(executor, ret_error);
     if (error)
         executor_unload(executor);
-    else
+    reader_status_begin(reader)->snapshots += !error && !resume;
+    reader_status_end(reader);
+    if (!error)
         reader_set_phase(reader, READER_FOLLOWING, "loaded the state of epoch %" PRIu64, info.seq);
     return error;
 }
@@ -256,6 +258,21 @@ static int run_epoch(struct executor *executor, const struct runtime_epoch *epoc
     return error;
 }
 
+/* Fills executor->bodies, and returns their end. NULL: there are too many, or one is malformed. */
+static const uint8_t *take_bodies(struct executor *executor, const struct wire_record *record) {
+    const uint8_t *at = record->bodies;
+    if (record->body_count > WIRE_EPOCH_BODIES_MAX)
+        return NULL;
+    for (uint32_t i = 0; i < record->body_count; i++) {
+        struct wire_record_body body;
+        const uint8_t *bytes = wire_record_body_next(&at, &body);
+        if (wire_body_check(bytes, body.length_bytes) != WIRE_DROP_NONE)
+            return NULL;
+        executor->bodies[i] = (struct runtime_body){body.id, bytes, body.length_bytes};
+    }
+    return at;
+}
+
 int executor_execute(struct executor *executor, const struct wire_record *record,
                      char ret_error[READER_ERROR_BYTES]) {
     struct reader *reader = executor->reader;
@@ -267,13 +284,12 @@ int executor_execute(struct executor *executor, const struct wire_record *record
                  reader->executed.epoch);
         return MRN_ERR_NOT_FOUND;
     }
-    struct runtime_epoch epoch = runtime_epoch_of(record->epoch, record->hash);
-    const uint8_t *at = record->bodies;
-    for (uint32_t i = 0; i < record->body_count; i++) {
-        struct wire_record_body body;
-        const uint8_t *bytes = wire_record_body_next(&at, &body);
-        executor->bodies[i] = (struct runtime_body){body.id, bytes, body.length_bytes};
+    const uint8_t *end = take_bodies(executor, record);
+    if (!end) {
+        snprintf(ret_error, READER_ERROR_BYTES, "its epoch %" PRIu64 " is malformed", record->seq);
+        return MRN_ERR_NOT_FOUND;
     }
+    struct runtime_epoch epoch = runtime_epoch_of(record->epoch, record->hash);
     epoch.bodies = executor->bodies;
     epoch.body_count = record->body_count;
     reader_lock_state(reader);
@@ -286,7 +302,7 @@ int executor_execute(struct executor *executor, const struct wire_record *record
         executor->result_hashes[epoch.seq % HASHES_KEPT] = runtime_result_hash(reader->runtime);
         executor->level = runtime_level(reader->runtime);
         executor->epoch_hash = record->hash;
-        executor->log_bytes += (uint64_t)(at - record->epoch);
+        executor->log_bytes += (uint64_t)(end - record->epoch);
         executor->prepares |= epoch.order != NULL;
     } else if (error != MRN_ERR_CLOSED) { /* before a query can see a partial epoch */
         reader_set_phase(reader, READER_LOADING, "%s", ret_error);

@@ -24,7 +24,7 @@ void executor_unload(struct executor *executor);
 
 /* Executes the next epoch, and waits for the compiler if necessary. Its changes become visible with
  * executor_publish. These errors leave the state as it was:
- *   NOT_FOUND  the record does not follow our last epoch
+ *   NOT_FOUND  the record is malformed, or does not follow our last epoch
  *   CLOSED     the reader is stopping
  * After any other, the reader no longer serves data and the state must be unloaded. */
 int executor_execute(struct executor *executor, const struct wire_record *record,

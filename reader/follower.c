@@ -27,6 +27,7 @@
 #define SILENT_MS 30000     /* the same for a node that has them, and may be reading its journal */
 #define GONE_MS 3000        /* for which all nodes must lack our next epoch */
 #define SNAPSHOT_STALL_S 90 /* a node sends nothing until it has written the snapshot */
+#define SNAPSHOT_PAUSE_MAX_MS UINT64_C(60000)
 #define REFRESH_US 4000000
 #define RECORD_MAX_BYTES (UINT32_C(64) << 20)
 
@@ -43,6 +44,8 @@ struct follower {
     uint64_t stopped_cluster_id; /* the reader does not follow this cluster; 0: none */
     uint64_t published_ms;
     uint64_t idle_until_ms;
+    /* The last request for a snapshot: its cluster, when it ended, and the pause after it. */
+    uint64_t snapshot_cluster_id, snapshot_ms, snapshot_pause_ms;
     uint64_t sampled_ms, sampled_epoch, earlier_epoch; /* a node below earlier_epoch is stale */
 
     /* The current request. */
@@ -101,8 +104,9 @@ static void diverge(struct follower *f, const char *evidence) {
              "the reader has diverged from the nodes (%.200s): check that it has their release and "
              "`applications`, then restart it, which loads a new snapshot",
              evidence);
+    unload(f, READER_LOADING, reason);
+    checkpoints_discard(f->checkpoints); /* before an operator is told to restart the reader */
     stop(f, f->reader->executed.cluster_id, reason);
-    checkpoints_discard(f->checkpoints);
 }
 
 /* The executor has failed in the middle of an epoch, or the recorder has. */
@@ -244,9 +248,25 @@ static bool download_snapshot(struct follower *f, uint32_t node) {
     return f->status == 200;
 }
 
+/* A snapshot makes a node copy its whole state. A reader that needs one after another, as when its disk is
+ * full, therefore pauses twice as long each time. */
+static void note_snapshot(struct follower *f, uint64_t cluster_id, uint64_t begun_ms) {
+    bool repeats = cluster_id == f->snapshot_cluster_id &&
+                   begun_ms - f->snapshot_ms < 2 * SNAPSHOT_PAUSE_MAX_MS;
+    uint64_t pause_ms = !repeats ? 0 : f->snapshot_pause_ms ? 2 * f->snapshot_pause_ms : RETRY_MS;
+    f->snapshot_pause_ms = pause_ms < SNAPSHOT_PAUSE_MAX_MS ? pause_ms : SNAPSHOT_PAUSE_MAX_MS;
+    f->snapshot_cluster_id = cluster_id;
+    f->snapshot_ms = clock_now_ms();
+}
+
+static bool may_ask_for_snapshot(const struct follower *f) {
+    return f->view.cluster_id != f->snapshot_cluster_id ||
+           clock_now_ms() - f->snapshot_ms >= f->snapshot_pause_ms;
+}
+
 static void load_snapshot(struct follower *f, uint32_t node) {
     const char *address = reader_node_address(f->reader, node);
-    uint64_t cluster_id = f->view.cluster_id;
+    uint64_t cluster_id = f->view.cluster_id, begun_ms = clock_now_ms();
     reader_set_phase(f->reader, READER_LOADING, "the reader is loading a snapshot from %s",
                      address);
     int error = MRN_ERR_UNAVAILABLE;
@@ -255,9 +275,8 @@ static void load_snapshot(struct follower *f, uint32_t node) {
     else
         snprintf(f->message, sizeof f->message, "%s did not send a snapshot: %s", address,
                  f->failure);
+    note_snapshot(f, cluster_id, begun_ms);
     if (!error) {
-        reader_status_begin(f->reader)->snapshots++;
-        reader_status_end(f->reader);
         checkpoints_adopt(f->checkpoints, f->download_path);
         return;
     }
@@ -317,7 +336,7 @@ static void load(struct follower *f) {
     if (f->stopped_cluster_id || load_checkpoint(f))
         return;
     int node = choose_node(f);
-    if (node >= 0) {
+    if (node >= 0 && may_ask_for_snapshot(f)) {
         load_snapshot(f, (uint32_t)node);
         return;
     }

@@ -9,6 +9,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "common/decimal.h"
 #include "common/files.h"
 #include "common/log.h"
@@ -22,6 +23,7 @@
 
 #define INTERVAL_MS 1000
 #define RETRY_MS 500
+#define TLS_SPACING_MS 25 /* each request costs the node a handshake */
 #define TIMEOUT_MS 3000
 #define RESPONSE_MAX_BYTES (1 << 20)
 #define ID_FILE "reader-id"
@@ -38,7 +40,7 @@ struct probe {
     enum probe_question question;
     bool busy;
     struct dump_bytes body;
-    uint64_t started_round;
+    uint64_t started_round, started_ms;
     uint64_t revoked_fetched; /* names that the node had when we last fetched its list */
 };
 
@@ -212,11 +214,18 @@ static void on_timer(void *context) {
     ask(context, ASK_READER);
 }
 
+/* How long a request that a query waits for must be delayed. */
+static uint64_t spacing_ms(const struct probe *probe) {
+    uint64_t passed_ms = clock_now_ms() - probe->started_ms;
+    return probe->nodes->reader->security && passed_ms < TLS_SPACING_MS ? TLS_SPACING_MS - passed_ms
+                                                                        : 0;
+}
+
 static void rest(struct probe *probe) {
     struct nodes *nodes = probe->nodes;
     pthread_mutex_lock(&nodes->mutex);
     bool usable = votes(&nodes->view.node[probe->index]) || nodes->view.cluster_id;
-    uint64_t delay_ms = nodes->wanted_round > probe->started_round ? 0
+    uint64_t delay_ms = nodes->wanted_round > probe->started_round ? spacing_ms(probe)
                         : usable                                   ? INTERVAL_MS
                                                                    : RETRY_MS;
     pthread_mutex_unlock(&nodes->mutex);
@@ -289,6 +298,7 @@ static void ask(struct probe *probe, enum probe_question question) {
         pthread_mutex_lock(&nodes->mutex);
         probe->started_round = nodes->wanted_round;
         pthread_mutex_unlock(&nodes->mutex);
+        probe->started_ms = clock_now_ms();
         registration_path(nodes, path, sizeof path);
     }
     loop_timer_clear(nodes->loop, &probe->timer);
@@ -306,9 +316,11 @@ static void on_wake(void *context, int fd, uint32_t events) {
     struct nodes *nodes = context;
     eventfd_t count;
     (void)eventfd_read(fd, &count);
-    for (uint32_t i = 0; i < nodes->view.count; i++)
-        if (!nodes->probes[i].busy)
-            ask(&nodes->probes[i], ASK_READER);
+    for (uint32_t i = 0; i < nodes->view.count; i++) {
+        struct probe *probe = &nodes->probes[i];
+        if (!probe->busy)
+            loop_timer_set(nodes->loop, &probe->timer, spacing_ms(probe), on_timer, probe);
+    }
 }
 
 /* ---- starting and stopping ---- */
