@@ -21,7 +21,8 @@ GRANTS = {"read": {"read"}, "data": {"read", "data"}, "operate": {"read", "opera
           "node": {"read", "data"}, "gateway": set(), "admin": {"read", "data", "operate", "deploy", "admin"}}
 # Only these GET routes may be open to less than `data`. Add a route here only if it reveals no application data.
 HEALTH = {"/healthz", "/readyz"}
-READ = {"/metrics", "/v1/status", "/v1/epochs", "/v1/settings", "/v1/applications", "/v1/applications/plan", "/v1/security", "/v1/revoked"}
+READ = {"/metrics", "/v1/status", "/v1/epochs", "/v1/settings", "/v1/applications", "/v1/applications/plan", "/v1/applications/contents",
+        "/v1/security", "/v1/revoked"}
 
 
 def read_routes():

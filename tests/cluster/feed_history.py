@@ -41,6 +41,7 @@ def get(reader, path):
 
 
 def history(reader, number, limit=1000):
+    reader.wait_current()  # the route itself waits only 2 s
     page = get(reader, f"/v1/calls/{number}/history?limit={limit}")
     events = page["events"]
     while page["more"]:

@@ -48,7 +48,8 @@ def check_roles(cluster, reader):
     foreign = cluster.identities.foreign("stranger", "admin")
     for identity, statuses in (("analyst", (200, 200)), ("watcher", (200, 403)), (None, (401, 401)), (foreign, (401, 401))):
         assert tuple(reader.request(path, tls=reader.tls(identity)).status for path in ("/v1/status", DATA)) == statuses, identity
-    assert [reader.request(path, tls=False).status for path in ("/readyz", "/metrics", DATA)] == [200, 426, 426]
+    wait_until(lambda: reader.request("/readyz", tls=False).status == 200, 120, "the reader is ready")
+    assert [reader.request(path, tls=False).status for path in ("/metrics", DATA)] == [426, 426]
     assert reader.request(DATA, headers={"Origin": "https://other.example"}).status == 403
     cluster.ctl("cert", "revoke", "analyst")
     wait_until(lambda: reader.request(DATA, tls=reader.tls("analyst")).status == 401, 120, "the reader learns the revoked name")

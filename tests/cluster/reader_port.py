@@ -6,10 +6,11 @@ import json
 import socket
 import subprocess
 import threading
+import time
 
 from lib import cluster as c
 from lib import http, scenario
-from lib.process import wait_until
+from lib.process import Process, wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
 from local import free_port
@@ -74,6 +75,25 @@ def check_token(cluster, solo):
             raise AssertionError("a stream outlives its token")
 
 
+def check_node_token(cluster):
+    """A node's stream ends with its token too."""
+    path, port = cluster.workdir / "node-token", free_port()
+    path.write_text(TOKEN)
+    admin = f"127.0.0.1:{port + 1}"
+    node = Process("guarded", [c.absolute(c.NODE), *c.flags({
+        "applications": "echo", "port": port, "admin": admin, "data-dir": cluster.workdir / "guarded", "admin-token-file": path,
+        "admin-token-for": "data"})], cluster.workdir)
+    cluster.others.append(node.start())
+    wait_until(lambda: http.request(admin, "/readyz").status == 200, 300, "the node is ready", alive=[node])
+    with contextlib.closing(http.connect(admin, 120)) as connection:
+        connection.request("GET", "/v1/log-range?after=1000000&follow=1", headers={"authorization": f"Bearer {TOKEN}"})
+        stream = connection.getresponse()
+        assert stream.status == 200 and len(stream.read(24)) == 24, "three keep-alives arrive"
+        path.write_text(TOKEN[::-1])
+        assert len(stream.read(480)) < 480, "a stream outlives its token"
+    assert node.stop() == 0
+
+
 def wait_stopped(reader, words):
     status = wait_until(lambda: (now := reader.status())["state"] == "stopped" and now, 120, "the reader stops", alive=[reader.process])
     assert words in status["notReady"] and words in status["alarms"][0], status
@@ -82,14 +102,23 @@ def wait_stopped(reader, words):
     assert answer.status == 503 and words in answer.json()["message"], answer
 
 
-def check_unknown_level(cluster, solo):
-    class FutureNode(http_server.BaseHTTPRequestHandler):
+def check_fake_node(cluster, solo):
+    """The node fails to send snapshots, and then moves to an unknown level."""
+    status, asked = {"role": "leader", "level": c.LEVEL, "clusterId": "1", "resultHash": "00" * 32}, []
+
+    class FakeNode(http_server.BaseHTTPRequestHandler):
         def do_GET(self):
-            body = json.dumps({"role": "leader", "level": 99, "clusterId": "1", "resultHash": "00" * 32}).encode()
+            if self.path.startswith("/v1/snapshot"):
+                asked.append(time.monotonic())
+                return
+            body = json.dumps(status).encode()
             self.wfile.write(b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))
-    with http_server.HTTPServer(("127.0.0.1", 0), FutureNode) as node:
+    with http_server.HTTPServer(("127.0.0.1", 0), FakeNode) as node:
         threading.Thread(target=node.serve_forever, daemon=True).start()
         reader = Reader(cluster, solo, "too-old", {"admin": f"127.0.0.1:{node.server_port}"}, wait=False)
+        wait_until(lambda: len(asked) >= 4, 120, "the reader asks again", alive=[reader.process])
+        assert asked[3] - asked[2] >= 1.99, "the pauses between snapshots grow"
+        status["level"] = 99
         wait_stopped(reader, "the cluster is at level 99")
         assert reader.process.stop() == 0
         node.shutdown()
@@ -99,8 +128,9 @@ def check_divergence(solo, reader):
     """The node's bank computes another result than the reader's."""
     assert solo.call(c.BANK, "Deposit", {"account": "13", "amount": "1"}).json() == {"balance": "2"}
     wait_stopped(reader, "has diverged")
-    wait_until(lambda: None in [entry["retainsAfter"] for entry in http.request(solo.admin, "/v1/status").json()["readers"]], 120,
-               "the node retains nothing for it")
+    own_id = (reader.data_dir / "reader-id").read_text()
+    wait_until(lambda: [entry["retainsAfter"] for entry in http.request(solo.admin, "/v1/status").json()["readers"]
+                        if entry["id"] == own_id] == [None], 120, "the node retains nothing for it")
     reader.restart()
     reader.wait_current()
     assert reader.metric("maroon_reader_snapshots_total") == 1, "it does not trust its own state again"
@@ -114,9 +144,10 @@ def port(cluster):
     check_requests(reader)
     check_token(cluster, solo)
     wait_stopped(Reader(cluster, solo, "other-applications", {"applications": "echo"}, wait=False), "set `applications` as on the nodes")
-    check_unknown_level(cluster, solo)
+    check_fake_node(cluster, solo)
+    check_node_token(cluster)
     check_divergence(solo, reader)
 
 
 if __name__ == "__main__":
-    scenario.main(port, programs=(c.DIVERGING, c.GATEWAY, READER), root=False)
+    scenario.main(port, programs=(c.NODE, c.DIVERGING, c.GATEWAY, READER), root=False)
