@@ -14,11 +14,14 @@
 #define CSV_EXACT_DIGITS 15 /* a spreadsheet rounds a number that has more */
 #define CSV_SHOWN_DIGITS 11 /* and saves one that has more with an exponent */
 
+/* Some spreadsheets drop NUL characters, and some accept the full-width forms of = + - and @. */
 static inline bool csv_looks_like_formula(const char *text, size_t length_bytes) {
     size_t i = 0;
-    while (i < length_bytes && text[i] == ' ')
+    while (i < length_bytes && (text[i] == ' ' || text[i] == '\0'))
         i++;
-    return i < length_bytes && text[i] != '\0' && strchr("=+-@\t\r\n", text[i]) != NULL;
+    if (length_bytes - i >= 3 && memcmp(text + i, "\xef\xbc", 2) == 0)
+        return text[i + 2] != '\0' && strchr("\x9d\x8b\x8d\xa0", text[i + 2]) != NULL;
+    return i < length_bytes && strchr("=+-@\t\r\n", text[i]) != NULL;
 }
 
 static inline bool csv_looks_like_number(const char *text, size_t length_bytes) {
