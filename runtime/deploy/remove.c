@@ -24,19 +24,46 @@ static bool declares_service(const struct schema *schema, uint64_t service) {
     return false;
 }
 
+/* A gateway can send an external call with the schema of any version. */
+static bool any_version_declares(const struct runtime *runtime, uint32_t application,
+                                 uint64_t service) {
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
+        if (has_code(runtime_catalogue(runtime), application, i) &&
+            declares_service(runtime->deployment->codes[i], service))
+            return true;
+    return false;
+}
+
+static bool implements_service(const struct schema *schema, uint32_t service) {
+    for (uint32_t i = 0; schema != NULL && i < schema->method_count; i++)
+        if (wire_name_id(schema->methods[i].service, strlen(schema->methods[i].service)) == service)
+            return true;
+    return false;
+}
+
+/* For an application without waiting calls. The version of an ended call may have been pruned and its
+ * place reused, so only the call's service can show that it belongs to another application. */
+static bool may_own_call(const struct runtime *runtime, uint32_t application, uint64_t id) {
+    struct maroon_task task;
+    if (!tasks_read(runtime, id, &task))
+        return true;
+    if (task.stage != MAROON_STAGE_ENDED || task.code == 0)
+        return false;
+    for (uint32_t i = 0; i < CATALOGUE_SYSTEM; i++)
+        if (implements_service(runtime->deployment->applications[i].rows.schema, task.service))
+            return i == application;
+    return true;
+}
+
 /* An external call can outlive its caller, and a gateway needs the application's schema to send it.
  * Returns the caller of one that has no answer yet, or 0. */
 static uint64_t find_external_call(const struct runtime *runtime, uint32_t application) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
     const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
-    const struct schema *active = runtime->deployment->applications[application].rows.schema;
     for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
         struct maroon_outside ask;
-        struct maroon_task task;
         runtime_generations_at(asks, i, &ask);
-        if (ask.answered == 0 && declares_service(active, ask.service) &&
-            (!tasks_read(runtime, ask.task, &task) ||
-             (task.code != 0 && has_code(catalogue, application, task.code - 1))))
+        if (ask.answered == 0 && any_version_declares(runtime, application, ask.service) &&
+            may_own_call(runtime, application, ask.task))
             return ask.task;
     }
     return 0;

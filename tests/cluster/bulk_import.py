@@ -1,11 +1,14 @@
 """`maroonctl import` and `maroonctl app remove` through real processes: access, validation, reruns, waiting calls, the round trip
-through `maroonctl sql`, a node that is killed during an import, a full state, and a new deployment under a removed name.
+through `maroonctl sql`, a node that is killed during an import, a full state, a new deployment under a removed name, expiry of
+imported rows, an external call that outlives its version, and a restore after a removal.
 
     bulk_import.py [--failover]     --failover: kill the leader of three nodes during an import instead (needs root)"""
 import csv
 import hashlib
 import io
 import json
+import re
+import shutil
 import subprocess
 import sys
 
@@ -33,14 +36,33 @@ enum mrn_code stock_sweep(const struct stock_nothing *request, struct stock_noth
     return MRN_CODE_OK;
 }"""
 OTHER_PROTO = """
-message Item { option (maroon.table) = {key: "id"}; string id = 1 [(maroon.max_bytes) = 12]; uint32 count = 2; }
-service Other { rpc Get(Item) returns (Item); }"""
+import "google/protobuf/timestamp.proto";
+message Item {
+  option (maroon.table) = {key: "id" expires: "until"};
+  string id = 1 [(maroon.max_bytes) = 12];
+  uint32 count = 2;
+  google.protobuf.Timestamp until = 3;
+}
+service Other {
+  rpc Get(Item) returns (Item);
+  rpc Notify(Item) returns (Item) { option (maroon.durable) = true; }
+}
+service Mail {
+  option (maroon.external) = true;
+  rpc Send(Item) returns (Item);
+}"""
 OTHER_SOURCE = """
 enum mrn_code other_get(const struct stock_item *key, struct stock_item *item) {
     return stock_item_get(key->id, item) ? MRN_CODE_OK : MRN_CODE_NOT_FOUND;
+}
+enum mrn_code other_notify(struct mrn_task *task, const struct stock_item *item, struct stock_item *response) {
+    mrn_sleep(task, 1000);
+    (void)mail_send_ask(task, item);
+    response->count = 1;
+    return MRN_CODE_OK;
 }"""
 TEXTS = ["", "=1+1", "'=1", "'t Hooft", '"quoted"', " padded ", "a,b;c\td", "two\r\nlines\n", "007", "1.2E+17", "TRUE", "-", "@x",
-         "é\u202e\x1b[2J", "nul\0", "NULL", "x" * 200000]
+         "\uff1d1+1", "\0=1+1", "é\u202e\x1b[2J", "nul\0", "NULL", "x" * 200000]
 ROWS = [{"id": str(number), "name": text, "note": text} for number, text in enumerate(TEXTS)] + [
     {"id": str(2**64 - 1), "code": "", "unitPrice": 0.1 + 0.2, "delta": 0, "active": True, "status": "STATUS_PAID", "data": "+/8=",
      "seen": "2026-03-04T09:30:00.000000001Z", "address": {}, "sizes": [str(-2**63), "0"], "counts": {"=a": 1}, "weight": 0.1, "cash": 0},
@@ -139,7 +161,7 @@ def round_trip(solo, module):
     exported = export(solo)
     csv.field_size_limit(1 << 20)
     cells = [cell for row in csv.reader(io.StringIO(exported.decode().replace("\0", ""), newline="")) for cell in row]
-    assert not [cell for cell in cells if cell.lstrip().startswith(("=", "+", "@")) or (cell[:1] == "-" and not cell[1:2].isdigit())]
+    assert not [cell for cell in cells if cell.lstrip().startswith(tuple("=+@\uff1d")) or (cell[:1] == "-" and not cell[1:2].isdigit())]
     solo.ctl("app", "remove", "stock", "--yes")
     solo.ctl("app", "deploy", module, "--yes")
     load(solo, exported, f"{len(ROWS) + 3} inserted")
@@ -179,15 +201,59 @@ def removal(solo, rows):
     assert solo.call("stock.v1.Other", "Get", {"id": "tea"}).json()["count"] == 3
 
 
+def expiry(solo):
+    load(solo, "id,until\nold,2001-01-01T00:00:00Z\nnew,9000-01-01T00:00:00Z\n", "2 inserted")
+    wait_until(lambda: solo.call("stock.v1.Other", "Get", {"id": "old"}).status == 404, 60, "the imported row expires")
+    assert [solo.call("stock.v1.Other", "Get", {"id": key}).status for key in ("new", "tea")] == [200, 200]
+
+
+def open_external_call(solo):
+    """No gateway sends the call. It blocks the removal after its caller has ended, after the caller's version is pruned, and
+    when only an older version declares its service."""
+    caller = solo.call("stock.v1.Other", "Notify", {}).headers["maroon-tx-id"]
+    refusal = f"maroonctl task resolve {caller}"
+    assert refusal in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
+    solo.ctl("app", "deploy", solo.write("stock", OTHER_PROTO, OTHER_SOURCE.replace("count = 1", "count = 2")), "--yes")
+    solo.ctl("app", "prune", "stock", "--yes")
+    assert refusal in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
+    without_mail = solo.write("stock", OTHER_PROTO.split("service Mail")[0], OTHER_SOURCE.replace("(void)mail_send_ask(task, item);", ""))
+    solo.ctl("app", "deploy", without_mail, "--yes")
+    assert refusal in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
+    key = re.search(r"[Kk]ey +(\S+)", shown := solo.ctl("task", "show", caller).stdout)
+    assert key, shown
+    solo.ctl("task", "resolve", caller, "--key", key[1], "--refused", "aborted", "--yes")
+    solo.ctl("app", "remove", "stock", "--yes")
+    solo.ctl("task", "show", caller)
+
+
+def restore_after_removal(solo, store):
+    solo.ctl("dump", "now")
+    solo.node.kill()
+    solo.gateway.kill()
+    shutil.rmtree(solo.workdir / "data")
+    subprocess.run([c.absolute(c.CTL), "restore", "--store-url", store, "--cluster", "second", "--applications", "echo",
+                    solo.workdir / "data"], check=True, stdout=subprocess.DEVNULL, timeout=600)
+    solo.node.command += ["--cluster", "second"]
+    solo.node.start()
+    solo.gateway.start()
+    solo.wait_ready()
+    assert "stock 1 " in solo.ctl("app", "deploy", solo.workdir / "stock/stock.wasm", "--yes").stdout
+    load(solo, "id\ntea\n", "1 inserted")
+
+
 def one_node(cluster):
-    port = local.free_port()
-    solo = Solo(cluster, port, "--state-bytes", "32M", gateway_flags=("--http-import=on",))
+    port, store = local.free_port(), cluster.workdir / "store"
+    store.mkdir()
+    solo = Solo(cluster, port, "--state-bytes", "32M", "--store-url", f"dir:{store}", gateway_flags=("--http-import=on",))
     folder = solo.write("stock", PROTO, SOURCE)
     solo.ctl("app", "deploy", folder, "--yes")
     access(cluster, solo, port)
     validation_and_reruns(solo)
     round_trip(solo, folder / "stock.wasm")
     removal(solo, crash_and_full_state(solo))
+    expiry(solo)
+    open_external_call(solo)
+    restore_after_removal(solo, f"dir:{store}")
 
 
 def failover(cluster):
