@@ -37,12 +37,24 @@ static inline bool csv_looks_like_number(const char *text, size_t length_bytes) 
     return digits > 0 && !survives;
 }
 
+/* What a spreadsheet saves in place of a formula that failed. */
+static inline bool csv_is_error_value(const char *text, size_t length_bytes) {
+    static const char *const VALUES[] = {
+        "#N/A",  "#REF!",  "#VALUE!", "#DIV/0!", "#NAME?",
+        "#NUM!", "#NULL!", "#SPILL!", "#CALC!",  "#ERROR!",
+    };
+    for (size_t i = 0; length_bytes > 0 && *text == '#' && i < sizeof VALUES / sizeof *VALUES; i++)
+        if (strlen(VALUES[i]) == length_bytes && memcmp(text, VALUES[i], length_bytes) == 0)
+            return true;
+    return false;
+}
+
 /* For text. Import removes a leading apostrophe exactly if this holds for the cell. */
 static inline bool csv_text_needs_guard(const char *text, size_t length_bytes) {
     while (length_bytes > 0 && *text == CSV_GUARD)
         text++, length_bytes--;
     return csv_looks_like_formula(text, length_bytes) ||
-           csv_looks_like_number(text, length_bytes) ||
+           csv_looks_like_number(text, length_bytes) || csv_is_error_value(text, length_bytes) ||
            (length_bytes == 4 && strncasecmp(text, "true", 4) == 0) ||
            (length_bytes == 5 && strncasecmp(text, "false", 5) == 0);
 }

@@ -113,7 +113,10 @@ static int flag(struct config_reader *reader, int argc, char *const argv[], int 
     if (!ours)
         return unknown_flag(reader, name, length, index >= 0);
     int used = 1;
-    if (value == NULL && is_switch(&config_keys[index])) {
+    /* Only maroonctl takes words, so in other programs a word after a switch is its value. */
+    const bool word_follows = config->program != CONFIG_CTL && at + 1 < argc &&
+                              argv[at + 1] != NULL && argv[at + 1][0] != '-';
+    if (value == NULL && is_switch(&config_keys[index]) && !word_follows) {
         value = "on";
     } else if (value == NULL) {
         if (at + 1 >= argc || argv[at + 1] == NULL || strcmp(argv[at + 1], "--") == 0)

@@ -18,8 +18,9 @@
 struct ctl_import_flags {
     const char *gateway, *token_file, *ca_file;
     const char *encoding, *delimiter, *decimal, *date_order, *time_zone, *null, *quoted_empty;
+    const char *header_line;
     char ignore[CTL_LIST_BYTES];
-    bool exponents, verbatim;
+    bool exponents, verbatim, reset_missing;
 };
 
 struct ctl_options {

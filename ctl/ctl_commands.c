@@ -214,9 +214,13 @@ const struct ctl_command ctl_commands[] = {
          "a gateway, without running the application's code. Without FILE, or with `-`, it reads "
          "standard input. An import is not atomic, but it skips rows that are already there, so "
          "it can be run again. The cluster must be at level 8 or later.",
-     .examples = {"import shop.Item items.csv",
-                  "import shop.Item prices.csv --replace --decimal comma --gateway 10.0.0.4:5000"},
-     .flags = {{"--replace", "Overwrite a different row with the same key, instead of failing."},
+     .examples =
+         {"import shop.Item items.csv",
+          "import shop.Item all-items.csv --replace --decimal comma --gateway 10.0.0.4:5000"},
+     .flags = {{"--replace",
+                "Overwrite a different row with the same key, instead of failing. The whole "
+                "row is overwritten, so the file must have every field."},
+               {.name = "--reset-missing"},
                {"--check", "Validate the file and compare it with the table, but write nothing."},
                {"--format",
                 "`csv` or `jsonl`. By default, a file that starts with `{` is `jsonl`."},
@@ -225,6 +229,7 @@ const struct ctl_command ctl_commands[] = {
                {.name = "--ca-file"},
                {.name = "--encoding"},
                {.name = "--delimiter"},
+               {.name = "--header-line"},
                {.name = "--decimal"},
                {.name = "--date-order"},
                {.name = "--time-zone"},

@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include <maroon/log.h>
+
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_deploy.h"
@@ -79,13 +81,22 @@ static void print_external(const json_t *event) {
                    is(event, "state", "held") ? "held" : "due again");
 }
 
+/* Escapes control characters as `app logs` does. */
+static void print_log(const json_t *event) {
+    char shown[TEXT_VISIBLE_MAX(MRN_LOG_MAX_BYTES)];
+    const size_t length_bytes = json_string_length(json_object_get(event, "text"));
+    (void)text_visible(shown, ctl_said(event, "text"),
+                       length_bytes < MRN_LOG_MAX_BYTES ? length_bytes : MRN_LOG_MAX_BYTES);
+    print_line(event, true, "logs %s: %s", ctl_said(event, "level"), shown);
+}
+
 static void print_other(const json_t *event) {
     if (is(event, "type", "created") && json_object_get(event, "parent"))
         print_line(event, false, "is created by call %s", ctl_said(event, "parent"));
     else if (is(event, "type", "created"))
         print_line(event, false, "is created by its schedule");
     else if (is(event, "type", "log") && is(event, "kind", "message"))
-        print_line(event, true, "logs %s: %s", ctl_said(event, "level"), ctl_said(event, "text"));
+        print_log(event);
     else if (is(event, "type", "wait"))
         print_line(event, true, "waits%s%s",
                    !*ctl_said(event, "for")                            ? ""

@@ -79,8 +79,14 @@ const struct ctl_flag ctl_flags[] = {
      .text = "Whether an empty cell in quotes is empty `text` or leaves the field `unset`."},
     {OWN("--ignore-columns", import.ignore, LIST), .value = "COLUMN,...",
      .text = "Skip these columns, given by name or by number from 1."},
+    {OWN("--header-line", import.header_line, TEXT), .value = "N",
+     .text = "The line with the column names. All lines above it are skipped."},
+    {OWN("--reset-missing", import.reset_missing, SWITCH),
+     .text =
+         "With `--replace`, accept a file that lacks fields, and reset them to their defaults."},
     {OWN("--verbatim", import.verbatim, SWITCH),
-     .text = "Keep leading apostrophes, spaces and CRLF line breaks in all text cells."},
+     .text = "Keep leading apostrophes, spaces, CRLF line breaks and error values such as `#N/A` "
+             "in all text cells."},
 
     {KEY("--json", NONE), .text = "Print JSON."},
     {KEY("--applications", NONE), .value = "LIST",

@@ -255,16 +255,18 @@ static bool check_first(struct job *job, uint32_t mode, struct import_totals *re
     return false;
 }
 
+static bool has_unique_index(const struct schema_table *table) {
+    for (uint32_t i = 0; i < table->index_count; i++)
+        if (table->indexes[i].unique)
+            return true;
+    return false;
+}
+
 static bool load(struct job *job) {
     const uint32_t mode = job->options->replace ? WIRE_IMPORT_REPLACE : WIRE_IMPORT_INSERT;
     struct import_totals totals;
     if (!check_first(job, mode, &totals))
         return false;
-    if (job->id_line != 0)
-        fprintf(stderr,
-                "maroonctl: warning: if the application takes %s from mrn_id, a later call can get "
-                "an id that this import uses, and then fails to insert its row\n",
-                job->table.schema->key[0]->name);
     if (!job->options->check &&
         !import_batches_send(job->gateway, &job->about, mode, &job->spool, &totals)) {
         fputs("maroonctl: the import stopped, and can be run again; so far: ", stderr);
@@ -273,6 +275,16 @@ static bool load(struct job *job) {
     }
     printf("%s: %" PRIu64 " row%s: ", job->name, job->spool.rows, job->spool.rows == 1 ? "" : "s");
     print_totals(stdout, &totals, job->options->check ? "would be " : "");
+    if (job->options->check && job->options->replace && job->about.rows > 0 &&
+        has_unique_index(job->table.schema))
+        fputs("maroonctl: note: with --replace, --check does not compare unique values with those "
+              "of the table's other rows\n",
+              stderr);
+    if (job->id_line != 0 && totals.inserted > 0 && !job->options->check)
+        fprintf(stderr,
+                "maroonctl: note: if the application takes %s from mrn_id, a later call can get "
+                "an id that this import uses, and then fails to insert its row\n",
+                job->table.schema->key[0]->name);
     if (import_gateway_repeated(job->gateway) && totals.unchanged > 0)
         fputs("maroonctl: note: rows of a batch that was sent twice count as unchanged\n", stderr);
     return true;

@@ -29,7 +29,7 @@ struct csv {
     size_t cell_count;
     struct import_buffer texts, encoded;
     /* The file. */
-    uint64_t unguarded, line_breaks;
+    uint64_t unguarded, line_breaks, formulas;
     bool has_decimal_point;
     struct {
         uint64_t line;
@@ -135,6 +135,14 @@ static bool encode_cell(struct csv *csv, size_t column) {
     if (!text_is_utf8(cell.text, cell.length_bytes))
         return refuse(csv, column, IMPORT_NOT_UTF8);
     const bool is_text = import_field_is_text(about->type);
+    if (!(is_text && rules->verbatim) && csv_is_error_value(cell.text, cell.length_bytes))
+        return refuse(csv, column,
+                      is_text
+                          ? "is a spreadsheet's error value; correct the cell, pass it to --null "
+                            "to leave the field empty, or pass --verbatim to keep it as text"
+                          : "is a spreadsheet's error value; correct the cell, or pass it to "
+                            "--null to leave the field empty");
+    csv->formulas += is_text && *cell.text == '=' && !rules->verbatim;
     cell.guarded =
         *cell.text == CSV_GUARD &&
         (!is_text || (!rules->verbatim && csv_text_needs_guard(cell.text, cell.length_bytes)));
@@ -319,6 +327,11 @@ void import_csv_read(struct import_reader *reader) {
                     "cells that lose the apostrophe that protects them in a spreadsheet: %" PRIu64
                     " (--verbatim keeps it)",
                     csv.unguarded);
+    if (csv.formulas > 0 && reader->errors == 0)
+        import_note(
+            reader,
+            "cells that look like formulas, and are imported as text with their \"=\": %" PRIu64,
+            csv.formulas);
     if (csv.line_breaks > 0 && reader->errors == 0)
         import_note(reader,
                     "line breaks within cells that change from CRLF to LF: %" PRIu64

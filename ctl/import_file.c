@@ -195,6 +195,31 @@ static bool check_json_keys(struct import_reader *reader, uint64_t line, json_t 
     return true;
 }
 
+/* A member of a oneof stands for the others. */
+static bool has_field(const struct import_table *table, json_t *object,
+                      const struct schema_field *field) {
+    const struct schema_message *message = table->schema->message;
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *other = &message->fields[i];
+        if ((other == field || (field->choice != 0 && other->choice == field->choice)) &&
+            member_of(object, protobuf_c_message_descriptor_get_field(table->type, other->number)))
+            return true;
+    }
+    return false;
+}
+
+/* Reports only the first line that lacks fields. */
+static void check_json_fields(struct import_reader *reader, uint64_t line, json_t *object) {
+    const struct schema_message *message = reader->table->schema->message;
+    char missing[IMPORT_PROBLEM_BYTES] = "";
+    for (uint32_t i = 0; i < message->field_count; i++)
+        if (!has_field(reader->table, object, &message->fields[i]))
+            import_list_append(missing, message->fields[i].name);
+    reader->lacks_fields = *missing != '\0';
+    if (reader->lacks_fields)
+        import_error(reader, line, "these fields are missing: %s. " IMPORT_RESETS, missing);
+}
+
 static void read_json_row(struct import_reader *reader, uint64_t line, const char *text,
                           size_t length_bytes) {
     char error[SCHEMA_ERROR_BYTES] = "";
@@ -215,6 +240,8 @@ static void read_json_row(struct import_reader *reader, uint64_t line, const cha
              (check_json_keys(reader, line, object) &&
               !import_row_add(reader, line, bytes, encoded_bytes, error)))
         import_error(reader, line, "%s", error);
+    else if (reader->rules->needs_all_fields && !reader->lacks_fields)
+        check_json_fields(reader, line, object);
     json_decref(object);
     free(bytes);
 }
@@ -264,6 +291,9 @@ uint64_t import_file_read(const struct import_table *table, const struct import_
     const char *encoding = find_encoding(&reader);
     if (!refuse_binary(&reader) && (!encoding || convert(&reader, encoding, &converted)))
         read_text(&reader);
+    const uint64_t shown = reader.reported < REPORTED_MAX ? reader.reported : REPORTED_MAX;
+    if (reader.errors > shown)
+        import_note(&reader, "errors that are not shown: %" PRIu64, reader.errors - shown);
     free(converted.bytes);
     free(reader.fields);
     free(reader.encoded.bytes);

@@ -33,9 +33,11 @@ struct import_rules {
     enum import_zone zone;
     int32_t zone_offset_s;
     enum import_empty quoted_empty;
-    const char *null;   /* cells with this text count as empty; may be NULL */
-    const char *ignore; /* names or numbers of columns, separated by commas; may be NULL */
+    const char *null;     /* cells with this text count as empty; may be NULL */
+    const char *ignore;   /* names or numbers of columns, separated by commas; may be NULL */
+    uint64_t header_line; /* 0: search for it */
     bool exponents, verbatim;
+    bool needs_all_fields; /* rows are replaced, so a missing field would lose its values */
 };
 
 /* Returns false, with a message, for an invalid value. A named time zone becomes the process's own. */

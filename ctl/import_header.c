@@ -70,7 +70,7 @@ static bool is_ignored(const char *list, const char *name, size_t name_bytes, si
     return false;
 }
 
-static void list_append(char list[IMPORT_PROBLEM_BYTES], const char *name) {
+void import_list_append(char list[IMPORT_PROBLEM_BYTES], const char *name) {
     const size_t at = strlen(list), room_bytes = IMPORT_PROBLEM_BYTES - at;
     if ((size_t)snprintf(list + at, room_bytes, "%s%s", at ? ", " : "", name) >= room_bytes)
         memcpy(list + IMPORT_PROBLEM_BYTES - 4, "...", 4);
@@ -79,7 +79,7 @@ static void list_append(char list[IMPORT_PROBLEM_BYTES], const char *name) {
 static const char *field_names(const struct import_table *table, char list[IMPORT_PROBLEM_BYTES]) {
     *list = '\0';
     for (uint32_t i = 0; i < table->schema->message->field_count; i++)
-        list_append(list, table->schema->message->fields[i].name);
+        import_list_append(list, table->schema->message->fields[i].name);
     return list;
 }
 
@@ -167,7 +167,8 @@ static struct candidate find_header(struct import_reader *reader, uint64_t *ret_
     for (uint64_t seen = 0; seen < SEARCHED_LINES && reader->at < reader->end;) {
         struct candidate line = {.reader = reader, .text = reader->at, .line = reader->line};
         line.length_bytes = import_next_line(reader);
-        if (import_names_alike(line.text, line.length_bytes, ""))
+        if (import_names_alike(line.text, line.length_bytes, "") ||
+            (reader->rules->header_line != 0 && line.line != reader->rules->header_line))
             continue;
         for (const char *delimiter = *given ? given : DELIMITERS;
              *delimiter && line.length_bytes <= HEADER_MAX_BYTES; delimiter++) {
@@ -187,6 +188,60 @@ static struct candidate find_header(struct import_reader *reader, uint64_t *ret_
     return best;
 }
 
+/* A title is one cell of text, a sentence with commas, or a label such as "Date:" and its value. */
+static bool could_be_data(const char *text, size_t length_bytes, const struct import_header *header,
+                          char delimiter) {
+    size_t cells = 0, digits = 0, letters = 0;
+    bool in_quotes = false, starts_cell = true;
+    for (size_t i = 0; i < length_bytes; i++) {
+        const char c = text[i];
+        const bool is_prose =
+            c != '\t' && !header->padded && i + 1 < length_bytes && text[i + 1] == ' ';
+        const bool ends_label = cells == 1 && i > 0 && text[i - 1] == ':';
+        if (c == '"') {
+            in_quotes = !in_quotes;
+        } else if (c == delimiter && !in_quotes) {
+            starts_cell |= !((is_prose || ends_label) && letters > 0);
+        } else if (c != ' ') {
+            cells += starts_cell;
+            starts_cell = false;
+            digits += c >= '0' && c <= '9';
+            letters += ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || (c & 0x80) != 0;
+        }
+    }
+    return cells > 1 || (digits > 0 && letters == 0);
+}
+
+/* Reports the first line between `start` and the header that may be a row, such as one of another sheet. */
+static void check_titles(struct import_reader *reader, const char *start, uint64_t start_line,
+                         const struct candidate *found) {
+    const struct import_header *header = found->header;
+    const bool any_text_is_a_row = header->column_count == 1 && header->columns[0].field &&
+                                   import_field_is_text(header->columns[0].type);
+    struct import_reader above = {.at = start, .end = found->text, .line = start_line};
+    while (above.at < above.end) {
+        char quoted[IMPORT_QUOTED_BYTES];
+        const char *text = above.at;
+        const size_t length_bytes = import_next_line(&above);
+        if (import_names_alike(text, length_bytes, "") ||
+            (length_bytes == 5 && memcmp(text, "sep=", 4) == 0))
+            continue;
+        bool is_data =
+            any_text_is_a_row || could_be_data(text, length_bytes, header, header->delimiter);
+        for (const char *delimiter = DELIMITERS; *delimiter && !is_data; delimiter++)
+            is_data = !memchr(text, header->delimiter, length_bytes) &&
+                      could_be_data(text, length_bytes, header, *delimiter);
+        if (is_data) {
+            import_error(reader, above.line - 1,
+                         "%s could be data, but the header seems to be on line %" PRIu64
+                         "; correct the file, or pass --header-line %" PRIu64
+                         " to skip all lines above that one",
+                         import_quote(text, length_bytes, quoted), found->line, found->line);
+            return;
+        }
+    }
+}
+
 static void check_fields(struct import_reader *reader, const struct candidate *found) {
     const struct schema_table *table = reader->table->schema;
     char missing[IMPORT_PROBLEM_BYTES] = "";
@@ -196,16 +251,27 @@ static void check_fields(struct import_reader *reader, const struct candidate *f
                          table->key[i]->name);
     for (uint32_t i = 0; i < table->message->field_count; i++)
         if (!column_of(found->header, table->message->fields[i].number))
-            list_append(missing, table->message->fields[i].name);
-    if (*missing && reader->errors == 0)
+            import_list_append(missing, table->message->fields[i].name);
+    if (*missing && reader->errors == 0 && reader->rules->needs_all_fields)
+        import_error(reader, found->line, "these fields have no column: %s. " IMPORT_RESETS,
+                     missing);
+    else if (*missing && reader->errors == 0)
         import_note(reader, "these fields have no column, and get their defaults: %s", missing);
 }
 
 bool import_header_read(struct import_reader *reader, struct import_header *ret_header) {
     char list[IMPORT_PROBLEM_BYTES];
     uint64_t titles = 0;
+    const char *start = reader->at;
+    const uint64_t start_line = reader->line;
     struct candidate found = find_header(reader, &titles);
     *ret_header = (struct import_header){.delimiter = found.delimiter};
+    if (found.score == 0 && reader->rules->header_line != 0) {
+        import_error(reader, reader->rules->header_line,
+                     "this is not a header; check --header-line. The fields are %s",
+                     field_names(reader->table, list));
+        return false;
+    }
     if (found.score == 0) {
         import_error(reader, 0,
                      "none of the first %d lines is a header; add a line with the column names, or "
@@ -225,6 +291,8 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
     ret_header->columns = ctl_must(calloc(cells, sizeof *ret_header->columns));
     found.header = ret_header;
     split(&found, add_column);
+    if (titles > 0)
+        check_titles(reader, start, start_line, &found);
     check_fields(reader, &found);
     if (titles > 0 && reader->errors == 0)
         import_note(reader, "the header is on line %" PRIu64 "; the text above it is skipped",

@@ -23,6 +23,7 @@ struct import_reader {
     const char *text, *at, *end; /* UTF-8 where it matters; `at` is the first unread byte */
     uint64_t line;               /* of `at` */
     uint64_t errors, reported;
+    bool lacks_fields; /* a JSON line does, and this has been reported */
     void *fields;
     struct import_buffer encoded;
     struct import_key *keys; /* a hash set */
@@ -52,6 +53,9 @@ size_t import_next_line(struct import_reader *reader);
 #define IMPORT_EXPONENT                                                                          \
     "has an exponent, so a spreadsheet has probably dropped digits; export the column as text, " \
     "or pass --exponents if the value is exact"
+
+#define IMPORT_RESETS \
+    "--replace would reset their values in existing rows; add them, or pass --reset-missing"
 
 /* ---- import_rows.c ---- */
 
@@ -84,6 +88,8 @@ struct import_header {
 /* Finds the header, and advances past it. Returns false after reporting errors. The caller frees
  * `columns` in either case. */
 bool import_header_read(struct import_reader *reader, struct import_header *ret_header);
+/* Appends a name to a list with commas, which ends in "..." once it is full. */
+void import_list_append(char list[IMPORT_PROBLEM_BYTES], const char *name);
 /* Compares without case, and without ASCII characters other than letters and digits. */
 bool import_names_alike(const char *a, size_t a_bytes, const char *b);
 

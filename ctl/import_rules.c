@@ -4,6 +4,7 @@
 #include <strings.h>
 #include <time.h>
 
+#include "common/decimal.h"
 #include "common/io.h"
 #include "ctl/ctl.h"
 #include "ctl/import_reader.h"
@@ -53,16 +54,25 @@ bool import_rules_read(const struct ctl_options *options, struct import_rules *r
         !choose("--date-order", flags->date_order, "dmy", "mdy", &dates, ret_error) ||
         !choose("--quoted-empty", flags->quoted_empty, "text", "unset", &empty, ret_error))
         return false;
-    *ret_rules = (struct import_rules){.format = (enum import_format)format,
-                                       .encoding = flags->encoding,
-                                       .decimal = "\0.,"[decimal],
-                                       .date_order = (enum import_date_order)dates,
-                                       .quoted_empty = (enum import_empty)empty,
-                                       .null = flags->null,
-                                       .ignore = flags->ignore,
-                                       .exponents = flags->exponents,
-                                       .verbatim = flags->verbatim};
-    if (flags->delimiter && !read_delimiter(flags->delimiter, &ret_rules->delimiter))
+    *ret_rules =
+        (struct import_rules){.format = (enum import_format)format,
+                              .encoding = flags->encoding,
+                              .decimal = "\0.,"[decimal],
+                              .date_order = (enum import_date_order)dates,
+                              .quoted_empty = (enum import_empty)empty,
+                              .null = flags->null,
+                              .ignore = flags->ignore,
+                              .exponents = flags->exponents,
+                              .verbatim = flags->verbatim,
+                              .needs_all_fields = options->replace && !flags->reset_missing};
+    if (flags->reset_missing && !options->replace)
+        snprintf(ret_error, IMPORT_MESSAGE_BYTES, "--reset-missing needs --replace");
+    else if (flags->header_line && (!decimal_read(flags->header_line, &ret_rules->header_line) ||
+                                    ret_rules->header_line == 0))
+        snprintf(ret_error, IMPORT_MESSAGE_BYTES,
+                 "--header-line takes the number of a line, from 1, not %.100s",
+                 flags->header_line);
+    else if (flags->delimiter && !read_delimiter(flags->delimiter, &ret_rules->delimiter))
         snprintf(ret_error, IMPORT_MESSAGE_BYTES,
                  "--delimiter takes one character or `tab`, not %.100s", flags->delimiter);
     else if (flags->time_zone && !read_zone(flags->time_zone, ret_rules))

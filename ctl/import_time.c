@@ -89,7 +89,12 @@ static bool read_date(struct import_cell *cell, const char **at, struct fields *
     const enum import_date_order order = cell->rules->date_order;
     const struct part *pair = &parts[year_first];
     const bool named = pair[0].digits == 0 || pair[1].digits == 0;
-    if (!year_first && !named && order == IMPORT_DATES_UNKNOWN)
+    const bool is_numeric = !year_first && !named;
+    if (is_numeric && order != IMPORT_DATES_DMY && pair[0].value > 12 && pair[1].value <= 12)
+        return import_cell_refuse(cell, "has the day first; pass --date-order dmy");
+    if (is_numeric && order != IMPORT_DATES_MDY && pair[1].value > 12 && pair[0].value <= 12)
+        return import_cell_refuse(cell, "has the month first; pass --date-order mdy");
+    if (is_numeric && order == IMPORT_DATES_UNKNOWN)
         return import_cell_refuse(
             cell,
             "could have the day or the month first; pass --date-order dmy or --date-order mdy");
@@ -152,12 +157,22 @@ static bool find_local_offset(struct import_cell *cell, int64_t seconds, int32_t
                               is_before ? "occurred twice" : "does not exist");
 }
 
+/* Whether this may be a spreadsheet's count of days, such as 46085 or 46085.25. */
+static bool is_serial_date(const char *text) {
+    return strspn(text, "0123456789") == 5 &&
+           (text[5] == '\0' ||
+            (strchr(".,", text[5]) && text[6 + strspn(text + 6, "0123456789")] == '\0'));
+}
+
 bool import_time_read(struct import_cell *cell, const char *text, struct known_time *ret_time) {
     char utc[96];
     struct fields f = {0};
     int32_t offset_s = cell->rules->zone_offset_s;
     if (known_timestamp_read(text, ret_time))
         return true;
+    if (is_serial_date(text))
+        return import_cell_refuse(cell, "looks like a spreadsheet's number for a date; format the "
+                                        "column as a date, and save the file again");
     if (!read_date(cell, &text, &f))
         return false;
     if (!read_clock(&text, &f))

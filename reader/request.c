@@ -24,6 +24,29 @@ const char *request_argument(const struct request *request, const char *name) {
     return value ? value : "";
 }
 
+struct argument_search {
+    const char *const *known;
+    const char *unknown;
+};
+
+static enum MHD_Result check_argument(void *context, enum MHD_ValueKind kind, const char *name,
+                                      const char *value) {
+    struct argument_search *search = context;
+    (void)kind, (void)value;
+    for (const char *const *known = search->known; *known; known++)
+        if (*name == '\0' || strcmp(name, *known) == 0) /* a spare "&" gives an empty name */
+            return MHD_YES;
+    search->unknown = name;
+    return MHD_NO;
+}
+
+const char *request_unknown_argument(const struct request *request, const char *const *known) {
+    struct argument_search search = {known, NULL};
+    (void)MHD_get_connection_values(request->connection, MHD_GET_ARGUMENT_KIND, check_argument,
+                                    &search);
+    return search.unknown;
+}
+
 const char *request_header(const struct request *request, const char *name) {
     return MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
 }

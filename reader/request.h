@@ -30,6 +30,9 @@ const char *request_argument(const struct request *request, const char *name);
 const char *request_header(const struct request *request, const char *name);
 const char *request_cookie(const struct request *request, const char *name);
 
+/* The name of the first argument that is not in `known`, which ends with NULL; or NULL. */
+const char *request_unknown_argument(const struct request *request, const char *const *known);
+
 /* The whole body, followed by a NUL. */
 const char *request_body(const struct request *request, size_t *ret_bytes);
 

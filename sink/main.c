@@ -52,6 +52,10 @@ static enum sink_exit run(const struct sink_options *options) {
             mrn_log_info("caught_up", "epoch=%" PRIu64, (uint64_t)sink_status.epoch);
             return SINK_EXIT_OK;
         case SESSION_OTHER_TABLES: return needs_resync(result.error, "restore the option, or ");
+        case SESSION_WRONG_NAMES:
+            mrn_log_error("options_invalid", "why=%s do=\"correct the name in name_unmatched\"",
+                          mrn_log_quote(result.error));
+            return SINK_EXIT_USAGE;
         case SESSION_STANDSTILL: reader = (reader + 1) % options->reader_count; continue;
         case SESSION_CONFLICT:
             sink_status.conflicts++;

@@ -178,9 +178,17 @@ static const char *get_list(enum key key) {
     return list;
 }
 
+static bool has_stray_dot(const char *list) {
+    for (const char *at = strchr(list, '.'); at != NULL; at = strchr(at + 1, '.'))
+        if (at == list || at[-1] == ',' || at[1] == '\0' || at[1] == ',' || at[1] == '.')
+            return true;
+    return false;
+}
+
 static const char *get_tables(enum key key) {
     const char *list = get_list(key);
-    if (list[strspn(list, LETTERS_AND_DIGITS "._,")] != '\0' || strlen(list) > LIST_MAX_BYTES)
+    if (list[strspn(list, LETTERS_AND_DIGITS "._,")] != '\0' || strlen(list) > LIST_MAX_BYTES ||
+        has_stray_dot(list))
         refuse("--%s is \"%.100s\", but must be a list such as shop.Order,bank of up to %d bytes",
                keys[key].name, list, LIST_MAX_BYTES);
     return list;

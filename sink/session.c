@@ -11,6 +11,7 @@
 #include "sink/batch.h"
 #include "sink/catalog.h"
 #include "sink/cursor_row.h"
+#include "sink/name_check.h"
 #include "sink/status.h"
 #include "sink/values.h"
 
@@ -36,6 +37,7 @@ struct session {
     bool in_snapshot;              /* the snapshot record has arrived */
     bool in_epoch;                 /* records have followed the last commit record */
     bool has_unsaved_commit;
+    enum name_verdict names; /* for the last schema record */
     uint64_t change_count, saved_ms, moved_ms;
 };
 
@@ -183,12 +185,21 @@ static bool on_commit(struct session *session, const struct record *record) {
     return (!session->in_snapshot && !is_due) || save(session);
 }
 
+static bool wrong_names(struct session *session) {
+    return end(session, SESSION_WRONG_NAMES, "an item of --tables or --keep-expired has no effect");
+}
+
 static bool on_schema(struct session *session, const struct record *record, const json_t *json) {
     const struct sink_options *options = session->options;
     if (!json_is_array(json_object_get(json, "tables")) ||
         session->wants_snapshot != session->in_snapshot ||
         (session->in_snapshot && session->batch != NULL))
         return malformed(session, "schema");
+    /* A stream that resumes starts with the tables at its cursor, so a name may still come to match. */
+    session->names = name_check(options, json_object_get(json, "tables"));
+    if ((session->names == NAMES_MISSPELT && session->batch == NULL) ||
+        (session->names != NAMES_MATCH && session->in_snapshot && options->once))
+        return wrong_names(session);
     if (session->batch != NULL) { /* earlier changes have the old columns */
         if (!begin(session))
             return false;
@@ -292,10 +303,12 @@ static void follow(struct session *session, const char *reader) {
         save(session);
     if (error[0] != '\0')
         end(session, status == 410 ? SESSION_CURSOR_GONE : SESSION_FEED_FAILED, "%s", error);
-    else if (session->options->once && session->result->progressed && !session->in_epoch)
-        end(session, SESSION_CAUGHT_UP, "caught up");
-    else
+    else if (!session->options->once || !session->result->progressed || session->in_epoch)
         end(session, SESSION_FEED_FAILED, "the reader ended the feed");
+    else if (session->names != NAMES_MATCH)
+        wrong_names(session);
+    else
+        end(session, SESSION_CAUGHT_UP, "caught up");
 }
 
 void session_run(const struct sink_options *options, const char *reader, bool resync,

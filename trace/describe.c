@@ -194,11 +194,11 @@ static json_t *describe_table(struct describing *d, const struct stored_table *t
         push(d, was, json_sprintf("%s.%s", table->application, table->stored->was[i]));
     for (uint32_t i = 0; i < table->stored->key_count; i++)
         push(d, key, json_integer(table->stored->key[i]->number));
-    return json_pack("{s:I,s:o,s:s,s:o,s:b,s:o,s:o,s:o}", "id", (json_int_t)table->lasting_id,
+    return json_pack("{s:I,s:o,s:s,s:o,s:b,s:b,s:o,s:o,s:o}", "id", (json_int_t)table->lasting_id,
                      "name", json_sprintf("%s.%s", table->application, table->name), "application",
                      table->application, "version", json_sprintf("%" PRIu64, table->version),
-                     "hidden", table->hidden, "was", was, "key", key, "fields",
-                     describe_fields(d, &type));
+                     "hidden", table->hidden, "expires", table->active && table->active->expires,
+                     "was", was, "key", key, "fields", describe_fields(d, &type));
 }
 
 static void describe_response(void *user, const char *service, const char *method,

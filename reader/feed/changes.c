@@ -80,7 +80,8 @@ static bool is_gone(const struct stream *s, const struct store_view *view,
     if (view->cluster_id != s->cluster_id)
         snprintf(ret_error, READER_ERROR_BYTES,
                  "the cursor belongs to cluster %016" PRIx64 ", but the reader follows %016" PRIx64
-                 "; start again with after=snapshot",
+                 "; start again with after=snapshot. A watch's event id and Maroon-Cluster name "
+                 "the cluster differently, and are not valid in a cursor of the feed",
                  s->cluster_id, view->cluster_id);
     else if (s->cursor < view->oldest_cursor)
         snprintf(ret_error, READER_ERROR_BYTES,
@@ -346,6 +347,15 @@ static unsigned begin(struct stream *s, const struct request *request,
 
 void feed_changes(struct reader *reader, struct request *request) {
     char message[READER_ERROR_BYTES];
+    const char *unknown =
+        request_unknown_argument(request, (const char *const[]){"after", "tables", "follow", NULL});
+    if (unknown) {
+        request_reply_error(
+            request, 400,
+            "the argument \"%.40s\" is unknown; the arguments are after, tables and follow",
+            unknown);
+        return;
+    }
     struct stream *s = malloc(sizeof *s);
     if (!s) {
         request_reply_json(request, 500, NULL);

@@ -146,6 +146,9 @@ static void import_row(struct batch *batch, const uint8_t *bytes, uint32_t lengt
     if (!module_read_stored(table, row, stored)) {
         if (writes)
             mrn_row_insert(batch->head.table, row);
+        else if ((batch->head.mode & WIRE_IMPORT_REPLACE) ==
+                 0) /* a replacement may free the value */
+            module_check_unique(table, row);
         batch->counts.inserted++;
     } else if (reads_as(table, stored, bytes, length_bytes)) {
         batch->counts.unchanged++;

@@ -53,6 +53,9 @@ uint64_t module_spent(void);
 /* Within a call of a method that may not change anything: ends it. */
 void module_may_write(void);
 
+/* Stops the call if inserting this new row would violate a unique index. Writes only scratch memory. */
+void module_check_unique(const struct row_table *table, const void *row);
+
 /* Of a row as code has it: the row as it lies, or zeros and the key. False: there is none. */
 bool module_read_stored(const struct row_table *table, const void *row, uint64_t *ret_stored);
 uint64_t module_change_of(const struct schema_table *table, const void *row);

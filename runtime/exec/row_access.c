@@ -499,6 +499,14 @@ __attribute__((noinline)) static void insert_any(const struct row_table *t, void
     write_row(t, &w, false, row);
 }
 
+void module_check_unique(const struct row_table *table, const void *row) {
+    struct written w;
+    (void)take_row(table, row, &w);
+    for (uint32_t i = 0; i < table->schema->index_count; i++)
+        if (table->schema->indexes[i].unique)
+            check_unique(table, i, w.row);
+}
+
 /* Whether rows lie as the code has them, and nowhere else. */
 static inline bool is_plain(const struct row_table *table) {
     return table->to_rows == NULL && table->staged == NULL && table->rows.count == 1;

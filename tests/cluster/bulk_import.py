@@ -62,7 +62,7 @@ enum mrn_code other_notify(struct mrn_task *task, const struct stock_item *item,
     return MRN_CODE_OK;
 }"""
 TEXTS = ["", "=1+1", "'=1", "'t Hooft", '"quoted"', " padded ", "a,b;c\td", "two\r\nlines\n", "007", "1.2E+17", "TRUE", "-", "@x",
-         "\uff1d1+1", "\0=1+1", "é\u202e\x1b[2J", "nul\0", "NULL", "x" * 200000]
+         "\uff1d1+1", "\0=1+1", "é\u202e\x1b[2J", "nul\0", "NULL", "#N/A", "x" * 200000]
 ROWS = [{"id": str(number), "name": text, "note": text} for number, text in enumerate(TEXTS)] + [
     {"id": str(2**64 - 1), "code": "", "unitPrice": 0.1 + 0.2, "delta": 0, "active": True, "status": "STATUS_PAID", "data": "+/8=",
      "seen": "2026-03-04T09:30:00.000000001Z", "address": {}, "sizes": [str(-2**63), "0"], "counts": {"=a": 1}, "weight": 0.1, "cash": 0},
@@ -113,7 +113,7 @@ def access(cluster, solo, port):
         (solo.workdir / role).write_text(secret + "\n")
     closed, guarded = f"127.0.0.1:{port + 2}", f"127.0.0.1:{port + 3}"
     gateways = []
-    for number, flags in ((2, ["--http-import=off"]), (3, ["--auth-file", solo.workdir / "auth.conf"])):
+    for number, flags in ((2, ["--http-import", "off"]), (3, ["--auth-file", solo.workdir / "auth.conf"])):
         command = [*solo.gateway.command, "--key-range", number, "--http-port", port + number, *flags]
         gateways.append(Process(f"gateway{number}", command, solo.workdir).start())
     cluster.others += gateways
@@ -141,15 +141,20 @@ def validation_and_reruns(solo):
     assert "mrn_id" in load(solo, sheet, "stock.Item: 2 rows: 2 inserted, 0 replaced, 0 unchanged")
     assert http.request(solo.address, waiting, headers={"prefer": "wait=60"}, timeout=90).json()["result"] == {"id": "51"}
     assert solo.call(SERVICE, "Get", {"id": 50}).json()["name"] == "two\nlines"
-    load(solo, sheet, "0 inserted, 0 replaced, 2 unchanged", "-")
+    assert "mrn_id" not in load(solo, sheet, "0 inserted, 0 replaced, 2 unchanged", "-")
     load(solo, "id,name\n51,tea\n\n50,rice\n", "line 4: the table has a different row with the key id 50; pass --replace", status=1)
-    load(solo, "id,code\n52,y\n53,x\n", "line 3: Item id 53 has the same values as id 50, and by_code is unique", status=1)
-    load(solo, "id,name\n51,tea\n50,rice\n", "0 inserted, 1 replaced, 1 unchanged", "--replace")
+    for flags in (["--check"], []):
+        load(solo, "id,code\n52,y\n53,x\n", "line 3: Item id 53 has the same values as id 50, and by_code is unique", *flags, status=1)
+    for partial in ("id,name\n50,rice\n", '{"id":50,"name":"rice"}\n'):
+        assert "code, unit_price" in load(solo, partial, "pass --reset-missing", "--replace", status=1)
+    load(solo, "id,code\n50,\n53,x\n", "does not compare unique values", "--replace", "--reset-missing", "--check")
+    load(solo, export(solo, "jsonl"), "0 replaced, 2 unchanged", "--replace")
+    load(solo, "id,name\n51,tea\n50,rice\n", "0 inserted, 1 replaced, 1 unchanged", "--replace", "--reset-missing")
     load(solo, "id,code\n53,x\n", "1 inserted")
 
 
-def export(solo):
-    done = subprocess.run([c.absolute(c.CTL), "sql", "--admin", solo.admin, "--format", "csv", "select * from stock_item order by id"],
+def export(solo, form="csv"):
+    done = subprocess.run([c.absolute(c.CTL), "sql", "--admin", solo.admin, "--format", form, "select * from stock_item order by id"],
                           capture_output=True, timeout=600, check=False)
     assert done.returncode == 0, done
     return done.stdout
@@ -164,7 +169,7 @@ def round_trip(solo, module):
     assert not [cell for cell in cells if cell.lstrip().startswith(tuple("=+@\uff1d")) or (cell[:1] == "-" and not cell[1:2].isdigit())]
     solo.ctl("app", "remove", "stock", "--yes")
     solo.ctl("app", "deploy", module, "--yes")
-    load(solo, exported, f"{len(ROWS) + 3} inserted")
+    load(solo, exported, f"{len(ROWS) + 3} inserted", "--replace")
     assert export(solo) == exported
     load(solo, lines, f"0 inserted, 0 replaced, {len(ROWS)} unchanged")
 
@@ -244,7 +249,7 @@ def restore_after_removal(solo, store):
 def one_node(cluster):
     port, store = local.free_port(), cluster.workdir / "store"
     store.mkdir()
-    solo = Solo(cluster, port, "--state-bytes", "32M", "--store-url", f"dir:{store}", gateway_flags=("--http-import=on",))
+    solo = Solo(cluster, port, "--state-bytes", "32M", "--store-url", f"dir:{store}", gateway_flags=("--http-import", "on"))
     folder = solo.write("stock", PROTO, SOURCE)
     solo.ctl("app", "deploy", folder, "--yes")
     access(cluster, solo, port)

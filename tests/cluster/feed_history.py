@@ -81,6 +81,7 @@ def check_durable_calls(solo, reader):
     printed = [solo.ctl("task", "show", saga, "--history", *flags).stdout
                for flags in (("--applications", "echo"), ("--reader", reader.address))]
     assert printed[0] == printed[1] and 'notes.Note {"id":"10"} is deleted' in printed[0], printed
+    assert r"drop 10\nfor good" in printed[0], printed
 
     family = call(solo, "Family", {"id": 300})
     events = history(reader, family)
@@ -118,6 +119,7 @@ def check_logs(solo, reader, saga):
 
 def check_arguments(reader):
     for path in ("changes?after=17", "changes?after=0123456789abcdef-", "changes?tables=", "changes?follow=2", "logs?level=loud",
+                 "changes?cursor=x", "changes?follow=0&table=a.B",
                  "logs?limit=0", "logs?wait=61", "logs?call=x", "logs?after=1.x", "calls/1/history?limit=10001"):
         assert reader.request(f"/v1/{path}").status == 400, path
     for path in ("", "1", "x/history", "0/history", "18446744073709551615/history", "1/history/"):

@@ -231,6 +231,21 @@ def resync(test):
     assert not any(PASSWORD in line for sink in test.sinks for line in sink.tail(10000).splitlines() if not line.startswith("---"))
 
 
+def wrong_names(test):
+    postgres, readers = test.postgres, [test.readers[0].address]
+    for flags, wanted in ((["--keep-expired", "till_event"], "write till.Event"), (["--keep-expired", "till.Events"], "name=till.Events"),
+                          (["--keep-expired", "till.Item"], "option expires"), (["--tables", "till.Item,till_event"], "name=till_event"),
+                          (["--tables", "till.Item", "--keep-expired", "till.Event"], "in --tables"),
+                          (["--tables", "till."], "must be a list")):
+        assert wanted in postgres.once(readers, *test.flags, "--schema", "typo", *flags, status=2), flags
+    assert postgres.tables("typo") <= {"maroon_sink"}
+    # Without --once, the table may be deployed later.
+    sink = postgres.sink("sink2", readers, *test.flags, "--schema", "typo", "--keep-expired", "till,later.Order").start()
+    wait_until(lambda: "snapshot_loaded" in sink.tail(100), 300, "the sink has loaded the rows", 0.2)
+    assert sink.tail(100).count("name_unmatched") == 1 and sink.stop() == 0
+    assert "name=later.Order" in postgres.once(readers, *test.flags, "--schema", "typo", "--keep-expired", "later.Order", status=2)
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--nodes", type=int, default=1)
@@ -242,6 +257,7 @@ def main():
         faults(test, arguments.rounds)
         deployments(test)
         resync(test)
+        wrong_names(test)
     scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=arguments.nodes > 1)
 
 

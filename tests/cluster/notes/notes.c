@@ -30,7 +30,7 @@ enum mrn_code notes_fail(const struct notes_note *request, struct notes_done *re
 }
 
 enum mrn_code notes_drop(const struct notes_done *request, struct notes_done *response) {
-    mrn_log(MRN_LOG_DEBUG, "drop %" PRIu64, request->id);
+    mrn_log(MRN_LOG_DEBUG, "drop %" PRIu64 "\nfor good", request->id);
     notes_note_delete(request->id);
     return MRN_CODE_OK;
 }

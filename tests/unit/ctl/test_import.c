@@ -95,6 +95,9 @@ static void files_as_people_save_them(void **state) {
         CLEAN("\xef\xbb\xbf\r\n" CLEAN_ROWS "\n \n", ),
         ROWS("\xff\xfei\0d\0\t\0n\0a\0m\0e\0\r\0\n\0001\0\t\0\xe9\0", "{\"id\":1,\"name\":\"é\"}",
              .file_bytes = 26),
+        ROWS("Items, March 2026;;\nExported:;2026-03-04;\nid;name;code\n7;;", "{\"id\":7}", ),
+        ROWS("Items, March 2026\nid,name\n7,", "{\"id\":7}", ),
+        ROWS("id,nmae\n1,a\nid,name\n7,", "{\"id\":7}", .flags.header_line = "3"),
         ROWS("\0i\0d\0\n\0007", "{\"id\":7}", .file_bytes = 8),
         ROWS("name\n\"\"\n\n\" \"\nname\n",
              "{\"name\":\"\"}\n{\"name\":\" \"}\n{\"name\":\"name\"}", .table = 1),
@@ -135,6 +138,10 @@ static void cells_have_their_values(void **state) {
         CELL("name", "'007", "\"'007\"", .flags.verbatim = true),
         CELL("name", "'1.2E+17", "\"1.2E+17\"", ),
         CELL("name", "\"a\r\nb\"", "\"a\\r\\nb\"", ),
+        CELL("name", "'#N/A", "\"#N/A\"", ),
+        CELL("name", "#N/A", "\"#N/A\"", .flags.verbatim = true),
+        CELL("name", "#N/A", "null", .flags.null = "#N/A"),
+        CELL("name", "#1", "\"#1\"", ),
         CELL("active", "TRUE", "true", ),
         CELL("status", "Paid", "\"STATUS_PAID\"", ),
         CELL("status", "7", "7", ),
@@ -192,7 +199,17 @@ static void nothing_is_misread(void **state) {
         BAD_CELL("seen", "2026-03-04 09:30", "--time-zone", ),
         BAD_CELL("seen", "2026-02-30T00:00:00Z", "is not a valid date", ),
         BAD_CELL("seen", "2026-03-04 09:30 EST", "is not a valid date", .flags.time_zone = "UTC"),
-        BAD_CELL("seen", "46085", "is not a valid date", ),
+        BAD_CELL("seen", "46085", "number for a date", ),
+        BAD_CELL("seen", "13.04.2026", "has the day first", .flags.date_order = "mdy"),
+        BAD_CELL("seen", "4/13/2026", "has the month first", ),
+        BAD_CELL("name", "#REF!", "error value", ),
+        BAD_CELL("delta", "#DIV/0!", "error value", .flags.verbatim = true),
+        ROWS("id,nmae\n1,a\nid,name\n2,b", "line 1: \"id,nmae\" could be data", ),
+        ROWS("Title\n1;a\nid,name\n2,b", "line 2: \"1;a\" could be data", ),
+        ROWS("1, a\nid,name\n2,b", "pass --header-line 2", ),
+        ROWS("di\n1\nid\n2", "line 2: \"1\" could be data", ),
+        ROWS("nmae\na\nname\nb", "could be data", .table = 1),
+        ROWS("id\n1", "line 2: this is not a header", .flags.header_line = "2"),
         BAD_CELL("seen", "2026-03-29 02:30", "does not exist", .flags.time_zone = "Europe/Oslo"),
         BAD_CELL("seen", "2026-10-25 02:30", "occurred twice", .flags.time_zone = "Europe/Oslo"),
         ROWS("\"id\",\"code\"\n\"1\",\"\"", "--quoted-empty", ),
@@ -245,6 +262,10 @@ static void limits_hold_and_errors_are_counted(void **state) {
     assert_int_equal(got.error_count, 9 + 41);
     assert_null(strstr(got.errors, "line 5,"));
     assert_non_null(strstr(got.errors, "line 261: duplicate key: line 11 also"));
+    assert_non_null(strstr(got.notes, "errors that are not shown: 30"));
+
+    read_example(&(struct example){.file = "id,name\n1,=A1&B1\n2,'=1"}, &got);
+    assert_non_null(strstr(got.notes, "imported as text with their \"=\": 1"));
 }
 
 int main(void) {
