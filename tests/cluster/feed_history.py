@@ -78,7 +78,7 @@ def check_durable_calls(solo, reader):
                                "compensation succeeded ok", "step compensating", "end aborted"], outline(events)
     assert events[3]["for"].startswith("until ") and int(events[4]["waitedUs"]) >= 1000 and events[11]["call"] == saga
     assert history(reader, saga, 3) == events
-    printed = [solo.ctl("task", "show", saga, "--history", *flags).stdout
+    printed = [solo.ctl("task", "show", saga, "--history", *flags).stdout.split("\n\n", 1)[1]  # without the call's age
                for flags in (("--applications", "echo"), ("--reader", reader.address))]
     assert printed[0] == printed[1] and 'notes.Note {"id":"10"} is deleted' in printed[0], printed
     assert r"drop 10\nfor good" in printed[0], printed
@@ -107,7 +107,8 @@ def check_logs(solo, reader, saga):
         return [line["text"] for line in get(reader, f"/v1/logs?{query}")["lines"]]
     assert texts("after=0&limit=3") == ["put 1", "put 2", "about to fail"]
     assert texts(f"method={feed.NOTES}/Fail") == ["put 2", "about to fail"] and texts("level=error") == ["about to fail"]
-    assert texts(f"call={saga}&limit=1") == ["drop 10"] and texts("method=notes&limit=2") == texts("application=notes")[-2:]
+    assert texts(f"call={saga}&limit=1") == ["drop 10\nfor good"]
+    assert texts("method=notes&limit=2") == texts("application=notes")[-2:]
     assert texts("method=notes.v1.Note") == texts("application=other") == []
     cursor = get(reader, "/v1/logs")["cursor"]
     with concurrent.futures.ThreadPoolExecutor() as pool:
