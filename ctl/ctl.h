@@ -32,10 +32,10 @@ struct ctl_options {
     const char *nodes[CTL_NODES_MAX]; /* admin addresses "host:port" */
     int node_count;
     bool json, handover, follow, raise, replace, all, check, wasm, native, yes, history, markdown;
-    bool force;
+    bool force, allow_stale;
     uint64_t count; /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
-    uint64_t grace_s, window_s;
+    uint64_t grace_s, window_s, wait_s;
     uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */
     const char *key, *response, *refused;              /* task resolve; NULL: not given */
     const char *reader;                                /* sql; NULL: not given */

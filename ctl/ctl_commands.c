@@ -197,7 +197,12 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"sql 'select name, rows from maroon_tables'",
                   "sql --reader 127.0.0.1:5100 --format csv 'select * from shop_order'",
                   "sql --epoch 1200 --store-url dir:/mnt/dumps 'select count(*) from shop_order'"},
-     .flags = {{"--reader", "Run the query on this reader."},
+     .flags = {{"--reader", "Run the query on this reader, given as HOST:PORT or as a URL. The "
+                            "query fails if the reader cannot confirm that it is current."},
+               {"--wait-s", "Wait this long for the reader to become current: 1 to 60. The default "
+                            "is 10."},
+               {"--allow-stale",
+                "Print a warning instead of failing if the reader is not current."},
                {"--format", "`table` (the default), `csv`, `json` or `jsonl`."},
                {"--json", "Same as `--format json`."},
                {"--epoch", "Query the state after epoch N, from the object store."},

@@ -14,6 +14,7 @@ const struct ctl_flag ctl_flags[] = {
      .choices = "package stored-values waiting-calls",
      .text = "Accept changes that the plan flags: `package`, `stored-values` or `waiting-calls`, "
              "separated by commas. `--yes` does not imply this."},
+    {OWN("--allow-stale", allow_stale, SWITCH)},
     {OWN("--check", check, SWITCH)},
     {OWN("--cluster-id", cluster_id, HEX), .value = "HEX",
      .text = "Select a cluster if the object store holds dumps of several."},
@@ -49,6 +50,7 @@ const struct ctl_flag ctl_flags[] = {
      .text = "Select calls in this stage: `waiting`, `undoing`, `paused` or `ended`."},
     {OWN("--step", step, TEXT), .value = "STEP", .choices = "trust switch drop"},
     {OWN("--to-epoch", to_epoch, DECIMAL), .value = "N"},
+    {OWN("--wait-s", wait_s, DECIMAL), .value = "SECONDS"},
     {OWN("--wasm", wasm, SWITCH)},
     {OWN("--window", window_s, DECIMAL), .value = "SECONDS"},
     {OWN("--yes", yes, SWITCH), .text = "Do not ask for confirmation."},

@@ -91,11 +91,30 @@ static bool refuse_flag(char ret_error[CONFIG_ERROR_BYTES], const char *word) {
     return false;
 }
 
+/* Turns the URL that a reader logs into HOST:PORT. The identity decides whether TLS is used. */
+static bool read_reader_url(struct ctl_options *o, char ret_error[CONFIG_ERROR_BYTES]) {
+    static char address[256];
+    const char *url = o->reader;
+    const bool is_https = url && strncmp(url, "https://", strlen("https://")) == 0;
+    if (!url || (!is_https && strncmp(url, "http://", strlen("http://")) != 0))
+        return true;
+    const char *host = strchr(url, '/') + 2;
+    const size_t length = strcspn(host, "/");
+    if (length == 0 || length >= sizeof address || strlen(host + length) > 1)
+        return refuse(ret_error, "--reader takes HOST:PORT, or a URL without a path: ", url);
+    if (is_https && o->config->identity_file[0] == '\0')
+        return refuse(ret_error, "--identity-file is required for ", url);
+    snprintf(address, sizeof address, "%.*s", (int)length, host);
+    o->reader = address;
+    return true;
+}
+
 bool ctl_options_read(struct ctl_options *o, struct config *config,
                       char ret_error[CONFIG_ERROR_BYTES]) {
     *o = (struct ctl_options){.config = config, .json = config->json == CONFIG_ON};
     o->epoch = o->to_epoch = o->from = o->keep = o->quorum = o->cluster_id = UINT64_MAX;
     o->grace_s = GRACE_S;
+    o->wait_s = UINT64_MAX;
     o->window_s = CTL_SECURITY_WINDOW_S;
     for (uint32_t i = 0; i < config->argument_count;) {
         const char *word = config->arguments[i];
@@ -115,5 +134,5 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
     if (!read_nodes(o, config->admin))
         return refuse(ret_error,
                       "--admin takes 1 to 16 addresses of the form HOST:PORT: ", config->admin);
-    return true;
+    return read_reader_url(o, ret_error);
 }

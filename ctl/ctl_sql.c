@@ -12,6 +12,9 @@
 #include "ctl/ctl_state.h"
 #include "sql/sql.h"
 
+#define WAIT_DEFAULT_S 10
+#define WAIT_MAX_S 60
+
 static const struct format {
     const char *name, *reader_name;
     enum sql_format format;
@@ -102,6 +105,9 @@ static int report_response(struct command *command, const char *address, long st
     else if (status == 401 || status == 403 || status == 426)
         snprintf(message, sizeof message, "%.200s: %s", address,
                  ctl_http_no_node(said ? said : "access was refused"));
+    else if (said && status == 412)
+        snprintf(message, sizeof message,
+                 "%s; raise --wait-s, pass --allow-stale, or query a node without --reader", said);
     else if (said && status != 404 && status != 405)
         snprintf(message, sizeof message, "%s", said);
     else
@@ -112,9 +118,12 @@ static int report_response(struct command *command, const char *address, long st
     return report_failure(command, message);
 }
 
-static int run_on_reader(struct command *command, const char *address) {
-    json_t *request = ctl_must(
-        json_pack("{s:s, s:s}", "sql", command->sql, "format", command->format->reader_name));
+static int run_on_reader(struct command *command, const struct ctl_options *options) {
+    const char *address = options->reader;
+    const uint64_t wait_s = options->wait_s != UINT64_MAX ? options->wait_s : WAIT_DEFAULT_S;
+    json_t *request = ctl_must(json_pack("{s:s, s:s, s:i, s:b}", "sql", command->sql, "format",
+                                         command->format->reader_name, "waitMs", (int)wait_s * 1000,
+                                         "allowStale", options->allow_stale));
     char *text = ctl_must(json_dumps(request, JSON_COMPACT)), *body = NULL;
     struct ctl_http_stream stream = {.write = receive, .user = command};
     const long status = ctl_http_post_stream(address, "/v1/sql", text, &stream, &body);
@@ -171,12 +180,16 @@ int ctl_sql(const struct ctl_options *options) {
     if (from_store && options->reader)
         return ctl_command_misused(options->command,
                                    "--epoch reads the object store, so it cannot use --reader");
+    if (options->wait_s != UINT64_MAX && (options->wait_s < 1 || options->wait_s > WAIT_MAX_S))
+        return ctl_command_misused(options->command, "--wait-s must be from 1 to 60");
+    if (!options->reader && (options->allow_stale || options->wait_s != UINT64_MAX))
+        return ctl_command_misused(options->command, "--wait-s and --allow-stale need --reader");
     char *sql = read_statement(options);
     if (!sql)
         return 2;
     command.sql = sql;
     command.is_raw = !isatty(STDOUT_FILENO);
-    const int status = options->reader ? run_on_reader(&command, options->reader)
+    const int status = options->reader ? run_on_reader(&command, options)
                        : from_store    ? ctl_state_from_store(options, run_locally, &command)
                                        : ctl_state_from_node(options, run_locally, &command);
     free(sql);

@@ -120,14 +120,15 @@ static struct sql_column make_column(const struct sql_table *table,
     for (uint32_t i = 0; i < stored->key_count; i++)
         if (stored->key[i]->number == field->number)
             column.key_position = i + 1;
-    if (active == NULL || join_is_repeated(field))
+    const ProtobufCFieldDescriptor *declared = row_json_declared_field(table->printer, field);
+    if (declared == NULL || join_is_repeated(field))
         return column;
-    const ProtobufCMessageDescriptor *type = row_json_active_type(table->printer);
-    if (active->kind == SCHEMA_ENUM && type != NULL) {
+    if (declared->type == PROTOBUF_C_TYPE_ENUM) {
         column.type = SQL_ENUM;
-        column.names = protobuf_c_message_descriptor_get_field(type, active->number)->descriptor;
-    } else if (active->kind == SCHEMA_MESSAGE && field->kind == SCHEMA_MESSAGE) {
-        use_well_known_type(&column, active->message->name);
+        column.names = declared->descriptor;
+    } else if (declared->type == PROTOBUF_C_TYPE_MESSAGE && field->kind == SCHEMA_MESSAGE) {
+        use_well_known_type(&column,
+                            ((const ProtobufCMessageDescriptor *)declared->descriptor)->name);
     }
     return column;
 }

@@ -20,6 +20,7 @@ struct sql_column {
     uint32_t nanos_offset;     /* of a time, whose seconds are `value` */
     const ProtobufCEnumDescriptor *names;
     char *owned_name;
+    bool is_only_output; /* a duration that the statement neither compares nor computes with */
 };
 
 struct sql_system_table;

@@ -1,5 +1,6 @@
 #include "sql/output.h"
 
+#include <float.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdlib.h>
@@ -28,7 +29,7 @@ struct output_column {
 
 struct output {
     const struct sql_query *query;
-    sqlite3_stmt *statement;
+    sqlite3_stmt *statement, *named;
     struct output_column *columns;
     int column_count;
     uint64_t row_count;
@@ -92,8 +93,22 @@ static struct cell integer_cell(struct output *output, enum sql_type type, int64
     return scratch_cell(output, is_quoted ? CELL_QUOTED_NUMBER : CELL_NUMBER, false);
 }
 
+/* A subnormal number has fewer digits than json_write_double starts with. */
+static void write_subnormal(struct json_write *to, double value, bool is_float) {
+    char text[32];
+    for (int digits = 1; digits <= DBL_DECIMAL_DIG; digits++) {
+        snprintf(text, sizeof text, "%.*g", digits, value);
+        if ((is_float ? (double)strtof(text, NULL) : strtod(text, NULL)) == value)
+            break;
+    }
+    json_write_text(to, text);
+}
+
 static struct cell real_cell(struct output *output, enum sql_type type, double value) {
-    if (type == SQL_FLOAT && (double)(float)value == value)
+    const bool is_float = type == SQL_FLOAT && (double)(float)value == value;
+    if ((is_float ? fpclassify((float)value) : fpclassify(value)) == FP_SUBNORMAL)
+        write_subnormal(&output->scratch, value, is_float);
+    else if (is_float)
         json_write_float(&output->scratch, (float)value);
     else
         json_write_double(&output->scratch, value);
@@ -109,6 +124,11 @@ static struct cell read_cell(struct output *output, int index) {
     output->scratch.bytes = 0;
     if (storage == SQLITE_NULL)
         return (struct cell){CELL_NULL, "", 0};
+    char time[KNOWN_TIME_BYTES];
+    if ((type == SQL_TIMESTAMP || type == SQL_DURATION) && sql_time_export(type, value, time)) {
+        json_write_text(&output->scratch, time);
+        return scratch_cell(output, CELL_TEXT, false);
+    }
     if (storage == SQLITE_INTEGER)
         return integer_cell(output, type, sqlite3_value_int64(value));
     if (storage == SQLITE_FLOAT)
@@ -301,7 +321,7 @@ static void append_csv_cell(struct json_write *to, struct cell cell) {
 }
 
 static struct cell name_cell(struct output *output, int index) {
-    const char *name = sqlite3_column_name(output->statement, index);
+    const char *name = sqlite3_column_name(output->named, index);
     return (struct cell){CELL_TEXT, name != NULL ? name : "", name != NULL ? strlen(name) : 0};
 }
 
@@ -401,23 +421,51 @@ static void align_collected_rows(struct output *output) {
 
 /* ---- the result ---- */
 
-struct output *output_open(const struct sql_query *query, sqlite3_stmt *statement) {
+/* Returns the quoted name, or NULL. A repeated key of an object gets a suffix: "id", "id:2". `taken`
+ * maps each name of the result to the number of columns that have had it so far. */
+static char *json_name_of(struct output *output, int index, json_t *taken) {
+    struct json_write name = {0};
+    const struct cell cell = name_cell(output, index);
+    json_t *uses = json_object_get(taken, cell.text);
+    json_int_t number = json_integer_value(uses) + 1;
+    char *key = NULL;
+    for (; number > 1 && output->query->format != SQL_FORMAT_ENVELOPE; number++) {
+        sqlite3_free(key);
+        key = sqlite3_mprintf("%s:%lld", cell.text, (long long)number);
+        if (key == NULL)
+            return NULL;
+        if (json_object_get(taken, key) == NULL)
+            break;
+    }
+    (void)json_integer_set(uses, number);
+    const char *text = key != NULL ? key : cell.text;
+    append_json_string(&name, text, strlen(text));
+    sqlite3_free(key);
+    return json_write_end(&name);
+}
+
+struct output *output_open(const struct sql_query *query, sqlite3_stmt *statement,
+                           sqlite3_stmt *named) {
     const int count = sqlite3_column_count(statement);
     struct output *output = calloc(1, sizeof *output);
     if (output == NULL)
         return NULL;
     *output = (struct output){.query = query,
                               .statement = statement,
+                              .named = named,
                               .columns = calloc((size_t)count, sizeof output->columns[0])};
-    for (int i = 0; output->columns != NULL && i < count; i++) {
-        struct json_write name = {0};
-        const struct cell cell = name_cell(output, i);
-        append_json_string(&name, cell.text, cell.length_bytes);
+    json_t *taken = json_object();
+    bool is_ready = output->columns != NULL;
+    for (int i = 0; is_ready && i < count; i++)
+        is_ready =
+            json_object_set_new_nocheck(taken, name_cell(output, i).text, json_integer(0)) == 0;
+    for (int i = 0; is_ready && i < count; i++) {
         output->columns[i].type = sql_type_of_declared(sqlite3_column_decltype(statement, i));
-        if ((output->columns[i].json_name = json_write_end(&name)) == NULL)
+        if ((output->columns[i].json_name = json_name_of(output, i, taken)) == NULL)
             break;
         output->column_count++;
     }
+    json_decref(taken);
     if (output->column_count < count) {
         output_close(output);
         return NULL;

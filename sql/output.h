@@ -10,8 +10,9 @@
 
 struct output;
 
-/* Starts with the column names. NULL: no memory. */
-struct output *output_open(const struct sql_query *query, sqlite3_stmt *statement);
+/* Starts with the column names, which `named` has. NULL: no memory. */
+struct output *output_open(const struct sql_query *query, sqlite3_stmt *statement,
+                           sqlite3_stmt *named);
 
 /* Adds the statement's current row. */
 enum sql_status output_row(struct output *output);

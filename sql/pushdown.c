@@ -13,6 +13,8 @@
 
 /* Below this, a real number compares with all uint64 values as it would with their integers. */
 #define UINT64_REAL_MAX 9e18
+/* Below this, different durations are different real numbers. */
+#define DURATION_DISTINCT_MAX_S 0x1p23
 
 /* ---- bounds ---- */
 
@@ -108,6 +110,25 @@ static enum pushdown_result put_enum(const struct sql_column *column, const char
     return *end == '\0' ? put_integer(&column->value, number, PUSHDOWN_EQUAL, row) : PUSHDOWN_EMPTY;
 }
 
+static enum pushdown_result put_time(const struct sql_column *column, struct known_time time,
+                                     uint8_t *row) {
+    memcpy(row + column->value.offset, &time.seconds, sizeof time.seconds);
+    memcpy(row + column->nanos_offset, &time.nanos, sizeof time.nanos);
+    return PUSHDOWN_BOUND;
+}
+
+/* Several long durations can have the same seconds as a real number, so bounds move outwards. */
+static enum pushdown_result bound_duration(const struct sql_column *column, double seconds,
+                                           enum pushdown_side side, uint8_t *row) {
+    struct known_time time;
+    if (side != PUSHDOWN_EQUAL)
+        seconds = nextafter(seconds, side == PUSHDOWN_LOW ? -HUGE_VAL : HUGE_VAL);
+    else if (fabs(seconds) >= DURATION_DISTINCT_MAX_S)
+        return PUSHDOWN_UNBOUNDED;
+    return sql_duration_of_seconds(seconds, &time) ? put_time(column, time, row)
+                                                   : PUSHDOWN_UNBOUNDED;
+}
+
 static enum pushdown_result bound_text(const struct sql_column *column, sqlite3_value *value,
                                        enum pushdown_side side, uint8_t *row) {
     const struct schema_field *field = &column->value;
@@ -127,11 +148,9 @@ static enum pushdown_result bound_text(const struct sql_column *column, sqlite3_
                    : incomparable(side);
     if (column->type < SQL_STRING)
         return bound_numeric_text(field, value, side, row);
-    if (!sql_time_parse(column->type, text, length_bytes, &time))
+    if (column->type != SQL_TIMESTAMP || !sql_time_read(column->type, text, length_bytes, &time))
         return PUSHDOWN_UNBOUNDED;
-    memcpy(row + field->offset, &time.seconds, sizeof time.seconds);
-    memcpy(row + column->nanos_offset, &time.nanos, sizeof time.nanos);
-    return PUSHDOWN_BOUND;
+    return put_time(column, time, row);
 }
 
 enum pushdown_result pushdown_bound(const struct sql_column *column, sqlite3_value *value,
@@ -149,6 +168,8 @@ enum pushdown_result pushdown_bound(const struct sql_column *column, sqlite3_val
     }
     if (type == SQLITE_TEXT)
         return bound_text(column, value, side, row);
+    if (column->type == SQL_DURATION)
+        return bound_duration(column, sqlite3_value_double(value), side, row);
     return column->type < SQL_STRING ? bound_number(&column->value, value, side, row)
                                      : PUSHDOWN_UNBOUNDED;
 }
@@ -219,6 +240,9 @@ static const struct sql_column *part_column(const struct sql_table *table,
 static bool provides_order(const struct sql_table *table, const struct schema_index *index,
                            const sqlite3_index_info *info, union pushdown_plan *plan) {
     uint32_t part = plan->equal_count;
+    for (uint32_t k = 0; k < part; k++) /* a long duration fixes no position */
+        if (part_column(table, index, k)->type == SQL_DURATION)
+            return false;
     for (int i = 0; i < info->nOrderBy && part < index->part_count; i++) {
         const struct sqlite3_index_orderby *term = &info->aOrderBy[i];
         bool is_fixed = false;

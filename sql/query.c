@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "sql/catalog.h"
+#include "sql/comparisons.h"
 #include "sql/output.h"
 #include "sql/params.h"
 #include "sql/sql.h"
@@ -18,6 +19,7 @@ struct session {
     struct sql_catalog *catalog;
     sqlite3 *db;
     sqlite3_stmt *statement;
+    sqlite3_stmt *original; /* if `statement` is a rewritten one: it has the column names */
     bool denied;
     char *error;
 };
@@ -194,6 +196,18 @@ static enum sql_status check_literals(struct session *session) {
     return SQL_OK;
 }
 
+static enum sql_status rewrite(struct session *session) {
+    char *sql;
+    const enum sql_status status =
+        comparisons_rewrite(session->catalog, session->query->sql, &sql, session->error);
+    if (sql == NULL)
+        return status == SQL_OVER_LIMIT ? over_memory_limit(session) : status;
+    session->original = session->statement;
+    const int code = sqlite3_prepare_v2(session->db, sql, -1, &session->statement, NULL);
+    sqlite3_free(sql);
+    return code == SQLITE_OK ? SQL_OK : explain_failure(session, code);
+}
+
 static enum sql_status prepare(struct session *session) {
     const char *rest;
     sqlite3_stmt *second = NULL;
@@ -211,6 +225,9 @@ static enum sql_status prepare(struct session *session) {
     (void)sqlite3_finalize(second);
     if (has_second)
         return refuse(session, "only one statement is allowed; remove what follows the semicolon");
+    const enum sql_status status = rewrite(session);
+    if (status != SQL_OK)
+        return status;
     if (!params_bind(session->statement, session->query->params, session->error))
         return SQL_INVALID;
     return check_literals(session);
@@ -242,7 +259,9 @@ static enum sql_status run(struct session *session) {
     enum sql_status status = prepare(session);
     if (status != SQL_OK)
         return status;
-    struct output *output = output_open(session->query, session->statement);
+    struct output *output =
+        output_open(session->query, session->statement,
+                    session->original != NULL ? session->original : session->statement);
     status = output != NULL ? write_rows(session, output) : over_memory_limit(session);
     output_close(output);
     return status;
@@ -256,6 +275,7 @@ enum sql_status sql_run(const struct sql_query *query, char ret_error[SQL_ERROR_
     const enum sql_status status =
         session.catalog != NULL ? run(&session) : over_memory_limit(&session);
     (void)sqlite3_finalize(session.statement);
+    (void)sqlite3_finalize(session.original);
     (void)sqlite3_close(session.db);
     sql_catalog_close(session.catalog);
     return status;

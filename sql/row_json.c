@@ -7,6 +7,7 @@
 #include "gateway/transcode/camel.h"
 #include "gateway/transcode/plan.h"
 #include "gateway/transcode/transcode.h"
+#include "runtime/observer.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/descriptors.h"
 #include "schema/spans.h"
@@ -22,6 +23,7 @@ struct table_type {
     struct plan_owner plans;
     struct descriptors *descriptors;
     const ProtobufCMessageDescriptor *message; /* NULL: a gateway could not read it either */
+    struct schema_conversion *from_stored;     /* NULL for the stored type itself */
 };
 
 static void type_open(struct table_type *type, const struct schema *schema,
@@ -39,6 +41,7 @@ static void type_open(struct table_type *type, const struct schema *schema,
 }
 
 static void type_close(struct table_type *type) {
+    schema_conversion_close(type->from_stored);
     plan_owner_end(&type->plans);
     descriptors_close(type->descriptors);
 }
@@ -141,7 +144,7 @@ static void name_enums(const ProtobufCMessageDescriptor *stored, json_t *message
 struct row_json {
     struct stored_table table;
     struct table_type stored, active;
-    struct schema_conversion *to_active; /* NULL: the table is hidden */
+    struct table_type *earlier[RUNTIME_CODES_MAX]; /* opened when a hidden field needs one */
     bool hides_fields;
     struct stored_buffer buffer;
 };
@@ -177,8 +180,8 @@ struct row_json *row_json_open(const struct stored_table *table) {
         return printer;
     type_open(&printer->active, table->active_schema, table->active);
     printer->hides_fields = hides_fields(table->stored->message, table->active->message, &budget);
-    printer->to_active = schema_conversion_open(table->stored, table->active);
-    if (printer->to_active != NULL)
+    printer->active.from_stored = schema_conversion_open(table->stored, table->active);
+    if (printer->active.from_stored != NULL)
         return printer;
     row_json_close(printer);
     return NULL;
@@ -187,31 +190,65 @@ struct row_json *row_json_open(const struct stored_table *table) {
 void row_json_close(struct row_json *printer) {
     if (printer == NULL)
         return;
-    schema_conversion_close(printer->to_active);
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+        if (printer->earlier[i] != NULL)
+            type_close(printer->earlier[i]);
+        free(printer->earlier[i]);
+    }
     type_close(&printer->stored);
     type_close(&printer->active);
     free(printer->buffer.memory);
     free(printer);
 }
 
-const ProtobufCMessageDescriptor *row_json_active_type(const struct row_json *printer) {
-    return printer->active.message;
+/* The type of the active version, or else of the newest one that declares the field. May be NULL. */
+static const struct table_type *declaring_type(struct row_json *printer,
+                                               const struct schema_field *field) {
+    const struct stored_table *table = &printer->table;
+    const struct schema *versions[RUNTIME_CODES_MAX];
+    if (table->active != NULL && stored_active_field(table->active->message, field) != NULL)
+        return &printer->active;
+    const uint32_t count = runtime_version_schemas(table->runtime, table->application, versions);
+    const uint32_t place = (uint32_t)(table->stored - table->stored_schema->tables);
+    for (uint32_t v = 0; v < count; v++) {
+        for (uint32_t t = 0; t < versions[v]->table_count; t++) {
+            const struct schema_table *declared = &versions[v]->tables[t];
+            if (stored_active_field(declared->message, field) == NULL ||
+                schema_stored_place(table->stored_schema, versions[v], t) != place)
+                continue;
+            if (printer->earlier[v] == NULL &&
+                (printer->earlier[v] = calloc(1, sizeof(struct table_type))) != NULL) {
+                type_open(printer->earlier[v], versions[v], declared);
+                printer->earlier[v]->from_stored = schema_conversion_open(table->stored, declared);
+            }
+            return printer->earlier[v];
+        }
+    }
+    return NULL;
 }
 
-/* NULL if the active version cannot represent the row. */
-static char *active_form(struct row_json *printer, const void *row, uint32_t number) {
+const ProtobufCFieldDescriptor *row_json_declared_field(struct row_json *printer,
+                                                        const struct schema_field *field) {
+    const struct table_type *type = declaring_type(printer, field);
+    return type != NULL && type->message != NULL
+               ? protobuf_c_message_descriptor_get_field(type->message, field->number)
+               : NULL;
+}
+
+/* NULL if the version cannot represent the row. */
+static char *version_form(struct row_json *printer, const struct table_type *type, const void *row,
+                          uint32_t number) {
     uint64_t converted[STORED_ROW_WORDS];
     struct schema_heap heap;
     const uint8_t *encoded = NULL;
     size_t length_bytes = 0;
     schema_heap_open(&heap, UINT64_MAX);
-    if (printer->to_active != NULL &&
-        runtime_row_convert(printer->table.runtime, printer->to_active, row, converted,
-                            &heap.memory))
-        encoded = stored_encode_struct(printer->table.active->message, converted, &printer->buffer,
-                                       &length_bytes);
+    if (type->from_stored != NULL && runtime_row_convert(printer->table.runtime, type->from_stored,
+                                                         row, converted, &heap.memory))
+        encoded =
+            stored_encode_struct(type->table->message, converted, &printer->buffer, &length_bytes);
     schema_heap_close(&heap);
-    return transcode(&printer->active, number, encoded, length_bytes);
+    return transcode(type, number, encoded, length_bytes);
 }
 
 static char *stored_form(struct row_json *printer, const void *row, uint32_t number) {
@@ -221,7 +258,7 @@ static char *stored_form(struct row_json *printer, const void *row, uint32_t num
 }
 
 char *row_json_row(struct row_json *printer, const void *row) {
-    char *text = active_form(printer, row, ALL_FIELDS);
+    char *text = version_form(printer, &printer->active, row, ALL_FIELDS);
     if (text != NULL && !printer->hides_fields)
         return text;
     char *stored_text = stored_form(printer, row, ALL_FIELDS);
@@ -259,8 +296,7 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
         field->offset + field->value_bytes * (field->max_count > 0 ? field->max_count : 1);
     memset(alone, 0, printer->table.row_bytes);
     memcpy((uint8_t *)alone + start, (const uint8_t *)row + start, end - start);
-    const struct schema_table *active = printer->table.active;
-    bool is_visible = active != NULL && stored_active_field(active->message, field) != NULL;
-    char *text = is_visible ? active_form(printer, alone, field->number) : NULL;
+    const struct table_type *type = declaring_type(printer, field);
+    char *text = type != NULL ? version_form(printer, type, alone, field->number) : NULL;
     return text != NULL ? text : stored_form(printer, alone, field->number);
 }

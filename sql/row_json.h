@@ -24,7 +24,9 @@ char *row_json_row(struct row_json *printer, const void *row);
 /* The value of one field of the stored message. */
 char *row_json_field(struct row_json *printer, const void *row, const struct schema_field *field);
 
-/* The active version's type of the table, or NULL if the table is hidden. */
-const ProtobufCMessageDescriptor *row_json_active_type(const struct row_json *printer);
+/* A field of the stored message as the active version declares it, or else the newest stored version
+ * that has it. NULL if there is none. */
+const ProtobufCFieldDescriptor *row_json_declared_field(struct row_json *printer,
+                                                        const struct schema_field *field);
 
 #endif

@@ -199,7 +199,10 @@ static void result_time(sqlite3_context *context, const struct sql_column *colum
                         const uint8_t *row) {
     struct known_time time = {.seconds = load_integer(&column->value, row)};
     memcpy(&time.nanos, row + column->nanos_offset, sizeof time.nanos);
-    sql_result_time(context, column->type, time);
+    if (column->is_only_output)
+        sql_result_exact_duration(context, time);
+    else
+        sql_result_time(context, column->type, time);
 }
 
 static void result_json(sqlite3_context *context, const struct cursor *cursor,

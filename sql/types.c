@@ -1,11 +1,17 @@
 #include "sql/types.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 /* Lengths of the prefixes of "2026-03-04T09:30:00". */
-enum { DATE_BYTES = 10, MINUTE_BYTES = 16, SECOND_BYTES = 19 };
+enum { YEAR_BYTES = 4, MONTH_BYTES = 7, DATE_BYTES = 10, MINUTE_BYTES = 16, SECOND_BYTES = 19 };
+
+#define NS_PER_S 1000000000
+#define DURATION_MAX_S 315576000000.0
+#define EXACT_NS_MAX_S 9000000 /* below this, a double holds a number of nanoseconds exactly */
 
 /* A declared type that contains "INT" would give uint64 an affinity, which rounds its large values. */
 const struct sql_type_names sql_types[SQL_EXPRESSION] = {
@@ -20,7 +26,7 @@ const struct sql_type_names sql_types[SQL_EXPRESSION] = {
     [SQL_BYTES] = {"bytes", "BLOB", "BINARY"},
     [SQL_ENUM] = {"enum", "ENUM_TEXT", "BINARY"},
     [SQL_TIMESTAMP] = {"timestamp", "TIMESTAMP_TEXT", "timestamp"},
-    [SQL_DURATION] = {"duration", "DURATION_TEXT", "duration"},
+    [SQL_DURATION] = {"duration", "DURATION_REAL", "BINARY"},
     [SQL_JSON] = {"json", "JSON_TEXT", "BINARY"}};
 
 enum sql_type sql_type_of_declared(const char *declared) {
@@ -137,22 +143,65 @@ static void sum_value(sqlite3_context *context) {
 
 /* ---- times ---- */
 
-static bool write_time(enum sql_type type, struct known_time time, char text[KNOWN_TIME_BYTES]) {
-    return (type == SQL_TIMESTAMP ? known_timestamp_write : known_duration_write)(time, text);
+static bool write_timestamp(struct known_time time, char text[KNOWN_TIME_BYTES]) {
+    if (!known_timestamp_write(time, text))
+        return false;
+    size_t end = strlen(text) - 1; /* without the Z */
+    while (end > SECOND_BYTES && text[end - 1] == '0')
+        end--;
+    text[end] = '\0';
+    text[DATE_BYTES] = ' ';
+    return true;
+}
+
+/* Rounds correctly, so the result equals the number that a statement writes with the same digits. */
+static double seconds_of(struct known_time time) {
+    char text[KNOWN_TIME_BYTES];
+    if (time.seconds > -EXACT_NS_MAX_S && time.seconds < EXACT_NS_MAX_S)
+        return (double)(time.seconds * NS_PER_S + time.nanos) / NS_PER_S;
+    return known_duration_write(time, text) ? strtod(text, NULL) : (double)time.seconds;
+}
+
+bool sql_duration_of_seconds(double seconds, struct known_time *ret_time) {
+    if (!(fabs(seconds) <= DURATION_MAX_S + 1))
+        return false;
+    const double whole = trunc(seconds);
+    for (int64_t unit_ns = 1000000; unit_ns > 0; unit_ns /= 1000) {
+        const int64_t nanos = llround((seconds - whole) * NS_PER_S / (double)unit_ns) * unit_ns;
+        *ret_time =
+            (struct known_time){(int64_t)whole + nanos / NS_PER_S, (int32_t)(nanos % NS_PER_S)};
+        if (seconds_of(*ret_time) == seconds)
+            break;
+    }
+    return true;
 }
 
 void sql_result_time(sqlite3_context *context, enum sql_type type, struct known_time time) {
     char text[2 * KNOWN_TIME_BYTES];
-    if (!write_time(type, time, text))
+    if (!(type == SQL_TIMESTAMP ? write_timestamp : known_duration_write)(time, text)) {
         snprintf(text, sizeof text, "{\"seconds\":\"%" PRId64 "\",\"nanos\":%" PRId32 "}",
                  time.seconds, time.nanos);
+    } else if (type == SQL_DURATION) {
+        sqlite3_result_double(context, seconds_of(time));
+        return;
+    }
     sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
 }
 
-/* Also accepts the forms of SQLite's date functions, which are in UTC. */
-static bool read_time(enum sql_type type, const char *text, size_t length_bytes,
-                      struct known_time *ret_time) {
-    char full[2 * KNOWN_TIME_BYTES] = "0000-00-00T00:00:00";
+void sql_result_exact_duration(sqlite3_context *context, struct known_time time) {
+    char text[KNOWN_TIME_BYTES];
+    struct known_time back;
+    if (sql_duration_of_seconds(seconds_of(time), &back) &&
+        (back.seconds != time.seconds || back.nanos != time.nanos) &&
+        known_duration_write(time, text))
+        sqlite3_result_text(context, text, -1, SQLITE_TRANSIENT);
+    else
+        sql_result_time(context, SQL_DURATION, time);
+}
+
+bool sql_time_read(enum sql_type type, const char *text, size_t length_bytes,
+                   struct known_time *ret_time) {
+    char full[2 * KNOWN_TIME_BYTES] = "0000-01-01T00:00:00";
     if (length_bytes > KNOWN_TIME_BYTES || memchr(text, '\0', length_bytes) != NULL)
         return false;
     memcpy(full, text, length_bytes);
@@ -160,8 +209,14 @@ static bool read_time(enum sql_type type, const char *text, size_t length_bytes,
         full[length_bytes] = '\0';
         return known_duration_read(full, ret_time);
     }
-    if (length_bytes != DATE_BYTES && length_bytes != MINUTE_BYTES && length_bytes < SECOND_BYTES)
+    if (length_bytes > MINUTE_BYTES && strchr("Zz+-", text[MINUTE_BYTES]) != NULL) {
+        memcpy(full + MINUTE_BYTES, ":00", sizeof ":00");
+        memcpy(full + SECOND_BYTES, text + MINUTE_BYTES, length_bytes - MINUTE_BYTES);
+    } else if (length_bytes != YEAR_BYTES && length_bytes != MONTH_BYTES &&
+               length_bytes != DATE_BYTES && length_bytes != MINUTE_BYTES &&
+               length_bytes < SECOND_BYTES) {
         return false;
+    }
     if (full[DATE_BYTES] == ' ')
         full[DATE_BYTES] = 'T';
     if (strpbrk(full + SECOND_BYTES, "Zz+-") == NULL)
@@ -169,62 +224,93 @@ static bool read_time(enum sql_type type, const char *text, size_t length_bytes,
     return known_timestamp_read(full, ret_time);
 }
 
-static int compare_bytes(const char *a, size_t a_bytes, const char *b, size_t b_bytes) {
-    const int order = memcmp(a, b, a_bytes < b_bytes ? a_bytes : b_bytes);
-    return order != 0 ? order : (a_bytes > b_bytes) - (a_bytes < b_bytes);
+static bool read_value(enum sql_type type, sqlite3_value *value, struct known_time *ret_time) {
+    const char *text =
+        sqlite3_value_type(value) == SQLITE_TEXT ? (const char *)sqlite3_value_text(value) : NULL;
+    return text != NULL && sql_time_read(type, text, (size_t)sqlite3_value_bytes(value), ret_time);
 }
 
-/* Text that sorts bytewise: the time in UTC without the Z and without trailing zeros of its fraction.
- * Text that is no time stays as it is, so '2026-03' sorts before all times in March. */
+bool sql_time_export(enum sql_type type, sqlite3_value *value, char ret_text[KNOWN_TIME_BYTES]) {
+    struct known_time time;
+    if (type == SQL_TIMESTAMP) /* a compound select can put other text into the column */
+        return read_value(type, value, &time) && sqlite3_value_bytes(value) >= SECOND_BYTES &&
+               known_timestamp_write(time, ret_text);
+    const int storage = sqlite3_value_type(value);
+    return (storage == SQLITE_FLOAT || storage == SQLITE_INTEGER) &&
+           sql_duration_of_seconds(sqlite3_value_double(value), &time) &&
+           known_duration_write(time, ret_text);
+}
+
+static void refuse_value(sqlite3_context *context, sqlite3_value *value, const char *expected) {
+    const char *quote = sqlite3_value_type(value) == SQLITE_TEXT ? "'" : "";
+    char *message = sqlite3_value_type(value) == SQLITE_BLOB
+                        ? sqlite3_mprintf("a blob is not %s", expected)
+                        : sqlite3_mprintf("%s%!.60s%s is not %s", quote, sqlite3_value_text(value),
+                                          quote, expected);
+    if (message != NULL)
+        sqlite3_result_error(context, message, -1);
+    else
+        sqlite3_result_error_nomem(context);
+    sqlite3_free(message);
+}
+
+static void timestamp_function(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    struct known_time time;
+    (void)count;
+    if (read_value(SQL_TIMESTAMP, arguments[0], &time))
+        sql_result_time(context, SQL_TIMESTAMP, time);
+    else if (sqlite3_value_type(arguments[0]) != SQLITE_NULL)
+        refuse_value(context, arguments[0],
+                     "a timestamp; write '2026-03-04', '2026-03-04 09:30:00', RFC 3339, or "
+                     "datetime(SECONDS, 'unixepoch')");
+}
+
+static void duration_function(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    struct known_time time;
+    (void)count;
+    if (read_value(SQL_DURATION, arguments[0], &time)) {
+        sql_result_time(context, SQL_DURATION, time);
+        return;
+    }
+    sqlite3_value *copy = sqlite3_value_dup(arguments[0]);
+    const int storage = copy != NULL ? sqlite3_value_numeric_type(copy) : SQLITE_NULL;
+    if (copy == NULL)
+        sqlite3_result_error_nomem(context);
+    else if (storage == SQLITE_INTEGER || storage == SQLITE_FLOAT)
+        sqlite3_result_double(context, sqlite3_value_double(copy));
+    else if (storage != SQLITE_NULL)
+        refuse_value(context, copy, "a duration; write a number of seconds, such as 90 or '1.5s'");
+    sqlite3_value_free(copy);
+}
+
+/* The SQL form of a time, or the text itself if it is no time or has that form already. */
 static const char *timestamp_key(const char *text, size_t *length_bytes,
                                  char buffer[KNOWN_TIME_BYTES]) {
     struct known_time time;
-    size_t end = *length_bytes;
-    if (end <= SECOND_BYTES || text[DATE_BYTES] != 'T' || text[end - 1] != 'Z') {
-        if (!read_time(SQL_TIMESTAMP, text, end, &time) || !known_timestamp_write(time, buffer))
-            return text;
-        text = buffer;
-        end = strlen(buffer);
-    }
-    end--;
-    while (end > SECOND_BYTES && (text[end - 1] == '0' || text[end - 1] == '.'))
-        end--;
-    *length_bytes = end;
-    return text;
+    size_t end = SECOND_BYTES + 1;
+    while (end < *length_bytes && text[end] >= '0' && text[end] <= '9')
+        end++;
+    const bool has_form =
+        *length_bytes >= SECOND_BYTES && text[DATE_BYTES] == ' ' && text[MINUTE_BYTES] == ':' &&
+        (*length_bytes == SECOND_BYTES ||
+         (text[SECOND_BYTES] == '.' && end == *length_bytes && text[end - 1] > '0'));
+    if (has_form || !sql_time_read(SQL_TIMESTAMP, text, *length_bytes, &time) ||
+        !write_timestamp(time, buffer))
+        return text;
+    *length_bytes = strlen(buffer);
+    return buffer;
 }
 
+/* For the comparisons of a column that sql/comparisons.h does not recognize. */
 static int compare_timestamps(void *user, int a_length, const void *a, int b_length,
                               const void *b) {
     char buffers[2][KNOWN_TIME_BYTES];
     size_t a_bytes = (size_t)a_length, b_bytes = (size_t)b_length;
     const char *a_key = timestamp_key(a, &a_bytes, buffers[0]);
     const char *b_key = timestamp_key(b, &b_bytes, buffers[1]);
+    const int order = memcmp(a_key, b_key, a_bytes < b_bytes ? a_bytes : b_bytes);
     (void)user;
-    return compare_bytes(a_key, a_bytes, b_key, b_bytes);
-}
-
-/* Text that is no duration sorts last. */
-static int compare_durations(void *user, int a_length, const void *a, int b_length, const void *b) {
-    struct known_time x, y;
-    const bool a_valid = read_time(SQL_DURATION, a, (size_t)a_length, &x);
-    const bool b_valid = read_time(SQL_DURATION, b, (size_t)b_length, &y);
-    (void)user;
-    if (a_valid != b_valid)
-        return a_valid ? -1 : 1;
-    if (!a_valid)
-        return compare_bytes(a, (size_t)a_length, b, (size_t)b_length);
-    if (x.seconds != y.seconds)
-        return x.seconds < y.seconds ? -1 : 1;
-    return (x.nanos > y.nanos) - (x.nanos < y.nanos);
-}
-
-bool sql_time_parse(enum sql_type type, const char *text, size_t length_bytes,
-                    struct known_time *ret_time) {
-    char written[KNOWN_TIME_BYTES];
-    if (!read_time(type, text, length_bytes, ret_time) || !write_time(type, *ret_time, written))
-        return false;
-    return type == SQL_DURATION ||
-           compare_timestamps(NULL, (int)length_bytes, text, (int)strlen(written), written) == 0;
+    return order != 0 ? order : (a_bytes > b_bytes) - (a_bytes < b_bytes);
 }
 
 int sql_types_register(sqlite3 *db) {
@@ -237,7 +323,10 @@ int sql_types_register(sqlite3 *db) {
         code = sqlite3_create_collation(db, sql_types[SQL_TIMESTAMP].collation, SQLITE_UTF8, NULL,
                                         compare_timestamps);
     if (code == SQLITE_OK)
-        code = sqlite3_create_collation(db, sql_types[SQL_DURATION].collation, SQLITE_UTF8, NULL,
-                                        compare_durations);
+        code = sqlite3_create_function(db, "timestamp", 1, flags, NULL, timestamp_function, NULL,
+                                       NULL);
+    if (code == SQLITE_OK)
+        code =
+            sqlite3_create_function(db, "duration", 1, flags, NULL, duration_function, NULL, NULL);
     return code;
 }

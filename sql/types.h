@@ -39,7 +39,7 @@ extern const struct sql_type_names sql_types[SQL_EXPRESSION];
 /* `declared` may be NULL. */
 enum sql_type sql_type_of_declared(const char *declared);
 
-/* Adds uint64(), the checked sum() and the collations. Returns an SQLite result code. */
+/* Adds uint64(), timestamp(), duration(), the checked sum() and the collation. Returns an SQLite result code. */
 int sql_types_register(sqlite3 *db);
 
 /* ---- uint64 ---- */
@@ -62,10 +62,17 @@ static inline void sql_result_uint64(sqlite3_context *context, uint64_t value) {
 
 /* ---- times; `type` is SQL_TIMESTAMP or SQL_DURATION ---- */
 
-/* A value that is out of range becomes a JSON object. */
+/* A timestamp becomes text as datetime() returns it, with a fraction that has no trailing zeros, so it
+ * sorts bytewise. A duration becomes its seconds. A value that is out of range becomes a JSON object. */
 void sql_result_time(sqlite3_context *context, enum sql_type type, struct known_time time);
-/* Returns true only if the type's collation finds the text equal to that of *ret_time. */
-bool sql_time_parse(enum sql_type type, const char *text, size_t length_bytes,
-                    struct known_time *ret_time);
+/* The same for a duration that goes straight to the output: text, if a real number would round it. */
+void sql_result_exact_duration(sqlite3_context *context, struct known_time time);
+/* Reads text as timestamp() or duration() does, but no numbers. */
+bool sql_time_read(enum sql_type type, const char *text, size_t length_bytes,
+                   struct known_time *ret_time);
+/* The nearest duration, with as few digits as give the same seconds. False: out of range. */
+bool sql_duration_of_seconds(double seconds, struct known_time *ret_time);
+/* Writes the SQL form of a time as JSON has it. False: the value does not have that form. */
+bool sql_time_export(enum sql_type type, sqlite3_value *value, char ret_text[KNOWN_TIME_BYTES]);
 
 #endif

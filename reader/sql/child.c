@@ -18,7 +18,7 @@
 #include "common/io.h"
 
 #define CHILDREN_MAX 2
-#define CURRENT_EPOCH_WAIT_MS 2000
+#define CURRENT_EPOCH_RETRY_MS 100
 #define SLOT_WAIT_MS 5000
 #define SLOT_POLL_MS 2
 #define READ_POLL_MS 100
@@ -197,6 +197,20 @@ static bool fork_child(struct sql_child *child, struct reader *reader, const str
     return true;
 }
 
+/* Without a leader, an attempt fails at once. Only a job that refuses a stale result tries again. */
+static bool wait_until_current(struct reader *reader, struct request *request,
+                               const struct sql_job *job) {
+    const uint64_t deadline_us = now_us() + UINT64_C(1000) * job->wait_ms;
+    for (uint64_t at_us; (at_us = now_us()) < deadline_us;) {
+        if (reader_wait_until_current(reader, (uint32_t)((deadline_us - at_us) / 1000)))
+            return true;
+        if (job->allows_stale || request_is_abandoned(request))
+            break;
+        (void)poll(NULL, 0, CURRENT_EPOCH_RETRY_MS);
+    }
+    return false;
+}
+
 bool sql_child_start(struct sql_child *ret_child, struct reader *reader, struct request *request,
                      const struct sql_job *job) {
     *ret_child = (struct sql_child){.pipe_fd = -1, .timeout_ms = job->timeout_ms};
@@ -205,7 +219,12 @@ bool sql_child_start(struct sql_child *ret_child, struct reader *reader, struct 
     if (shared == MAP_FAILED)
         return fail(ret_child, 503, "cannot allocate memory for the query");
     ret_child->outcome = shared;
-    ret_child->is_stale = !job->wait || !reader_wait_until_current(reader, CURRENT_EPOCH_WAIT_MS);
+    ret_child->is_stale = !wait_until_current(reader, request, job);
+    if (ret_child->is_stale && !job->allows_stale)
+        return fail(ret_child, 412,
+                    "the reader could not confirm within %g s that it has the cluster's current "
+                    "epoch, so the result might be stale",
+                    job->wait_ms / 1000.0);
     return take_slot(ret_child, request) && fork_child(ret_child, reader, job);
 }
 

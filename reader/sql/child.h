@@ -14,12 +14,15 @@
 #include "sql/sql.h"
 
 #define SQL_CHILD_TIMEOUT_MS 30000
+#define SQL_CHILD_WAIT_DEFAULT_MS 2000
+#define SQL_CHILD_WAIT_MAX_MS 60000
 
 struct sql_job {
     enum sql_status (*run)(const struct sql_query *query, char ret_error[SQL_ERROR_BYTES]);
     struct sql_query query; /* the child sets the runtime, the time, the members and the writer */
     uint32_t timeout_ms;
-    bool wait; /* for the cluster's current epoch */
+    uint32_t wait_ms; /* for the cluster's current epoch; 0: the result is stale */
+    bool allows_stale;
 };
 
 struct sql_child {

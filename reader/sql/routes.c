@@ -114,7 +114,8 @@ static void respond(struct reader *reader, struct request *request, const struct
 
 /* ---- the request ---- */
 
-static const char *const OPTIONS[] = {"format", "maxRows", "timeoutMs", "wait"};
+static const char *const OPTIONS[] = {"format", "maxRows", "timeoutMs",
+                                      "wait",   "waitMs",  "allowStale"};
 
 static bool is_member(const char *name) {
     for (size_t i = 0; i < sizeof OPTIONS / sizeof OPTIONS[0]; i++)
@@ -141,7 +142,7 @@ static json_t *read_body(struct request *request) {
             continue;
         request_reply_error(request, 400,
                             "unknown member \"%.100s\"; use sql, params, format, maxRows, "
-                            "timeoutMs and wait",
+                            "timeoutMs, wait, waitMs and allowStale",
                             name);
         json_decref(body);
         return NULL;
@@ -172,6 +173,10 @@ static const char *read_job(const json_t *body, const struct format *format,
     const json_t *timeout = json_object_get(body, "timeoutMs");
     json_t *params = json_object_get(body, "params");
     const json_int_t timeout_ms = timeout ? json_integer_value(timeout) : SQL_CHILD_TIMEOUT_MS;
+    const json_t *longest_wait = json_object_get(body, "waitMs");
+    const json_int_t wait_ms =
+        longest_wait ? json_integer_value(longest_wait) : SQL_CHILD_WAIT_DEFAULT_MS;
+    const json_t *allow_stale = json_object_get(body, "allowStale");
     if (!json_is_string(sql) || strlen(json_string_value(sql)) != json_string_length(sql))
         return "\"sql\" must be a string without U+0000";
     if (format == NULL)
@@ -185,13 +190,18 @@ static const char *read_job(const json_t *body, const struct format *format,
         return "\"timeoutMs\" must be an integer from 1 to 30000";
     if (wait != NULL && !json_is_boolean(wait))
         return "\"wait\" must be true or false";
+    if (wait_ms < 1 || wait_ms > SQL_CHILD_WAIT_MAX_MS)
+        return "\"waitMs\" must be an integer from 1 to 60000";
+    if (allow_stale != NULL && !json_is_boolean(allow_stale))
+        return "\"allowStale\" must be true or false";
     *ret_job = (struct sql_job){.run = sql_run,
                                 .query = {.sql = json_string_value(sql),
                                           .params = params,
                                           .format = format->format,
                                           .max_rows = (uint64_t)json_integer_value(max_rows)},
                                 .timeout_ms = (uint32_t)timeout_ms,
-                                .wait = !json_is_false(wait)};
+                                .wait_ms = json_is_false(wait) ? 0 : (uint32_t)wait_ms,
+                                .allows_stale = !json_is_false(allow_stale)};
     return NULL;
 }
 
@@ -210,7 +220,9 @@ void sql_route_query(struct reader *reader, struct request *request) {
 }
 
 void sql_route_tables(struct reader *reader, struct request *request) {
-    const struct sql_job job = {
-        .run = sql_describe, .timeout_ms = SQL_CHILD_TIMEOUT_MS, .wait = true};
+    const struct sql_job job = {.run = sql_describe,
+                                .timeout_ms = SQL_CHILD_TIMEOUT_MS,
+                                .wait_ms = SQL_CHILD_WAIT_DEFAULT_MS,
+                                .allows_stale = true};
     respond(reader, request, &job, &FORMATS[0]);
 }

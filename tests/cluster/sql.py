@@ -69,7 +69,8 @@ service Bank { option (maroon.external) = true; rpc Charge(Key) returns (Key); }
 """
 NOTE = 'message Note { option (maroon.table) = {key: "id"}; uint64 id = 1; %s }'
 FIRST = NOTE % "int32 amount = 2; string title = 3 [(maroon.max_bytes) = 4];"
-SECOND = NOTE % "int64 amount = 2; string name = 3 [(maroon.max_bytes) = 20]; string extra = 4;" + \
+SECOND = NOTE % ("int64 amount = 2; string name = 3 [(maroon.max_bytes) = 20]; string extra = 4; "
+                 "optional Color color = 5; Place place = 6; google.protobuf.Timestamp at = 7;") + \
     'message Later { option (maroon.table) = {key: "id"}; uint64 id = 1; }'
 SOURCE = """
 enum mrn_code lab_put(const struct lab_batch *request, struct lab_key *response) {
@@ -102,7 +103,8 @@ VALUES = {"site": ["", "1", "01", "a", "A", "ab", "abcd", "é"], "id": [str(n) f
           "weight": ["-Infinity", 0.0, 0.1, 1.0, 16777216.0, "NaN"],
           "tag": [base64.b64encode(b).decode() for b in (b"", b"\0", b"\0\0", b"a", b"abc", b"\xff\xff\xff")],
           "at": [None, "1969-12-31T23:59:59.999Z", "2026-03-04T00:00:00Z", "2026-03-04T00:00:00.250Z", "2026-03-04T09:30:00Z"],
-          "span": [None, "-1.500s", "0s", "2s", "10s", "10.000001s"], "maybe": [None, str(-2**63), "0", "17"],
+          "span": [None, "-1.500s", "0s", "2s", "10s", "10.000001s", "100.500s", "315575999999.250s"],
+          "maybe": [None, str(-2**63), "0", "17"],
           "text": [None, "", "=1+1", "007", HOSTILE, "long" * 2000], "boxed": [None, "0", "-5"], "sizes": [[], [1, 2, 3]],
           "places": [[], [{"city": "Oslo", "seen": "2026-03-04T09:30:00Z"}, {"city": ""}]], "labels": [{}, {"k": "COLOR_RED"}]}
 NUMBERS = ["0", "1", "-1", "17", "17.0", "16.5", "-0.0", "0.1", "'17'", "' 1'", "2147483648", "-2147483649", "16777217",
@@ -110,11 +112,12 @@ NUMBERS = ["0", "1", "-1", "17", "17.0", "16.5", "-0.0", "0.1", "'17'", "' 1'", 
            "uint64('9223372036854775808')", "uint64('18446744073709551615')", "'99999999999999999999'", "cast(17 as integer)"]
 LITERALS = {**dict.fromkeys(("id", "small", "flag", "big", "ratio", "weight", "maybe"), NUMBERS),
             "site": ["''", "'1'", "1", "'a'", "'a' collate nocase", "'abcd'", "'abcde'", "'é'", "'a' || char(0)"],
-            "color": ["'COLOR_RED'", "'COLOR_BLUE'", "'17'", "17", "'1'", "'none'"],
+            "color": ["'COLOR_RED'", "'COLOR_BLUE'", "'17'", "17", "('1')", "('none')"],
             "tag": ["x''", "x'00'", "x'0000'", "x'61'", "x'616263'", "x'61626300'", "x'ffffffff'"],
             "at": ["'2026-03-04'", "'2026-03'", "'2026-03-04 09:30'", "'2026-03-04T00:00:00.25Z'", "'2026-03-04T10:30:00+01:00'",
-                   "'2026-03-04T00:00:00.2500000001Z'", "'1969-12-31 23:59:59'"],
-            "span": ["'2s'", "'2.0s'", "'10s'", "'-1.5s'", "'-2s'", "2"]}
+                   "'2026-03-04T00:00:00.250000001Z'", "'1969-12-31 23:59:59'", "'2026-03-04T09:30:00Z' collate timestamp"],
+            "span": ["'2s'", "'2.0s'", "'10s'", "'-1.5s'", "'-2s'", "2", "10.000001", "10.0000010001", "315575999999.25", "1e30", "-1e999"]}
+CHECKED = ("at", "span", "color")
 INDEXES = [["site", "id"], ["small", "flag"], ["big"], ["color", "ratio"], ["weight"], ["tag"], ["at"], ["span"], ["site", "maybe"]]
 ENDLESS = "with recursive n(i) as (select 1 union all select i + 1 from n) "
 
@@ -222,12 +225,64 @@ def check_types(lab, rng):
         [[column["name"], column["type"]] for column in table["columns"]]
 
 
+def check_times(lab):
+    def distinct(column, condition, *params):
+        query = f"select distinct {column} from lab_sample s where {condition} order by 1"
+        return [row[0] for row in lab.rows(query, params=params, wait=False)]
+    times, spans = VALUES["at"][1:], VALUES["span"][1:]
+    for at in ("at", "s.at", "coalesce(at, at)", "(select max(t.at) from lab_sample t where t.id = s.id and t.site = s.site)",
+               "(case when 1 then case when 1 then at end end)", "iif(0, null, at)"):
+        for condition, expected in ((f"{at} > datetime('2026-03-04 12:00')", []), (f"{at} > '2026-03-04'", times[2:]),
+                                    (f"{at} = datetime('2026-03-04 09:30')", times[3:]), (f"'2026-03-04T10:30+01:00' > {at}", times[:3]),
+                                    (f"{at} not between '1970-01-01T00:00:00Z' and date('2026-03-04')", times[:1] + times[2:]),
+                                    (f"{at} in ('2026-03-04T00:00:00.250Z', null)", times[2:3]),
+                                    (f"({at}, 1) > ('2026-03-04T00:00:00Z', 0)", times[1:])):
+            assert distinct("at", condition) == expected, condition
+        assert distinct("at", f"{at} >= ?", times[2]) == times[2:], at
+        for other in ("unixepoch('2030-01-01')", "'01.12.2025'", "small", "span"):
+            lab.refused(f"select 1 from lab_sample s where {at} > {other}", "is not a timestamp")
+        lab.refused(f"select 1 + {at} from lab_sample s", "use unixepoch(")
+    grouped = "select max(at) m, max(span) as longest from lab_sample group by at, span"
+    assert lab.rows(f"select distinct m from ({grouped}) where m > '2026-03-04T00:00:00Z' order by m") == \
+        [["2026-03-04 00:00:00.25"], ["2026-03-04 09:30:00"]]
+    assert lab.rows(f"select distinct longest from ({grouped} having longest > '2s') order by longest") == \
+        [[float(span[:-1])] for span in spans[3:]]
+    assert distinct("at", "at = '2026-03-04T09:30:00Z' and exists (select 1 from json_each(places) where value ->> 'seen' = at)") == \
+        times[3:]
+    for condition, expected in (("span > 60", spans[5:]), ("coalesce(span, 0) * 2 > '20s'", spans[4:]), ("span = 10.000001", spans[4:5])):
+        assert distinct("span", condition) == expected, condition
+    lab.refused("select 1 from lab_sample where span > '5m'", "'5m' is not a duration")
+    lab.refused("select avg(at) from lab_sample", "use unixepoch(")
+    # These names are no timestamps, and the result keeps the names that the statement gives it.
+    assert lab.rows("select max(at) - 1 from (select unixepoch(at) as at from lab_sample) where at < 5") == [[-2]]
+    assert lab.rows("with t(at) as (select 7 from lab_sample) select distinct at from t where at > 5") == [[7]]
+    assert lab.post("select sum(at > '2027') from lab_sample", format="objects").json() == [{"sum(at > '2027')": 0}]
+
+    assert distinct("at", "case at when '2026-03-04T09:30:00Z' then 1 end") == times[3:]
+    assert distinct("at", "max(at, '2026-03-04T01:00:00Z') = at /* ' */ and at is not null") == times[3:]
+    assert distinct("at", "at in (select value from json_each(?))", json.dumps(times[:2])) == times[:2]
+
+    assert distinct("big", "big in ('17', '18446744073709551615')") == ["17", str(2**64 - 1)]
+    for value in ("'RED'", "0"):
+        lab.refused(f"select 1 from lab_sample where color = {value}", "use 'COLOR_NONE', 'COLOR_RED', 'COLOR_BLUE'")
+
+    exact = ["315575999999.000000001s", "315575999999.000000002s"]  # they are the same real number
+    lab.call("Put", {"samples": [{"site": "long", "id": str(n), "span": span} for n, span in enumerate(exact)]})
+    for columns in ("*", "id, span"):
+        rows = lab.post(f"select {columns} from lab_sample where site = 'long' order by id", format="objects").json()
+        assert [row["span"] for row in rows] == exact, rows
+    assert lab.rows("select count(*) from lab_sample where span = 315575999999") == [[2]]
+
+
 def random_query(rng):
     columns = rng.choice(INDEXES)
     fixed = rng.randint(0, len(columns))
 
     def literal(column):
-        return rng.choice(LITERALS[column] if rng.random() < 0.9 else ["null", "x'61'", "'a'", "1.5"])
+        odd = rng.choice(["null", "x'61'", "'a'", "1.5"])
+        if column in CHECKED:  # an explicit collation turns the checks off
+            odd += f" collate {'timestamp' if column == 'at' else 'binary'}"
+        return rng.choice(LITERALS[column]) if rng.random() < 0.9 else odd
     terms = [f"{column} = {literal(column)}" if rng.random() < 0.8 else f"{column} in ({literal(column)}, {literal(column)})"
              for column in columns[:fixed]]
     for operators in ([">", ">="], ["<", "<="]):
@@ -237,8 +292,9 @@ def random_query(rng):
     other = rng.choice(INDEXES)[0]
     where = rng.choice([where] * 5 + [f"{where} or {other} = {literal(other)}"])
     if rng.random() < 0.1:
+        joined = other if other in CHECKED else rng.choice([name for name in LITERALS if name not in CHECKED])
         return (f"select a.site, a.id, count(b.id) from (select * from TABLE where {where}) a left join TABLE b "
-                f"on b.{other} {rng.choice(['=', '<'])} a.{rng.choice(list(LITERALS))} group by 1, 2 order by 1, 2")
+                f"on b.{other} {rng.choice(['=', '<'])} a.{joined} group by 1, 2 order by 1, 2")
     directions = rng.choice([[""], [" desc"], ["", " desc"]])
     order = ", ".join(column + rng.choice(directions) for column in dict.fromkeys(columns[rng.choice([0, fixed]):] + ["site", "id"]))
     return f"select site, id from TABLE where {where} order by {order} limit {rng.choice([3, 1000])}"
@@ -261,6 +317,7 @@ def check_pushdown(lab, rng, count):
     assert lab.rows(several.replace("TABLE", "lab_sample")) == lab.rows(copy + several.replace("TABLE", "copy"))
     for clauses, plan in (("where site = 'a' and id = 1", "key site=? id=?"), ("order by at desc, site desc", "index by_at"),
                           ("where small = 1 and flag > 0 order by flag", "index by_small small=? flag>?"),
+                          ("where at > '2026-03-04T09:30:00Z'", "index by_at at>?"), ("where span = '2s'", "index by_span span=?"),
                           ("where (big, site) > (1, 'a') order by big, site, id limit 5", "index by_big big>?")):
         steps = lab.rows(f"explain query plan select * from lab_sample {clauses}")
         assert len(steps) == 1 and steps[0][3].endswith(plan), steps
@@ -277,6 +334,9 @@ def check_output(lab):
         ["-1", "'9007199254740993", "'-Infinity", "0.1", "'+/8=", "\ufffdA"]
     assert lab.ctl("select 7 as number, null as b, 'é' || char(27, 10) as c union all select 10, 'xy', ''") == \
         "number  b     c\n------  ----  -------\n     7  NULL  é\\x1b\\n\n    10  xy    \n(2 rows)\n"
+    assert lab.ctl("--reader", f"http://{lab.reader.address}/", "--format", "jsonl", "select 1 id, 2 id, 3 'id:2', 5e-324 id") == \
+        '{"id":1,"id:3":2,"id:2":3,"id:4":5e-324}\n'
+    assert "without a path" in lab.ctl("--reader", f"http://{lab.reader.address}/v1/sql", "select 1", status=2)
     assert json.loads(lab.ctl("--json", "select 1 where 0")) == []
     assert lab.rows("select sizes from lab_sample where 0 union all select '1],[2'") == [["1],[2"]]
 
@@ -378,13 +438,16 @@ def check_versions(lab):
     before = lab.post("select 1").json()["epoch"]
     lab.deploy(SECOND)
     wide = {"id": "3", "amount": str(2**40), "name": "much too long", "extra": "x" * 100}
+    typed = {"color": "COLOR_RED", "place": {"city": "Oslo", "seen": "2026-03-04T09:30:00Z"}, "at": "2025-02-01T23:00:00Z"}
     wait_until(lambda: lab.solo.call(SERVICE, "Write", wide).status == 200, PATIENCE_S, "the gateway has the new schema")
-    assert lab.post("select * from lab_note where id in (1, 3) order by id", format="objects").json() == \
+    lab.call("Write", {"id": "4", **typed})
+    assert lab.post("select id, amount, name, extra from lab_note where id in (1, 3) order by id", format="objects").json() == \
         [{"id": "1", "amount": "-7", "name": "old", "extra": ""}, wide]
     [[first]] = lab.rows("select hash from maroon_versions where version = 1")
     lab.solo.ctl("app", "activate", "lab", first, "--yes", "--allow", "stored-values,waiting-calls")
     assert lab.post('select *, "extra#4" from lab_note where id = 3', format="objects").json() == \
         [{"id": "3", "amount": wide["amount"], "title": wide["name"], "extra#4": wide["extra"]}]
+    assert lab.rows('select "color#5", "place#6", "at#7" from lab_note where "at#7" > date(\'2025-02-01\')') == [list(typed.values())]
     assert lab.rows('select name, (select count("id#1") from lab_later) from maroon_tables where hidden') == [["lab_later", 0]]
     assert lab.rows("select version, status from maroon_versions order by 1") == [["1", "active"], ["2", "replaced"]]
     assert lab.solo.ctl("app", "rows", "lab", "Note").stdout.splitlines()[2] == \
@@ -396,8 +459,14 @@ def check_versions(lab):
 
     lab.solo.node.kill()
     assert lab.post("select count(*) from lab_note").json()["stale"]
-    done = subprocess.run(lab.command("--reader", lab.reader.address, "select 1"), capture_output=True, timeout=600, check=True)
-    assert b"may be stale" in done.stderr, done
+    lab.refused("select 1", "might be stale", 412, allowStale=False, waitMs=1)
+    for flags, status, text in ((["--wait-s", 1], 1, b"pass --allow-stale"), (["--allow-stale"], 0, b"may be stale")):
+        command = lab.command("--reader", lab.reader.address, *flags, "select 1")
+        done = subprocess.run(command, capture_output=True, timeout=600, check=False)
+        assert (done.returncode, bool(done.stdout)) == (status, not status) and text in done.stderr, done
+    patient = subprocess.Popen(lab.command("--reader", lab.reader.address, "--wait-s", 60, "select 1"), stdout=subprocess.DEVNULL)
+    lab.solo.node.start()
+    assert patient.wait(PATIENCE_S) == 0
 
 
 def check_released(lab):
@@ -430,6 +499,7 @@ def sql(cluster):
     print(f"SEED={seed}", flush=True)
     lab, rng = Lab(cluster), random.Random(seed)
     check_types(lab, rng)
+    check_times(lab)
     check_pushdown(lab, rng, count or 120)
     for check in (check_output, check_guards, check_limits, check_calls, check_versions, check_released):
         check(lab)
