@@ -49,7 +49,9 @@ export function condition(table, [name, operator, value]) {
   const column = columnOf(table, name);
   if (!OPERATORS.includes(operator)) throw new ApiError(400, `"${operator}" is not an operator.`);
   if (operator.startsWith("is ")) return [`${quoteName(name)} ${operator}`];
-  if (operator === "contains") return [`instr(lower(${quoteName(name)}), lower(?))`, value];
+  // A timestamp has a space in SQL where the screen shows a T.
+  const shown = column.type === "timestamp" ? `replace(${quoteName(name)}, ' ', 'T') || 'Z'` : quoteName(name);
+  if (operator === "contains") return [`instr(lower(${shown}), lower(?))`, value];
   return [`${quoteName(name)} ${operator} ?`, parameter(column, value)];
 }
 
