@@ -1,6 +1,6 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security] [reader] [feed] [watches]
+    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security] [reader] [feed] [watches] [sql] [import]
              [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
 
 The default is user (only as root), floor, epoch and throughput.

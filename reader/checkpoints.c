@@ -30,7 +30,7 @@ struct checkpoints {
     struct reader *reader;
     struct snapshots *files;
     char directory[SNAPSHOTS_PATH_MAX - 64];
-    bool copying; /* the runtime has a snapshot under way */
+    bool copying; /* the runtime has a snapshot in progress */
     uint64_t epoch, file_bytes;
     uint64_t begun_ms, due_ms, begun_log_bytes;
 };
@@ -139,7 +139,7 @@ bool checkpoints_poll(struct checkpoints *checkpoints) {
 
 void checkpoints_finish(struct checkpoints *checkpoints) {
     uint64_t end_ms = clock_now_ms() + FINISH_MS;
-    for (int round = 0; round < 2; round++) { /* the one under way, and then a current one */
+    for (int round = 0; round < 2; round++) { /* the one in progress, and then a current one */
         while (clock_now_ms() < end_ms &&
                (checkpoints_poll(checkpoints) || !snapshots_idle(checkpoints->files)))
             (void)usleep(POLL_US);

@@ -1,6 +1,6 @@
 /* checkpoints: the snapshots in data-dir from which the reader restarts.
  *
- * A checkpoint is written a few pages at a time between epochs, while execution goes on. It replaces the
+ * A checkpoint is written a few pages at a time between epochs, while execution continues. It replaces the
  * previous one only after the change feed has been synced up to its epoch.
  *
  * Threads: the follower's. Another thread writes the file.
@@ -29,7 +29,7 @@ void checkpoints_discard(struct checkpoints *checkpoints);
 /* Makes the snapshot that has just been loaded from `path` the first checkpoint; the file is moved. */
 void checkpoints_adopt(struct checkpoints *checkpoints, const char *path);
 
-/* Begins or continues a checkpoint if one is due. Returns whether one is under way. */
+/* Begins or continues a checkpoint if one is due. Returns whether one is in progress. */
 bool checkpoints_poll(struct checkpoints *checkpoints);
 
 /* Brings the checkpoint up to date before a shutdown, unless that takes too long. */

@@ -177,7 +177,7 @@ static bool on_commit(struct session *session, const struct record *record) {
         return malformed(session, "commit");
     session->received = position;
     session->current_us = position.time_us;
-    if (is_heartbeat) /* an idle cluster's logical time stands still */
+    if (is_heartbeat) /* an idle cluster's logical time does not advance */
         session->current_us = clock_read_us(CLOCK_REALTIME) - number_of(record->behind_us);
     session->in_epoch = false;
     session->has_unsaved_commit = true;

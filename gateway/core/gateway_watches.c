@@ -184,7 +184,7 @@ static bool is_wanted_now(const struct gateway_watches *w, const struct watched_
     return watch->own.wanted && watch->own.wanted_seq <= reached_seq(w);
 }
 
-/* Schedules a wanted read, unless one is under way or backing off. */
+/* Schedules a wanted read, unless one is in progress or backing off. */
 static void pursue(struct gateway_watches *w, struct watched_read *watch) {
     if (is_wanted_now(w, watch)) {
         stop_awaiting(w, watch);

@@ -75,7 +75,7 @@ struct rows {
     uint64_t undo_used_bytes, undo_room_bytes;
     struct prefetch prefetch; /* of the scan under way */
     struct row_blobs blobs;
-    struct read_set *read_set;       /* of the tracked read under way, or NULL (runtime/watch/) */
+    struct read_set *read_set;       /* of the current tracked read, or NULL (runtime/watch/) */
     struct change_ring *change_ring; /* NULL: changes are not recorded */
 };
 

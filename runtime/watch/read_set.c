@@ -1,4 +1,4 @@
-/* The read set of the tracked read under way. */
+/* The read set of the tracked read in progress. */
 #include "common/mutant.h"
 #include "runtime/watch/private.h"
 

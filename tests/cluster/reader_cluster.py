@@ -29,7 +29,7 @@ def check_failover(cluster, reader):
         cluster.nodes[index].kill()
         cluster.leader()
         epoch = reader.wait_current()
-        wait_until(lambda at=epoch: reader.status()["epoch"] > at + 10, 120, "the reader goes on")
+        wait_until(lambda at=epoch: reader.status()["epoch"] > at + 10, 120, "the reader advances")
         cluster.nodes[index].start()
         cluster.wait_node_ready(index, 120)
     load.end()

@@ -85,7 +85,7 @@ def check_shutdown(cluster, solo, reader):
 
 
 def check_stall(cluster, solo, reader, store):
-    """A reader that stands still neither delays the node nor makes it exceed retain-bytes. With an object store, it loses nothing."""
+    """A stalled reader neither delays the node nor makes it exceed retain-bytes. With an object store, it loses nothing."""
     other = Reader(cluster, solo, "with-store", {"store-url": store}) if store else None
     wait_streaming(solo, reader)
     reader.process.pause()

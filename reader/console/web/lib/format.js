@@ -34,7 +34,7 @@ export function duration(us) {
   return `${short(Math.max(0, us) / size)} ${unit}`;
 }
 
-/** The logical time of an idle cluster stands still, so the browser's clock takes over. @param {string} logicalTimeUs */
+/** The logical time of an idle cluster does not advance, so the browser's clock takes over. @param {string} logicalTimeUs */
 export const nowUs = (logicalTimeUs) => Math.max(Number(logicalTimeUs), Date.now() * 1000);
 
 /** In whole seconds at best. @param {string} thenUs @param {string} logicalTimeUs */
