@@ -416,8 +416,9 @@ def examples(work):
         written = {path.name: path.read_text() for path in (work / name).iterdir()}
         assert written.pop("AGENTS.md").startswith(f"# {name}: a maroon application")
         ignored = written.pop(".gitignore").split()
+        page = ("README.md", "index.html") if name == "messenger" else ()
         assert written == {file: (ROOT / "examples" / name / file).read_text()
-                           for file in (f"{name}.proto", f"{name}.c", f"{name}_test.c", "Makefile")}, name
+                           for file in (f"{name}.proto", f"{name}.c", f"{name}_test.c", "Makefile", *page)}, name
         shown = app_test(work / name, 0)[0]
         made = [path.name for path in (work / name).iterdir() if path.name not in (*written, "AGENTS.md", ".gitignore")]
         assert all(any(fnmatch.fnmatch(file, line.strip("/")) for line in ignored) for file in made), (made, ignored)
