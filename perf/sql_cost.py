@@ -4,12 +4,15 @@ import os
 import pathlib
 import statistics
 import subprocess
+import sys
 import time
 from typing import Any
 
 import bench
 import machine
-from user_path import c
+
+sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
+from lib import cluster as c  # noqa: E402
 
 SUM_TARGET_S = 0.2
 PROTO = """message Account {

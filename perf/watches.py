@@ -13,7 +13,11 @@ import time
 import bench
 import machine
 import user_path
-from user_path import SERVICE, Failed, c, http
+from user_path import SERVICE, Failed
+
+sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
+from lib import cluster as c  # noqa: E402
+from lib import http  # noqa: E402
 
 WRITTEN_ACCOUNTS = 20000  # that no watch reads; the watched accounts follow them
 CHANGES_PER_S = 500
