@@ -97,9 +97,9 @@ static void name_client(struct admin_connection *ours, struct MHD_Connection *co
 
 static bool secure(struct admin_callers *callers, struct admin_caller_entry *entry,
                    struct MHD_Connection *connection) {
+    name_client(&entry->connection, connection);
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION);
-    name_client(&entry->connection, connection);
     if (!info)
         return true;
     if (!admin_tls_attach(&entry->connection.tls, callers->security, info->tls_session)) {
@@ -175,17 +175,18 @@ void admin_callers_notify(void *context, struct MHD_Connection *connection, void
     }
     const union MHD_ConnectionInfo *info =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD);
-    entry = info ? calloc(1, sizeof *entry) : NULL;
+    const int fd = info ? info->connect_fd : -1; /* the next query overwrites *info */
+    entry = fd >= 0 ? calloc(1, sizeof *entry) : NULL;
     if (entry && callers->security && !secure(callers, entry, connection)) {
         free(entry);
         entry = NULL;
     }
     *socket_context = entry;
-    if (!entry && info && callers->security)
-        (void)shutdown(info->connect_fd, SHUT_RDWR);
+    if (!entry && fd >= 0 && callers->security)
+        (void)shutdown(fd, SHUT_RDWR);
     if (!entry)
         return; /* without security it is served; it cannot be chosen */
-    entry->fd = info->connect_fd;
+    entry->fd = fd;
     append(callers, entry);
     if (callers->count > ADMIN_CALLERS_MAX - SPARE)
         make_room(callers);
