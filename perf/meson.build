@@ -1,8 +1,8 @@
 # maroon-perf: measurements. The probe measures, bench.py repeats, compares and draws (see README.md here).
 perf_jansson_dep = dependency('jansson', include_type: 'system')
 perf_link_args = export_api + ['-Wl,--wrap=clock_gettime'] # virtual time for counting instructions: clock.h
-perf_sources = ['probe.c', 'probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c']
-perf_deps = [config_dep, stages_dep, gateway_core_dep, runtime_dep, sodium_dep, perf_jansson_dep, microhttpd_dep, uring_dep, dependency('threads')]
+perf_sources = ['probe.c', 'probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
+perf_deps = [config_dep, stages_dep, gateway_core_dep, runtime_dep, sodium_dep, perf_jansson_dep, microhttpd_dep, gnutls_dep, nghttp2_dep, uring_dep, dependency('threads')]
 
 # The cluster on one thread without DPDK: fabric.h.
 maroon_perf_probe = executable('maroon-perf-probe', perf_sources + ['fabric_memory.c', 'probe_dump.c'], c_args: '-DPERF_DUMP',

@@ -10,6 +10,7 @@ from typing import Any
 
 import bench
 import cluster
+from lib.cluster import Cluster
 from lib.etcd import CLIENT_PORT, Etcd
 from lib.process import Process, wait_until
 
@@ -45,16 +46,20 @@ class Redis:
     syncs it before it answers anybody, so a WAIT that one replica has answered means two synced copies (Redis 7.0 has no WAITAOF, and
     needs none for this)."""
 
-    def __init__(self, running: cluster.Bench, durability: str, local: bool = False) -> None:
-        server, client = program("redis-server"), program("redis-cli")
-        self.running, self.address = running, ""
+    def __init__(self, running: Cluster, durability: str, local: bool = False,
+                 tls: tuple[pathlib.Path, pathlib.Path] | None = None) -> None:
+        """`tls`: a certificate and its key, to encrypt client and replication traffic."""
+        server = program("redis-server")
+        self.running, self.address, self.ca = running, "", str(tls[0]) if tls else ""
+        listen = ["--port", 0, "--tls-port", REDIS_PORT, "--tls-cert-file", tls[0], "--tls-key-file", tls[1], "--tls-ca-cert-file", tls[0],
+                  "--tls-auth-clients", "no", "--tls-replication", "yes"] if tls else ["--port", REDIS_PORT]
         for index in range(3):
             name = f"r{index}"
             address = f"127.0.0.{1 + index}" if local else running.network.add_host(name, 10 + index)
             data = running.workdir / f"{name}.data"
             data.mkdir()
             process = Process(name, [
-                server, "--bind", address, "--port", REDIS_PORT, "--protected-mode", "no", "--dir", data, "--save", "",
+                server, "--bind", address, *listen, "--protected-mode", "no", "--dir", data, "--save", "",
                 "--appendonly", "yes" if durability == "disk" else "no", "--appendfsync", "always",
                 "--auto-aof-rewrite-percentage", 0, "--repl-diskless-sync-delay", 0,
                 "--client-output-buffer-limit", "replica", 0, 0, 0,  # a replica that lags is not thrown out
@@ -63,8 +68,10 @@ class Redis:
             process.own_session = False  # as maroon's nodes
             running.others.append(process.start())
             self.address = self.address or address
-        wait_until(lambda: output(client, "-h", self.address, "wait", 2, 100) == "2", 60, "Redis has two replicas",
-                   alive=running.others)
+        wait_until(lambda: self.ask("wait", 2, 100) == "2", 60, "Redis has two replicas", alive=running.others)
+
+    def ask(self, *command: object) -> str:
+        return output(program("redis-cli"), "-h", self.address, *(["--tls", "--cacert", self.ca] if self.ca else []), *command)
 
     @property
     def servers(self) -> list[Process]:
@@ -77,7 +84,7 @@ class Redis:
                            stdout=subprocess.DEVNULL, timeout=60)
 
     def measure(self, **options: object) -> Result | None:
-        result: Result | None = bench.probe(bench.PROBE, "redis", address=self.address, port=REDIS_PORT, **options)
+        result: Result | None = bench.probe(bench.PROBE, "redis", address=self.address, port=REDIS_PORT, ca=self.ca, **options)
         return result
 
 
@@ -97,7 +104,10 @@ class Postmaster(Process):
 class Postgres:
     """A primary and its standbys; a commit waits until it is synced here and, if there are any, on one of them."""
 
-    def __init__(self, running: cluster.Bench, standbys: int = 2) -> None:
+    def __init__(self, running: Cluster, standbys: int = 2, tls: tuple[pathlib.Path, pathlib.Path] | None = None,
+                 settings: dict[str, object] | None = None) -> None:
+        """`tls`: a certificate and its key; the servers then accept only TLS. `settings` apply to all servers."""
+        self.settings = {"ssl": "on" if tls else "off", **(settings or {})}
         newest = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(re.sub(r"\D", "", path.parent.name) or 0))
         self.programs = newest[-1] if newest else None
         self.running = running
@@ -107,8 +117,10 @@ class Postgres:
         self.address, *others = [running.network.add_host(name, 10 + index) for index, name in enumerate(names)]
         primary = self._directory(names[0])
         self._do(names[0], "initdb", "-D", primary, "-U", POSTGRES_USER, "--auth=trust", "--no-sync", "--no-locale", "-E", "UTF8")
+        for source, name in zip(tls or (), ("server.crt", "server.key")):
+            shutil.chown(shutil.copy(source, primary / name), POSTGRES_USER)
         with open(primary / "pg_hba.conf", "a") as rules:
-            rules.write("host all all samenet trust\nhost replication all samenet trust\n")
+            rules.writelines(f"{'hostssl' if tls else 'host'} {database} all samenet trust\n" for database in ("all", "replication"))
         self._start(names[0], self.address, primary)
         wait_until(lambda: self.ask("SELECT 1") == "1", 60, "PostgreSQL answers", alive=running.others)
         for name, address in zip(self.standbys, others):
@@ -142,6 +154,7 @@ class Postgres:
         settings = {
             "listen_addresses": address, "port": POSTGRES_PORT, "unix_socket_directories": "", "cluster_name": name,
             "synchronous_standby_names": f"ANY 1 ({', '.join(self.standbys)})" if self.standbys and address == self.address else "",
+            **self.settings,
         }
         command = ["postgres", "-D", data] + [word for key, value in settings.items() for word in ("-c", f"{key}={value}")]
         self.running.others.append(self._process(Postmaster, name, command).start())

@@ -1,12 +1,9 @@
 #include "perf/probe.h"
 
-#include <errno.h>
-#include <netinet/tcp.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 
 #include <sodium.h>
 
@@ -81,14 +78,6 @@ json_t *probe_latency(const struct perf_histogram *h) {
         (json_int_t)perf_histogram_at(h, 0.5), "p90", (json_int_t)perf_histogram_at(h, 0.9), "p99",
         (json_int_t)perf_histogram_at(h, 0.99), "p999", (json_int_t)perf_histogram_at(h, 0.999),
         "max", (json_int_t)h->greatest, "curve", curve);
-}
-
-int probe_connect(struct sockaddr_in to) {
-    int one = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    if (fd < 0 || connect(fd, (struct sockaddr *)&to, sizeof to) ||
-        setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one))
-        probe_die("connect: %s", strerror(errno));
-    return fd;
 }
 
 void probe_print(json_t *object) {

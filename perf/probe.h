@@ -40,9 +40,6 @@ void probe_die(const char *format, ...) __attribute__((noreturn, format(printf, 
 /* {"count", "mean", "p50", "p90", "p99", "p999", "max", "curve": [[share, ns] ...]} in ns. */
 json_t *probe_latency(const struct perf_histogram *histogram);
 
-/* A TCP connection that sends at once; without one the program ends. */
-int probe_connect(struct sockaddr_in to);
-
 /* Prints the object and gives it back. */
 void probe_print(json_t *object);
 

@@ -3,7 +3,11 @@
  *
  * With --keys=N the client replaces each run of # in the body with a random number below N. With
  * --expect=TEXT it fails unless every response has status 200 and contains TEXT, in which a run of #
- * stands for the first number of the request. */
+ * stands for the first number of the request.
+ *
+ * --streams=N selects HTTP/2, with N of the `flight` requests on each connection. --ca=FILE selects
+ * TLS. With --sum=TEXT the client ignores --seconds, requests every key once, and adds up the numbers
+ * that follow TEXT in the responses. */
 #include "perf/probe.h"
 
 #include <arpa/inet.h>
@@ -18,10 +22,11 @@
 #include <unistd.h>
 
 #include "perf/clock.h"
+#include "perf/http2_client.h"
 #include <microhttpd.h>
 
 #define CONNECTIONS_MAX 256
-#define ANSWER_MAX 4096
+#define FLIGHT_MAX 4096
 #define PATIENCE_S 30 /* a slow peer answers all of 256 calls at their common end */
 
 /* ---- server ---- */
@@ -64,18 +69,23 @@ int probe_http_floor(void) {
 /* ---- client ---- */
 
 struct connection {
-    int fd;
+    struct perf_stream stream;
+    struct perf_http2 *http2; /* NULL for HTTP/1.1 */
+};
+
+struct call {
+    struct perf_http_exchange exchange; /* first member; includes the headers with HTTP/1.1 */
+    struct connection *connection;
     uint64_t sent_ns;
-    uint32_t got;
     char expected[128];
-    char bytes[ANSWER_MAX + 1];
 };
 
 static struct run {
     struct connection connections[CONNECTIONS_MAX];
+    struct call *calls;
     struct perf_histogram latency;
-    char request[512];
-    uint32_t request_bytes;
+    const char *sum_after;
+    uint64_t sum, asked;
     uint64_t answered, refused, warm_up;
     const char *body, *expect;
     uint64_t keys, random;
@@ -87,7 +97,7 @@ static struct run {
 static void write_keys(char *text, const char *pattern, uint64_t *random) {
     for (const char *at = pattern; (at = strchr(at, '#')) != NULL;) {
         *random = *random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-        uint64_t key = (*random >> 33) % run.keys;
+        uint64_t key = run.sum_after ? run.asked : (*random >> 33) % run.keys;
         size_t digits = strspn(at, "#");
         for (size_t i = digits; i > 0; i--, key /= 10)
             text[(size_t)(at - pattern) + i - 1] = (char)('0' + key % 10);
@@ -95,56 +105,81 @@ static void write_keys(char *text, const char *pattern, uint64_t *random) {
     }
 }
 
-static void ask(uint32_t i) {
+static void ask(struct call *call) {
+    struct perf_http_exchange *exchange = &call->exchange;
+    if (run.sum_after && run.asked == run.keys)
+        return;
     if (run.keys) {
         uint64_t same = run.random;
-        write_keys(run.connections[i].expected, run.expect, &same);
-        write_keys(run.request + run.request_bytes - strlen(run.body), run.body, &run.random);
+        write_keys(call->expected, run.expect, &same);
+        write_keys(exchange->request + exchange->request_bytes - strlen(run.body), run.body,
+                   &run.random);
     }
+    run.asked++;
     run.waiting++;
-    run.connections[i].got = 0;
-    run.connections[i].sent_ns = perf_clock_ns();
-    if (send(run.connections[i].fd, run.request, run.request_bytes, MSG_NOSIGNAL) !=
-        (ssize_t)run.request_bytes)
-        probe_die("send: %s", strerror(errno));
+    exchange->response_bytes = 0;
+    call->sent_ns = perf_clock_ns();
+    if (call->connection->http2)
+        perf_http2_submit(call->connection->http2, exchange);
+    else
+        perf_stream_send(&call->connection->stream, exchange->request, exchange->request_bytes);
 }
 
 /* Bytes of the whole answer, 0 while its head is not complete. */
-static uint32_t answer_bytes(const struct connection *c) {
+static uint32_t answer_bytes(const char *bytes) {
     static const char name[] = "content-length:";
     const char *length = NULL;
-    for (const char *line = c->bytes; (line = strchr(line, '\n')) != NULL;) {
+    for (const char *line = bytes; (line = strchr(line, '\n')) != NULL;) {
         line++;
         if (line[0] == '\r' && line[1] == '\n' && length)
-            return (uint32_t)(line + 2 - c->bytes) + (uint32_t)strtoul(length, NULL, 10);
+            return (uint32_t)(line + 2 - bytes) + (uint32_t)strtoul(length, NULL, 10);
         if (!length && (line[0] | 32) == name[0] && !strncasecmp(line, name, sizeof name - 1))
             length = line + sizeof name - 1;
     }
     return 0;
 }
 
-static void take(uint32_t i) {
-    struct connection *c = &run.connections[i];
-    ssize_t got = recv(c->fd, c->bytes + c->got, ANSWER_MAX - c->got, 0);
-    if (got <= 0)
-        probe_die("an answer ended early");
-    c->got += (uint32_t)got;
-    c->bytes[c->got] = 0;
-    uint32_t wanted = answer_bytes(c);
-    if (!wanted || c->got < wanted)
-        return;
-    bool ok = !strncmp(c->bytes, "HTTP/1.1 200", 12);
-    if (*run.expect && !(ok && strstr(c->bytes, c->expected)))
-        probe_die("expected status 200 and %s, got %.12s and %.150s", c->expected, c->bytes,
-                  strrchr(c->bytes, '\n') + 1);
+static void complete(struct perf_http_exchange *exchange) {
+    struct call *call = (struct call *)exchange;
+    bool ok = exchange->status == 200;
+    if (*run.expect && !(ok && strstr(exchange->response, call->expected))) {
+        const char *head_end = strstr(exchange->response, "\r\n\r\n");
+        probe_die("expected status 200 and %s, got %u and %.150s", call->expected, exchange->status,
+                  head_end ? head_end + 4 : exchange->response);
+    }
+    const char *term = run.sum_after ? strstr(exchange->response, run.sum_after) : NULL;
+    if (term)
+        run.sum += strtoull(term + strlen(run.sum_after), NULL, 10);
     if (!ok)
         run.refused++;
     else if (run.answered >= run.warm_up && !run.draining)
-        perf_histogram_add(&run.latency, perf_clock_ns() - c->sent_ns);
+        perf_histogram_add(&run.latency, perf_clock_ns() - call->sent_ns);
     run.answered++;
     run.waiting--;
     if (!run.draining)
-        ask(i);
+        ask(call);
+}
+
+static void receive_http1(struct perf_stream *stream, struct perf_http_exchange *exchange) {
+    exchange->response_bytes +=
+        (uint32_t)perf_stream_receive(stream, exchange->response + exchange->response_bytes,
+                                      PERF_HTTP_RESPONSE_BYTES - exchange->response_bytes);
+    exchange->response[exchange->response_bytes] = 0;
+    uint32_t wanted = answer_bytes(exchange->response);
+    if (!wanted || exchange->response_bytes < wanted)
+        return;
+    exchange->status = (uint32_t)strtoul(exchange->response + strlen("HTTP/1.1"), NULL, 10);
+    complete(exchange);
+}
+
+static void take(uint32_t i) {
+    struct connection *c = &run.connections[i];
+    do {
+        if (c->http2)
+            perf_http2_receive(c->http2);
+        else
+            receive_http1(&c->stream, &run.calls[i].exchange);
+    } while (perf_stream_pending(&c->stream));
 }
 
 static void take_ready(int poller) {
@@ -154,6 +189,25 @@ static void take_ready(int poller) {
         probe_die("no answer in %d s", PATIENCE_S);
     for (int i = 0; i < count; i++)
         take(events[i].data.u32);
+}
+
+static void start_call(struct call *call, struct connection *connection, const char *path) {
+    struct perf_http_exchange *exchange = &call->exchange;
+    call->connection = connection;
+    snprintf(call->expected, sizeof call->expected, "%s", run.expect);
+    if (connection->http2)
+        exchange->request_bytes =
+            (uint32_t)snprintf(exchange->request, sizeof exchange->request, "%s", run.body);
+    else
+        exchange->request_bytes =
+            (uint32_t)snprintf(exchange->request, sizeof exchange->request,
+                               "POST %s HTTP/1.1\r\nhost: perf\r\ncontent-type: "
+                               "application/json\r\ncontent-length: %zu"
+                               "\r\n\r\n%s",
+                               path, strlen(run.body), run.body);
+    if (exchange->request_bytes >= sizeof exchange->request)
+        probe_die("path and body are too long");
+    ask(call);
 }
 
 int probe_http(void) {
@@ -169,29 +223,33 @@ int probe_http(void) {
     run.expect = probe_text("expect", "");
     run.keys = probe_number("keys", 0);
     run.random = probe_number("seed", 1);
+    run.sum_after = probe_text("sum", NULL);
+    const char *ca_file = probe_text("ca", NULL);
+    uint32_t streams = (uint32_t)probe_number("streams", 0);
+    uint32_t connections = streams ? (flight + streams - 1) / streams : flight;
     probe_options_end();
-    if (strlen(run.expect) >= sizeof run.connections[0].expected)
+    if (strlen(run.expect) >= sizeof run.calls->expected)
         probe_die("--expect=%s is too long", run.expect);
-    if (!flight || flight > CONNECTIONS_MAX)
+    if (!connections || flight > FLIGHT_MAX || connections > CONNECTIONS_MAX)
         probe_die("flight is out of range");
-    run.request_bytes = (uint32_t)snprintf(
-        run.request, sizeof run.request,
-        "POST %s HTTP/1.1\r\nhost: perf\r\ncontent-type: application/json\r\ncontent-length: %zu"
-        "\r\n\r\n%s",
-        path, strlen(body), body);
-    if (run.request_bytes >= sizeof run.request)
-        probe_die("path and body are too long");
+    run.calls = calloc(flight, sizeof *run.calls);
+    if (!run.calls)
+        probe_die("no memory for the requests");
     int poller = epoll_create1(EPOLL_CLOEXEC);
-    for (uint32_t i = 0; i < flight; i++) {
-        snprintf(run.connections[i].expected, sizeof run.connections[i].expected, "%s", run.expect);
+    for (uint32_t i = 0; i < connections; i++) {
+        struct connection *c = &run.connections[i];
         struct epoll_event wanted = {.events = EPOLLIN, .data.u32 = i};
-        run.connections[i].fd = probe_connect(to);
-        if (epoll_ctl(poller, EPOLL_CTL_ADD, run.connections[i].fd, &wanted))
+        perf_stream_open(&c->stream, to, ca_file, streams ? "h2" : "http/1.1");
+        c->http2 = streams ? perf_http2_open(&c->stream, path, complete) : NULL;
+        if (epoll_ctl(poller, EPOLL_CTL_ADD, c->stream.fd, &wanted))
             probe_die("epoll: %s", strerror(errno));
-        ask(i);
+        for (uint32_t call = i; call < flight; call += connections)
+            start_call(&run.calls[call], c, path);
+        if (c->http2)
+            perf_http2_flush(c->http2);
     }
     uint64_t start_ns = 0, end_ns = UINT64_MAX, now_ns = 0;
-    for (; now_ns < end_ns; now_ns = perf_clock_ns()) {
+    for (; run.sum_after ? run.waiting > 0 : now_ns < end_ns; now_ns = perf_clock_ns()) {
         if (!start_ns && run.answered >= run.warm_up) {
             start_ns = perf_clock_ns();
             end_ns = start_ns + limit_ns;
@@ -201,12 +259,16 @@ int probe_http(void) {
     run.draining = true;
     while (*run.expect && run.waiting)
         take_ready(poller);
-    probe_print(json_pack("{si sf sI sI so}", "flight", (int)flight, "per_s",
+    probe_print(json_pack("{si sf sI sI sI so}", "flight", (int)flight, "per_s",
                           (double)run.latency.count * 1e9 / (double)(now_ns - start_ns), "refused",
-                          (json_int_t)run.refused, "answered", (json_int_t)run.answered, "latency",
-                          probe_latency(&run.latency)));
-    for (uint32_t i = 0; i < flight; i++)
-        close(run.connections[i].fd);
+                          (json_int_t)run.refused, "answered", (json_int_t)run.answered, "sum",
+                          (json_int_t)run.sum, "latency", probe_latency(&run.latency)));
+    for (uint32_t i = 0; i < connections; i++) {
+        if (run.connections[i].http2)
+            perf_http2_close(run.connections[i].http2);
+        perf_stream_close(&run.connections[i].stream);
+    }
+    free(run.calls);
     close(poller);
     return 0;
 }

@@ -1,21 +1,24 @@
 /* A Redis client that costs next to nothing: its requests are made before the clock runs, its
  * answers are lines to count. Each connection has one batch under way: so many writes, and one WAIT
- * that the replicas must have answered. */
+ * that the replicas must have answered.
+ *
+ * With --keys=N each request is instead one INCRBY of a random one of N keys, without WAIT.
+ * --ca=FILE selects TLS. */
 #include "perf/probe.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
-#include <poll.h>
 #include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
+#include <sys/epoll.h>
 #include <unistd.h>
 
 #include "perf/clock.h"
 #include "perf/load.h"
+#include "perf/stream.h"
 
 #define CONNECTIONS_MAX 256
 #define BATCH_MAX 64
@@ -33,6 +36,7 @@ struct request {
 };
 
 struct connection {
+    struct perf_stream stream;
     uint64_t sent_ns;
     uint32_t lines; /* of the answer, whole ones */
     uint32_t length_bytes;
@@ -40,11 +44,12 @@ struct connection {
 };
 
 static struct run {
-    struct pollfd fds[CONNECTIONS_MAX];
     struct connection connections[CONNECTIONS_MAX];
     struct request requests[REQUESTS];
     uint32_t next, lines_wanted, replicas;
-    uint64_t batches, warm_up;
+    uint64_t batches, warm_up, keys, random;
+    uint32_t waiting; /* batches in flight */
+    bool draining;    /* the time is over: responses are checked, but not timed */
     struct perf_histogram latency;
 } run;
 
@@ -104,17 +109,24 @@ static void requests_make(uint32_t batch, uint32_t size, bool orders) {
     run.lines_wanted = batch * (size || orders ? 1 : TRANSFER_LINES) + 1;
 }
 
-static void ask(uint32_t i) {
+static void send_increment(struct perf_stream *stream) {
+    char command[] = "*3\r\n$6\r\nINCRBY\r\n$24\r\nuser-0000000@example.com\r\n$1\r\n1\r\n";
+    run.random = run.random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    uint64_t key = (run.random >> 33) % run.keys;
+    for (char *digit = strchr(command, '@') - 1; *digit == '0'; digit--, key /= 10)
+        *digit = (char)('0' + key % 10);
+    perf_stream_send(stream, command, sizeof command - 1);
+}
+
+static void ask(struct connection *c) {
     const struct request *request = &run.requests[run.next++ % REQUESTS];
-    run.connections[i].lines = 0;
-    run.connections[i].sent_ns = perf_clock_ns();
-    for (size_t sent = 0; sent < request->length_bytes;) {
-        ssize_t took =
-            send(run.fds[i].fd, request->bytes + sent, request->length_bytes - sent, MSG_NOSIGNAL);
-        if (took < 0)
-            probe_die("send: %s", strerror(errno));
-        sent += (size_t)took;
-    }
+    run.waiting++;
+    c->lines = 0;
+    c->sent_ns = perf_clock_ns();
+    if (run.keys)
+        send_increment(&c->stream);
+    else
+        perf_stream_send(&c->stream, request->bytes, request->length_bytes);
 }
 
 /* The line is whole: an error ends the measurement, and so does a WAIT that too few answered. */
@@ -123,35 +135,41 @@ static void line_end(struct connection *c) {
     c->length_bytes = 0;
     if (c->line[0] == '-')
         probe_die("Redis answered %s", c->line);
-    if (++c->lines == run.lines_wanted &&
+    if (++c->lines == run.lines_wanted && !run.keys &&
         (c->line[0] != ':' || strtoul(c->line + 1, NULL, 10) < run.replicas))
         probe_die("fewer than %u replicas have a write after %d ms: %s", run.replicas, WAIT_MS,
                   c->line);
 }
 
-static void take(uint32_t i) {
+static void take(struct connection *c) {
     static char bytes[ANSWER_BYTES];
-    struct connection *c = &run.connections[i];
-    ssize_t got = recv(run.fds[i].fd, bytes, sizeof bytes, 0);
-    if (got <= 0)
-        probe_die("an answer ended early");
-    for (ssize_t at = 0; at < got; at++)
+    size_t got = perf_stream_receive(&c->stream, bytes, sizeof bytes);
+    for (size_t at = 0; at < got; at++)
         if (bytes[at] == '\n')
             line_end(c);
         else if (bytes[at] != '\r' && c->length_bytes < sizeof c->line - 1)
             c->line[c->length_bytes++] = bytes[at];
     if (c->lines < run.lines_wanted)
         return;
-    if (run.batches++ >= run.warm_up)
+    if (run.batches++ >= run.warm_up && !run.draining)
         perf_histogram_add(&run.latency, perf_clock_ns() - c->sent_ns);
-    ask(i);
+    run.waiting--;
+    if (!run.draining)
+        ask(c);
 }
 
 /* Waits for answers: asleep, or yielding as maroon's own client does. */
-static void await(uint32_t connections, bool spin) {
+static void take_ready(int poller, bool spin) {
+    struct epoll_event events[CONNECTIONS_MAX];
     uint64_t until_ns = perf_clock_ns() + UINT64_C(2000000) * WAIT_MS;
     for (;;) {
-        int ready = poll(run.fds, connections, spin ? 0 : 2 * WAIT_MS);
+        int ready = epoll_wait(poller, events, CONNECTIONS_MAX, spin ? 0 : 2 * WAIT_MS);
+        for (int i = 0; i < ready; i++) {
+            struct connection *c = events[i].data.ptr;
+            do
+                take(c);
+            while (perf_stream_pending(&c->stream));
+        }
         if (ready > 0)
             return;
         if (ready < 0 || perf_clock_ns() > until_ns)
@@ -164,37 +182,48 @@ int probe_redis(void) {
     struct sockaddr_in to = {.sin_family = AF_INET};
     uint32_t connections = (uint32_t)probe_number("connections", 1),
              batch = (uint32_t)probe_number("batch", 1), size = (uint32_t)probe_number("size", 0);
-    uint64_t limit_ns = probe_number("seconds", 3) * 1000000000;
+    uint64_t limit_ns = (uint64_t)(probe_real("seconds", 3) * 1e9);
+    const char *ca_file = probe_text("ca", NULL);
     bool spin = probe_number("spin", 0) != 0, orders = probe_number("orders", 0) != 0;
     run.replicas = (uint32_t)probe_number("replicas", 1);
     run.warm_up = probe_number("warm-up", 500);
+    run.keys = probe_number("keys", 0);
+    run.random = probe_number("seed", 1);
     to.sin_port = htons((uint16_t)probe_number("port", 6379));
     if (inet_pton(AF_INET, probe_text("address", "127.0.0.1"), &to.sin_addr) != 1)
         probe_die("--address=A.B.C.D is wanted");
     probe_options_end();
     if (!connections || connections > CONNECTIONS_MAX || !batch || batch > BATCH_MAX ||
-        size > SIZE_MAX_BYTES)
+        size > SIZE_MAX_BYTES || (run.keys && batch > 1))
         probe_die("connections, batch or size is out of range");
-    requests_make(batch, size, orders);
-    for (uint32_t i = 0; i < connections; i++) {
-        run.fds[i] = (struct pollfd){.fd = probe_connect(to), .events = POLLIN};
-        ask(i);
+    if (run.keys)
+        run.lines_wanted = 1;
+    else
+        requests_make(batch, size, orders);
+    int poller = epoll_create1(EPOLL_CLOEXEC);
+    for (struct connection *c = run.connections; c < run.connections + connections; c++) {
+        struct epoll_event wanted = {.events = EPOLLIN, .data.ptr = c};
+        perf_stream_open(&c->stream, to, ca_file, NULL);
+        if (epoll_ctl(poller, EPOLL_CTL_ADD, c->stream.fd, &wanted))
+            probe_die("epoll: %s", strerror(errno));
+        ask(c);
     }
     uint64_t start_ns = 0, now_ns = perf_clock_ns();
     for (; !start_ns || now_ns < start_ns + limit_ns; now_ns = perf_clock_ns()) {
         if (!start_ns && run.batches >= run.warm_up)
             start_ns = now_ns;
-        await(connections, spin);
-        for (uint32_t i = 0; i < connections; i++)
-            if (run.fds[i].revents)
-                take(i);
+        take_ready(poller, spin);
     }
-    probe_print(json_pack("{si si si sf so}", "connections", (int)connections, "batch", (int)batch,
-                          "size", (int)size, "per_s",
-                          (double)run.latency.count * batch * 1e9 / (double)(now_ns - start_ns),
-                          "latency", probe_latency(&run.latency)));
+    run.draining = true;
+    while (run.waiting)
+        take_ready(poller, spin);
+    probe_print(json_pack(
+        "{si si si sf sI so}", "connections", (int)connections, "batch", (int)batch, "size",
+        (int)size, "per_s", (double)run.latency.count * batch * 1e9 / (double)(now_ns - start_ns),
+        "answered", (json_int_t)run.batches, "latency", probe_latency(&run.latency)));
     for (uint32_t i = 0; i < connections; i++)
-        close(run.fds[i].fd);
+        perf_stream_close(&run.connections[i].stream);
+    close(poller);
     for (uint32_t i = 0; i < REQUESTS; i++)
         free(run.requests[i].bytes);
     return 0;

@@ -1,0 +1,131 @@
+"""The setup that all comparisons with peers share: hosts on one bridge, and maroon with its default settings. Needs root.
+
+    with Site(secure) as site:      # the network; a peer needs no more than this
+        site.start_maroon()         # three etcd members, three nodes on disk and a gateway
+        site.deploy(apps.build("examples/counter", site.workdir, ".wasm"), "counter.v1.Counter")
+        site.http_load(site.gateway, path="/counter.v1.Counter/Add", body="{}", flight=16, seconds=1)
+
+A secure site gives the nodes and the gateway identities, and the gateway serves HTTPS. lib.http and site.ctl then use TLS."""
+import ctypes
+import pathlib
+import subprocess
+import sys
+import time
+from typing import Any
+
+import bench
+
+sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
+from lib import cluster, http, network, tls  # noqa: E402
+from lib.process import Process, wait_until  # noqa: E402
+
+Result = dict[str, Any]  # the output of a probe
+TEST_FLAGS = ("--fabric=", "--interface=", "--address=", "--durability=")  # where the test library departs from the defaults
+HOSTS_MAX = 110  # the certificate names the addresses below this one
+
+
+class Failed(Exception):
+    """The run has no valid figures."""
+
+
+def cpu_ns(pid: int) -> int:
+    """The user and system time of all threads of a process, without its children."""
+    clock = ctypes.c_int()
+    if ctypes.CDLL(None).clock_getcpuclockid(pid, ctypes.byref(clock)):
+        raise Failed(f"process {pid} has exited")
+    return time.clock_gettime_ns(clock.value)
+
+
+def checked(result: Result | None) -> Result:
+    if not result or not result["latency"]["count"]:
+        raise Failed("the client produced no result")
+    return result
+
+
+def compiling(nodes: list[Process]) -> bool:
+    """A node optimizes a large module in a child process. Several samples cover the gaps before and after that process."""
+    for _ in range(4):
+        time.sleep(0.1)
+        if subprocess.run(["pgrep", "-P", ",".join(str(node.pid) for node in nodes)], stdout=subprocess.DEVNULL).returncode == 0:
+            return True
+    return False
+
+
+class Site(cluster.Cluster):
+    def __init__(self, secure: bool) -> None:
+        super().__init__(secure=secure)
+        self.tls: tuple[pathlib.Path, pathlib.Path] | None = None  # a certificate for every host, and its key
+        self.ca = ""  # the file that clients trust, if the site is secure
+        self.gateway = ""  # HOST:PORT
+        self.seed = 0
+
+    def __enter__(self) -> "Site":
+        super().__enter__()
+        self.start_network()
+        network.run("ip", "netns", "exec", self.network.switch, "nft", "delete", "table", "bridge", "maroon")  # for fault injection
+        if self.secure:
+            self.tls = self.workdir / "site.crt", self.workdir / "site.key"
+            self.ca = str(self.tls[0])
+            names = ",".join(f"IP:{network.SUBNET}.{number}" for number in range(1, HOSTS_MAX))
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=site",
+                            "-addext", f"subjectAltName={names}", "-out", self.ca, "-keyout", self.tls[1]], check=True, capture_output=True)
+        return self
+
+    def stop(self) -> None:
+        super().stop()
+        http.SECURED.clear()
+
+    def _node(self, index: int, keys: dict[str, object]) -> Process:
+        node: Process = super()._node(index, keys)
+        node.command = [word for word in node.command if not word.startswith(TEST_FLAGS)]
+        node.own_session = False
+        return node
+
+    def start_server(self, name: str, host: str, command: list[Any], environment: dict[str, str] | None = None) -> Process:
+        """All servers share the caller's session, so the kernel's autogroups favor none of them."""
+        server = Process(name, command, self.workdir, self.network.namespace(host), environment=environment)
+        server.own_session = False
+        self.others.append(server.start())
+        return server
+
+    def trust(self, address: str) -> None:
+        """On a secure site, makes lib.http use HTTPS for HOST:PORT."""
+        if self.ca:
+            settings = http.Tls(tls.client_context(self.ca), address.split(":")[0])
+            http.SECURED[address] = lambda: settings
+
+    @property
+    def node_urls(self) -> str:
+        return ",".join(f"/ip4/{address}/udp/{cluster.PORT}" for address in self.node_addresses)
+
+    def start_maroon(self, node_keys: dict[str, object] | None = None, gateway_keys: dict[str, object] | None = None) -> None:
+        """The keys are for what a workload cannot run without, such as state-bytes or outside-file."""
+        self.start_rest(nodes=3, gateways=0, node_keys=node_keys)
+        address = self.network.add_host("g0", 40)
+        keys = {"node-urls": self.node_urls, "http-address": address, **(gateway_keys or {})}
+        if self.tls:
+            keys |= {"identity-file": self.make_identities().gateway, "http-certificate-file": self.tls[0], "http-key-file": self.tls[1]}
+        self.gateways.append(self.start_server("g0", "g0", [cluster.absolute(cluster.GATEWAY), *cluster.flags(keys)], self._environment("g0")))
+        self.gateway = f"{address}:{cluster.HTTP_PORT}"
+        self.gateway_addresses.append(self.gateway)
+        self.trust(self.gateway)
+        wait_until(lambda: http.request(self.gateway, "/readyz").status == 200, 60, "the gateway is ready", alive=self.gateways)
+
+    def deploy(self, module: pathlib.Path, service: str) -> None:
+        """Returns when the gateway serves `service` and every node runs optimized code."""
+        self.ctl("app", "deploy", module, "--yes")
+        wait_until(lambda: service.encode() in http.request(self.gateway, "/v1/services").body, 120, f"the gateway lists {service}")
+        wait_until(lambda: not compiling(self.nodes), 600, f"the nodes have optimized {module.name}", alive=self.nodes)
+        for node in self.nodes:
+            if "code_not_optimized" in node.log_path.read_text():
+                raise Failed(f"{node.name} could not optimize {module.name}")
+
+    def nodes_cpu_ns(self) -> list[int]:
+        return [cpu_ns(node.pid) for node in self.nodes]
+
+    def http_load(self, address: str, **options: object) -> Result:
+        """Runs the HTTP probe against HOST:PORT with a new seed. probe_http.c describes the options."""
+        host, port = address.split(":")
+        self.seed += 1
+        return checked(bench.probe(bench.PROBE, "http", address=host, port=port, seed=self.seed,
+                                   ca=self.ca if address in http.SECURED else "", **options))
