@@ -11,6 +11,9 @@ maroon_perf_probe = executable('maroon-perf-probe', perf_sources + ['fabric_memo
 maroon_perf_net = executable('maroon-perf-net', perf_sources + ['fabric_ring.c', 'probe_net.c', 'probe_client.c', 'probe_echo.c'],
   c_args: '-DPERF_NET', include_directories: root_inc, dependencies: perf_deps + [net_dep, net_config_dep, transcode_dep], link_args: perf_link_args)
 executable('perf-reads', 'reads.c', include_directories: root_inc, link_with: maroon_lib)
+perf_tpcc = executable('perf-tpcc', 'tpcc/driver.c', 'tpcc/generator.c', 'tpcc/record.c', 'tpcc/transport_client.c', 'tpcc/transport_http.c',
+  libpq_dep.found() ? 'tpcc/transport_postgres.c' : [], 'histogram.c', 'stream.c', c_args: libpq_dep.found() ? '-DPERF_LIBPQ' : [],
+  include_directories: root_inc, link_with: maroon_lib, dependencies: [gnutls_dep, libpq_dep])
 executable('bench-journal', 'bench_journal.c', include_directories: root_inc, dependencies: journal_dep)
 
 if not build_tests
