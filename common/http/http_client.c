@@ -12,7 +12,7 @@
 #include "common/http/http_identity.h"
 #include "maroon/error.h"
 
-#define CONNECTIONS_KEPT 32
+#define CONNECTIONS_KEPT 128 /* more than the external calls that a gateway has in flight */
 #define BULK_READ_BYTES 262144
 /* A machine that lost its power is noticed within 5 + 3 x 2 s, also where nothing is sent. */
 #define KEEPALIVE_IDLE_S 5

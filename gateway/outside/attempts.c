@@ -392,6 +392,17 @@ static void fetch_task(void *context) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_task, call);
 }
 
+/* From level 8 on, the Ask names the version, which saves the read. */
+static void find_types(struct outside_call *call) {
+    Maroon__V1__TaskLine task = MAROON__V1__TASK_LINE__INIT;
+    task.method = call->ask->task_method;
+    task.version = call->ask->task_version;
+    if (*task.method && messages_find(call->ask, &task, &call->messages))
+        attempt(call);
+    else
+        fetch_task(call);
+}
+
 /* ---- fetching a long request ---- */
 
 static void fetch_part(void *context);
@@ -420,7 +431,7 @@ static void on_part(void *context, const struct mrn_gateway_answer *a) {
     else if (request->len < call->ask->long_request_bytes)
         fetch_part(call);
     else
-        fetch_task(call);
+        find_types(call);
 }
 
 static void fetch_part(void *context) {
@@ -492,7 +503,7 @@ static void on_ask(void *context, const struct mrn_gateway_answer *a) {
     if (ask->long_request_bytes)
         fetch_long_request(call);
     else
-        fetch_task(call);
+        find_types(call);
 }
 
 static void fetch_ask(void *context) {

@@ -54,7 +54,8 @@ struct outside_call {
     char last_failure[JUDGE_MESSAGE_BYTES]; /* under this claim or an earlier one */
     uint32_t attempts;                      /* under this claim */
     bool may_be_done;                       /* by an attempt under this claim */
-    bool decided; /* `report` and `response` are being sent to the nodes */
+    bool decided;  /* `report` and `response` are being sent to the nodes */
+    bool settling; /* the whole result is in flight to the nodes, ahead of any later claim */
     struct outside_report report;
     uint8_t *response;
     size_t response_bytes;
@@ -78,9 +79,10 @@ struct outside {
     uint64_t lease_us, active_ns;
     uint64_t asked_ns, claimed_ns; /* when the last Claim was sent, and the last successful one */
     uint32_t asked_for;            /* by the last claim */
+    uint64_t backlog;              /* calls that Waiting reported, less those claimed since */
     uint32_t pause_ms;             /* after claims that returned nothing */
     bool short_of_room;            /* the last claim was filled, so more calls may be waiting */
-    bool woken;                    /* a durable call began while `asks` was in flight */
+    bool woken;                    /* there was a reason to look while `asks` was in flight */
     bool nodes_track_doubt;        /* the cluster's level reports every call that is in doubt */
     char untaken[SERVICES_NAME_BYTES]; /* a service whose calls no gateway claims */
     struct {
@@ -133,7 +135,9 @@ void outside_call_give_back(struct outside_call *call);
 
 /* Returns whether calls of this service are safe only from level 8 on. */
 bool outside_needs_level(const struct services_entry *service);
-/* There is room for another call. */
+/* A call has started `settling`, which makes room for another. */
+void outside_call_settling(struct outside *o);
+/* There is room for another call, and the method that resumed may have made one. */
 void outside_call_ended(struct outside *o);
 /* Returns whether other gateways may have claimed this gateway's calls by now. */
 bool outside_leases_expired(const struct outside *o);

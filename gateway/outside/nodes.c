@@ -60,10 +60,12 @@ static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
         q->answer.error = MRN_ERR_NO_MEMORY;
     q->answer.bytes = q->bytes;
     pthread_mutex_lock(&n->mutex);
+    bool was_empty = !n->first;
     *n->last = q;
     n->last = &q->next;
     pthread_mutex_unlock(&n->mutex);
-    nodes_wake(n);
+    if (was_empty)
+        nodes_wake(n);
 }
 
 static void on_begun(void *user) {
@@ -144,12 +146,12 @@ struct messages_limits nodes_limits(struct nodes *n, uint32_t level) {
                                     .transaction_bytes = limits.transaction_bytes};
 }
 
-/* Show hides a durable call that has a caller from anonymous reads. */
+/* Show and Asked hide a durable call that has a caller from anonymous reads. */
 static int read_as_operator(struct nodes *n, const struct mrn_gateway_read *read,
                             struct nodes_question *q) {
     struct mrn_gateway_caller caller;
     bool has_callers = mrn_gateway_callers(n->gateway) != MRN_GATEWAY_CALLERS_UNSUPPORTED;
-    if (!has_callers || strcmp(read->method, "Show") != 0)
+    if (!has_callers || (strcmp(read->method, "Show") != 0 && strcmp(read->method, "Asked") != 0))
         return mrn_gateway_read(n->gateway, read, on_answer, q);
     (void)mrn_gateway_caller_init(&caller, "gateway");
     (void)mrn_gateway_caller_add_role(&caller, CALLER_ROLE_OPERATOR);

@@ -41,11 +41,12 @@ static bool is_needed(const struct outside *o) {
 
 /* ---- which services have enough ---- */
 
-/* With those whose service is not known yet. */
+/* With those whose service is not known yet. A settling call does not count, so that the claim for
+ * its successor can share an epoch with its result. */
 static uint32_t count_calls(const struct outside *o, const char *service) {
     uint32_t count = 0;
     for (const struct outside_call *call = o->calls; call; call = call->next)
-        count += !call->ask || !strcmp(call->ask->service, service);
+        count += !call->settling && (!call->ask || !strcmp(call->ask->service, service));
     return count;
 }
 
@@ -137,6 +138,10 @@ static void take_claim(struct outside *o, const Maroon__V1__ClaimResponse *respo
                   : o->pause_ms * 2 > PAUSE_MOST_MS ? PAUSE_MOST_MS
                   : o->pause_ms                     ? o->pause_ms * 2
                                                     : PAUSE_LEAST_MS;
+    if (o->asked_for)
+        o->backlog = response->n_asks == o->asked_for && o->backlog > o->asked_for
+                         ? o->backlog - o->asked_for
+                         : 0;
     o->short_of_room = response->n_asks && response->n_asks == o->asked_for && !o->short_of_room;
     if (response->n_asks)
         o->active_ns = loop_now_ns(o->loop);
@@ -151,6 +156,7 @@ static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
         a->error || a->code ? NULL
                             : maroon__v1__claim_response__unpack(NULL, a->length_bytes, a->bytes);
     if (!response) {
+        o->backlog = 0;
         look_in(o, LOOK_FAILED_MS);
         loop_timer_set(o->loop, &o->renew_timer, LOOK_FAILED_MS, renew, o);
         return;
@@ -166,7 +172,7 @@ static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
 static bool claim(struct outside *o, bool more) {
     uint32_t wanted[SERVICES_MAX], room;
     size_t wanted_count = list_wanted(o, wanted, &room);
-    if (more && !room)
+    if (more && (!room || !wanted_count))
         return false;
     uint64_t held[OUTSIDE_CALLS_MAX];
     Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
@@ -229,6 +235,12 @@ static void log_untaken(struct outside *o, const char *service) {
                         service, service);
 }
 
+/* A method may make its next call after a short wait. Polling adds about a quarter to that wait. */
+static uint64_t busy_pause_ms(const struct outside *o) {
+    uint64_t pause_ms = 1 + (loop_now_ns(o->loop) - o->active_ns) / 1000000 / 4;
+    return pause_ms < LOOK_BUSY_MS ? pause_ms : LOOK_BUSY_MS;
+}
+
 static void on_waiting(void *context, const struct mrn_gateway_answer *a) {
     struct outside *o = context;
     o->asks = NULL;
@@ -242,6 +254,8 @@ static void on_waiting(void *context, const struct mrn_gateway_answer *a) {
         log_untaken(o, response->untaken);
         maroon__v1__waiting_response__free_unpacked(response, NULL);
     }
+    if (count)
+        o->backlog = count;
     if (count && claim(o, true))
         return;
     bool busy = o->call_count || loop_now_ns(o->loop) - o->active_ns < BUSY_NS;
@@ -250,7 +264,7 @@ static void on_waiting(void *context, const struct mrn_gateway_answer *a) {
     look_in(o, failed         ? (is_needed(o) ? LOOK_FAILED_MS : LOOK_RARELY_MS)
                : o->woken     ? 0
                : full         ? PAUSE_MOST_MS
-               : busy         ? LOOK_BUSY_MS
+               : busy         ? busy_pause_ms(o)
                : is_needed(o) ? LOOK_IDLE_MS
                               : LOOK_RARELY_MS);
     o->woken = false;
@@ -262,7 +276,7 @@ static void look(void *context) {
     Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
     uint32_t services[SERVICES_MAX], listed = o->services ? o->services->count : 0;
     end_leases(o);
-    if (o->asks)
+    if (o->asks || (o->backlog && claim(o, true)))
         return; /* its answer looks again */
     request.services = services;
     for (uint32_t i = 0; i < listed; i++)
@@ -273,8 +287,8 @@ static void look(void *context) {
         look_in(o, LOOK_FAILED_MS);
 }
 
-/* A durable call has begun to wait, perhaps for an outside service. */
-static void on_begun(void *context) {
+/* Looks as soon as no Waiting or Claim is in flight. */
+static void look_soon(void *context) {
     struct outside *o = context;
     o->active_ns = loop_now_ns(o->loop);
     if (o->asks)
@@ -283,12 +297,15 @@ static void on_begun(void *context) {
         look_in(o, 0);
 }
 
+void outside_call_settling(struct outside *o) {
+    if (o->backlog)
+        look_soon(o);
+}
+
 void outside_call_ended(struct outside *o) {
     atomic_store(&o->counts.calls, o->call_count);
-    o->active_ns = loop_now_ns(o->loop);
-    if (o->pause_ms && !o->asks && !atomic_load(&ends)) /* there is room again */
-        look_in(o, 0);
     o->pause_ms = 0;
+    look_soon(o);
 }
 
 /* ---- the file ---- */
@@ -439,7 +456,7 @@ bool outside_start(struct mrn_gateway *gateway, const char *file) {
     o->lease_us = LEASE_LEAST_US;
     o->loop = loop_create();
     o->http = o->loop ? http_client_create(o->loop) : NULL;
-    o->nodes = o->http ? nodes_open(o->loop, gateway, on_begun, o) : NULL;
+    o->nodes = o->http ? nodes_open(o->loop, gateway, look_soon, o) : NULL;
     if (!o->nodes)
         return false;
     struct services *services = *file ? open_file(o, text) : NULL;
@@ -466,6 +483,7 @@ void outside_free(void) {
     catalog_give(o->checked);
     o->checked = NULL;
     o->nodes_track_doubt = false;
+    o->backlog = 0;
     if (o->loop)
         loop_destroy(o->loop);
     o->nodes = NULL;

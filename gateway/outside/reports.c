@@ -125,6 +125,7 @@ static void send_next_part(struct outside_call *call, const Maroon__V1__AnswerRe
 static void on_reported(void *context, const struct mrn_gateway_answer *a) {
     struct outside_call *call = context;
     call->question = NULL;
+    call->settling = false;
     if (a->error || a->code == UINT32_MAX || (a->code == MRN_CODE_UNKNOWN && !a->epoch_seq)) {
         call->report.again = true; /* the nodes accept only one copy */
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, send_report, call);
@@ -197,6 +198,11 @@ static void send_report(void *context) {
         return;
     }
     call->question = submit(call);
+    call->settling = call->question &&
+                     call->report.outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED &&
+                     call->response_bytes <= limits_of(call).part_bytes;
+    if (call->settling)
+        outside_call_settling(call->of);
     if (!call->question)
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, send_report, call);
 }

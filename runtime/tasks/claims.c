@@ -274,6 +274,7 @@ enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_as
     snprintf(response->message, sizeof response->message, "%s", ask.message);
     tasks_external_key(&ask, response->key);
     tasks_hold_show(&ask, response);
+    tasks_describe_owner(context->runtime, response);
     memcpy(response->request, text + ask.names_bytes, response->request_bytes);
     return MRN_CODE_OK;
 }

@@ -117,6 +117,17 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
     (void)tasks_copy_message(line->waits_for, sizeof line->waits_for, text, strlen(text));
 }
 
+void tasks_describe_owner(const struct runtime *runtime, struct maroon_ask *ask) {
+    struct maroon_task task;
+    if (tasks_is_legacy(runtime) ||
+        ask->request_bytes + TASKS_BESIDE_PART_BYTES > runtime->config.max_result_bytes ||
+        !tasks_read(runtime, ask->task, &task) || task.stage == MAROON_STAGE_ENDED ||
+        !tasks_is_visible(runtime, &task))
+        return;
+    ask->task_version = version_of(runtime, task.code);
+    tasks_method_name(runtime, task.code, task.service, task.method, ask->task_method);
+}
+
 static bool is_call(const struct maroon_task *task) {
     return task->stage != TASKS_SCHEDULE;
 }

@@ -8,17 +8,16 @@
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/tasks.h"
 
-#define BESIDE_BYTES 1024 /* the other fields of a response that carries a part */
-
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
 }
 
 uint32_t tasks_part_bytes(const struct runtime *runtime) {
     uint32_t room_bytes = runtime->config.max_result_bytes;
-    if (!tasks_has_large_calls(runtime) || room_bytes >= PARTS_PART_BYTES + BESIDE_BYTES)
+    if (!tasks_has_large_calls(runtime) || room_bytes >= PARTS_PART_BYTES + TASKS_BESIDE_PART_BYTES)
         return PARTS_PART_BYTES;
-    return room_bytes > 2 * BESIDE_BYTES ? room_bytes - BESIDE_BYTES : room_bytes / 2;
+    return room_bytes > 2 * TASKS_BESIDE_PART_BYTES ? room_bytes - TASKS_BESIDE_PART_BYTES
+                                                    : room_bytes / 2;
 }
 
 /* ---- to a gateway ---- */

@@ -358,6 +358,11 @@ void tasks_method_name(const struct runtime *runtime, uint32_t code, uint32_t se
 void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task,
                    struct maroon_task_line *line);
 
+#define TASKS_BESIDE_PART_BYTES 1024 /* the other fields of a response that carries a part */
+
+/* Adds the method and version of a running durable call, if the caller may see them and they fit. */
+void tasks_describe_owner(const struct runtime *runtime, struct maroon_ask *ask);
+
 /* ---- select.c: within a method of maroon.v1.Tasks ---- */
 
 bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request *which,

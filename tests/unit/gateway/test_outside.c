@@ -59,6 +59,11 @@ static struct {
     bool late;              /* nobody needs answers any more */
     bool full;              /* they refuse responses and errors */
     bool older;             /* requests are of outside_older.proto */
+    bool names_owner;       /* an Ask has task_method */
+    uint32_t shows;
+    bool delays; /* the response to the next Answer is left to the test */
+    mrn_gateway_callback delayed;
+    void *delayed_user;
     void (*begun)(void *user);
     void *begun_user;
 } nodes = {.mutex = PTHREAD_MUTEX_INITIALIZER, .cond = PTHREAD_COND_INITIALIZER};
@@ -124,6 +129,12 @@ static int take_answer(const Maroon__V1__AnswerRequest *request, mrn_gateway_cal
     ask->answered = true;
     response.late = nodes.late;
     pthread_cond_broadcast(&nodes.cond);
+    if (nodes.delays) {
+        nodes.delays = false;
+        nodes.delayed = callback;
+        nodes.delayed_user = user;
+        return 0;
+    }
     return reply(callback, user, &response);
 }
 
@@ -157,6 +168,7 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
         (void)reply(callback, user, &response);
         maroon__v1__waiting_request__free_unpacked(of, NULL);
     } else if (!strcmp(read->method, "Show")) { /* the durable call has ended */
+        nodes.shows++;
         callback(user, &(struct mrn_gateway_answer){.code = MRN_CODE_NOT_FOUND, .epoch_seq = 1});
     } else {
         assert_string_equal(read->method, "Asked");
@@ -172,6 +184,8 @@ int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read 
         ask.method = (char *)(uintptr_t) "Get";
         ask.unknown = nodes.asks[key->id - 1].unknown;
         ask.key = name;
+        if (nodes.names_owner)
+            ask.task_method = (char *)(uintptr_t) "outside.v1.Own/Run";
         ask.request = (ProtobufCBinaryData){nodes.older ? sizeof wish : 5, wish};
         (void)reply(callback, user, &ask);
         maroon__v1__ask_key__free_unpacked(key, NULL);
@@ -338,8 +352,8 @@ static void start(uint16_t port, const char *more) {
             port, more);
     assert_int_equal(fclose(file), 0);
     memset(nodes.asks, 0, sizeof nodes.asks);
-    nodes.count = nodes.looks = nodes.claims = 0;
-    nodes.late = nodes.full = nodes.older = false;
+    nodes.count = nodes.looks = nodes.claims = nodes.shows = 0;
+    nodes.late = nodes.full = nodes.older = nodes.names_owner = false;
     transaction_bytes = 1048576;
     assert_true(outside_start(NULL, path));
 }
@@ -663,6 +677,39 @@ static void test_no_claim_without_room(void **state) {
     stop();
 }
 
+static void test_a_claim_does_not_wait_for_the_previous_result_to_commit(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{}", OK "{}", NULL};
+    struct shelf shelf;
+    start(shelf_open(&shelf, script), "at-once = 1\n");
+    pthread_mutex_lock(&nodes.mutex);
+    nodes.delays = true;
+    nodes.asks[0] = nodes.asks[1] = (struct ask){.service = "outside.v1.Shelf"};
+    nodes.count = 2;
+    pthread_mutex_unlock(&nodes.mutex);
+    assert_int_equal(answer_of(1)->outcome, MAROON__V1__OUTCOME__OUTCOME_ANSWERED);
+    const Maroon__V1__AnswerResponse response = MAROON__V1__ANSWER_RESPONSE__INIT;
+    (void)reply(nodes.delayed, nodes.delayed_user, &response);
+    shelf_close(&shelf);
+    stop();
+    assert_int_equal(nodes.claims, 2);
+}
+
+static void test_an_ask_that_names_its_version_needs_no_show(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{}", OK "{}", NULL};
+    struct shelf shelf;
+    start(shelf_open(&shelf, script), "");
+    for (int i = 0; i < 2; i++) {
+        nodes.names_owner = i == 1;
+        assert_int_equal(answer_of(ask("outside.v1.Shelf", 0))->outcome,
+                         MAROON__V1__OUTCOME__OUTCOME_ANSWERED);
+        assert_int_equal(nodes.shows, 1);
+    }
+    shelf_close(&shelf);
+    stop();
+}
+
 static void test_what_nobody_needs_is_ended(void **state) {
     (void)state;
     static const char *const silent[] = {"silence", NULL};
@@ -726,6 +773,8 @@ int main(void) {
         cmocka_unit_test(test_what_is_no_longer_listed),
         cmocka_unit_test(test_a_silent_service_holds_up_no_others),
         cmocka_unit_test(test_no_claim_without_room),
+        cmocka_unit_test(test_a_claim_does_not_wait_for_the_previous_result_to_commit),
+        cmocka_unit_test(test_an_ask_that_names_its_version_needs_no_show),
         cmocka_unit_test(test_what_nobody_needs_is_ended),
         cmocka_unit_test(test_late_answers_are_counted),
     };
