@@ -146,9 +146,12 @@ trained: deps-test ## builds with profile-guided optimization, as for the packag
 bench: trained ## benchmarks an optimized build, starting with the user path; PROFILES=user for only that; writes perf/out/
 	@env -u NODE -u GATEWAY -u CTL BUILD=$(TRAINED) sh perf/run.sh
 
-bench-peers: trained ## compares with Redis, PostgreSQL and etcd, which it installs (root); ARGS=--quick
+# A quick run does not wait for profile-guided optimization.
+quick = $(filter --quick,$(ARGS))
+bench-peers: $(if $(quick),deps-test $(BUILD)/build.ninja,trained) ## compares with Redis, PostgreSQL, Restate and DBOS, which it installs (root); ARGS=--quick
 	@sh deploy/install-deps.sh peers
-	@env -u NODE -u GATEWAY -u CTL $(TRAINED)/maroon-perf peers $(ARGS)
+	@$(if $(quick),ninja -C $(BUILD) bench-programs)
+	@env -u NODE -u GATEWAY -u CTL $(if $(quick),$(BUILD),$(TRAINED))/maroon-perf peers $(ARGS)
 
 bench-check: build-test ## checks the instruction budget
 	@sh perf/check.sh

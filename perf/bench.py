@@ -421,7 +421,7 @@ def main():
                 "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql, "import": bulk_load}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
-    parser.add_argument("--repeat", type=int, default=3)
+    parser.add_argument("--repeat", type=int, help="rounds (default 3; for peers with --quick, 1)")
     parser.add_argument("--quick", action="store_true", help="fewer transactions")
     parser.add_argument("--no-cluster", dest="cluster", action="store_false",
                         help="only what runs in one process: no namespaces, no etcd (also when not root)")
@@ -430,9 +430,11 @@ def main():
                         help="profile compose: the gateway's published port")
     parser.add_argument("--parts", help="profile compose: only these of http,epoch,throughput,failover; "
                                         "profile languages: of instructions,throughput,waiting,edit")
-    parser.add_argument("--rows", help="profile targets: only these groups, e.g. L1,B2; peers: only systems with this in their names, e.g. orders")
+    parser.add_argument("--rows", help="profile targets: only these groups, e.g. L1,B2; "
+                                       "peers: of counter,tpcc,workflow,scaling,json,wasm,engine, or part of an engine row's name, e.g. orders")
+    parser.add_argument("--security", choices=("off", "on", "both"), default="both", help="profile peers: which variants to run")
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
-    parser.add_argument("--seconds", type=int, help="duration of each measurement: profile peers (default 2, with --quick 1), "
+    parser.add_argument("--seconds", type=int, help="duration of each measurement: profile peers (default 3, with --quick 1), "
                                                     "profile user (default 4, with --quick 0.3)")
     parser.add_argument("--calls", type=int, help="profile gateway: calls in each measurement (default 200000, with --quick 10000)")
     parser.add_argument("--own-core", action="store_true", help="profile gateway: run the gateway on a core of its own")
@@ -441,6 +443,7 @@ def main():
     parser.add_argument("--out", type=pathlib.Path, default=OUT, help="directory for the results (default perf/out)")
     options = parser.parse_args()
     OUT = options.out
+    options.repeat = options.repeat or (1 if options.quick and options.profiles == ["peers"] else 3)
     unknown = [name for name in options.profiles if name not in profiles]
     if unknown:
         parser.error(f"no profile {unknown[0]}: {', '.join(profiles)}")

@@ -1,28 +1,46 @@
-"""Durable execution: one call of STEPS steps over HTTP, on maroon, Restate and DBOS. Figures are per step.
+"""A workflow of three external calls and a timer of 1 ms, started over HTTP, on maroon, Restate and DBOS.
 
-The steps differ, so the figures are listed without ratios. A step of Restate (`context.run`) or DBOS (`runStep`) stores a result.
-A step of maroon waits for a timer: it resumes in the next committed epoch, stores no result and adds no transaction to the log.
-Maroon runs three nodes on disk. Restate is one server with its default durability, and DBOS uses one PostgreSQL server."""
+Maroon runs three nodes on disk. Restate is one server with its default durability, and DBOS uses one PostgreSQL server. All call
+the same mock. Each function starts its system once and yields (load, result) for every round. It fails unless every response has
+the sum of three receipts, and the mock has received three calls for each."""
+import functools
 import json
 import pathlib
 import shutil
 import subprocess
-from typing import Any
+from collections.abc import Iterator
 
 import apps
 import bench
-import cluster
 import peer_systems
+from site_setup import Failed, Result, Site
 from lib import http
-from lib.process import Process, wait_until
+from lib.process import wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent / "durable"
-STEPS = 20
-BODY = json.dumps({"count": STEPS})
-FLIGHTS = (1, 16, 64, 256)
-PORT = 5000
+SERVICE = "workflow.v1.Workflow"
+CALLS = 3
+BODY, EXPECTED = '{"name":"order-#######"}', '{"name":"order-#######","total":300}'
+ONE = "one connection"
+SATURATED = {"64 connections": 64, "256 connections": 256}
+PORT, MOCK_PORT = 5000, 5901
 INGRESS, ADMIN = 8080, 9070  # of Restate
-QUIET = {"DO_NOT_TRACK": "1", "RESTATE_DISABLE_TELEMETRY": "true"}
+QUIET = {"DO_NOT_TRACK": "1", "RESTATE_DISABLE_TELEMETRY": "true", "RESTATE_LOG_FILTER": "warn", "RESTATE_LOGGING": "WARN"}
+
+
+class Mock:
+    """The external service: the HTTP library with a constant response."""
+
+    def __init__(self, site: Site) -> None:
+        self.address = f"{site.network.add_host('mock', 100)}:{MOCK_PORT}"
+        self.url = f"{'https' if site.tls else 'http'}://{self.address}"
+        options = {"port": MOCK_PORT, "seconds": 86400, **dict(zip(("certificate", "key"), site.tls or ()))}
+        server = site.start_server("mock", "mock", [bench.PROBE, "http-floor", *bench.probe_options(options)])
+        site.trust(self.address)
+        wait_until(lambda: self.calls() == 0, 60, "the mock responds", alive=[server])
+
+    def calls(self) -> int:
+        return int(http.request(self.address, "/calls").body)
 
 
 def packages() -> pathlib.Path:
@@ -30,69 +48,64 @@ def packages() -> pathlib.Path:
     place: pathlib.Path = bench.BUILD / "durable-peers"
     if subprocess.run(["sh", bench.ROOT / "tests/store/install.sh", place, HERE]).returncode != 0:
         raise peer_systems.NotInstalled("npm cannot install Restate and DBOS")
+    for script in HERE.glob("*.mjs"):
+        shutil.copy(script, place)
     return place
 
 
-def start_service(running: cluster.Bench, place: pathlib.Path, host: str, name: str, environment: dict[str, str]) -> None:
-    """A program of ours in JavaScript, beside the packages that it imports."""
-    shutil.copy(HERE / f"{name}.mjs", place)
-    process = Process(f"{name}-service", ["node", place / f"{name}.mjs"], running.workdir, running.network.namespace(host),
-                      environment={**QUIET, "PORT": str(PORT), **environment})
-    running.others.append(process.start())
+def start_service(site: Site, script: pathlib.Path, mock: Mock, **environment: str) -> str:
+    """Returns the address of the new host `service`."""
+    address: str = site.network.add_host("service", 101)
+    if site.tls:
+        environment |= {"CERTIFICATE": site.ca, "KEY": str(site.tls[1]), "NODE_EXTRA_CA_CERTS": site.ca}
+    site.start_server("service", "service", ["node", script],
+                      {**QUIET, "NODE_ENV": "production", "PORT": str(PORT), "PROVIDER": mock.url, **environment})
+    return address
 
 
-def measure(name: str, address: str, port: int, path: str, seconds: int,
-            kind: str = "steps that store a result") -> dict[str, peer_systems.Result | None]:
-    """Rows for each number of calls at once. A step takes its share of its call."""
-    found: dict[str, peer_systems.Result | None] = {}
-    for flight in FLIGHTS:
-        result: dict[str, Any] | None = bench.probe(bench.PROBE, "http", address=address, port=port, path=path, body=BODY, flight=flight,
-                                                    warm_up=2 * flight, seconds=seconds)
-        if result:
-            latency = result["latency"]
-            result["latency"] = {key: value if key in ("count", "curve") else value / STEPS for key, value in latency.items()}
-            result["latency"]["curve"] = [[share, at / STEPS] for share, at in latency["curve"]]
-            result["per_s"] *= STEPS
-        found[f"{name}, {kind}, {f'{flight} calls' if flight > 1 else 'one in flight'}"] = result
-    return found
+def measure(site: Site, mock: Mock, address: str, path: str, seconds: float, quick: bool, repeat: int) -> Iterator[tuple[str, Result]]:
+    run = functools.partial(site.http_load, address, path=path, body=BODY, expect=EXPECTED, keys=10 ** BODY.count("#"))
+    saturated = list(SATURATED.items())[:1 if quick else None]
+    answered = run(flight=32, warm_up=0, seconds=1 if quick else 8)["answered"]  # for connection pools and the JIT compiler
+    for load, flight in [*saturated, (ONE, 1)] * repeat:
+        result = run(flight=flight, warm_up=flight, seconds=seconds if flight > 1 else seconds / 2)
+        answered += result["answered"]
+        yield load, result
+    if mock.calls() != CALLS * answered:
+        raise Failed(f"the mock received {mock.calls()} calls for {answered} workflows, expected {CALLS} for each")
 
 
-def maroon(seconds: int) -> dict[str, peer_systems.Result | None]:
-    with cluster.Bench() as running:
-        running.start_network()
-        running.start_rest(nodes=3, gateways=1, node_keys={"durability": "disk", "applications": apps.build(
-            "perf/durable/steps", running.workdir, ".wasm")})
-        address, port = running.gateway_addresses[0].rsplit(":", 1)
-        return measure("maroon", address, int(port), "/steps.v1.Steps/Wait", seconds, "timer waits that store no result")
+def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
+    with Site(secure) as site:
+        mock, services = Mock(site), site.workdir / "outside.conf"
+        services.write_text(f"[workflow.v1.Provider]\nurl = {mock.url}\n" + (f"ca-file = {site.ca}\n" if secure else ""))
+        site.start_maroon(gateway_keys={"outside-file": services})
+        site.deploy(apps.build("perf/durable/workflow", site.workdir, ".wasm"), SERVICE)
+        yield from measure(site, mock, site.gateway, f"/{SERVICE}/Run", seconds, quick, repeat)
 
 
-def restate(seconds: int) -> dict[str, peer_systems.Result | None]:
+def restate(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
+    """Restate's ingress has no TLS, so a secure run encrypts only its calls to the service and to the mock."""
     place = packages()
-    with cluster.Bench() as running:
-        running.start_network()
-        host, address = running.host()
-        server = Process("restate", [place / "node_modules/.bin/restate-server", "--base-dir", running.workdir / "restate"],
-                         running.workdir, running.network.namespace(host), environment=QUIET)
-        running.others.append(server.start())
-        start_service(running, place, host, "restate", {})
-
-        def registered() -> bool:
-            answer = http.request(f"{address}:{ADMIN}", "/deployments", "POST", json.dumps({"uri": f"http://{address}:{PORT}"}),
-                                  {"content-type": "application/json"})
-            return answer.status in (200, 201)
-
-        wait_until(registered, 120, "Restate knows the service", alive=running.others)
-        return measure("Restate", address, INGRESS, "/Steps/run", seconds)
+    with Site(secure) as site:
+        mock = Mock(site)
+        address = start_service(site, place / "restate.mjs", mock)
+        site.start_server("restate", "service", [place / "node_modules/.bin/restate-server", "--base-dir", site.workdir / "restate"],
+                          {**QUIET, **({"SSL_CERT_FILE": site.ca} if secure else {})})
+        deployment = json.dumps({"uri": f"{'https' if secure else 'http'}://{address}:{PORT}"})
+        wait_until(lambda: http.request(f"{address}:{ADMIN}", "/deployments", "POST", deployment, {"content-type": "application/json"})
+                   .status in (200, 201), 60, "Restate has registered the service", alive=site.others)
+        wait_until(lambda: b"Workflow" in http.request(f"{address}:{INGRESS}", "/restate/health").body, 60, "Restate serves it")
+        yield from measure(site, mock, f"{address}:{INGRESS}", "/Workflow/run", seconds, quick, repeat)
 
 
-def dbos(seconds: int) -> dict[str, peer_systems.Result | None]:
+def dbos(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
     place = packages()
-    with cluster.Bench() as running:
-        running.start_network()
-        database = peer_systems.Postgres(running, standbys=0)
-        host, address = running.host()
-        start_service(running, place, host, "dbos", {
-            "DATABASE": f"postgresql://{peer_systems.POSTGRES_USER}@{database.address}:{peer_systems.POSTGRES_PORT}/steps"})
-        wait_until(lambda: http.request(f"{address}:{PORT}", "/", "POST", '{"count":1}').status == 200, 120, "DBOS answers",
-                   alive=running.others)
-        return measure("DBOS", address, PORT, "/", seconds)
+    with Site(secure) as site:
+        mock, database = Mock(site), peer_systems.Postgres(site, standbys=0, tls=site.tls)
+        url = (f"postgresql://{peer_systems.POSTGRES_USER}@{database.address}:{peer_systems.POSTGRES_PORT}/workflow"
+               f"?sslmode={'no-verify' if secure else 'disable'}")
+        address = f"{start_service(site, place / 'dbos.mjs', mock, DATABASE=url)}:{PORT}"
+        site.trust(address)
+        wait_until(lambda: http.request(address, "/").status, 60, "DBOS responds", alive=site.others)
+        yield from measure(site, mock, address, "/", seconds, quick, repeat)

@@ -1,9 +1,8 @@
-"""Profile `peers`: maroon beside Redis, PostgreSQL, etcd, Restate and DBOS, on this machine, over the same network, within one call.
+"""`peers --rows engine`: the engine alone (native code, the C client, DPDK) beside Redis, PostgreSQL and etcd.
 
 One system runs at a time, with nothing of the others beside it: each is started, measured and ended, and so on in turns for
 --repeat rounds. Every figure is the median of the rounds. Of several ways to load a system the best one counts. What was measured
-is printed, and written to perf/out/peers.json, peers.md (the tables of docs/concepts/performance.md) and two plots.
-Restate and DBOS get no ratio, because their steps differ from maroon's (durable_peers.py)."""
+is printed, and written to perf/out/engine.json, engine.md and two plots."""
 import argparse
 import contextlib
 import dataclasses
@@ -16,7 +15,6 @@ from collections.abc import Callable, Iterator
 import apps
 import bench
 import cluster
-import durable_peers
 import peer_systems
 import plot
 
@@ -170,13 +168,13 @@ def show(rows: bench.Rows, whole: bool) -> None:
                  for name in rows.results])
     lines = [line for line in lines_of(rows) if whole or line.ours or line.peer]
     bench.table("Beside peers; floor: two round trips of empty packets, on disk also one sync", HEAD, [line.cells() for line in lines])
-    bench.save("peers", rows, {"table": [dict(zip(("what", "target", "maroon", "peer", "peer_figure", "peer_ratio", "floor",
-                                                   "floor_ratio", "verdict"), line.cells())) for line in lines]})
-    (bench.OUT / "peers.md").write_text(markdown(lines))
-    plot.bars(bench.OUT / "peers.svg", "maroon's time as a share of the peer's", "1: as fast as the peer; less is faster",
+    bench.save("engine", rows, {"table": [dict(zip(("what", "target", "maroon", "peer", "peer_figure", "peer_ratio", "floor",
+                                                    "floor_ratio", "verdict"), line.cells())) for line in lines]})
+    (bench.OUT / "engine.md").write_text(markdown(lines))
+    plot.bars(bench.OUT / "engine.svg", "maroon's time as a share of the peer's", "1: as fast as the peer; less is faster",
               [(f"{line.comparison.what}: {line.comparison.peer.split(',')[0]}", line.time_share) for line in lines])
     curves = bench.curves(rows, [name for name in rows.results if ALONE in name])
-    plot.lines(bench.OUT / "peers_latency.svg", "Latency, one in flight", "share of transactions", "us",
+    plot.lines(bench.OUT / "engine_latency.svg", "Latency, one in flight", "share of transactions", "us",
                {name.replace(f", {ALONE}", ""): curve for name, curve in curves.items()}, True, True, bench.NINES)
 
 
@@ -280,7 +278,6 @@ SYSTEMS: dict[str, Callable[[int], Results]] = {
     "PostgreSQL": postgres, "etcd": etcd,
     **{f"{name}, {between}, orders": functools.partial(run, between)
        for between in (LOCAL, NETWORK) for name, run in (("maroon", maroon_orders), ("Redis", redis_orders))},
-    "maroon, steps": durable_peers.maroon, "Restate, steps": durable_peers.restate, "DBOS, steps": durable_peers.dbos,
 }
 
 
@@ -306,8 +303,5 @@ def measure(repeat: int, seconds: int, wanted: str) -> bench.Rows:
     return rows
 
 
-def peers(options: argparse.Namespace) -> None:
-    if not options.cluster:
-        bench.not_measured("peers", "needs root and processes in namespaces")
-        return
-    show(measure(options.repeat, options.seconds or (1 if options.quick else 2), options.rows or ""), not options.rows)
+def compare(options: argparse.Namespace, wanted: str = "") -> None:
+    show(measure(options.repeat, options.seconds or (1 if options.quick else 2), wanted), not wanted)

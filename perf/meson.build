@@ -15,6 +15,7 @@ perf_tpcc = executable('perf-tpcc', 'tpcc/driver.c', 'tpcc/generator.c', 'tpcc/r
   libpq_dep.found() ? 'tpcc/transport_postgres.c' : [], 'histogram.c', 'stream.c', c_args: libpq_dep.found() ? '-DPERF_LIBPQ' : [],
   include_directories: root_inc, link_with: maroon_lib, dependencies: [gnutls_dep, libpq_dep])
 executable('bench-journal', 'bench_journal.c', include_directories: root_inc, dependencies: journal_dep)
+alias_target('bench-programs', maroon_node, maroon_gateway, maroonctl_exe, protoc_gen_maroon, maroon_perf_probe, maroon_perf_net, perf_tpcc)
 
 if not build_tests
   subdir_done()

@@ -1,5 +1,6 @@
 /* HTTP with keep-alive: the floor's server, which answers a constant as fast as the library can,
- * and a client that keeps `flight` connections busy with one request each.
+ * and a client that keeps `flight` connections busy with one request each. The server counts its
+ * responses, reports the count at /calls, and uses TLS with --certificate=FILE and --key=FILE.
  *
  * With --keys=N the client replaces each run of # in the body with a random number below N. With
  * --expect=TEXT it fails unless every response has status 200 and contains TEXT, in which a run of #
@@ -12,6 +13,7 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -23,6 +25,7 @@
 
 #include "perf/clock.h"
 #include "perf/http2_client.h"
+#include <gnutls/gnutls.h>
 #include <microhttpd.h>
 
 #define CONNECTIONS_MAX 256
@@ -31,11 +34,22 @@
 
 /* ---- server ---- */
 
+static enum MHD_Result report_calls(struct MHD_Connection *connection, uint64_t calls) {
+    char text[24];
+    int length = snprintf(text, sizeof text, "%" PRIu64, calls);
+    struct MHD_Response *response =
+        MHD_create_response_from_buffer((size_t)length, text, MHD_RESPMEM_MUST_COPY);
+    enum MHD_Result result = MHD_queue_response(connection, MHD_HTTP_OK, response);
+    MHD_destroy_response(response);
+    return result;
+}
+
 static enum MHD_Result answer(void *context, struct MHD_Connection *connection, const char *url,
                               const char *method, const char *version, const char *upload,
                               size_t *upload_bytes, void **state) {
     static char began;
-    (void)url, (void)method, (void)version, (void)upload;
+    static uint64_t calls;
+    (void)method, (void)version, (void)upload;
     if (!*state) {
         *state = &began;
         return MHD_YES;
@@ -44,7 +58,19 @@ static enum MHD_Result answer(void *context, struct MHD_Connection *connection, 
         *upload_bytes = 0;
         return MHD_YES;
     }
+    if (!strcmp(url, "/calls"))
+        return report_calls(connection, calls);
+    calls++;
     return MHD_queue_response(connection, MHD_HTTP_OK, context);
+}
+
+/* Returns the content of the file that this option names, or NULL without the option. */
+static void *read_pem(const char *option) {
+    const char *path = probe_text(option, NULL);
+    gnutls_datum_t content = {0};
+    if (path && gnutls_load_file(path, &content))
+        probe_die("cannot read --%s=%s", option, path);
+    return content.data;
 }
 
 int probe_http_floor(void) {
@@ -52,16 +78,24 @@ int probe_http_floor(void) {
     uint16_t port = (uint16_t)probe_number("port", 5900);
     uint64_t seconds = probe_number("seconds", 60);
     unsigned poller = probe_number("epoll", 0) ? MHD_USE_EPOLL : MHD_USE_POLL;
+    void *certificate = read_pem("certificate"), *key = read_pem("key");
+    struct MHD_OptionItem tls[] = {
+        {certificate ? MHD_OPTION_HTTPS_MEM_CERT : MHD_OPTION_END, 0, certificate},
+        {MHD_OPTION_HTTPS_MEM_KEY, 0, key},
+        {MHD_OPTION_END, 0, NULL}};
     probe_options_end();
     struct MHD_Response *response =
         MHD_create_response_from_buffer(sizeof text - 1, text, MHD_RESPMEM_PERSISTENT);
-    struct MHD_Daemon *daemon = MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD | poller, port,
-                                                 NULL, NULL, answer, response, MHD_OPTION_END);
+    struct MHD_Daemon *daemon =
+        MHD_start_daemon(MHD_USE_INTERNAL_POLLING_THREAD | poller | (certificate ? MHD_USE_TLS : 0),
+                         port, NULL, NULL, answer, response, MHD_OPTION_ARRAY, tls, MHD_OPTION_END);
     if (!daemon || !response)
         probe_die("port %u cannot be bound", port);
     MHD_add_response_header(response, "content-type", "application/json");
     sleep((unsigned)seconds);
     MHD_stop_daemon(daemon);
+    gnutls_free(certificate);
+    gnutls_free(key);
     MHD_destroy_response(response);
     return 0;
 }

@@ -68,7 +68,8 @@ class Site(cluster.Cluster):
             self.ca = str(self.tls[0])
             names = ",".join(f"IP:{network.SUBNET}.{number}" for number in range(1, HOSTS_MAX))
             subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=site",
-                            "-addext", f"subjectAltName={names}", "-out", self.ca, "-keyout", self.tls[1]], check=True, capture_output=True)
+                            "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE",
+                            "-out", self.ca, "-keyout", self.tls[1]], check=True, capture_output=True)
         return self
 
     def stop(self) -> None:

@@ -6,19 +6,25 @@ import io
 import json
 import pathlib
 import shutil
+import socket
+import subprocess
 import sys
 import tempfile
 import types
 import unittest
 import xml.etree.ElementTree as xml
+from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import bench  # noqa: E402
 import check  # noqa: E402
+import engine_peers  # noqa: E402
 import machine  # noqa: E402
 import peers  # noqa: E402
 import plot  # noqa: E402
 import targets  # noqa: E402
+from lib import http, tls  # noqa: E402
+from lib.process import wait_until  # noqa: E402
 
 PROBE = None
 BUDGET = {"total": 1000, "functions": {"great": 500, "middle": 100, "small": 20}}
@@ -171,10 +177,10 @@ def most(per_s):
     return {"per_s": per_s, **alone(1000)}
 
 
-TRIPS = f"{peers.cluster.TRIPS}, network"
+TRIPS = f"{engine_peers.cluster.TRIPS}, network"
 
 
-class Peers(unittest.TestCase):
+class EnginePeers(unittest.TestCase):
     """The comparison, with systems that answer at once."""
     MAROON = {TRIPS: alone(10), "maroon, network, memory, one in flight": alone(30),
               "maroon, network, memory, 64 B": most(900000)}
@@ -184,22 +190,22 @@ class Peers(unittest.TestCase):
 
     def setUp(self):
         self.directory = tempfile.TemporaryDirectory()
-        self.kept = bench.OUT, peers.SYSTEMS
+        self.kept = bench.OUT, engine_peers.SYSTEMS
         bench.OUT = pathlib.Path(self.directory.name) / "out"
         bench.missing.clear()
 
     def tearDown(self):
-        bench.OUT, peers.SYSTEMS = self.kept
+        bench.OUT, engine_peers.SYSTEMS = self.kept
         self.directory.cleanup()
         bench.missing.clear()
 
     def measure(self, repeat=1, **systems):
         """The lines of the table by their name and peer, and what was said to be missing."""
-        peers.SYSTEMS = systems
-        options = types.SimpleNamespace(cluster=True, repeat=repeat, quick=True, seconds=None, rows=None)
+        engine_peers.SYSTEMS = systems
+        options = types.SimpleNamespace(cluster=True, repeat=repeat, quick=True, seconds=None, rows="engine")
         with contextlib.redirect_stdout(io.StringIO()), contextlib.redirect_stderr(io.StringIO()) as err:
             peers.peers(options)
-        saved = json.loads((bench.OUT / "peers.json").read_text())
+        saved = json.loads((bench.OUT / "engine.json").read_text())
         return {(line["what"], line["peer"]): line for line in saved["table"]}, err.getvalue()
 
     def test_the_fastest_way_to_use_a_peer_counts(self):
@@ -231,7 +237,7 @@ class Peers(unittest.TestCase):
 
     def test_what_is_missing_is_said_and_counts(self):
         def absent(seconds):
-            raise peers.peer_systems.NotInstalled("there is no redis-server")
+            raise engine_peers.peer_systems.NotInstalled("there is no redis-server")
 
         def fails(seconds):
             raise AssertionError("no standby")
@@ -243,10 +249,90 @@ class Peers(unittest.TestCase):
 
     def test_the_table_is_markdown_and_the_plots_are_whole(self):
         self.measure(maroon=lambda seconds: self.MAROON, redis=lambda seconds: self.REDIS)
-        rows = (bench.OUT / "peers.md").read_text().splitlines()
-        self.assertEqual({row.count("|") for row in rows}, {len(peers.HEAD) + 1})
-        for name in ("peers.svg", "peers_latency.svg"):
+        rows = (bench.OUT / "engine.md").read_text().splitlines()
+        self.assertEqual({row.count("|") for row in rows}, {len(engine_peers.HEAD) + 1})
+        for name in ("engine.svg", "engine_latency.svg"):
             xml.parse(bench.OUT / name)
+
+
+class Peers(unittest.TestCase):
+    """The comparison of applications, with systems that return fixed results."""
+
+    def setUp(self):
+        self.enterContext(mock.patch.object(bench, "OUT", pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))))
+        self.enterContext(mock.patch.object(bench, "missing", []))
+        self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+        self.printed = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+    @staticmethod
+    def system(per_s, p50_us):
+        """Its best median is `per_s`, or half of that with security."""
+        def run(seconds, secure, quick, repeat):
+            for factor in (9, 1, 0.9):
+                yield "64 connections", most(per_s * factor / (2 if secure else 1))
+                yield "256 connections", most(per_s / 4)
+                yield "one connection", alone(p50_us * factor)
+        return run
+
+    def measure(self, group="workflow", security="both", **systems):
+        if group == "workflow":
+            systems = {"maroon": self.system(1000, 10), "Restate": self.system(100, 40), "DBOS": self.system(2000, 20), **systems}
+        with mock.patch.dict(peers.GROUPS[group].systems, systems):
+            peers.peers(types.SimpleNamespace(cluster=True, repeat=3, quick=True, seconds=None, rows=group, security=security))
+        return json.loads((bench.OUT / "peers.json").read_text())["table"]
+
+    def test_ratios_and_verdicts(self):
+        rows = self.measure()
+        self.assertEqual([(row["peer_ratio"], row["verdict"]) for row in rows],
+                         [(10, "met"), (0.25, "met"), (0.5, "missed"), (0.5, "missed")] * 2)
+        self.assertEqual([(row["security"], row["maroon"]) for row in rows[::4]], [("off", 1000), ("on", 500)])
+        self.assertIn("| Workflow: throughput | on | 500/s | Restate 50/s | 10.00 | >= 10 | met |", (bench.OUT / "peers.md").read_text())
+
+    def test_an_absolute_target(self):
+        for count, verdict in ((4000, "met"), (4001, "missed")):
+            rows = self.measure("json", maroon=lambda *_: [("worst", {"instructions": count})])
+            self.assertEqual([row["verdict"] for row in rows], [verdict])
+
+    def test_a_row_is_printed_before_the_next_system_starts(self):
+        seen = []
+        self.measure(security="off", DBOS=lambda *_: seen.append(self.printed.getvalue()) or [])
+        self.assertIn("Restate 100/s", seen[0])
+
+    def test_a_failed_final_check_discards_the_figures(self):
+        def loses_a_write(*arguments):
+            yield from self.system(100, 40)(*arguments)
+            peers.counter_peers.check_sum(9, 10)
+        rows = self.measure(security="off", Restate=loses_a_write)
+        self.assertEqual([row["verdict"] for row in rows], ["not measured"] * 2 + ["missed"] * 2)
+        self.assertEqual(bench.missing, ["workflow, security off, Restate"])
+
+    def test_the_chart_shows_lower_latency_as_better(self):
+        self.measure(security="off")
+        self.assertEqual([part.text for part in xml.parse(bench.OUT / "peers.svg").getroot()
+                          if part.get("font-weight") == "600" and part.text.endswith("×")], ["10.0×", "4.0×", "0.50×", "2.0×"])
+
+    def test_selection(self):
+        self.assertNotIn("engine", peers.select(None)[0])
+        self.assertEqual(peers.select("json,engine"), (["json", "engine"], ""))
+        self.assertEqual(peers.select("network, orders"), (["engine"], "network, orders"))
+        self.assertEqual(peers.select("steps")[0], ["workflow"])
+        self.assertRaises(SystemExit, peers.select, "countre")
+
+
+class HttpProbe(unittest.TestCase):
+    def test_client_and_mock_agree_over_tls(self):
+        directory = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        certificate, key = tls.make_certificate(directory, "mock")
+        with socket.create_server(("127.0.0.1", 0)) as unused:
+            port = unused.getsockname()[1]
+        server = self.enterContext(subprocess.Popen([PROBE, "http-floor", f"--port={port}", f"--certificate={certificate}", f"--key={key}"]))
+        self.addCleanup(server.kill)
+
+        def calls():
+            return http.request(f"127.0.0.1:{port}", "/calls", tls=http.Tls(tls.client_context(certificate), "localhost")).body
+        wait_until(calls, 60, "the mock responds")
+        result = bench.probe(PROBE, "http", port=port, ca=certificate, flight=4, keys=50, sum='"balance":"')
+        self.assertEqual((result["answered"], result["sum"], calls()), (50, 5000, b"50"))
 
 
 class Lines(unittest.TestCase):

@@ -1,27 +1,20 @@
-// A call of `count` durable steps with DBOS, over HTTP on PORT. DATABASE: where PostgreSQL is.
-import http from "node:http";
+// Serves the workflow with DBOS on PORT. DATABASE is the URL of PostgreSQL.
 import { DBOS } from "@dbos-inc/dbos-sdk";
+import { readJson, tls, transport, workflow } from "./shared.mjs";
 
 const run = DBOS.registerWorkflow(
-  async (count) => {
-    for (let step = 0; step < count; step++) await DBOS.runStep(async () => step, { name: "step" });
-    return { count };
-  },
+  (order) => workflow(order, DBOS.workflowID, (name, action) => DBOS.runStep(action, { name }), (ms) => DBOS.sleep(ms)),
   { name: "run" },
 );
 
-DBOS.setConfig({ name: "steps", systemDatabaseUrl: process.env.DATABASE, logLevel: "error" });
+DBOS.setConfig({ name: "workflow", systemDatabaseUrl: process.env.DATABASE, logLevel: "error", enableOTLP: false });
 await DBOS.launch();
 
-http
-  .createServer(async (request, response) => {
-    const pieces = [];
-    for await (const piece of request) pieces.push(piece);
-    try {
-      const answer = JSON.stringify(await run(JSON.parse(Buffer.concat(pieces)).count));
-      response.writeHead(200, { "content-type": "application/json", "content-length": answer.length }).end(answer);
-    } catch (error) {
-      response.writeHead(500).end(String(error));
-    }
+transport
+  .createServer(tls || {}, async (request, response) => {
+    const [status, body] = await readJson(request)
+      .then((order) => run(order))
+      .then((summary) => [200, JSON.stringify(summary)], (error) => [500, String(error)]);
+    response.writeHead(status, { "content-type": "application/json", "content-length": Buffer.byteLength(body) }).end(body);
   })
   .listen(Number(process.env.PORT));

@@ -1,4 +1,4 @@
-// A call of `count` durable steps, for a Restate server. PORT: where the server reaches it.
+// Serves the workflow to a Restate server on PORT.
 // Node before 22 lacks it, and the SDK needs it.
 Promise.withResolvers ??= function () {
   let resolve, reject;
@@ -6,16 +6,17 @@ Promise.withResolvers ??= function () {
   return { promise, resolve, reject };
 };
 
+import http2 from "node:http2";
 import * as restate from "@restatedev/restate-sdk";
+import { tls, workflow } from "./shared.mjs";
 
-const steps = restate.service({
-  name: "Steps",
+const service = restate.service({
+  name: "Workflow",
   handlers: {
-    run: async (context, { count }) => {
-      for (let step = 0; step < count; step++) await context.run("step", () => step);
-      return { count };
-    },
+    run: (context, order) =>
+      workflow(order, context.request().id, (name, action) => context.run(name, action), (ms) => context.sleep(ms)),
   },
 });
 
-restate.serve({ services: [steps], port: Number(process.env.PORT) });
+const handler = restate.createEndpointHandler({ services: [service] });
+(tls ? http2.createSecureServer(tls, handler) : http2.createServer(handler)).listen(Number(process.env.PORT));
