@@ -33,10 +33,11 @@ WORKLOADS = {
     "orders": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000}),
     "orders_watched": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000, "changes-every": 200}),
     "wasm": (2000, {"app": "accounts", "flight": 256, "virtual-step-ns": 20000}),
+    "tpcc": (500, {"app": "tpcc", "flight": 128, "virtual-step-ns": 20000, "warm-up": 300}),
     "durable_calls": (1000, {"app": "steps", "flight": 64, "virtual-step-ns": 20000}),
     "json": (500, {}),
 }
-MODULES = {"accounts": "perf/accounts", "steps": "perf/durable/steps"}  # applications that run as WebAssembly
+MODULES = {"accounts": "perf/accounts", "steps": "perf/durable/steps", "tpcc": "examples/tpcc"}  # applications that run as WebAssembly
 ROOT = BUDGET.parent.parent
 ADDRESS_SPACE = 200 << 30  # valgrind has less than indexes reserve when there is no limit
 
@@ -89,6 +90,7 @@ def orderbook(probe, workdir):
 def module(probe, app, workdir):
     """The options that give the nodes this application as WebAssembly. They compile it before the measured part begins."""
     os.environ.setdefault("BUILD", str(pathlib.Path(probe).resolve().parent.parent))
+    os.environ["MAROON_COMPILERS"] = "gcc"  # a large module would start with tcc's code
     import apps
     return {"key0": f"--applications={apps.build(MODULES[app], pathlib.Path(workdir), '.wasm')}"}
 

@@ -123,6 +123,14 @@ int perf_client_submit(struct perf_client *c, uint64_t now_us, uint32_t service,
                                user, &id);
 }
 
+int perf_client_submit_system(struct perf_client *c, uint64_t now_us, uint32_t service,
+                              uint32_t method, const void *payload, uint32_t length_bytes) {
+    uint64_t id;
+    c->now_us = now_us;
+    return gateway_core_submit_system(c->core, now_us, service, method, payload, length_bytes, NULL,
+                                      &id);
+}
+
 void perf_client_flush(struct perf_client *c, uint64_t now_us) {
     c->now_us = now_us;
     gateway_core_tick(c->core, now_us);

@@ -36,6 +36,10 @@ uint32_t perf_client_poll(struct perf_client *client, uint64_t now_us);
 int perf_client_submit(struct perf_client *client, uint64_t now_us, uint32_t service,
                        uint32_t method, const void *payload, uint32_t length_bytes, void *user);
 
+/* As gateway_core_submit_system, which may call an internal method. */
+int perf_client_submit_system(struct perf_client *client, uint64_t now_us, uint32_t service,
+                              uint32_t method, const void *payload, uint32_t length_bytes);
+
 /* Sends what was submitted and what must go again. Once per pass, after the poll. */
 void perf_client_flush(struct perf_client *client, uint64_t now_us);
 

@@ -10,6 +10,7 @@
 
 #define ACCOUNT_BASE (UINT64_C(1) << 56) /* 9 bytes as a varint */
 #define DEPOSIT 1000000000
+#define TPCC_WAREHOUSE_COUNT 2
 #define SHORT_BYTES 64 /* perf/store/store.proto */
 
 static const struct {
@@ -19,7 +20,8 @@ static const struct {
             [PERF_LOAD_ORDERBOOK] = {"orderbook", "orderbook.v1.Orderbook", "Place"},
             [PERF_LOAD_STORE] = {"store", "store.v1.Store", "Put"},
             [PERF_LOAD_STRING_ACCOUNTS] = {"accounts", "accounts.v1.Accounts", "Transfer"},
-            [PERF_LOAD_STEPS] = {"steps", "steps.v1.Steps", "Wait"}};
+            [PERF_LOAD_STEPS] = {"steps", "steps.v1.Steps", "Wait"},
+            [PERF_LOAD_TPCC] = {"tpcc", TPCC_SERVICE, "NewOrder"}};
 
 static uint32_t name(const char *text) {
     return wire_name_id(text, strlen(text));
@@ -48,6 +50,7 @@ int perf_load_open(struct perf_load *l, const struct perf_load_config *config) {
     for (uint32_t i = 0; i < config->flight; i++)
         l->free[l->free_count++] = i;
     l->random = 1;
+    tpcc_generator_init(&l->tpcc, TPCC_WAREHOUSE_COUNT, TPCC_SHRINK_MAX, 1);
     l->shed.after_us = config->shed_after_us;
     bool bank = config->app == PERF_LOAD_BANK;
     l->service = name(APPS[config->app].service);
@@ -130,6 +133,14 @@ static uint32_t write_string_transfer(struct perf_load *l, uint8_t *at, uint32_t
     return length + put_field(at + length, 3, 1);
 }
 
+static uint32_t write_tpcc(struct perf_load *l, uint8_t *at, uint32_t *ret_method) {
+    struct tpcc_input input;
+    tpcc_generator_input(&l->tpcc, (uint32_t)l->submitted, &input);
+    l->rollbacks_due += input.rolls_back;
+    *ret_method = name(TPCC_METHODS[input.kind]);
+    return tpcc_record_protobuf(&input.request, at);
+}
+
 static uint32_t write_request(struct perf_load *l, uint8_t *at, uint32_t *ret_method) {
     *ret_method = l->method;
     if (l->config.app == PERF_LOAD_ECHO)
@@ -144,6 +155,8 @@ static uint32_t write_request(struct perf_load *l, uint8_t *at, uint32_t *ret_me
         return write_string_transfer(l, at, ret_method);
     if (l->config.app == PERF_LOAD_STEPS)
         return put_field(at, 1, 2);
+    if (l->config.app == PERF_LOAD_TPCC)
+        return write_tpcc(l, at, ret_method);
     if (l->submitted < PERF_LOAD_ACCOUNTS) {
         *ret_method = l->deposit;
         uint32_t length = put_field(at, 1, ACCOUNT_BASE + l->submitted);
@@ -208,7 +221,10 @@ uint32_t perf_load_take(struct perf_load *l, uint64_t now_ns) {
 }
 
 void perf_load_done(struct perf_load *l, uint32_t ticket, uint64_t now_ns, uint32_t code) {
-    if (code != MRN_CODE_OK && (code != WIRE_CODE_BEGUN || l->config.app != PERF_LOAD_STEPS)) {
+    if (code == MRN_CODE_NOT_FOUND && l->rollbacks_due) {
+        l->rollbacks_due--;
+    } else if (code != MRN_CODE_OK &&
+               (code != WIRE_CODE_BEGUN || l->config.app != PERF_LOAD_STEPS)) {
         fprintf(stderr, "transaction %llu was answered with code %u\n",
                 (unsigned long long)l->answered, code);
         exit(1);

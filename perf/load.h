@@ -20,13 +20,16 @@
 #include "gateway/core/gateway_shed.h"
 #include "perf/histogram.h"
 #include "perf/recovery.h"
+#include "perf/tpcc/generator.h"
 
 /* ORDERBOOK: examples/orderbook, which the nodes have to be given. Buyers and sellers at random
  * around one price, in PERF_LOAD_BOOKS books: probe_redis.c has the same.
  * STORE: perf/store, likewise. Keeps payloads under PERF_LOAD_ACCOUNTS keys.
  * STRING_ACCOUNTS: perf/accounts, likewise. Transfers between rows with string keys.
  * STEPS: perf/durable/steps, likewise. Durable calls that wait twice for the clock. A call counts
- * as answered when it has begun; the nodes finish it in the following epochs. */
+ * as answered when it has begun; the nodes finish it in the following epochs.
+ * TPCC: examples/tpcc, likewise. The standard mix, with reads as transactions. The caller first inserts
+ * the rows of the load's generator. */
 enum perf_load_app {
     PERF_LOAD_BANK,
     PERF_LOAD_ECHO,
@@ -34,6 +37,7 @@ enum perf_load_app {
     PERF_LOAD_STORE,
     PERF_LOAD_STRING_ACCOUNTS,
     PERF_LOAD_STEPS,
+    PERF_LOAD_TPCC,
     PERF_LOAD_APPS
 };
 
@@ -67,9 +71,11 @@ struct perf_load {
     uint32_t free_count;
     uint64_t random;
     uint32_t service, deposit, method;
+    struct tpcc_generator tpcc;
+    uint64_t rollbacks_due; /* generated, and not yet answered */
 };
 
-/* "bank", "echo", "orderbook", "store", "accounts", "steps"; PERF_LOAD_APPS when it is none of them. */
+/* "bank", "echo", "orderbook", "store", "accounts", "steps", "tpcc"; PERF_LOAD_APPS when it is none of them. */
 enum perf_load_app perf_load_app(const char *name);
 const char *perf_load_app_name(enum perf_load_app app);
 

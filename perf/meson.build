@@ -1,7 +1,8 @@
 # maroon-perf: measurements. The probe measures, bench.py repeats, compares and draws (see README.md here).
 perf_jansson_dep = dependency('jansson', include_type: 'system')
 perf_link_args = export_api + ['-Wl,--wrap=clock_gettime'] # virtual time for counting instructions: clock.h
-perf_sources = ['probe.c', 'probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
+tpcc_sources = files('tpcc/generator.c', 'tpcc/record.c')
+perf_sources = ['probe.c', 'probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', tpcc_sources, 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
 perf_deps = [config_dep, stages_dep, gateway_core_dep, runtime_dep, sodium_dep, perf_jansson_dep, microhttpd_dep, gnutls_dep, nghttp2_dep, uring_dep, dependency('threads')]
 
 # The cluster on one thread without DPDK: fabric.h.
@@ -11,7 +12,7 @@ maroon_perf_probe = executable('maroon-perf-probe', perf_sources + ['fabric_memo
 maroon_perf_net = executable('maroon-perf-net', perf_sources + ['fabric_ring.c', 'probe_net.c', 'probe_client.c', 'probe_echo.c'],
   c_args: '-DPERF_NET', include_directories: root_inc, dependencies: perf_deps + [net_dep, net_config_dep, transcode_dep], link_args: perf_link_args)
 executable('perf-reads', 'reads.c', include_directories: root_inc, link_with: maroon_lib)
-perf_tpcc = executable('perf-tpcc', 'tpcc/driver.c', 'tpcc/generator.c', 'tpcc/record.c', 'tpcc/transport_client.c', 'tpcc/transport_http.c',
+perf_tpcc = executable('perf-tpcc', 'tpcc/driver.c', tpcc_sources, 'tpcc/transport_client.c', 'tpcc/transport_http.c',
   libpq_dep.found() ? 'tpcc/transport_postgres.c' : [], 'histogram.c', 'stream.c', c_args: libpq_dep.found() ? '-DPERF_LIBPQ' : [],
   include_directories: root_inc, link_with: maroon_lib, dependencies: [gnutls_dep, libpq_dep])
 executable('bench-journal', 'bench_journal.c', include_directories: root_inc, dependencies: journal_dep)
@@ -22,7 +23,7 @@ if not build_tests
 endif
 
 # What figures go through.
-test('perf_measure', executable('test_perf_measure', 'test_measure.c', 'histogram.c', 'load.c', 'recovery.c', 'clock.c', include_directories: root_inc,
+test('perf_measure', executable('test_perf_measure', 'test_measure.c', 'histogram.c', 'load.c', tpcc_sources, 'recovery.c', 'clock.c', include_directories: root_inc,
   implicit_include_directories: false, link_args: '-Wl,--wrap=clock_gettime',
   dependencies: [proto_dep, perf_jansson_dep, dependency('cmocka'), cc.find_library('m')]), suite: 'unit')
 
@@ -37,6 +38,11 @@ if get_option('buildtype') == 'release' and get_option('b_sanitize') == 'none' a
   test('perf_watches', find_program('python3'), args: files('test_watches.py'), suite: ['perf', 'long'], timeout: 300,
     env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()},
     depends: [maroon_perf_probe, maroon_node, maroon_gateway, maroonctl_exe, protoc_gen_maroon])
+  if libpq_dep.found()
+    test('perf_tpcc', find_program('python3'), args: files('test_tpcc.py'), suite: ['perf', 'long'], timeout: 600,
+      env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()},
+      depends: [perf_tpcc, maroon_node, maroon_gateway, maroonctl_exe, protoc_gen_maroon])
+  endif
   test('perf_user_path', find_program('python3'), args: files('test_user_path.py'), suite: ['perf', 'long'], timeout: 300,
     env: {'PYTHONDONTWRITEBYTECODE': '1', 'BUILD': meson.project_build_root()},
     depends: [maroon_perf_probe, maroon_node, maroon_gateway, maroonctl_exe, protoc_gen_maroon])

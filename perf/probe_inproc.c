@@ -11,6 +11,7 @@
 #include "perf/load.h"
 #include "perf/stalls.h"
 #include "proto/packet_cipher.h"
+#include <maroon/code.h>
 #include <maroon/error.h>
 #include <sodium.h>
 
@@ -20,6 +21,7 @@ struct run {
     struct perf_cluster *cluster;
     struct perf_load load;
     uint32_t gateway_count, turn, answer_count;
+    uint32_t rows_in_flight; /* of TPC-C's initial database */
     uint64_t step_ns, window_count, window_at, window_cpu_ns;
     json_t *windows; /* CPU ns of a transaction, one for each part of the run */
     struct {
@@ -165,6 +167,33 @@ static void open_ranges(struct run *run, uint64_t count) {
     }
 }
 
+static void await_rows(struct run *run) {
+    while (run->answer_count < run->rows_in_flight) {
+        uint64_t now_us = perf_clock_ns() / 1000;
+        perf_cluster_send(run->cluster, now_us);
+        perf_cluster_nodes(run->cluster, now_us);
+        perf_clock_advance(run->step_ns);
+    }
+    for (uint32_t i = 0; i < run->answer_count; i++)
+        if (run->answers[i].code != MRN_CODE_OK)
+            probe_die("inserting a TPC-C row failed with code %u", run->answers[i].code);
+    run->answer_count = run->rows_in_flight = 0;
+}
+
+static void insert_row(void *context, enum tpcc_table table, const struct tpcc_record *row) {
+    static const char method[] = "Seed";
+    struct run *run = context;
+    uint8_t request[TPCC_ENCODED_MAX_BYTES];
+    uint32_t length = tpcc_record_nested(row, table + 1, request);
+    int error = perf_client_submit_system(perf_cluster_client(run->cluster, 0),
+                                          perf_clock_ns() / 1000, run->load.service,
+                                          wire_name_id(method, sizeof method - 1), request, length);
+    if (error)
+        probe_die("submit: %s", mrn_error_text(error));
+    if (++run->rows_in_flight == run->load.config.flight)
+        await_rows(run);
+}
+
 int probe_inproc(void) {
     static struct run run;
     static char keys[16][512];
@@ -228,6 +257,10 @@ int probe_inproc(void) {
     open_ranges(&run, ranges);
     if (perf_load_open(&run.load, &load))
         probe_die("no memory");
+    if (load.app == PERF_LOAD_TPCC) {
+        tpcc_generator_populate(&run.load.tpcc, insert_row, &run);
+        await_rows(&run);
+    }
     run.load.recovery.stall_ns = stall_ns;
     while (run.load.answered < run.load.config.warm_up)
         pass(&run);

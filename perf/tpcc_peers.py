@@ -61,7 +61,11 @@ def scratch() -> pathlib.Path:
 
 @functools.cache
 def module() -> pathlib.Path:
-    return apps.build("examples/tpcc", scratch(), ".wasm")
+    """Also compiles the module into maroon/code beside it, as each node would otherwise do in the background."""
+    built = apps.build("examples/tpcc", scratch(), ".wasm")
+    subprocess.run([bench.BUILD / "maroonctl", "app", "sandbox", built], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True,
+                   env={**os.environ, "XDG_CACHE_HOME": str(built.parent), "MAROON_COMPILERS": "gcc,clang"})
+    return built
 
 
 @functools.cache
@@ -140,6 +144,8 @@ class Maroon(Database):
         with concurrent.futures.ThreadPoolExecutor() as pool:
             built, files = pool.submit(module), pool.submit(population, scale)
             site.start_maroon({"state-bytes": STATE_BYTES_BASE + STATE_BYTES_PER_WAREHOUSE * scale.warehouses}, {"http-import": "on"})
+        for node in site.nodes:
+            shutil.copytree(built.result().parent / "maroon/code", site.workdir / f"{node.name}.data/code", dirs_exist_ok=True)
         site.deploy(built.result(), "tpcc.v1.Tpcc")
         in_parallel(self.load, files.result())
         site.wait_equal(120)

@@ -21,6 +21,7 @@ LOADS: tuple[tuple[int, dict[str, object]], ...] = (  # transactions; options of
     (100000, {"flight": 256, "app": "store", "size": 64, "applications": ("perf/store", ".so")}),
     (50000, {"flight": 128, "app": "store", "size": 1024, "applications": ("perf/store", ".so")}),
     (50000, {"flight": 256, "app": "orderbook", "applications": ("examples/orderbook", ".wasm")}),
+    (20000, {"flight": 128, "app": "tpcc", "applications": ("examples/tpcc", ".wasm")}),
 )
 
 

@@ -324,6 +324,14 @@ enum mrn_code tpcc_seed(const struct tpcc_seed_request *request,
         tpcc_district_insert(&rows.district);
     if (rows.has_customer)
         tpcc_customer_insert(&rows.customer);
+    if (rows.has_history)
+        tpcc_history_insert(&rows.history);
+    if (rows.has_order)
+        tpcc_order_insert(&rows.order);
+    if (rows.has_new_order)
+        tpcc_new_order_insert(&rows.new_order);
+    if (rows.has_order_line)
+        tpcc_order_line_insert(&rows.order_line);
     if (rows.has_item)
         tpcc_item_insert(&rows.item);
     if (rows.has_stock)

@@ -15,6 +15,7 @@
 #define TPCC_SHRINK_MAX 100
 #define TPCC_DECK 100
 
+/* In the order of the fields of SeedRequest. */
 enum tpcc_table {
     TPCC_WAREHOUSES,
     TPCC_DISTRICTS,

@@ -55,6 +55,12 @@ uint32_t tpcc_record_protobuf(const struct tpcc_record *record, uint8_t *ret_byt
     return (uint32_t)(at - ret_bytes);
 }
 
+uint32_t tpcc_record_nested(const struct tpcc_record *record, uint32_t number, uint8_t *ret_bytes) {
+    uint8_t inner[TPCC_ENCODED_MAX_BYTES];
+    uint32_t inner_bytes = tpcc_record_protobuf(record, inner);
+    return (uint32_t)(put_delimited(ret_bytes, number, inner, inner_bytes) - ret_bytes);
+}
+
 char *tpcc_put_decimal(char *at, int64_t number) {
     char digits[20];
     uint32_t count = 0;

@@ -5,7 +5,7 @@
  *
  * Threads: no shared state.
  * Ownership: names are borrowed, and values are copied.
- * Errors: none. Each encoder needs TPCC_ENCODED_MAX_BYTES, and returns the length without adding a NUL. */
+ * Errors: none. Each encoder needs TPCC_ENCODED_MAX_BYTES, and returns the length. */
 #ifndef MAROON_PERF_TPCC_RECORD_H
 #define MAROON_PERF_TPCC_RECORD_H
 
@@ -41,6 +41,9 @@ void tpcc_record_text(struct tpcc_record *record, const char *name, const char *
 uint32_t tpcc_record_protobuf(const struct tpcc_record *record, uint8_t *ret_bytes);
 uint32_t tpcc_record_json(const struct tpcc_record *record, char *ret_text);
 uint32_t tpcc_record_csv(const struct tpcc_record *record, char *ret_text);
+
+/* Encodes a protobuf message that has the record as its field `number`. */
+uint32_t tpcc_record_nested(const struct tpcc_record *record, uint32_t number, uint8_t *ret_bytes);
 
 /* Writes a number at `at` and returns its end. The driver shares its cores with the servers, and printf costs several times as much. */
 char *tpcc_put_decimal(char *at, int64_t number);
