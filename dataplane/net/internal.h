@@ -62,6 +62,8 @@ struct net_carrier {
 
 struct rte_ring;
 
+enum net_readiness { NET_UNPOLLED = 0, NET_EMPTY, NET_READABLE };
+
 struct net_endpoint {
     struct net *net;
     struct net_endpoint_config config;
@@ -71,7 +73,7 @@ struct net_endpoint {
     struct rte_mbuf *spare[NET_BURST_COUNT]; /* UDP: buffers for the next receive */
     uint32_t spare_count;
     bool rings; /* the guard's socket becomes readable when a datagram comes */
-    bool quiet; /* UDP: net_wait has just found nothing here; the next receive need not look */
+    enum net_readiness readiness; /* UDP: as last polled; valid for one receive */
     struct net_packet fifo[NET_FIFO_COUNT];
     uint32_t fifo_head, fifo_count;
     uint32_t polls_seen; /* the net's poll_count when it last looked */
@@ -153,6 +155,8 @@ static inline uint32_t net_received_max_bytes(const struct net *net) {
 /* udp.c */
 int net_udp_open(struct net_endpoint *endpoint, char *ret_error);
 uint32_t net_udp_rx(struct net_endpoint *endpoint, struct net_packet *packets, uint32_t max_count);
+/* Polls all sockets of `lcore` in one system call. Returns whether any is readable. */
+bool net_udp_poll(struct net *net, uint32_t lcore);
 void net_udp_flush(struct net_endpoint *endpoint);
 int net_guard_open(struct net_endpoint *endpoint);
 void net_guard_rearm(struct net_endpoint *endpoint); /* what comes from now on makes it readable */

@@ -153,7 +153,9 @@ static bool waiting(struct net *net, uint32_t lcore) {
 }
 
 bool net_look(struct net *net, uint32_t lcore) {
-    bool blind = net->config.fabric == NET_FABRIC_UDP;
+    if (net->config.fabric == NET_FABRIC_UDP)
+        return net_udp_poll(net, lcore);
+    bool blind = false;
     for (uint32_t i = 0; i < net->config.endpoint_count; i++)
         blind |= net->endpoints[i].config.queue && net->endpoints[i].config.lcore == lcore;
     return blind || waiting(net, lcore);
@@ -214,7 +216,7 @@ bool net_wait(struct net *net, uint32_t lcore, uint32_t timeout_us, const int *w
     if (me->sleeper.fd >= 0)
         sleeper_end(&me->sleeper, ready > 0);
     for (nfds_t i = 0; !guards && i < sockets; i++)
-        of[i]->quiet = !fds[i].revents;
+        of[i]->readiness = fds[i].revents ? NET_READABLE : NET_EMPTY;
     if (ready > 0)
         me->sleep_us = 0;
     counters->waits++;

@@ -241,7 +241,7 @@ void net_packets_free(const struct net_packet *packets, uint32_t count);
 /* ---- idling ---- */
 
 /* Whether there may be a packet for an endpoint of `lcore`. Much shorter than to ask each endpoint, for a
- * thread that has nothing else to do. Sockets and further queues tell nobody: always true. */
+ * thread that has nothing else to do. Always true for the further queues of a DPDK port. */
 bool net_look(struct net *net, uint32_t lcore);
 
 /* Sleeps until a packet for an endpoint of `lcore` has come, an fd of `wake_fds` is readable, or

@@ -1,6 +1,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <linux/filter.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -50,19 +51,35 @@ int net_udp_open(struct net_endpoint *e, char *ret_error) {
     return 0;
 }
 
+bool net_udp_poll(struct net *net, uint32_t lcore) {
+    struct pollfd fds[NET_ENDPOINTS_MAX];
+    uint32_t count = net->config.endpoint_count;
+    for (uint32_t i = 0; i < count; i++) {
+        bool ours = net->config.endpoints[i].lcore == lcore;
+        fds[i] = (struct pollfd){.fd = ours ? net->endpoints[i].fd : -1, .events = POLLIN};
+    }
+    int ready = poll(fds, count, 0);
+    for (uint32_t i = 0; i < count; i++)
+        if (fds[i].fd >= 0)
+            net->endpoints[i].readiness = fds[i].revents || ready < 0 ? NET_READABLE : NET_EMPTY;
+    return ready != 0;
+}
+
 uint32_t net_udp_rx(struct net_endpoint *e, struct net_packet *packets, uint32_t max_count) {
     struct mmsghdr messages[NET_BURST_COUNT];
     struct iovec vectors[NET_BURST_COUNT];
     struct sockaddr_in sources[NET_BURST_COUNT];
-    if (e->quiet) {
-        e->quiet = false;
-        return 0;
-    }
     if (e->config.queue && !e->joined) { /* if it fails the first socket keeps all senders */
         char error[NET_TEXT_BYTES];
         e->joined = true;
         (void)net_udp_open(e, error);
     }
+    if (e->readiness == NET_UNPOLLED)
+        (void)net_udp_poll(e->net, e->config.lcore);
+    bool readable = e->readiness == NET_READABLE;
+    e->readiness = NET_UNPOLLED;
+    if (!readable)
+        return 0;
     if (e->spare_count < NET_BURST_COUNT &&
         rte_pktmbuf_alloc_bulk(e->net->pool, e->spare + e->spare_count,
                                NET_BURST_COUNT - e->spare_count) == 0)
