@@ -241,13 +241,11 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
         if (!sleep_us)
             return look_out(g, guest);
     }
-    int fds[1 + sizeof guest->fds / sizeof guest->fds[0]] = {g->sleeper.fd};
-    if (guest)
-        memcpy(fds + 1, guest->fds, sizeof guest->fds);
+    const int fds[] = {g->sleeper.fd, guest ? guest->fd : -1};
     bool woken = false;
     sleeper_begin(&g->sleeper);
     if (!has_news(g, guest) && !port_has_work(&g->port))
-        woken = net_wait(g->net, 0, sleep_us, fds, guest ? sizeof fds / sizeof fds[0] : 1);
+        woken = net_wait(g->net, 0, sleep_us, fds, 2);
     sleeper_end(&g->sleeper, woken);
     return 0;
 }
@@ -310,9 +308,8 @@ static void *run(void *argument) {
     (void)net_thread_enter();
     while (!closing) {
         const struct gateway_guest *guest = atomic_load(&g->guest);
-        if (guest)
-            guest->run();
-        idle = pass(g) || (guest && guest->has_work()) ? 0 : idle + 1;
+        bool served = guest && guest->run();
+        idle = pass(g) || served || (guest && guest->has_work()) ? 0 : idle + 1;
         if (!idle && !g->config.busy && g->now_us - turn_us >= TURN_US) {
             sched_yield(); /* the nodes may share this core */
             turn_us = g->now_us;

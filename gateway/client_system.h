@@ -54,9 +54,9 @@ void gateway_on_begun(struct mrn_gateway *gateway, void (*begun)(void *user), vo
 /* Work of the program that the library's thread does between its passes, so that calls need no change of threads.
  * Neither function may block. */
 struct gateway_guest {
-    int fds[3]; /* one is readable: there is work; -1: unused */
-    void (*run)(void);
-    bool (*has_work)(void); /* of which `fds` do not tell */
+    int fd;                 /* readable when there is work */
+    bool (*run)(void);      /* returns whether there was any */
+    bool (*has_work)(void); /* of which `fd` does not tell */
 };
 
 /* Once; `guest` lives until the gateway has stopped. */

@@ -208,8 +208,8 @@ static bool set_paused(bool paused) {
         if (l->socket < 0 || l->watched != paused)
             continue;
         if (paused)
-            loop_unwatch_listener(l->socket);
-        l->watched = !paused && loop_watch_listener(l->socket, &l->watcher);
+            loop_unwatch(l->socket);
+        l->watched = !paused && loop_watch(l->socket, &l->watcher, EPOLLIN);
         done &= l->watched != paused;
     }
     all.paused = paused || !done;

@@ -65,7 +65,8 @@ static const char *reason_of(unsigned status) {
     case 426: return "UPGRADE_REQUIRED";
     case 429: return "RATE_LIMITED";
     case 431: return "HEADERS_TOO_LARGE";
-    case 501: return "UNSUPPORTED";
+    case 501:
+    case 505: return "UNSUPPORTED";
     case 503: return "NOT_AVAILABLE";
     default: return status < 500 ? "INVALID_REQUEST" : "INTERNAL"; /* all other statuses */
     }
@@ -91,12 +92,8 @@ bool server_may_have_sent(const struct request *r) {
 
 /* In every answer: printf would take longer than the header does. */
 static void add_number(struct request *r, const char *name, uint64_t number) {
-    char text[24], *at = text + sizeof text;
-    *--at = 0;
-    do
-        *--at = (char)('0' + number % 10);
-    while (number /= 10);
-    server_header(r, name, at);
+    char text[RESPONSE_NUMBER_BYTES];
+    server_header(r, name, response_number(number, text));
 }
 
 void server_add_id(struct request *r) {

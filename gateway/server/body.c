@@ -53,6 +53,14 @@ void server_charge_response(struct request *r) {
     buffers_force(&r->response_charge, r->response.body_bytes);
 }
 
+bool server_next_piece(struct request *r) {
+    buffers_release(&r->response_charge);
+    free(r->response.body);
+    r->response.body = NULL;
+    r->response.body_bytes = 0;
+    return r->response.stream->next(r);
+}
+
 bool server_body_fits(struct request *r, uint64_t length_bytes) {
     if (length_bytes > r->body_max && is_json(r))
         r->body_max = server_json_max_bytes(server_limits(r->server).transaction_bytes);
@@ -133,11 +141,6 @@ void server_refuse_too_large(struct request *r) {
              "; send less, or raise it with `maroonctl set max-transaction-bytes`",
              limit_bytes);
     server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, 413, text);
-}
-
-void server_refuse_long_head(struct request *r) {
-    server_refuse(r, MRN_CODE_UNKNOWN, 431,
-                  "the path, the headers or the cookies of the request are too long or too many");
 }
 
 static void refuse_long_json(struct request *r) {

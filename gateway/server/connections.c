@@ -3,14 +3,11 @@
 #include <assert.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <stdlib.h>
 #include <string.h>
-#include <sys/epoll.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
 
 #include "common/clock.h"
-#include "common/hangup.h"
 #include "common/log.h"
 #include "gateway/server/limits.h"
 
@@ -18,7 +15,6 @@
 #define YOUNG_MS 2000        /* a request may be on its way */
 #define YOUNG_AT_END_MS 100
 #define UNSENT_BYTES 32768
-#define HANGUPS_MAX 256 /* at once; epoll goes round */
 
 static struct {
     uint32_t max, streaming_max, open;
@@ -29,7 +25,6 @@ static struct {
     struct connection lists[CONNECTIONS_STATES]; /* heads; oldest first */
     uint32_t counts[CONNECTIONS_STATES];
     uint64_t closed;
-    int hangups; /* an epoll set of HTTP/1.1 sockets, for their ends; -1: they time out instead */
 } all;
 
 static void unlink_it(struct connection *c) {
@@ -90,13 +85,11 @@ static uint32_t counted(void) {
     return all.open - all.counts[CONNECTIONS_STREAMING];
 }
 
-uint32_t connections_start(uint32_t max, uint32_t watches_max) {
+void connections_start(uint32_t max, uint32_t watches_max) {
     all.max = fitting(max);
     all.streaming_max = fitting_streams(watches_max);
-    all.hangups = epoll_create1(EPOLL_CLOEXEC);
     for (int i = 0; i < CONNECTIONS_STATES; i++)
         all.lists[i].next = all.lists[i].previous = &all.lists[i];
-    return all.max + CONNECTIONS_RESERVE + all.streaming_max;
 }
 
 static void end(struct connection *c) {
@@ -151,9 +144,6 @@ void connections_limit_queue(const struct connection *c) {
 
 void connections_add(struct connection *c, int socket, enum connections_protocol protocol) {
     *c = (struct connection){.socket = socket, .protocol = protocol, .since_ms = clock_now_ms()};
-    if (protocol == CONNECTIONS_HTTP1)
-        (void)epoll_ctl(all.hangups, EPOLL_CTL_ADD, socket,
-                        &(struct epoll_event){.events = EPOLLRDHUP, .data.ptr = c});
     all.sockets++;
     all.by_protocol[protocol]++;
     all.open++;
@@ -172,13 +162,10 @@ void connections_remove(struct connection *c) {
     }
     all.sockets--;
     all.by_protocol[c->protocol]--;
-    if (c->protocol == CONNECTIONS_HTTP1)
-        (void)epoll_ctl(all.hangups, EPOLL_CTL_DEL, c->socket, NULL);
 }
 
 enum connections_verdict connections_move(struct connection *c, enum connections_state state) {
     enum connections_verdict verdict = CONNECTIONS_ENDED;
-    c->request = NULL;
     if (!c->ended) {
         all.stream_ended |= c->state == CONNECTIONS_STREAMING;
         unlink_it(c);
@@ -191,57 +178,14 @@ enum connections_verdict connections_move(struct connection *c, enum connections
     return verdict;
 }
 
-void connections_send(const struct connection *c, const char *text) {
-    size_t length = strlen(text);
-    ssize_t sent = c->tls ? gnutls_record_send(c->tls, text, length)
-                          : send(c->socket, text, length, MSG_DONTWAIT | MSG_NOSIGNAL);
-    if (sent != (ssize_t)length && (sent > 0 || c->tls))
-        (void)shutdown(c->socket, SHUT_RDWR); /* no response can follow a partial one */
+uint32_t connections_count(enum connections_state state) {
+    return all.counts[state];
 }
 
-void connections_suspend(struct connection *c, void *request, bool may_probe) {
-    if (c->ended || c->request)
-        return;
-    c->request = request;
-    c->may_probe = may_probe;
-}
-
-static void check_suspended(struct connection *c, uint32_t events) {
-    if (c->state == CONNECTIONS_ABANDONED)
-        return;
-    if (events & (EPOLLHUP | EPOLLERR))
-        change_state(c, CONNECTIONS_ABANDONED);
-    else if (c->state != CONNECTIONS_HALF_CLOSED)
-        change_state(c, CONNECTIONS_HALF_CLOSED);
-    else if (c->may_probe && clock_now_ms() - c->since_ms >= HANGUP_PROBE_MS) {
-        c->may_probe = false;
-        connections_send(c, "HTTP/1.1 100 Continue\r\n\r\n");
-    }
-}
-
-void connections_check_hangups(void) {
-    struct epoll_event events[HANGUPS_MAX];
-    int count = epoll_wait(all.hangups, events, HANGUPS_MAX, 0);
-    for (int i = 0; i < count; i++) {
-        struct connection *c = events[i].data.ptr;
-        if (c->request)
-            check_suspended(c, events[i].events);
-        else
-            shutdown(c->socket, SHUT_RD); /* changes nothing, but wakes libmicrohttpd */
-    }
+void connections_tick(void) {
     if ((all.counts[CONNECTIONS_HALF_CLOSED] || all.stream_ended) && counted() > all.max)
         make_room();
     all.stream_ended = false;
-}
-
-void **connections_abandoned(uint32_t *ret_count) {
-    uint32_t count = all.counts[CONNECTIONS_ABANDONED];
-    void **requests = count ? calloc(count, sizeof *requests) : NULL;
-    const struct connection *c = all.lists[CONNECTIONS_ABANDONED].next;
-    for (uint32_t i = 0; requests && i < count; i++, c = c->next)
-        requests[i] = c->request;
-    *ret_count = requests ? count : 0;
-    return requests;
 }
 
 uint32_t connections_end_idle(void) {

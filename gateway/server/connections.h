@@ -3,7 +3,7 @@
  *   opened -> IDLE -> RECEIVING -> SERVING ------------------------------> ANSWERING -> IDLE ...
  *                                     '-> HALF_CLOSED -> ABANDONED ---------'
  *
- * A suspended request becomes HALF_CLOSED when its client sends a FIN, and ABANDONED when the client
+ * A waiting request becomes HALF_CLOSED when its client sends a FIN, and ABANDONED when the client
  * is known to be gone (common/hangup.h) or its slot is needed. Abandoned requests time out at once.
  *
  * Above `max`, the oldest connection is closed from the first of these states that has one: IDLE,
@@ -21,7 +21,6 @@
 #ifndef MAROON_SERVER_CONNECTIONS_H
 #define MAROON_SERVER_CONNECTIONS_H
 
-#include <gnutls/gnutls.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -60,13 +59,10 @@ enum connections_refusal {
 struct connection {
     struct connection *next, *previous;
     int socket;
-    gnutls_session_t tls; /* of HTTP/1.1; its transport sets it */
     enum connections_protocol protocol;
     enum connections_state state;
     uint64_t since_ms;
-    bool ended;     /* it was closed here, and is in no list */
-    bool may_probe; /* cleared once the probe is sent */
-    void *request;  /* while it is suspended */
+    bool ended; /* it was closed here, and is in no list */
 };
 
 struct connections_facts {
@@ -76,9 +72,8 @@ struct connections_facts {
     uint64_t refusals[CONNECTIONS_REFUSALS];
 };
 
-/* Returns how many sockets may be open. Fewer than asked for when the system gives fewer
- * descriptors; the log says so. */
-uint32_t connections_start(uint32_t max, uint32_t watches_max);
+/* Lowers the limits, and logs that, if the system gives too few descriptors. */
+void connections_start(uint32_t max, uint32_t watches_max);
 
 /* Whether another socket may be accepted. */
 bool connections_have_space(void);
@@ -95,9 +90,6 @@ void connections_count_refusal(enum connections_refusal reason);
 const char *connections_protocol_name(enum connections_protocol protocol);
 const char *connections_refusal_name(enum connections_refusal reason);
 
-/* Sends a short text on an HTTP/1.1 connection, bypassing libmicrohttpd. */
-void connections_send(const struct connection *c, const char *text);
-
 enum connections_verdict {
     CONNECTIONS_TAKEN = 0,
     CONNECTIONS_CROWDED, /* more than `max` are served, this one included */
@@ -105,16 +97,10 @@ enum connections_verdict {
 };
 enum connections_verdict connections_move(struct connection *c, enum connections_state state);
 
-/* Records that `request` is suspended, until the connection's next move. may_probe: the client
- * speaks HTTP/1.1, so it accepts an interim response. */
-void connections_suspend(struct connection *c, void *request, bool may_probe);
+uint32_t connections_count(enum connections_state state);
 
-/* Checks for clients that have hung up; call it regularly. libmicrohttpd does not watch suspended
- * connections, and misses a FIN that arrives together with the last bytes of a request. */
-void connections_check_hangups(void);
-
-/* Returns the abandoned requests as an array that the caller frees; NULL if there are none. */
-void **connections_abandoned(uint32_t *ret_count);
+/* Closes connections that have come to exceed the limit; call it regularly. */
+void connections_tick(void);
 
 /* For the end: closes those that were idle for a moment, except HTTP/2, which says goodbye first;
  * returns how many others are left, watchers aside. */

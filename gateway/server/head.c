@@ -41,7 +41,8 @@ static const struct {
 enum head_name head_add(struct head *head, const char *name, size_t name_bytes, const char *value) {
     unsigned i = 0;
     while (i < HEAD_COUNT &&
-           (name_bytes != names[i].length || strncasecmp(name, names[i].text, name_bytes)))
+           (name_bytes != names[i].length || (*name | 32) != (*names[i].text | 32) ||
+            strncasecmp(name, names[i].text, name_bytes)))
         i++;
     if (i == HEAD_COUNT)
         return HEAD_COUNT;
@@ -56,4 +57,15 @@ bool head_type_is(const char *type, const char *wanted) {
     size_t length = strlen(wanted);
     type += strspn(type, " \t"); /* of a folded header */
     return !strncasecmp(type, wanted, length) && strchr("; \t", type[length]);
+}
+
+bool head_list_has(const char *list, size_t list_bytes, const char *word) {
+    for (size_t start = 0, at = 0; at <= list_bytes; at++) {
+        if (at < list_bytes && list[at] != ',' && list[at] != ' ' && list[at] != '\t')
+            continue;
+        if (at - start == strlen(word) && !strncasecmp(list + start, word, at - start))
+            return true;
+        start = at + 1;
+    }
+    return false;
 }

@@ -9,6 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define HEAD_TOO_LONG "the path, the headers or the cookies of the request are too long or too many"
+
 enum head_name {
     HEAD_HOST = 0,
     HEAD_ORIGIN,
@@ -57,5 +59,7 @@ static inline bool head_differs(const struct head *head, enum head_name name) {
 
 /* Whether a Content-Type value names this media type, ignoring its parameters. */
 bool head_type_is(const char *type, const char *wanted);
+/* Whether a comma-separated list has this word, ignoring case. */
+bool head_list_has(const char *list, size_t list_bytes, const char *word);
 
 #endif

@@ -1,469 +1,482 @@
 #include "gateway/server/http1.h"
 
-#include <gnutls/abstract.h>
-#include <microhttpd.h>
-#include <netinet/in.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/queue.h>
-#include <sys/socket.h>
+#include <strings.h>
+#include <sys/epoll.h>
+#include <unistd.h>
 
-#include "common/cache.h"
 #include "common/clock.h"
+#include "common/hangup.h"
 #include "gateway/client_system.h"
 #include "gateway/server/connections.h"
-#include "gateway/server/http1_streams.h"
+#include "gateway/server/http1_parser.h"
+#include "gateway/server/http1_response.h"
 #include "gateway/server/loop.h"
 #include "gateway/server/server.h"
-#include "gateway/server/tls.h"
 
-/* libmicrohttpd's memory for each connection. It zeroes half of it for each request. */
-#define HTTP1_CONNECTION_BYTES 24576
+#define READ_AHEAD_BYTES 16384 /* bounds the memory for pipelined requests */
+#define WRITE_BYTES 65536      /* of a body, copied to the link at a time */
+#define READABLE (EPOLLIN | EPOLLRDHUP)
 
-/* The request's headers, libmicrohttpd's record of each and its copy of the cookies share the connection's memory with the
- * response's headers. If those did not fit, a call would execute and its response be lost, so such a request is refused. */
-#define RECORD_BYTES 64
-#define RESPONSE_HEAD_BYTES 1536
-#define HEAD_MAX_BYTES (HTTP1_CONNECTION_BYTES / 2 - RESPONSE_HEAD_BYTES)
+enum phase { PHASE_RECEIVING = 0, PHASE_READY, PHASE_SERVING, PHASE_ANSWERING, PHASE_UPGRADED };
 
-struct daemon {
-    struct MHD_Daemon *handle;
-    uint32_t connection_count;
-    bool due; /* it must run once more, even without connections */
-};
+/* What a step of the connection leads to. */
+enum next { NEXT_STEP, NEXT_WAIT, NEXT_CLOSE };
 
 struct http1_connection {
+    struct loop_watcher watcher;
     struct connection connection;
-    struct certificate *certificate;
-    struct http1_stream *stream; /* while a streamed response is being sent */
-    uint64_t deadline_ms;        /* of the TLS handshake; 0 once that has been checked */
-    LIST_ENTRY(http1_connection) link;
+    struct link link;
+    enum phase phase;
+    uint32_t events; /* that epoll watches */
+    struct request *request;
+    struct buffer input; /* received, and not yet consumed by the parser */
+    size_t unsent_bytes; /* of response.body */
+    bool input_ended, owes_continue, probed, keeps_alive;
+    bool streaming;     /* the response's stream has not ended */
+    uint64_t active_ms; /* when a request or response last made progress */
+    struct http1_parser parser;
+    struct fields fields;
+    uint64_t deadline_ms; /* of the TLS handshake */
+    struct sockaddr_in address;
+    LIST_ENTRY(http1_connection) all_link;
 };
 
 static struct {
-    struct daemon daemons[2]; /* plain, TLS */
-    LIST_HEAD(, http1_connection) handshakes;
-    uint64_t deadline_ms; /* of the connection that was added last */
+    struct server *server;
+    LIST_HEAD(, http1_connection) connections;
 } all;
 
-/* NULL if there was no memory for it; such a connection gets no request. */
-static struct connection *connection_of(struct MHD_Connection *connection) {
-    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+static const struct transport HTTP1;
+
+static enum next wait_for(struct http1_connection *c, uint32_t events) {
+    if (events != c->events)
+        loop_rewatch(c->link.socket, &c->watcher, events);
+    c->events = events;
+    return NEXT_WAIT;
 }
 
-static struct http1_connection *http1_of(const struct request *r) {
-    return (struct http1_connection *)connection_of(r->connection);
+static void end_request(struct http1_connection *c) {
+    if (c->request)
+        server_request_free(c->request);
+    c->request = NULL;
+    c->probed = false;
+    c->parser = (struct http1_parser){0};
+    fields_free(&c->fields);
+    fields_init(&c->fields);
 }
 
-/* ---- waiting ---- */
-
-static void hold(struct request *r) {
-    atomic_store_explicit(&r->wait, REQUEST_HELD, memory_order_relaxed);
-    r->held_until_us = loop_hold();
+/* With `linger`, the client gets the last response even if it is still sending. */
+static void close_connection(struct http1_connection *c, bool linger) {
+    int socket = c->link.socket;
+    end_request(c);
+    link_close(&c->link);
+    if (c->phase != PHASE_UPGRADED)
+        loop_unwatch(socket);
+    connections_remove(&c->connection);
+    LIST_REMOVE(c, all_link);
+    free(c->input.bytes);
+    free(c);
+    if (linger)
+        accept_linger(socket);
+    else
+        close(socket);
 }
 
-static void release(struct request *r) {
-    if (r->held_until_us)
-        loop_release();
-    r->held_until_us = 0;
+static bool append(struct http1_connection *c, const char *text) {
+    return link_append(&c->link, text, strlen(text));
 }
 
-static void suspend(struct request *r) {
-    atomic_store(&r->wait, REQUEST_SUSPENDED);
-    connections_suspend(connection_of(r->connection), r, r->http_1_1);
-    MHD_suspend_connection(r->connection);
+static bool send_continue(struct http1_connection *c) {
+    bool appended = append(c, HANGUP_INTERIM);
+    c->owes_continue = false;
+    return link_seal(&c->link) && appended && link_write(&c->link);
 }
 
-static void resume(struct request *r) {
-    struct MHD_Connection *connection = r->connection;
-    switch (atomic_exchange(&r->wait, REQUEST_GOES_ON)) { /* now it may end at any time */
-    case REQUEST_HELD: loop_moved(); break;
-    case REQUEST_SUSPENDED:
-        MHD_resume_connection(connection);
-        loop_wake();
-        break;
-    case REQUEST_ORPHANED: server_request_free(r); break;
-    case REQUEST_GOES_ON: break;
+/* ---- receiving ---- */
+
+static bool open_request(struct http1_connection *c) {
+    struct fields *fields = &c->fields;
+    c->request = server_request_new(all.server, &HTTP1, c, fields_text(fields, fields->method_at),
+                                    fields_text(fields, fields->path_at));
+    if (!c->request)
+        return false;
+    c->request->tls = c->link.tls != NULL;
+    fields_index(fields, &c->request->head);
+    return true;
+}
+
+/* A client that asks first need not send what will be refused. */
+static void answer_expectation(struct http1_connection *c) {
+    struct request *r = c->request;
+    const char *expect = r->head.values[HEAD_EXPECT];
+    if (!expect || !c->parser.http_1_1 || strcasecmp(expect, "100-continue") != 0)
+        return;
+    r->too_large = !server_body_fits(r, c->parser.left_bytes);
+    c->owes_continue = !r->too_large;
+    if (r->too_large)
+        c->phase = PHASE_READY;
+}
+
+static void refuse_request(struct http1_connection *c) {
+    unsigned status = c->parser.status;
+    enum mrn_code code = status == 400   ? MRN_CODE_INVALID_ARGUMENT
+                         : status == 503 ? MRN_CODE_UNAVAILABLE
+                                         : MRN_CODE_UNKNOWN;
+    server_refuse(c->request, code, status, c->parser.error);
+    c->phase = PHASE_READY;
+}
+
+/* Parses up to the end of one request. Returns the number of bytes consumed, or -1 if there is no memory. */
+static ssize_t parse(struct http1_connection *c, uint8_t *bytes, size_t length) {
+    size_t at = 0, count = 0;
+    for (; c->phase == PHASE_RECEIVING; at += count) {
+        char *text = (char *)bytes + at;
+        switch (http1_parse(&c->parser, &c->fields, text, length - at, &count)) {
+        case HTTP1_MORE: return (ssize_t)at;
+        case HTTP1_FRAMING: break;
+        case HTTP1_HEAD:
+            if (!open_request(c))
+                return -1;
+            answer_expectation(c);
+            break;
+        case HTTP1_DATA:
+            server_body_add(c->request, text, count);
+            if (c->request->discarded_bytes >= TRANSPORT_DISCARD_MAX_BYTES)
+                c->phase = PHASE_READY;
+            break;
+        case HTTP1_END: c->phase = PHASE_READY; break;
+        case HTTP1_ERROR:
+            if (!c->request && !open_request(c))
+                return -1;
+            refuse_request(c);
+            if (!server_has_response(c->request))
+                return -1;
+            break;
+        }
     }
+    return (ssize_t)at;
 }
 
-/* Suspends a held request whose time is over. */
-static bool still_waits(struct request *r) {
-    enum request_wait wait = atomic_load(&r->wait);
-    if (wait == REQUEST_HELD && !loop_is_past(r->held_until_us))
-        return true;
-    release(r);
-    if (wait == REQUEST_HELD)
-        suspend(r);
-    return wait != REQUEST_GOES_ON;
+static bool receive(void *user, uint8_t *bytes, size_t length) {
+    struct http1_connection *c = user;
+    ssize_t count = c->input.length_bytes ? 0 : parse(c, bytes, length);
+    c->active_ms = clock_now_ms();
+    c->input.failed |= count < 0;
+    if (count >= 0 && (size_t)count < length)
+        buffer_add(&c->input, pb_bytes(bytes + count, length - (size_t)count));
+    return !c->input.failed;
 }
 
-void http1_time_out_abandoned(struct mrn_gateway *gateway) {
-    uint32_t count;
-    void **requests = connections_abandoned(&count);
-    for (uint32_t i = 0; i < count; i++)
-        ((struct request *)requests[i])->wait_until_ms = 0;
-    if (count)
-        gateway_time_out(gateway, requests, count);
-    free(requests);
+static bool parse_buffered(struct http1_connection *c) {
+    struct buffer *input = &c->input;
+    ssize_t count = parse(c, input->bytes, input->length_bytes);
+    if (count <= 0)
+        return count == 0;
+    input->length_bytes -= (size_t)count;
+    memmove(input->bytes, input->bytes + count, input->length_bytes);
+    if (!input->length_bytes) {
+        free(input->bytes);
+        *input = (struct buffer){0};
+    }
+    return true;
+}
+
+static enum next step_receiving(struct http1_connection *c) {
+    if (c->input.length_bytes && !parse_buffered(c))
+        return NEXT_CLOSE;
+    if (c->phase == PHASE_READY)
+        return NEXT_STEP;
+    if (c->input_ended || !(c->owes_continue ? send_continue(c) : link_write(&c->link)))
+        return NEXT_CLOSE;
+    if (c->request && c->connection.state != CONNECTIONS_RECEIVING)
+        (void)connections_move(&c->connection, CONNECTIONS_RECEIVING);
+    return wait_for(c, c->link.output_bytes ? EPOLLOUT : READABLE);
+}
+
+/* ---- sending ---- */
+
+/* Moves the next part of the body to the link. Each part of a stream is a chunk. */
+static bool append_body(struct http1_connection *c) {
+    const struct response *response = &c->request->response;
+    size_t length = c->unsent_bytes < WRITE_BYTES ? c->unsent_bytes : WRITE_BYTES;
+    const char *part = length ? response->body + response->body_bytes - c->unsent_bytes : "";
+    c->unsent_bytes -= length;
+    if (!response->stream || !c->parser.http_1_1)
+        return link_append(&c->link, part, length);
+    char size[24];
+    snprintf(size, sizeof size, "%zx\r\n", length);
+    if (length && !(append(c, size) && link_append(&c->link, part, length) && append(c, "\r\n")))
+        return false;
+    return c->streaming || c->unsent_bytes || append(c, "0\r\n\r\n");
+}
+
+static enum next start_response(struct http1_connection *c) {
+    struct request *r = c->request;
+    const struct response *response = &r->response;
+    bool has_body = !response_is_bodiless(response) && strcmp(r->method, "HEAD") != 0;
+    c->phase = PHASE_ANSWERING;
+    if (!server_has_response(r))
+        return NEXT_CLOSE;
+    c->active_ms = clock_now_ms();
+    c->streaming = has_body && response->stream;
+    c->unsent_bytes = has_body ? response->body_bytes : 0;
+    c->keeps_alive = http1_parser_keeps_alive(&c->parser) && !response->stream &&
+                     !atomic_load(&all.server->stopping);
+    if (response->stream)
+        (void)connections_move(&c->connection, CONNECTIONS_STREAMING);
+    bool appended = http1_append_head(&c->link, response, c->parser.http_1_1, c->keeps_alive) &&
+                    (!c->unsent_bytes || append_body(c));
+    return link_seal(&c->link) && appended ? NEXT_STEP : NEXT_CLOSE;
+}
+
+static enum next hand_to_monitor(struct http1_connection *c) {
+    c->phase = PHASE_UPGRADED;
+    (void)connections_move(&c->connection, CONNECTIONS_WATCHING);
+    loop_unwatch(c->link.socket);
+    link_detach(&c->link);
+    server_suspend(c->request);
+    monitor_add(all.server->monitor, c->request, &c->link, c->input.bytes, c->input.length_bytes);
+    return NEXT_WAIT;
+}
+
+static enum next finish_response(struct http1_connection *c) {
+    if (c->request->response.status == 101)
+        return hand_to_monitor(c);
+    if (!c->keeps_alive)
+        return NEXT_CLOSE;
+    end_request(c);
+    c->phase = PHASE_RECEIVING;
+    (void)connections_move(&c->connection, CONNECTIONS_IDLE);
+    return NEXT_STEP;
+}
+
+/* Only a response that the socket does not take at once is accounted for. */
+static enum next wait_for_client(struct http1_connection *c) {
+    struct request *r = c->request;
+    if (!r->response_charge.bytes)
+        server_charge_response(r);
+    if (r->response.stream)
+        return wait_for(c, EPOLLOUT | EPOLLRDHUP);
+    if (c->connection.state != CONNECTIONS_ANSWERING)
+        (void)connections_move(&c->connection, CONNECTIONS_ANSWERING);
+    return wait_for(c, EPOLLOUT);
+}
+
+static enum next step_answering(struct http1_connection *c) {
+    struct request *r = c->request;
+    if (!link_write(&c->link))
+        return NEXT_CLOSE;
+    if (c->link.output_bytes)
+        return wait_for_client(c);
+    if (!c->unsent_bytes && !c->streaming)
+        return finish_response(c);
+    if (!c->unsent_bytes) {
+        c->streaming = server_next_piece(r);
+        c->unsent_bytes = r->response.body_bytes;
+        if (r->response.no_memory)
+            return NEXT_CLOSE;
+        if (c->streaming && !c->unsent_bytes)
+            return wait_for(c, EPOLLRDHUP);
+    }
+    bool appended = append_body(c);
+    return link_seal(&c->link) && appended ? NEXT_STEP : NEXT_CLOSE;
+}
+
+/* ---- serving ---- */
+
+static enum next start_request(struct http1_connection *c) {
+    if (c->owes_continue && !send_continue(c))
+        return NEXT_CLOSE;
+    loop_take_turns();
+    c->request->crowded =
+        connections_move(&c->connection, CONNECTIONS_SERVING) == CONNECTIONS_CROWDED;
+    c->phase = PHASE_SERVING;
+    (void)wait_for(c, READABLE);
+    return NEXT_STEP;
+}
+
+static enum next step(struct http1_connection *c) {
+    if (c->connection.ended || c->input.failed)
+        return NEXT_CLOSE;
+    switch (c->phase) {
+    case PHASE_RECEIVING: return step_receiving(c);
+    case PHASE_READY: return start_request(c);
+    case PHASE_SERVING: return server_advance(c->request) ? NEXT_WAIT : start_response(c);
+    case PHASE_ANSWERING: return step_answering(c);
+    case PHASE_UPGRADED: break;
+    }
+    return NEXT_CLOSE;
+}
+
+/* Whether closing now could reset the connection before the client has read the response or the TLS alert. */
+static bool must_linger(const struct http1_connection *c) {
+    if (c->connection.ended || c->phase != PHASE_ANSWERING)
+        return !c->connection.ended && !c->link.established;
+    bool may_send_more = c->parser.error || c->parser.part != HTTP1_IN_NOTHING ||
+                         c->input.length_bytes || c->events & EPOLLET;
+    return may_send_more && !c->link.output_bytes;
+}
+
+/* The connection's request must not be waiting. The connection may be freed. */
+static void serve(struct http1_connection *c) {
+    enum next next = NEXT_STEP;
+    while (next == NEXT_STEP)
+        next = step(c);
+    if (next == NEXT_CLOSE)
+        close_connection(c, must_linger(c));
+}
+
+/* Input stays in the socket while the request waits, so epoll must stop reporting it. */
+static void check_hangup(struct http1_connection *c, uint32_t events) {
+    enum connections_state state = c->connection.state;
+    if (events & (EPOLLHUP | EPOLLERR))
+        state = CONNECTIONS_ABANDONED;
+    else if (events & EPOLLRDHUP && state != CONNECTIONS_ABANDONED)
+        state = CONNECTIONS_HALF_CLOSED;
+    if (state != c->connection.state)
+        (void)connections_move(&c->connection, state);
+    (void)wait_for(c, EPOLLRDHUP | EPOLLET);
+}
+
+static void on_ready(struct loop_watcher *watcher, uint32_t events) {
+    struct http1_connection *c = (struct http1_connection *)watcher;
+    if (c->phase == PHASE_SERVING) {
+        check_hangup(c, events);
+        return;
+    }
+    if (c->phase == PHASE_ANSWERING && events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) {
+        close_connection(c, false);
+        return;
+    }
+    if (c->phase == PHASE_ANSWERING)
+        c->active_ms = clock_now_ms();
+    else if (!c->link.output_bytes && !c->connection.ended) {
+        bool long_body = c->parser.left_bytes >= LINK_READ_BYTES;
+        c->input_ended =
+            !link_read(&c->link, long_body ? LINK_READ_BYTES : READ_AHEAD_BYTES, receive, c);
+    }
+    serve(c);
 }
 
 /* ---- what the routes may ask ---- */
 
-struct visit {
-    transport_visitor visit;
-    void *user;
-};
-
-static enum MHD_Result visit_value(void *user, enum MHD_ValueKind kind, const char *name,
-                                   const char *value) {
-    const struct visit *visit = user;
-    if (value || kind != MHD_HEADER_KIND)
-        visit->visit(visit->user, name, value);
-    return MHD_YES;
-}
-
 static void each(const struct request *r, enum transport_field kind, transport_visitor visit,
                  void *user) {
-    MHD_get_connection_values(r->connection,
-                              kind == TRANSPORT_HEADER ? MHD_HEADER_KIND : MHD_GET_ARGUMENT_KIND,
-                              visit_value, &(struct visit){visit, user});
+    const struct http1_connection *c = r->connection;
+    fields_each(&c->fields, kind, visit, user);
 }
 
 static bool peer(const struct request *r, unsigned *ret_ipv4) {
-    const struct sockaddr *address =
-        MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_CLIENT_ADDRESS)->client_addr;
-    struct sockaddr_in ipv4;
-    if (address->sa_family != AF_INET)
+    const struct http1_connection *c = r->connection;
+    if (c->address.sin_family != AF_INET)
         return false;
-    memcpy(&ipv4, address, sizeof ipv4);
-    *ret_ipv4 = ntohl(ipv4.sin_addr.s_addr);
+    *ret_ipv4 = ntohl(c->address.sin_addr.s_addr);
     return true;
 }
 
-static const char *upgrade(struct request *r) {
-    struct MHD_Response *response;
-    const char *why = monitor_upgrade(r->server->monitor, r->connection, &response);
-    if (why)
-        return why;
-    r->upgrade = response;
-    r->response.status = MHD_HTTP_SWITCHING_PROTOCOLS;
-    return NULL;
+static void proceed(struct request *r) {
+    serve(r->connection);
 }
 
 static void abort_response(struct request *r) {
-    int socket = connection_of(r->connection)->socket;
+    int socket = ((struct http1_connection *)r->connection)->link.socket;
     (void)setsockopt(socket, SOL_SOCKET, SO_LINGER, &(struct linger){1, 0}, sizeof(struct linger));
     (void)shutdown(socket, SHUT_RDWR);
 }
 
 static void watch(struct request *r) {
-    connections_move(connection_of(r->connection), CONNECTIONS_STREAMING);
-    connections_limit_queue(connection_of(r->connection));
+    struct http1_connection *c = r->connection;
+    (void)connections_move(&c->connection, CONNECTIONS_STREAMING);
+    connections_limit_queue(&c->connection);
 }
 
 static void wake(struct request *r) {
-    if (http1_of(r)->stream)
-        http1_stream_wake(http1_of(r)->stream);
+    struct http1_connection *c = r->connection;
+    if (c->phase == PHASE_ANSWERING && !c->link.output_bytes)
+        serve(c);
 }
 
-static const struct transport HTTP1 = {each,    peer,           hold,  suspend, resume,
-                                       upgrade, abort_response, watch, wake};
+static const struct transport HTTP1 = {each, peer, proceed, abort_response, watch, wake};
 
-/* ---- receiving ---- */
+/* ---- timeouts ---- */
 
-/* Leaves percent escapes in the path and the query, because a path must be split before it is decoded. */
-static size_t keep_escapes(void *user, struct MHD_Connection *connection, char *text) {
-    (void)user, (void)connection;
-    return strlen(text);
+/* Watches have their own timeouts. */
+static bool is_idle(const struct http1_connection *c, uint64_t now_ms) {
+    return now_ms - c->active_ms >= UINT64_C(1000) * CONNECTIONS_IDLE_S && !c->streaming &&
+           (c->phase == PHASE_RECEIVING || c->phase == PHASE_ANSWERING);
 }
 
-struct reading {
-    struct head *head;
-    size_t copied_bytes;
-};
-
-static enum MHD_Result read_value(void *user, enum MHD_ValueKind kind, const char *name,
-                                  size_t name_bytes, const char *value, size_t value_bytes) {
-    struct reading *reading = user;
-    reading->copied_bytes += RECORD_BYTES;
-    if (kind == MHD_HEADER_KIND && value &&
-        head_add(reading->head, name, name_bytes, value) == HEAD_COOKIE)
-        reading->copied_bytes += value_bytes;
-    return MHD_YES;
-}
-
-/* libmicrohttpd would close the connection silently, having too little memory left for any response. */
-static void refuse_directly(struct MHD_Connection *connection) {
-    connections_send(connection_of(connection),
-                     "HTTP/1.1 431 Request Header Fields Too Large\r\nConnection: close\r\n"
-                     "Content-Length: 0\r\n\r\n");
-}
-
-/* May set a response or r->too_large, and then the body is not read. Returns false if the connection must close. */
-static bool read_head(struct request *r) {
-    struct reading reading = {&r->head, 0};
-    MHD_get_connection_values_n(r->connection,
-                                MHD_HEADER_KIND | MHD_COOKIE_KIND | MHD_GET_ARGUMENT_KIND,
-                                read_value, &reading);
-    size_t bytes = MHD_get_connection_info(r->connection, MHD_CONNECTION_INFO_REQUEST_HEADER_SIZE)
-                       ->header_size;
-    const char *length = r->head.values[HEAD_LENGTH];
-    if (bytes + reading.copied_bytes + RESPONSE_HEAD_BYTES > HTTP1_CONNECTION_BYTES) {
-        refuse_directly(r->connection);
-        return false;
-    }
-    if (bytes > HEAD_MAX_BYTES || reading.copied_bytes > HEAD_MAX_BYTES)
-        server_refuse_long_head(r);
-    else if (head_differs(&r->head, HEAD_LENGTH) || (length && r->head.values[HEAD_TRANSFER]))
-        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0,
-                      "the length of the body is given twice, and a proxy may take the other one");
-    else if (length && r->head.values[HEAD_EXPECT] && !strcmp(r->method, "POST"))
-        /* A client that asks first (100-continue) need not send what is too large. */
-        r->too_large = !server_body_fits(r, strtoull(length, NULL, 10));
-    return true;
-}
-
-/* ---- sending ---- */
-
-static struct MHD_Response *take_response(struct request *r) {
-    struct MHD_Response *response = r->upgrade;
-    r->upgrade = NULL;
-    if (response)
-        return response;
-    response = MHD_create_response_from_buffer(r->response.body_bytes, r->response.body,
-                                               MHD_RESPMEM_MUST_FREE);
-    if (!response)
-        return NULL;
-    server_charge_response(r);
-    r->response.body = NULL;
-    if (r->response.type)
-        MHD_add_response_header(response, "Content-Type", r->response.type);
-    if (atomic_load(&r->server->stopping))
-        MHD_add_response_header(response, "Connection", "close");
-    return response;
-}
-
-/* on_request then closes the connection. */
-static void end_stream(struct request *r) {
-    http1_of(r)->stream = NULL;
-    MHD_resume_connection(r->connection);
-    loop_moved();
-}
-
-static enum MHD_Result start_stream(struct request *r) {
-    struct http1_connection *c = http1_of(r);
-    if (connections_move(&c->connection, CONNECTIONS_STREAMING) != CONNECTIONS_ENDED)
-        c->stream = http1_stream_open(r, &c->connection, end_stream);
-    if (!c->stream)
-        return MHD_NO;
-    MHD_suspend_connection(r->connection);
-    return MHD_YES;
-}
-
-static enum MHD_Result send_response(struct request *r) {
-    if (r->response.stream)
-        return start_stream(r);
-    struct MHD_Response *response = server_has_response(r) ? take_response(r) : NULL;
-    if (!response)
-        return MHD_NO;
-    for (struct response_header header = {0}; response_next_header(&r->response, &header);)
-        MHD_add_response_header(response, header.name, header.value);
-    bool upgraded = r->response.status == MHD_HTTP_SWITCHING_PROTOCOLS;
-    connections_move(connection_of(r->connection),
-                     upgraded ? CONNECTIONS_WATCHING : CONNECTIONS_ANSWERING);
-    enum MHD_Result result = MHD_queue_response(r->connection, r->response.status, response);
-    MHD_destroy_response(response);
-    return result;
-}
-
-static enum MHD_Result on_request(void *user, struct MHD_Connection *connection, const char *url,
-                                  const char *method, const char *version, const char *data,
-                                  size_t *data_bytes, void **context) {
-    struct request *r = *context;
-    if (r && r->submitted && still_waits(r))
-        return MHD_YES;
-    if (r && r->response.stream)
-        return http1_of(r)->stream ? MHD_YES : MHD_NO;
-    if (r && r->submitted) /* hundreds of other connections have used the cache since */
-        cache_fetch(r, sizeof *r);
-    loop_moved();
-    if (!r) {
-        struct connection *c = connection_of(connection);
-        if (c && connections_move(c, CONNECTIONS_RECEIVING) != CONNECTIONS_ENDED)
-            *context = r = server_request_new(user, &HTTP1, connection, method, url);
-        if (!r)
-            return MHD_NO;
-        r->tls = c->tls != NULL;
-        if (!read_head(r))
-            return MHD_NO;
-        r->http_1_1 = version[sizeof "HTTP/1." - 1] != '0';
-        if (!server_has_response(r) && !r->too_large)
-            return MHD_YES;
-    }
-    if (*data_bytes) {
-        server_body_add(r, data, *data_bytes);
-        *data_bytes = 0;
-        return r->discarded_bytes < TRANSPORT_DISCARD_MAX_BYTES ? MHD_YES : MHD_NO;
-    }
-    bool first = !r->submitted;
-    if (first) {
-        enum connections_verdict verdict =
-            connections_move(connection_of(connection), CONNECTIONS_SERVING);
-        if (verdict == CONNECTIONS_ENDED)
-            return MHD_NO;
-        r->crowded = verdict == CONNECTIONS_CROWDED;
-    }
-    bool waits = server_advance(r);
-    if (first)
-        loop_take_turns();
-    return waits ? MHD_YES : send_response(r);
-}
-
-static void on_completed(void *user, struct MHD_Connection *connection, void **context,
-                         enum MHD_RequestTerminationCode code) {
-    (void)user, (void)code;
-    struct request *r = *context;
-    if (!r)
-        return;
-    cache_fetch(r, sizeof *r);
-    connections_move(connection_of(connection), CONNECTIONS_IDLE);
-    if (r->upgrade)
-        MHD_destroy_response(r->upgrade);
-    loop_moved();
-    loop_count(r->answer.length_bytes);
-    release(r);
-    buffers_release(&r->response_charge);
-    *context = NULL;
-    if (atomic_load(&r->wait) == REQUEST_HELD)
-        atomic_store(&r->wait, REQUEST_ORPHANED);
-    else
-        server_request_free(r);
-}
-
-/* ---- connections ---- */
-
-static struct http1_connection *open_connection(struct MHD_Connection *connection, bool tls) {
-    int socket = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
-    gnutls_session_t session =
-        tls ? MHD_get_connection_info(connection, MHD_CONNECTION_INFO_GNUTLS_SESSION)->tls_session
-            : NULL;
-    struct http1_connection *c = calloc(1, sizeof *c);
-    if (!c || (tls && !(c->certificate = tls_attach(session)))) {
-        free(c);
-        (void)shutdown(socket, SHUT_RDWR);
-        return NULL;
-    }
-    connections_add(&c->connection, socket, CONNECTIONS_HTTP1);
-    c->connection.tls = session;
-    if (tls) {
-        c->deadline_ms = all.deadline_ms;
-        LIST_INSERT_HEAD(&all.handshakes, c, link);
-    }
-    return c;
-}
-
-static void on_connection(void *user, struct MHD_Connection *connection, void **context,
-                          enum MHD_ConnectionNotificationCode code) {
-    struct daemon *daemon = user;
-    if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        daemon->connection_count++;
-        *context = open_connection(connection, daemon == &all.daemons[true]);
-        return;
-    }
-    daemon->connection_count--;
-    struct http1_connection *c = *context;
-    if (!c)
-        return;
-    if (c->deadline_ms)
-        LIST_REMOVE(c, link);
-    connections_remove(&c->connection);
-    tls_detach(c->certificate);
-    free(c);
-    *context = NULL;
-}
-
-void http1_add(const struct accepted *accepted) {
-    struct daemon *daemon = &all.daemons[accepted->tls];
-    all.deadline_ms = accepted->deadline_ms;
-    daemon->due =
-        true; /* newer versions of libmicrohttpd report the connection only when they run */
-    (void)MHD_add_connection(daemon->handle, accepted->socket,
-                             (const struct sockaddr *)&accepted->address, sizeof accepted->address);
+/* See common/hangup.h. */
+static bool needs_probe(const struct http1_connection *c, uint64_t now_ms) {
+    return c->connection.state == CONNECTIONS_HALF_CLOSED && c->parser.http_1_1 && !c->probed &&
+           now_ms - c->connection.since_ms >= HANGUP_PROBE_MS;
 }
 
 void http1_tick(void) {
     uint64_t now_ms = clock_now_ms();
-    for (struct http1_connection *c = LIST_FIRST(&all.handshakes), *next; c; c = next) {
-        next = LIST_NEXT(c, link);
-        if (now_ms < c->deadline_ms)
-            continue;
-        LIST_REMOVE(c, link);
-        c->deadline_ms = 0;
-        if (tls_is_established(c->connection.tls))
-            continue;
-        connections_count_refusal(CONNECTIONS_HANDSHAKE_TIMEOUT);
-        (void)shutdown(c->connection.socket, SHUT_RDWR);
+    for (struct http1_connection *c = LIST_FIRST(&all.connections), *next; c; c = next) {
+        next = LIST_NEXT(c, all_link);
+        if (!c->link.established && now_ms >= c->deadline_ms) {
+            connections_count_refusal(CONNECTIONS_HANDSHAKE_TIMEOUT);
+            close_connection(c, false);
+        } else if (is_idle(c, now_ms))
+            close_connection(c, false);
+        else if (needs_probe(c, now_ms)) {
+            c->probed = true;
+            if (!send_continue(c))
+                (void)connections_move(&c->connection, CONNECTIONS_ABANDONED);
+        }
     }
 }
 
-/* ---- the daemons ---- */
-
-/* A TLS daemon does not start without a source of certificates. It is never asked: tls_attach replaces it in each session. */
-static int no_certificate(gnutls_session_t session, const gnutls_datum_t *authorities,
-                          int authority_count, const gnutls_pk_algorithm_t *algorithms,
-                          int algorithm_count, gnutls_pcert_st **chain, unsigned *chain_length,
-                          gnutls_privkey_t *key) {
-    (void)session, (void)authorities, (void)authority_count, (void)algorithms;
-    (void)algorithm_count, (void)chain, (void)chain_length, (void)key;
-    return -1;
-}
-
-static bool start_daemon(struct server *server, uint32_t sockets_max, bool tls) {
-    struct daemon *daemon = &all.daemons[tls];
-    daemon->handle = MHD_start_daemon(
-        MHD_USE_EPOLL | MHD_USE_NO_LISTEN_SOCKET | MHD_ALLOW_SUSPEND_RESUME | MHD_ALLOW_UPGRADE |
-            (tls ? MHD_USE_TLS : 0),
-        0, NULL, NULL, on_request, server, MHD_OPTION_NOTIFY_COMPLETED, on_completed, NULL,
-        MHD_OPTION_UNESCAPE_CALLBACK, keep_escapes, NULL, MHD_OPTION_NOTIFY_CONNECTION,
-        on_connection, daemon, MHD_OPTION_CONNECTION_LIMIT, sockets_max,
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)CONNECTIONS_IDLE_S,
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)HTTP1_CONNECTION_BYTES,
-        tls ? MHD_OPTION_HTTPS_CERT_CALLBACK : MHD_OPTION_END, no_certificate, MHD_OPTION_END);
-    return daemon->handle != NULL;
-}
-
-bool http1_start(struct server *server, uint32_t sockets_max) {
-    return start_daemon(server, sockets_max, false) &&
-           (!tls_is_enabled() || start_daemon(server, sockets_max, true));
-}
-
-int http1_descriptor(bool tls) {
-    struct MHD_Daemon *handle = all.daemons[tls].handle;
-    return handle ? MHD_get_daemon_info(handle, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd : -1;
-}
-
-/* A daemon without connections is skipped, except once after its last one, which may have left its descriptor readable. */
-void http1_run(void) {
-    for (struct daemon *daemon = all.daemons; daemon < all.daemons + 2; daemon++) {
-        if (!daemon->connection_count && !daemon->due)
+void http1_time_out_abandoned(struct mrn_gateway *gateway) {
+    uint32_t count = connections_count(CONNECTIONS_ABANDONED);
+    void **requests = count ? calloc(count, sizeof *requests) : NULL;
+    if (!requests)
+        return;
+    struct http1_connection *c;
+    count = 0;
+    LIST_FOREACH(c, &all.connections, all_link) {
+        if (c->connection.state != CONNECTIONS_ABANDONED)
             continue;
-        daemon->due = daemon->connection_count != 0;
-        (void)MHD_run(daemon->handle);
+        c->request->wait_until_ms = 0;
+        requests[count++] = c->request;
     }
+    gateway_time_out(gateway, requests, count);
+    free(requests);
 }
 
-bool http1_has_work(void) {
-    MHD_UNSIGNED_LONG_LONG ms;
-    for (const struct daemon *daemon = all.daemons; daemon < all.daemons + 2; daemon++)
-        if (daemon->connection_count && MHD_get_timeout(daemon->handle, &ms) == MHD_YES && !ms)
-            return true;
-    return false;
+/* ---- start and stop ---- */
+
+void http1_start(struct server *server) {
+    all.server = server;
+}
+
+void http1_add(const struct accepted *accepted) {
+    struct http1_connection *c = calloc(1, sizeof *c);
+    if (!c || !loop_watch(accepted->socket, &c->watcher, READABLE)) {
+        free(c);
+        close(accepted->socket);
+        return;
+    }
+    c->watcher.ready = on_ready;
+    c->events = READABLE;
+    c->address = accepted->address;
+    c->deadline_ms = accepted->deadline_ms;
+    c->active_ms = clock_now_ms();
+    fields_init(&c->fields);
+    LIST_INSERT_HEAD(&all.connections, c, all_link);
+    connections_add(&c->connection, accepted->socket, CONNECTIONS_HTTP1);
+    if (!link_open(&c->link, accepted, false))
+        close_connection(c, false);
 }
 
 void http1_stop(void) {
-    http1_streams_stop();
-    for (struct daemon *daemon = all.daemons; daemon < all.daemons + 2; daemon++)
-        if (daemon->handle)
-            MHD_stop_daemon(daemon->handle);
+    for (struct http1_connection *c = LIST_FIRST(&all.connections), *next; c; c = next) {
+        next = LIST_NEXT(c, all_link);
+        close_connection(c, false);
+    }
 }

@@ -40,9 +40,9 @@ static bool serialize(struct http2_connection *c) {
         count = nghttp2_session_mem_send(c->session, &bytes);
         if (count <= 0)
             break;
-        stored = http2_link_append(&c->link, bytes, (size_t)count);
+        stored = link_append(&c->link, bytes, (size_t)count);
     }
-    return http2_link_seal(&c->link) && stored && count >= 0;
+    return link_seal(&c->link) && stored && count >= 0;
 }
 
 static bool has_queued_frames(const struct http2_connection *c) {
@@ -86,7 +86,7 @@ static void close_connection(struct http2_connection *c, bool linger) {
     int socket = c->link.socket;
     http2_streams_detach(c);
     nghttp2_session_del(c->session);
-    http2_link_close(&c->link);
+    link_close(&c->link);
     loop_unwatch(socket);
     connections_remove(&c->connection);
     LIST_REMOVE(c, all_link);
@@ -140,7 +140,7 @@ static void serve(struct http2_connection *c) {
     }
     bool open = !c->failed && exchange(c) && !c->failed;
     bool more = c->link.output_bytes >= OUTPUT_BYTES || http2_streams_can_start(c);
-    if (!open || !http2_link_write(&c->link)) {
+    if (!open || !link_write(&c->link)) {
         close_connection(c, !c->link.established); /* the client should see the TLS alert */
         return;
     }
@@ -159,7 +159,6 @@ static void serve(struct http2_connection *c) {
 }
 
 void http2_run(void) {
-    http2_streams_continue();
     for (struct http2_connection *c; (c = TAILQ_FIRST(&all.due)) != NULL;) {
         TAILQ_REMOVE(&all.due, c, due_link);
         c->due = false;
@@ -168,10 +167,10 @@ void http2_run(void) {
 }
 
 bool http2_has_work(void) {
-    return http2_streams_were_resumed() || !TAILQ_EMPTY(&all.due);
+    return !TAILQ_EMPTY(&all.due);
 }
 
-static bool receive(void *user, const uint8_t *bytes, size_t length) {
+static bool receive(void *user, uint8_t *bytes, size_t length) {
     const struct http2_connection *c = user;
     if (nghttp2_session_mem_recv(c->session, bytes, length) >= 0)
         return true;
@@ -185,7 +184,7 @@ static void on_ready(struct loop_watcher *watcher, uint32_t events) {
     if (events & (EPOLLERR | EPOLLHUP | EPOLLRDHUP))
         c->failed = true;
     else if (events & EPOLLIN && !c->connection.ended)
-        c->failed |= !http2_link_read(&c->link, receive, c);
+        c->failed |= !link_read(&c->link, LINK_READ_BYTES, receive, c);
     http2_schedule(c);
 }
 
@@ -261,7 +260,7 @@ void http2_add(const struct accepted *accepted) {
     TAILQ_INIT(&c->ready);
     LIST_INSERT_HEAD(&all.connections, c, all_link);
     connections_add(&c->connection, accepted->socket, CONNECTIONS_HTTP2);
-    if (!http2_link_open(&c->link, accepted) || !open_session(c))
+    if (!link_open(&c->link, accepted, true) || !open_session(c))
         close_connection(c, false);
     else if (all.draining)
         send_first_goaway(c);
@@ -289,7 +288,6 @@ void http2_stop(void) {
         next = LIST_NEXT(c, all_link);
         terminate(c, false);
     }
-    http2_streams_continue();
     nghttp2_option_del(all.options);
     nghttp2_session_callbacks_del(all.callbacks);
 }

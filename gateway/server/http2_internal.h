@@ -1,5 +1,5 @@
-/* What the files of the HTTP/2 transport share: http2.c (connections), http2_link.c (sockets and TLS), http2_streams.c (requests
- * and responses) and http2_head.c (request headers). Threads, ownership, errors: see http2.h. */
+/* What the files of the HTTP/2 transport share: http2.c (connections) and http2_streams.c (requests and responses).
+ * Threads, ownership, errors: see http2.h. */
 #ifndef MAROON_SERVER_HTTP2_INTERNAL_H
 #define MAROON_SERVER_HTTP2_INTERNAL_H
 
@@ -7,69 +7,13 @@
 #include <sys/queue.h>
 
 #include "gateway/server/connections.h"
+#include "gateway/server/fields.h"
 #include "gateway/server/http2.h"
+#include "gateway/server/link.h"
 #include "gateway/server/loop.h"
-#include "gateway/server/tls.h"
-#include "gateway/server/transport.h"
 
 #define HTTP2_STREAMS_MAX 256 /* beside watches */
 #define HTTP2_STREAM_WINDOW_BYTES 131072
-
-/* ---- http2_link.c: a byte stream, with or without TLS ---- */
-
-struct http2_link {
-    int socket;
-    gnutls_session_t tls; /* NULL: plain */
-    struct certificate *certificate;
-    bool established; /* the handshake is complete, or there is none */
-    uint8_t *output;  /* as it goes to the socket */
-    size_t output_bytes, output_capacity_bytes, written_bytes;
-};
-
-typedef bool (*http2_link_consumer)(void *user, const uint8_t *bytes, size_t length);
-
-/* These return false if the connection has ended or failed. */
-bool http2_link_open(struct http2_link *link, const struct accepted *accepted);
-/* Reads from the socket once, and passes on all of it. */
-bool http2_link_read(struct http2_link *link, http2_link_consumer consume, void *user);
-/* Buffers bytes. Call http2_link_seal before any other link is used. */
-bool http2_link_append(struct http2_link *link, const uint8_t *bytes, size_t length);
-bool http2_link_seal(struct http2_link *link);
-/* Writes to the socket once. output_bytes is 0 afterwards if nothing is left. */
-bool http2_link_write(struct http2_link *link);
-/* Sends what the socket takes at once, and frees the link. The caller closes the socket. */
-void http2_link_close(struct http2_link *link);
-
-/* ---- http2_head.c: a request's method, path, query and headers ---- */
-
-#define HTTP2_HEAD_INLINE_BYTES 448
-
-struct http2_head {
-    char
-        *fields; /* each is a kind, a name and a value; they don't move once the head is finished */
-    char *cookie; /* HTTP/2 may split it */
-    uint32_t field_bytes, capacity_bytes, cookie_bytes;
-    uint32_t method_at, path_at; /* offsets in `fields`; 0: absent */
-    uint32_t count, received_bytes;
-    bool too_large; /* fields were dropped */
-    char inline_fields[HTTP2_HEAD_INLINE_BYTES];
-};
-
-struct head;
-
-void http2_head_init(struct http2_head *head);
-/* These two return false if there is no memory. */
-bool http2_head_add(struct http2_head *head, const char *name, size_t name_bytes, const char *value,
-                    size_t value_bytes);
-bool http2_head_finish(struct http2_head *head);
-void http2_head_index(const struct http2_head *head, struct head *ret_index);
-void http2_head_each(const struct http2_head *head, enum transport_field kind,
-                     transport_visitor visit, void *user);
-void http2_head_free(struct http2_head *head);
-
-static inline const char *http2_head_text(const struct http2_head *head, uint32_t at) {
-    return at ? head->fields + at : "";
-}
 
 /* ---- http2.c ---- */
 
@@ -85,7 +29,7 @@ enum http2_goaway {
 struct http2_connection {
     struct loop_watcher watcher;
     struct connection connection;
-    struct http2_link link;
+    struct link link;
     struct sockaddr_in address;
     nghttp2_session *session;
     LIST_ENTRY(http2_connection) all_link;
@@ -121,9 +65,6 @@ void http2_streams_init(struct server *server, nghttp2_session_callbacks *callba
 bool http2_streams_can_start(const struct http2_connection *c);
 /* Gives the ready requests to the routes. nghttp2 must have no frames queued. Returns whether there were any. */
 bool http2_streams_start(struct http2_connection *c);
-/* Continues the requests that were resumed, on all connections. */
-void http2_streams_continue(void);
-bool http2_streams_were_resumed(void);
 /* Opens the flow-control windows of the requests for which there is memory. */
 void http2_streams_grant(struct http2_connection *c);
 void http2_streams_poll(struct http2_connection *c);

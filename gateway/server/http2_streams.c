@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <time.h>
 
 #include "common/clock.h"
 #include "gateway/client_system.h"
@@ -32,11 +31,9 @@ struct http2_stream {
     struct request *request;             /* NULL until the headers have arrived */
     TAILQ_ENTRY(http2_stream) link;
     TAILQ_ENTRY(http2_stream) queue_link; /* among the ready ones, or the abandoned ones */
-    struct http2_stream *next_resumed;
     struct sockaddr_in address;
     int32_t id;
     enum phase phase;
-    bool waiting;   /* from hold or suspend, until the loop has seen the resume */
     bool abandoned; /* it was closed while it waited */
     bool expects;   /* it asked for 100 Continue, and has sent no data */
     bool duplex, streaming, aborted, is_watch;
@@ -44,12 +41,11 @@ struct http2_stream {
     size_t sent_bytes, unsent_bytes; /* of response.body */
     size_t ungranted_bytes;          /* received, and not yet returned to the stream's window */
     size_t counted_bytes;            /* in all.stream_bytes */
-    struct http2_head head;
+    struct fields head;
 };
 
 static struct {
     struct server *server;
-    _Atomic(struct http2_stream *) resumed; /* newest first */
     struct http2_streams abandoned;
     uint32_t abandoned_count;
     uint64_t stream_bytes;
@@ -83,7 +79,7 @@ static void set_streaming(struct http2_stream *s, bool streaming) {
 
 static void count_memory(struct http2_stream *s) {
     size_t bytes = sizeof *s + sizeof(struct request) + LIBRARY_STREAM_BYTES +
-                   s->head.capacity_bytes - HTTP2_HEAD_INLINE_BYTES;
+                   s->head.capacity_bytes - FIELDS_INLINE_BYTES;
     all.stream_bytes += bytes - s->counted_bytes;
     s->counted_bytes = bytes;
 }
@@ -107,7 +103,7 @@ static void free_stream(struct http2_stream *s) {
     if (s->request)
         server_request_free(s->request);
     all.stream_bytes -= s->counted_bytes;
-    http2_head_free(&s->head);
+    fields_free(&s->head);
     free(s);
 }
 
@@ -118,7 +114,7 @@ static bool close_stream(struct http2_stream *s) {
     set_phase(s, PHASE_RECEIVING);
     set_unsent(s, 0);
     set_streaming(s, false);
-    if (!s->waiting) {
+    if (!s->request || s->request->wait == REQUEST_GOES_ON) {
         free_stream(s);
         return false;
     }
@@ -160,7 +156,7 @@ void http2_time_out_abandoned(struct mrn_gateway *gateway) {
 static void each(const struct request *r, enum transport_field kind, transport_visitor visit,
                  void *user) {
     const struct http2_stream *s = r->connection;
-    http2_head_each(&s->head, kind, visit, user);
+    fields_each(&s->head, kind, visit, user);
 }
 
 static bool peer(const struct request *r, unsigned *ret_ipv4) {
@@ -171,30 +167,7 @@ static bool peer(const struct request *r, unsigned *ret_ipv4) {
     return true;
 }
 
-static void hold(struct request *r) {
-    ((struct http2_stream *)r->connection)->waiting = true;
-    atomic_store_explicit(&r->wait, REQUEST_HELD, memory_order_relaxed);
-}
-
-static void suspend(struct request *r) {
-    ((struct http2_stream *)r->connection)->waiting = true;
-    atomic_store(&r->wait, REQUEST_SUSPENDED);
-}
-
-static void resume(struct request *r) {
-    struct http2_stream *s = r->connection;
-    bool suspended = atomic_load(&r->wait) == REQUEST_SUSPENDED;
-    s->next_resumed = atomic_load(&all.resumed);
-    while (!atomic_compare_exchange_weak(&all.resumed, &s->next_resumed, s))
-        continue;
-    if (suspended) /* the stream may have been freed by now */
-        loop_wake();
-}
-
-static const char *upgrade(struct request *r) {
-    (void)r;
-    return "this is a WebSocket: connect with HTTP/1.1";
-}
+static void proceed(struct request *r);
 
 static void abort_response(struct request *r) {
     struct http2_stream *s = r->connection;
@@ -234,19 +207,18 @@ static void wake_watch(struct request *r) {
     http2_schedule(s->connection);
 }
 
-static const struct transport HTTP2 = {each,    peer,           hold,  suspend,   resume,
-                                       upgrade, abort_response, watch, wake_watch};
+static const struct transport HTTP2 = {each, peer, proceed, abort_response, watch, wake_watch};
 
 /* ---- sending ---- */
 
-struct fields {
+struct name_values {
     nghttp2_nv list[RESPONSE_FIELDS_MAX];
     size_t count;
     bool overflowed;
 };
 
 /* nghttp2 copies both strings, and converts the name to lower case. */
-static void add_field(struct fields *fields, const char *name, const char *value) {
+static void add_field(struct name_values *fields, const char *name, const char *value) {
     size_t name_bytes = strlen(name);
     if (name_bytes == strlen("Upgrade") && !strcasecmp(name, "Upgrade"))
         return; /* HTTP/2 forbids it */
@@ -259,28 +231,8 @@ static void add_field(struct fields *fields, const char *name, const char *value
                          strlen(value), unique ? NGHTTP2_NV_FLAG_NO_INDEX : NGHTTP2_NV_FLAG_NONE};
 }
 
-static const char *format_number(size_t number, char text[24]) {
-    char *at = text + 23;
-    *at = 0;
-    do
-        *--at = (char)('0' + number % 10);
-    while (number /= 10);
-    return at;
-}
-
-static const char *format_date(void) {
-    static char text[40];
-    static time_t formatted_s;
-    time_t now_s = time(NULL);
-    struct tm parts;
-    if (now_s != formatted_s)
-        strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now_s, &parts));
-    formatted_s = now_s;
-    return text;
-}
-
 static bool submit_trailers(const struct http2_stream *s) {
-    struct fields fields;
+    struct name_values fields;
     fields.count = fields.overflowed = 0;
     for (struct response_header trailer = {0};
          response_next_trailer(&s->request->response, &trailer);)
@@ -296,11 +248,7 @@ static void take_body(struct http2_stream *s) {
 }
 
 static void take_next_piece(struct http2_stream *s) {
-    struct response *response = &s->request->response;
-    free(response->body);
-    response->body = NULL;
-    response->body_bytes = 0;
-    set_streaming(s, response->stream->next(s->request));
+    set_streaming(s, server_next_piece(s->request));
     take_body(s);
     s->wants_input = !s->unsent_bytes;
     if (s->duplex && s->wants_input && s->ungranted_bytes) {
@@ -338,18 +286,18 @@ static ssize_t read_body(nghttp2_session *session, int32_t id, uint8_t *buffer, 
 
 static bool submit_response(struct http2_stream *s) {
     const struct response *response = &s->request->response;
-    bool bodiless = response->status == 204 || response->status == 304;
+    bool bodiless = response_is_bodiless(response);
     bool open_ended = response->stream || response->has_trailers;
-    char status[24], length[24];
-    struct fields fields;
+    char status[RESPONSE_NUMBER_BYTES], length[RESPONSE_NUMBER_BYTES];
+    struct name_values fields;
     fields.count = fields.overflowed = 0;
-    add_field(&fields, ":status", format_number(response->status, status));
+    add_field(&fields, ":status", response_number(response->status, status));
     if (response->type)
         add_field(&fields, "content-type", response->type);
     if (!bodiless && !open_ended)
-        add_field(&fields, "content-length", format_number(response->body_bytes, length));
+        add_field(&fields, "content-length", response_number(response->body_bytes, length));
     if (!open_ended)
-        add_field(&fields, "date", format_date());
+        add_field(&fields, "date", response_date());
     for (struct response_header header = {0}; response_next_header(response, &header);)
         add_field(&fields, header.name, header.value);
     bool has_data =
@@ -374,7 +322,6 @@ static void advance(struct http2_stream *s) {
         reset(s->connection, s->id, NGHTTP2_INTERNAL_ERROR);
     if (!s->streaming)
         server_body_free(r);
-    loop_count(r->response.body_bytes);
 }
 
 bool http2_streams_can_start(const struct http2_connection *c) {
@@ -396,32 +343,16 @@ bool http2_streams_start(struct http2_connection *c) {
     return started;
 }
 
-bool http2_streams_were_resumed(void) {
-    return atomic_load(&all.resumed) != NULL;
-}
-
-void http2_streams_continue(void) {
-    if (!http2_streams_were_resumed())
-        return;
-    struct http2_stream *oldest = NULL, *next;
-    for (struct http2_stream *s = atomic_exchange(&all.resumed, NULL); s; s = next) {
-        next = s->next_resumed;
-        s->next_resumed = oldest;
-        oldest = s;
-    }
-    for (struct http2_stream *s = oldest; s; s = next) {
-        next = s->next_resumed;
-        s->waiting = false;
-        if (s->connection)
-            http2_schedule(s->connection);
-        if (s->abandoned) {
-            TAILQ_REMOVE(&all.abandoned, s, queue_link);
-            all.abandoned_count--;
-            free_stream(s);
-        } else if (s->phase == PHASE_SERVING)
-            advance(s);
-    }
-    loop_moved();
+static void proceed(struct request *r) {
+    struct http2_stream *s = r->connection;
+    if (s->connection)
+        http2_schedule(s->connection);
+    if (s->abandoned) {
+        TAILQ_REMOVE(&all.abandoned, s, queue_link);
+        all.abandoned_count--;
+        free_stream(s);
+    } else if (s->phase == PHASE_SERVING)
+        advance(s);
 }
 
 void http2_streams_poll(struct http2_connection *c) {
@@ -482,7 +413,7 @@ static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame
         return 0;
     }
     memset(s, 0, offsetof(struct http2_stream, head));
-    http2_head_init(&s->head);
+    fields_init(&s->head);
     s->connection = c;
     s->address = c->address;
     s->id = frame->hd.stream_id;
@@ -506,7 +437,7 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     if (!s)
         return 0;
     bool stored =
-        http2_head_add(&s->head, (const char *)name, name_bytes, (const char *)value, value_bytes);
+        fields_add(&s->head, (const char *)name, name_bytes, (const char *)value, value_bytes);
     count_memory(s);
     return stored ? 0 : NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
 }
@@ -521,27 +452,26 @@ static void answer_expectation(struct http2_stream *s) {
         set_phase(s, PHASE_READY);
         return;
     }
-    struct fields fields = {.count = 0};
+    struct name_values fields = {.count = 0};
     add_field(&fields, ":status", "100");
     s->connection->failed |= nghttp2_submit_headers(s->connection->session, NGHTTP2_FLAG_NONE,
                                                     s->id, NULL, fields.list, 1, NULL) < 0;
 }
 
 static bool open_request(struct http2_stream *s, bool has_body) {
-    struct http2_head *head = &s->head;
-    if (http2_head_finish(head))
-        s->request =
-            server_request_new(all.server, &HTTP2, s, http2_head_text(head, head->method_at),
-                               http2_head_text(head, head->path_at));
+    struct fields *head = &s->head;
+    if (fields_finish(head))
+        s->request = server_request_new(all.server, &HTTP2, s, fields_text(head, head->method_at),
+                                        fields_text(head, head->path_at));
     struct request *r = s->request;
     if (!r)
         return false;
     count_memory(s);
     r->http_2 = true;
     r->tls = s->connection->link.tls != NULL;
-    http2_head_index(head, &r->head);
+    fields_index(head, &r->head);
     if (head->too_large)
-        server_refuse_long_head(r);
+        server_refuse(r, MRN_CODE_UNKNOWN, 431, HEAD_TOO_LONG);
     const char *expect = r->head.values[HEAD_EXPECT];
     s->duplex = server_is_duplex(r);
     if (s->duplex)

@@ -1,7 +1,6 @@
 #include "gateway/server/monitor.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <poll.h>
 #include <pthread.h>
@@ -20,6 +19,8 @@
 
 #include "common/clock.h"
 #include "gateway/auth/auth.h"
+#include "gateway/server/link.h"
+#include "gateway/server/server.h"
 #include "proto/wire.h"
 #include <maroon/code.h>
 
@@ -32,10 +33,10 @@
 #define SILENT_S 60 /* not even a pong */
 
 struct watcher {
-    struct MHD_UpgradeResponseHandle *handle;
+    struct request *request;
     wslay_event_context_ptr context;
-    int socket;
-    uint8_t *early; /* read with the handshake */
+    struct link *link;
+    const uint8_t *early; /* read with the handshake */
     size_t early_bytes, early_taken;
     uint64_t lost, told_lost; /* lost: also those it was not there for, from monitor.lost */
     time_t heard_s, ping_s;
@@ -93,39 +94,28 @@ void monitor_facts(struct monitor *m, struct monitor_facts *ret_facts) {
 static void watcher_free(struct watcher *w) {
     if (w->context)
         wslay_event_context_free(w->context);
-    if (w->handle)
-        MHD_upgrade_action(w->handle, MHD_UPGRADE_ACTION_CLOSE);
-    free(w->early);
+    server_resume(w->request);
     free(w);
 }
 
 /* ---- the handshake ---- */
 
-static void on_upgraded(void *user, struct MHD_Connection *connection, void *request,
-                        const char *extra, size_t extra_bytes, MHD_socket socket,
-                        struct MHD_UpgradeResponseHandle *handle) {
-    (void)connection;
-    struct monitor *m = user;
-    struct watcher *w = calloc(1, sizeof *w);
-    uint8_t *early = malloc(extra_bytes + 1);
-    if (!w || !early) {
-        free(w);
-        free(early);
-        MHD_upgrade_action(handle, MHD_UPGRADE_ACTION_CLOSE);
+void monitor_add(struct monitor *m, struct request *request, struct link *link,
+                 const uint8_t *early, size_t early_bytes) {
+    struct watcher *w = malloc(sizeof *w);
+    if (!w) {
+        server_resume(request);
         return;
     }
-    if (extra_bytes)
-        memcpy(early, extra, extra_bytes);
-    *w = (struct watcher){.handle = handle,
-                          .socket = socket,
+    *w = (struct watcher){.request = request,
+                          .link = link,
                           .lease = auth_lease_of(request),
                           .early = early,
-                          .early_bytes = extra_bytes,
+                          .early_bytes = early_bytes,
                           .heard_s = now_s(),
                           .ping_s = now_s()};
     int bytes = SOCKET_BYTES;
-    (void)setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
-    fcntl(socket, F_SETFL, fcntl(socket, F_GETFL) | O_NONBLOCK);
+    (void)setsockopt(link->socket, SOL_SOCKET, SO_SNDBUF, &bytes, sizeof bytes);
     pthread_mutex_lock(&m->mutex);
     bool taken = !m->stopping && m->arrived_count < MONITOR_WATCHERS_MAX &&
                  atomic_load(&m->watching) < MONITOR_WATCHERS_MAX;
@@ -140,21 +130,13 @@ static void on_upgraded(void *user, struct MHD_Connection *connection, void *req
 }
 
 /* Does a comma-separated header hold this word? */
-static bool header_has(struct MHD_Connection *connection, const char *name, const char *word) {
-    const char *at = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
-    size_t length = strlen(word);
-    while (at && *at) {
-        at += strspn(at, " \t,");
-        size_t here = strcspn(at, " \t,");
-        if (here == length && !strncasecmp(at, word, length))
-            return true;
-        at += here;
-    }
-    return false;
+static bool header_has(const struct request *r, const char *name, const char *word) {
+    const char *list = server_find_header(r, name);
+    return list && head_list_has(list, strlen(list), word);
 }
 
-static bool accept_key(struct MHD_Connection *connection, char text[32]) {
-    const char *key = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Sec-WebSocket-Key");
+static bool accept_key(const struct request *r, char text[32]) {
+    const char *key = server_find_header(r, "Sec-WebSocket-Key");
     uint8_t nonce[16], hash[SHA1_DIGEST_LENGTH];
     size_t length;
     if (!key ||
@@ -171,22 +153,19 @@ static bool accept_key(struct MHD_Connection *connection, char text[32]) {
     return true;
 }
 
-const char *monitor_upgrade(struct monitor *m, struct MHD_Connection *connection,
-                            struct MHD_Response **ret_response) {
+const char *monitor_accept(struct request *r) {
     char accept[32];
-    if (!header_has(connection, "Upgrade", "websocket") ||
-        !header_has(connection, "Connection", "upgrade"))
+    if (r->http_2)
+        return "this is a WebSocket: connect with HTTP/1.1";
+    if (!header_has(r, "Upgrade", "websocket") || !header_has(r, "Connection", "upgrade"))
         return "this is a WebSocket: ask with Upgrade: websocket";
-    if (!header_has(connection, "Sec-WebSocket-Version", "13"))
+    if (!header_has(r, "Sec-WebSocket-Version", "13"))
         return "Sec-WebSocket-Version must be 13";
-    if (!accept_key(connection, accept))
+    if (!accept_key(r, accept))
         return "Sec-WebSocket-Key must be 16 bytes in base64";
-    struct MHD_Response *response = MHD_create_response_for_upgrade(on_upgraded, m);
-    if (!response)
-        return "no memory";
-    MHD_add_response_header(response, "Upgrade", "websocket");
-    MHD_add_response_header(response, "Sec-WebSocket-Accept", accept);
-    *ret_response = response;
+    server_respond(r, 101, NULL, NULL, 0);
+    server_header(r, "Upgrade", "websocket");
+    server_header(r, "Sec-WebSocket-Accept", accept);
     return NULL;
 }
 
@@ -205,7 +184,7 @@ static ssize_t on_receive(wslay_event_context_ptr context, uint8_t *bytes, size_
     }
     ssize_t n;
     do
-        n = recv(w->socket, bytes, room, 0);
+        n = link_receive(w->link, bytes, room);
     while (n < 0 && errno == EINTR);
     if (n > 0) {
         w->heard_s = now_s();
@@ -222,7 +201,7 @@ static ssize_t on_send(wslay_event_context_ptr context, const uint8_t *bytes, si
     struct watcher *w = user;
     ssize_t n;
     do
-        n = send(w->socket, bytes, length, MSG_NOSIGNAL);
+        n = link_send(w->link, bytes, length);
     while (n < 0 && errno == EINTR);
     if (n >= 0)
         return n;
@@ -302,13 +281,13 @@ static bool take(struct monitor *m) {
     for (uint32_t i = 0; i < m->watcher_count; i++)
         m->watchers[i]->lost += missed;
     atomic_fetch_add(&m->lost, missed * m->watcher_count);
+    for (uint32_t i = 0; i < arrived_count; i++)
+        add_watcher(m, arrived[i]); /* first: these events may have followed its handshake */
     for (uint32_t e = 0; e < count; e++) {
         int length = print(&events[e], text);
         for (uint32_t i = 0; i < m->watcher_count; i++)
             tell(m, m->watchers[i], text, length);
     }
-    for (uint32_t i = 0; i < arrived_count; i++)
-        add_watcher(m, arrived[i]); /* sees what comes from now on */
     return !stopping;
 }
 
@@ -356,7 +335,7 @@ static void *run(void *argument) {
             struct watcher *w = m->watchers[i];
             early |= w->early_taken < w->early_bytes;
             fds[1 + i] = (struct pollfd){
-                .fd = w->socket,
+                .fd = w->link->socket,
                 .events = (short)(POLLIN | (wslay_event_want_write(w->context) ? POLLOUT : 0))};
         }
         poll(fds, 1 + polled, early ? 0 : m->watcher_count ? 1000 : -1);
@@ -400,8 +379,6 @@ void monitor_stop(struct monitor *m) {
 }
 
 void monitor_free(struct monitor *m) {
-    for (uint32_t i = 0; i < m->arrived_count; i++)
-        watcher_free(m->arrived[i]);
     pthread_mutex_destroy(&m->mutex);
     close(m->wake_fd);
     free(m);

@@ -4,21 +4,23 @@
  *
  * A watcher that does not read fast enough loses events and is told how many
  * ({"event":"lost","count":N}); nothing waits for it.
- * Threads: one of its own; monitor_event: the gateway library's; monitor_upgrade: libmicrohttpd's;
- * facts: any.
- * Ownership: sockets are libmicrohttpd's and are given back by its thread-safe close.
- * Errors: a bad handshake is answered by the caller, with the reason monitor_upgrade returns. */
+ * Threads: one of its own; monitor_event: the gateway library's; monitor_accept and monitor_add:
+ * the loop's; facts: any.
+ * Ownership: a WebSocket's request, link and early bytes stay the transport's. The monitor uses them
+ * until it resumes the request.
+ * Errors: a bad handshake is answered by the caller, with the reason monitor_accept returns. */
 #ifndef MAROON_GATEWAY_MONITOR_H
 #define MAROON_GATEWAY_MONITOR_H
 
-#include <microhttpd.h>
 #include <stdint.h>
 
 #include <maroon/gateway.h>
 
 #define MONITOR_WATCHERS_MAX 64
 
+struct link;
 struct monitor;
+struct request;
 
 struct monitor_facts {
     uint32_t watchers;
@@ -28,18 +30,20 @@ struct monitor_facts {
 /* Returns NULL when there is no memory or thread for it. */
 struct monitor *monitor_start(void);
 
-/* Ends all WebSockets and the thread; before MHD_stop_daemon. After it upgrades are closed at once.
+/* Ends all WebSockets and the thread; before loop_stop. After it upgrades are closed at once.
  */
 void monitor_stop(struct monitor *monitor);
-void monitor_free(struct monitor *monitor); /* after MHD_stop_daemon */
+void monitor_free(struct monitor *monitor); /* after loop_stop */
 
 /* The gateway's observer; `user` is the monitor. Cheap while nobody watches. */
 void monitor_event(void *user, const struct mrn_gateway_event *event);
 
-/* Answers a handshake: *ret_response to be queued with status 101. Returns NULL, or a sentence why
- * it is refused. */
-const char *monitor_upgrade(struct monitor *monitor, struct MHD_Connection *connection,
-                            struct MHD_Response **ret_response);
+/* Makes the response to a handshake, with status 101. Returns NULL, or why it is refused. */
+const char *monitor_accept(struct request *request);
+/* Takes a suspended request and its detached link, once that response has been sent. `early` is what
+ * arrived after the handshake. */
+void monitor_add(struct monitor *monitor, struct request *request, struct link *link,
+                 const uint8_t *early, size_t early_bytes);
 
 void monitor_facts(struct monitor *monitor, struct monitor_facts *ret_facts);
 

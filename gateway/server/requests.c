@@ -5,7 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/cache.h"
 #include "common/percent.h"
+#include "gateway/client_system.h"
 #include "gateway/server/loop.h"
 #include "gateway/watch/watch.h"
 
@@ -71,6 +73,41 @@ bool server_advance(struct request *r) {
     if (r->response.no_memory)
         response_clear(&r->response);
     return false;
+}
+
+/* ---- resuming ---- */
+
+static _Atomic(struct request *) resumed; /* newest first */
+
+void server_resume(struct request *r) {
+    struct mrn_gateway *sleeper = r->wait == REQUEST_SUSPENDED ? r->server->gateway : NULL;
+    r->next_resumed = atomic_load(&resumed);
+    while (!atomic_compare_exchange_weak(&resumed, &r->next_resumed, r))
+        continue;
+    if (sleeper) /* the request may have been freed by now */
+        gateway_wake(sleeper);
+}
+
+bool server_has_resumed(void) {
+    return atomic_load(&resumed) != NULL;
+}
+
+void server_run_resumed(void) {
+    if (!server_has_resumed())
+        return;
+    struct request *oldest = NULL, *next;
+    for (struct request *r = atomic_exchange(&resumed, NULL); r; r = next) {
+        next = r->next_resumed;
+        r->next_resumed = oldest;
+        oldest = r;
+    }
+    for (struct request *r = oldest; r; r = next) {
+        next = r->next_resumed;
+        if (next) /* hundreds of other requests have used the cache since */
+            cache_fetch(next, sizeof *next);
+        r->wait = REQUEST_GOES_ON;
+        r->transport->proceed(r);
+    }
 }
 
 /* ---- headers and arguments ---- */

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 /* Each field is stored as its kind, its name and its value. */
 enum field_kind { FIELD_HEADER = 'h', FIELD_TRAILER = 't' };
@@ -68,6 +69,26 @@ void response_add_trailer(struct response *response, const char *name, const cha
 
 bool response_next_trailer(const struct response *response, struct response_header *trailer) {
     return next(response, FIELD_TRAILER, trailer);
+}
+
+const char *response_number(uint64_t number, char text[RESPONSE_NUMBER_BYTES]) {
+    char *at = text + RESPONSE_NUMBER_BYTES - 1;
+    *at = 0;
+    do
+        *--at = (char)('0' + number % 10);
+    while (number /= 10);
+    return at;
+}
+
+const char *response_date(void) {
+    static char text[40];
+    static time_t formatted_s;
+    time_t now_s = time(NULL);
+    struct tm parts;
+    if (now_s != formatted_s)
+        strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", gmtime_r(&now_s, &parts));
+    formatted_s = now_s;
+    return text;
 }
 
 void response_clear(struct response *response) {

@@ -14,8 +14,8 @@
 
 struct request;
 
-/* Produces a response piece by piece. HTTP/1.1 supports it only for watches. The transport first sends the headers, and in
- * HTTP/2 the body that the response already has. */
+/* Produces a response piece by piece. HTTP/1.1 supports it only for watches. The transport first sends the headers, and
+ * the body that the response already has. */
 struct response_stream {
     /* The transport calls this when it has sent r->response.body, when more of the request has arrived, when the gateway
      * stops, and several times a second while the stream waits; for a watch, after `wake` instead. To send something, set r->response.body (from malloc) and
@@ -59,6 +59,16 @@ bool response_next_header(const struct response *response, struct response_heade
  * frame, so gRPC's "trailers-only" response is made with response_add_header. */
 void response_add_trailer(struct response *response, const char *name, const char *value);
 bool response_next_trailer(const struct response *response, struct response_header *trailer);
+
+/* Whether HTTP forbids a body with this status. */
+static inline bool response_is_bodiless(const struct response *response) {
+    return response->status == 101 || response->status == 204 || response->status == 304;
+}
+
+/* Header values: a decimal number, which ends at the end of `text`; and the current date. */
+#define RESPONSE_NUMBER_BYTES 24
+const char *response_number(uint64_t number, char text[RESPONSE_NUMBER_BYTES]);
+const char *response_date(void);
 
 /* Frees everything, and leaves an empty response. */
 void response_clear(struct response *response);

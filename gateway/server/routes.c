@@ -94,7 +94,7 @@ static void start_monitor(struct request *r) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "too many watch already");
         return;
     }
-    const char *why = r->transport->upgrade(r);
+    const char *why = monitor_accept(r);
     if (!why)
         return;
     server_refuse(r, MRN_CODE_UNKNOWN, 426, why);

@@ -50,9 +50,8 @@ struct target { /* what a path names */
 
 enum request_wait {
     REQUEST_GOES_ON = 0, /* it waits for nothing, or has what it waited for */
-    REQUEST_HELD,        /* loop.h */
-    REQUEST_SUSPENDED,
-    REQUEST_ORPHANED /* its connection ended while it was held: its answer frees it */
+    REQUEST_HELD,        /* the loop's thread will resume it */
+    REQUEST_SUSPENDED    /* any thread may resume it */
 };
 
 enum request_protocol { PROTOCOL_CONNECT = 0, PROTOCOL_GRPC, PROTOCOL_GRPC_WEB };
@@ -60,7 +59,7 @@ enum request_protocol { PROTOCOL_CONNECT = 0, PROTOCOL_GRPC, PROTOCOL_GRPC_WEB }
 struct request {
     struct server *server;
     const struct transport *transport;
-    void *connection, *upgrade; /* the transport's */
+    void *connection; /* the transport's */
     const char *method, *url;
     struct argument *arguments; /* see server_arguments */
     struct head head;
@@ -69,7 +68,7 @@ struct request {
     char *body;
     size_t body_bytes, body_room, body_max, discarded_bytes;
     struct charge body_charge, response_charge;
-    bool http_1_1, http_2, tls, no_memory;
+    bool http_2, tls, no_memory;
     bool body_ended; /* for a response's stream: the client has sent everything */
     bool too_large, json, submitted, query, respond_async;
     uint64_t asked_id; /* of a query */
@@ -96,8 +95,8 @@ struct request {
     uint32_t method_key;       /* of `output` */
     bool looked, routes_again; /* the services were looked at for it; when it is resumed */
     bool unseen;               /* no node could be asked for them */
-    _Atomic enum request_wait wait;
-    uint64_t held_until_us;           /* 0: not counted as held by the loop */
+    enum request_wait wait;    /* until the loop has seen that it was resumed */
+    struct request *next_resumed;
     struct mrn_gateway_answer answer; /* bytes: malloc'ed copy */
     char *waits_for;                  /* of a durable call; malloc'ed */
     uint64_t changed_us;              /* of one: its last step; 0: as `answer` has it */
@@ -109,15 +108,16 @@ struct request {
 
 /* The request waits for server_resume: for a moment, if all goes well; for any time. */
 static inline void server_hold(struct request *r) {
-    r->transport->hold(r);
+    r->wait = REQUEST_HELD;
 }
 static inline void server_suspend(struct request *r) {
-    r->transport->suspend(r);
+    r->wait = REQUEST_SUSPENDED;
 }
 /* r->answer is there. Of a held one: on the loop's thread. The request may end at any time after. */
-static inline void server_resume(struct request *r) {
-    r->transport->resume(r);
-}
+void server_resume(struct request *r);
+/* On the loop's thread: whether any request has been resumed; and giving those back to their transports, oldest first. */
+bool server_has_resumed(void);
+void server_run_resumed(void);
 
 static inline bool server_has_response(const struct request *r) {
     return r->response.status != 0;
@@ -151,8 +151,8 @@ bool server_refuse_body(struct request *r);
 /* Responds that the request exceeds max-transaction-bytes. */
 void server_refuse_too_large(struct request *r);
 void server_body_free(struct request *r);
-/* Responds that the path and the headers are too long. */
-void server_refuse_long_head(struct request *r);
+/* Replaces r->response.body with the next piece of its stream. Returns false if that is the last. */
+bool server_next_piece(struct request *r);
 /* Counts r->response.body against http-buffer-bytes, until the next call or the end of the request. */
 void server_charge_response(struct request *r);
 

@@ -274,10 +274,3 @@ void tls_detach(struct certificate *certificate) {
     gnutls_certificate_free_credentials(certificate->credentials);
     free(certificate);
 }
-
-bool tls_is_established(gnutls_session_t session) {
-    char *description = gnutls_session_get_desc(session); /* NULL during the handshake */
-    bool established = description != NULL;
-    gnutls_free(description);
-    return established;
-}

@@ -30,6 +30,4 @@ struct certificate *tls_attach(gnutls_session_t session);
 /* Accepts NULL. */
 void tls_detach(struct certificate *certificate);
 
-bool tls_is_established(gnutls_session_t session);
-
 #endif

@@ -6,7 +6,7 @@
  *
  * A transport receives requests and sends responses. It knows no path, protocol or caller.
  *
- * Threads: the loop's, except for `resume` after `suspend`.
+ * Threads: the loop's.
  * Ownership: the transport owns a request. It must not free one that waits, even if its client has gone.
  * Errors: a request that has no response after server_advance ran out of memory; the transport aborts it. */
 #ifndef MAROON_SERVER_TRANSPORT_H
@@ -34,13 +34,8 @@ struct transport {
                  void *user);
     /* Writes the client's IPv4 address in host byte order. Returns false for the Unix socket. */
     bool (*peer)(const struct request *r, unsigned *ret_ipv4);
-    /* The request waits until `resume`. After `hold`, that is usually soon, and on the loop's thread. After `suspend`, any
-     * thread may resume it, at any time. */
-    void (*hold)(struct request *r);
-    void (*suspend)(struct request *r);
-    void (*resume)(struct request *r);
-    /* Turns the connection into a WebSocket of events. Returns NULL, or why the handshake is refused. */
-    const char *(*upgrade)(struct request *r);
+    /* The request has been resumed (server_resume). The transport calls server_advance again, or frees the request. */
+    void (*proceed)(struct request *r);
     /* Gives up a response that is being sent, to free its memory. */
     void (*abort)(struct request *r);
     /* The request is a watch: it no longer counts as a call, and its streamed response is not polled. */
@@ -61,7 +56,7 @@ bool server_is_duplex(const struct request *r);
 /* Whether the body so far will be refused whatever follows. HTTP/2 then calls server_advance without waiting for the rest. */
 bool server_is_hopeless(const struct request *r);
 
-/* Call it when the request has arrived, and again after each `resume`. Returns true if the request waits. Otherwise
+/* Call it when the request has arrived, and again in each `proceed`. Returns true if the request waits. Otherwise
  * r->response is complete. */
 bool server_advance(struct request *r);
 

@@ -32,7 +32,7 @@ alone = ['hugepages'] # the pool is the machine's: other nodes would take pages 
 priorities = {'hugepages': -15, 'store_faults': -6, 'dump_kills': -7, 'incremental': -7, 'epochs': -7, 'drills': -8, 'level': -8, 'grow': -8,
   'deploy': -8, 'two_gateways': -8, 'waits': -8, 'rejoin': -8, 'ctl': -8}
 # These run in `make test`; all others run in `make test-long`.
-short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
+short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'http1_framing', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
   'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers', 'reader_memory', 'feed_history']
 # name: [script, seconds allowed, arguments]
 foreach name, scenario : {
@@ -143,6 +143,7 @@ foreach name, scenario : {
   'etcd_trouble': ['etcd_trouble.py', 180, []],
   'other_etcd': ['other_etcd.py', 180, []],
   'http_clients': ['http_clients.py', 180, []],
+  'http1_framing': ['http1_framing.py', 180, []],
   'connect': ['connect.py', 120, []],
   'http_limits': ['http_limits.py', 180, []],
   'http_versions': ['http_versions.py', 300, []],

@@ -38,6 +38,13 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
   test('fuzz_auth', find_program('env'), depends: fuzz_auth, suite: ['fuzz', 'long'], timeout: 180,
     args: [fuzz_auth, '-max_total_time=3', '-max_len=1024', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_auth.dict'])
 
+  fuzz_http1 = custom_target('fuzz_http1', output: 'fuzz_http1',
+    input: files('fuzz_http1.c', '../../gateway/server/fields.c', '../../gateway/server/head.c', '../../gateway/server/http1_parser.c'),
+    command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
+              '-I', meson.project_source_root(), '@INPUT@', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_http1', find_program('env'), depends: fuzz_http1, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_http1, '-max_total_time=3', '-max_len=600', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_http1.dict'])
+
   fuzz_grpc = custom_target('fuzz_grpc', input: ['fuzz_grpc.c', '../../common/text.c', grpc_parser_sources, grpc_own_files], output: 'fuzz_grpc',
     command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '@INPUT@', '-lsodium', '-lz', '-o', '@OUTPUT@'],

@@ -40,7 +40,7 @@ test('gateway_auth', executable('test_gateway_auth', 'test_auth.c', gateway_auth
 test('gateway_transport', executable('test_gateway_transport', 'test_transport.c', '../../../gateway/server/buffers.c',
   '../../../gateway/server/tls_hello.c', include_directories: root_inc, dependencies: [gnutls_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_learn', executable('test_gateway_learn', 'test_learn.c', gateway_learn_sources, include_directories: root_inc,
-  dependencies: [common_dep, port_dep, microhttpd_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+  dependencies: [common_dep, port_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 foreach name : ['outside_table', 'outside_text']
   test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', gateway_outside_text_sources,
     include_directories: root_inc, dependencies: [common_dep, jansson_dep, cmocka_dep]), suite: 'unit', timeout: 60)

@@ -1,14 +1,11 @@
-/* Stores a request's head in the form that HTTP/1.1 gives it: :authority is Host, and cookies are one header. nghttp2 has checked
- * that names and values contain no control characters, and that pseudo-headers come first and only once. */
-#include "gateway/server/http2_internal.h"
+#include "gateway/server/fields.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "gateway/server/head.h"
 
-/* About the same as for HTTP/1.1. */
-#define HEAD_MAX_BYTES 10752
+#define HEAD_MAX_BYTES 10944
 #define FIELDS_MAX 168
 #define FIELD_OVERHEAD_BYTES 4
 
@@ -19,23 +16,23 @@ enum field_kind {
     FIELD_FLAG = 'f' /* an argument without '=' */
 };
 
-void http2_head_init(struct http2_head *head) {
-    memset(head, 0, offsetof(struct http2_head, inline_fields));
+void fields_init(struct fields *head) {
+    memset(head, 0, offsetof(struct fields, inline_fields));
     head->fields = head->inline_fields;
-    head->capacity_bytes = HTTP2_HEAD_INLINE_BYTES;
+    head->capacity_bytes = FIELDS_INLINE_BYTES;
 }
 
-void http2_head_free(struct http2_head *head) {
+void fields_free(struct fields *head) {
     if (head->fields != head->inline_fields)
         free(head->fields);
     free(head->cookie);
 }
 
-static bool store(struct http2_head *head, enum field_kind kind, const char *name,
-                  size_t name_bytes, const char *value, size_t value_bytes) {
+static bool store(struct fields *head, enum field_kind kind, const char *name, size_t name_bytes,
+                  const char *value, size_t value_bytes) {
     size_t needed_bytes = head->field_bytes + name_bytes + value_bytes + 3;
     if (needed_bytes > head->capacity_bytes) {
-        size_t capacity = needed_bytes + HTTP2_HEAD_INLINE_BYTES;
+        size_t capacity = needed_bytes + FIELDS_INLINE_BYTES;
         char *grown = malloc(capacity);
         if (!grown)
             return false;
@@ -55,18 +52,18 @@ static bool store(struct http2_head *head, enum field_kind kind, const char *nam
     return true;
 }
 
-static bool store_pseudo(struct http2_head *head, const char *value, size_t value_bytes,
+static bool store_pseudo(struct fields *head, const char *value, size_t value_bytes,
                          uint32_t *ret_at) {
     *ret_at = head->field_bytes + 2;
     return store(head, FIELD_PSEUDO, "", 0, value, value_bytes);
 }
 
-static bool count_field(struct http2_head *head) {
+static bool count_field(struct fields *head) {
     head->too_large |= ++head->count > FIELDS_MAX;
     return !head->too_large;
 }
 
-static bool store_argument(struct http2_head *head, const char *text, size_t length) {
+static bool store_argument(struct fields *head, const char *text, size_t length) {
     const char *equals = memchr(text, '=', length);
     size_t name_bytes = equals ? (size_t)(equals - text) : length, start = head->field_bytes;
     if (!store(head, equals ? FIELD_ARGUMENT : FIELD_FLAG, text, name_bytes,
@@ -78,7 +75,7 @@ static bool store_argument(struct http2_head *head, const char *text, size_t len
     return true;
 }
 
-static bool store_path(struct http2_head *head, const char *path, size_t length) {
+static bool store_path(struct fields *head, const char *path, size_t length) {
     const char *end = path + length, *at = memchr(path, '?', length);
     if (!store_pseudo(head, path, at ? (size_t)(at - path) : length, &head->path_at))
         return false;
@@ -91,7 +88,7 @@ static bool store_path(struct http2_head *head, const char *path, size_t length)
     return true;
 }
 
-static bool join_cookie(struct http2_head *head, const char *value, size_t value_bytes) {
+static bool join_cookie(struct fields *head, const char *value, size_t value_bytes) {
     char *grown = realloc(head->cookie, head->cookie_bytes + 2 + value_bytes);
     if (!grown)
         return false;
@@ -103,8 +100,8 @@ static bool join_cookie(struct http2_head *head, const char *value, size_t value
 
 #define IS(text) (name_bytes == sizeof(text) - 1 && !memcmp(name, text, sizeof(text) - 1))
 
-bool http2_head_add(struct http2_head *head, const char *name, size_t name_bytes, const char *value,
-                    size_t value_bytes) {
+bool fields_add(struct fields *head, const char *name, size_t name_bytes, const char *value,
+                size_t value_bytes) {
     size_t bytes = name_bytes + value_bytes + FIELD_OVERHEAD_BYTES;
     if (head->received_bytes + bytes > HEAD_MAX_BYTES) {
         head->too_large =
@@ -126,7 +123,7 @@ bool http2_head_add(struct http2_head *head, const char *name, size_t name_bytes
     return store(head, FIELD_HEADER, name, name_bytes, value, value_bytes);
 }
 
-bool http2_head_finish(struct http2_head *head) {
+bool fields_finish(struct fields *head) {
     if (!head->cookie)
         return true;
     bool stored = store(head, FIELD_HEADER, "cookie", 6, head->cookie, head->cookie_bytes);
@@ -135,8 +132,8 @@ bool http2_head_finish(struct http2_head *head) {
     return stored;
 }
 
-void http2_head_each(const struct http2_head *head, enum transport_field kind,
-                     transport_visitor visit, void *user) {
+void fields_each(const struct fields *head, enum transport_field kind, transport_visitor visit,
+                 void *user) {
     for (const char *at = head->fields; at < head->fields + head->field_bytes;) {
         const char *name = at + 1, *value = name + strlen(name) + 1;
         if (kind == TRANSPORT_HEADER ? *at == FIELD_HEADER
@@ -150,6 +147,6 @@ static void index_header(void *user, const char *name, const char *value) {
     (void)head_add(user, name, (size_t)(value - name) - 1, value);
 }
 
-void http2_head_index(const struct http2_head *head, struct head *ret_index) {
-    http2_head_each(head, TRANSPORT_HEADER, index_header, ret_index);
+void fields_index(const struct fields *head, struct head *ret_index) {
+    fields_each(head, TRANSPORT_HEADER, index_header, ret_index);
 }

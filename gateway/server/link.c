@@ -1,5 +1,5 @@
-/* GnuTLS never touches the socket here. It reads from and writes to memory, so that one system call carries many records. */
-#include "gateway/server/http2_internal.h"
+/* GnuTLS reads from and writes to memory, so that one system call carries many records. */
+#include "gateway/server/link.h"
 
 #include <errno.h>
 #include <netinet/tcp.h>
@@ -7,23 +7,31 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define READ_BYTES 65536
+#include "gateway/server/connections.h"
+
 #define RECORD_BYTES 16384
 #define OUTPUT_MIN_BYTES 8192
 
 /* All links share these, because each call leaves them empty. */
 static struct {
-    uint8_t bytes[READ_BYTES];
+    uint8_t bytes[LINK_READ_BYTES];
     size_t length, taken;
 } input;
 static struct {
     uint8_t bytes[RECORD_BYTES];
     size_t length;
 } record;
+/* An unused output buffer of OUTPUT_MIN_BYTES. Most responses go through this one, so it stays in the CPU's cache. */
+static uint8_t *spare;
 
-static bool add_output(struct http2_link *link, const void *bytes, size_t length) {
+static bool add_output(struct link *link, const void *bytes, size_t length) {
     size_t needed_bytes = link->output_bytes + length;
-    if (needed_bytes > link->output_capacity_bytes) {
+    if (!link->output && spare) {
+        link->output = spare;
+        link->output_capacity_bytes = OUTPUT_MIN_BYTES;
+        spare = NULL;
+    }
+    if (!link->output || needed_bytes > link->output_capacity_bytes) {
         size_t capacity = 2 * needed_bytes > OUTPUT_MIN_BYTES ? 2 * needed_bytes : OUTPUT_MIN_BYTES;
         uint8_t *grown = realloc(link->output, capacity);
         if (!grown)
@@ -37,7 +45,9 @@ static bool add_output(struct http2_link *link, const void *bytes, size_t length
 }
 
 static ssize_t push(gnutls_transport_ptr_t user, const void *bytes, size_t length) {
-    struct http2_link *link = user;
+    struct link *link = user;
+    if (link->detached)
+        return send(link->socket, bytes, length, MSG_NOSIGNAL);
     if (add_output(link, bytes, length))
         return (ssize_t)length;
     gnutls_transport_set_errno(link->tls, ENOMEM);
@@ -45,7 +55,9 @@ static ssize_t push(gnutls_transport_ptr_t user, const void *bytes, size_t lengt
 }
 
 static ssize_t pull(gnutls_transport_ptr_t user, void *bytes, size_t capacity) {
-    const struct http2_link *link = user;
+    const struct link *link = user;
+    if (link->detached)
+        return recv(link->socket, bytes, capacity, 0);
     size_t length = input.length - input.taken;
     if (!length) {
         gnutls_transport_set_errno(link->tls, EAGAIN);
@@ -57,9 +69,10 @@ static ssize_t pull(gnutls_transport_ptr_t user, void *bytes, size_t capacity) {
     return (ssize_t)length;
 }
 
-bool http2_link_open(struct http2_link *link, const struct accepted *accepted) {
-    static unsigned char h2[] = "h2";
-    *link = (struct http2_link){.socket = accepted->socket, .established = !accepted->tls};
+bool link_open(struct link *link, const struct accepted *accepted, bool http_2) {
+    static unsigned char h2[] = "h2", http_1_1[] = "http/1.1", http_1_0[] = "http/1.0";
+    static const gnutls_datum_t protocols[] = {{h2, 2}, {http_1_1, 8}, {http_1_0, 8}};
+    *link = (struct link){.socket = accepted->socket, .established = !accepted->tls};
     if (accepted->address.sin_family == AF_INET)
         (void)setsockopt(link->socket, IPPROTO_TCP, TCP_NODELAY, &(int){1}, sizeof(int));
     if (!accepted->tls)
@@ -74,11 +87,11 @@ bool http2_link_open(struct http2_link *link, const struct accepted *accepted) {
     gnutls_handshake_set_timeout(link->tls, 0);
     link->certificate = tls_attach(link->tls);
     return link->certificate &&
-           !gnutls_alpn_set_protocols(link->tls, &(gnutls_datum_t){h2, 2}, 1, 0);
+           !gnutls_alpn_set_protocols(link->tls, protocols + !http_2, http_2 ? 1 : 2, 0);
 }
 
 /* GnuTLS also returns GNUTLS_E_AGAIN after a message that it handles itself, such as a key update. */
-static bool decrypt(struct http2_link *link, http2_link_consumer consume, void *user) {
+static bool decrypt(struct link *link, link_consumer consume, void *user) {
     while (!link->established) {
         int error = gnutls_handshake(link->tls);
         if (error == GNUTLS_E_AGAIN && input.taken == input.length)
@@ -98,8 +111,8 @@ static bool decrypt(struct http2_link *link, http2_link_consumer consume, void *
     return true;
 }
 
-bool http2_link_read(struct http2_link *link, http2_link_consumer consume, void *user) {
-    ssize_t count = recv(link->socket, input.bytes, sizeof input.bytes, 0);
+bool link_read(struct link *link, size_t max_bytes, link_consumer consume, void *user) {
+    ssize_t count = recv(link->socket, input.bytes, max_bytes, 0);
     if (count <= 0)
         return count && (errno == EAGAIN || errno == EINTR);
     if (!link->tls)
@@ -110,7 +123,7 @@ bool http2_link_read(struct http2_link *link, http2_link_consumer consume, void 
     return open;
 }
 
-bool http2_link_seal(struct http2_link *link) {
+bool link_seal(struct link *link) {
     size_t length = record.length;
     record.length = 0;
     for (size_t at = 0; at < length;) { /* the client may have asked for shorter records */
@@ -122,22 +135,22 @@ bool http2_link_seal(struct http2_link *link) {
     return true;
 }
 
-bool http2_link_append(struct http2_link *link, const uint8_t *bytes, size_t length) {
+bool link_append(struct link *link, const void *bytes, size_t length) {
     if (!link->tls)
-        return add_output(link, bytes, length);
+        return !length || add_output(link, bytes, length);
     while (length) {
         size_t part = RECORD_BYTES - record.length < length ? RECORD_BYTES - record.length : length;
         memcpy(record.bytes + record.length, bytes, part);
         record.length += part;
-        bytes += part;
+        bytes = (const uint8_t *)bytes + part;
         length -= part;
-        if (record.length == RECORD_BYTES && !http2_link_seal(link))
+        if (record.length == RECORD_BYTES && !link_seal(link))
             return false;
     }
     return true;
 }
 
-bool http2_link_write(struct http2_link *link) {
+bool link_write(struct link *link) {
     if (!link->output_bytes)
         return true;
     ssize_t count = send(link->socket, link->output + link->written_bytes,
@@ -146,19 +159,43 @@ bool http2_link_write(struct http2_link *link) {
         return errno == EAGAIN || errno == EINTR;
     link->written_bytes += (size_t)count;
     if (link->written_bytes == link->output_bytes) {
-        free(link->output);
+        if (!spare && link->output_capacity_bytes == OUTPUT_MIN_BYTES)
+            spare = link->output;
+        else
+            free(link->output);
         link->output = NULL;
         link->output_bytes = link->output_capacity_bytes = link->written_bytes = 0;
     }
     return true;
 }
 
-void http2_link_close(struct http2_link *link) {
+void link_close(struct link *link) {
     if (link->tls && link->established)
         (void)gnutls_bye(link->tls, GNUTLS_SHUT_WR);
-    (void)http2_link_write(link);
+    (void)link_write(link);
     if (link->tls)
         gnutls_deinit(link->tls);
     tls_detach(link->certificate);
     free(link->output);
+}
+
+void link_detach(struct link *link) {
+    link->detached = true;
+}
+
+static ssize_t set_errno(ssize_t result) {
+    if (result >= 0)
+        return result;
+    errno = result == GNUTLS_E_AGAIN ? EAGAIN : result == GNUTLS_E_INTERRUPTED ? EINTR : EIO;
+    return -1;
+}
+
+ssize_t link_receive(struct link *link, void *bytes, size_t capacity_bytes) {
+    return link->tls ? set_errno(gnutls_record_recv(link->tls, bytes, capacity_bytes))
+                     : pull(link, bytes, capacity_bytes);
+}
+
+ssize_t link_send(struct link *link, const void *bytes, size_t length) {
+    return link->tls ? set_errno(gnutls_record_send(link->tls, bytes, length))
+                     : push(link, bytes, length);
 }
