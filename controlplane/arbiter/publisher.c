@@ -12,6 +12,9 @@
 #define MANY_RANGES 1024 /* beyond it the dataplane is asked for them once a second only */
 #define MANY_MS 1000
 #define FAILED_WAIT_NS UINT64_C(500000000)
+#define BURST_PUBLICATIONS 8
+#define SUSTAINED_TICKS 16
+#define SUSTAINED_MAX_MS 1000
 #define ENTRY_BYTES 12
 
 static int by_range(const void *a, const void *b) {
@@ -84,6 +87,17 @@ void publisher_done(struct publisher *publisher, int error) {
         publisher->wait_until_ns = loop_now_ns(publisher->loop) + FAILED_WAIT_NS;
 }
 
+static bool take_token(struct publisher *publisher) {
+    uint64_t now_ns = loop_now_ns(publisher->loop), token_ms = SUSTAINED_TICKS * publisher->tick_ms;
+    uint64_t token_ns = (token_ms < SUSTAINED_MAX_MS ? token_ms : SUSTAINED_MAX_MS) * 1000000;
+    uint64_t refilled_ns =
+        (publisher->refilled_ns > now_ns ? publisher->refilled_ns : now_ns) + token_ns;
+    if (refilled_ns > now_ns + BURST_PUBLICATIONS * token_ns)
+        return false;
+    publisher->refilled_ns = refilled_ns;
+    return true;
+}
+
 static void tick(void *context) {
     struct publisher *publisher = context;
     struct mailbox_facts facts;
@@ -91,7 +105,7 @@ static void tick(void *context) {
     arbiter_term_floor(publisher->arbiter, facts.term);
     bool leads = facts.role == MAILBOX_ROLE_LEADER && arbiter_leader(publisher->arbiter)->ours;
     if (leads && facts.exec_seq > publisher->done_seq && !publisher->asked && !publisher->running &&
-        loop_now_ns(publisher->loop) >= publisher->wait_until_ns) {
+        loop_now_ns(publisher->loop) >= publisher->wait_until_ns && take_token(publisher)) {
         struct mailbox_down message = {.kind = MAILBOX_DOWN_EPOCH_WANTED};
         publisher->asked = true;
         publisher->send_down(publisher->context, &message);

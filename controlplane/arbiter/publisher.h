@@ -4,6 +4,8 @@
  *     --arbiter_publish--> publisher_done --> the next tick that has news
  *
  * At most one publication a tick (config), one under way, and none for a while after a failure.
+ * A publication costs etcd milliseconds of CPU time, so a token bucket lowers the rate under
+ * sustained load. An occasional epoch is still published at the next tick.
  * Threads: the loop's.
  * Ownership: what `setup` points to outlives the publisher. */
 #ifndef MAROON_PUBLISHER_H
@@ -24,6 +26,7 @@ struct publisher {
     struct loop_timer timer;
     bool asked, running; /* the dataplane; the arbiter */
     uint64_t running_seq, done_seq;
+    uint64_t refilled_ns;   /* when the token bucket will be full again */
     uint64_t wait_until_ns; /* after a failure */
 };
 

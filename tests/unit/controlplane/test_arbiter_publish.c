@@ -217,7 +217,7 @@ static void test_one_publication_a_tick_with_the_vector_or_its_hash(void **state
     assert_null(strstr(seen.value, "vector"));
     assert_non_null(strstr(seen.value, "\"rangeCount\":20000"));
 
-    /* News all the time: one a tick. */
+    /* News all the time: a burst of eight, then one a second. */
     uint64_t seq = 14, began_ms = fixture_now_ms();
     for (wanted = 0; fixture_now_ms() < began_ms + 1000; seq++) {
         uint32_t before = wanted;
@@ -225,8 +225,7 @@ static void test_one_publication_a_tick_with_the_vector_or_its_hash(void **state
         if (arbiter_await(loop, wanted > before, 500))
             answer(&node, &publisher, seq, 2, 2);
     }
-    /* One more than whole ticks fit in: the first may come at once. */
-    assert_in_range(wanted, 2, (fixture_now_ms() - began_ms) * 16 / 1000 + 1);
+    assert_in_range(wanted, 1, 8 + (fixture_now_ms() - began_ms) / 1000 + 1);
     publisher_stop(&publisher);
     mailbox_destroy(mailbox);
     arbiter_nodes_close(&node, 1);
