@@ -374,6 +374,7 @@ static void body_again(struct replica *r, const struct replica_event_body *b, st
         struct replica_action *a = replica_action_new(r, REPLICA_ACTION_APPEND_BODY);
         a->id = b->id;
         a->slot = b->slot;
+        a->outcome = true;
         a->position = r->append_position++;
     }
 }
@@ -402,6 +403,7 @@ static inline bool bodies_put(struct replica *r, struct range *g, struct chunk *
         struct replica_action *a = replica_action_new(r, REPLICA_ACTION_APPEND_BODY);
         a->id = b[i].id;
         a->slot = b[i].slot;
+        a->outcome = offset + i < g->named;
         a->position = r->append_position++;
     }
     return parts != 0;

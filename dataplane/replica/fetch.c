@@ -21,7 +21,8 @@ uint64_t replica_fetch_wait_ns(const struct replica *r) {
 /* ---- vectors ---- */
 
 uint64_t replica_vector_pause_ns(const struct replica *r, uint64_t bodies_then) {
-    bool busy = r->counts.stored - bodies_then >= min_u32(BUSY_BODIES, r->config.window / 2) ||
+    uint32_t busy_bodies = r->config.durable ? BUSY_DURABLE_BODIES : BUSY_BODIES;
+    bool busy = r->counts.stored - bodies_then >= min_u32(busy_bodies, r->config.window / 2) ||
                 r->slots_used > replica_slots_room(r) / 4 ||
                 r->last_seq - r->base_seq > r->config.log_epochs / 4;
     return busy ? r->config.vector_interval_ns

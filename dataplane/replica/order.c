@@ -250,8 +250,9 @@ void replica_order_quorum(struct replica *r) {
         replica_log_commit(r, seq);
         if (!r->takeover.committed_ns)
             r->takeover.committed_ns = r->now_ns;
-        r->lead.heartbeat_ns =
-            min_u64(r->lead.heartbeat_ns, r->now_ns + r->config.vector_interval_ns);
+        uint64_t notice_ns =
+            max_u64(r->config.vector_interval_ns, r->config.durable ? COMMIT_NOTICE_DURABLE_NS : 0);
+        r->lead.heartbeat_ns = min_u64(r->lead.heartbeat_ns, r->now_ns + notice_ns);
     }
 }
 

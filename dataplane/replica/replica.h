@@ -344,7 +344,8 @@ struct replica_action {
     uint32_t received, committed, window; /* RANGE_PROGRESS */
     uint32_t offset_bytes, length_bytes;  /* RESULT_WANTED: of a QUERY */
     uint32_t outcome; /* TX_STATE: enum wire_tx_outcome. DROPPED: enum wire_drop. CAMPAIGN: 1 = at
-                         once. RANGE_SEALED: 1 = for good. RANGE_PROGRESS: 1 = they may */
+                         once. RANGE_SEALED: 1 = for good. RANGE_PROGRESS: 1 = they may. APPEND_BODY: 1 = an
+                         epoch is waiting for it */
     uint16_t inline_bytes; /* SEND: length of `payload`, which `tail` follows */
     uint32_t tail_bytes;
     /* SEND: rest of the frame; APPEND_EPOCH: the epoch. The replica's memory */

@@ -330,6 +330,7 @@ static int open_storage(void *context) {
         .identity = {.incarnation = (uint64_t)randombytes_random() << 32 | randombytes_random() | 1,
                      .configuration_id = identity->configuration_id},
         .segment_bytes = g->segment_bytes,
+        .caller_yields = g->poll != CONFIG_POLL_BUSY,
         .body_sync_delay_ns = (uint64_t)g->body_sync_delay_us * 1000,
         .log_epochs = c->log_epochs,
         .bodies = &s->bodies,

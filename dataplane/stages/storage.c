@@ -231,7 +231,8 @@ int storage_replay(struct storage *s, const struct storage_replay *replay, char 
                                     .create = 1,
                                     .segment_bytes = s->config.segment_bytes,
                                     .release_bytes = s->config.snapshot_bytes,
-                                    .body_sync_delay_ns = s->config.body_sync_delay_ns};
+                                    .body_sync_delay_ns = s->config.body_sync_delay_ns,
+                                    .busy_never_yields = s->config.caller_yields};
     s->replay = replay;
     replay_plan_begins(s->plan, replay->snapshot_seq);
     s->uncovered = NO_POSITION;
@@ -281,18 +282,13 @@ static void queue_get(struct storage *s, void *bytes, uint32_t length_bytes) {
     s->queue_bytes -= length_bytes;
 }
 
-static int put(struct storage *s, enum journal_kind kind, uint64_t position,
-               const struct journal_piece pieces[2], uint64_t now_ns) {
-    bool urgent = kind == JOURNAL_EPOCH || kind == JOURNAL_PROMISE; /* somebody waits for it */
-    return journal_append(s->journal, kind, position, pieces, urgent, now_ns);
-}
-
+/* `urgent`: an acknowledgement is waiting for the record. */
 static void append(struct storage *s, enum journal_kind kind, const struct journal_piece pieces[2],
-                   uint64_t now_ns) {
+                   bool urgent, uint64_t now_ns) {
     struct waiting waiting = {pieces[0].length_bytes + pieces[1].length_bytes, kind};
     uint64_t position = s->next++;
     if (s->journal && !s->queue_bytes && !s->broken) { /* at the start there is none yet */
-        int error = put(s, kind, position, pieces, now_ns);
+        int error = journal_append(s->journal, kind, position, pieces, urgent, now_ns);
         if (!error)
             return;
         s->broken = error != MRN_ERR_FULL;
@@ -315,7 +311,8 @@ static void queue_drain(struct storage *s, uint64_t now_ns) {
         queue_get(s, &waiting, sizeof waiting);
         queue_get(s, record, waiting.length_bytes);
         const struct journal_piece pieces[2] = {{record, waiting.length_bytes}, {NULL, 0}};
-        int error = put(s, (enum journal_kind)waiting.kind, position++, pieces, now_ns);
+        int error = journal_append(s->journal, (enum journal_kind)waiting.kind, position++, pieces,
+                                   true, now_ns); /* it has waited already */
         if (error) {
             s->broken = error != MRN_ERR_FULL;
             s->queue_head = head;
@@ -339,20 +336,20 @@ void storage_append(struct storage *s, const struct replica_action *a, uint64_t 
         s->config.bodies->positions[a->slot] = s->next;
         const struct journal_piece pieces[2] = {{&body->id, sizeof body->id},
                                                 {body->bytes, body->length_bytes}};
-        append(s, JOURNAL_BODY, pieces, now_ns);
+        append(s, JOURNAL_BODY, pieces, a->outcome != 0, now_ns);
     } else if (a->kind == REPLICA_ACTION_APPEND_EPOCH) {
         const struct wire_epoch_head *head = (const void *)a->tail;
         s->epoch_position[head->seq % s->config.log_epochs] = s->next;
         storage_level(s, wire_epoch_level(a->tail));
         const struct journal_piece pieces[2] = {{&a->seq, sizeof a->seq}, {a->tail, a->tail_bytes}};
-        append(s, JOURNAL_EPOCH, pieces, now_ns);
+        append(s, JOURNAL_EPOCH, pieces, true, now_ns);
     } else if (a->kind == REPLICA_ACTION_APPEND_DROP) {
         struct dropped dropped = {a->range, a->end};
         const struct journal_piece pieces[2] = {{&dropped, sizeof dropped}, {NULL, 0}};
-        append(s, JOURNAL_DROP, pieces, now_ns);
+        append(s, JOURNAL_DROP, pieces, false, now_ns);
     } else if (a->kind == REPLICA_ACTION_APPEND_COMMIT) {
         const struct journal_piece pieces[2] = {{&a->seq, sizeof a->seq}, {NULL, 0}};
-        append(s, JOURNAL_COMMIT, pieces, now_ns);
+        append(s, JOURNAL_COMMIT, pieces, false, now_ns);
     } else {
         assert(a->kind == REPLICA_ACTION_APPEND_PROMISE);
         memcpy(s->promise, &a->term, 8);
@@ -360,7 +357,7 @@ void storage_append(struct storage *s, const struct replica_action *a, uint64_t 
         s->promise[16] = a->peer;
         s->promised = true;
         const struct journal_piece pieces[2] = {{s->promise, sizeof s->promise}, {NULL, 0}};
-        append(s, JOURNAL_PROMISE, pieces, now_ns);
+        append(s, JOURNAL_PROMISE, pieces, true, now_ns);
     }
 }
 
@@ -455,7 +452,7 @@ void storage_trim(struct storage *s, uint64_t floor_seq, uint64_t now_ns) {
         const struct journal_piece pieces[2] = {{s->promise, sizeof s->promise}, {NULL, 0}};
         s->base_before = s->base;
         s->shift_at = s->next;
-        append(s, JOURNAL_PROMISE, pieces, now_ns);
+        append(s, JOURNAL_PROMISE, pieces, true, now_ns);
         s->base++;
     }
 }

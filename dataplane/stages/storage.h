@@ -34,6 +34,7 @@ struct storage_config {
     const char *data_dir;
     struct journal_identity identity;
     uint64_t segment_bytes, body_sync_delay_ns, retain_bytes, snapshot_bytes;
+    bool caller_yields; /* its loop gives up the core regularly, so the journal need not */
     uint32_t log_epochs;
     struct bodies *bodies; /* its positions are kept here */
     /* When this turns true, storage_open and storage_replay end with MRN_ERR_CLOSED. May be NULL. */

@@ -32,7 +32,7 @@ struct world {
     uint32_t answers; /* ACK frames */
     uint32_t offered; /* what its gateway was told last; 2: nothing */
     uint8_t vector_flags;
-    uint32_t slot;
+    uint32_t slot, urgent_bodies;
     uint64_t delivered; /* the last epoch, */
     uint8_t teller;     /* and who tells its results */
 };
@@ -43,6 +43,7 @@ static void see(void *context, const struct replica_action *a) {
         w->offered = a->outcome;
         w->vector_flags = a->frame_flags;
     }
+    w->urgent_bodies += a->kind == REPLICA_ACTION_APPEND_BODY && a->outcome;
     w->fetches += a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_FETCH;
     if (a->kind == REPLICA_ACTION_SEND && a->frame_kind == WIRE_ACK) {
         w->acknowledged = ((const struct wire_ack *)(const void *)a->payload)->seq;
@@ -330,6 +331,13 @@ static void a_follower_on_disk_answers_after_its_sync_or_a_repeat(void **state) 
     assert_int_equal(w.acknowledged, 1);
     end_the_sync(&w);
     assert_int_equal(w.acknowledged, 2);
+
+    /* Only a body that arrives after its epoch must start a sync by itself. */
+    assert_int_equal(w.urgent_bodies, 0);
+    propose(&w, false, 1);
+    follower_run(&w.node, US);
+    body(&w, 1, REPLICA_NODE_NONE, OWNER, false);
+    assert_int_equal(w.urgent_bodies, 1);
     follower_close(&w.node);
 }
 
