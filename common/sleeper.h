@@ -18,6 +18,7 @@
 struct sleeper {
     int fd; /* an eventfd; -1: not open */
     _Atomic bool asleep;
+    _Atomic bool signaled; /* `fd` is readable, or a waker is about to make it so */
 };
 
 int sleeper_open(struct sleeper *sleeper);

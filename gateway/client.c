@@ -223,8 +223,9 @@ static bool has_news(struct mrn_gateway *g, const struct gateway_guest *guest) {
  * has to look for itself. */
 static uint32_t look_out(struct mrn_gateway *g, const struct gateway_guest *guest) {
     uint32_t looks = 0;
+    uint64_t now_ns = g->now_us * 1000;
     do
-        sched_yield();
+        now_ns = contention_yield(&g->contention, now_ns);
     while (++looks < LOOKS_PER_PASS && !guest && !net_look(g->net, 0) && !has_news(g, NULL));
     return looks;
 }
@@ -236,7 +237,7 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
     if (g->config.busy || passes < IDLE_PASSES_BEFORE_YIELD)
         return 0;
     uint32_t sleep_us = g->expects ? SLEEP_OUTSTANDING_US : SLEEP_US;
-    if (passes < IDLE_PASSES_BEFORE_SLEEP && g->expects) {
+    if (passes < IDLE_PASSES_BEFORE_SLEEP && g->expects && !g->blocks) {
         sleep_us = g->reads.count ? 0 : gateway_core_patience_us(g->core);
         if (!sleep_us)
             return look_out(g, guest);
@@ -310,8 +311,11 @@ static void *run(void *argument) {
         const struct gateway_guest *guest = atomic_load(&g->guest);
         bool served = guest && guest->run();
         idle = pass(g) || served || (guest && guest->has_work()) ? 0 : idle + 1;
-        if (!idle && !g->config.busy && g->now_us - turn_us >= TURN_US) {
-            sched_yield(); /* the nodes may share this core */
+        g->blocks =
+            contention_is_high(&g->contention, g->now_us * 1000) && net_waits_cheaply(g->net);
+        if (!idle && !g->config.busy && !g->blocks && g->now_us - turn_us >= TURN_US) {
+            /* the nodes may share this core */
+            (void)contention_yield(&g->contention, clock_read_ns(CLOCK_MONOTONIC));
             turn_us = g->now_us;
         }
         idle += sleep_until_news(g, guest, idle);

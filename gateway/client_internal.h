@@ -17,6 +17,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "common/contention.h"
 #include "common/sleeper.h"
 #include "dataplane/port/port.h"
 #include "gateway/client_system.h"
@@ -121,9 +122,11 @@ struct mrn_gateway {
     struct mrn_gateway_reads reads_count;
     _Atomic uint64_t configuration_id; /* of the cluster whose epochs `reads` knows */
     int waiting_error;                 /* why the first one waits */
-    struct sleeper sleeper;            /* the thread */
-    _Atomic bool heard_newer;          /* gateway_heard_newer */
-    _Atomic uint32_t room;             /* bodies that could be sent now, less those that wait */
+    struct contention contention;
+    bool blocks;              /* instead of polling, because other threads need the core */
+    struct sleeper sleeper;   /* the thread */
+    _Atomic bool heard_newer; /* gateway_heard_newer */
+    _Atomic uint32_t room;    /* bodies that could be sent now, less those that wait */
     uint64_t latency_count, latency_sum_us, latency[MRN_GATEWAY_BUCKETS];
 };
 

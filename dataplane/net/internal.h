@@ -72,7 +72,7 @@ struct net_endpoint {
     uint32_t tx_count;
     struct rte_mbuf *spare[NET_BURST_COUNT]; /* UDP: buffers for the next receive */
     uint32_t spare_count;
-    bool rings; /* the guard's socket becomes readable when a datagram comes */
+    bool rings;                   /* the guard's socket becomes readable when a datagram comes */
     enum net_readiness readiness; /* UDP: as last polled; valid for one receive */
     struct net_packet fifo[NET_FIFO_COUNT];
     uint32_t fifo_head, fifo_count;

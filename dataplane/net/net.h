@@ -244,6 +244,9 @@ void net_packets_free(const struct net_packet *packets, uint32_t count);
  * thread that has nothing else to do. Always true for the further queues of a DPDK port. */
 bool net_look(struct net *net, uint32_t lcore);
 
+/* Whether net_wait costs little more than a look, as with sockets. DPDK's ports are made for polling. */
+bool net_waits_cheaply(const struct net *net);
+
 /* Sleeps until a packet for an endpoint of `lcore` has come, an fd of `wake_fds` is readable, or
  * `timeout_us` has passed (at most 1 s). Flush first. UDP: poll() on the sockets. AF_PACKET: poll()
  * on the kernel sockets that guard our UDP ports. Other fabrics have nothing to poll: sleeps

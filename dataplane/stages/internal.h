@@ -32,6 +32,7 @@
 #include <stdatomic.h>
 #include <string.h>
 
+#include "common/contention.h"
 #include "common/parts.h"
 #include "common/queue.h"
 #include "dataplane/port/port.h"
@@ -227,7 +228,9 @@ struct worker { /* a thread */
     } ticks;
     uint64_t turn_ns; /* when it last let others have the core */
     uint32_t idle_passes;
-    bool rests; /* had little work of late */
+    struct contention contention;
+    bool blocks; /* instead of polling, because other threads need the core */
+    bool rests;  /* had little work of late */
 };
 
 /* Of one receive queue. A gateway comes to the same one as long as it lives: the interface spreads

@@ -20,6 +20,9 @@
 #define BODY_NOTE_NS 1000000u
 #define WALL_READ_NS 1000000 /* in between the wall clock goes as the monotonic one does */
 #define TURN_NS 100000       /* of work, then others on this core have theirs */
+#define TURN_BLOCKING_NS 2000000
+#define BURST_BODIES 16 /* about a full packet, after which more usually follow */
+#define BURST_WAIT_US 150
 #define SLEEP_LEAST_US 20
 #define SLEEP_MAX_US (PASS_INTERVAL_NS / 1000)
 /* At rest, where a packet or a message wakes it. Timers that it does not name as its next deadline
@@ -172,6 +175,15 @@ static uint64_t worked(struct worker *w, uint32_t stage, uint64_t work) {
     return work;
 }
 
+/* A thread that blocks wakes up for the first packet of a gateway's batch, often by preempting the gateway. Waiting for the
+ * rest saves a wake-up, an epoch and a sync for each further packet. */
+static uint64_t receive_burst(struct worker *w) {
+    usleep(BURST_WAIT_US);
+    w->ticks.at = rte_rdtsc();
+    look_at_clocks(w);
+    return stage_ingress_poll(w->ingress);
+}
+
 static uint64_t pass(struct worker *w) {
     struct stage *s = w->stage;
     uint64_t work = 0;
@@ -182,6 +194,8 @@ static uint64_t pass(struct worker *w) {
     uint64_t at = stage_part_begin();
     if (w->ingress)
         work += worked(w, WIRE_STAGE_INGRESS, stage_ingress_poll(w->ingress));
+    if (w->blocks && w->idle_passes && w->ingress && w->ingress->stepped_count >= BURST_BODIES)
+        work += worked(w, WIRE_STAGE_INGRESS, receive_burst(w));
     at = stage_part_end(STAGE_PART_INGRESS, at);
     if (runs(w, WIRE_STAGE_FETCH))
         work += worked(w, WIRE_STAGE_FETCH, stage_fetch_poll(s));
@@ -221,13 +235,16 @@ static uint64_t may_sleep_us(const struct worker *w) {
     const struct stage *s = w->stage;
     if (!runs(w, WIRE_STAGE_GOSSIP))
         return SLEEP_MAX_US;
-    if (s->gossip.storage && !storage_idle(s->gossip.storage))
+    if (s->gossip.storage && !storage_idle(s->gossip.storage) &&
+        (!w->blocks || storage_fd(s->gossip.storage) < 0))
         return 0;
     bool alone = s->setup.identity->node_count == 1 && replica_leads(s->gossip.replica);
     uint64_t at =
         alone ? replica_due_ns(s->gossip.replica) : replica_next_deadline_ns(s->gossip.replica);
     uint64_t wait_us = at > w->now_ns ? (at - w->now_ns) / 1000 : 0;
     uint64_t max_us = alone ? SLEEP_ALONE_US : w->rests ? s->rest_us : SLEEP_MAX_US;
+    if (s->gossip.storage && !storage_idle(s->gossip.storage))
+        max_us = SLEEP_MAX_US; /* the journal has timers of its own */
     return wait_us < max_us ? wait_us : max_us;
 }
 
@@ -235,7 +252,7 @@ static uint64_t may_sleep_us(const struct worker *w) {
  * noticed by so much later at most, where nothing tells it. 0 when none does. */
 static uint64_t sync_sleep_us(const struct worker *w) {
     const struct storage *storage = runs(w, WIRE_STAGE_GOSSIP) ? w->stage->gossip.storage : NULL;
-    if (!storage)
+    if (!storage || (w->blocks && storage_fd(storage) >= 0))
         return 0;
     uint64_t waiting_ns = storage_waiting_ns(storage, w->now_ns);
     if (waiting_ns < SYNC_SPIN_NS)
@@ -280,10 +297,11 @@ static void sleep_us(struct worker *w, uint64_t wait_us) {
  * neighbour on this core wait for it. */
 static void look_out(struct worker *w) {
     uint64_t free_us = may_sleep_us(w), until_ns = w->now_ns + free_us * 1000;
+    uint64_t now_ns = w->now_ns;
     for (uint32_t i = 0; i < LOOKS_PER_PASS; i++) {
-        sched_yield();
+        now_ns = contention_yield(&w->contention, now_ns);
         if (!free_us || net_look(w->stage->setup.net, w->number) || waited_for(w) ||
-            stage_clock_ns() >= until_ns)
+            now_ns >= until_ns)
             return;
         w->idle_passes++;
     }
@@ -297,11 +315,11 @@ static void idle(struct worker *w) {
     if (s->setup.config->poll == CONFIG_POLL_BUSY ||
         (!w->rests && w->idle_passes < IDLE_PASSES_BEFORE_YIELD))
         return;
-    uint32_t passes = w->rests ? IDLE_PASSES_AT_REST : IDLE_PASSES_BEFORE_SLEEP;
+    uint32_t passes = w->rests || w->blocks ? IDLE_PASSES_AT_REST : IDLE_PASSES_BEFORE_SLEEP;
     uint64_t wait_us = sync_sleep_us(w);
     if (!wait_us && w->idle_passes >= passes)
         wait_us = may_sleep_us(w);
-    if (w->rests && wait_us) /* a timer may be late by as much as waking up takes */
+    if ((w->rests || w->blocks) && wait_us) /* a timer may be late by as much as waking up takes */
         wait_us += SLEEP_LEAST_US;
     if (wait_us < SLEEP_LEAST_US)
         look_out(w);
@@ -312,9 +330,10 @@ static void idle(struct worker *w) {
 /* The kernel looks at whose turn it is only once a tick, which is up to 4 ms; until then a thread
  * under load would keep those waiting whose packets it waits for. */
 static void end_turn(struct worker *w, uint64_t now_ns) {
-    if (w->stage->setup.config->poll == CONFIG_POLL_BUSY || now_ns - w->turn_ns < TURN_NS)
+    if (w->stage->setup.config->poll == CONFIG_POLL_BUSY ||
+        now_ns - w->turn_ns < (w->blocks ? TURN_BLOCKING_NS : TURN_NS))
         return;
-    sched_yield();
+    (void)contention_yield(&w->contention, now_ns);
     w->turn_ns = now_ns;
 }
 
@@ -359,10 +378,11 @@ static void *run(void *argument) {
         w->loop_ns += after_ns - last_ns;
         last_ns = after_ns;
         share_of_work(w);
+        w->blocks = contention_is_high(&w->contention, after_ns) && net_waits_cheaply(s->setup.net);
         if (!work) {
             uint64_t at = stage_part_begin();
             idle(w);
-            w->turn_ns = after_ns;
+            w->turn_ns = w->blocks ? stage_clock_ns() : after_ns;
             (void)stage_part_end(STAGE_PART_IDLE, at);
         } else
             end_turn(w, after_ns);

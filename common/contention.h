@@ -1,0 +1,34 @@
+/* Tells a polling thread whether other threads need its core, so that it should block instead of polling.
+ *
+ *   polling --a fifth of a window was spent in long yields--> contended --the hold time ends--> polling
+ *
+ * A yield to another idle poller returns within microseconds, and such neighbors cost each other little. A long yield means that a
+ * neighbor had real work. A thread that blocks learns nothing, so it polls again after a hold time, which doubles while the
+ * contention lasts. A single burst of other work therefore has only a short effect.
+ *
+ * Threads: one struct for each thread; it starts zeroed. Times are CLOCK_MONOTONIC. Nothing can fail. */
+#ifndef MAROON_CONTENTION_H
+#define MAROON_CONTENTION_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define CONTENTION_LONG_YIELD_NS UINT64_C(100000)
+#define CONTENTION_WINDOW_NS UINT64_C(10000000)
+#define CONTENTION_HOLD_MAX_NS UINT64_C(640000000)
+
+struct contention {
+    uint64_t window_end_ns, away_ns;
+    uint64_t hold_ns, until_ns;
+};
+
+/* Calls sched_yield and records it. Returns the time afterwards. */
+uint64_t contention_yield(struct contention *contention, uint64_t now_ns);
+/* Records a yield. Pure. */
+void contention_record(struct contention *contention, uint64_t start_ns, uint64_t end_ns);
+
+static inline bool contention_is_high(const struct contention *contention, uint64_t now_ns) {
+    return now_ns < contention->until_ns;
+}
+
+#endif
