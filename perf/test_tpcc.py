@@ -1,6 +1,7 @@
 """maroon and PostgreSQL do the same work in the TPC-C benchmark, and its checks detect corrupted rows."""
 import csv
 import re
+from typing import Any
 
 import peer_systems
 import tpcc_peers as tpcc
@@ -9,7 +10,8 @@ from site_setup import Failed, Site
 
 SCALE = tpcc.Scale(warehouses=2, shrink=100)
 COUNT = 500
-SERIAL = ("--terminals=1", f"--count={COUNT}", "--run-ms=600000")
+COUNTED = (f"--count={COUNT}", "--run-ms=600000")
+SERIAL = ("--terminals=1", *COUNTED)
 DATE = re.compile(r"(date|_d)$")
 # A table, one of its rows, the column to change, the new value, and the conditions that this violates.
 CORRUPTIONS = (
@@ -25,7 +27,7 @@ CORRUPTIONS = (
 )
 
 
-def normalized(value):
+def normalized(value: Any) -> Any:
     """Removes what may differ: the style of names, quotes around numbers, omitted defaults, and the value of a date that is set."""
     if isinstance(value, list):
         return [normalized(element) for element in value]
@@ -35,7 +37,7 @@ def normalized(value):
     return "1" if value == "t" else str(value).removeprefix("'")
 
 
-def tables(database):
+def tables(database: tpcc.Database) -> dict[str, Any]:
     found = {}
     for file in tpcc.population(SCALE):
         names, *rows = database.query(f"SELECT * FROM {file.stem} ORDER BY 1, 2, 3" + (", 4" if file.stem != "tpcc_new_order" else ""))
@@ -43,7 +45,7 @@ def tables(database):
     return found
 
 
-def assert_check_fails(database, text):
+def assert_check_fails(database: tpcc.Database, text: str) -> None:
     try:
         database.check()
     except Failed as error:
@@ -52,21 +54,22 @@ def assert_check_fails(database, text):
         raise AssertionError(f"the check passed; expected: {text}")
 
 
-def exercise(database, first, second):
+def exercise(database: tpcc.Database, first: str, second: str) -> dict[str, Any]:
     """Returns the responses and the tables of serial runs. Concurrent runs and the checks follow."""
     printed, silent = database.run(first, *SERIAL, "--print"), database.run(second, *SERIAL)
     assert printed["rolled_back"] and silent["rolled_back"]
-    assert printed["committed"] == {"NewOrder": 225 - printed["rolled_back"], "Payment": 215, "OrderStatus": 20, "Delivery": 20, "StockLevel": 20}
+    assert printed["committed"] == {"NewOrder": 225 - printed["rolled_back"], "Payment": 215,
+                                    "OrderStatus": 20, "Delivery": 20, "StockLevel": 20}
     assert len(printed["responses"]) == COUNT - printed["rolled_back"]
     outcome = {"responses": normalized(printed["responses"]), **tables(database)}
-    for transport in database.ROWS:
-        _, result = database.measure(transport, 0.3)
-        assert result["per_s"] > 0 and result["cpu_ns"] > 0 and 0 < result["latency"]["p50"] <= result["latency"]["max"], result
+    for transport, (_, terminals) in database.ROWS.items():
+        result = database.run(transport, f"--terminals={terminals}", *COUNTED)
+        assert result["count"] == COUNT and result["cpu_ns"] > 0 and 0 < result["latency"]["p50"] <= result["latency"]["max"], result
     database.check()
     return outcome
 
 
-def on_postgres(site):
+def on_postgres(site: Site) -> dict[str, Any]:
     database = tpcc.Postgres(site, SCALE)
     outcome = exercise(database, "postgres", "postgres")
     database.committed["Payment"] += 1
@@ -79,12 +82,12 @@ def on_postgres(site):
     return outcome
 
 
-def on_maroon(site):
+def on_maroon(site: Site) -> dict[str, Any]:
     database = tpcc.Maroon(site, SCALE)
     outcome = exercise(database, "http", "client")
     for index, (table, row, column, value, conditions) in enumerate(CORRUPTIONS):
         names, cells = database.query(f"SELECT * FROM {table} WHERE {row}")
-        cells[names.index(column)] = value
+        cells[names.index(column)] = str(value)
         path = site.workdir / f"{table}.csv"
         with path.open("w") as file:
             csv.writer(file).writerows([names, cells])
@@ -95,7 +98,7 @@ def on_maroon(site):
     return outcome
 
 
-def main():
+def main() -> None:
     scenario.need_root()
     try:
         with Site(secure=False) as site:

@@ -48,8 +48,9 @@ static bool chance(struct tpcc_generator *g, uint32_t percent) {
 
 static uint32_t nurand(struct tpcc_generator *g, uint32_t a, uint32_t c, uint32_t low,
                        uint32_t high) {
-    uint32_t bits = uniform(g, 0, a);
-    return ((bits | uniform(g, low, high)) + c) % (high - low + 1) + low;
+    uint32_t bits = uniform(g, 0, a), range = high - low + 1;
+    assert(range > 0);
+    return ((bits | uniform(g, low, high)) + c) % range + low;
 }
 
 /* Draws one of the first `count` cards, and moves it behind the others. */
