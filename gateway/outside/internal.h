@@ -55,6 +55,7 @@ struct outside_call {
     uint32_t attempts;                      /* under this claim */
     bool may_be_done;                       /* by an attempt under this claim */
     bool decided;  /* `report` and `response` are being sent to the nodes */
+    bool batched;  /* decided, but waiting for outside_reports_flush */
     bool settling; /* the whole result is in flight to the nodes, ahead of any later claim */
     struct outside_report report;
     uint8_t *response;
@@ -74,7 +75,7 @@ struct outside {
     uint64_t number; /* identifies this gateway to the nodes */
     struct outside_call *calls;
     uint32_t call_count;
-    struct loop_timer look_timer, renew_timer, file_timer;
+    struct loop_timer look_timer, renew_timer, file_timer, batch_timer;
     struct nodes_question *asks; /* Waiting or Claim, in flight */
     uint64_t lease_us, active_ns;
     uint64_t asked_ns, claimed_ns; /* when the last Claim was sent, and the last successful one */
@@ -126,6 +127,8 @@ enum judge_hold outside_hold_of(const Maroon__V1__Ask *ask);
  * is that of the last attempt, or NULL if the action comes from judge_before. */
 void outside_call_report(struct outside_call *call, enum judge_action action,
                          const struct judge_verdict *verdict);
+/* Sends the reports that wait for others to join them. `context` is the struct outside. */
+void outside_reports_flush(void *context);
 /* Returns the call to the nodes for the length of a pause. Needs `nodes_track_doubt`. */
 void outside_call_postpone(struct outside_call *call, const struct judge_verdict *verdict);
 /* Ends the call at once, and tries to spare the next gateway the wait for its lease. */

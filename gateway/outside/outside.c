@@ -434,6 +434,7 @@ static void *run(void *context) {
         look_at_file(o);
     while (!atomic_load(&ends))
         loop_run_once(o->loop, LOOP_MS);
+    outside_reports_flush(o);
     while (o->calls)
         outside_call_give_back(o->calls);
     nodes_forget(o->asks);

@@ -17,6 +17,7 @@
 
 #define RETURN_PAUSE_MIN_MS 1000
 #define NO_ROOM_PAUSE_MS 1000
+#define BATCH_MS 1
 
 static void send_report(void *context);
 
@@ -207,6 +208,38 @@ static void send_report(void *context) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, send_report, call);
 }
 
+/* ---- batching ---- */
+
+void outside_reports_flush(void *context) {
+    struct outside *o = context;
+    loop_timer_clear(o->loop, &o->batch_timer);
+    for (struct outside_call *call = o->calls, *next; call; call = next) {
+        next = call->next;
+        if (call->batched) {
+            call->batched = false;
+            send_report(call);
+        }
+    }
+}
+
+static bool all_decided(const struct outside *o) {
+    const struct outside_call *call = o->calls;
+    while (call && call->decided)
+        call = call->next;
+    return !call;
+}
+
+/* Reports that are sent one by one each cost an epoch, and a disk sync on every node. While calls
+ * are queuing, a report therefore waits briefly for those of the other calls in flight. */
+static void batch_report(struct outside_call *call) {
+    struct outside *o = call->of;
+    call->decided = call->batched = true;
+    if (!o->backlog || all_decided(o))
+        outside_reports_flush(o);
+    else if (!o->batch_timer.set)
+        loop_timer_set(o->loop, &o->batch_timer, BATCH_MS, outside_reports_flush, o);
+}
+
 /* ---- the interface ---- */
 
 void outside_call_report(struct outside_call *call, enum judge_action action,
@@ -239,7 +272,7 @@ void outside_call_report(struct outside_call *call, enum judge_action action,
         break;
     case JUDGE_KEEP_HELD: describe_hold(call, "", call->ask->message); break;
     }
-    send_report(call);
+    batch_report(call);
 }
 
 void outside_call_postpone(struct outside_call *call, const struct judge_verdict *v) {

@@ -695,6 +695,23 @@ static void test_a_claim_does_not_wait_for_the_previous_result_to_commit(void **
     assert_int_equal(nodes.claims, 2);
 }
 
+static void test_a_batch_of_reports_does_not_wait_for_a_silent_call(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{}", "silence", NULL};
+    struct shelf shelf;
+    start(shelf_open(&shelf, script), "at-once = 2\n[outside.v1.Shelf/Get]\ntimeout-ms = 600000\n");
+    pthread_mutex_lock(&nodes.mutex);
+    while (nodes.count < 4)
+        nodes.asks[nodes.count++] = (struct ask){.service = "outside.v1.Shelf"};
+    while (!nodes.asks[2].claimed)
+        pthread_cond_wait(&nodes.cond, &nodes.mutex);
+    assert_int_equal(nodes.asks[0].answered + nodes.asks[1].answered, 1);
+    pthread_mutex_unlock(&nodes.mutex);
+    stop();
+    shelf_close(&shelf);
+    assert_false(nodes.asks[3].claimed);
+}
+
 static void test_an_ask_that_names_its_version_needs_no_show(void **state) {
     (void)state;
     static const char *const script[] = {OK "{}", OK "{}", NULL};
@@ -774,6 +791,7 @@ int main(void) {
         cmocka_unit_test(test_a_silent_service_holds_up_no_others),
         cmocka_unit_test(test_no_claim_without_room),
         cmocka_unit_test(test_a_claim_does_not_wait_for_the_previous_result_to_commit),
+        cmocka_unit_test(test_a_batch_of_reports_does_not_wait_for_a_silent_call),
         cmocka_unit_test(test_an_ask_that_names_its_version_needs_no_show),
         cmocka_unit_test(test_what_nobody_needs_is_ended),
         cmocka_unit_test(test_late_answers_are_counted),

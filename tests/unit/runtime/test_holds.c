@@ -484,8 +484,21 @@ static int close_machine(void **state) {
     return 0;
 }
 
+static void an_ask_names_its_durable_call(void **state) {
+    (void)state;
+    for (uint32_t level = 7; level <= 8; level++) {
+        struct feed *feed = begin(level);
+        (void)agency_book(feed, PAYS);
+        struct maroon_ask ask = agency_take(feed, 1);
+        assert_string_equal(ask.task_method, level == 8 ? "trips.v1.Trips/Book" : "");
+        assert_int_equal(ask.task_version, level == 8);
+        feed_free(feed);
+    }
+}
+
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(an_ask_names_its_durable_call),
         cmocka_unit_test(a_hold_lasts_until_retry),
         cmocka_unit_test(a_lost_lease_uses_up_the_release),
         cmocka_unit_test(a_misfit_is_held),
