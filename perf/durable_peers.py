@@ -34,8 +34,8 @@ class Mock:
     def __init__(self, site: Site) -> None:
         self.address = f"{site.network.add_host('mock', 100)}:{MOCK_PORT}"
         self.url = f"{'https' if site.tls else 'http'}://{self.address}"
-        options = {"port": MOCK_PORT, "seconds": 86400, **dict(zip(("certificate", "key"), site.tls or ()))}
-        server = site.start_server("mock", "mock", [bench.PROBE, "http-floor", *bench.probe_options(options)])
+        tls = [f"--certificate={site.tls[0]}", f"--key={site.tls[1]}"] if site.tls else []
+        server = site.start_server("mock", "mock", [bench.PROBE, "http-floor", f"--port={MOCK_PORT}", "--seconds=86400", *tls])
         site.trust(self.address)
         wait_until(lambda: self.calls() == 0, 60, "the mock responds", alive=[server])
 

@@ -107,7 +107,7 @@ class Postgres:
     def __init__(self, running: Cluster, standbys: int = 2, tls: tuple[pathlib.Path, pathlib.Path] | None = None,
                  settings: dict[str, object] | None = None) -> None:
         """`tls`: a certificate and its key; the servers then accept only TLS. `settings` apply to all servers."""
-        self.settings = {"ssl": "on" if tls else "off", **(settings or {})}
+        self.settings: dict[str, object] = {"ssl": "on" if tls else "off", **(settings or {})}
         newest = sorted(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), key=lambda path: int(re.sub(r"\D", "", path.parent.name) or 0))
         self.programs = newest[-1] if newest else None
         self.running = running

@@ -67,8 +67,8 @@ class Site(cluster.Cluster):
             self.tls = self.workdir / "site.crt", self.workdir / "site.key"
             self.ca = str(self.tls[0])
             names = ",".join(f"IP:{network.SUBNET}.{number}" for number in range(1, HOSTS_MAX))
-            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=site",
-                            "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE",
+            subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
+                            "-subj", "/CN=site", "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE",
                             "-out", self.ca, "-keyout", self.tls[1]], check=True, capture_output=True)
         return self
 
@@ -106,7 +106,8 @@ class Site(cluster.Cluster):
         keys = {"node-urls": self.node_urls, "http-address": address, **(gateway_keys or {})}
         if self.tls:
             keys |= {"identity-file": self.make_identities().gateway, "http-certificate-file": self.tls[0], "http-key-file": self.tls[1]}
-        self.gateways.append(self.start_server("g0", "g0", [cluster.absolute(cluster.GATEWAY), *cluster.flags(keys)], self._environment("g0")))
+        command = [cluster.absolute(cluster.GATEWAY), *cluster.flags(keys)]
+        self.gateways.append(self.start_server("g0", "g0", command, self._environment("g0")))
         self.gateway = f"{address}:{cluster.HTTP_PORT}"
         self.gateway_addresses.append(self.gateway)
         self.trust(self.gateway)
