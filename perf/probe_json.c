@@ -1,6 +1,8 @@
 /* The gateway's JSON conversion alone: a transfer of perf/accounts, whose messages have string
  * fields, from JSON to protobuf, and its response from protobuf to JSON. The descriptors come from a
- * descriptor set, as those of a deployed application do. */
+ * descriptor set, as those of a deployed application do.
+ *
+ * --type=NAME --json=TEXT converts that message in both directions instead. */
 #include "perf/probe.h"
 
 #include <stdio.h>
@@ -19,6 +21,7 @@ static const char RESPONSE[] = "{\"from\":\"user-0000017@example.com\",\"fromBal
 
 struct message {
     const ProtobufCMessageDescriptor *type;
+    const char *json;
     uint8_t *bytes; /* as protobuf; the caller frees them */
     size_t length_bytes;
 };
@@ -45,7 +48,7 @@ static const ProtobufCMessageDescriptor *find_type(const struct descriptors *all
 }
 
 static struct message from_json(const ProtobufCMessageDescriptor *type, const char *json) {
-    struct message message = {.type = type};
+    struct message message = {.type = type, .json = json};
     char error[TRANSCODE_TEXT_BYTES];
     if (gateway_transcode_in(type, json, strlen(json), &message.bytes, &message.length_bytes,
                              error))
@@ -54,17 +57,17 @@ static struct message from_json(const ProtobufCMessageDescriptor *type, const ch
 }
 
 /* The part that callgrind collects, by its name. */
-void perf_json_measured(const ProtobufCMessageDescriptor *request, const struct message *response,
+void perf_json_measured(const struct message *request, const struct message *response,
                         uint64_t count);
-__attribute__((noinline)) void perf_json_measured(const ProtobufCMessageDescriptor *request,
+__attribute__((noinline)) void perf_json_measured(const struct message *request,
                                                   const struct message *response, uint64_t count) {
     for (uint64_t i = 0; i < count; i++) {
         char *json = NULL;
-        free(from_json(request, REQUEST).bytes);
+        free(from_json(request->type, request->json).bytes);
         if (gateway_transcode_out_whole(response->type, response->bytes, response->length_bytes,
                                         &json) ||
-            strcmp(json, RESPONSE) != 0)
-            probe_die("expected the response %s, got %s", RESPONSE, json ? json : "an error");
+            strcmp(json, response->json) != 0)
+            probe_die("expected the response %s, got %s", response->json, json ? json : "an error");
         free(json);
     }
 }
@@ -72,19 +75,22 @@ __attribute__((noinline)) void perf_json_measured(const ProtobufCMessageDescript
 int probe_json(void) {
     static struct plan_owner plans;
     const char *path = probe_text("descriptors", "");
+    const char *type = probe_text("type", ""), *json = probe_text("json", "{}");
     uint64_t count = probe_number("count", 100000);
     probe_options_end();
-    json_object_seed(1); /* a random seed would change the instruction count */
     struct descriptors *descriptors = load_descriptors(path, &plans);
-    const ProtobufCMessageDescriptor *request =
-        find_type(descriptors, "accounts.v1.TransferRequest");
-    free(from_json(request, REQUEST).bytes); /* the first use of a type builds its plan */
+    /* The first use of a type builds its plan. */
+    struct message request =
+        from_json(find_type(descriptors, *type ? type : "accounts.v1.TransferRequest"),
+                  *type ? json : REQUEST);
     struct message response =
-        from_json(find_type(descriptors, "accounts.v1.TransferResponse"), RESPONSE);
+        from_json(find_type(descriptors, *type ? type : "accounts.v1.TransferResponse"),
+                  *type ? json : RESPONSE);
     uint64_t start_ns = perf_clock_cpu_ns();
-    perf_json_measured(request, &response, count);
+    perf_json_measured(&request, &response, count);
     probe_print(json_pack("{sf}", "cpu_ns_per_tx",
                           (double)(perf_clock_cpu_ns() - start_ns) / (double)count));
+    free(request.bytes);
     free(response.bytes);
     plan_owner_end(&plans);
     descriptors_close(descriptors);

@@ -14,7 +14,8 @@
 #include <maroon/error.h>
 
 struct member {
-    const ProtobufCMessage *message;
+    const struct plan_type *type;
+    struct pb_value message;
     unsigned index;
 };
 
@@ -23,7 +24,7 @@ struct builder {
     const struct http_rule *route;
     struct rest_style style;
     const ProtobufCMessageDescriptor *type;
-    ProtobufCMessage *message;
+    struct pb_value message;
     struct member used[HTTP_RULE_SEGMENTS_MAX + 1]; /* already in the path or the body */
     uint32_t used_count;
     struct json_write target, body;
@@ -57,40 +58,49 @@ static bool is_unspecified(const ProtobufCEnumDescriptor *type, int number) {
     return length >= strlen(suffix) && !strcasecmp(value->name + length - strlen(suffix), suffix);
 }
 
-/* Zero and false are never empty: without `amount=0` or `capture=false`, a service would apply its own
- * default, such as a full refund. */
-static bool is_empty(const ProtobufCMessage *message, unsigned index) {
-    const ProtobufCFieldDescriptor *field = &message->descriptor->fields[index];
-    const void *value = plan_member(message, index);
-    if (field->label == PROTOBUF_C_LABEL_REPEATED)
-        return !*(const size_t *)((const uint8_t *)message + field->quantifier_offset);
-    if (field->label != PROTOBUF_C_LABEL_NONE || field->flags & PROTOBUF_C_FIELD_FLAG_ONEOF)
-        return false;
-    if (field->type == PROTOBUF_C_TYPE_ENUM)
-        return is_unspecified(field->descriptor, *(const int *)value);
-    return field->type == PROTOBUF_C_TYPE_BYTES && !((const ProtobufCBinaryData *)value)->len;
+static struct pb_reader read_member(const struct member *member) {
+    return pb_find(member->message, member->type->shape.fields[member->index].id);
 }
 
-static const char *name_of(const struct give *give, const ProtobufCMessage *message,
-                           unsigned index) {
+static bool is_absent(const struct member *member) {
+    return member->type->fields[member->index].has_presence && !read_member(member).number;
+}
+
+/* Zero and false are never empty: without `amount=0` or `capture=false`, a service would apply its own
+ * default, such as a full refund. */
+static bool is_empty(const struct member *member) {
+    const ProtobufCFieldDescriptor *field = &member->type->shape.fields[member->index];
+    if (field->label == PROTOBUF_C_LABEL_REPEATED)
+        return !read_member(member).number;
+    if (member->type->fields[member->index].has_presence)
+        return false;
+    if (field->type == PROTOBUF_C_TYPE_ENUM)
+        return is_unspecified(field->descriptor, (int)read_member(member).value.bits);
+    return field->type == PROTOBUF_C_TYPE_BYTES && !read_member(member).value.bits;
+}
+
+static const char *name_of(const struct give *give, const struct plan_type *type,
+                           struct pb_value message, unsigned index) {
     const struct builder *b = (const struct builder *)give;
     for (uint32_t i = 0; i < b->used_count; i++)
-        if (b->used[i].message == message && b->used[i].index == index)
+        if (b->used[i].type == type && b->used[i].message.data == message.data &&
+            b->used[i].index == index)
             return NULL;
-    return is_empty(message, index) ? NULL
-                                    : rest_field_name(b->style, plan_type_of(message), index);
+    return is_empty(&(struct member){type, message, index})
+               ? NULL
+               : rest_field_name(b->style, type, index);
 }
 
 /* Returns a field as JSON, or the whole request if `member` is NULL. */
 static char *json_of(struct builder *b, const struct member *member) {
     b->give.out = (struct json_write){0};
     if (!member)
-        give_message(&b->give, b->message);
-    else if (!give_is_absent(member->message, &member->message->descriptor->fields[member->index]))
-        give_field(&b->give, member->message, member->index);
-    else
-        json_write_text(&b->give.out,
-                        plan_type_of(member->message)->fields[member->index].type ? "{}" : "null");
+        give_message(&b->give, b->give.plan->types, b->message);
+    else if (!is_absent(member)) {
+        struct pb_reader in = read_member(member);
+        give_field(&b->give, member->type, member->index, &in);
+    } else
+        json_write_text(&b->give.out, member->type->fields[member->index].type ? "{}" : "null");
     char *text = json_write_end(&b->give.out);
     if (!text)
         (void)refuse(b, "the request has a value that JSON cannot hold, such as invalid UTF-8");
@@ -149,17 +159,15 @@ static bool write_segments(struct builder *b, const struct http_rule_variable *v
 /* Returns false if the field, or a message around it, is not set. */
 static bool find_member(const struct builder *b, const struct http_rule_variable *variable,
                         struct member *ret_member) {
-    const ProtobufCMessageDescriptor *type = b->type;
-    const ProtobufCMessage *message = b->message;
+    *ret_member = (struct member){.type = b->give.plan->types, .message = b->message};
     for (uint32_t i = 0;; i++) {
-        unsigned index = (unsigned)(variable->fields[i] - type->fields);
-        *ret_member = (struct member){message, index};
-        if (!message || give_is_absent(message, &message->descriptor->fields[index]))
+        ret_member->index = plan_field_index(ret_member->type, variable->fields[i]->id);
+        if (is_absent(ret_member))
             return false;
         if (i + 1 == variable->depth)
-            return !is_empty(message, index);
-        message = *(const ProtobufCMessage *const *)plan_member(message, index);
-        type = variable->fields[i]->descriptor;
+            return !is_empty(ret_member);
+        ret_member->message = read_member(ret_member).value;
+        ret_member->type = ret_member->type->fields[ret_member->index].type;
     }
 }
 
@@ -207,7 +215,7 @@ static bool write_path(struct builder *b) {
 /* ---- the query and the body ---- */
 
 static bool write_pairs(struct builder *b, const struct member *member, struct json_write *out) {
-    const struct plan_type *type = plan_type_of(b->message);
+    const struct plan_type *type = b->give.plan->types;
     const struct plan_field *field = member ? &type->fields[member->index] : NULL;
     const struct form_layout layout = {.style = b->style, .in_url = out == &b->target};
     json_t *tree = tree_of(b, member);
@@ -237,7 +245,8 @@ static bool write_request(struct builder *b) {
         return write_body(b, NULL);
     if (!b->route->body)
         return write_pairs(b, NULL, &b->target);
-    const struct member body = {b->message, (unsigned)(b->route->body - b->type->fields)};
+    const struct member body = {b->give.plan->types, b->message,
+                                (unsigned)(b->route->body - b->type->fields)};
     b->used[b->used_count++] = body;
     if (!write_pairs(b, NULL, &b->target))
         return false;
@@ -253,12 +262,14 @@ int rest_request_make(const struct http_rule *route, struct rest_style style,
                         .route = route,
                         .style = style,
                         .type = type,
+                        .message = {length_bytes, bytes},
                         .error = ret_error};
     *ret_request = (struct rest_request){0};
-    b.message = b.give.plan ? unpack_message(b.give.plan->types, bytes, length_bytes, 0) : NULL;
-    bool written =
-        b.message ? write_request(&b) : refuse(&b, "the request is not a valid %.200s", type->name);
-    protobuf_c_message_free_unpacked(b.message, NULL);
+    uint8_t *copy = NULL;
+    bool written = b.give.plan && unpack_ordered(b.give.plan->types, &b.message, 0, &copy)
+                       ? write_request(&b)
+                       : refuse(&b, "the request is not a valid %.200s", type->name);
+    free(copy);
     char *target = json_write_end(&b.target), *body = json_write_end(&b.body);
     if (!written || !target || !body) {
         free(target);

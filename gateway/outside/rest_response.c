@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "gateway/transcode/take.h"
+#include "gateway/transcode/json_read.h"
 #include <maroon/error.h>
 
 /* NOLINTBEGIN(misc-no-recursion): the parser has bounded the depth */
@@ -81,23 +81,18 @@ int rest_response_read(const struct http_rule *route, struct rest_style style,
                        const ProtobufCMessageDescriptor *type, const char *body, size_t body_bytes,
                        uint8_t **ret_bytes, size_t *ret_length_bytes,
                        char ret_error[TRANSCODE_TEXT_BYTES]) {
-    struct take take = {.plan = plan_of(type), .error = ret_error, .lenient = true};
+    const struct plan *plan = plan_of(type);
     json_t *tree = json_read(body, body_bytes, ret_error, TRANSCODE_TEXT_BYTES);
     snprintf(ret_error, TRANSCODE_TEXT_BYTES,
              tree ? "the gateway is out of memory" : "it is not JSON, or repeats a key");
     if (!tree)
         return MRN_ERR_MALFORMED;
-    json_t *selected = take.plan ? select_in_body(route, style, take.plan, tree) : NULL;
+    json_t *selected = plan ? select_in_body(route, style, plan, tree) : NULL;
     json_decref(tree);
     if (!selected)
         return MRN_ERR_NO_MEMORY;
-    ProtobufCMessage *message = NULL;
-    int error = take_message(&take, take.plan->types, type->short_name, selected, &message);
+    int error =
+        gateway_transcode_value(type, selected, true, ret_bytes, ret_length_bytes, ret_error);
     json_decref(selected);
-    if (!error && !(*ret_bytes = malloc(protobuf_c_message_get_packed_size(message) + 1)))
-        error = MRN_ERR_NO_MEMORY;
-    if (!error)
-        *ret_length_bytes = protobuf_c_message_pack(message, *ret_bytes);
-    protobuf_c_message_free_unpacked(message, NULL);
     return error;
 }

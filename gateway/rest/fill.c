@@ -214,21 +214,17 @@ static int compare_scalars(const struct fill *fill, const struct slot *slot, con
     const ProtobufCFieldDescriptor *field = &slot->type->shape.fields[slot->index];
     const struct plan_field *planned = &slot->type->fields[slot->index];
     struct take take = {.plan = fill->plan, .error = fill->error};
-    union {
-        ProtobufCBinaryData data;
-        uint64_t number;
-    } left = {0}, right = {0};
-    int error = take_scalar(&take, field, planned, a, &left);
+    char digits[2][JSON_READ_NUMBER_BYTES];
+    const struct token left = token_from_tree(a, digits[0]), right = token_from_tree(b, digits[1]);
+    int error = take_scalar(&take, field, planned, &left);
+    const size_t left_bytes = take.out.bytes;
     if (!error)
-        error = take_scalar(&take, field, planned, b, &right);
-    if (field->type != PROTOBUF_C_TYPE_BYTES) {
-        *ret_equal = left.number == right.number;
-        return error;
-    }
-    *ret_equal = left.data.len == right.data.len &&
-                 (!left.data.len || !memcmp(left.data.data, right.data.data, left.data.len));
-    free(left.data.data);
-    free(right.data.data);
+        error = take_scalar(&take, field, planned, &right);
+    if (!error && take.out.failed)
+        error = MRN_ERR_NO_MEMORY;
+    *ret_equal = !error && take.out.bytes == 2 * left_bytes &&
+                 !memcmp(take.out.text, take.out.text + left_bytes, left_bytes);
+    free(take.out.text);
     return error;
 }
 

@@ -2,11 +2,14 @@
  * are zero, too. What has no form in JSON (text that is not UTF-8, a time out of range, an Any of a
  * type that the plan lacks) fails the text.
  *
+ * It reads the encoding in one pass, so messages must have passed unpack_ordered.
+ *
  * Threads: any. */
 #ifndef MAROON_TRANSCODE_GIVE_H
 #define MAROON_TRANSCODE_GIVE_H
 
 #include "gateway/transcode/json_write.h"
+#include "gateway/transcode/pb.h"
 #include "gateway/transcode/plan.h"
 
 struct give {
@@ -16,34 +19,31 @@ struct give {
     /* For APIs that do not follow protobuf's JSON mapping. */
     bool bare_integers; /* 64-bit integers have no quotes */
     /* If set, returns the name of a field that is present, or NULL to omit the field. */
-    const char *(*name_of)(const struct give *g, const ProtobufCMessage *message, unsigned index);
+    const char *(*name_of)(const struct give *g, const struct plan_type *type,
+                           struct pb_value message, unsigned index);
 };
 
-void give_message(struct give *g, const ProtobufCMessage *message);
+void give_message(struct give *g, const struct plan_type *type, struct pb_value message);
 
 /* Writes the value of the field with this number; see gateway_transcode_out_field. */
-void give_only(struct give *g, const ProtobufCMessage *message, uint32_t number);
+void give_only(struct give *g, const struct plan_type *type, struct pb_value message,
+               uint32_t number);
 
-/* Whether the field has presence, and is not set. */
-bool give_is_absent(const ProtobufCMessage *message, const ProtobufCFieldDescriptor *f);
+/* Writes the value, array or map of field number `index`, and advances the reader past it. If the reader
+ * is not at that field, writes its default. */
+void give_field(struct give *g, const struct plan_type *type, unsigned index, struct pb_reader *in);
 
 /* ---- among the files of give ---- */
 
-/* One value that lies at `at`. */
-void give_value(struct give *g, const ProtobufCFieldDescriptor *f, const struct plan_field *field,
-                const void *at);
-
-/* Field number `index`: its value, array or map. */
-void give_field(struct give *g, const ProtobufCMessage *message, unsigned index);
-
 /* The object's members, each after a comma but the first; `first` says whether none stands there.
  */
-void give_members(struct give *g, const ProtobufCMessage *message, bool first);
+void give_members(struct give *g, const struct plan_type *type, struct pb_value message,
+                  bool first);
 
 /* Timestamp, Duration, FieldMask, Any. */
-void give_known(struct give *g, const ProtobufCMessage *message);
+void give_known(struct give *g, const struct plan_type *type, struct pb_value message);
 
-/* The map of field number `index`. Of entries with the same key the last counts. */
-void give_map(struct give *g, const ProtobufCMessage *message, unsigned index);
+/* As give_field, for a map. Of entries with the same key the last counts. */
+void give_map(struct give *g, const struct plan_type *entry, uint32_t number, struct pb_reader *in);
 
 #endif

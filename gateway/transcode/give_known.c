@@ -5,26 +5,23 @@
 #include "gateway/transcode/known.h"
 #include "gateway/transcode/unpack.h"
 
-static void give_time(struct give *g, const ProtobufCMessage *message) {
+static void give_time(struct give *g, const struct plan_type *type, struct pb_value message) {
     char text[KNOWN_TIME_BYTES];
-    struct known_time time = {*(const int64_t *)plan_member(message, 0),
-                              *(const int32_t *)plan_member(message, 1)};
-    if ((plan_type_of(message)->kind == PLAN_DURATION ? known_duration_write
-                                                      : known_timestamp_write)(time, text))
+    struct known_time time = {(int64_t)pb_find(message, 1).value.bits,
+                              (int32_t)pb_find(message, 2).value.bits};
+    if ((type->kind == PLAN_DURATION ? known_duration_write : known_timestamp_write)(time, text))
         json_write_string(&g->out, text, strlen(text));
     else
         g->out.failed = true;
 }
 
-static void give_mask(struct give *g, const ProtobufCMessage *message) {
-    size_t count = *(const size_t *)((const uint8_t *)message +
-                                     message->descriptor->fields[0].quantifier_offset);
-    const ProtobufCBinaryData *paths = *(const ProtobufCBinaryData *const *)plan_member(message, 0);
+static void give_mask(struct give *g, struct pb_value message) {
+    struct pb_reader in = {.rest = pb_bytes(message)};
     json_write_text(&g->out, "\"");
-    for (size_t i = 0; i < count && !g->out.failed; i++) {
+    for (size_t i = 0; pb_next(&in) && in.number == 1 && !g->out.failed; i++) {
         size_t bytes = 0;
-        char *text = malloc(paths[i].len + 1);
-        if (text && known_path_write((const char *)paths[i].data, paths[i].len, text, &bytes)) {
+        char *text = malloc(in.value.bits + 1);
+        if (text && known_path_write((const char *)in.value.data, in.value.bits, text, &bytes)) {
             json_write_text(&g->out, i ? "," : "");
             json_write_bytes(&g->out, text, bytes);
         } else
@@ -34,45 +31,43 @@ static void give_mask(struct give *g, const ProtobufCMessage *message) {
     json_write_text(&g->out, "\"");
 }
 
-static const struct plan_type *type_within(const struct plan *plan,
-                                           const ProtobufCBinaryData *url) {
-    const char *slash = memrchr(url->data, '/', url->len);
+static const struct plan_type *type_within(const struct plan *plan, struct pb_value url) {
+    const char *slash = memrchr(url.data, '/', url.bits);
     char *name =
-        slash ? strndup(slash + 1, url->len - (size_t)(slash + 1 - (const char *)url->data)) : NULL;
+        slash ? strndup(slash + 1, url.bits - (size_t)(slash + 1 - (const char *)url.data)) : NULL;
     const struct plan_type *type = name ? plan_find(plan, name) : NULL;
     free(name);
     return type;
 }
 
-static void give_any(struct give *g, const ProtobufCMessage *message) {
-    const ProtobufCBinaryData *url = plan_member(message, 0), *packed = plan_member(message, 1);
-    if (!url->len && !packed->len) {
+static void give_any(struct give *g, struct pb_value message) {
+    struct pb_value url = pb_find(message, 1).value, within = pb_find(message, 2).value;
+    if (!url.bits && !within.bits) {
         json_write_text(&g->out, "{}");
         return;
     }
-    const struct plan_type *type = url->len ? type_within(g->plan, url) : NULL;
-    ProtobufCMessage *within =
-        type ? unpack_message(type, packed->data, packed->len, g->depth) : NULL;
-    if (!within) {
+    const struct plan_type *type = url.bits ? type_within(g->plan, url) : NULL;
+    uint8_t *copy;
+    if (!type || !unpack_ordered(type, &within, g->depth, &copy)) {
         g->out.failed = true;
         return;
     }
     json_write_text(&g->out, "{\"@type\":");
-    json_write_string(&g->out, (const char *)url->data, url->len);
+    json_write_string(&g->out, (const char *)url.data, url.bits);
     if (type->kind == PLAN_MESSAGE)
-        give_members(g, within, false);
+        give_members(g, type, within, false);
     else {
         json_write_text(&g->out, ",\"value\":");
-        give_message(g, within);
+        give_message(g, type, within);
     }
     json_write_text(&g->out, "}");
-    protobuf_c_message_free_unpacked(within, NULL);
+    free(copy);
 }
 
-void give_known(struct give *g, const ProtobufCMessage *message) {
-    switch (plan_type_of(message)->kind) {
+void give_known(struct give *g, const struct plan_type *type, struct pb_value message) {
+    switch (type->kind) {
     case PLAN_TIMESTAMP:
-    case PLAN_DURATION: give_time(g, message); return;
+    case PLAN_DURATION: give_time(g, type, message); return;
     case PLAN_FIELD_MASK: give_mask(g, message); return;
     case PLAN_ANY: give_any(g, message); return;
     case PLAN_MESSAGE:

@@ -3,18 +3,16 @@
 
 #include "gateway/transcode/give.h"
 
-/* An entry and its key's bytes, so that all types of keys are sorted alike. */
 struct entry {
-    const ProtobufCMessage *message;
-    const uint8_t *key;
-    size_t key_bytes, place;
+    struct pb_value message, key;
+    size_t place;
     bool is_last; /* with this key */
 };
 
 static int compare_keys(const struct entry *a, const struct entry *b) {
-    size_t common = a->key_bytes < b->key_bytes ? a->key_bytes : b->key_bytes;
-    int order = common ? memcmp(a->key, b->key, common) : 0;
-    return order ? order : (a->key_bytes > b->key_bytes) - (a->key_bytes < b->key_bytes);
+    if (a->key.bits != b->key.bits)
+        return a->key.bits < b->key.bits ? -1 : 1;
+    return a->key.data && b->key.data ? memcmp(a->key.data, b->key.data, a->key.bits) : 0;
 }
 
 static int by_key(const void *a, const void *b) {
@@ -28,16 +26,19 @@ static int by_place(const void *a, const void *b) {
     return (x->place > y->place) - (x->place < y->place);
 }
 
-static struct entry *sort_entries(const ProtobufCMessage *const *messages, size_t count) {
-    struct entry *entries = calloc(count + 1, sizeof *entries);
-    for (size_t i = 0; entries && i < count; i++) {
-        const void *key = plan_member(messages[i], 0);
-        const ProtobufCBinaryData *text = key;
-        entries[i] = plan_type_of(messages[i])->fields[0].is_text
-                         ? (struct entry){messages[i], text->data, text->len, i, true}
-                         : (struct entry){messages[i], key,
-                                          plan_value_bytes(messages[i]->descriptor->fields[0].type),
-                                          i, true};
+static bool has_64_bit_keys(const struct plan_type *entry) {
+    const ProtobufCType type = entry->shape.fields[0].type;
+    return type == PROTOBUF_C_TYPE_INT64 || type == PROTOBUF_C_TYPE_SINT64 ||
+           type == PROTOBUF_C_TYPE_UINT64 || entry->fields[0].wire_type == PB_FIXED64;
+}
+
+static struct entry *read_entries(const struct plan_type *entry, struct pb_reader in,
+                                  size_t count) {
+    struct entry *entries = reallocarray(NULL, count + 1, sizeof *entries);
+    for (size_t i = 0; entries && i < count; i++, (void)pb_next(&in)) {
+        entries[i] = (struct entry){in.value, pb_find(in.value, 1).value, i, true};
+        if (!has_64_bit_keys(entry))
+            entries[i].key.bits &= UINT32_MAX;
     }
     if (!entries || count < 2)
         return entries;
@@ -49,31 +50,34 @@ static struct entry *sort_entries(const ProtobufCMessage *const *messages, size_
 }
 
 /* A key is a string, whatever its type. */
-static void give_key(struct give *g, const ProtobufCMessage *entry) {
-    const ProtobufCFieldDescriptor *f = &entry->descriptor->fields[0];
+static void give_key(struct give *g, const struct plan_type *entry, struct pb_reader *in) {
     bool quoted =
-        f->type == PROTOBUF_C_TYPE_BYTES || (plan_value_bytes(f->type) == 8 && !g->bare_integers);
+        entry->fields[0].wire_type == PB_DELIMITED || (has_64_bit_keys(entry) && !g->bare_integers);
     if (!quoted)
         json_write_text(&g->out, "\"");
-    give_field(g, entry, 0);
+    give_field(g, entry, 0, in);
     if (!quoted)
         json_write_text(&g->out, "\"");
 }
 
-void give_map(struct give *g, const ProtobufCMessage *message, unsigned index) {
-    const ProtobufCFieldDescriptor *f = &message->descriptor->fields[index];
-    size_t count = *(const size_t *)((const uint8_t *)message + f->quantifier_offset);
-    struct entry *entries =
-        sort_entries(*(const ProtobufCMessage *const *const *)plan_member(message, index), count);
+void give_map(struct give *g, const struct plan_type *entry, uint32_t number,
+              struct pb_reader *in) {
+    const struct pb_reader first = *in;
+    size_t count = 0;
+    for (bool more = in->number != 0; more && in->number == number; more = pb_next(in))
+        count++;
+    struct entry *entries = read_entries(entry, first, count);
     g->out.failed |= !entries;
     const char *between = "{";
     for (size_t i = 0; i < count && !g->out.failed; i++) {
         if (!entries[i].is_last)
             continue;
         json_write_text(&g->out, between);
-        give_key(g, entries[i].message);
+        struct pb_reader fields = {.rest = pb_bytes(entries[i].message)};
+        (void)pb_next(&fields);
+        give_key(g, entry, &fields);
         json_write_text(&g->out, ":");
-        give_field(g, entries[i].message, 1);
+        give_field(g, entry, 1, &fields);
         between = ",";
     }
     json_write_text(&g->out, *between == '{' ? "{}" : "}");

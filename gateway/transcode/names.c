@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "gateway/transcode/camel.h"
+#include "gateway/transcode/pb.h"
 #include <maroon/error.h>
 
 /* Numbers of fields in google/protobuf/descriptor.proto. */
@@ -28,63 +29,13 @@ const char *transcode_name_find(const char *type, uint32_t field) {
     return NULL;
 }
 
-/* ---- protobuf's wire format, as much of it as descriptors have ---- */
-
-struct bytes {
-    const uint8_t *at, *end;
-};
-
-struct value {
-    uint32_t field;
-    uint64_t number;
-    struct bytes bytes; /* at: NULL unless it has a length */
-};
-
-static bool take_number(struct bytes *in, uint64_t *ret_number) {
-    *ret_number = 0;
-    for (unsigned shift = 0; in->at < in->end && shift < 64; shift += 7) {
-        uint8_t byte = *in->at++;
-        *ret_number |= (uint64_t)(byte & 127) << shift;
-        if (byte < 128)
-            return true;
-    }
-    return false;
-}
-
-static bool take_value(struct bytes *in, struct value *ret_value) {
-    uint64_t tag, length;
-    *ret_value = (struct value){0};
-    if (!take_number(in, &tag))
-        return false;
-    ret_value->field = (uint32_t)(tag >> 3);
-    switch (tag & 7) {
-    case 0: return take_number(in, &ret_value->number);
-    case 1: length = 8; break;
-    case 5: length = 4; break;
-    case 2:
-        if (take_number(in, &length))
-            break;
-        return false;
-    default: return false; /* no wire type that descriptors use */
-    }
-    if (length > (uint64_t)(in->end - in->at))
-        return false;
-    ret_value->bytes = (struct bytes){in->at, in->at + length};
-    in->at += length;
-    return true;
-}
-
 static size_t length_of(struct bytes bytes) {
     return (size_t)(bytes.end - bytes.at);
 }
 
-/* The value of the last field of this number; none: no bytes. */
-static struct value find(struct bytes in, uint32_t field) {
-    struct value value, found = {0};
-    while (in.at < in.end && take_value(&in, &value))
-        if (value.field == field)
-            found = value;
-    return found;
+/* The bytes of a field; `at` is NULL if it is absent. */
+static struct bytes find(struct pb_value message, uint32_t field) {
+    return pb_bytes(pb_find(message, field).value);
 }
 
 /* ---- descriptors ---- */
@@ -110,16 +61,16 @@ static char *copy(struct bytes text) {
     return text.at ? strndup((const char *)text.at, (size_t)(text.end - text.at)) : strdup("");
 }
 
-static int read_field(const char *type, struct bytes field) {
-    struct bytes json_name = find(field, FIELD_JSON_NAME).bytes;
+static int read_field(const char *type, struct pb_value field) {
+    struct bytes json_name = find(field, FIELD_JSON_NAME);
     struct name *name = calloc(1, sizeof *name);
-    char *usual = copy(find(field, FIELD_NAME).bytes);
+    char *usual = copy(find(field, FIELD_NAME));
     bool wanted = usual && json_name.at && !is_usual(usual, json_name);
     int error = !name || !usual ? MRN_ERR_NO_MEMORY : 0;
     free(usual);
     if (!error && wanted) {
-        *name = (struct name){names, (uint32_t)find(field, FIELD_NUMBER).number, strdup(type),
-                              copy(json_name)};
+        *name = (struct name){names, (uint32_t)pb_find(field, FIELD_NUMBER).value.bits,
+                              strdup(type), copy(json_name)};
         error = !is_plain(json_name)              ? MRN_ERR_MALFORMED
                 : !name->type || !name->json_name ? MRN_ERR_NO_MEMORY
                                                   : 0;
@@ -137,9 +88,9 @@ static int read_field(const char *type, struct bytes field) {
 }
 
 /* `outer` is what its name begins with. */
-static int read_message(const char *outer, size_t outer_length, struct bytes message,
+static int read_message(const char *outer, size_t outer_length, struct pb_value message,
                         unsigned depth) {
-    struct bytes name = find(message, MESSAGE_NAME).bytes;
+    struct bytes name = find(message, MESSAGE_NAME);
     if (!name.at || depth > DEPTH_MAX)
         return MRN_ERR_MALFORMED;
     size_t room = outer_length + length_of(name) + 2, length = 0;
@@ -154,40 +105,40 @@ static int read_message(const char *outer, size_t outer_length, struct bytes mes
     memcpy(type + length, name.at, length_of(name));
     length += length_of(name);
     type[length] = '\0';
-    struct value value;
+    struct pb_reader in = {.rest = pb_bytes(message)};
     int error = 0;
-    while (!error && message.at < message.end)
-        if (!take_value(&message, &value))
+    while (!error && in.rest.at < in.rest.end)
+        if (!pb_next(&in))
             error = MRN_ERR_MALFORMED;
-        else if (value.field == MESSAGE_FIELD)
-            error = read_field(type, value.bytes);
-        else if (value.field == MESSAGE_NESTED)
-            error = read_message(type, length, value.bytes, depth + 1);
+        else if (in.number == MESSAGE_FIELD)
+            error = read_field(type, in.value);
+        else if (in.number == MESSAGE_NESTED)
+            error = read_message(type, length, in.value, depth + 1);
     free(type);
     return error;
 }
 
-static int read_file(struct bytes file) {
-    struct bytes package = find(file, FILE_PACKAGE).bytes;
-    struct value value;
+static int read_file(struct pb_value file) {
+    struct bytes package = find(file, FILE_PACKAGE);
+    struct pb_reader in = {.rest = pb_bytes(file)};
     int error = 0;
-    while (!error && file.at < file.end)
-        if (!take_value(&file, &value))
+    while (!error && in.rest.at < in.rest.end)
+        if (!pb_next(&in))
             error = MRN_ERR_MALFORMED;
-        else if (value.field == FILE_MESSAGE)
-            error = read_message((const char *)package.at, length_of(package), value.bytes, 0);
+        else if (in.number == FILE_MESSAGE)
+            error = read_message((const char *)package.at, length_of(package), in.value, 0);
     return error;
 }
 
 int transcode_names_read(const void *descriptor_set, size_t length_bytes) {
-    struct bytes set = {descriptor_set, (const uint8_t *)descriptor_set + length_bytes};
-    struct value value;
+    struct pb_value set = {length_bytes, descriptor_set};
+    struct pb_reader in = {.rest = pb_bytes(set)};
     int error = 0;
-    while (!error && set.at < set.end)
-        if (!take_value(&set, &value) || value.field != SET_FILE || !value.bytes.at)
+    while (!error && in.rest.at < in.rest.end)
+        if (!pb_next(&in) || in.number != SET_FILE || !in.value.data)
             error = MRN_ERR_MALFORMED;
         else
-            error = read_file(value.bytes);
+            error = read_file(in.value);
     return error;
 }
 

@@ -3,14 +3,29 @@
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
+#ifdef __SSE2__
+#    include <emmintrin.h>
+#endif
 
+#include "gateway/transcode/decimal.h"
+
+#define EXACT_DIGITS_MAX 19             /* so many always fit 64 bits */
 #define EXPONENT_MAX (INT64_C(1) << 40) /* longer than any text; what is above is as good as it */
 
 static bool is_digit(char c) {
     return c >= '0' && c <= '9';
 }
 
-static const char *skip_digits(const char *at, const char *end) {
+static inline const char *skip_digits(const char *at, const char *end) {
+#ifdef __SSE2__
+    for (; end - at >= 16; at += 16) {
+        const __m128i block = _mm_loadu_si128((const void *)at);
+        const int others = _mm_movemask_epi8(_mm_cmplt_epi8(block, _mm_set1_epi8('0')) |
+                                             _mm_cmpgt_epi8(block, _mm_set1_epi8('9')));
+        if (others)
+            return at + __builtin_ctz((unsigned)others);
+    }
+#endif
     while (at < end && is_digit(*at))
         at++;
     return at;
@@ -39,7 +54,7 @@ size_t number_length(const char *at, const char *end) {
 }
 
 /* Past the sign and zeros that lead; NULL: no number. */
-static const char *magnitude(const char *text, bool *ret_negative) {
+__attribute__((noinline)) static const char *magnitude(const char *text, bool *ret_negative) {
     *ret_negative = *text == '-';
     text += *ret_negative;
     while (*text == '0' && is_digit(text[1]))
@@ -67,7 +82,8 @@ static bool append(uint64_t *value, uint64_t digit) {
            !__builtin_add_overflow(*value, digit, value);
 }
 
-static bool whole(const char *text, bool *ret_negative, uint64_t *ret) {
+__attribute__((noinline)) static bool whole_in_any_form(const char *text, bool *ret_negative,
+                                                        uint64_t *ret) {
     if (!(text = magnitude(text, ret_negative)))
         return false;
     size_t mantissa = strspn(text, ".0123456789");
@@ -87,6 +103,31 @@ static bool whole(const char *text, bool *ret_negative, uint64_t *ret) {
     return true;
 }
 
+/* Appends digits to *value, which may wrap. Returns the position after them. */
+static inline const char *accumulate(const char *at, uint64_t *value) {
+    uint64_t sum = *value;
+    for (uint64_t high, low; (high = (uint8_t)at[0] - (uint64_t)'0') <= 9; at += 2) {
+        low = (uint8_t)at[1] - (uint64_t)'0';
+        if (low > 9) {
+            *value = sum * 10 + high;
+            return at + 1;
+        }
+        sum = sum * 100 + high * 10 + low;
+    }
+    *value = sum;
+    return at;
+}
+
+static inline bool whole(const char *text, bool *ret_negative, uint64_t *ret) {
+    *ret_negative = *text == '-';
+    *ret = 0;
+    const char *first = text + *ret_negative, *end = accumulate(first, ret);
+    const bool fits =
+        end - first <= EXACT_DIGITS_MAX ||
+        (end - first == EXACT_DIGITS_MAX + 1 && strcmp(first, "18446744073709551615") <= 0);
+    return (!*end && end > first && fits) || whole_in_any_form(text, ret_negative, ret);
+}
+
 bool number_unsigned(const char *text, uint64_t max, uint64_t *ret) {
     bool negative;
     return whole(text, &negative, ret) && *ret <= max && (!negative || !*ret);
@@ -101,18 +142,48 @@ bool number_signed(const char *text, int64_t min, int64_t max, int64_t *ret) {
     return *ret >= min && *ret <= max;
 }
 
-bool number_double(const char *text, double *ret) {
-    bool negative;
-    if (!magnitude(text, &negative))
+/* Reads a number without a sign. False: it is malformed, or does not fit a struct decimal. */
+static bool read_decimal(const char *text, struct decimal *ret) {
+    ret->digits = 0;
+    const char *at = accumulate(text, &ret->digits);
+    int64_t count = at - text, exponent = 0;
+    if (!count)
         return false;
-    *ret = strtod(text, NULL);
+    if (*at == '.' && is_digit(at[1])) {
+        const char *fraction = at + 1;
+        at = accumulate(fraction, &ret->digits);
+        exponent = fraction - at;
+        count -= exponent;
+    }
+    if (*at) {
+        if (!magnitude(text, &(bool){false}))
+            return false;
+        exponent += read_exponent(at);
+    }
+    for (; count > EXACT_DIGITS_MAX && (*text == '0' || *text == '.'); text++)
+        count -= *text == '0';
+    ret->exponent = (int16_t)exponent;
+    return count <= EXACT_DIGITS_MAX && ret->exponent == exponent;
+}
+
+/* Returns NaN if the text is not a number. */
+static double read_real(const char *text, bool single) {
+    bool negative = *text == '-';
+    struct decimal number;
+    double value;
+    if (read_decimal(text + negative, &number) && decimal_to_binary(number, single, &value))
+        return negative ? -value : value;
+    if (!magnitude(text, &negative))
+        return (double)NAN;
+    return single ? (double)strtof(text, NULL) : strtod(text, NULL);
+}
+
+bool number_double(const char *text, double *ret) {
+    *ret = read_real(text, false);
     return isfinite(*ret);
 }
 
 bool number_float(const char *text, float *ret) {
-    bool negative;
-    if (!magnitude(text, &negative))
-        return false;
-    *ret = strtof(text, NULL);
+    *ret = (float)read_real(text, true);
     return isfinite(*ret);
 }

@@ -5,31 +5,32 @@
 
 #include "gateway/transcode/camel.h"
 #include "gateway/transcode/names.h"
+#include "gateway/transcode/pb.h"
 #include "schema/descriptors.h"
 
 static struct plan_owner everlasting;
 
-size_t plan_value_bytes(ProtobufCType type) {
+static uint8_t wire_type_of(ProtobufCType type) {
     switch (type) {
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
-    case PROTOBUF_C_TYPE_SFIXED32:
     case PROTOBUF_C_TYPE_UINT32:
-    case PROTOBUF_C_TYPE_FIXED32:
-    case PROTOBUF_C_TYPE_FLOAT:
-    case PROTOBUF_C_TYPE_ENUM: return 4;
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
-    case PROTOBUF_C_TYPE_SFIXED64:
     case PROTOBUF_C_TYPE_UINT64:
+    case PROTOBUF_C_TYPE_BOOL:
+    case PROTOBUF_C_TYPE_ENUM: return PB_VARINT;
+    case PROTOBUF_C_TYPE_SFIXED32:
+    case PROTOBUF_C_TYPE_FIXED32:
+    case PROTOBUF_C_TYPE_FLOAT: return PB_FIXED32;
+    case PROTOBUF_C_TYPE_SFIXED64:
     case PROTOBUF_C_TYPE_FIXED64:
-    case PROTOBUF_C_TYPE_DOUBLE: return 8;
-    case PROTOBUF_C_TYPE_BOOL: return sizeof(protobuf_c_boolean);
+    case PROTOBUF_C_TYPE_DOUBLE: return PB_FIXED64;
     case PROTOBUF_C_TYPE_STRING:
-    case PROTOBUF_C_TYPE_MESSAGE: return sizeof(void *);
-    case PROTOBUF_C_TYPE_BYTES: return sizeof(ProtobufCBinaryData);
+    case PROTOBUF_C_TYPE_BYTES:
+    case PROTOBUF_C_TYPE_MESSAGE: break;
     }
-    return 0;
+    return PB_DELIMITED;
 }
 
 /* ---- what a type is ---- */
@@ -185,6 +186,14 @@ static void fill(struct plan *plan, const struct types *types, unsigned t, struc
             for (const char *name = shape->name; (*room->names++ = camel_next(&name));)
                 ;
         }
+        field->json_name_bytes = strlen(field->json_name);
+        field->name_bytes = strlen(shape->name);
+        field->wire_type = wire_type_of(shape->type);
+        field->has_presence =
+            shape->label != PROTOBUF_C_LABEL_REPEATED &&
+            (shape->label != PROTOBUF_C_LABEL_NONE || shape->type == PROTOBUF_C_TYPE_MESSAGE ||
+             shape->flags & PROTOBUF_C_FIELD_FLAG_ONEOF);
+        to->required_count += shape->label == PROTOBUF_C_LABEL_REQUIRED;
         field->is_map = is_map(type, shape);
         if (shape->type == PROTOBUF_C_TYPE_STRING) {
             shape->type = PROTOBUF_C_TYPE_BYTES;
@@ -211,7 +220,7 @@ static void fill(struct plan *plan, const struct types *types, unsigned t, struc
     room->fields += type->n_fields;
 }
 
-static struct plan *make(const ProtobufCMessageDescriptor *root) {
+__attribute__((noinline)) static struct plan *make(const ProtobufCMessageDescriptor *root) {
     struct types types = {NULL, 0, 0, 0, 0};
     struct plan *plan = NULL;
     if (collect(&types, root)) {
@@ -229,6 +238,8 @@ static struct plan *make(const ProtobufCMessageDescriptor *root) {
             plan->count = types.count;
             for (unsigned t = 0; t < types.count; t++)
                 fill(plan, &types, t, &room);
+            plan->root_is_uint64_value =
+                plan->types->kind == PLAN_BARE && root->fields->type == PROTOBUF_C_TYPE_UINT64;
         }
     }
     free(types.at);
@@ -271,12 +282,4 @@ const struct plan_type *plan_find(const struct plan *plan, const char *name) {
             return other ? other->types : NULL;
         }
     return NULL;
-}
-
-unsigned plan_field_find(const struct plan_type *type, const char *key) {
-    unsigned i = 0;
-    while (i < type->shape.n_fields && strcmp(key, type->fields[i].json_name) &&
-           strcmp(key, type->shape.fields[i].name))
-        i++;
-    return i;
 }

@@ -1,8 +1,8 @@
 /* plan: a message type as JSON needs it, worked out once and kept: what its fields are called,
  * which of them are maps, which messages have a form of their own.
  *
- * Messages in memory are protobuf-c's, by a descriptor made here in which text is bytes with a
- * length: as C strings they would end at U+0000. Packing and unpacking stay protobuf-c's.
+ * A type's shape is a descriptor for protobuf-c, which normalizes unusual encodings (unpack.h). In it,
+ * text is bytes with a length: as C strings they would end at U+0000.
  * Threads: any.
  * Ownership: plans live as long as the program, but for types that have an owner
  * (schema/descriptors.h): theirs end with it. */
@@ -13,6 +13,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -31,15 +32,19 @@ struct plan_type;
 struct plan_field {
     const char *json_name;
     const struct plan_type *type; /* of a message */
-    bool is_text;                 /* its type says bytes */
-    bool is_real;                 /* its type says fixed32 or fixed64: protobuf-c would drop -0.0 */
-    bool is_map;                  /* its type says messages of a key and a value */
-    bool is_null;                 /* the enum whose only value is null */
+    size_t json_name_bytes, name_bytes;
+    uint8_t wire_type; /* of one value */
+    bool has_presence; /* singular, and encoded even if it is zero */
+    bool is_text;      /* its type says bytes */
+    bool is_real;      /* its type says fixed32 or fixed64: protobuf-c would drop -0.0 */
+    bool is_map;       /* its type says messages of a key and a value */
+    bool is_null;      /* the enum whose only value is null */
 };
 
 struct plan_type {
     ProtobufCMessageDescriptor shape; /* the first member: messages point to it */
     enum plan_kind kind;
+    unsigned required_count;
     const struct plan_field *fields; /* beside shape.fields */
 };
 
@@ -48,6 +53,7 @@ struct plan {
     struct plan *next;
     const ProtobufCMessageDescriptor *root;
     unsigned count;
+    bool root_is_uint64_value;
     struct plan_type types[]; /* the root's first */
 };
 
@@ -66,19 +72,26 @@ const struct plan *plan_of(const ProtobufCMessageDescriptor *root);
 const struct plan_type *plan_find(const struct plan *plan, const char *name);
 
 /* The field of this name, in either spelling; n_fields: none. */
-unsigned plan_field_find(const struct plan_type *type, const char *key);
+static inline unsigned plan_field_match(const struct plan_type *type, const char *key,
+                                        size_t key_bytes) {
+    unsigned i = 0;
+    for (const struct plan_field *field = type->fields; i < type->shape.n_fields; i++, field++)
+        if ((key_bytes == field->json_name_bytes && *key == *field->json_name &&
+             !strcmp(key, field->json_name)) ||
+            (key_bytes == field->name_bytes && *key == *type->shape.fields[i].name &&
+             !strcmp(key, type->shape.fields[i].name)))
+            break;
+    return i;
+}
+
+static inline unsigned plan_field_find(const struct plan_type *type, const char *key) {
+    return plan_field_match(type, key, strlen(key));
+}
 
 /* The index of the field with this number, which the type must have. */
 static inline unsigned plan_field_index(const struct plan_type *type, uint32_t number) {
     return (unsigned)(protobuf_c_message_descriptor_get_field(&type->shape, number) -
                       type->shape.fields);
-}
-
-/* A value's size in a message. */
-size_t plan_value_bytes(ProtobufCType type);
-
-static inline const struct plan_type *plan_type_of(const ProtobufCMessage *message) {
-    return (const struct plan_type *)message->descriptor;
 }
 
 /* The type that decides how a value looks in JSON. */
@@ -87,11 +100,6 @@ static inline ProtobufCType plan_json_type(const ProtobufCFieldDescriptor *shape
     if (!field->is_real)
         return shape->type;
     return shape->type == PROTOBUF_C_TYPE_FIXED32 ? PROTOBUF_C_TYPE_FLOAT : PROTOBUF_C_TYPE_DOUBLE;
-}
-
-/* Where the message holds field number `index` of its type. */
-static inline void *plan_member(const ProtobufCMessage *message, unsigned index) {
-    return (uint8_t *)(uintptr_t)message + message->descriptor->fields[index].offset;
 }
 
 #endif

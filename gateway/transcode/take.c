@@ -9,6 +9,7 @@
 #include <maroon/error.h>
 
 #define QUOTED_MAX 40
+#define INLINE_FIELDS_MAX 32
 
 /* Where a text of at most `max` bytes ends that cuts no character. */
 static int cut(const char *text, size_t bytes, size_t max) {
@@ -18,12 +19,11 @@ static int cut(const char *text, size_t bytes, size_t max) {
     return (int)bytes;
 }
 
-int take_refuse(struct take *t, const char *field, const char *why, const json_t *value) {
-    char room[JSON_READ_NUMBER_BYTES], shown[QUOTED_MAX + 16] = "";
-    size_t bytes = 0;
-    const char *text = json_read_string(value, &bytes), *mark = text ? "\"" : "";
-    if (!text && (text = json_read_number(value, room)))
-        bytes = strlen(text);
+int take_refuse(struct take *t, const char *field, const char *why, const struct token *value) {
+    char shown[QUOTED_MAX + 16] = "";
+    const size_t bytes = value ? value->length_bytes : 0;
+    const char *text = value ? value->text : NULL;
+    const char *mark = value && value->kind == TOKEN_STRING ? "\"" : "";
     if (text && !t->lenient)
         snprintf(shown, sizeof shown, ", not %s%.*s%s%s", mark, cut(text, bytes, QUOTED_MAX), text,
                  bytes > QUOTED_MAX ? "..." : "", mark);
@@ -32,181 +32,261 @@ int take_refuse(struct take *t, const char *field, const char *why, const json_t
     return MRN_ERR_MALFORMED;
 }
 
+void take_widen_length(struct take *t, size_t start) {
+    const size_t length_bytes = t->out.bytes - start,
+                 extra_bytes = (size_t)(63 - __builtin_clzll(length_bytes)) / 7;
+    if (!json_write_reserve(&t->out, extra_bytes))
+        return;
+    uint8_t *value = (uint8_t *)t->out.text + start;
+    memmove(value + extra_bytes, value, length_bytes);
+    t->out.bytes += extra_bytes;
+    (void)pb_write_varint(value - 1, length_bytes);
+}
+
 /* ---- fields ---- */
 
-/* One value into `at`, which has its size. */
-static int take_value(struct take *t, const ProtobufCFieldDescriptor *f,
-                      const struct plan_field *field, json_t *value, void *at) {
-    return field->type ? take_message(t, field->type, f->name, value, at)
-                       : take_scalar(t, f, field, value, at);
+/* One value, without a tag. */
+static inline int take_value(struct take *t, const ProtobufCFieldDescriptor *f,
+                             const struct plan_field *field, struct token *value) {
+    if (!field->type)
+        return take_scalar(t, f, field, value);
+    const size_t start = take_begin_delimited(t);
+    int error = take_message(t, field->type, f->name, value);
+    (void)take_end_delimited(t, start);
+    return error;
 }
 
-/* Is null a value of the field, and not its absence? */
-static bool has_null(const struct plan_field *field) {
-    return field->is_null || (field->type && field->type->kind == PLAN_VALUE);
+/* Is it a null that means absence, and not a value of the field? */
+static bool is_absent(const struct plan_field *field, const struct token *value) {
+    return value->kind == TOKEN_NULL && !field->is_null &&
+           !(field->type && field->type->kind == PLAN_VALUE);
 }
 
-static bool is_skipped_null(const struct take *t, const struct plan_field *field,
-                            const json_t *value) {
-    return t->lenient && json_is_null(value) && !has_null(field);
+/* Lenient conversion skips nulls, and enum names that the schema lacks. */
+static inline bool is_skipped(const struct take *t, const ProtobufCFieldDescriptor *f,
+                              const struct plan_field *field, const struct token *value) {
+    return t->lenient &&
+           (is_absent(field, value) ||
+            (f->type == PROTOBUF_C_TYPE_ENUM && value->kind == TOKEN_STRING &&
+             !protobuf_c_enum_descriptor_get_value_by_name(f->descriptor, value->text)));
 }
 
-static int take_array(struct take *t, ProtobufCMessage *message, unsigned index, json_t *array) {
-    const ProtobufCFieldDescriptor *f = &message->descriptor->fields[index];
-    const struct plan_field *field = &plan_type_of(message)->fields[index];
-    size_t size = plan_value_bytes(f->type), length = json_array_size(array);
-    if (!json_is_array(array))
+__attribute__((noinline)) static int take_array(struct take *t, const ProtobufCFieldDescriptor *f,
+                                                const struct plan_field *field,
+                                                struct token *array) {
+    if (array->kind != TOKEN_ARRAY)
         return take_refuse(t, f->name, "must be an array", array);
-    uint8_t *items = calloc(length ? length : 1, size);
-    if (!items)
-        return MRN_ERR_NO_MEMORY;
-    *(void **)plan_member(message, index) = items;
-    size_t *count = (size_t *)((uint8_t *)message + f->quantifier_offset);
-    for (size_t i = 0; i < length; i++) {
-        json_t *value = json_array_get(array, i);
-        if (take_is_newer(t, f, value) || is_skipped_null(t, field, value))
+    const bool packed = f->flags & PROTOBUF_C_FIELD_FLAG_PACKED;
+    size_t packed_start = 0;
+    for (struct token *value = array + 1; value < token_after(array); value = token_after(value)) {
+        if (is_skipped(t, f, field, value))
             continue;
-        uint8_t *item = items + (*count)++ * size; /* what is counted is freed with the message */
-        int error = json_is_null(value) && !has_null(field)
-                        ? take_refuse(t, f->name, "null is no element", NULL)
-                        : take_value(t, f, field, value, item);
+        if (is_absent(field, value))
+            return take_refuse(t, f->name, "null is no element", NULL);
+        if (!packed)
+            take_put_tag(t, f->id, field->wire_type);
+        else if (!packed_start) {
+            take_put_tag(t, f->id, PB_DELIMITED);
+            packed_start = take_begin_delimited(t);
+        }
+        int error = take_value(t, f, field, value);
         if (error)
             return error;
     }
+    if (packed_start)
+        (void)take_end_delimited(t, packed_start);
     return 0;
 }
 
 /* The key's text into the entry: as it would be a value, but for numbers in one form only. */
-static int take_key(struct take *t, ProtobufCMessage *entry, const char *name, const char *key) {
-    const ProtobufCFieldDescriptor *f = &entry->descriptor->fields[0];
-    const struct plan_field *field = &plan_type_of(entry)->fields[0];
-    bool is_bool = f->type == PROTOBUF_C_TYPE_BOOL, yes = !strcmp(key, "true");
-    if (is_bool ? !yes && strcmp(key, "false") != 0
-                : !field->is_text && (key[strspn(key, "-0123456789")] || !strcmp(key, "-0") ||
-                                      (key[*key == '-'] == '0' && strlen(key) > 1)))
+static int take_key(struct take *t, const struct plan_type *entry, const char *name,
+                    struct token token) {
+    const char *key = token.text;
+    bool is_bool = entry->shape.fields[0].type == PROTOBUF_C_TYPE_BOOL,
+         yes = is_bool && !strcmp(key, "true");
+    if (is_bool
+            ? !yes && strcmp(key, "false") != 0
+            : !entry->fields[0].is_text && (key[strspn(key, "-0123456789")] || !strcmp(key, "-0") ||
+                                            (key[*key == '-'] == '0' && strlen(key) > 1)))
         return take_refuse(
             t, name, is_bool ? "keys must be \"true\" or \"false\"" : "keys must be whole numbers",
             NULL);
-    json_t *value = is_bool ? json_boolean(yes) : json_read_key(key);
-    int error = value ? take_field(t, entry, 0, value) : MRN_ERR_NO_MEMORY;
-    json_decref(value);
+    if (is_bool)
+        token = (struct token){.kind = yes ? TOKEN_TRUE : TOKEN_FALSE, .span = 1};
+    if (!strchr(key, 1))
+        return take_field(t, entry, 0, &token);
+    char digits[JSON_READ_NUMBER_BYTES];
+    json_t *unescaped = json_read_key(key);
+    token = token_from_tree(unescaped, digits);
+    int error = unescaped ? take_field(t, entry, 0, &token) : MRN_ERR_NO_MEMORY;
+    json_decref(unescaped);
     return error;
 }
 
-static int take_map(struct take *t, ProtobufCMessage *message, unsigned index, json_t *object) {
-    const ProtobufCFieldDescriptor *f = &message->descriptor->fields[index];
-    const struct plan_type *type = plan_type_of(message)->fields[index].type;
-    if (!json_is_object(object))
+__attribute__((noinline)) static int take_map(struct take *t, const ProtobufCFieldDescriptor *f,
+                                              const struct plan_type *entry, struct token *object) {
+    if (object->kind != TOKEN_OBJECT)
         return take_refuse(t, f->name, "must be an object", object);
-    size_t length = json_object_size(object);
-    ProtobufCMessage **entries = calloc(length ? length : 1, sizeof(void *));
-    if (!entries)
-        return MRN_ERR_NO_MEMORY;
-    *(void **)plan_member(message, index) = entries;
-    size_t *count = (size_t *)((uint8_t *)message + f->quantifier_offset);
-    const char *key;
-    json_t *value;
-    json_object_foreach(object, key, value) {
-        if (take_is_newer(t, &type->shape.fields[1], value) ||
-            is_skipped_null(t, &type->fields[1], value))
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
+        if (is_skipped(t, &entry->shape.fields[1], &entry->fields[1], key + 1))
             continue;
-        ProtobufCMessage *entry = calloc(1, type->shape.sizeof_message);
-        if (!entry)
-            return MRN_ERR_NO_MEMORY;
-        entry->descriptor = &type->shape;
-        entries[(*count)++] = entry;
-        int error = take_key(t, entry, f->name, key);
+        take_put_tag(t, f->id, PB_DELIMITED);
+        const size_t start = take_begin_delimited(t);
+        int error = take_key(t, entry, f->name, *key);
         if (!error)
-            error = json_is_null(value) && !has_null(&type->fields[1])
+            error = is_absent(&entry->fields[1], key + 1)
                         ? take_refuse(t, f->name, "null is no value of a map", NULL)
-                        : take_field(t, entry, 1, value);
+                        : take_field(t, entry, 1, key + 1);
         if (error)
             return error;
+        (void)take_end_delimited(t, start);
     }
     return 0;
 }
 
-int take_field(struct take *t, ProtobufCMessage *message, unsigned index, json_t *value) {
-    const ProtobufCFieldDescriptor *f = &message->descriptor->fields[index];
-    const struct plan_field *field = &plan_type_of(message)->fields[index];
+__attribute__((always_inline)) static inline int
+encode_field(struct take *t, const struct plan_type *type, unsigned index, struct token *value) {
+    const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
+    const struct plan_field *field = &type->fields[index];
     if (f->label == PROTOBUF_C_LABEL_REPEATED)
-        return field->is_map ? take_map(t, message, index, value)
-                             : take_array(t, message, index, value);
-    uint32_t *presence = (uint32_t *)((uint8_t *)message + f->quantifier_offset);
-    bool is_oneof = f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF;
-    if (is_oneof && *presence)
-        return take_refuse(t, f->name, "another field of its oneof is given too", NULL);
-    *presence = is_oneof ? f->id : 1;
-    return take_value(t, f, field, value, plan_member(message, index));
+        return field->is_map ? take_map(t, f, field->type, value) : take_array(t, f, field, value);
+    const size_t start = t->out.bytes;
+    take_put_tag(t, f->id, field->wire_type);
+    size_t at = t->out.bytes;
+    int error = take_value(t, f, field, value);
+    if (field->has_presence)
+        return error;
+    while (at < t->out.bytes && !t->out.text[at]) /* only a default value is all zeros */
+        at++;
+    if (at == t->out.bytes)
+        t->out.bytes = start;
+    return error;
+}
+
+int take_field(struct take *t, const struct plan_type *type, unsigned index, struct token *value) {
+    return encode_field(t, type, index, value);
 }
 
 /* ---- messages ---- */
 
-static int take_object(struct take *t, const char *name, json_t *object, ProtobufCMessage *message,
-                       bool *given) {
-    const struct plan_type *type = plan_type_of(message);
-    if (!json_is_object(object))
-        return take_refuse(t, name, "must be an object", object);
-    const char *key;
-    json_t *value;
-    json_object_foreach(object, key, value) {
-        unsigned index = plan_field_find(type, key);
-        if (index == type->shape.n_fields && t->lenient)
-            continue;
-        if (index == type->shape.n_fields)
-            return take_refuse(t, key, "is unknown", NULL);
-        const struct plan_field *field = &type->fields[index];
-        bool repeated = type->shape.fields[index].label == PROTOBUF_C_LABEL_REPEATED;
-        if (json_is_null(value) ? repeated || !has_null(field)
-                                : take_is_newer(t, &type->shape.fields[index], value))
-            continue;
-        if (given[index])
-            return take_refuse(t, key, "is given twice, in both spellings", NULL);
-        given[index] = true;
-        int error = take_field(t, message, index, value);
-        if (error)
-            return error;
+/* The encoding of one field. */
+struct extent {
+    unsigned index;
+    size_t start, length_bytes;
+};
+
+/* The fields of an object are encoded in document order, so that the first error is reported. */
+struct given {
+    struct extent *extents; /* sorted by index */
+    unsigned count;
+    bool out_of_order;
+};
+
+/* Returns NULL if the field was given before. */
+static struct extent *given_insert(struct given *given, unsigned index) {
+    unsigned at = given->count++;
+    for (; at && given->extents[at - 1].index >= index; at--) {
+        if (given->extents[at - 1].index == index)
+            return NULL;
+        given->extents[at] = given->extents[at - 1];
+        given->out_of_order = true;
     }
-    for (unsigned i = 0; i < type->shape.n_fields; i++)
-        if (type->shape.fields[i].label == PROTOBUF_C_LABEL_REQUIRED && !given[i])
+    given->extents[at].index = index;
+    return &given->extents[at];
+}
+
+static bool has_oneof_conflict(const struct plan_type *type, const struct given *given,
+                               const ProtobufCFieldDescriptor *f) {
+    for (unsigned i = 0; f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF && i < given->count; i++) {
+        const ProtobufCFieldDescriptor *other = &type->shape.fields[given->extents[i].index];
+        if (other != f && other->quantifier_offset == f->quantifier_offset)
+            return true;
+    }
+    return false;
+}
+
+static int check_required(struct take *t, const struct plan_type *type, const struct given *given) {
+    for (unsigned i = 0, next = 0; type->required_count && i < type->shape.n_fields; i++)
+        if (next < given->count && given->extents[next].index == i)
+            next++;
+        else if (type->shape.fields[i].label == PROTOBUF_C_LABEL_REQUIRED)
             return take_refuse(t, type->shape.fields[i].name, "is required", NULL);
     return 0;
 }
 
-/* Which field of a Value holds it. */
-static unsigned value_index(const json_t *value) {
-    size_t bytes;
-    return json_is_null(value)               ? 0
-           : json_read_string(value, &bytes) ? 2
-           : json_is_boolean(value)          ? 3
-           : json_is_object(value)           ? 4
-           : json_is_array(value)            ? 5
-                                             : 1;
+__attribute__((noinline)) static void sort_fields(struct take *t, size_t start,
+                                                  const struct given *given) {
+    char *sorted = json_write_reserve(&t->out, t->out.bytes - start), *to = sorted;
+    if (!sorted)
+        return;
+    for (unsigned i = 0; i < given->count; i++)
+        to = mempcpy(to, t->out.text + given->extents[i].start, given->extents[i].length_bytes);
+    memcpy(t->out.text + start, sorted, t->out.bytes - start);
 }
 
-int take_message(struct take *t, const struct plan_type *type, const char *name, json_t *value,
-                 ProtobufCMessage **ret) {
+static int take_members(struct take *t, const struct plan_type *type, struct token *object,
+                        struct given *given) {
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
+        const unsigned index = plan_field_match(type, key->text, key->length_bytes);
+        if (key->consumed || (index == type->shape.n_fields && t->lenient))
+            continue;
+        if (index == type->shape.n_fields)
+            return take_refuse(t, key->text, "is unknown", NULL);
+        const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
+        struct token *value = key + 1;
+        if (value->kind == TOKEN_NULL
+                ? f->label == PROTOBUF_C_LABEL_REPEATED || is_absent(&type->fields[index], value)
+                : is_skipped(t, f, &type->fields[index], value))
+            continue;
+        struct extent *extent = given_insert(given, index);
+        if (!extent)
+            return take_refuse(t, key->text, "is given twice, in both spellings", NULL);
+        if (has_oneof_conflict(type, given, f))
+            return take_refuse(t, f->name, "another field of its oneof is given too", NULL);
+        extent->start = t->out.bytes;
+        int error = encode_field(t, type, index, value);
+        if (error)
+            return error;
+        extent->length_bytes = t->out.bytes - extent->start;
+    }
+    return check_required(t, type, given);
+}
+
+static int take_object(struct take *t, const struct plan_type *type, const char *name,
+                       struct token *object) {
+    if (object->kind != TOKEN_OBJECT)
+        return take_refuse(t, name, "must be an object", object);
+    struct extent inline_extents[INLINE_FIELDS_MAX + 1]; /* one more, to detect a duplicate */
+    struct given given = {.extents = inline_extents};
+    if (type->shape.n_fields > INLINE_FIELDS_MAX)
+        given.extents = reallocarray(NULL, type->shape.n_fields + 1, sizeof *given.extents);
+    const size_t start = t->out.bytes;
+    int error = given.extents ? take_members(t, type, object, &given) : MRN_ERR_NO_MEMORY;
+    if (!error && given.out_of_order)
+        sort_fields(t, start, &given);
+    if (given.extents != inline_extents)
+        free(given.extents);
+    return error;
+}
+
+int take_message(struct take *t, const struct plan_type *type, const char *name,
+                 struct token *value) {
+    /* Which field of a Value holds it. */
+    static const uint8_t VALUE_INDEX[] = {
+        [TOKEN_NULL] = 0, [TOKEN_NUMBER] = 1, [TOKEN_STRING] = 2, [TOKEN_FALSE] = 3,
+        [TOKEN_TRUE] = 3, [TOKEN_OBJECT] = 4, [TOKEN_ARRAY] = 5};
     if (t->depth >= UNPACK_DEPTH_MAX)
         return take_refuse(t, name, "is nested too deep", NULL);
-    /* Behind the message: which fields were given. */
-    ProtobufCMessage *message = calloc(1, type->shape.sizeof_message + type->shape.n_fields);
-    if (!message)
-        return MRN_ERR_NO_MEMORY;
-    message->descriptor = &type->shape;
-    message->descriptor = &type->shape;
-    *ret = message;
     int error = 0, level = type->kind != PLAN_VALUE; /* the Struct or ListValue in it is one */
     t->depth += level;
     switch (type->kind) {
-    case PLAN_MESSAGE:
-        error = take_object(t, name, value, message, (bool *)message + type->shape.sizeof_message);
-        break;
-    case PLAN_BARE: error = take_field(t, message, 0, value); break;
-    case PLAN_VALUE: error = take_field(t, message, value_index(value), value); break;
+    case PLAN_MESSAGE: error = take_object(t, type, name, value); break;
+    case PLAN_BARE: error = take_field(t, type, 0, value); break;
+    case PLAN_VALUE: error = take_field(t, type, VALUE_INDEX[value->kind], value); break;
     case PLAN_TIMESTAMP:
     case PLAN_DURATION:
     case PLAN_FIELD_MASK:
-    case PLAN_ANY: error = take_known(t, name, value, message); break;
+    case PLAN_ANY: error = take_known(t, type, name, value); break;
     }
     t->depth -= level;
     return error;

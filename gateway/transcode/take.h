@@ -1,11 +1,17 @@
-/* take: a tree of JSON values into a message of a plan's type.
+/* take: encodes JSON tokens as a message of a plan's type.
+ *
+ * The encoding is canonical, and must not change: idempotency keys compare its hash across gateway
+ * versions. It is what protobuf-c packs: fields in order of their numbers, without zeros that have no
+ * presence, and map entries in the order of the document.
  *
  * Threads: any.
- * Errors: MALFORMED with a sentence for the client, NO_MEMORY. */
+ * Errors: MALFORMED with a sentence for the client, NO_MEMORY. Check out.failed after a success. */
 #ifndef MAROON_TRANSCODE_TAKE_H
 #define MAROON_TRANSCODE_TAKE_H
 
-#include "gateway/transcode/json_read.h"
+#include "gateway/transcode/json_tokens.h"
+#include "gateway/transcode/json_write.h"
+#include "gateway/transcode/pb.h"
 #include "gateway/transcode/plan.h"
 
 struct take {
@@ -14,29 +20,58 @@ struct take {
     int depth;
     bool
         lenient; /* what is not known is skipped; no value is quoted: it may be a secret's beginning */
+    struct json_write out; /* the encoding; the caller frees out.text, also after an error */
 };
 
-/* The message, to be freed by protobuf_c_message_free_unpacked; after an error, too, unless it is
- * NULL still. `name` is for refusals. */
-int take_message(struct take *t, const struct plan_type *type, const char *name, json_t *value,
-                 ProtobufCMessage **ret);
+/* Appends the message's fields. `name` is for refusals. */
+int take_message(struct take *t, const struct plan_type *type, const char *name,
+                 struct token *value);
+
+/* Appends one scalar, without a tag. */
+int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct plan_field *field,
+                const struct token *value);
 
 /* ---- among the files of take ---- */
 
 /* `value` is quoted when there is one. Returns MALFORMED. */
-int take_refuse(struct take *t, const char *field, const char *why, const json_t *value);
+__attribute__((cold)) int take_refuse(struct take *t, const char *field, const char *why,
+                                      const struct token *value);
 
-/* Field number `index`, with its presence. */
-int take_field(struct take *t, ProtobufCMessage *message, unsigned index, json_t *value);
+/* Appends field number `index` with its tags, unless the encoding omits it. */
+int take_field(struct take *t, const struct plan_type *type, unsigned index, struct token *value);
 
-/* One scalar into `at`, which has its size. Not for messages. */
-int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct plan_field *field,
-                const json_t *value, void *at);
+/* Timestamp, Duration, FieldMask, Any. */
+int take_known(struct take *t, const struct plan_type *type, const char *name, struct token *value);
 
-/* Is the value left out: a name, newer than what is known here, in an enum's field? */
-bool take_is_newer(const struct take *t, const ProtobufCFieldDescriptor *f, const json_t *value);
+static inline void take_put_varint(struct take *t, uint64_t number) {
+    char *to = json_write_reserve(&t->out, PB_VARINT_MAX_BYTES);
+    if (to)
+        t->out.bytes += pb_write_varint((uint8_t *)to, number);
+}
 
-/* Timestamp, Duration, FieldMask, Any into an empty message. */
-int take_known(struct take *t, const char *name, json_t *value, ProtobufCMessage *message);
+static inline void take_put_tag(struct take *t, uint32_t number, unsigned wire_type) {
+    take_put_varint(t, (uint64_t)number << 3 | wire_type);
+}
+
+/* Starts a value whose length is not known yet. Returns its offset, for take_end_delimited. */
+static inline size_t take_begin_delimited(struct take *t) {
+    take_put_varint(t, 0);
+    return t->out.bytes;
+}
+
+/* The part of take_end_delimited for a length that needs several bytes. */
+void take_widen_length(struct take *t, size_t start);
+
+/* Fills in the length, and returns it. */
+static inline size_t take_end_delimited(struct take *t, size_t start) {
+    const size_t length_bytes = t->out.bytes - start;
+    if (t->out.failed)
+        return 0;
+    if (length_bytes > 127)
+        take_widen_length(t, start);
+    else
+        t->out.text[start - 1] = (char)length_bytes;
+    return length_bytes;
+}
 
 #endif

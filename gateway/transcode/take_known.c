@@ -2,94 +2,93 @@
 #include <string.h>
 
 #include "gateway/transcode/known.h"
+#include "gateway/transcode/number.h"
 #include "gateway/transcode/take.h"
 #include <maroon/error.h>
 
 /* Seconds since 1970, up to the end of the year 9999. */
-static bool is_unix_time(const json_t *value) {
-    return json_is_integer(value) && json_integer_value(value) >= 0 &&
-           json_integer_value(value) <= INT64_C(253402300799);
+static bool read_unix_time(const struct token *value, int64_t *ret_seconds) {
+    return value->kind == TOKEN_NUMBER &&
+           strspn(value->text, "0123456789") == value->length_bytes &&
+           number_signed(value->text, 0, INT64_C(253402300799), ret_seconds);
 }
 
-static int take_time(struct take *t, const char *name, const json_t *value,
-                     ProtobufCMessage *message) {
-    bool is_duration = plan_type_of(message)->kind == PLAN_DURATION;
-    struct known_time time;
-    size_t bytes;
-    const char *text = json_read_string(value, &bytes);
-    if (t->lenient && !is_duration && is_unix_time(value))
-        time = (struct known_time){.seconds = json_integer_value(value)};
-    else if (!text || strlen(text) != bytes ||
-             !(is_duration ? known_duration_read : known_timestamp_read)(text, &time))
+static void put_unless_zero(struct take *t, uint32_t number, int64_t value) {
+    if (!value)
+        return;
+    take_put_tag(t, number, PB_VARINT);
+    take_put_varint(t, (uint64_t)value);
+}
+
+static int take_time(struct take *t, bool is_duration, const char *name,
+                     const struct token *value) {
+    struct known_time time = {0};
+    const char *text = token_c_string(value);
+    if (!(text ? (is_duration ? known_duration_read : known_timestamp_read)(text, &time)
+               : t->lenient && !is_duration && read_unix_time(value, &time.seconds)))
         return take_refuse(t, name,
                            is_duration ? "must be a duration like \"1.5s\""
                                        : "must be a time like \"2000-12-31T23:59:59Z\"",
                            value);
-    *(int64_t *)plan_member(message, 0) = time.seconds;
-    *(int32_t *)plan_member(message, 1) = time.nanos;
+    put_unless_zero(t, 1, time.seconds);
+    put_unless_zero(t, 2, time.nanos);
     return 0;
 }
 
-static int take_mask(struct take *t, const char *name, const json_t *value,
-                     ProtobufCMessage *message) {
-    size_t bytes = 0, count = 1;
-    const char *text = json_read_string(value, &bytes);
-    if (!text)
+static int take_mask(struct take *t, const char *name, const struct token *value) {
+    if (value->kind != TOKEN_STRING)
         return take_refuse(t, name, "must be a string of field names", value);
-    if (!bytes)
+    if (!value->length_bytes)
         return 0;
-    const char *end = text + bytes;
-    for (size_t i = 0; i < bytes; i++)
-        count += text[i] == ',';
-    ProtobufCBinaryData *paths = calloc(count, sizeof *paths);
-    if (!paths)
-        return MRN_ERR_NO_MEMORY;
-    *(void **)plan_member(message, 0) = paths;
-    size_t *taken =
-        (size_t *)((uint8_t *)message + message->descriptor->fields[0].quantifier_offset);
-    for (; *taken < count; text++) {
+    for (const char *text = value->text, *end = text + value->length_bytes; text <= end; text++) {
         const char *comma = memchr(text, ',', (size_t)(end - text));
-        size_t length = (size_t)((comma ? comma : end) - text);
-        ProtobufCBinaryData *path = &paths[(*taken)++];
-        if (!(path->data = malloc(2 * length + 1)))
+        size_t length = (size_t)((comma ? comma : end) - text), path_bytes;
+        take_put_tag(t, 1, PB_DELIMITED);
+        const size_t start = take_begin_delimited(t);
+        char *path = json_write_reserve(&t->out, 2 * length);
+        if (!path)
             return MRN_ERR_NO_MEMORY;
-        if (!known_path_read(text, length, path->data, &path->len))
+        if (!known_path_read(text, length, (uint8_t *)path, &path_bytes))
             return take_refuse(t, name, "must be names like \"amount,user.displayName\"", value);
+        t->out.bytes += path_bytes;
+        (void)take_end_delimited(t, start);
         text += length;
     }
     return 0;
 }
 
+/* Returns the member's value, or NULL. */
+static struct token *consume_member(struct token *object, const char *name) {
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1))
+        if (!strcmp(key->text, name)) {
+            key->consumed = true;
+            return key + 1;
+        }
+    return NULL;
+}
+
 /* The message within, from the object that holds its fields beside "@type", or its own form under
  * "value". */
 static int take_within(struct take *t, const struct plan_type *type, const char *name,
-                       json_t *object, ProtobufCMessage **ret) {
+                       struct token *object) {
+    enum { OTHER_TOKENS = 4 }; /* the object, two keys and the URL */
     if (type->kind == PLAN_MESSAGE)
-        return take_message(t, type, name, object, ret);
-    json_t *value = json_object_get(object, "value");
-    return value && json_object_size(object) == 1
-               ? take_message(t, type, name, value, ret)
+        return take_message(t, type, name, object);
+    struct token *value = consume_member(object, "value");
+    return value && object->span == value->span + OTHER_TOKENS
+               ? take_message(t, type, name, value)
                : take_refuse(t, name, "must have \"value\" beside this \"@type\", and nothing else",
                              NULL);
 }
 
-static int pack_into(const ProtobufCMessage *message, ProtobufCBinaryData *to) {
-    size_t length = protobuf_c_message_get_packed_size(message);
-    if (!(to->data = malloc(length + 1)))
-        return MRN_ERR_NO_MEMORY;
-    to->len = protobuf_c_message_pack(message, to->data);
-    return 0;
-}
-
-static int take_any(struct take *t, const char *name, json_t *object, ProtobufCMessage *message) {
-    if (!json_is_object(object))
+static int take_any(struct take *t, const struct plan_type *any, const char *name,
+                    struct token *object) {
+    if (object->kind != TOKEN_OBJECT)
         return take_refuse(t, name, "must be an object with \"@type\"", object);
-    if (!json_object_size(object))
+    if (object->span == 1)
         return 0;
-    json_t *url = json_object_get(object, "@type");
-    size_t bytes = 0;
-    const char *text = url ? json_read_string(url, &bytes) : NULL;
-    const char *slash = text && strlen(text) == bytes ? strrchr(text, '/') : NULL;
+    struct token *url = consume_member(object, "@type");
+    const char *slash = url && token_c_string(url) ? strrchr(url->text, '/') : NULL;
     if (!slash)
         return take_refuse(t, name, "must have an \"@type\" like \"type.googleapis.com/a.b.C\"",
                            url);
@@ -97,26 +96,25 @@ static int take_any(struct take *t, const char *name, json_t *object, ProtobufCM
     if (!type)
         return take_refuse(
             t, name, "must hold a type that the application's schema declares or imports", url);
-    ProtobufCBinaryData *members[] = {plan_member(message, 0), plan_member(message, 1)};
-    if (!(members[0]->data = malloc(bytes)))
-        return MRN_ERR_NO_MEMORY;
-    memcpy(members[0]->data, text, bytes);
-    members[0]->len = bytes;
-    json_object_del(object, "@type"); /* and `text` with it */
-    ProtobufCMessage *within = NULL;
-    int error = take_within(t, type, name, object, &within);
-    if (!error)
-        error = pack_into(within, members[1]);
-    protobuf_c_message_free_unpacked(within, NULL);
+    int error = take_field(t, any, 0, url);
+    if (error)
+        return error;
+    const size_t url_end = t->out.bytes;
+    take_put_tag(t, 2, PB_DELIMITED);
+    const size_t start = take_begin_delimited(t);
+    error = take_within(t, type, name, object);
+    if (!take_end_delimited(t, start))
+        t->out.bytes = url_end;
     return error;
 }
 
-int take_known(struct take *t, const char *name, json_t *value, ProtobufCMessage *message) {
-    switch (plan_type_of(message)->kind) {
+int take_known(struct take *t, const struct plan_type *type, const char *name,
+               struct token *value) {
+    switch (type->kind) {
     case PLAN_TIMESTAMP:
-    case PLAN_DURATION: return take_time(t, name, value, message);
-    case PLAN_FIELD_MASK: return take_mask(t, name, value, message);
-    case PLAN_ANY: return take_any(t, name, value, message);
+    case PLAN_DURATION: return take_time(t, type->kind == PLAN_DURATION, name, value);
+    case PLAN_FIELD_MASK: return take_mask(t, name, value);
+    case PLAN_ANY: return take_any(t, type, name, value);
     case PLAN_MESSAGE:
     case PLAN_BARE:
     case PLAN_VALUE: break;

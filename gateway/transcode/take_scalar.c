@@ -2,11 +2,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gateway/transcode/base64.h"
 #include "gateway/transcode/number.h"
 #include "gateway/transcode/take.h"
 #include "gateway/transcode/transcode.h"
 #include <maroon/error.h>
-#include <sodium.h>
 
 /* NaN and the infinities, which JSON has no numbers for. */
 static bool take_named(const char *text, double *ret) {
@@ -22,76 +22,40 @@ static bool take_named(const char *text, double *ret) {
     return false;
 }
 
-static int take_text(const char *text, size_t bytes, ProtobufCBinaryData *ret) {
-    uint8_t *copy = malloc(bytes + 1);
-    if (!copy)
-        return MRN_ERR_NO_MEMORY;
-    memcpy(copy, text, bytes + 1);
-    *ret = (ProtobufCBinaryData){bytes, copy};
+static int take_text(struct take *t, const char *name, const struct token *value) {
+    if (value->kind != TOKEN_STRING && !(t->lenient && value->kind == TOKEN_NUMBER))
+        return take_refuse(t, name, "must be a string", value);
+    take_put_varint(t, value->length_bytes);
+    json_write_bytes(&t->out, value->text, value->length_bytes);
     return 0;
 }
 
-/* The last characters, fewer than four: bits of theirs that fill no byte say nothing, but the
- * decoder wants them to be zero. */
-static bool decode_tail(const char *text, size_t length, int variant, uint8_t *to, size_t *ret) {
-    static const char alphabet[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    char tail[4] = "";
-    memcpy(tail, text, length);
-    char *last = tail + (length ? length - 1 : 0);
-    const char *place = strchr(alphabet, *last == '-' ? '+' : *last == '_' ? '/' : *last);
-    if (length && place)
-        *last = alphabet[(size_t)(place - alphabet) & (length == 2 ? 0x30u : 0x3cu)];
-    return !sodium_base642bin(to, 3, tail, length, NULL, ret, NULL, variant);
+static int take_base64(struct take *t, const char *name, const struct token *value) {
+    size_t start = take_begin_delimited(t), length_bytes;
+    uint8_t *to = (uint8_t *)json_write_reserve(&t->out, value->length_bytes);
+    if (!to)
+        return MRN_ERR_NO_MEMORY;
+    if (value->kind != TOKEN_STRING ||
+        !transcode_base64_decode(value->text, value->length_bytes, to, &length_bytes))
+        return take_refuse(t, name, "must be a string in base64", value);
+    t->out.bytes += length_bytes;
+    (void)take_end_delimited(t, start);
+    return 0;
 }
 
-/* Standard or URL-safe, padded or not. */
-static bool take_base64(const char *text, size_t length, ProtobufCBinaryData *ret) {
-    size_t core = length, head_bytes = 0, tail_bytes = 0;
-    while (core && length - core < 2 && text[core - 1] == '=')
-        core--;
-    if (core < length && length % 4)
-        return false;
-    int variant = memchr(text, '-', core) || memchr(text, '_', core)
-                      ? sodium_base64_VARIANT_URLSAFE_NO_PADDING
-                      : sodium_base64_VARIANT_ORIGINAL_NO_PADDING;
-    size_t head = core & ~(size_t)3;
-    uint8_t *bytes = malloc(core / 4 * 3 + 3);
-    if (!bytes)
-        return false;
-    if (sodium_base642bin(bytes, head / 4 * 3, text, head, NULL, &head_bytes, NULL, variant) ||
-        !decode_tail(text + head, core - head, variant, bytes + head_bytes, &tail_bytes)) {
-        free(bytes);
-        return false;
-    }
-    *ret = (ProtobufCBinaryData){head_bytes + tail_bytes, bytes};
-    return true;
-}
-
-bool take_is_newer(const struct take *t, const ProtobufCFieldDescriptor *f, const json_t *value) {
-    size_t bytes;
-    const char *name =
-        t->lenient && f->type == PROTOBUF_C_TYPE_ENUM ? json_read_string(value, &bytes) : NULL;
-    return name && !protobuf_c_enum_descriptor_get_value_by_name(f->descriptor, name);
-}
-
-static bool take_enum(const ProtobufCEnumDescriptor *type, const char *name, const char *number,
-                      int *ret) {
-    if (name) {
-        const ProtobufCEnumValue *v = protobuf_c_enum_descriptor_get_value_by_name(type, name);
-        if (v)
-            *ret = v->value;
-        return v != NULL;
-    }
-    int64_t value;
-    if (!number || !number_signed(number, INT32_MIN, INT32_MAX, &value))
-        return false;
-    *ret = (int)value;
-    return true;
+static bool take_enum(const ProtobufCEnumDescriptor *type, const struct token *value,
+                      int64_t *ret) {
+    if (!token_c_string(value))
+        return value->kind == TOKEN_NUMBER && number_signed(value->text, INT32_MIN, INT32_MAX, ret);
+    const ProtobufCEnumValue *v = protobuf_c_enum_descriptor_get_value_by_name(type, value->text);
+    if (v)
+        *ret = v->value;
+    return v != NULL;
 }
 
 /* Lists as many values as the error has room for. */
-static int refuse_enum(struct take *t, const ProtobufCFieldDescriptor *f, const json_t *value) {
+__attribute__((noinline)) static int refuse_enum(struct take *t, const ProtobufCFieldDescriptor *f,
+                                                 const struct token *value) {
     enum { FIELD_NAME_MAX_BYTES = 80, OTHER_TEXT_BYTES = 72 }; /* as take_refuse writes them */
     const ProtobufCEnumDescriptor *type = f->descriptor;
     char why[TRANSCODE_TEXT_BYTES];
@@ -106,71 +70,67 @@ static int refuse_enum(struct take *t, const ProtobufCFieldDescriptor *f, const 
 }
 
 int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct plan_field *field,
-                const json_t *value, void *at) {
-    uint64_t u;
-    int64_t i;
-    double d;
-    size_t bytes;
-    char room[JSON_READ_NUMBER_BYTES];
-    const char *text = json_read_string(value, &bytes), *number = json_read_number(value, room);
-    const char *word = text && strlen(text) == bytes ? text : NULL; /* has no U+0000 */
+                const struct token *value) {
+    union pb_scalar is = {0};
+    const char *number = value->has_nul ? NULL : value->text; /* quoted or not */
     switch (plan_json_type(f, field)) {
     case PROTOBUF_C_TYPE_UINT32:
     case PROTOBUF_C_TYPE_FIXED32:
-        if (!number || !number_unsigned(number, UINT32_MAX, &u))
+        if (!number || !number_unsigned(number, UINT32_MAX, &is.u64))
             return take_refuse(t, f->name, "must be a whole number from 0 to 4294967295", value);
-        *(uint32_t *)at = (uint32_t)u;
-        return 0;
+        break;
     case PROTOBUF_C_TYPE_UINT64:
     case PROTOBUF_C_TYPE_FIXED64:
-        if (!number || !number_unsigned(number, UINT64_MAX, at))
+        if (!number || !number_unsigned(number, UINT64_MAX, &is.u64))
             return take_refuse(t, f->name, "must be a whole number from 0 to 18446744073709551615",
                                value);
-        return 0;
+        break;
     case PROTOBUF_C_TYPE_INT32:
     case PROTOBUF_C_TYPE_SINT32:
     case PROTOBUF_C_TYPE_SFIXED32:
-        if (!number || !number_signed(number, INT32_MIN, INT32_MAX, &i))
+        if (!number || !number_signed(number, INT32_MIN, INT32_MAX, &is.i64))
             return take_refuse(t, f->name, "must be a whole number of 32 bits", value);
-        *(int32_t *)at = (int32_t)i;
-        return 0;
+        break;
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SINT64:
     case PROTOBUF_C_TYPE_SFIXED64:
-        if (!number || !number_signed(number, INT64_MIN, INT64_MAX, at))
+        if (!number || !number_signed(number, INT64_MIN, INT64_MAX, &is.i64))
             return take_refuse(t, f->name, "must be a whole number of 64 bits", value);
-        return 0;
+        break;
     case PROTOBUF_C_TYPE_BOOL:
-        if (!json_is_boolean(value))
+        if (value->kind != TOKEN_TRUE && value->kind != TOKEN_FALSE)
             return take_refuse(t, f->name, "must be true or false", value);
-        *(protobuf_c_boolean *)at = json_is_true(value);
-        return 0;
+        is.u64 = value->kind == TOKEN_TRUE;
+        break;
     case PROTOBUF_C_TYPE_ENUM:
-        if (field->is_null && json_is_null(value))
-            return 0;
-        return take_enum(f->descriptor, word, text ? NULL : number, at) ? 0
-                                                                        : refuse_enum(t, f, value);
+        if (!(field->is_null && value->kind == TOKEN_NULL) &&
+            !take_enum(f->descriptor, value, &is.i64))
+            return refuse_enum(t, f, value);
+        break;
     case PROTOBUF_C_TYPE_FLOAT:
-        if (take_named(word, &d))
-            *(float *)at = (float)d;
-        else if (!number || !number_float(number, at))
+        if (take_named(token_c_string(value), &is.f64))
+            is = (union pb_scalar){.f32 = (float)is.f64};
+        else if (!number || !number_float(number, &is.f32))
             return take_refuse(t, f->name, "must be a number that fits 32 bits", value);
-        return 0;
+        is = (union pb_scalar){.u64 = is.u32};
+        break;
     case PROTOBUF_C_TYPE_DOUBLE:
-        return take_named(word, at) || (number && number_double(number, at))
-                   ? 0
-                   : take_refuse(t, f->name, "must be a number that fits 64 bits", value);
+        if (!(number && number_double(number, &is.f64)) &&
+            !take_named(token_c_string(value), &is.f64))
+            return take_refuse(t, f->name, "must be a number that fits 64 bits", value);
+        break;
     case PROTOBUF_C_TYPE_STRING:
     case PROTOBUF_C_TYPE_BYTES:
-        if (field->is_text && !text && number && t->lenient)
-            return take_text(number, strlen(number), at);
-        if (field->is_text)
-            return text ? take_text(text, bytes, at)
-                        : take_refuse(t, f->name, "must be a string", value);
-        return text && take_base64(text, bytes, at)
-                   ? 0
-                   : take_refuse(t, f->name, "must be a string in base64", value);
-    case PROTOBUF_C_TYPE_MESSAGE: break;
+        return field->is_text ? take_text(t, f->name, value) : take_base64(t, f->name, value);
+    case PROTOBUF_C_TYPE_MESSAGE:
+        return take_refuse(t, f->name, "has a type this gateway does not know", NULL);
     }
-    return take_refuse(t, f->name, "has a type this gateway does not know", NULL);
+    const uint64_t fixed = htole64(is.u64);
+    if (field->wire_type != PB_VARINT)
+        json_write_bytes(&t->out, (const char *)&fixed, field->wire_type == PB_FIXED64 ? 8 : 4);
+    else if (f->type == PROTOBUF_C_TYPE_SINT32 || f->type == PROTOBUF_C_TYPE_SINT64)
+        take_put_varint(t, is.u64 << 1 ^ (0 - (is.u64 >> 63)));
+    else
+        take_put_varint(t, is.u64);
+    return 0;
 }

@@ -5,35 +5,48 @@
 
 #include "gateway/transcode/give.h"
 #include "gateway/transcode/take.h"
-#include "gateway/transcode/transcode_flat.h"
 #include "gateway/transcode/unpack.h"
 #include <maroon/error.h>
 
-static int pack(const ProtobufCMessage *message, uint8_t **ret_bytes, size_t *ret_length) {
-    size_t length = protobuf_c_message_get_packed_size(message);
-    uint8_t *bytes = malloc(length ? length : 1);
-    if (!bytes)
-        return MRN_ERR_NO_MEMORY;
-    *ret_length = protobuf_c_message_pack(message, bytes);
-    *ret_bytes = bytes;
+/* A UInt64Value that is a whole request or response has been {"value": "1"} since the first release,
+ * although the JSON mapping says "1". Requests may use either form. */
+static struct plan_type as_plain_message(const struct plan_type *type) {
+    struct plan_type plain = *type;
+    plain.kind = PLAN_MESSAGE;
+    return plain;
+}
+
+static int encode(const struct plan *plan, const struct plan_type *type, struct token *value,
+                  bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
+    struct take take = {.plan = plan, .error = ret_error, .lenient = lenient};
+    json_write_begin(&take.out);
+    int error = take_message(&take, type, type->shape.short_name, value);
+    if (error || take.out.failed) {
+        free(take.out.text);
+        return error ? error : MRN_ERR_NO_MEMORY;
+    }
+    *ret_bytes = (uint8_t *)take.out.text;
+    *ret_length_bytes = take.out.bytes;
     return 0;
 }
 
 int gateway_transcode_value(const ProtobufCMessageDescriptor *type, json_t *value, bool lenient,
                             uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
-    struct take take = {plan_of(type), ret_error, 0, lenient};
-    if (!take.plan)
-        return MRN_ERR_NO_MEMORY;
-    ProtobufCMessage *message = NULL;
-    int error = take_message(&take, take.plan->types, type->short_name, value, &message);
-    if (!error)
-        error = pack(message, ret_bytes, ret_length_bytes);
-    protobuf_c_message_free_unpacked(message, NULL);
+    const struct plan *plan = plan_of(type);
+    struct json_tokens all;
+    int error =
+        json_tokens_from_tree(&all, value) && plan
+            ? encode(plan, plan->types, all.tokens, lenient, ret_bytes, ret_length_bytes, ret_error)
+            : MRN_ERR_NO_MEMORY;
+    json_tokens_free(&all);
     return error;
 }
 
-static int take_text(const ProtobufCMessageDescriptor *type, const char *json, size_t json_bytes,
-                     bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
+/* For text that the tokenizer refused. json_read explains the error, or accepts an oddity such as a
+ * byte-order mark. */
+static int take_irregular_text(const ProtobufCMessageDescriptor *type, const char *json,
+                               size_t json_bytes, bool lenient, uint8_t **ret_bytes,
+                               size_t *ret_length_bytes, char *ret_error) {
     json_t *value = json_read(json, json_bytes, ret_error, TRANSCODE_TEXT_BYTES);
     if (!value && lenient)
         snprintf(ret_error, TRANSCODE_TEXT_BYTES, "it is no JSON");
@@ -45,11 +58,31 @@ static int take_text(const ProtobufCMessageDescriptor *type, const char *json, s
     return error;
 }
 
+static int take_text(const ProtobufCMessageDescriptor *type, const char *json, size_t json_bytes,
+                     bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
+    const struct plan *plan = plan_of(type);
+    struct json_tokens all;
+    if (!plan)
+        return MRN_ERR_NO_MEMORY;
+    if (!json_tokens_parse(&all, json, json_bytes)) {
+        json_tokens_free(&all);
+        return take_irregular_text(type, json, json_bytes, lenient, ret_bytes, ret_length_bytes,
+                                   ret_error);
+    }
+    int error =
+        encode(plan, plan->types, all.tokens, lenient, ret_bytes, ret_length_bytes, ret_error);
+    if (error && plan->root_is_uint64_value && !lenient) {
+        const struct plan_type plain = as_plain_message(plan->types);
+        char ignored[TRANSCODE_TEXT_BYTES];
+        error = encode(plan, &plain, all.tokens, false, ret_bytes, ret_length_bytes, ignored);
+    }
+    json_tokens_free(&all);
+    return error;
+}
+
 int gateway_transcode_in(const ProtobufCMessageDescriptor *type, const char *json,
                          size_t json_bytes, uint8_t **ret_bytes, size_t *ret_length_bytes,
                          char *ret_error) {
-    if (gateway_flat_in(type, json, json_bytes, ret_bytes, ret_length_bytes))
-        return 0;
     return take_text(type, json, json_bytes, false, ret_bytes, ret_length_bytes, ret_error);
 }
 
@@ -65,58 +98,65 @@ int gateway_transcode_check(const ProtobufCMessageDescriptor *type, const uint8_
     const struct plan *plan = plan_of(type);
     if (!plan)
         return MRN_ERR_NO_MEMORY;
-    ProtobufCMessage *message = unpack_message(plan->types, bytes, length_bytes, 0);
-    if (!message) {
+    uint8_t *canonical = unpack_canonical(plan->types, bytes, length_bytes, 0, ret_length_bytes);
+    if (!canonical) {
         snprintf(ret_error, TRANSCODE_TEXT_BYTES, "the body is not a %s", type->name);
         return MRN_ERR_MALFORMED;
     }
     const char *field = length_bytes ? unpack_invalid_text(plan->types, bytes, length_bytes) : NULL;
-    if (field)
+    if (field) {
         snprintf(ret_error, TRANSCODE_TEXT_BYTES,
                  "%.100s is a string, but is not valid UTF-8; use a bytes field for binary data",
                  field);
-    int error = field ? MRN_ERR_MALFORMED : pack(message, ret_bytes, ret_length_bytes);
-    protobuf_c_message_free_unpacked(message, NULL);
-    return error;
+        free(canonical);
+        return MRN_ERR_MALFORMED;
+    }
+    *ret_bytes = canonical;
+    return 0;
 }
 
 /* `number`: of the only field to write; 0: the whole message. */
-static int give_text(const ProtobufCMessageDescriptor *type, uint32_t number, const uint8_t *bytes,
-                     size_t length_bytes, char **ret_json) {
+static int give_text(const ProtobufCMessageDescriptor *type, uint32_t number, bool refuse_unknown,
+                     const uint8_t *bytes, size_t length_bytes, char **ret_json) {
     struct give give = {.plan = plan_of(type)};
     if (!give.plan)
         return MRN_ERR_NO_MEMORY;
-    ProtobufCMessage *message = unpack_message(give.plan->types, bytes, length_bytes, 0);
-    if (!message)
+    const struct plan_type *root = give.plan->types;
+    struct pb_value message = {length_bytes, bytes};
+    uint8_t *copy;
+    const bool valid = unpack_ordered(root, &message, 0, &copy);
+    if (refuse_unknown && (copy || !valid) && !unpack_knows(root, bytes, length_bytes)) {
+        free(copy);
+        return MRN_ERR_MISMATCH;
+    }
+    if (!valid)
         return MRN_ERR_MALFORMED;
+    json_write_begin(&give.out);
     if (number)
-        give_only(&give, message, number);
-    else
-        give_message(&give, message);
-    protobuf_c_message_free_unpacked(message, NULL);
+        give_only(&give, root, message, number);
+    else if (give.plan->root_is_uint64_value) {
+        const struct plan_type plain = as_plain_message(root);
+        give_message(&give, &plain, message);
+    } else
+        give_message(&give, root, message);
+    free(copy);
     *ret_json = json_write_end(&give.out);
     return *ret_json ? 0 : MRN_ERR_MALFORMED;
 }
 
 int gateway_transcode_out(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
                           size_t length_bytes, char **ret_json) {
-    return gateway_flat_out(type, bytes, length_bytes, ret_json)
-               ? 0
-               : give_text(type, 0, bytes, length_bytes, ret_json);
+    return give_text(type, 0, false, bytes, length_bytes, ret_json);
 }
 
 int gateway_transcode_out_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,
                                 size_t length_bytes, char **ret_json) {
-    if (gateway_flat_out(type, bytes, length_bytes, ret_json)) /* takes what it knows only */
-        return 0;
-    return gateway_transcode_whole(type, bytes, length_bytes)
-               ? give_text(type, 0, bytes, length_bytes, ret_json)
-               : MRN_ERR_MISMATCH;
+    return give_text(type, 0, true, bytes, length_bytes, ret_json);
 }
 
 int gateway_transcode_out_field(const ProtobufCMessageDescriptor *type, uint32_t number,
                                 const uint8_t *bytes, size_t length_bytes, char **ret_json) {
-    return give_text(type, number, bytes, length_bytes, ret_json);
+    return give_text(type, number, false, bytes, length_bytes, ret_json);
 }
 
 bool gateway_transcode_whole(const ProtobufCMessageDescriptor *type, const uint8_t *bytes,

@@ -5,9 +5,6 @@
 
 #include "common/text.h"
 
-#define VARINT_MAX_BYTES 10
-enum { DELIMITED = 2 }; /* of protobuf's wire types */
-
 static bool varint(const uint8_t **at, const uint8_t *end, uint64_t *ret) {
     *ret = 0;
     for (unsigned shift = 0; shift < 70 && *at < end; shift += 7) {
@@ -70,7 +67,7 @@ static bool is_allowed(const struct plan_type *type, const uint8_t *at, const ui
 }
 
 bool unpack_knows(const struct plan_type *type, const uint8_t *bytes, size_t length_bytes) {
-    const uint8_t *at = bytes, *end = bytes + length_bytes;
+    const uint8_t *at = bytes, *end = length_bytes ? bytes + length_bytes : bytes;
     uint64_t tag, length;
     while (at < end && varint(&at, end, &tag)) {
         unsigned index = find_index(type, tag >> 3);
@@ -81,9 +78,10 @@ bool unpack_knows(const struct plan_type *type, const uint8_t *bytes, size_t len
             break;
         if ((tag & 7) == 0)
             continue;
-        if (((tag & 7) == DELIMITED && !varint(&at, end, &length)) || length > (uint64_t)(end - at))
+        if (((tag & 7) == PB_DELIMITED && !varint(&at, end, &length)) ||
+            length > (uint64_t)(end - at))
             break;
-        if ((tag & 7) == DELIMITED &&
+        if ((tag & 7) == PB_DELIMITED &&
             type->fields[index].type && /* NOLINTNEXTLINE(misc-no-recursion) */
             !unpack_knows(type->fields[index].type, at, length))
             return false;
@@ -94,22 +92,17 @@ bool unpack_knows(const struct plan_type *type, const uint8_t *bytes, size_t len
 
 const char *unpack_invalid_text(const struct plan_type *type, const uint8_t *bytes,
                                 size_t length_bytes) {
-    const uint8_t *at = bytes, *end = bytes + length_bytes;
+    struct pb_reader in = {.rest = {bytes, bytes + length_bytes}};
     const char *invalid = NULL;
-    uint64_t tag, number;
-    while (!invalid && at < end && varint(&at, end, &tag)) {
-        uint64_t length = (tag & 7) == 1 ? 8 : (tag & 7) == 5 ? 4 : 0;
-        if (!length && !varint(&at, end, (tag & 7) == DELIMITED ? &length : &number))
-            break;
-        if (length > (uint64_t)(end - at))
-            break;
-        unsigned index = (tag & 7) == DELIMITED ? find_index(type, tag >> 3) : type->shape.n_fields;
+    while (!invalid && pb_next(&in)) {
+        unsigned index =
+            in.wire_type == PB_DELIMITED ? find_index(type, in.number) : type->shape.n_fields;
         const struct plan_field *field = index < type->shape.n_fields ? &type->fields[index] : NULL;
         if (field && field->type) /* NOLINTNEXTLINE(misc-no-recursion) */
-            invalid = unpack_invalid_text(field->type, at, length);
-        else if (field && field->is_text && !text_is_utf8((const char *)at, length))
+            invalid = unpack_invalid_text(field->type, in.value.data, in.value.bits);
+        else if (field && field->is_text &&
+                 !text_is_utf8((const char *)in.value.data, in.value.bits))
             invalid = type->shape.fields[index].name;
-        at += length;
     }
     return invalid;
 }
@@ -140,12 +133,8 @@ static bool add(struct piece *to, const void *bytes, size_t length_bytes) {
 }
 
 static bool add_varint(struct piece *to, uint64_t number) {
-    uint8_t bytes[VARINT_MAX_BYTES];
-    size_t count = 0;
-    for (; number > 127; number >>= 7)
-        bytes[count++] = (uint8_t)(number | 128);
-    bytes[count++] = (uint8_t)number;
-    return add(to, bytes, count);
+    uint8_t bytes[PB_VARINT_MAX_BYTES];
+    return add(to, bytes, pb_write_varint(bytes, number));
 }
 
 static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t *end,
@@ -154,7 +143,7 @@ static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t 
 static bool add_message(const struct plan_type *type, unsigned index, const uint8_t *at,
                         const uint8_t *end, struct piece *to) {
     struct piece joined = {0};
-    uint64_t tag = (uint64_t)type->shape.fields[index].id << 3 | DELIMITED;
+    uint64_t tag = (uint64_t)type->shape.fields[index].id << 3 | PB_DELIMITED;
     bool added = join(type->fields[index].type, at, end, &joined) && /* NOLINT(misc-no-recursion) */
                  add_varint(to, tag) && add_varint(to, joined.length_bytes) &&
                  add(to, joined.bytes, joined.length_bytes);
@@ -181,7 +170,7 @@ static bool join_field(const struct plan_type *type, const uint8_t *from, uint64
     uint64_t length = (tag & 7) == 1 ? 8 : (tag & 7) == 5 ? 4 : 0;
     if ((tag & 7) > 5 || (tag & 7) == 3 || (tag & 7) == 4 ||
         ((tag & 7) == 0 && !varint(at, end, &(uint64_t){0})) ||
-        ((tag & 7) == DELIMITED && !varint(at, end, &length)) || length > (uint64_t)(end - *at))
+        ((tag & 7) == PB_DELIMITED && !varint(at, end, &length)) || length > (uint64_t)(end - *at))
         return false;
     const uint8_t *value = *at;
     *at += length;
@@ -189,7 +178,7 @@ static bool join_field(const struct plan_type *type, const uint8_t *from, uint64
     if (index == type->shape.n_fields)
         return add(to, from, (size_t)(*at - from));
     drop_others(type, index, pieces);
-    if ((tag & 7) != DELIMITED || !type->fields[index].type)
+    if ((tag & 7) != PB_DELIMITED || !type->fields[index].type)
         return add(to, from, (size_t)(*at - from));
     if (!is_one(type, index)) /* NOLINTNEXTLINE(misc-no-recursion) */
         return add_message(type, index, value, *at, to);
@@ -209,9 +198,10 @@ static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t 
                join_field(type, from, tag, &at, end, pieces, to);
     }
     for (unsigned i = 0; pieces && i < count; i++) {
+        const struct bytes piece =
+            pb_bytes((struct pb_value){pieces[i].length_bytes, pieces[i].bytes});
         if (good && pieces[i].there) /* NOLINTNEXTLINE(misc-no-recursion) */
-            good =
-                add_message(type, i, pieces[i].bytes, pieces[i].bytes + pieces[i].length_bytes, to);
+            good = add_message(type, i, piece.at, piece.end, to);
         free(pieces[i].bytes);
     }
     free(pieces);
@@ -228,8 +218,8 @@ static ProtobufCMessage *unpack_joined(const struct plan_type *type, const uint8
     return message;
 }
 
-ProtobufCMessage *unpack_message(const struct plan_type *type, const uint8_t *bytes,
-                                 size_t length_bytes, int depth) {
+static ProtobufCMessage *unpack_message(const struct plan_type *type, const uint8_t *bytes,
+                                        size_t length_bytes, int depth) {
     static const uint8_t none[1];
     bool again = false;
     bytes = length_bytes ? bytes : none;
@@ -237,4 +227,76 @@ ProtobufCMessage *unpack_message(const struct plan_type *type, const uint8_t *by
         return NULL;
     return again ? unpack_joined(type, bytes, length_bytes)
                  : protobuf_c_message_unpack(&type->shape, NULL, length_bytes, bytes);
+}
+
+uint8_t *unpack_canonical(const struct plan_type *type, const uint8_t *bytes, size_t length_bytes,
+                          int depth, size_t *ret_length_bytes) {
+    ProtobufCMessage *message = unpack_message(type, bytes, length_bytes, depth);
+    uint8_t *packed = message ? malloc(protobuf_c_message_get_packed_size(message) + 1) : NULL;
+    if (packed)
+        *ret_length_bytes = protobuf_c_message_pack(message, packed);
+    protobuf_c_message_free_unpacked(message, NULL);
+    return packed;
+}
+
+/* ---- messages that need no normalization ---- */
+
+/* A bool must be 0 or 1. `end` follows its encoding, whose last byte may have bits beyond the 64th. */
+static bool is_plain_scalar(const ProtobufCFieldDescriptor *f, struct pb_value value,
+                            const uint8_t *end) {
+    return f->type != PROTOBUF_C_TYPE_BOOL || (value.bits <= 1 && end[-1] == value.bits);
+}
+
+__attribute__((noinline)) static bool is_packed_run(const ProtobufCFieldDescriptor *f,
+                                                    unsigned wire_type, struct pb_value run) {
+    struct bytes in = pb_bytes(run);
+    if (f->label != PROTOBUF_C_LABEL_REPEATED || in.at == in.end)
+        return false;
+    for (struct pb_value value; in.at < in.end;)
+        if (!pb_read_value(&in, wire_type, &value) || !is_plain_scalar(f, value, in.at))
+            return false;
+    return true;
+}
+
+/* False is always safe: it leaves the decision to unpack_canonical. */
+static bool is_ordered(const struct plan_type *type, struct pb_value message, int depth) {
+    struct pb_reader in = {.rest = pb_bytes(message)};
+    unsigned index = 0, required_count = 0;
+    uint64_t oneofs = 0; /* a bit for each that is set; several may share one */
+    if (depth > UNPACK_DEPTH_MAX)
+        return false;
+    while (in.rest.at != in.rest.end) {
+        if (!pb_next(&in))
+            return false;
+        while (index < type->shape.n_fields && type->shape.fields[index].id != in.number)
+            index++;
+        if (index == type->shape.n_fields)
+            return false;
+        const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
+        const struct plan_field *field = &type->fields[index];
+        if (f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) {
+            const uint64_t bit = UINT64_C(1) << f->quantifier_offset / sizeof(size_t) % 64;
+            if (oneofs & bit)
+                return false;
+            oneofs |= bit;
+        }
+        if (!(in.wire_type != field->wire_type ? is_packed_run(f, field->wire_type, in.value)
+              : field->type                    ? is_ordered(field->type, in.value, depth + 1)
+                                               : is_plain_scalar(f, in.value, in.rest.at)))
+            return false;
+        required_count += f->label == PROTOBUF_C_LABEL_REQUIRED;
+        index += f->label != PROTOBUF_C_LABEL_REPEATED;
+    }
+    return required_count == type->required_count;
+}
+
+bool unpack_ordered(const struct plan_type *type, struct pb_value *message, int depth,
+                    uint8_t **ret_copy) {
+    size_t length_bytes = 0;
+    *ret_copy = NULL;
+    if (is_ordered(type, *message, depth + 1))
+        return true;
+    *ret_copy = unpack_canonical(type, message->data, message->bits, depth, &length_bytes);
+    *message = (struct pb_value){length_bytes, *ret_copy};
+    return *ret_copy != NULL;
 }

@@ -54,13 +54,21 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
 
   fuzz_routes = custom_target('fuzz_routes', output: 'fuzz_routes', depends: schema_proto,
     input: [files('fuzz_routes.c', '../../gateway/rest/openapi.c', '../../schema/access.c', '../../schema/descriptors.c', '../../schema/http_rule.c',
-                  '../../schema/places.c', '../../common/text.c', '../../runtime/exec/flat.c'),
+                  '../../schema/places.c', '../../common/text.c'),
             gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, rest_embedded, schema_proto[0]],
     command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
               '@INPUT@', '-ljansson', '-lprotobuf-c', '-lsodium', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
   test('fuzz_routes', find_program('env'), depends: fuzz_routes, suite: ['fuzz', 'long'], timeout: 180,
     args: [fuzz_routes, '-max_total_time=4', '-max_len=1024', '-len_control=0', '-dict=' + meson.current_source_dir() / 'fuzz_routes.dict'])
+
+  fuzz_transcode = custom_target('fuzz_transcode', output: 'fuzz_transcode',
+    input: ['fuzz_transcode.c', '../../common/text.c', transcode_sources, shapes_embedded, schema_lib, schema_proto_lib],
+    command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
+              '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
+              '@INPUT@', '-ljansson', '-lprotobuf-c', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
+  test('fuzz_transcode', find_program('env'), depends: fuzz_transcode, suite: ['fuzz', 'long'], timeout: 180,
+    args: [fuzz_transcode, '-max_total_time=4', '-max_len=512', '-len_control=0'])
 
   # Only the readers are instrumented; the codecs behind them have their own tests.
   fuzz_import = custom_target('fuzz_import', output: 'fuzz_import',

@@ -22,7 +22,7 @@ shapes_set = custom_target('shapes_set', input: ['shapes.proto', 'presence.proto
 shapes_embedded = custom_target('shapes_set_c', input: shapes_set, output: 'shapes_set.c', capture: true, command: [embed_py, 'shapes_set', '@INPUT@'])
 shapes_dep = declare_dependency(link_with: shapes_lib,
   sources: [shapes_embedded, shapes_protos[0][1], shapes_protos[1][1], shapes_protos[2][1]])
-foreach name : ['transcode', 'transcode_fields', 'transcode_known', 'transcode_schema', 'transcode_text', 'descriptors']
+foreach name : ['transcode', 'transcode_encoding', 'transcode_fields', 'transcode_known', 'transcode_schema', 'transcode_text', 'descriptors']
   test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', include_directories: root_inc,
     dependencies: [shapes_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
