@@ -135,8 +135,8 @@ static void give_name(struct give *g, const char *name, size_t name_bytes, bool 
     memcpy(to + 1, name, name_bytes);
 }
 
-__attribute__((noinline)) void give_members(struct give *g, const struct plan_type *type,
-                                            struct pb_value message, bool first) {
+void give_members(struct give *g, const struct plan_type *type, struct pb_value message,
+                  bool first) {
     struct pb_reader in = {.rest = pb_bytes(message)};
     (void)pb_next(&in);
     for (unsigned i = 0; i < type->shape.n_fields && !g->out.failed; i++) {

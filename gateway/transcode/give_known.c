@@ -46,7 +46,7 @@ static void give_any(struct give *g, struct pb_value message) {
         json_write_text(&g->out, "{}");
         return;
     }
-    const struct plan_type *type = url.bits ? type_within(g->plan, url) : NULL;
+    const struct plan_type *type = url.data ? type_within(g->plan, url) : NULL;
     uint8_t *copy;
     if (!type || !unpack_ordered(type, &within, g->depth, &copy)) {
         g->out.failed = true;

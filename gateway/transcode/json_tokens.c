@@ -142,7 +142,7 @@ static int compare_texts(const void *a, const void *b) {
     return strcmp(*(const char *const *)a, *(const char *const *)b);
 }
 
-__attribute__((noinline)) static bool keys_are_unique(struct token *object, size_t count) {
+static bool keys_are_unique(struct token *object, size_t count) {
     struct token *key = object + 1;
     if (count <= PAIRWISE_KEYS_MAX) {
         for (; key < token_after(object); key = token_after(key + 1))

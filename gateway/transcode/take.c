@@ -214,8 +214,7 @@ static int check_required(struct take *t, const struct plan_type *type, const st
     return 0;
 }
 
-__attribute__((noinline)) static void sort_fields(struct take *t, size_t start,
-                                                  const struct given *given) {
+static void sort_fields(struct take *t, size_t start, const struct given *given) {
     char *sorted = json_write_reserve(&t->out, t->out.bytes - start), *to = sorted;
     if (!sorted)
         return;
