@@ -70,7 +70,8 @@ def measure(site: Site, mock: Mock, address: str, path: str, seconds: float, qui
     for load, flight in [*saturated, (ONE, 1)] * repeat:
         result = run(flight=flight, warm_up=flight, seconds=seconds if flight > 1 else seconds / 2)
         answered += result["answered"]
-        yield load, result
+        # A slow system finishes its workflows in waves, so a count over a few seconds is off by up to a wave. Little's law is not.
+        yield load, {**result, "counted_per_s": result["per_s"], "per_s": flight * 1e9 / result["latency"]["mean"]}
     if mock.calls() != CALLS * answered:
         raise Failed(f"the mock received {mock.calls()} calls for {answered} workflows, expected {CALLS} for each")
 
