@@ -141,7 +141,8 @@ soak: build-test ## runs the scenarios at full size: ROUNDS (root); takes hours
 	@sh tests/soak.sh $(ROUNDS)
 
 trained: deps-test ## builds with profile-guided optimization, as for the packages, into build-trained
-	@python3 perf/train.py $(TRAINED)
+	@while echo "building $(TRAINED) with profile-guided optimization, which takes several minutes"; do sleep 20 >/dev/null 2>&1; done & \
+	  trap "kill $$! 2>/dev/null" EXIT INT TERM; python3 perf/train.py $(TRAINED)
 
 bench: trained ## benchmarks an optimized build, starting with the user path; PROFILES=user for only that; writes perf/out/
 	@env -u NODE -u GATEWAY -u CTL BUILD=$(TRAINED) sh perf/run.sh
