@@ -33,17 +33,21 @@ CASES["NewOrder with 10 lines"] = {
     "lines": [{"itemId": 9173 * line, "supplyWarehouseId": 3, "quantity": line} for line in range(1, 11)]}
 
 
-def main(probe: str, names: list[str]) -> None:
+def count(probe: str, name: str) -> int:
     with tempfile.TemporaryDirectory() as workdir:
         descriptors = pathlib.Path(workdir) / "types.set"
         subprocess.run(["protoc", f"-I{check.ROOT}/perf", f"-o{descriptors}", "json_types.proto"], check=True)
-        for name in names or CASES:
-            options = {"count": ROUNDS, "descriptors": descriptors, "type": name.split()[0],
-                       "json": json.dumps(CASES[name], separators=(",", ":"), ensure_ascii=False)}
-            functions = check.callgrind(probe, "json", "perf_json_measured", options, pathlib.Path(workdir) / "callgrind")
-            instructions = sum(functions.values()) // ROUNDS
-            over = name in SCALARS and instructions > TARGET_INSTRUCTIONS
-            print(f"{name:32}{instructions:8,}{'  over the target' * over}", flush=True)
+        options = {"count": ROUNDS, "descriptors": descriptors, "type": name.split()[0],
+                   "json": json.dumps(CASES[name], separators=(",", ":"), ensure_ascii=False)}
+        functions = check.callgrind(probe, "json", "perf_json_measured", options, pathlib.Path(workdir) / "callgrind")
+    return int(sum(functions.values())) // ROUNDS
+
+
+def main(probe: str, names: list[str]) -> None:
+    for name in names or CASES:
+        instructions = count(probe, name)
+        over = name in SCALARS and instructions > TARGET_INSTRUCTIONS
+        print(f"{name:32}{instructions:8,}{'  over the target' * over}", flush=True)
 
 
 if __name__ == "__main__":

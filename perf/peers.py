@@ -3,20 +3,20 @@
 One system runs at a time, and a row is printed as soon as its systems have run. A figure is the median of --repeat rounds.
 Writes peers.md, peers.json and peers.svg. README.md describes the workloads."""
 import argparse
+import concurrent.futures
 import contextlib
 import dataclasses
 import subprocess
 import sys
-import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterator
 
 import bench
-import check
 import counter_peers
 import durable_peers
 import engine_peers
+import json_types
 import machine
 import peer_systems
 import peers_report
@@ -47,8 +47,8 @@ def in_one_round(run: Callable[[float, bool, bool], Runs]) -> System:
 
 
 def json_instructions(*_: object) -> Runs:
-    with tempfile.TemporaryDirectory(prefix="maroon-perf-") as directory:
-        counts = {name: check.count(str(bench.PROBE), name, directory)[0] for name in check.WORKLOADS if name.startswith("json")}
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        counts = dict(zip(json_types.SCALARS, pool.map(lambda name: json_types.count(str(bench.PROBE), name), json_types.SCALARS)))
     yield "worst", {"instructions": max(counts.values()), "by_type": counts}
 
 
@@ -79,7 +79,8 @@ GROUPS = {
         Target("Ten times the rows", CPU, side("maroon", row_scaling.LARGE),
                side("maroon", row_scaling.SMALL, label=row_scaling.SMALL), 1.5)]),
     "json": Group({"maroon": json_instructions}, [
-        Target("JSON in and out, worst type", INSTRUCTIONS, side("maroon", "worst"), None, 4000)], networked=False),
+        Target("JSON in and out, worst type", INSTRUCTIONS, side("maroon", "worst"), None, json_types.TARGET_INSTRUCTIONS)],
+        networked=False),
     "wasm": Group({"maroon": wasm_instructions}, [
         Target("WebAssembly transfer", INSTRUCTIONS, side("maroon", "WebAssembly"), side("maroon", "native", label="native"), 1.15)],
         networked=False),
