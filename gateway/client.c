@@ -281,11 +281,12 @@ static bool pass(struct mrn_gateway *g) {
     uint32_t work = port_receive(&g->port, g->now_us, take_frame, g);
     gateway_calls_take(g);
     uint32_t waited = g->waiting.count;
-    gateway_calls_run(g);
+    bool expires = g->now_us - g->published_us > FACTS_INTERVAL_US;
+    gateway_calls_run(g, g->blocks && !expires);
     gateway_core_tick(g->core, g->now_us);
     gateway_calls_reads_run(g);
     outbox_flush(&g->port.outbox, g->now_us);
-    if (g->now_us - g->published_us > FACTS_INTERVAL_US) {
+    if (expires) {
         gateway_calls_expire(g);
         publish(g);
         g->published_us = g->now_us;
@@ -311,8 +312,7 @@ static void *run(void *argument) {
         const struct gateway_guest *guest = atomic_load(&g->guest);
         bool served = guest && guest->run();
         idle = pass(g) || served || (guest && guest->has_work()) ? 0 : idle + 1;
-        g->blocks =
-            contention_is_high(&g->contention, g->now_us * 1000) && net_waits_cheaply(g->net);
+        g->blocks = net_thread_blocks(g->net, &g->contention, g->now_us * 1000, g->blocks);
         if (!idle && !g->config.busy && !g->blocks && g->now_us - turn_us >= TURN_US) {
             /* the nodes may share this core */
             (void)contention_yield(&g->contention, clock_read_ns(CLOCK_MONOTONIC));

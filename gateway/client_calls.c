@@ -15,6 +15,9 @@
 #include <maroon/error.h>
 
 #define QUEUE_MAX 65536
+#define BATCH_FROM_CALLS 4
+#define BATCH_FULL_CALLS 128
+#define BATCH_WAIT_US 2000
 #define QUERY_TIMEOUT_US 3000000
 #define QUERY_REPEAT_US 100000
 
@@ -358,9 +361,19 @@ static void run_queries(struct mrn_gateway *g) {
     gateway_core_query_as(g->core, g->now_us, call->caller, call->id, call->owner_mark);
 }
 
-void gateway_calls_run(struct mrn_gateway *g) {
-    submit_waiting(g);
-    shed_late(g);
+/* Each batch costs the nodes an epoch and a sync. As in Nagle's algorithm, new calls therefore wait until they are as many as
+ * those in flight. */
+static bool is_collecting(const struct mrn_gateway *g) {
+    return g->waiting.first && g->waiting.count < g->outstanding.count &&
+           g->outstanding.count >= BATCH_FROM_CALLS && g->waiting.count < BATCH_FULL_CALLS &&
+           g->now_us < g->waiting.first->queued_us + BATCH_WAIT_US;
+}
+
+void gateway_calls_run(struct mrn_gateway *g, bool batches) {
+    if (!batches || !is_collecting(g)) {
+        submit_waiting(g);
+        shed_late(g);
+    }
     run_queries(g);
 }
 

@@ -188,7 +188,8 @@ void gateway_calls_open(struct mrn_gateway *g);
 /* Calls of programs into the thread's lists. */
 void gateway_calls_take(struct mrn_gateway *g);
 /* Gives the core what it takes, asks for what is queried. */
-void gateway_calls_run(struct mrn_gateway *g);
+/* `batches`: new calls may wait for more. It must be false before gateway_calls_expire. */
+void gateway_calls_run(struct mrn_gateway *g, bool batches);
 /* Answers those whose time is over. */
 void gateway_calls_expire(struct mrn_gateway *g);
 /* What the core says of them. */

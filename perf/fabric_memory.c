@@ -176,11 +176,6 @@ bool net_look(struct net *net, uint32_t lcore) {
     return true;
 }
 
-bool net_waits_cheaply(const struct net *net) {
-    (void)net;
-    return false;
-}
-
 bool net_wait(struct net *net, uint32_t lcore, uint32_t timeout_us, const int *wake_fds,
               uint32_t wake_fd_count) {
     (void)net, (void)lcore, (void)timeout_us, (void)wake_fds, (void)wake_fd_count;

@@ -161,10 +161,6 @@ bool net_look(struct net *net, uint32_t lcore) {
     return blind || waiting(net, lcore);
 }
 
-bool net_waits_cheaply(const struct net *net) {
-    return net->config.fabric == NET_FABRIC_UDP;
-}
-
 /* How long a thread may sleep that has nothing to poll for its packets. */
 static uint32_t blind_sleep_us(struct net *net, struct net_lcore *me, uint32_t lcore,
                                uint32_t timeout_us) {

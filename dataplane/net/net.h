@@ -244,8 +244,11 @@ void net_packets_free(const struct net_packet *packets, uint32_t count);
  * thread that has nothing else to do. Always true for the further queues of a DPDK port. */
 bool net_look(struct net *net, uint32_t lcore);
 
-/* Whether net_wait costs little more than a look, as with sockets. DPDK's ports are made for polling. */
-bool net_waits_cheaply(const struct net *net);
+/* Returns whether the calling thread should block when it is idle, instead of polling, and adapts its time slices to that.
+ * `blocks` is the previous result. Always false for DPDK's ports, which are made for polling. */
+struct contention;
+bool net_thread_blocks(const struct net *net, struct contention *contention, uint64_t now_ns,
+                       bool blocks);
 
 /* Sleeps until a packet for an endpoint of `lcore` has come, an fd of `wake_fds` is readable, or
  * `timeout_us` has passed (at most 1 s). Flush first. UDP: poll() on the sockets. AF_PACKET: poll()

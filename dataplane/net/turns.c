@@ -7,7 +7,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "dataplane/net/net.h"
+#include "common/contention.h"
+#include "dataplane/net/internal.h"
 
 #define TURN_NS 100000 /* the least that the kernel takes */
 #define SLACK_NS 1000  /* of sleeps; 50 us by default, which is more than many of ours take */
@@ -31,12 +32,27 @@ static void leave_sequences(void) {
                       RSEQ_SIG);
 }
 
-void net_thread_short_turns(void) {
-    leave_sequences();
-    (void)prctl(PR_SET_TIMERSLACK, SLACK_NS, 0, 0, 0);
+/* 0 selects the kernel's default. */
+static void set_slice(uint64_t slice_ns) {
     struct attributes turns = {.size = sizeof turns};
     if (syscall(SYS_sched_getattr, 0, &turns, sizeof turns, 0) || turns.policy != SCHED_OTHER)
         return;
-    turns.runtime_ns = TURN_NS;
+    turns.runtime_ns = slice_ns;
     (void)syscall(SYS_sched_setattr, 0, &turns, 0);
+}
+
+void net_thread_short_turns(void) {
+    leave_sequences();
+    (void)prctl(PR_SET_TIMERSLACK, SLACK_NS, 0, 0, 0);
+    set_slice(TURN_NS);
+}
+
+/* A thread with short slices would preempt the sender of each packet that wakes it. */
+bool net_thread_blocks(const struct net *net, struct contention *contention, uint64_t now_ns,
+                       bool blocks) {
+    if (net->config.fabric != NET_FABRIC_UDP || contention_is_high(contention, now_ns) == blocks ||
+        contention_decide(contention, now_ns) == blocks)
+        return blocks;
+    set_slice(blocks ? TURN_NS : 0);
+    return !blocks;
 }

@@ -122,10 +122,26 @@ uint32_t net_udp_rx(struct net_endpoint *e, struct net_packet *packets, uint32_t
     return count;
 }
 
+/* Makes each receiver's packets adjacent, in their order, so that it wakes up once for all of them. */
+static void group_by_receiver(struct net_packet *packets, uint32_t count) {
+    for (uint32_t end = 1; end < count;) {
+        const struct net_address address = packets[end - 1].address;
+        for (uint32_t i = end; i < count; i++) {
+            const struct net_packet packet = packets[i];
+            if (packet.address.ipv4 != address.ipv4 || packet.address.port != address.port)
+                continue;
+            memmove(packets + end + 1, packets + end, (i - end) * sizeof packet);
+            packets[end++] = packet;
+        }
+        end++;
+    }
+}
+
 void net_udp_flush(struct net_endpoint *e) {
     struct mmsghdr messages[NET_BURST_COUNT];
     struct iovec vectors[NET_BURST_COUNT];
     struct sockaddr_in to[NET_BURST_COUNT];
+    group_by_receiver(e->tx, e->tx_count);
     memset(messages, 0, e->tx_count * sizeof messages[0]);
     for (uint32_t i = 0; i < e->tx_count; i++) {
         to[i] = kernel_address(e->tx[i].address.ipv4, e->tx[i].address.port);

@@ -57,8 +57,8 @@
 #define VECTOR_FORCED_NS 50000000u /* a vector at least this often */
 #define BUSY_BODIES 64u            /* new since the last vector: busy, not idle (protocol.md §3) */
 #define BUSY_DURABLE_BODIES 512u   /* the same with a journal, where one epoch often has more */
-#define COMMIT_NOTICE_DURABLE_NS 500000u /* for the next proposal to report a commit instead */
-#define ROTATE_NS 5000000u               /* the next ranges of the full vector */
+#define COMMIT_NOTICE_DURABLE_NS 2000000u /* for the next proposal to report a commit instead */
+#define ROTATE_NS 5000000u                /* the next ranges of the full vector */
 #define ROTATE_RANGES 32
 #define ROTATE_CALM 8u /* rounds without a new body, then every VECTOR_FORCED_NS does */
 #define PING_CALM_NS 500000000u

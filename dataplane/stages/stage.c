@@ -194,7 +194,8 @@ static uint64_t pass(struct worker *w) {
     uint64_t at = stage_part_begin();
     if (w->ingress)
         work += worked(w, WIRE_STAGE_INGRESS, stage_ingress_poll(w->ingress));
-    if (w->blocks && w->idle_passes && w->ingress && w->ingress->stepped_count >= BURST_BODIES)
+    if (w->blocks && w->ingress && w->ingress->stepped_count >= BURST_BODIES &&
+        !queue_count(&s->orders))
         work += worked(w, WIRE_STAGE_INGRESS, receive_burst(w));
     at = stage_part_end(STAGE_PART_INGRESS, at);
     if (runs(w, WIRE_STAGE_FETCH))
@@ -242,7 +243,7 @@ static uint64_t may_sleep_us(const struct worker *w) {
     uint64_t at =
         alone ? replica_due_ns(s->gossip.replica) : replica_next_deadline_ns(s->gossip.replica);
     uint64_t wait_us = at > w->now_ns ? (at - w->now_ns) / 1000 : 0;
-    uint64_t max_us = alone ? SLEEP_ALONE_US : w->rests ? s->rest_us : SLEEP_MAX_US;
+    uint64_t max_us = alone ? SLEEP_ALONE_US : w->rests || w->blocks ? s->rest_us : SLEEP_MAX_US;
     if (s->gossip.storage && !storage_idle(s->gossip.storage))
         max_us = SLEEP_MAX_US; /* the journal has timers of its own */
     return wait_us < max_us ? wait_us : max_us;
@@ -378,7 +379,7 @@ static void *run(void *argument) {
         w->loop_ns += after_ns - last_ns;
         last_ns = after_ns;
         share_of_work(w);
-        w->blocks = contention_is_high(&w->contention, after_ns) && net_waits_cheaply(s->setup.net);
+        w->blocks = net_thread_blocks(s->setup.net, &w->contention, after_ns, w->blocks);
         if (!work) {
             uint64_t at = stage_part_begin();
             idle(w);

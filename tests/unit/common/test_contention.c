@@ -43,10 +43,21 @@ static void test_a_busy_neighbor_ends_polling_until_it_stops(void **state) {
     assert_int_equal(run(&c, &now_ns, 1000 * MS, US, 20 * US), CONTENTION_WINDOW_NS);
 }
 
+static void test_a_thread_keeps_blocking_while_it_waits_for_a_core(void **state) {
+    (void)state;
+    struct contention c = {0};
+    contention_record(&c, START_NS - 5 * MS, START_NS);
+    contention_renew(&c, START_NS + 10 * MS, 3 * MS);
+    assert_true(contention_is_high(&c, START_NS + 29 * MS));
+    contention_renew(&c, START_NS + 30 * MS, MS);
+    assert_false(contention_is_high(&c, START_NS + 30 * MS));
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_other_pollers_and_rare_work_are_no_contention),
         cmocka_unit_test(test_a_busy_neighbor_ends_polling_until_it_stops),
+        cmocka_unit_test(test_a_thread_keeps_blocking_while_it_waits_for_a_core),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
