@@ -20,6 +20,9 @@
 
 #define NAME_FORMAT "snapshot-%016" PRIx64
 #define HALF_NAME "snapshot.new"
+/* A local snapshot shares its disk with the journal, whose syncs wait behind any large flush. So it is
+ * synced in steps of this size, rather than all at its end. */
+#define SYNC_STEP_BYTES (UINT64_C(2) << 20)
 
 enum state { IDLE = 0, WRITING, FINISHING, ABANDONED, DONE };
 
@@ -102,8 +105,13 @@ static bool drain(struct snapshots *s) {
     uint64_t at = tail % s->ring_bytes;
     uint64_t length = head - tail < s->ring_bytes - at ? head - tail : s->ring_bytes - at;
     int error = atomic_load_explicit(&s->error, memory_order_relaxed);
+    uint64_t until_sync = SYNC_STEP_BYTES - tail % SYNC_STEP_BYTES;
+    if (length > until_sync)
+        length = until_sync;
     if (!error)
         error = write_all(s, s->ring + at, length);
+    if (!error && s->job.local && length == until_sync && fdatasync(s->fd))
+        error = write_failed(s->job.path, "sync");
     atomic_store_explicit(&s->error, error, memory_order_relaxed);
     atomic_store_explicit(&s->tail, tail + length, memory_order_release);
     return true;
