@@ -14,6 +14,8 @@
 #define HASH_SHARE 50 /* hashing takes no more than one part in so many of the time */
 #define HASH_PAGES 32 /* in a pass: 40 us */
 #define HASH_LAST_PAGES 128
+#define HASH_RETRY_SHARE 500        /* as HASH_SHARE, for turns that fail */
+#define HASH_QUIET_TRANSACTIONS 100 /* between two checks */
 #define SETTINGS_INTERVAL_NS 100000000u
 #define SHORT_CALLS_NS 10000   /* one, or those between two looks */
 #define SHORT_CALLS_TICKS 8192 /* of the time stamp counter: less than that from 1 GHz on */
@@ -403,9 +405,26 @@ static bool hash_ahead(struct execute *x) {
     (void)runtime_hash_some(x->runtime, HASH_PAGES);
     x->hash_pages -= x->hash_pages < HASH_PAGES ? x->hash_pages : HASH_PAGES;
     x->hash_ns += stage_clock_ns() - begun_ns;
-    if (!x->hash_pages)
+    if (!x->hash_pages) {
+        x->hash_retry_ns = x->worker->now_ns + x->hash_ns * HASH_RETRY_SHARE;
         hash_rests(x);
+    }
     return false;
+}
+
+/* A turn fails when pages change faster than they are hashed, and under the same load the next one
+ * would fail too. So it waits much longer, unless the load stops. */
+static bool hash_is_postponed(struct stage *s) {
+    struct execute *x = &s->execute;
+    uint64_t count = atomic_load_explicit(&s->status->transactions_executed, memory_order_relaxed);
+    bool loaded = count - x->hash_transactions > HASH_QUIET_TRANSACTIONS;
+    x->hash_transactions = count;
+    if (!loaded || x->worker->now_ns >= x->hash_retry_ns) {
+        x->hash_retry_ns = 0;
+        return false;
+    }
+    x->hash_at_ns = x->worker->now_ns + HASH_INTERVAL_MAX_NS;
+    return true;
 }
 
 /* The hash costs what changed since the last one: now and then, when there is nothing to do. Returns
@@ -413,7 +432,7 @@ static bool hash_ahead(struct execute *x) {
 static bool hash_state(struct stage *s) {
     struct execute *x = &s->execute;
     uint64_t exec_seq = runtime_exec_seq(x->runtime);
-    if (x->worker->now_ns < x->hash_at_ns || exec_seq == x->hash_seq)
+    if (x->worker->now_ns < x->hash_at_ns || exec_seq == x->hash_seq || hash_is_postponed(s))
         return false;
     if (!hash_ahead(x))
         return x->hash_pages != 0;

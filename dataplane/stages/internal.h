@@ -349,7 +349,8 @@ struct execute {
     struct order waiting;
     struct runtime_snapshot_info restored;
     uint64_t hash_at_ns, hash_seq;
-    uint64_t hash_ns;                      /* that this turn of hashing took so far */
+    uint64_t hash_retry_ns, hash_transactions; /* see hash_is_postponed */
+    uint64_t hash_ns;                          /* that this turn of hashing took so far */
     uint32_t hash_pages;                   /* that may be hashed ahead in it; 0: it has not begun */
     uint64_t settings_at_ns, settings_seq; /* as told last */
     uint8_t teller;                        /* of the epoch under way */
