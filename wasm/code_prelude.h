@@ -130,7 +130,11 @@ static inline u64 zeros_above(u64 a) {
 #define bit_32 (1ULL << 32)
 
 static inline u64 zeros_below(u64 a) {
+#ifdef __TINYC__
     return ones(~a & (a - 1));
+#else
+    return a == 0 ? 64 : __builtin_ctzll(a);
+#endif
 }
 
 #endif

@@ -168,18 +168,47 @@ static const void *key_at(struct code_run *run, uint32_t table, uint32_t at) {
     return machine_read(run, at, table_at(run, table)->key_bytes);
 }
 
-static uint32_t row_get(RUN, uint32_t table, uint32_t key, uint32_t ret_row) {
-    (void)room;
-    machine_pay(run, WASM_READ_FUEL);
+/* Whether the row passes every check of row_of and needs no mark. */
+static inline bool row_is_ready(const struct wasm_machine *machine, uint32_t table, uint32_t at) {
+    if (table >= machine->table_count)
+        return false;
+    const struct machine_table *t = &machine->tables[table];
+    return (at & (t->align_bytes - 1)) == 0 && at < t->short_below &&
+           machine->marks[at / CODE_LINE_BYTES] &&
+           machine->marks[(at + t->row_bytes - 1) / CODE_LINE_BYTES];
+}
+
+__attribute__((noinline)) static uint32_t row_get_checked(struct code_run *run, uint32_t table,
+                                                          uint32_t key, uint32_t ret_row) {
+    machine_pay(run, 0);
     const struct machine_table *t = table_at(run, table);
     const void *from = machine_read(run, key, t->key_bytes);
     return mrn_row_get(table, from, row_of(run, t, ret_row));
 }
 
-static void row_save(RUN, uint32_t table, uint32_t row) {
+/* The two most frequent imports make only tail calls, so they need no stack frame. */
+static uint32_t row_get(RUN, uint32_t table, uint32_t key, uint32_t ret_row) {
+    const struct wasm_machine *machine = run->machine;
     (void)room;
-    machine_pay(run, WASM_WRITE_FUEL);
+    if ((run->fuel -= WASM_READ_FUEL) < 0 || !row_is_ready(machine, table, ret_row) ||
+        key >= machine->tables[table].short_below)
+        return row_get_checked(run, table, key, ret_row);
+    return mrn_row_get(table, machine->memory + key, machine->memory + ret_row);
+}
+
+__attribute__((noinline)) static void row_save_checked(struct code_run *run, uint32_t table,
+                                                       uint32_t row) {
+    machine_pay(run, 0);
     mrn_row_save(table, row_at(run, table, row));
+}
+
+static void row_save(RUN, uint32_t table, uint32_t row) {
+    const struct wasm_machine *machine = run->machine;
+    (void)room;
+    if ((run->fuel -= WASM_WRITE_FUEL) < 0 || !row_is_ready(machine, table, row))
+        row_save_checked(run, table, row);
+    else
+        mrn_row_save(table, machine->memory + row);
 }
 
 static void row_insert(RUN, uint32_t table, uint32_t row) {

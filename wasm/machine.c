@@ -9,7 +9,6 @@
 #include <sys/mman.h>
 
 #include "proto/reasons.h"
-#include "schema/struct_copy.h"
 #include "wasm/application.h"
 #include "wasm/heap.h"
 #include "wasm/imports.h"
@@ -120,26 +119,30 @@ typedef uint8_t piece __attribute__((vector_size(32), aligned(1)));
 
 /* Each call does it a few times, and a call of memcpy takes longer than the copy. */
 static inline __attribute__((always_inline)) void put_back(struct wasm_machine *machine) {
-    for (uint32_t i = 0; i < machine->line_count; i++) {
-        uint32_t line = machine->lines[i], at = line * CODE_LINE_BYTES;
-        uint8_t *to = machine->memory + at;
+    uint8_t *const memory = machine->memory, *const marks = machine->marks;
+    for (const uint32_t *next = machine->lines, *end = next + machine->line_count; next < end;
+         next++) {
+        uint32_t line = *next, at = line * CODE_LINE_BYTES;
+        uint8_t *to = memory + at;
         const uint8_t *from = machine->image + at;
-        machine->marks[line] = 0;
+        marks[line] = 0;
         if (at < machine->image_bytes &&
             at + CODE_LINE_BYTES + SPARE_BYTES > machine->image_zeros_bytes) {
             for (uint32_t k = 0; k < CODE_LINE_BYTES; k += sizeof(piece))
                 *(piece *)(to + k) = *(const piece *)(from + k);
             memcpy(to + CODE_LINE_BYTES, from + CODE_LINE_BYTES, SPARE_BYTES);
         } else {
-            for (uint32_t k = 0; k < CODE_LINE_BYTES; k += sizeof(piece))
+            for (uint32_t k = 0; k < CODE_LINE_BYTES; k += sizeof(piece)) {
                 *(piece *)(to + k) = (piece){0};
+                __asm__("" : "+r"(to)); /* otherwise this becomes a memset with narrower stores */
+            }
             memset(to + CODE_LINE_BYTES, 0, SPARE_BYTES);
         }
     }
     machine->line_count = 0;
 }
 
-static void put_back_any(struct wasm_machine *machine) {
+__attribute__((noinline)) static void put_back_any(struct wasm_machine *machine) {
     put_back(machine);
 }
 
@@ -163,15 +166,16 @@ __attribute__((noinline, cold)) static void adopt_optimized_code(struct wasm_mac
 }
 
 /* As if there had been no call before. */
-static void begin_anew(struct wasm_machine *machine) {
+static inline __attribute__((always_inline)) void begin_anew(struct wasm_machine *machine) {
     if (atomic_load_explicit(&machine->optimized.ready, memory_order_acquire))
         adopt_optimized_code(machine);
     if (put_back_wide_can())
         put_back_wide(machine);
     else
         put_back_any(machine);
-    struct_copy(machine->run->globals, machine->globals,
-                machine->global_count * sizeof *machine->globals);
+    machine->run->globals[0] = machine->globals[0]; /* most modules have only a stack pointer */
+    for (uint32_t i = 1; i < machine->global_count; i++)
+        machine->run->globals[i] = machine->globals[i];
     machine->run->fuel = machine->fuel;
     machine->spent = 0;
     machine->trapped = false;
@@ -199,7 +203,8 @@ static uint32_t aligned(uint32_t bytes) {
 }
 
 /* Until it ends or waits. */
-static uint32_t run(struct wasm_machine *machine, uint32_t method, void *response) {
+static inline __attribute__((always_inline)) uint32_t run(struct wasm_machine *machine,
+                                                          uint32_t method, void *response) {
     const struct machine_method *called = &machine->methods[method];
     machine->method = method;
     uint32_t code = stack_run(&machine->stack, machine->call, machine->run, method,
@@ -212,7 +217,7 @@ static uint32_t run(struct wasm_machine *machine, uint32_t method, void *respons
         machine_stop(machine->run, CODE_STOP_SAVED);
     if (code >= MRN_CODE_COUNT)
         mrn_call_stop(MRN_CODE_INTERNAL, "the method returns what is no code");
-    struct_copy(response, machine->memory + called->response_at, called->response_bytes);
+    memcpy(response, machine->memory + called->response_at, called->response_bytes);
     return code;
 }
 
@@ -226,7 +231,7 @@ uint32_t wasm_call(void *opened, uint32_t method, const void *request, void *res
     const struct machine_method *called = &machine->methods[method];
     begin_anew(machine);
     machine->free_at = called->free_at;
-    struct_copy(begin_request(machine, called->request_bytes), request, called->request_bytes);
+    memcpy(begin_request(machine, called->request_bytes), request, called->request_bytes);
     return run(machine, method, response);
 }
 

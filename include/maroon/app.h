@@ -186,6 +186,10 @@ static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
 /* clang-format on */
 
 static inline void mrn_copy_text(char *to, size_t room_bytes, const char *from) {
+#ifdef MRN_STRING_COPY_PADDED
+    if (mrn_string_copy_padded(to, room_bytes, from))
+        return;
+#endif
     size_t length_bytes = strlen(from);
     if (length_bytes >= room_bytes)
         mrn_call_stop(MRN_CODE_INVALID_ARGUMENT, "a text is longer than the field it is for");

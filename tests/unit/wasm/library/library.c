@@ -98,6 +98,18 @@ static void put_character(struct library_results *results, int c) {
     PUT(toupper(c));
 }
 
+/* mrn_copy into a buffer that is not zeroed, and then within that buffer. */
+static uint64_t copy_checksum(const char *text, size_t room_bytes) {
+    char buffer[160];
+    uint64_t sum = 0;
+    memset(buffer, '#', sizeof buffer);
+    mrn_copy_text(buffer + 9, room_bytes, text);
+    for (size_t i = 0; i < sizeof buffer; i++)
+        sum = sum * 131 + (unsigned char)buffer[i];
+    mrn_copy_text(buffer + room_bytes % 19, room_bytes, buffer + 9);
+    return sum + checksum(buffer);
+}
+
 enum mrn_code library_strings(const struct library_texts *in, struct library_results *results) {
     const char *a = in->a, *b = in->b;
     size_t most_bytes = (size_t)(in->number + 1) % 8;
@@ -107,6 +119,10 @@ enum mrn_code library_strings(const struct library_texts *in, struct library_res
     PUT(sign(strncasecmp(a, b, most_bytes)));
     PUT(sign(__builtin_memcmp(a, b, most_bytes)));
     PUT(__builtin_strlen(a));
+    for (size_t i = 0; i < 8; i++) /* every alignment, also just behind a terminator */
+        PUT((int64_t)strlen(a + i) * 100 + offset(strchr(a + i, *b), a));
+    PUT(offset(strstr(a, b), a));
+    PUT(copy_checksum(a, strlen(a) + 1 + (size_t)(in->number + 1) % 80));
     PUT(strspn(a, b));
     PUT(strcspn(a, b));
     PUT(offset(strpbrk(a, b), a));
