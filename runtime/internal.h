@@ -13,6 +13,7 @@
 #include "runtime/deploy/catalogue.h"
 #include "runtime/deploy/deployment.h"
 #include "runtime/exec/digests.h"
+#include "runtime/exec/lookahead.h"
 #include "runtime/observer.h"
 #include "runtime/reporting.h"
 #include "runtime/runtime.h"
@@ -100,6 +101,7 @@ struct method_entry {
     mrn_handler handler; /* NULL: free place */
     struct table *tables;
     uint32_t table_count;
+    uint32_t lookahead_slot;            /* 0 for an entry outside of runtime->methods */
     const struct schema_method *schema; /* NULL: the handler is the application's own */
     const struct row_application *application;
 };
@@ -119,6 +121,7 @@ struct mrn_context {
     uint64_t spent;         /* the work of that */
     uint64_t id, logical_time_us, random;
     ProtobufCAllocator allocator;
+    const ProtobufCMessageDescriptor *flat_request, *flat_response; /* the last that were flat */
     uint8_t *arena;
     uint64_t arena_used_bytes, arena_bytes;
     uint8_t *scratch; /* module_scratch; NULL until its first use */
@@ -139,6 +142,7 @@ struct execute_progress {
     uint32_t step_count; /* of durable calls, in this phase */
     uint64_t spent;      /* the work that they took */
     uint32_t body_count;
+    uint32_t prefetched_count; /* bodies that the lookahead has seen */
     uint64_t transaction_count;
     struct wire_digest digest; /* of their results */
 };
@@ -201,6 +205,7 @@ struct runtime {
     struct runtime_reporting reporting;
     struct runtime_snapshot snapshot;
     struct runtime_watch *watch; /* runtime/watch/ */
+    struct lookahead lookahead;
 };
 
 static inline const struct region_header *region(const struct runtime *runtime) {

@@ -111,6 +111,20 @@ static bool is_exact_value(const struct schema_table *table) {
     return exact;
 }
 
+static const uint8_t *make_checked_mask(struct build *build, const struct schema_table *table) {
+    const struct schema_message *message = table->message;
+    if (!message->plain || message->bytes > SCHEMA_LONG_KEY_MAX_BYTES + MRN_TABLE_VALUE_MAX_BYTES)
+        return NULL;
+    uint8_t *mask = build_keep(build, message->bytes, 1);
+    memset(mask, UINT8_MAX, message->bytes);
+    for (uint32_t i = 0; i < message->field_count; i++) {
+        const struct schema_field *field = &message->fields[i];
+        if (field->kind >= SCHEMA_INT32 && field->kind <= SCHEMA_UINT64)
+            memset(mask + field->offset, 0, field->value_bytes);
+    }
+    return mask + table->key_bytes;
+}
+
 static void build_key(struct build *build, const struct build_message *from,
                       const Schema__Table *declared, struct schema_table *table) {
     if (declared->n_key == 0)
@@ -131,6 +145,7 @@ static void build_key(struct build *build, const struct build_message *from,
         table->key[table->key_count++] = field;
         table->key_bytes = field->offset + field->value_bytes;
     }
+    table->checked_mask = make_checked_mask(build, table);
     table->exact_value = is_exact_value(table);
     table->word_key = table->key_count == 1 &&
                       (table->key[0]->kind == SCHEMA_UINT64 || table->key[0]->kind == SCHEMA_INT64);

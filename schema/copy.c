@@ -15,6 +15,8 @@ bool bytes_say(char error[SCHEMA_ERROR_BYTES], const char *format, ...) {
 
 bool bytes_are_text(const uint8_t *at, size_t length_bytes) {
     const uint8_t *end = at + length_bytes;
+    if (bytes_are_ascii(at, length_bytes))
+        return true;
     while (at < end) {
         uint8_t first = *at++;
         if (first < 0x80) {
@@ -61,11 +63,12 @@ bool bytes_are_utf8(const uint8_t *at, size_t length_bytes) {
 /* Less than a word of them. */
 struct bytes_text bytes_text_rest(uint8_t *to, const uint8_t *from, uint32_t at, uint32_t end,
                                   uint64_t seen) {
-    uint32_t length_bytes = at + (uint32_t)strnlen((const char *)from + at, end - at);
-    memset(to + at, 0, end - at);
-    for (; at < length_bytes; at++) {
-        to[at] = from[at];
-        seen |= from[at] & 0x80;
+    uint32_t length_bytes = at;
+    for (; at < end; at++) {
+        const uint8_t byte = at == length_bytes ? from[at] : 0;
+        to[at] = byte;
+        length_bytes += byte != 0;
+        seen |= byte & 0x80;
     }
     return (struct bytes_text){length_bytes, seen == 0};
 }

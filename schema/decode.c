@@ -369,9 +369,8 @@ static bool take_short_text(const struct schema_short *field, struct bytes *in, 
     uint32_t length = in->at < in->end ? *in->at : UINT32_MAX;
     if (length > field->most || length > (uint64_t)(in->end - text))
         return false;
-    for (uint32_t i = 0; i < length; i++)
-        if (text[i] == 0 || text[i] > 127)
-            return false;
+    if (!bytes_are_ascii(text, length))
+        return false;
     memcpy(to, text, length);
     memset(to + length, 0, field->bytes - length);
     in->at = text + length;

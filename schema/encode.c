@@ -328,18 +328,34 @@ static uint8_t *put_short_text(const struct schema_short *field, const uint8_t *
     return text.length_bytes == 0 ? at : at + 2 + text.length_bytes;
 }
 
-/* NULL: it has more than it may. */
+__attribute__((noinline)) static uint8_t *put_long_text(const struct schema_short *field,
+                                                        const uint8_t *from, uint8_t *at) {
+    const uint8_t *text = from + field->offset;
+    const size_t length_bytes = strnlen((const char *)text, field->most + 1);
+    if (length_bytes > field->most || !bytes_are_text(text, length_bytes))
+        return NULL;
+    const struct schema_short length = {.tag = field->tag, .bytes = sizeof length_bytes};
+    return mempcpy(put_short_number(&length, (const uint8_t *)&length_bytes, at), text,
+                   length_bytes);
+}
+
+static uint8_t *put_shorts(const struct schema_message *message, const uint8_t *from, uint8_t *at);
+
+/* A list, or a message as a list of at most one. NULL: it is too long, or has an invalid value. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
 static uint8_t *put_short_list(const struct schema_short *field, const uint8_t *from, uint8_t *at) {
     const struct schema_message *message = field->message;
-    uint32_t count;
-    memcpy(&count, from + field->count_offset, sizeof count);
-    if (count > field->most)
-        return NULL;
+    uint32_t count = from[field->count_offset] != 0;
+    if (field->kind == SCHEMA_SHORT_LIST) {
+        memcpy(&count, from + field->count_offset, sizeof count);
+        if (count > field->most)
+            return NULL;
+    }
     for (const uint8_t *lies = from + field->offset; count-- > 0; lies += message->bytes) {
         uint8_t *begin = at;
-        at += 2;
-        for (uint32_t i = 0; i < message->field_count; i++)
-            at = put_short_number(&message->shorts[i], lies, at);
+        at = put_shorts(message, lies, at + 2);
+        if (at == NULL)
+            return NULL;
         begin[0] = field->tag;
         begin[1] = (uint8_t)(at - begin - 2);
     }
@@ -347,15 +363,18 @@ static uint8_t *put_short_list(const struct schema_short *field, const uint8_t *
 }
 
 /* Returns the end, or NULL: schema_encode says what is wrong. */
+/* NOLINTNEXTLINE(misc-no-recursion): SCHEMA_DEPTH_MAX */
 static uint8_t *put_shorts(const struct schema_message *message, const uint8_t *from, uint8_t *at) {
     const struct schema_short *field = message->shorts, *end = field + message->field_count;
     for (; field < end && at != NULL; field++) {
         if (field->kind == SCHEMA_SHORT_NUMBER) {
             at = put_short_number(field, from, at);
-        } else if (field->kind == SCHEMA_SHORT_LIST) {
-            at = put_short_list(field, from, at);
         } else if (field->kind == SCHEMA_SHORT_TEXT) {
             at = put_short_text(field, from, at);
+        } else if (field->kind == SCHEMA_SHORT_LONG_TEXT) {
+            at = put_long_text(field, from, at);
+        } else if (field->kind != SCHEMA_SHORT_BOOL) {
+            at = put_short_list(field, from, at);
         } else if (from[field->offset] != 0) {
             *at++ = field->tag;
             *at++ = 1;

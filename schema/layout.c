@@ -412,15 +412,17 @@ static void lay_out(struct build *build, struct build_message *from, struct sche
 static enum schema_short_kind short_kind(const struct schema_field *field) {
     if (field->choice != 0 || field->number >= 16)
         return SCHEMA_SHORT_NONE;
-    if (field->max_count > 0)
-        return field->kind == SCHEMA_MESSAGE && field->message->numbers &&
-                       field->message->most_bytes <= LENGTH_MAX
-                   ? SCHEMA_SHORT_LIST
-                   : SCHEMA_SHORT_NONE;
-    if (field->has_offset != SCHEMA_NOWHERE)
+    if (field->kind == SCHEMA_MESSAGE) {
+        if (field->message->most_bytes == 0 || field->message->most_bytes > LENGTH_MAX)
+            return SCHEMA_SHORT_NONE;
+        if (field->max_count > 0)
+            return SCHEMA_SHORT_LIST;
+        return field->has_offset != SCHEMA_NOWHERE ? SCHEMA_SHORT_MESSAGE : SCHEMA_SHORT_NONE;
+    }
+    if (field->max_count > 0 || field->has_offset != SCHEMA_NOWHERE)
         return SCHEMA_SHORT_NONE;
     if (field->kind == SCHEMA_TEXT)
-        return field->max_bytes <= LENGTH_MAX ? SCHEMA_SHORT_TEXT : SCHEMA_SHORT_NONE;
+        return field->max_bytes <= LENGTH_MAX ? SCHEMA_SHORT_TEXT : SCHEMA_SHORT_LONG_TEXT;
     if (field->kind == SCHEMA_BYTES)
         return SCHEMA_SHORT_BYTES;
     if (field->coding != SCHEMA_VARINT)
@@ -436,6 +438,8 @@ static uint32_t short_most_bytes(const struct schema_short *field) {
     case SCHEMA_SHORT_NUMBER: return 1 + NUMBER_MAX_BYTES;
     case SCHEMA_SHORT_BOOL: return 2;
     case SCHEMA_SHORT_TEXT: return 2 + field->most;
+    case SCHEMA_SHORT_LONG_TEXT: return 1 + NUMBER_MAX_BYTES + field->most;
+    case SCHEMA_SHORT_MESSAGE: return 2 + field->message->most_bytes;
     case SCHEMA_SHORT_LIST: return field->most * (2 + field->message->most_bytes);
     }
     return 0;
@@ -454,7 +458,9 @@ static void find_shorts(struct build *build, struct schema_message *message) {
             .bytes = (uint8_t)field->value_bytes,
             .sign = field->kind == SCHEMA_INT32 || field->kind == SCHEMA_ENUM,
             .offset = field->offset,
-            .count_offset = field->max_count > 0 ? field->count_offset : field->length_offset,
+            .count_offset = field->max_count > 0            ? field->count_offset
+                            : field->kind == SCHEMA_MESSAGE ? field->has_offset
+                                                            : field->length_offset,
             .most = field->max_count > 0 ? field->max_count : field->max_bytes,
             .message = field->message};
         message->numbers &= made->kind == SCHEMA_SHORT_NUMBER;

@@ -110,15 +110,17 @@ enum schema_short_kind {
     SCHEMA_SHORT_NUMBER,
     SCHEMA_SHORT_BOOL,
     SCHEMA_SHORT_TEXT,
-    SCHEMA_SHORT_BYTES, /* through decode.c only */
-    SCHEMA_SHORT_LIST   /* of messages that are numbers */
+    SCHEMA_SHORT_LONG_TEXT, /* through encode.c only */
+    SCHEMA_SHORT_BYTES,     /* through decode.c only */
+    SCHEMA_SHORT_MESSAGE,   /* of short fields, and so small that its length takes one byte */
+    SCHEMA_SHORT_LIST       /* of such messages */
 };
 struct schema_short {
     enum schema_short_kind kind;
     uint8_t tag; /* the byte before it in protobuf's bytes */
     uint8_t bytes;
     bool sign;
-    uint32_t offset, count_offset; /* the latter: of a list's count, of the length of bytes */
+    uint32_t offset, count_offset; /* the latter: of a count, a length or a `has` flag */
     uint32_t most;                 /* bytes of a text or of bytes, messages of a list */
     const struct schema_message *message;
 };
@@ -205,6 +207,8 @@ struct schema_table {
     bool half_key;                 /* or of 32 */
     bool simple;                   /* word_key, an exact message, and no indexes */
     bool exact_value; /* a plain message, and all bytes behind the key are those of numbers */
+    /* For each byte behind the key: 0 within an integer field, otherwise 0xff. NULL unless the message is plain. */
+    const uint8_t *checked_mask;
     uint32_t max_rows;
     struct schema_index *indexes;
     uint32_t index_count;

@@ -116,9 +116,16 @@ void *mrn_alloc(struct mrn_context *context, size_t length_bytes) {
     return arena_alloc(context, length_bytes);
 }
 
+static bool is_flat(const ProtobufCMessageDescriptor *descriptor,
+                    const ProtobufCMessageDescriptor **last_flat) {
+    if (descriptor != *last_flat && runtime_flat_descriptor(descriptor))
+        *last_flat = descriptor;
+    return descriptor == *last_flat;
+}
+
 void *mrn_decode(struct mrn_context *context, const ProtobufCMessageDescriptor *descriptor,
                  const void *bytes, size_t length_bytes) {
-    if (runtime_flat_descriptor(descriptor)) {
+    if (is_flat(descriptor, &context->flat_request)) {
         void *message = arena_alloc(context, descriptor->sizeof_message);
         if (message == NULL)
             return NULL;
@@ -144,7 +151,7 @@ static enum mrn_code response_too_large(struct mrn_context *context) {
 
 enum mrn_code mrn_respond(struct mrn_context *context, const ProtobufCMessage *message) {
     const ProtobufCMessageDescriptor *descriptor = message->descriptor;
-    if (runtime_flat_descriptor(descriptor) &&
+    if (is_flat(descriptor, &context->flat_response) &&
         message->n_unknown_fields == 0) { /* at most 165 bytes */
         context->response_bytes =
             (uint32_t)runtime_flat_encode(message, context->response + sizeof(uint32_t));

@@ -456,6 +456,18 @@ static uint32_t execute_plain(struct execution *execution, struct interval *inte
     return (uint32_t)(body - bodies);
 }
 
+/* Returns how many of the `count` bodies from `next` on should run before it is called again. */
+static uint32_t look_ahead(struct execution *execution, const struct runtime_body *next,
+                           uint32_t count) {
+    if (execution->runtime->lookahead.rule_count == 0)
+        return count;
+    const uint32_t at = (uint32_t)(next - execution->epoch->bodies);
+    uint32_t *end = &execution->progress.prefetched_count;
+    if (*end <= at)
+        *end = at + runtime_lookahead_prefetch(execution->runtime, next, count);
+    return *end - at;
+}
+
 /* Executes the bodies of one range from bodies[0] on, until a pause is wanted. Returns their number, or
  * MISMATCH, or NO_MEMORY: other nodes had the memory, and give another answer. */
 static int64_t execute_interval(struct execution *execution, const struct runtime_body *bodies,
@@ -476,7 +488,9 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
         uint32_t offset = wire_tx_offset(bodies[done].id), left = count - done;
         if (offset != interval.range->executed)
             return MRN_ERR_MISMATCH;
-        uint32_t of_range = left < WIRE_RANGE_OFFSETS - offset ? left : WIRE_RANGE_OFFSETS - offset;
+        uint32_t ready = look_ahead(execution, &bodies[done], left);
+        uint32_t of_range =
+            ready < WIRE_RANGE_OFFSETS - offset ? ready : WIRE_RANGE_OFFSETS - offset;
         uint32_t took = execute_plain(execution, &interval, &bodies[done], of_range);
         if (took == 0 && !runtime->state.failed)
             took = execute_any(execution, &interval, &bodies[done], left);

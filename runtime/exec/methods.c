@@ -6,7 +6,7 @@
 
 struct methods {
     struct method_entry *entries;
-    uint32_t mask;
+    uint32_t mask, count;
 };
 
 static int method_add(struct methods *methods, const char *service, const char *name,
@@ -19,6 +19,7 @@ static int method_add(struct methods *methods, const char *service, const char *
             return MRN_ERR_INVALID;
     methods->entries[at] = *entry;
     methods->entries[at].ids = ids;
+    methods->entries[at].lookahead_slot = 1 + methods->count++ % (LOOKAHEAD_METHODS - 1);
     return 0;
 }
 
@@ -107,7 +108,7 @@ int runtime_methods_make(struct runtime *runtime) {
     uint32_t size = 8, count = methods_count(runtime);
     while (size < 2 * count)
         size *= 2;
-    struct methods methods = {calloc(size, sizeof methods.entries[0]), size - 1};
+    struct methods methods = {calloc(size, sizeof methods.entries[0]), size - 1, 0};
     if (methods.entries == NULL)
         return MRN_ERR_NO_MEMORY;
     int error = config_add(runtime, &methods);

@@ -170,6 +170,7 @@ static enum mrn_code call_method(struct module_call *call, const struct going_on
     current = call;
     call->arena_bytes = call->context->arena_used_bytes;
     runtime_prefetch_reset(&module_rows()->prefetch);
+    runtime_readahead_reset(&module_rows()->readahead);
     state->overdraws = call->application->code == CATALOGUE_SYSTEM_CODE;
     uint32_t code = (uint32_t)run(call, on, request, response);
     state->overdraws = false;
@@ -198,8 +199,8 @@ static void call_begin(struct module_call *call, struct mrn_context *context) {
     call->changes = NULL;
 }
 
-enum mrn_code runtime_module_call(struct mrn_context *context, const void *bytes,
-                                  size_t length_bytes) {
+static enum mrn_code decode_and_call(struct mrn_context *context, const void *bytes,
+                                     size_t length_bytes) {
     char error[SCHEMA_ERROR_BYTES];
     struct module_call call;
     call_begin(&call, context);
@@ -211,14 +212,24 @@ enum mrn_code runtime_module_call(struct mrn_context *context, const void *bytes
     if (request == NULL)
         return runtime_fail_memory(context, "request and response take too much memory");
     uint8_t *response = request + response_at;
-    struct_clear(request, request_bytes);
-    struct_clear(response, response_bytes);
+    memset(request, 0, (size_t)response_at + response_bytes);
     if (call.method->request->spans)
         return call_method(&call, &(struct going_on){bytes, (uint32_t)length_bytes, 0, true},
                            request, response);
     if (!schema_decode(call.method->request, bytes, length_bytes, request, error))
         return fail_request(context, error);
     return call_method(&call, NULL, request, response);
+}
+
+enum mrn_code runtime_module_call(struct mrn_context *context, const void *bytes,
+                                  size_t length_bytes) {
+    struct lookahead *lookahead = &context->runtime->lookahead;
+    bool sampled = runtime_lookahead_begin_sample(lookahead, context->method->lookahead_slot, bytes,
+                                                  length_bytes);
+    enum mrn_code code = decode_and_call(context, bytes, length_bytes);
+    if (sampled)
+        runtime_lookahead_end_sample(lookahead);
+    return code;
 }
 
 enum mrn_code runtime_module_resume(struct mrn_context *context, const void *saved,
@@ -264,6 +275,7 @@ enum mrn_code module_system(struct mrn_context *context, void (*function)(void *
     call.changes = NULL;
     current = &call;
     runtime_prefetch_reset(&module_rows()->prefetch);
+    runtime_readahead_reset(&module_rows()->readahead);
     state->overdraws = true;
     bool done = run_system(&call, function, user);
     state->overdraws = overdrew;

@@ -174,10 +174,19 @@ void module_give_row(const struct row_table *table, const void *stored, void *re
                        field_bytes < 100 ? field_bytes : 100, narrow->name, name);
 }
 
+/* Shows a stored key to the lookahead, if this call is one of its samples. */
+static inline void sample_key(const struct row_table *table, const void *key) {
+    struct runtime *runtime = current->runtime;
+    if (runtime->lookahead.sampled != NULL &&
+        current->application == runtime->context.method->application)
+        runtime_lookahead_learn(runtime, (uint32_t)(table - current->application->tables), key);
+}
+
 __attribute__((noinline)) static bool get_any(const struct row_table *table, const void *key,
                                               void *ret_row) {
     uint64_t copy[KEY_WORDS], row[ROW_WORDS], place;
     stored_key(table, key, copy);
+    sample_key(table, copy);
     bool there = runtime_generations_look(&table->rows, copy,
                                           table->to_code == NULL ? ret_row : row, &place);
     module_see(table, place, NULL, NULL);
@@ -186,15 +195,18 @@ __attribute__((noinline)) static bool get_any(const struct row_table *table, con
     return there;
 }
 
-/* Of a table whose key is one number, and whose rows lie as the code has them. */
-static inline __attribute__((always_inline)) bool get_by_number(const struct row_table *table,
-                                                                const void *key, uint32_t key_bytes,
-                                                                uint8_t *ret_row) {
+/* For rows that are stored as the code has them. The key is in its stored form, and is not in `ret_row`. */
+static inline __attribute__((always_inline)) bool
+get_plain(const struct row_table *table, const void *key, uint32_t key_bytes, uint8_t *ret_row) {
     const struct table *rows = table->rows.list[0].rows;
-    uint64_t number = 0;
-    memcpy(&number, key, key_bytes);
-    uint64_t place = runtime_table_find(rows, &number);
-    memcpy(ret_row, &number, key_bytes);
+    uint64_t place;
+    if (runtime_table_is_large(rows)) {
+        sample_key(table, key);
+        place = runtime_readahead_find(&module_rows()->readahead, table->rows.list, key);
+    } else {
+        place = runtime_table_find(rows, key);
+    }
+    memcpy(ret_row, key, key_bytes);
     if (place == 0) {
         memset(ret_row + key_bytes, 0, rows->value_bytes);
         return false;
@@ -217,12 +229,15 @@ uint32_t mrn_row_get(uint32_t table, const void *key, void *ret_row) {
     const struct row_table *t = module_table(table);
     if (WATCH_ACTIVE(module_rows()->read_set))
         return get_tracked(t, key, ret_row);
-    bool as_they_lie = t->to_code == NULL && t->to_rows == NULL && t->rows.count <= 1;
-    if (as_they_lie && t->schema->word_key)
-        return get_by_number(t, key, sizeof(uint64_t), ret_row);
-    if (as_they_lie && t->schema->half_key)
-        return get_by_number(t, key, sizeof(uint32_t), ret_row);
-    return get_any(t, key, ret_row);
+    if (t->to_code != NULL || t->to_rows != NULL || t->rows.count > 1)
+        return get_any(t, key, ret_row);
+    uint64_t copy[KEY_WORDS];
+    if (t->schema->word_key)
+        return get_plain(t, memcpy(copy, key, sizeof(uint64_t)), sizeof(uint64_t), ret_row);
+    if (t->schema->half_key)
+        return get_plain(t, memcpy(copy, key, sizeof(uint32_t)), sizeof(uint32_t), ret_row);
+    schema_copy_key(t->code, copy, key);
+    return get_plain(t, copy, t->schema->key_bytes, ret_row);
 }
 
 uint64_t mrn_row_count(uint32_t table) {
@@ -445,6 +460,23 @@ static inline bool indexes_stay(const struct schema_table *table, const void *va
     return true;
 }
 
+/* Whether a value differs from the stored one in integers alone, and so needs no validation. */
+static inline bool only_integers_differ(const struct schema_table *schema, const uint8_t *value,
+                                        const uint8_t *stored, size_t value_bytes) {
+    typedef uint64_t block __attribute__((vector_size(16), aligned(1), may_alias));
+    const uint8_t *mask = schema->checked_mask;
+    block differs = {0};
+    if (mask == NULL || value_bytes < sizeof(block))
+        return false;
+    /* Start at the end, before the change number. The block at 0 may overlap its neighbor. */
+    for (ptrdiff_t at = (ptrdiff_t)(value_bytes - sizeof(uint64_t));
+         (at -= (ptrdiff_t)sizeof(block)) > 0;)
+        differs |= (*(const block *)(value + at) ^ *(const block *)(stored + at)) &
+                   *(const block *)(mask + at);
+    differs |= (*(const block *)value ^ *(const block *)stored) & *(const block *)mask;
+    return (differs[0] | differs[1]) == 0;
+}
+
 /* The short way for a row that this call has read. False: it is another, or was changed, or moves in an
  * index; nothing was done. `simple`: what the schema says. */
 static inline __attribute__((always_inline)) bool save_seen(const struct row_table *table,
@@ -459,14 +491,16 @@ static inline __attribute__((always_inline)) bool save_seen(const struct row_tab
     uint64_t place = seen_at(rows, row, key_bytes);
     if (place == 0)
         return false;
-    if (!simple && !schema->exact_value) { /* its key is as it is stored */
+    const uint8_t *stored = runtime_state_at(rows->state, place);
+    if (!simple && !schema->exact_value &&
+        !only_integers_differ(schema, clean + key_bytes, stored,
+                              rows->value_bytes)) { /* its key is as it is stored */
         clean = (uint8_t *)copy;
         if (schema_copy(schema->message, copy, row) != NULL)
             return false;
     }
     uint8_t *value = clean + key_bytes;
     uint32_t change_at = rows->value_bytes - (uint32_t)sizeof(uint64_t); /* the last field */
-    const uint8_t *stored = runtime_state_at(rows->state, place);
     if (memcmp(stored + change_at, value + change_at, sizeof(uint64_t)) != 0 ||
         (!simple && !indexes_stay(schema, stored, clean)))
         return false;
@@ -521,6 +555,10 @@ static void insert_plain(const struct row_table *table, void *row, enum mrn_code
     struct table_finding finding;
     uint64_t copy[ROW_WORDS], keys[SCHEMA_INDEXES_MAX][BTREE_KEY_WORDS_MAX];
     copy_row(table, row, copy);
+    if (runtime_table_is_large(rows)) {
+        sample_key(table, copy);
+        runtime_readahead_insert(table->rows.list, copy);
+    }
     runtime_table_find_bucket(rows, copy, &finding);
     for (uint32_t i = 0; i < schema->index_count; i++)
         schema_index_key(&schema->indexes[i], copy, schema->indexes[i].part_count, 0, keys[i]);

@@ -43,6 +43,14 @@ uint64_t runtime_segments_run(const struct segments *segments, uint32_t element)
     return first_of(segments, runtime_segments_nth(segments, element) + 1) - element;
 }
 
+/* Arrays fill from their start, so huge pages waste at most one page per array. Segments that are
+ * smaller than such a page get none. */
+static void use_huge_pages(const struct segments *segments, const struct state *state, uint32_t nth,
+                           uint32_t page) {
+    runtime_span_large(state->base + ((uint64_t)page << STATE_PAGE_SHIFT),
+                       (uint64_t)segments->element_bytes << (segments->unit_shift + nth));
+}
+
 bool runtime_segments_load(struct segments *segments, const struct state *state,
                            uint64_t list_offset, uint64_t pages_offset) {
     const struct segment_list *list = runtime_state_at(state, list_offset);
@@ -54,6 +62,7 @@ bool runtime_segments_load(struct segments *segments, const struct state *state,
         if (order >= PAGES_ORDERS || list->pages[n] + (UINT64_C(1) << order) > state->page_count)
             return false;
         segments->zeroth[n] = zeroth(segments, n, list->pages[n]);
+        use_huge_pages(segments, state, n, list->pages[n]);
     }
     segments->more_count = n;
     for (; n < SEGMENTS_MAX; n++)
@@ -74,6 +83,7 @@ bool runtime_segments_add(struct segments *segments, struct state *state) {
     struct segment_list *list = runtime_state_change(state, segments->list_offset, sizeof *list);
     list->pages[nth] = page;
     segments->zeroth[nth] = zeroth(segments, nth, page);
+    use_huge_pages(segments, state, nth, page);
     segments->more_count++;
     return true;
 }

@@ -27,8 +27,6 @@
 
 #define STATE_PAGE_SHIFT 12
 #define STATE_PAGE_BYTES (UINT32_C(1) << STATE_PAGE_SHIFT)
-#define STATE_MET_SHIFT 10
-#define STATE_NEAR_SHIFT 12
 #define STATE_TREE_FANOUT 64
 #define STATE_TREE_LEVELS_MAX 8
 /* Beyond undo_bytes: room for late writes (ROWS_LATE_WRITES_MAX), and for the one table operation
@@ -76,11 +74,7 @@ struct state {
     bool
         overdraws; /* what is written now is for calls that have begun: they may take more than that,
                        and nobody else gets anything until it is made up for */
-    struct {       /* entries that tables found, by their keys (table.c). Derived */
-        uint32_t link, mark;
-    } met[1 << STATE_MET_SHIFT];
     uint8_t *shadow; /* while a snapshot is under way: saved pages, at their places */
-    uint16_t near[1 << STATE_NEAR_SHIFT]; /* as `met`, of small tables whose keys are numbers */
 };
 
 int runtime_state_open(struct state *state, uint64_t length_bytes, uint64_t undo_bytes);

@@ -10,9 +10,7 @@ static const struct table_coding WORDS = {sizeof(uint64_t), 0, UINT64_MAX};
 static const struct table_coding HALVES = {sizeof(uint32_t), 0, 0};
 
 #define CACHE_LINE_BYTES 64
-#define FETCH_BYTES 256 /* of an entry; the processor sees by itself how it goes on */
-
-#define NEAR_ROWS_MAX (UINT32_C(1) << (STATE_NEAR_SHIFT - 1))
+#define FETCH_BYTES 768 /* of an entry; the processor sees by itself how it goes on */
 
 #define FOR_EACH_CODING static inline __attribute__((always_inline))
 
@@ -288,99 +286,94 @@ static uint64_t find_link_to(const struct table *table, uint32_t entry, const vo
     return link;
 }
 
-/* Rows that are read often are found again by a few bytes of their keys. Another entry may lie there by now,
- * or belong to another table; its key tells. */
-static inline uint64_t met_hash(const struct table *table, const void *key) {
-    const uint8_t *last = (const uint8_t *)key + table->coding.key_bytes - sizeof(uint64_t);
-    return table->seed + load_word(key) * UINT64_C(0x9e3779b97f4a7c15) +
-           load_word(last) * UINT64_C(0xd6e8feb86659fd92);
-}
-
-__attribute__((noinline)) static uint64_t find_anew(const struct table *table, const void *key) {
-    uint64_t link = find_link(table, key);
-    if (link == 0)
-        return 0;
-    uint32_t entry = load_link(table, link);
-    if (table->coding.key_bytes >= sizeof(uint64_t)) {
-        uint64_t hash = met_hash(table, key);
-        uint32_t at = (uint32_t)(hash >> (64 - STATE_MET_SHIFT));
-        table->state->met[at].link = entry;
-        table->state->met[at].mark = (uint32_t)hash;
-    }
-    return entry_offset(table, entry - 1) + table->value_at;
-}
-
-static uint64_t find_long(const struct table *table, const void *key) {
-    if (table->coding.key_bytes < sizeof(uint64_t))
-        return find_anew(table, key);
-    uint64_t hash = met_hash(table, key);
-    uint32_t at = (uint32_t)(hash >> (64 - STATE_MET_SHIFT));
-    uint32_t place = table->state->met[at].link - 1;
-    if (table->state->met[at].mark != (uint32_t)hash || place >= table_head(table)->count)
-        return find_anew(table, key);
-    uint64_t entry = entry_offset(table, place);
-    bool same = key_equal(table->coding, runtime_state_at(table->state, entry), key);
-    return same ? entry + table->value_at : find_anew(table, key);
-}
-
-__attribute__((noinline)) static uint64_t find_far(const struct table *table, const void *key) {
+/* Offset of the key's value, or 0. */
+FOR_EACH_CODING uint64_t find_value(const struct table *table, struct table_coding coding,
+                                    const void *key, uint64_t hash) {
     const struct table_head *head = table_head(table);
     const uint8_t *base = table->state->base;
-    if (table->coding.key_mask != WORDS.key_mask)
-        return find_long(table, key);
     if (head->count == 0)
         return 0;
-    const uint64_t word = load_word(key), hash = hash_coded(table->seed, WORDS, key);
-    uint64_t link = bucket_offset(table, bucket_of(head->bucket_count, hash));
-    for (uint32_t next; (next = load_packed(base + link)) != 0; link += table->link_at) {
-        link = entry_offset(table, next - 1);
-        if (table->entry_bytes > CACHE_LINE_BYTES)
-            fetch_rest(table, base + link);
-        if (load_word(base + link) == word)
-            return link + table->value_at;
+    uint64_t at = bucket_offset(table, bucket_of(head->bucket_count, hash));
+    for (uint32_t next; (next = link_coded(table, coding, at)) != 0; at += table->link_at) {
+        at = entry_offset(table, next - 1);
+        __builtin_prefetch(base + at + table->link_at);
+        if (key_equal(coding, base + at, key))
+            return at + table->value_at;
     }
     return 0;
 }
 
-__attribute__((noinline)) static uint64_t find_near_anew(const struct table *table, const void *key,
-                                                         uint16_t *ret_place) {
-    uint64_t link = find_link(table, key);
-    if (link == 0)
-        return 0;
-    *ret_place = (uint16_t)(load_link(table, link) - 1);
-    return entry_offset(table, *ret_place) + table->value_at;
-}
-
-/* As find_long, where all rows may be found again: no chain is walked then, whose length a processor
- * cannot guess. Numbers that follow each other get places of their own (Fibonacci hashing). */
-FOR_EACH_CODING uint64_t find_near(const struct table *table, struct table_coding coding,
-                                   const void *key) {
-    uint64_t number = coding.key_mask != 0 ? load_word(key) : load_packed(key);
-    uint64_t hash = table->seed + number * UINT64_C(0x9e3779b97f4a7c15);
-    uint16_t *place = &table->state->near[hash >> (64 - STATE_NEAR_SHIFT)];
-    if (*place >= table_head(table)->count)
-        return find_near_anew(table, key, place);
-    uint64_t entry = entry_offset(table, *place);
-    const uint8_t *bytes = runtime_state_at(table->state, entry);
-    if (table->entry_bytes > CACHE_LINE_BYTES)
-        fetch_rest(table, bytes);
-    return key_equal(coding, bytes, key) ? entry + table->value_at
-                                         : find_near_anew(table, key, place);
+__attribute__((noinline)) static uint64_t find_any(const struct table *table, const void *key) {
+    if (has_halves(table))
+        return find_value(table, HALVES, key, hash_coded(table->seed, HALVES, key));
+    if (table->coding.key_mask != 0 || table->coding.key_bytes < sizeof(uint64_t))
+        return runtime_table_find_hashed(table, key, table_hash(table, key));
+    const struct table_coding coding = {table->coding.key_bytes, 0, 0};
+    return find_value(table, coding, key, hash_coded(table->seed, coding, key));
 }
 
 uint64_t runtime_table_find(const struct table *table, const void *key) {
-    if (table_head(table)->count > NEAR_ROWS_MAX)
-        return find_far(table, key);
-    if (table->coding.key_mask == WORDS.key_mask)
-        return find_near(table, WORDS, key);
-    return has_halves(table) ? find_near(table, HALVES, key) : find_long(table, key);
+    if (table->coding.key_mask != WORDS.key_mask)
+        return find_any(table, key);
+    return find_value(table, WORDS, key, hash_coded(table->seed, WORDS, key));
 }
 
-uint64_t runtime_table_find_hashed(const struct table *table, const void *key, uint64_t hash) {
-    uint64_t link = table->coding.key_mask == WORDS.key_mask
-                        ? find_coded(table, WORDS, key, hash)
-                        : find_coded(table, table->coding, key, hash);
-    return link == 0 ? 0 : entry_offset(table, load_link(table, link) - 1) + table->value_at;
+__attribute__((noinline)) uint64_t runtime_table_find_hashed(const struct table *table,
+                                                             const void *key, uint64_t hash) {
+    return table->coding.key_mask == WORDS.key_mask ? find_value(table, WORDS, key, hash)
+                                                    : find_value(table, table->coding, key, hash);
+}
+
+uint64_t runtime_table_find_entry(const struct table *table, const void *key, uint32_t *ret_entry) {
+    const uint64_t link = find_link(table, key);
+    if (link == 0)
+        return 0;
+    *ret_entry = load_link(table, link);
+    return entry_offset(table, *ret_entry - 1) + table->value_at;
+}
+
+/* ---- lookups in groups ---- */
+
+void runtime_table_lookup_begin(struct table_lookup *lookup, const struct table *table,
+                                const void *key) {
+    struct table_finding finding;
+    runtime_table_find_bucket(table, key, &finding);
+    *lookup = (struct table_lookup){table, key, finding.bucket};
+}
+
+/* Prefetches the key and link of the entry that a link leads to. Returns its offset, or 0. */
+static inline uint64_t follow_link(const struct table *table, uint64_t link) {
+    const uint32_t next = load_link(table, link);
+    if (next == 0)
+        return 0;
+    const uint64_t entry = entry_offset(table, next - 1);
+    __builtin_prefetch(runtime_state_at(table->state, entry));
+    __builtin_prefetch(runtime_state_at(table->state, entry + table->link_at));
+    return entry;
+}
+
+/* Each round advances every unfinished lookup by one entry. */
+uint32_t runtime_table_prefetch(struct table_lookup *lookups, uint32_t count) {
+    uint32_t found_count = 0;
+    for (bool at_buckets = true; count > 0; at_buckets = false) {
+        uint32_t unfinished = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            const struct table *table = lookups[i].table;
+            const void *key = lookups[i].key;
+            uint64_t at = lookups[i].at;
+            if (!at_buckets && key_equal(table->coding, runtime_state_at(table->state, at), key)) {
+                fetch_rest(table, runtime_state_at(table->state, at));
+                __builtin_prefetch(&table->state->flags[at >> STATE_PAGE_SHIFT]);
+                found_count++;
+            } else if (at != 0) {
+                at = follow_link(table, at_buckets ? at : at + table->link_at);
+                lookups[unfinished] = (struct table_lookup){table, key, at};
+                unfinished += at != 0;
+            }
+        }
+        count = unfinished;
+    }
+    return found_count;
 }
 
 /* ---- a find in steps ---- */
@@ -428,6 +421,25 @@ uint64_t runtime_table_found(const struct table *table, const void *key,
     return same ? entry + table->value_at : 0;
 }
 
+/* Buckets split in order, and their chains have not been read for long. This prefetches the chains
+ * of several coming splits together. */
+static void prefetch_splits(const struct table *table, uint32_t bucket_count) {
+    enum { SPLITS = 32 };
+    if (bucket_count % SPLITS != 0 || !runtime_table_is_large(table))
+        return;
+    uint64_t links[SPLITS];
+    for (uint32_t i = 0; i < SPLITS; i++)
+        links[i] = bucket_offset(table, bucket_count - power_below(bucket_count) + i);
+    for (uint32_t count = SPLITS, unfinished; count > 0; count = unfinished) {
+        unfinished = 0;
+        for (uint32_t i = 0; i < count; i++) {
+            const uint64_t entry = follow_link(table, links[i]);
+            links[unfinished] = entry + table->link_at;
+            unfinished += entry != 0;
+        }
+    }
+}
+
 /* Makes bucket `bucket_count` out of the one it was folded into. Both keep their order. */
 static void split(struct table *table) {
     struct table_head *head =
@@ -449,9 +461,7 @@ static void split(struct table *table) {
     }
     store_link(table, keep, 0);
     store_link(table, move, 0);
-    new_bucket++; /* the next one splits a chain that nobody has read for long */
-    fetch_entry(table,
-                load_link(table, bucket_offset(table, new_bucket - power_below(new_bucket))));
+    prefetch_splits(table, head->bucket_count);
 }
 
 /* An entry, and the first bucket with the first one; split buys the others. */

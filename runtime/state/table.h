@@ -27,6 +27,15 @@ struct table_coding {
     uint64_t key_mask;   /* a key of 8 bytes is these bits of them; 0: of another length */
 };
 
+/* How a table was accessed recently (runtime/tables/readahead.h). Any values are safe. */
+struct table_pattern {
+    uint32_t next_entry;      /* follows the one that was read last */
+    uint32_t next_number;     /* follows the last field of the key that was inserted last */
+    uint8_t read_patience;    /* above 0: reads are sequential */
+    uint8_t insert_run;       /* consecutive inserts that counted up */
+    uint8_t prefetched_count; /* keys from next_number on */
+};
+
 /* Where a table lies; follows from the config and the lists of segments, not state itself. */
 struct table {
     struct state *state;
@@ -41,6 +50,7 @@ struct table {
     uint32_t load_shift;    /* 2^load_shift entries per bucket on average */
     bool budgeted;          /* what it holds counts against state->budget_left_bytes */
     uint32_t erased_count;  /* so often entries may have moved; of this process */
+    struct table_pattern pattern;
     struct segments buckets, entries;
 };
 
@@ -89,6 +99,8 @@ static inline uint32_t runtime_table_count(const struct table *table) {
 
 /* Offset of the value under the key, or 0 (no value lies there). */
 uint64_t runtime_table_find(const struct table *table, const void *key);
+/* The same for a large table. If the key is found, *ret_entry is its entry's number + 1. */
+uint64_t runtime_table_find_entry(const struct table *table, const void *key, uint32_t *ret_entry);
 
 /* A find in steps, each of which asks the memory for what the next one reads: who looks for several
  * keys at once does not wait for one after the other. Changes between the steps are harmless: the
@@ -106,6 +118,23 @@ void runtime_table_find_next(const struct table *table, const void *key,
 /* As runtime_table_find; 0 also when it was not found so far. */
 uint64_t runtime_table_found(const struct table *table, const void *key,
                              const struct table_finding *finding);
+
+/* Whether lookups are likely to miss the processor's cache, so that prefetching pays. */
+static inline bool runtime_table_is_large(const struct table *table) {
+    return (uint64_t)runtime_table_count(table) * table->entry_bytes >= UINT64_C(1) << 20;
+}
+
+/* One of a group of lookups whose cache misses overlap. The key is borrowed. */
+struct table_lookup {
+    const struct table *table;
+    const void *key;
+    uint64_t at; /* offset of the bucket, later of the entry to examine; 0: the table is empty */
+};
+void runtime_table_lookup_begin(struct table_lookup *lookup, const struct table *table,
+                                const void *key);
+/* Brings into the cache what finding these keys will read, and returns how many exist. Overwrites the
+ * array. The tables must not have changed since the lookups began. */
+uint32_t runtime_table_prefetch(struct table_lookup *lookups, uint32_t count);
 
 /* Offset of the value, made of zeros when there was none; 0 when full. */
 uint64_t runtime_table_insert(struct table *table, const void *key);

@@ -218,7 +218,11 @@ static int nodes_room(struct btree *btree, uint64_t wanted_bytes) {
         length_bytes = wanted_bytes;
     if (length_bytes > btree->nodes.reserved_bytes)
         error = runtime_span_reserve(&btree->nodes, 2 * length_bytes);
-    return error != 0 ? error : runtime_span_extend(&btree->nodes, length_bytes);
+    if (error == 0)
+        error = runtime_span_extend(&btree->nodes, length_bytes);
+    if (error == 0)
+        runtime_span_large(btree->nodes.at, length_bytes);
+    return error;
 }
 
 /* There are so many free ones. */
@@ -315,7 +319,6 @@ int runtime_btree_fill(struct btree *btree, const uint64_t *keys, uint64_t count
     int error = nodes_room(btree, nodes * btree->node_bytes);
     if (error != 0 || count == 0)
         return error;
-    runtime_span_large(btree->nodes.at, nodes * btree->node_bytes);
     btree->node_count = btree->root; /* which is empty, and the only one */
     uint32_t first = btree->root;
     for (uint64_t done = 0, some; done < count; done += some) {

@@ -22,6 +22,7 @@
 #include "runtime/tables/btree.h"
 #include "runtime/tables/generations.h"
 #include "runtime/tables/prefetch.h"
+#include "runtime/tables/readahead.h"
 #include "runtime/tables/row_blobs.h"
 
 #define ROWS_TABLES_MAX 144
@@ -74,6 +75,7 @@ struct rows {
     uint8_t *undo;       /* changes of btrees in this transaction */
     uint64_t undo_used_bytes, undo_room_bytes;
     struct prefetch prefetch; /* of the scan under way */
+    struct readahead readahead;
     struct row_blobs blobs;
     struct read_set *read_set;       /* of the current tracked read, or NULL (runtime/watch/) */
     struct change_ring *change_ring; /* NULL: changes are not recorded */

@@ -149,6 +149,13 @@ bank_wasm = custom_target('bank_wasm', input: ['../../../examples/bank/bank.c', 
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 bench_module = executable('bench_module', 'bench_module.c', dependencies: runtime_dep, link_args: export_api)
 test('runtime_bench_module', bench_module, args: [bank_object, bank_wasm, '6400'], suite: 'unit')
+# Prefetching.
+basket = custom_target('basket_maroon', input: 'basket.proto', output: ['basket.h', 'basket_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+basket_wasm = custom_target('basket_wasm', input: ['basket.c', basket[1]], output: 'basket.wasm',
+  env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
+test('runtime_prefetch', executable('test_runtime_prefetch', 'test_prefetch.c', dependencies: runtime_test_dep),
+  args: basket_wasm, suite: 'unit', timeout: 120)
 # Log lines, failure reports and call counters.
 trips_logging = custom_target('trips_logging', input: ['trips_logging.c', trips[1]], output: 'trips_logging.wasm', depend_files: 'trips.c',
   env: {'CFLAGS': '-O2 -I' + meson.current_build_dir()}, command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
