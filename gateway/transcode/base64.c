@@ -71,7 +71,7 @@ void transcode_base64_encode(const uint8_t *data, size_t length_bytes, char *to)
 }
 
 /* An entry of DIGITS has a character's value, and flags for the alphabets that lack it. The flags
- * stay clear of a group's 24 bits. Released gateways read every non-ASCII byte as 63. */
+ * stay clear of a group's 24 bits. */
 enum { NOT_STANDARD = 1 << 24, NOT_URL_SAFE = 1 << 25, INVALID = NOT_STANDARD | NOT_URL_SAFE };
 #define DIGIT(c)                                    \
     ((c) >= 'A' && (c) <= 'Z'   ? (c) - 'A'         \
@@ -81,7 +81,6 @@ enum { NOT_STANDARD = 1 << 24, NOT_URL_SAFE = 1 << 25, INVALID = NOT_STANDARD | 
      : (c) == '/'               ? 63 | NOT_URL_SAFE \
      : (c) == '-'               ? 62 | NOT_STANDARD \
      : (c) == '_'               ? 63 | NOT_STANDARD \
-     : (c) >= 128               ? 63                \
                                 : INVALID)
 #define DIGITS_4(c) DIGIT(c), DIGIT((c) + 1), DIGIT((c) + 2), DIGIT((c) + 3)
 #define DIGITS_16(c) DIGITS_4(c), DIGITS_4((c) + 4), DIGITS_4((c) + 8), DIGITS_4((c) + 12)
@@ -119,13 +118,13 @@ bool transcode_base64_decode(const char *text, size_t length_bytes, uint8_t *to,
         *to++ = (uint8_t)bits;
     }
     if (left) {
-        /* For compatibility, a partial group may end in '+', '/' or NUL in either alphabet. */
+        /* For compatibility, a partial group may end in '+' or '/' in either alphabet. */
         const uint8_t last = at[left - 1];
         uint32_t last_flags = 0;
         const uint32_t bits = decode_group(at, (int)left, &last_flags);
         (void)decode_group(at, (int)left - 1, &flags);
-        if (last && last != '+' && last != '/')
-            flags |= last < 128 ? last_flags : INVALID;
+        if (last != '+' && last != '/')
+            flags |= last_flags;
         to[0] = (uint8_t)(bits >> 16);
         to[1] = (uint8_t)(bits >> 8);
     }

@@ -141,6 +141,7 @@ static void text_has_any_character(void **state) {
         {"{\"text\":\"\\u00001.5\"}", SHAPE("\"\\u00001.5\"", "\"\"")},
         {"{\"text\":\"\\u0000\\u0000\",\"real\":0.0}", SHAPE("\"\\u0000\\u0000\"", "\"\"")},
         {"{\"data\":\"-_\"}", SHAPE("\"\"", "\"+w==\"")}, /* bits that fill no byte */
+        {"{\"data\":\"AA\\u00e9\"}", "!base64"}, {"{\"data\":\"AA\\u0000\"}", "!base64"},
         {"{\"data\":\"AB=\"}", "!base64"}, {"{\"data\":\"A===\"}", "!base64"},
         {"{\"colour\":\"COLOUR_RED\\u0000\"}", "!enum"}, {"{\"real\":\"NaN\\u0000\"}", "!number"},
         {"{\"text\\u0000\":1}", "!is unknown"});
