@@ -33,12 +33,16 @@ CASES["NewOrder with 10 lines"] = {
     "lines": [{"itemId": 9173 * line, "supplyWarehouseId": 3, "quantity": line} for line in range(1, 11)]}
 
 
+def probe_options(name: str, rounds: int, workdir: pathlib.Path) -> dict[str, object]:
+    descriptors = workdir / "types.set"
+    subprocess.run(["protoc", f"-I{check.ROOT}/perf", f"-o{descriptors}", "json_types.proto"], check=True)
+    return {"count": rounds, "descriptors": descriptors, "type": name.split()[0],
+            "json": json.dumps(CASES[name], separators=(",", ":"), ensure_ascii=False)}
+
+
 def count(probe: str, name: str) -> int:
     with tempfile.TemporaryDirectory() as workdir:
-        descriptors = pathlib.Path(workdir) / "types.set"
-        subprocess.run(["protoc", f"-I{check.ROOT}/perf", f"-o{descriptors}", "json_types.proto"], check=True)
-        options = {"count": ROUNDS, "descriptors": descriptors, "type": name.split()[0],
-                   "json": json.dumps(CASES[name], separators=(",", ":"), ensure_ascii=False)}
+        options = probe_options(name, ROUNDS, pathlib.Path(workdir))
         functions = check.callgrind(probe, "json", "perf_json_measured", options, pathlib.Path(workdir) / "callgrind")
     return int(sum(functions.values())) // ROUNDS
 

@@ -12,6 +12,7 @@ import tempfile
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 PROBE = "perf/maroon-perf-probe"
 NEEDED = (PROBE, "protoc-gen-maroon", "maroonctl")  # for the probe, and to make applications for it
+JSON_ROUNDS = 50000
 LOADS: tuple[tuple[int, dict[str, object]], ...] = (  # transactions; options of the probe, or an application and how its file ends
     (60000, {"flight": 1}),
     (200000, {"flight": 256}),
@@ -36,6 +37,9 @@ def load(build: pathlib.Path, directory: pathlib.Path) -> None:
     for flags in ("CFLAGS", "CPPFLAGS", "LDFLAGS"):  # those of the programs, which meson has; the applications have their own
         os.environ.pop(flags, None)
     import apps
+    import json_types
+    for name in json_types.CASES:
+        run(build / PROBE, "json", *(f"--{key}={value}" for key, value in json_types.probe_options(name, JSON_ROUNDS, directory).items()))
     for count, wanted in LOADS:
         options = dict(wanted)
         made = options.pop("applications", None)
