@@ -77,7 +77,7 @@ class Bench(Guests, c.Cluster):
                 **({"mtu-bytes": MTU} if fabric == "memif" else {})}
 
     def _node(self, index, keys):
-        keys = {"publish-tick-us": 1000000, **keys}  # etcd shares the cores: as shared-cores.conf has it
+        keys = {"publish-tick-us": 1000000, **keys}  # etcd shares the cores
         count = len(self.node_addresses)
         if self.fabric != "af_packet":
             keys["nodes"] = ",".join(f"/ip4/10.99.0.{i + 1}/udp/{c.PORT}" for i in range(count))

@@ -142,6 +142,7 @@ class Postgres:
     def _process(self, kind: type[Process], name: str, command: list[Any]) -> Process:
         command[0] = program(command[0], self.programs)
         process = kind(name, command, self.running.workdir, self.running.network.namespace(name.split("-")[0]), user=POSTGRES_USER)
+        process.environment["HOME"] = str(self.running.workdir)  # with TLS, libpq fails if it cannot look for a certificate there
         process.own_session = False
         return process
 

@@ -27,7 +27,7 @@ from collections.abc import Callable, Iterator
 import apps
 import bench
 import peer_systems
-from site_setup import Failed, Process, Result, Site, wait_until
+from site_setup import Failed, Result, Site, wait_until
 
 DRIVER = bench.BUILD / "perf/perf-tpcc"
 SOURCES = bench.ROOT / "perf/tpcc"
@@ -169,20 +169,12 @@ class Maroon(Database):
         return list(self.site.nodes_cpu_ns())
 
 
-class PostgresServers(peer_systems.Postgres):
-    def _process(self, kind: type[Process], name: str, command: list[object]) -> Process:
-        """With TLS, libpq looks for a client certificate in HOME, and fails if that is root's directory."""
-        process = super()._process(kind, name, command)
-        process.environment["HOME"] = str(self.running.workdir)
-        return process
-
-
 class Postgres(Database):
     ROWS = {"postgres": ("16 connections", 16)}
 
     def __init__(self, site: Site, scale: Scale) -> None:
         super().__init__(site, scale)
-        servers = PostgresServers(site, standbys=1, tls=site.tls, settings=POSTGRES_SETTINGS)
+        servers = peer_systems.Postgres(site, standbys=1, tls=site.tls, settings=POSTGRES_SETTINGS)
         self.primary = site.others[-2]
         security = f"sslmode=verify-ca sslrootcert={site.ca}" if site.secure else "sslmode=disable"
         connection = f"host={servers.address} port={peer_systems.POSTGRES_PORT} user={peer_systems.POSTGRES_USER} {security}"
