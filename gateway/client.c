@@ -223,7 +223,7 @@ static bool has_news(struct mrn_gateway *g, const struct gateway_guest *guest) {
  * has to look for itself. */
 static uint32_t look_out(struct mrn_gateway *g, const struct gateway_guest *guest) {
     uint32_t looks = 0;
-    uint64_t now_ns = g->now_us * 1000;
+    uint64_t now_ns = clock_read_ns(CLOCK_MONOTONIC);
     do
         now_ns = contention_yield(&g->contention, now_ns);
     while (++looks < LOOKS_PER_PASS && !guest && !net_look(g->net, 0) && !has_news(g, NULL));
@@ -323,6 +323,8 @@ static void *run(void *argument) {
         closing = g->closing;
         pthread_mutex_unlock(&g->mutex);
     }
+    g->blocks = false; /* sends the calls that were waiting for a batch */
+    (void)pass(g);
     leave(g);
     net_thread_leave();
     return NULL;

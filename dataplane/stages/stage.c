@@ -22,6 +22,7 @@
 #define TURN_NS 100000       /* of work, then others on this core have theirs */
 #define TURN_BLOCKING_NS 2000000
 #define BURST_BODIES 16 /* about a full packet, after which more usually follow */
+#define BURST_FULL_BODIES 256
 #define BURST_WAIT_US 150
 #define SLEEP_LEAST_US 20
 #define SLEEP_MAX_US (PASS_INTERVAL_NS / 1000)
@@ -195,7 +196,7 @@ static uint64_t pass(struct worker *w) {
     if (w->ingress)
         work += worked(w, WIRE_STAGE_INGRESS, stage_ingress_poll(w->ingress));
     if (w->blocks && w->ingress && w->ingress->stepped_count >= BURST_BODIES &&
-        !queue_count(&s->orders))
+        w->ingress->stepped_count < BURST_FULL_BODIES && !queue_count(&s->orders))
         work += worked(w, WIRE_STAGE_INGRESS, receive_burst(w));
     at = stage_part_end(STAGE_PART_INGRESS, at);
     if (runs(w, WIRE_STAGE_FETCH))
@@ -298,7 +299,7 @@ static void sleep_us(struct worker *w, uint64_t wait_us) {
  * neighbour on this core wait for it. */
 static void look_out(struct worker *w) {
     uint64_t free_us = may_sleep_us(w), until_ns = w->now_ns + free_us * 1000;
-    uint64_t now_ns = w->now_ns;
+    uint64_t now_ns = stage_clock_ns();
     for (uint32_t i = 0; i < LOOKS_PER_PASS; i++) {
         now_ns = contention_yield(&w->contention, now_ns);
         if (!free_us || net_look(w->stage->setup.net, w->number) || waited_for(w) ||

@@ -34,7 +34,7 @@ struct http1_connection {
     struct request *request;
     struct buffer input; /* received, and not yet consumed by the parser */
     size_t unsent_bytes; /* of response.body */
-    bool input_ended, owes_continue, probed, keeps_alive;
+    bool input_ended, owes_continue, probed, keeps_alive, pipelined;
     bool streaming;     /* the response's stream has not ended */
     uint64_t active_ms; /* when a request or response last made progress */
     struct http1_parser parser;
@@ -249,6 +249,7 @@ static enum next finish_response(struct http1_connection *c) {
         return NEXT_CLOSE;
     end_request(c);
     c->phase = PHASE_RECEIVING;
+    c->pipelined = c->input.length_bytes != 0;
     (void)connections_move(&c->connection, CONNECTIONS_IDLE);
     return NEXT_STEP;
 }
@@ -295,7 +296,12 @@ static enum next start_request(struct http1_connection *c) {
         connections_move(&c->connection, CONNECTIONS_SERVING) == CONNECTIONS_CROWDED;
     c->phase = PHASE_SERVING;
     (void)wait_for(c, READABLE);
-    return NEXT_STEP;
+    if (!c->pipelined)
+        return NEXT_STEP;
+    /* It starts in the next round, so that other connections get their turn. */
+    server_hold(c->request);
+    server_resume(c->request);
+    return NEXT_WAIT;
 }
 
 static enum next step(struct http1_connection *c) {
@@ -316,7 +322,7 @@ static bool must_linger(const struct http1_connection *c) {
     if (c->connection.ended || c->phase != PHASE_ANSWERING)
         return !c->connection.ended && !c->link.established;
     bool may_send_more = c->parser.error || c->parser.part != HTTP1_IN_NOTHING ||
-                         c->input.length_bytes || c->events & EPOLLET;
+                         c->input.length_bytes || recv(c->link.socket, &(char){0}, 1, MSG_PEEK) > 0;
     return may_send_more && !c->link.output_bytes;
 }
 

@@ -62,7 +62,7 @@ static void draw_times(struct sim_random *random, struct replica_config *c) {
     c->timeout_floor_ns = 5 * c->heartbeat_interval_ns;
     c->timeout_max_ns = 100 * SIM_MS;
     c->vector_interval_ns = 100000;
-    c->vector_idle_ns = 5 * SIM_MS;
+    c->vector_idle_ns = 20 * SIM_MS;
     c->fetch_delay_ns =
         sim_random_chance(random, 500000) ? 0 : sim_random_between(random, 100000, SIM_MS);
     c->idle_epoch_ns =
