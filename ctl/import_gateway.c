@@ -230,7 +230,10 @@ static bool finish(struct import_gateway *gateway, struct slot *slot, CURLcode r
     } else {
         snprintf(answer->message, sizeof answer->message, "%.200s: %s%s", target,
                  slot->error[0] ? slot->error : curl_easy_strerror(result),
-                 gateway->reached ? "" : "; --gateway takes the HTTP address of a gateway");
+                 result == CURLE_PEER_FAILED_VERIFICATION
+                     ? "; --ca-file names the certificate to trust"
+                 : gateway->reached ? ""
+                                    : "; --gateway takes the HTTP address of a gateway");
         again = gateway->reached || slot->attempts < gateway->target_count;
     }
     if (!again || clock_now_ms() - slot->started_ms > PATIENCE_MS)
