@@ -6,7 +6,7 @@
  * neighbor had real work. A thread that blocks does not yield, so at the end of each hold time it asks the kernel how long it has
  * waited for a core. The hold time doubles while the contention lasts, so a single burst of other work has only a short effect.
  *
- * Threads: one struct for each thread; it starts zeroed. Times are CLOCK_MONOTONIC. 
+ * Threads: one struct for each thread; it starts zeroed. Times are CLOCK_MONOTONIC.
  * Errors: without /proc/thread-self/schedstat, the thread polls again after each hold time. */
 #ifndef MAROON_CONTENTION_H
 #define MAROON_CONTENTION_H
