@@ -167,7 +167,7 @@ const char *rust_load_value(struct rust *rust, const struct schema_field *field,
     if (field->kind == SCHEMA_MESSAGE)
         return rust_format(rust, "maroon::Message::load(%s)", at);
     if (field->kind == SCHEMA_TEXT)
-        return rust_format(rust, "flat::text(%s, %u)", at, field->max_bytes);
+        return rust_format(rust, "flat::text::<%u>(%s)", field->max_bytes, at);
     if (field->kind == SCHEMA_BYTES)
         return rust_format(rust, "flat::bytes(%s, %s)", at, rust_at(rust, field->length_offset));
     if (field->kind == SCHEMA_ENUM)

@@ -40,6 +40,8 @@ mod spans {
         (at, at as usize as u64)
     }
 
+    pub use super::super::heap::allocate_text;
+
     pub unsafe fn share(bytes: &[u8]) -> u64 {
         bytes.as_ptr() as usize as u64
     }
@@ -187,6 +189,9 @@ pub unsafe fn put_duration(seconds: *mut u8, nanos: *mut u8, value: &Duration, f
 
 // ---- bounded strings, bytes and lists ----
 
+/// A string with a bound up to this size, as keys have, gets its bound as its capacity.
+const SHORT_TEXT_BYTES: usize = 64;
+
 /// The lowest bit set is in the word's first zero byte.
 #[inline(always)]
 fn zero_bytes(word: u64) -> u64 {
@@ -198,23 +203,26 @@ unsafe fn copy_of(at: *const u8, length: usize) -> Vec<u8> {
     std::slice::from_raw_parts(at, length).to_vec()
 }
 
+/// Returns the word's `zero_bytes`.
+#[inline(always)]
+unsafe fn copy_word(to: *mut u8, from: *const u8, offset: usize) -> u64 {
+    let word: u64 = number(from.add(offset));
+    put_number(to.add(offset), &word);
+    zero_bytes(word)
+}
+
 /// Copies a short text by words, which is faster than `memory.copy`, a call into the node. The result
 /// is not 0 if the text contains a zero.
 #[inline(always)]
 unsafe fn copy_text(to: *mut u8, from: *const u8, length: usize) -> u64 {
     let mut zeros = 0;
     if let Some(last) = length.checked_sub(8) {
-        let mut copy_word = |offset| {
-            let word: u64 = number(from.add(offset));
-            zeros |= zero_bytes(word);
-            put_number(to.add(offset), &word);
-        };
         let mut offset = 0;
         while offset < last {
-            copy_word(offset);
+            zeros |= copy_word(to, from, offset);
             offset = offset.wrapping_add(8);
         }
-        copy_word(last);
+        zeros |= copy_word(to, from, last);
     } else {
         for offset in 0..length {
             zeros |= u64::from(*from.add(offset) == 0);
@@ -225,8 +233,30 @@ unsafe fn copy_text(to: *mut u8, from: *const u8, length: usize) -> u64 {
 }
 
 /// The node has checked that the text is UTF-8 and ends with a zero.
+#[inline]
+pub unsafe fn text<const MAX_BYTES: usize>(at: *const u8) -> String {
+    if !(8..=SHORT_TEXT_BYTES).contains(&MAX_BYTES) {
+        return measured_text(at, MAX_BYTES);
+    }
+    let to = spans::allocate_text(MAX_BYTES);
+    String::from_raw_parts(to, copy_until_zero::<MAX_BYTES>(to, at), MAX_BYTES)
+}
+
+/// Copies and measures a text in one pass. Both sides have MAX_BYTES, which is at least 8.
+#[inline(always)]
+unsafe fn copy_until_zero<const MAX_BYTES: usize>(to: *mut u8, from: *const u8) -> usize {
+    for index in 0..(MAX_BYTES + 7) / 8 {
+        let offset = (index * 8).min(MAX_BYTES.wrapping_sub(8));
+        let zeros = copy_word(to, from, offset);
+        if zeros != 0 {
+            return offset.wrapping_add(zeros.trailing_zeros() as usize / 8);
+        }
+    }
+    MAX_BYTES
+}
+
 #[inline(never)]
-pub unsafe fn text(at: *const u8, max_bytes: usize) -> String {
+unsafe fn measured_text(at: *const u8, max_bytes: usize) -> String {
     let mut length = 0usize;
     while length.wrapping_add(8) <= max_bytes && zero_bytes(number(at.add(length))) == 0 {
         length = length.wrapping_add(8);
@@ -240,13 +270,39 @@ pub unsafe fn text(at: *const u8, max_bytes: usize) -> String {
     text
 }
 
+/// Copies and terminates a text. The result is as for `copy_text`.
 #[inline(never)]
+unsafe fn store_text(to: *mut u8, from: *const u8, length: usize) -> u64 {
+    *to.add(length) = 0;
+    copy_text(to, from, length)
+}
+
+/// The same without a loop, for 8 to SHORT_TEXT_BYTES.
+#[inline(always)]
+unsafe fn store_short_text(to: *mut u8, from: *const u8, length: usize) -> u64 {
+    *to.add(length) = 0;
+    let last = length.wrapping_sub(8);
+    let mut zeros = copy_word(to, from, last);
+    for index in 0..SHORT_TEXT_BYTES / 8 - 1 {
+        if index * 8 >= last {
+            break;
+        }
+        zeros |= copy_word(to, from, index * 8);
+    }
+    zeros
+}
+
+#[inline]
 pub unsafe fn put_text(at: *mut u8, value: &str, max_bytes: usize, field: &str) {
-    check_bytes(field, value.len(), max_bytes);
-    if copy_text(at, value.as_ptr(), value.len()) != 0 {
+    let zeros = if (8..=max_bytes.min(SHORT_TEXT_BYTES)).contains(&value.len()) {
+        store_short_text(at, value.as_ptr(), value.len())
+    } else {
+        check_bytes(field, value.len(), max_bytes);
+        store_text(at, value.as_ptr(), value.len())
+    };
+    if zeros != 0 {
         contains_zero(field);
     }
-    *at.add(value.len()) = 0;
 }
 
 pub unsafe fn bytes(at: *const u8, length: *const u8) -> Vec<u8> {

@@ -35,6 +35,8 @@ struct Heap {
     top: usize,
     /// Whether a block was listed since the last merge.
     unmerged: bool,
+    /// Whether a block was ever listed.
+    has_lists: bool,
     /// Whether free memory is kept zeroed. Only durable calls need that.
     zeroed: bool,
     lists: [*mut Header; LIST_COUNT],
@@ -44,6 +46,7 @@ static mut HEAP: Heap = Heap {
     arena: ptr::null_mut(),
     top: 0,
     unmerged: false,
+    has_lists: false,
     zeroed: false,
     lists: [ptr::null_mut(); LIST_COUNT],
 };
@@ -110,6 +113,7 @@ unsafe fn give_back(block: *mut u8, bytes: usize) {
         return;
     }
     HEAP.unmerged = true;
+    HEAP.has_lists = true;
     let header = block.cast::<Header>();
     let link = if bytes <= SMALL_MAX_BYTES {
         list(bytes / GRANULE_BYTES)
@@ -236,6 +240,22 @@ unsafe fn merge_and_take(bytes: usize) -> *mut u8 {
         exhausted(bytes);
     }
     block
+}
+
+/// Allocates the buffer of a `String`, without the calls that lead to the global allocator.
+#[inline(always)]
+pub unsafe fn allocate_text(capacity_bytes: usize) -> *mut u8 {
+    let (bytes, start) = (round_up(capacity_bytes), HEAP.top);
+    if HEAP.has_lists || start > ARENA_BYTES - bytes {
+        return allocate_from_lists(bytes);
+    }
+    HEAP.top = start.wrapping_add(bytes);
+    address(start)
+}
+
+#[inline(never)]
+unsafe fn allocate_from_lists(bytes: usize) -> *mut u8 {
+    allocate(bytes)
 }
 
 #[inline(always)]

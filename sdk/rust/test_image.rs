@@ -53,3 +53,7 @@ pub fn decode<M: Message>(text: &str) -> M {
     IMAGE.with(|image| image.replace(vec![(0, bytes)]));
     unsafe { M::load(resolve(0, M::BYTES)) }
 }
+
+pub unsafe fn allocate_text(capacity_bytes: usize) -> *mut u8 {
+    std::mem::ManuallyDrop::new(Vec::with_capacity(capacity_bytes)).as_mut_ptr()
+}

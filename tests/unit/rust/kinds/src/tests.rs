@@ -130,6 +130,17 @@ fn a_timestamp_beyond_its_years_names_the_field() {
 }
 
 #[test]
+fn a_bounded_text_may_have_every_length() {
+    let app = &mut Sandbox::new();
+    for length in 0..=20 {
+        let text = "abcdefghijklmnopqrst"[..length].into();
+        let bounded = Some(Bounded { text, ..Default::default() });
+        let request = Everything { bounded, ..Default::default() };
+        assert_eq!(app.call(values::ECHO, &request), Ok(request));
+    }
+}
+
+#[test]
 fn a_value_beyond_its_bound_names_the_field() {
     let app = &mut Sandbox::new();
     for (name, message) in [
