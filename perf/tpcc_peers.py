@@ -27,7 +27,8 @@ from collections.abc import Callable, Iterator
 import apps
 import bench
 import peer_systems
-from site_setup import Failed, Result, Site, wait_until
+from site_setup import Failed, Result, Site
+from lib.process import wait_until  # site_setup has put the test library on the path
 
 DRIVER = bench.BUILD / "perf/perf-tpcc"
 SOURCES = bench.ROOT / "perf/tpcc"
