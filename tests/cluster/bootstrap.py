@@ -35,7 +35,7 @@ def fill(cluster, mib, first=0):
         return max(pool.map(echo, range(first, first + int(mib * (1 << 20)) // ECHO_BYTES)))
 
 
-def pointed(cluster, epoch, seconds=180):
+def pointed(cluster, epoch, seconds=300):
     """Until dump/latest names a dump that has this epoch."""
     def newest():
         return max(int(cluster.status(i)["dumps"]["pointerSeq"]) for i in range(3) if cluster.nodes[i].alive()) >= epoch

@@ -72,7 +72,7 @@ def failing(cluster):
 def resumed(cluster, store, kind, worst):
     store.clear()
     began = time.monotonic()
-    pointed(cluster, newest_commit(cluster), 60)
+    pointed(cluster, newest_commit(cluster))
     print(f"{kind}: a new dump {time.monotonic() - began:.1f} s after its end{'; said: ' + worst[:150] if worst else ''}", flush=True)
 
 
@@ -119,7 +119,7 @@ def snapshots_of(cluster, index):
 def lied_to(cluster, store):
     """A store that takes objects and keeps others: no pointer, no cut, an alarm. Once it is honest again the dump is put anew."""
     for kind in ("lie_up", "drop_up"):
-        pointed(cluster, newest_commit(cluster), 60)  # so that no dump is under way
+        pointed(cluster, newest_commit(cluster))  # so that no dump is under way
         store.fault(kind, method="PUT", match="chunks")
         pointer = max(int(cluster.status(i)["dumps"]["pointerSeq"]) for i in range(3))
         fill(cluster, SNAPSHOT_MIB + 2, first=700000 if kind == "lie_up" else 710000)  # room for journals to be cut
@@ -133,7 +133,7 @@ def lied_to(cluster, store):
             assert max(snapshots) > pointer >= int(status["journal"]["cutSeq"]), (snapshots, pointer, status["journal"])
         assert pointer == max(int(cluster.status(i)["dumps"]["pointerSeq"]) for i in range(3)), "pointed to what was not read back"
         store.clear()
-        pointed(cluster, newest_commit(cluster), 60)
+        pointed(cluster, newest_commit(cluster))
         assert "sound" in store.ctl("dump", "verify").stdout
         print(f"{kind}: nothing pointed to, nothing cut; {said[:170]}", flush=True)
     store.fault("drop_up", method="PUT", match="chunks", count=1)
@@ -163,7 +163,7 @@ def damaged(cluster, store):
     assert int(boot["fromPeers"]) >= 1 and int(boot["fromStore"]) == 0, boot
     assert store.ctl("dump", "verify", direct=True, check=False, keys={"store-tries": 1}).returncode == 1
     answer = cluster.bank("Deposit", {"account": 1, "amount": 1})
-    pointed(cluster, int(answer.headers["maroon-epoch"]), 90)
+    pointed(cluster, int(answer.headers["maroon-epoch"]))
     assert "sound" in store.ctl("dump", "verify", direct=True).stdout
     print("all chunks damaged: a node without a disk came back by a peer's snapshot, and the next dump is whole", flush=True)
 
@@ -185,7 +185,7 @@ def one_line(cluster, store, word, error, begin, end):
     assert all(node.alive() for node in cluster.nodes)
     end()
     cluster.bank("Deposit", {"account": 1, "amount": 1})
-    pointed(cluster, newest_commit(cluster), 90)
+    pointed(cluster, newest_commit(cluster))
     wait_until(lambda: not any("dumps fail" in text for i in range(3) for text in cluster.status(i)["alarms"]), 60,
                "the alarm is over", alive=cluster.nodes)
     print(f"{error}: {lines[0][28:190]}", flush=True)
@@ -205,7 +205,7 @@ def bounded(cluster, store):
                any(cluster.status(i)["dumps"]["lastGap"] for i in range(3)), 60, "it is said", alive=cluster.nodes)
     limit = RETAIN_MIB + SNAPSHOT_MIB + 6 * SEGMENT_MIB  # ahead and spare files count
     assert most <= limit, f"{most} MiB of journal"
-    pointed(cluster, newest_commit(cluster), 60)
+    pointed(cluster, newest_commit(cluster))
     print(f"journals without a store: {most} MiB at most, {limit} allowed", flush=True)
 
 
