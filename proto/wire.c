@@ -4,6 +4,7 @@
 
 #include "proto/caller.h"
 #include "proto/retired.h"
+#include "proto/wire_directory.h"
 #include "proto/wire_security.h"
 
 /* ---- what each kind's payload must look like ---- */
@@ -166,9 +167,34 @@ static enum wire_drop check_range_close(const struct wire_frame *frame) {
     return allowed(g->owner && g->range < WIRE_RANGE_COUNT && g->end <= WIRE_RANGE_OFFSETS);
 }
 
+/* The optional record after the fixed part of a frame. */
+static enum wire_drop check_record(const struct wire_frame *frame, size_t fixed_bytes) {
+    if (frame->length_bytes == fixed_bytes)
+        return WIRE_DROP_NONE;
+    if (frame->length_bytes != fixed_bytes + sizeof(struct wire_members))
+        return WIRE_DROP_FRAME_LENGTH;
+    return allowed(wire_members_valid((const void *)(frame->payload + fixed_bytes)));
+}
+
+static enum wire_drop check_promise(const struct wire_frame *frame) {
+    return check_record(frame, sizeof(struct wire_promise));
+}
+
 static enum wire_drop check_recovered(const struct wire_frame *frame) {
     const struct wire_recovered *g = (const void *)frame->payload;
-    return allowed(g->promised_index < WIRE_NODES_MAX || g->promised_index == 255);
+    if (g->promised_index >= WIRE_NODES_MAX && g->promised_index != 255)
+        return WIRE_DROP_FRAME_VALUE;
+    return check_record(frame, sizeof *g);
+}
+
+static enum wire_drop check_directory(const struct wire_frame *frame) {
+    const struct wire_directory *directory = (const void *)frame->payload;
+    struct wire_members members = directory->members;
+    members.generation |= 1; /* genesis has none */
+    int zones = 1;
+    for (int i = 0; i < WIRE_NODES_MAX; i++)
+        zones &= directory->nodes[i].zone[WIRE_ZONE_BYTES - 1] == 0;
+    return allowed(zones && wire_members_valid(&members));
 }
 
 static enum wire_drop check_handshake(const struct wire_frame *frame) {
@@ -205,7 +231,7 @@ static const struct shape shapes[] = {
     [WIRE_GONE] = {EXACT(wire_gone), NULL},
     [WIRE_NOT_YET] = {EXACT(wire_not_yet), NULL},
     [WIRE_PREPARE] = {EXACT(wire_prepare), NULL},
-    [WIRE_PROMISE] = {EXACT(wire_promise), NULL},
+    [WIRE_PROMISE] = {sizeof(struct wire_promise), sizeof(struct wire_members), check_promise},
     [WIRE_PROPOSE] = {sizeof(struct wire_propose), WIRE_EPOCH_MAX_BYTES, check_propose},
     [WIRE_ACK] = {EXACT(wire_ack), NULL},
     [WIRE_HEARTBEAT] = {EXACT(wire_heartbeat), NULL},
@@ -214,7 +240,8 @@ static const struct shape shapes[] = {
     [WIRE_EPOCH_GONE] = {EXACT(wire_epoch_gone), NULL},
     [WIRE_HANDOVER] = {EXACT(wire_handover), NULL},
     [WIRE_RECOVER] = {EXACT(wire_recover), NULL},
-    [WIRE_RECOVERED] = {EXACT(wire_recovered), check_recovered},
+    [WIRE_RECOVERED] = {sizeof(struct wire_recovered), sizeof(struct wire_members),
+                        check_recovered},
     [WIRE_RESULT] = {sizeof(struct wire_result), WIRE_PACKET_MAX_BYTES, check_result},
     [WIRE_SEALED] = {EXACT(wire_sealed), check_sealed},
     [WIRE_NOT_OWNER] = {EXACT(wire_not_owner), check_not_owner},
@@ -235,6 +262,7 @@ static const struct shape shapes[] = {
     [WIRE_HANDSHAKE] = {sizeof(struct wire_handshake), WIRE_HANDSHAKE_PIECE_BYTES, check_handshake},
     [WIRE_TRUST] = {EXACT(wire_trust), check_trust},
     [WIRE_REVOKED] = {sizeof(struct wire_revoked), WIRE_REVOKED_NAMES_MAX_BYTES, check_revoked},
+    [WIRE_DIRECTORY] = {EXACT(wire_directory), check_directory},
 };
 #define SHAPE_COUNT (sizeof shapes / sizeof shapes[0])
 

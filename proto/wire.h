@@ -239,8 +239,8 @@ struct wire_prepare {
 
 /* promised_term names the higher or taken term; nothing else counts */
 #define WIRE_PROMISE_REFUSED 1
-struct wire_promise {
-    uint64_t term; /* of the PREPARE answered */
+struct wire_promise { /* then the record that applies at last_seq, if any (wire_members.h) */
+    uint64_t term;    /* of the PREPARE answered */
     uint64_t token;
     uint64_t promised_term;
     uint64_t last_term, last_seq; /* last epoch the sender could acknowledge */
@@ -296,7 +296,7 @@ struct wire_recover {
 };
 
 #define WIRE_RECOVERED_LEADS 1
-struct wire_recovered {
+struct wire_recovered { /* then the record that applies at last_seq, if any (wire_members.h) */
     uint64_t asker_incarnation;
     uint64_t nonce;
     uint64_t promised_term;
@@ -429,7 +429,10 @@ struct wire_ping {
 struct wire_pong {
     uint64_t nonce;
     uint64_t sent_ns;
-    uint64_t process_token;           /* session 0: this, the cluster and what is echoed */
+    union {
+        uint64_t process_token; /* session 0: this, the cluster and what is echoed */
+        uint64_t members_id;    /* otherwise: wire_members_id of the membership at last_seq */
+    };
     uint64_t term;                    /* promised */
     uint64_t last_term, last_seq;     /* last epoch the sender could acknowledge */
     char cluster[WIRE_CLUSTER_BYTES]; /* session 0: as in HELLO */
@@ -483,7 +486,8 @@ enum wire_control_kind {
     WIRE_CONTROL_SEAL = 2,
     WIRE_CONTROL_LEVEL = 3,   /* alone in an epoch without bodies, the first of the new level */
     WIRE_CONTROL_SETTING = 4, /* alone, too: wire_settings.h; from FEATURE_SETTINGS on */
-    WIRE_CONTROL_ORDER = 5    /* alone, too, and followed by `value` bytes: wire_orders.h */
+    WIRE_CONTROL_ORDER = 5,   /* alone, too, and followed by `value` bytes: wire_orders.h */
+    WIRE_CONTROL_MEMBERS = 6  /* the same, with the bytes of a record: wire_members.h */
 };
 
 /* In a SEAL's value, beside the end, from FEATURE_PERMANENT_SEAL on: nobody can ask for this range
@@ -691,9 +695,11 @@ static inline const uint8_t *wire_epoch_order(const void *epoch, uint32_t *ret_l
 /* Length in bytes of a whole epoch, by its head and its control. */
 static inline uint32_t wire_epoch_length(const void *epoch) {
     const struct wire_epoch_head *head = (const struct wire_epoch_head *)epoch;
-    uint32_t order_bytes;
-    (void)wire_epoch_order(epoch, &order_bytes);
-    return wire_epoch_bytes(head->control_count, head->interval_count) + order_bytes;
+    const struct wire_control *control = wire_epoch_of_cluster(epoch);
+    bool has_bytes =
+        control && (control->kind == WIRE_CONTROL_ORDER || control->kind == WIRE_CONTROL_MEMBERS);
+    return wire_epoch_bytes(head->control_count, head->interval_count) +
+           (has_bytes ? (uint32_t)control->value : 0);
 }
 
 /* The level that this epoch begins; 0: it does not. */

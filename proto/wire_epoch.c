@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "proto/wire.h"
+#include "proto/wire_members.h"
 #include "proto/wire_orders.h"
 #include "proto/wire_settings.h"
 
@@ -13,6 +14,10 @@ static int of_cluster_allowed(const struct wire_epoch_head *head,
         return level_has(wire_level_newest, FEATURE_DEPLOYMENTS) &&
                control->value <= WIRE_ORDER_MAX_BYTES &&
                wire_order_allowed(control + 1, control->value);
+    if (control->kind == WIRE_CONTROL_MEMBERS)
+        return level_has(wire_level_newest, FEATURE_MEMBERSHIP) &&
+               control->value == sizeof(struct wire_members) &&
+               wire_members_valid((const struct wire_members *)(control + 1));
     if (control->kind == WIRE_CONTROL_LEVEL)
         return control->value > WIRE_LEVEL_FIRST && control->value <= wire_level_newest;
     return control->kind == WIRE_CONTROL_SETTING &&

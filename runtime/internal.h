@@ -28,6 +28,7 @@
 #define CONFIG_TABLES_MAX 128     /* of the config's applications */
 #define REGION_GROWTH_OFFSET 2048 /* of struct growth, in page 0 */
 #define REGION_DEPLOYED_OFFSET 3072 /* of struct deployed_head, in page 0 */
+#define REGION_MEMBERS_OFFSET 3840  /* of struct wire_members, in page 0 */
 #define SNAPSHOT_BUFFER_BYTES (64 * (STATE_PAGE_BYTES + 8))
 #define RESULT_CHUNK_BYTES 1024
 #define RESULT_CHUNK_ROOM (RESULT_CHUNK_BYTES - sizeof(uint32_t)) /* after the link */
@@ -299,6 +300,8 @@ bool runtime_retired_insert(struct runtime *runtime, const struct retired *recor
 bool runtime_retired_forget(struct runtime *runtime, uint64_t range);
 /* Whether every record ends within its range. */
 const char *runtime_retired_check(const struct runtime *runtime);
+/* Executes a MEMBERS record. INVALID below FEATURE_MEMBERSHIP. */
+int runtime_members_store(struct runtime *runtime, const struct wire_members *record);
 int runtime_range_control(struct runtime *runtime, const struct wire_control *control);
 
 static inline uint32_t runtime_level_of(const struct region_header *header) {

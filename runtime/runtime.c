@@ -221,6 +221,9 @@ const char *runtime_check_by(const struct runtime *runtime, const struct runtime
         memcmp(&header->origin, &runtime->config.origin_hash, sizeof header->origin) != 0 ||
         header->configuration_id != runtime->config.configuration_id)
         return "header: of another layout, identity or configuration";
+    struct wire_members members = runtime_members(runtime);
+    if (members.generation != 0 && !wire_members_valid(&members))
+        return "members: the record is malformed";
     const struct table *fixed[] = {&runtime->ranges, &runtime->retired, &runtime->keys};
     for (uint32_t i = 0; i < 3; i++) {
         const char *broken = runtime_table_check(fixed[i], crew);

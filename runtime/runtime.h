@@ -62,7 +62,7 @@
 #include <maroon/application.h>
 #include <maroon/error.h>
 
-#include "proto/wire.h"
+#include "proto/wire_members.h"
 #include "proto/wire_settings.h"
 #include "runtime/deployed.h"
 #include "runtime/state/crew.h"
@@ -161,6 +161,7 @@ struct runtime_epoch {
     uint32_t body_count;
     const void *order; /* of a control of kind ORDER: its bytes (proto/wire_orders.h); NULL: none */
     uint32_t order_bytes;
+    const struct wire_members *members; /* of a control of kind MEMBERS; NULL: none */
 };
 
 /* Head and controls from an epoch's canonical bytes; bodies are left empty. */
@@ -173,6 +174,7 @@ static inline struct runtime_epoch runtime_epoch_of(const void *epoch, struct wi
                                    .controls = wire_epoch_controls(epoch),
                                    .control_count = head->control_count};
     result.order = wire_epoch_order(epoch, &result.order_bytes);
+    result.members = wire_epoch_members(epoch);
     return result;
 }
 
@@ -328,6 +330,10 @@ bool runtime_range_find(const struct runtime *runtime, uint64_t range,
 
 /* Ranges below it that are not found are over. */
 uint64_t runtime_ranges_over(const struct runtime *runtime);
+
+/* The last MEMBERS record executed, which may be of the cluster that this one was restored from.
+ * Generation 0: none. */
+struct wire_members runtime_members(const struct runtime *runtime);
 
 /* Calls back for every entry of the applications' tables, table by table. */
 typedef void (*runtime_entry_callback)(void *user, const struct mrn_application *application,

@@ -518,8 +518,9 @@ static int execute_controls(struct execution *execution) {
     for (uint32_t i = 0; i < epoch->control_count; i++) {
         struct wire_control control;
         memcpy(&control, &epoch->controls[i], sizeof control);
-        int error = control.kind == WIRE_CONTROL_ORDER
-                        ? execute_order(execution)
+        int error = control.kind == WIRE_CONTROL_ORDER ? execute_order(execution)
+                    : control.kind == WIRE_CONTROL_MEMBERS
+                        ? runtime_members_store(execution->runtime, epoch->members)
                         : runtime_range_control(execution->runtime, &control);
         if (error != 0)
             return error;

@@ -5,7 +5,7 @@
 #define READ_BYTES_PER_FUEL 8
 
 static_assert(REGION_DEPLOYED_OFFSET + sizeof(struct deployed_head) <= ROW_BLOBS_HEAD_OFFSET &&
-                  ROW_BLOBS_HEAD_OFFSET + sizeof(struct row_blobs_head) <= STATE_PAGE_BYTES,
+                  ROW_BLOBS_HEAD_OFFSET + sizeof(struct row_blobs_head) <= REGION_MEMBERS_OFFSET,
               "the heads share page 0");
 
 /* ---- reading ---- */
