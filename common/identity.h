@@ -28,7 +28,9 @@ struct control_identity {
     uint64_t incarnation;          /* of our store */
     uint64_t process_token;        /* drawn for this process */
     bool in_genesis;               /* our incarnation is listed: nothing to forget */
-    uint8_t node_index, node_count, quorum;
+    bool grown; /* etcd has a `members` key, or the registration of another node */
+    uint8_t node_index;
+    uint8_t node_count, quorum;   /* of genesis; the log has the current membership */
     uint8_t ring[WIRE_NODES_MAX]; /* node index at each place of the ring */
     struct control_member members[WIRE_NODES_MAX];
 };

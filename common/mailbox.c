@@ -171,32 +171,59 @@ enum { FACTS_WORDS = sizeof(struct mailbox_facts) / sizeof(uint64_t) };
 /* Words of `facts` on the page, reached as atomics; may_alias since they hold other types. */
 typedef uint64_t __attribute__((may_alias)) facts_word;
 
-void mailbox_facts_write(struct mailbox_status *status, const struct mailbox_facts *facts) {
-    facts_word *to = (facts_word *)&status->facts;
-    const facts_word *from = (const facts_word *)facts;
-    uint32_t sequence = atomic_load_explicit(&status->facts_sequence, memory_order_relaxed);
+static void locked_write(_Atomic uint32_t *lock, void *page, const void *value, size_t words) {
+    facts_word *to = page;
+    const facts_word *from = value;
+    uint32_t sequence = atomic_load_explicit(lock, memory_order_relaxed);
     assert((sequence & 1) == 0); /* one writer */
-    atomic_store_explicit(&status->facts_sequence, sequence + 1, memory_order_relaxed);
+    atomic_store_explicit(lock, sequence + 1, memory_order_relaxed);
     atomic_thread_fence(memory_order_release); /* E3 */
-    for (int i = 0; i < FACTS_WORDS; i++)
+    for (size_t i = 0; i < words; i++)
         __atomic_store_n(&to[i], from[i], __ATOMIC_RELAXED);
-    atomic_store_explicit(&status->facts_sequence, sequence + 2, memory_order_release); /* E4 */
+    atomic_store_explicit(lock, sequence + 2, memory_order_release); /* E4 */
+}
+
+static uint32_t locked_read(const _Atomic uint32_t *lock, const void *page, void *ret_value,
+                            size_t words) {
+    const facts_word *from = page;
+    facts_word *to = ret_value;
+    for (;;) {
+        uint32_t before = atomic_load_explicit(lock, memory_order_acquire); /* E4 */
+        if (before & 1)
+            continue;
+        for (size_t i = 0; i < words; i++)
+            to[i] = __atomic_load_n(&from[i], __ATOMIC_RELAXED);
+        atomic_thread_fence(memory_order_acquire); /* E3 */
+        if (atomic_load_explicit(lock, memory_order_relaxed) == before)
+            return before;
+    }
+}
+
+void mailbox_facts_write(struct mailbox_status *status, const struct mailbox_facts *facts) {
+    locked_write(&status->facts_sequence, &status->facts, facts, FACTS_WORDS);
 }
 
 void mailbox_facts_read(const struct mailbox_status *status, struct mailbox_facts *ret_facts) {
-    const facts_word *from = (const facts_word *)&status->facts;
-    facts_word *to = (facts_word *)ret_facts;
-    for (;;) {
-        uint32_t before =
-            atomic_load_explicit(&status->facts_sequence, memory_order_acquire); /* E4 */
-        if (before & 1)
-            continue;
-        for (int i = 0; i < FACTS_WORDS; i++)
-            to[i] = __atomic_load_n(&from[i], __ATOMIC_RELAXED);
-        atomic_thread_fence(memory_order_acquire); /* E3 */
-        if (atomic_load_explicit(&status->facts_sequence, memory_order_relaxed) == before)
-            return;
-    }
+    (void)locked_read(&status->facts_sequence, &status->facts, ret_facts, FACTS_WORDS);
+}
+
+/* The entries are packed, so the caller's array may be unaligned. */
+#define DIRECTORY_WORDS (WIRE_NODES_MAX * sizeof(struct wire_directory_node) / sizeof(uint64_t))
+
+void mailbox_directory_write(struct mailbox_status *status,
+                             const struct wire_directory_node nodes[WIRE_NODES_MAX]) {
+    uint64_t words[DIRECTORY_WORDS];
+    memcpy(words, nodes, sizeof words);
+    locked_write(&status->directory_sequence, status->directory, words, DIRECTORY_WORDS);
+}
+
+uint32_t mailbox_directory_read(const struct mailbox_status *status,
+                                struct wire_directory_node ret_nodes[WIRE_NODES_MAX]) {
+    uint64_t words[DIRECTORY_WORDS];
+    uint32_t sequence =
+        locked_read(&status->directory_sequence, status->directory, words, DIRECTORY_WORDS);
+    memcpy(ret_nodes, words, sizeof words);
+    return sequence;
 }
 
 uint64_t mailbox_executing_seq(const struct mailbox_status *status) {

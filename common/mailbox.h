@@ -22,7 +22,7 @@
 
 #include "common/codes.h"
 #include "common/question.h"
-#include "proto/wire.h"
+#include "proto/wire_directory.h"
 #include "proto/wire_settings.h"
 
 #define MAILBOX_NODE_NONE 255
@@ -73,6 +73,10 @@ enum mailbox_up_kind {
     /* IP packets of `seq` bytes reach `peer`, and none of `end`, the longest that our interface
      * takes; again when both are equal */
     MAILBOX_UP_PATH,
+    /* the response to DOWN_MEMBERS with this `nonce`: `verdict`, about the nodes in the mask `peer` */
+    MAILBOX_UP_MEMBERS_VERDICT,
+    /* the facts have another committed membership, or this node has become the leader */
+    MAILBOX_UP_MEMBERS,
     /* fail-stop: `text` says why; the process ends after logging it */
     MAILBOX_UP_FAILED
 };
@@ -103,6 +107,7 @@ struct mailbox_up {
     bool immediately; /* CAMPAIGN: hand-over */
     bool for_good;    /* RANGE_SEALED: nobody gets the range again */
     struct mailbox_takeover takeover;
+    enum wire_members_verdict verdict;
     enum wire_drop drop;         /* REFUSED */
     uint64_t ours, theirs;       /* REFUSED */
     char text[MAILBOX_PATH_MAX]; /* path or reason */
@@ -128,8 +133,12 @@ enum mailbox_down_kind {
     MAILBOX_DOWN_LEARN,
     /* load the snapshot at `path` */
     MAILBOX_DOWN_SNAPSHOT_RESTORE,
-    /* operator: move leadership away */
+    /* operator: move leadership to one of `nodes`, or to any voter if that is 0 */
     MAILBOX_DOWN_HANDOVER,
+    /* operator: apply `change`; UP_MEMBERS_VERDICT responds with the same `nonce` */
+    MAILBOX_DOWN_MEMBERS,
+    /* `nodes` are in the zone that should lead; 0: there is no preference */
+    MAILBOX_DOWN_PREFERRED,
     /* fill mailbox_epoch with the newest executed epoch */
     MAILBOX_DOWN_EPOCH_WANTED,
     /* programs that do not know the level `revision` are shut out */
@@ -167,6 +176,8 @@ struct mailbox_down {
     uint64_t etcd_latency_us;              /* ETCD_LATENCY */
     uint64_t incarnations[WIRE_NODES_MAX]; /* INCARNATIONS: newest per index, 0: none registered */
     uint64_t genesis[WIRE_NODES_MAX];      /* INCARNATIONS: listed in genesis per index, 0: none */
+    uint8_t nodes; /* a bit each. HANDOVER, PREFERRED; INCARNATIONS: these are marked as removed */
+    struct wire_members_change change; /* MEMBERS */
     char text[MAILBOX_PATH_MAX];
 };
 
@@ -258,7 +269,12 @@ enum mailbox_node_role {
 
 struct mailbox_facts {
     enum mailbox_node_role role;
-    uint8_t node_index, node_count, quorum, leader; /* leader: index or MAILBOX_NODE_NONE */
+    uint8_t node_index, leader; /* leader: index or MAILBOX_NODE_NONE */
+    uint8_t node_count, quorum; /* the number of members and the quorum, in `members` */
+    struct wire_members members, committed_members; /* at last_seq, at commit_seq */
+    uint8_t peers;      /* bit per node: members and registered nodes, except this one */
+    uint8_t amnesiacs;  /* bit per peer that has not recovered */
+    uint8_t responsive; /* leader only; bit per node that is acknowledging its epochs */
     uint8_t ring_position;
     uint64_t incarnation, term, commit_seq, exec_seq, last_seq, acknowledged_seq;
     uint64_t leader_revision;
@@ -276,7 +292,8 @@ struct mailbox_facts {
     uint8_t differing;                         /* bit per node whose results differ from ours */
     uint64_t peer_incarnation[WIRE_NODES_MAX]; /* newest that the replica has heard of */
     uint64_t peer_rtt_ns[WIRE_NODES_MAX];
-    uint64_t peer_commit_seq[WIRE_NODES_MAX];
+    uint64_t peer_commit_seq[WIRE_NODES_MAX], peer_exec_seq[WIRE_NODES_MAX];
+    uint64_t peer_lag_ns[WIRE_NODES_MAX];     /* leader only: of execution; UINT64_MAX: unknown */
     uint64_t peer_silence_us[WIRE_NODES_MAX]; /* since its last frame; UINT64_MAX: never heard */
     uint32_t peer_path_bytes[WIRE_NODES_MAX]; /* IP packets so long reach it; 0: not known */
     uint32_t range_count, ranges_retired;
@@ -299,9 +316,10 @@ struct mailbox_histogram {
 #define MAILBOX_QUEUES_MAX 4
 /* A gateway that this node hears. */
 struct mailbox_gateway {
-    _Atomic uint64_t heard_ns; /* CLOCK_MONOTONIC; 0: never */
-    _Atomic uint64_t address;  /* IPv4, 16 bits of port */
-    _Atomic uint64_t limits;   /* as wire_limits, transaction_bytes above; 0: it does not say */
+    _Atomic uint64_t heard_ns;    /* CLOCK_MONOTONIC; 0: never */
+    _Atomic uint64_t address;     /* IPv4, 16 bits of port */
+    _Atomic uint64_t limits;      /* as wire_limits, transaction_bytes above; 0: it does not say */
+    _Atomic bool follows_members; /* WIRE_HELLO_FOLLOWS_MEMBERS */
 };
 #define MAILBOX_GATEWAYS_MAX 16384 /* by the number that its ingress has for it */
 
@@ -376,6 +394,8 @@ struct mailbox_status {
     struct mailbox_histogram epoch_latency, leader_gap, takeover_gap, log_sync;
     _Atomic uint32_t facts_sequence; /* odd while facts are written */
     struct mailbox_facts facts;
+    _Atomic uint32_t directory_sequence; /* written by the control plane, like the next */
+    _Alignas(uint64_t) struct wire_directory_node directory[WIRE_NODES_MAX];
 };
 
 /* The page of this mailbox. */
@@ -384,6 +404,12 @@ struct mailbox_status *mailbox_status(struct mailbox *mailbox);
 void mailbox_facts_write(struct mailbox_status *status, const struct mailbox_facts *facts);
 /* Control plane: a consistent copy. */
 void mailbox_facts_read(const struct mailbox_status *status, struct mailbox_facts *ret_facts);
+/* Control plane: publishes the registered nodes. */
+void mailbox_directory_write(struct mailbox_status *status,
+                             const struct wire_directory_node nodes[WIRE_NODES_MAX]);
+/* Any thread: a consistent copy. Returns its directory_sequence, which changes with each write. */
+uint32_t mailbox_directory_read(const struct mailbox_status *status,
+                                struct wire_directory_node ret_nodes[WIRE_NODES_MAX]);
 /* Control plane: the newest epoch for which this node may have sent results. The facts lag by 10 ms
  * or more, so use this for anything that must include an acknowledged write. */
 uint64_t mailbox_executing_seq(const struct mailbox_status *status);

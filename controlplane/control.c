@@ -18,6 +18,7 @@
 #include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_access.h"
 #include "controlplane/arbiter/arbiter.h"
+#include "controlplane/arbiter/arbiter_import.h"
 #include "controlplane/arbiter/nodes_differ.h"
 #include "controlplane/arbiter/publisher.h"
 #include "controlplane/catchup/snapshot.h"
@@ -105,6 +106,7 @@ static bool is_repeated(enum mailbox_down_kind kind) {
     case MAILBOX_DOWN_RANGE_EXPIRED:
     case MAILBOX_DOWN_LEVEL:
     case MAILBOX_DOWN_SETTING:
+    case MAILBOX_DOWN_MEMBERS:
     case MAILBOX_DOWN_ETCD_LATENCY: return true;
     case MAILBOX_DOWN_LEADER_KEY:
     case MAILBOX_DOWN_CAMPAIGN_RESULT:
@@ -115,6 +117,7 @@ static bool is_repeated(enum mailbox_down_kind kind) {
     case MAILBOX_DOWN_LEARN:
     case MAILBOX_DOWN_SNAPSHOT_RESTORE:
     case MAILBOX_DOWN_HANDOVER:
+    case MAILBOX_DOWN_PREFERRED:
     case MAILBOX_DOWN_STOP: return false;
     }
     return false;
@@ -301,6 +304,8 @@ static void handle_up(struct control *control, const struct mailbox_up *message)
     case MAILBOX_UP_TAKEOVER: control_log_takeover(&message->takeover); return;
     case MAILBOX_UP_EPOCH: publisher_epoch(&control->publisher); return;
     case MAILBOX_UP_REFUSED: control_log_refused(&control->config, message); return;
+    case MAILBOX_UP_MEMBERS_VERDICT:
+    case MAILBOX_UP_MEMBERS: return;
     case MAILBOX_UP_FAILED: fail(control, message->error, message->text); return;
     }
     assert(!"a kind of message that does not exist");
@@ -379,6 +384,9 @@ static int start_arbiter(void *context) {
         .http = control->http,
         .sink = &control->sink,
     };
+    int error = arbiter_import(&setup);
+    if (error)
+        return error;
     switch (control->config.arbiter) {
     case CONTROL_ARBITER_EMBEDDED: control->arbiter = arbiter_embedded_open(&setup); break;
     case CONTROL_ARBITER_ETCD: control->arbiter = arbiter_etcd_open(&setup); break;
@@ -388,7 +396,7 @@ static int start_arbiter(void *context) {
                       "what=\"etcd_endpoints: http://host:port, several with commas\"");
         return MRN_ERR_INVALID;
     }
-    int error = wait_ready(control);
+    error = wait_ready(control);
     if (error)
         arbiter_destroy(control->arbiter);
     return error;

@@ -81,6 +81,7 @@ struct control_config {
     bool admin_plain_metrics;  /* in `required` mode, plain HTTP may read /metrics */
 
     enum control_arbiter arbiter;
+    bool arbiter_import;      /* move the embedded arbiter's data to etcd first */
     struct etcd_config etcd;  /* its strings stay the caller's, as those of `store`; endpoints NULL
                                  or "": not set */
     uint32_t lease_ttl_s;     /* of the leader key; 2..3600, default 5 when 0 */

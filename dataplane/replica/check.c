@@ -33,7 +33,7 @@ static const char *check_log(struct replica *r) {
         return "I9 level";
     if (r->role == REPLICA_ROLE_LEADER && r->of_cluster_seq > r->commit_seq &&
         r->last_seq > r->of_cluster_seq && r->last_seq != r->lead.first_seq &&
-        replica_log_term(r, r->last_seq) == r->promised_term)
+        replica_log_term(r, r->last_seq) == r->promised_term && !MUTANT(members_final_early))
         return "I10 nothing behind an uncommitted step";
     for (uint64_t seq = r->base_seq + 1; seq <= r->last_seq; seq++) {
         const struct epoch *e = epoch_at(r, seq);
@@ -87,10 +87,23 @@ static const char *check_ranges(const struct replica *r) {
     return used == r->slots_used ? NULL : "I13 slots are counted";
 }
 
+static const char *check_members(const struct replica *r) {
+    const struct wire_members *newest = &r->members.base;
+    for (uint64_t seq = r->base_seq + 1; seq <= r->last_seq; seq++)
+        if (wire_epoch_members(epoch_at(r, seq)->bytes))
+            newest = wire_epoch_members(epoch_at(r, seq)->bytes);
+    if (memcmp(newest, &r->members.now, sizeof *newest) && !MUTANT(members_kept_after_truncation))
+        return "I14 the newest record applies";
+    uint8_t known = r->peer_mask | wire_node_bit(r->config.index);
+    return r->members.now.members & ~known ? "I14 members are peers" : NULL;
+}
+
 const char *replica_check(const struct replica *replica) {
     struct replica *r = (struct replica *)(uintptr_t)replica;
     const char *broken = check_positions(r);
     if (!broken)
         broken = check_ranges(r);
+    if (!broken)
+        broken = check_members(r);
     return broken ? broken : check_log(r);
 }

@@ -11,11 +11,11 @@
 
 /* The lower median of the wall clocks in the k promises: of those that adoption began with, since
  * one may be forgotten before it ends. */
-void replica_clock_adopt(struct replica *r) {
+void replica_clock_adopt(struct replica *r, uint8_t voters) {
     uint64_t walls[WIRE_NODES_MAX];
     uint32_t count = 0;
     for (uint32_t i = 0; i < peers_count(r); i++) {
-        if (!r->peers[i].promise.given)
+        if (!r->peers[i].promise.given || !wire_nodes_have(voters, i))
             continue;
         uint32_t at = count++;
         for (; at > 0 && walls[at - 1] > r->peers[i].promise.wall_us; at--)
@@ -95,7 +95,7 @@ static uint64_t read_clock(const struct replica *r, struct clock *c) {
         return c->time_us;
     if (elapsed_us)
         go_on(r, c, elapsed_us);
-    if (peers_count(r) == 1)
+    if (!r->peer_mask)
         look_at_own_wall(r, c);
     uint64_t leap = !keys_may_come(r) || MUTANT(clock_leaps_over_keys) ? leap_us(r, c) : 0;
     assert(leap <= c->lag_us);

@@ -5,11 +5,15 @@
 
 /* "A replica that differs from k others" (protocol.md §5). */
 static void judge(struct replica *r, uint64_t seq) {
-    uint32_t count = 0;
+    uint8_t accusers = 0;
+    struct wire_members members = r->members.now;
     assert(!(r->differing >> r->config.index & 1)); /* nobody accuses itself */
     for (uint32_t i = 0; i < peers_count(r); i++)
-        count += (r->differing >> i & 1) && r->now_ns - r->peers[i].differs_ns < EVIDENCE_NS;
-    if (count < r->config.quorum || replica_quarantined(r))
+        if ((r->differing >> i & 1) && r->now_ns - r->peers[i].differs_ns < EVIDENCE_NS)
+            accusers |= wire_node_bit(i);
+    if (MUTANT(members_nonvoter_quarantines))
+        members.voters = members.members;
+    if (!wire_members_is_quorum(&members, accusers) || replica_quarantined(r))
         return;
     r->quarantined_seq = seq;
     if (r->role == REPLICA_ROLE_LEADER || r->role == REPLICA_ROLE_PREPARING) {

@@ -97,7 +97,7 @@ void replica_lead_heard(struct replica *r, uint8_t peer, uint64_t term) {
 static uint64_t slowest_rtt_ns(const struct replica *r) {
     uint64_t rtt = 0;
     for (uint32_t i = 0; i < peers_count(r); i++)
-        if (is_peer(r, i) && r->peers[i].heard_ns &&
+        if (is_peer(r, i) && is_voter(r, i) && r->peers[i].heard_ns &&
             r->now_ns - r->peers[i].heard_ns < PEER_RECENT_NS)
             rtt = max_u64(rtt, r->peers[i].rtt_ns);
     return rtt;

@@ -92,7 +92,7 @@ static void vector_send(struct replica *r) {
 
 /* Asks for the range's missing bodies at `at_ns`, unless they come by themselves before. */
 void replica_fetch_want(struct replica *r, struct range *g, uint64_t at_ns) {
-    if (peers_count(r) == 1)
+    if (!r->peer_mask)
         return; /* nobody to ask: the gateway sends again */
     assert(g->in_use);
     if (g->behind) {
@@ -174,6 +174,18 @@ static uint32_t gap_end(struct replica *r, struct range *g, uint32_t from, uint3
     return end;
 }
 
+/* One batch per round trip would not catch up with a distant peer. */
+static void fetch_more(struct replica *r, struct range *g, uint8_t peer, uint32_t target) {
+    for (uint32_t i = 1; i < fetch_batches(&r->peers[peer]) && g->fetch_end < target; i++) {
+        uint32_t from = g->fetch_end;
+        if (replica_body_slot(r, g, from, NULL) != REPLICA_SLOT_NONE)
+            return;
+        g->fetch_end = gap_end(r, g, from, min_u32(target, from + SERVE_BODIES_MAX));
+        struct wire_fetch fetch = {wire_tx_id(g->range, from), g->fetch_end - from};
+        replica_send_frame(r, peer, WIRE_FETCH, 0, &fetch, sizeof fetch, NULL, 0);
+    }
+}
+
 /* Returns true while the range stays behind. */
 static bool fetch_range(struct replica *r, struct range *g) {
     uint32_t from = g->received, target = fetch_target(r, g);
@@ -206,6 +218,8 @@ static bool fetch_range(struct replica *r, struct range *g) {
     if (repair && target - from > SERVE_BODIES_MAX) /* the rest of a long interval */
         for (uint32_t at = end; at < target; at += SERVE_BODIES_MAX)
             fetch_send(r, g, peer, at, min_u32(SERVE_BODIES_MAX, target - at));
+    else if (end == limit)
+        fetch_more(r, g, peer, min_u32(target, g->named));
     return true;
 }
 
@@ -288,7 +302,7 @@ void replica_fetch_not_yet_frame(struct replica *r, const struct replica_event_f
 
 void replica_fetch_epochs(struct replica *r, enum epoch_fetch_purpose purpose, uint8_t peer,
                           uint64_t to_seq) {
-    assert(purpose != FETCH_NOTHING && is_peer(r, peer));
+    assert(purpose != FETCH_NOTHING && peer != r->config.index);
     assert(to_seq > r->commit_seq); /* what is committed here is not fetched again */
     r->epoch_fetch = (struct epoch_fetch){
         .purpose = purpose, .peer = peer, .to_seq = to_seq, .retry_at_ns = r->now_ns};
@@ -302,9 +316,14 @@ static uint64_t epochs_from(const struct replica *r) {
 static void epochs_ask(struct replica *r) {
     assert(r->epoch_fetch.purpose != FETCH_NOTHING);
     struct epoch_fetch *f = &r->epoch_fetch;
-    uint64_t from = epochs_from(r);
-    struct wire_epoch_fetch ask = {from, min_u64(f->to_seq, from + SERVE_EPOCHS_MAX)};
-    replica_send_frame(r, f->peer, WIRE_EPOCH_FETCH, 0, &ask, sizeof ask, NULL, 0);
+    uint32_t batches = fetch_batches(&r->peers[f->peer]);
+    f->asked_to_seq = epochs_from(r);
+    for (uint32_t i = 0; i < 2 * batches - 1 && f->asked_to_seq < f->to_seq; i++) {
+        struct wire_epoch_fetch ask = {f->asked_to_seq,
+                                       min_u64(f->to_seq, f->asked_to_seq + SERVE_EPOCHS_MAX)};
+        replica_send_frame(r, f->peer, WIRE_EPOCH_FETCH, 0, &ask, sizeof ask, NULL, 0);
+        f->asked_to_seq = ask.to_seq;
+    }
     uint64_t timeout = max_u64(4 * max_u64(r->peers[f->peer].rtt_ns, RTT_INITIAL_NS / 2), 1000000);
     f->retry_at_ns = r->now_ns + min_u64(timeout << min_u32(f->tries, 8),
                                          max_u64(r->timeout.election_ns, timeout));
@@ -381,7 +400,6 @@ void replica_fetch_epoch_frame(struct replica *r, const struct replica_event_fra
         replica_dropped(r, WIRE_DROP_STALE);
         return;
     }
-    uint64_t asked_to = head->seq;
     switch (f->purpose) {
     case FETCH_NOTHING: break;
     case FETCH_LEARN: learn_epoch(r, answer->commit_seq, bytes, length); break;
@@ -389,8 +407,7 @@ void replica_fetch_epoch_frame(struct replica *r, const struct replica_event_fra
     case FETCH_RECOVER: replica_recovery_epoch(r, bytes, length); break;
     }
     f->tries = 0;
-    if (f->purpose != FETCH_NOTHING &&
-        (asked_to % SERVE_EPOCHS_MAX == 0 || epochs_from(r) >= f->to_seq))
+    if (f->purpose != FETCH_NOTHING && epochs_from(r) >= f->asked_to_seq)
         f->retry_at_ns = r->now_ns; /* ask for the next batch before the time-out */
 }
 
@@ -434,7 +451,7 @@ static void learner_tick(struct replica *r) {
 /* ---- TICK ---- */
 
 void replica_fetch_tick(struct replica *r) {
-    if (peers_count(r) == 1) {
+    if (!r->peer_mask) {
         while (r->vector_dirty.count)
             r->ranges[replica_queue_pop(&r->vector_dirty)].vector_dirty = false;
         return;

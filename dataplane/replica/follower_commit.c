@@ -19,7 +19,8 @@ static void look_at_executed(struct replica *r) {
 }
 
 static bool keeps_up(const struct replica *r, uint8_t peer, uint64_t seq) {
-    return is_peer(r, peer) && r->peers[peer].acked + 1 >= seq &&
+    bool votes = wire_nodes_have(r->members.now.voters, peer) || MUTANT(members_nonvoter_tells);
+    return is_peer(r, peer) && votes && r->peers[peer].acked + 1 >= seq &&
            r->peers[peer].exec_seq >= r->follower_commit.executed_before &&
            !(r->differing >> peer & 1);
 }
@@ -37,13 +38,21 @@ static uint8_t choose(const struct replica *r, uint64_t seq) {
     return best;
 }
 
+/* Whether the leader and one more voter are a quorum for this epoch. */
+static bool two_suffice(const struct replica *r, const struct epoch *e) {
+    const struct wire_members *members = &r->members.now;
+    return members->quorum == 2 && wire_nodes_have(members->voters, r->config.index) &&
+           (!wire_members_joint(members) || MUTANT(members_tell_while_joint)) &&
+           (r->lead.first_seq || r->commit_seq + 1 == e->seq || MUTANT(members_tell_while_joint));
+}
+
 /* Not used in disk mode, where the leader's sync runs in parallel with the followers' and they
  * cannot know that it has finished. Not used under load either, when every node is busy. */
 void replica_follower_commit_proposed(struct replica *r, struct epoch *e) {
     bool held = r->acked_seq + 1 == e->seq; /* so the leader holds this epoch too */
     look_at_executed(r);
-    if (r->config.quorum == 2 && level_has(r->level, FEATURE_FOLLOWER_COMMIT) &&
-        !r->config.durable && held && e->alone && e->alone == e->body_count)
+    if (!r->config.durable && held && e->alone && e->alone == e->body_count &&
+        level_has(r->level, FEATURE_FOLLOWER_COMMIT) && two_suffice(r, e))
         e->teller = r->follower_commit.teller = choose(r, e->seq);
 }
 

@@ -28,7 +28,7 @@ void replica_ranges_layout(struct replica *r, uint8_t *base, size_t *at,
     r->chunk_index_mask = table_size(r->chunk_count) - 1;
     r->ranges = take_memory(base, at, r->range_places * sizeof *r->ranges);
     r->peers_received =
-        take_memory(base, at, (size_t)r->range_places * c->node_count * sizeof(uint32_t));
+        take_memory(base, at, (size_t)r->range_places * WIRE_NODES_MAX * sizeof(uint32_t));
     r->range_index = take_memory(base, at, (r->range_index_mask + 1) * sizeof *r->range_index);
     r->chunks = take_memory(base, at, r->chunk_count * sizeof *r->chunks);
     r->chunk_index = take_memory(base, at, (r->chunk_index_mask + 1) * sizeof *r->chunk_index);
@@ -93,7 +93,7 @@ static void ranges_move(struct replica *r, const struct replica *before) {
     assert(r->range_count <= r->range_places);
     memcpy(r->ranges, before->ranges, r->range_count * sizeof *r->ranges);
     memcpy(r->peers_received, before->peers_received,
-           (size_t)r->range_count * r->config.node_count * sizeof(uint32_t));
+           (size_t)r->range_count * WIRE_NODES_MAX * sizeof(uint32_t));
     for (uint32_t i = 0; i <= r->range_index_mask; i++)
         r->range_index[i] = INDEX_NONE;
     for (uint32_t i = 0; i < r->range_count; i++)

@@ -13,6 +13,9 @@
  *   clock.c             logical time of a leader
  *   election_timeout.c  how long a silence means no leader, whose turn it is then
  *   leadership.c        ring, campaign, prepare, promise, adoption, stepping down
+ *   ring.c              the order in which voters campaign
+ *   members.c           the membership in the log, peers and their incarnations
+ *   members_change.c    the leader's part in a membership change
  *   fetch.c             vectors, fetching and serving bodies and epochs
  *   recovery.c          amnesia, snapshots, replay of the journal
  *   divergence.c        results compared with peers', quarantine
@@ -70,6 +73,10 @@
 #define DENIED_NS 1500000000u /* longer than a gateway waits between two renewals */
 #define FAVOUR_TIMEOUTS 8u    /* greatest ones: so long all room is one range's */
 #define FORSAKEN_SEALS 8      /* times seal_after: an open range is silent for so long */
+#define FAR_RTT_NS \
+    4000000u /* each such part of a peer's round trip allows one more batch in flight */
+#define FAR_BATCHES_MAX 8u
+#define LAG_SAMPLES 64
 #define NOTE_WAIT_NS 1000000u /* an epoch would have come by then, and noted the same */
 
 struct chunk {    /* CHUNK_BODIES consecutive offsets of one range */
@@ -154,6 +161,7 @@ struct epoch {
     uint8_t teller;    /* the node that tells its results; REPLICA_NODE_NONE: who leads */
     bool hash_known, executed, repairing;
     struct before before[WIRE_EPOCH_CONTROLS_MAX];
+    uint64_t previous_members_seq; /* of a MEMBERS epoch: the one before it */
     uint8_t bytes[WIRE_EPOCH_MAX_BYTES];
 };
 
@@ -173,6 +181,7 @@ struct promise {
     uint64_t incarnation, last_term, last_seq, commit_seq, wall_us;
     struct wire_hash last_hash;
     uint64_t incarnations[WIRE_NODES_MAX];
+    struct wire_members members; /* at last_seq */
 };
 
 struct answer { /* RECOVERED */
@@ -180,19 +189,26 @@ struct answer { /* RECOVERED */
     uint64_t promised_term, promised_token, last_term, last_seq, commit_seq;
     uint8_t promised_index;
     struct wire_hash last_hash;
+    struct wire_members members; /* at last_seq */
+};
+
+struct lag_sample {
+    uint64_t at_ns, exec_seq;
 };
 
 struct peer {
-    uint64_t incarnation; /* newest known; 0: none */
+    uint64_t incarnation;   /* newest known; 0: none */
+    uint64_t accepted_from; /* lower incarnations were removed from the cluster */
     uint64_t heard_ns, rtt_ns;
     uint64_t vector_packet, vector_ns, commit_seq, exec_seq, acknowledged_seq;
     /* leader's view */
     uint64_t acked, sent, repeat_at_ns, repeat_ns, answered_ns;
+    uint64_t keeps_up_ns; /* since then, as a voter of the preferred zone; 0: it does not */
     uint64_t
         held_back; /* the first epoch that waits to be proposed to it (follower_commit.c); 0: none */
     bool again;    /* it asked for the proposals above `sent`, acknowledged or not */
     /* candidate's view */
-    uint64_t pong_ns, ping_ns, pong_term, pong_last_term, pong_last_seq;
+    uint64_t pong_ns, ping_ns, pong_term, pong_last_term, pong_last_seq, pong_members_id;
     bool pong_hears_leader, pong_amnesiac;
     uint64_t result_seq;  /* to be compared when it is executed here; 0: none */
     uint64_t result_ns;   /* when it was heard */
@@ -213,7 +229,7 @@ enum epoch_fetch_purpose { FETCH_NOTHING = 0, FETCH_LEARN, FETCH_ADOPT, FETCH_RE
 struct epoch_fetch {
     enum epoch_fetch_purpose purpose;
     uint8_t peer;
-    uint64_t to_seq; /* exclusive */
+    uint64_t to_seq, asked_to_seq; /* exclusive */
     uint64_t retry_at_ns;
     uint32_t tries;
 };
@@ -232,7 +248,26 @@ struct replica {
     bool loading;         /* durable: until REPLAY_END */
     bool keys_held;       /* the state of exec_seq remembers idempotency keys */
     uint64_t work_due_us; /* the state of exec_seq has something to do by itself then */
+    uint8_t peer_mask;    /* members and registered nodes, except this one */
+    uint8_t node_limit;   /* above this node's index, and that of every peer that it ever had */
     struct peer peers[WIRE_NODES_MAX];
+
+    /* ---- members.c, ring.c ---- */
+    struct {
+        struct wire_members now, base; /* at last_seq, at base_seq */
+        struct wire_members sent;      /* the end of this step's PROMISE or RECOVERED */
+        uint64_t seq;                  /* of the newest record; 0: none since the snapshot */
+        uint8_t registered, preferred;
+        uint8_t distance[WIRE_NODES_MAX + 1]; /* in the ring, by last leader; the last: by none */
+    } members;
+
+    /* ---- members_change.c ---- */
+    struct {
+        struct wire_members_change wanted; /* members 0: none */
+        uint64_t handover_at_ns, preference_at_ns, sample_at_ns;
+        uint32_t sample_count;
+        struct lag_sample samples[LAG_SAMPLES];
+    } change;
 
     /* ---- leadership.c, recovery.c: who leads, and what was promised to it ---- */
     uint64_t promised_term, promised_token, promise_position;
@@ -336,7 +371,7 @@ struct replica {
 
     /* ---- ranges.c, bodies.c ---- */
     struct range *ranges;
-    uint32_t *peers_received; /* of a range, node_count in a row: range_peers */
+    uint32_t *peers_received; /* of a range, WIRE_NODES_MAX in a row: range_peers */
     uint32_t *range_index;
     uint32_t range_index_mask;
     uint32_t range_index_shift; /* of a 64-bit hash, so that the index is left */
@@ -399,6 +434,7 @@ struct replica {
         struct wire_hash hash;
         uint8_t leader;
         bool chosen;
+        struct wire_members reported; /* the newest in a RECOVERED; generation 0: none */
         bool snapshot_wanted;
         uint64_t snapshot_at_ns;
     } recovery;
@@ -466,7 +502,7 @@ static inline uint32_t range_place(const struct replica *r, const struct range *
 }
 /* Positions that the peers say they hold up to, by index. */
 static inline uint32_t *range_peers(const struct replica *r, const struct range *g) {
-    return r->peers_received + (size_t)range_place(r, g) * r->config.node_count;
+    return r->peers_received + (size_t)range_place(r, g) * WIRE_NODES_MAX;
 }
 /* The same for an epoch of the log, which may take any place that is not the log's. */
 struct range *replica_range_get_for_log(struct replica *r, uint64_t range);
@@ -609,6 +645,7 @@ void replica_order_tick_leader(struct replica *r);
 void replica_order_tick_follower(struct replica *r);
 void replica_order_setting(struct replica *r, uint64_t setting);
 void replica_order_order(struct replica *r, const uint8_t *bytes, uint32_t length_bytes);
+void replica_order_peer_reset(struct replica *r, struct peer *p); /* nothing was proposed to it */
 void replica_order_quorum(struct replica *r); /* commits what k replicas acknowledged */
 bool replica_control_waiting(struct replica *r, uint8_t kind, uint64_t range, uint64_t value);
 
@@ -637,10 +674,10 @@ void replica_relay_bodies(struct replica *r, uint8_t peer, const struct epoch *e
 bool replica_relay_offered(const struct replica *r);
 
 /* ---- clock.c ---- */
-void replica_clock_adopt(struct replica *r);          /* the promises' wall clocks */
-void replica_clock_start(struct replica *r);          /* the log is adopted */
-uint64_t replica_clock_read(struct replica *r);       /* of the next epoch */
-uint64_t replica_clock_look(const struct replica *r); /* the same, and reads nothing off */
+void replica_clock_adopt(struct replica *r, uint8_t voters); /* their promises' wall clocks */
+void replica_clock_start(struct replica *r);                 /* the log is adopted */
+uint64_t replica_clock_read(struct replica *r);              /* of the next epoch */
+uint64_t replica_clock_look(const struct replica *r);        /* the same, and reads nothing off */
 /* The next epoch's time is to leap, once all before it are executed. */
 bool replica_clock_waits(const struct replica *r);
 
@@ -656,12 +693,54 @@ void replica_lead_handover_frame(struct replica *r, const struct replica_event_f
 void replica_lead_key(struct replica *r, uint64_t revision, uint64_t term, uint8_t node, bool ours);
 void replica_lead_campaign_result(struct replica *r, uint64_t revision, uint64_t term,
                                   uint64_t token, bool won, bool late);
-void replica_lead_handover(struct replica *r);
+void replica_lead_handover(struct replica *r, uint8_t nodes); /* 0: to any voter */
 void replica_lead_tick(struct replica *r);
 void replica_lead_adopted_epoch(struct replica *r, const uint8_t *bytes, uint32_t length);
 void replica_lead_adoption_failed(struct replica *r);
-uint8_t replica_lead_distance(const struct replica *r);
 bool replica_lead_hears(const struct replica *r);
+
+/* ---- ring.c ---- */
+
+/* Recomputes members.distance after the voters or the preferred zone have changed. */
+void replica_ring_update(struct replica *r);
+/* 1 for the voter that campaigns first after the last leader. */
+static inline uint8_t replica_lead_distance(const struct replica *r) {
+    return r->members.distance[r->last_leader < WIRE_NODES_MAX ? r->last_leader : WIRE_NODES_MAX];
+}
+
+/* ---- members.c ---- */
+
+/* If the incarnation is newer than the known one, nothing that the peer sent before counts. */
+void replica_peer_restarted(struct replica *r, uint8_t peer, uint64_t incarnation);
+void replica_members_registered(struct replica *r, const uint64_t *newest, uint8_t removed);
+/* The membership after epoch `seq`, from base_seq to last_seq. */
+const struct wire_members *replica_members_at(const struct replica *r, uint64_t seq);
+void replica_members_append(struct replica *r, struct epoch *e);
+void replica_members_undo(struct replica *r, const struct epoch *e);
+/* Sets the membership at base_seq to a snapshot's record, or to genesis for NULL. */
+void replica_members_reset(struct replica *r, const struct wire_members *record);
+/* Sends a frame that ends with the membership at `seq`. At most once in a step. */
+void replica_members_send(struct replica *r, uint8_t peer, enum wire_kind kind, uint8_t flags,
+                          const void *payload, size_t length, uint64_t seq);
+struct wire_members replica_members_of_frame(const struct replica *r,
+                                             const struct replica_event_frame *frame,
+                                             size_t fixed_bytes);
+
+/* ---- members_change.c: all for a leader ---- */
+
+void replica_members_request(struct replica *r, const struct wire_members_change *change,
+                             uint64_t nonce);
+/* Whether a record waits to be proposed. */
+static inline bool replica_members_due(const struct replica *r) {
+    return (r->members.now.next_voters | r->change.wanted.members) != 0;
+}
+/* Takes the record that is due. */
+struct wire_members replica_members_next(struct replica *r);
+void replica_members_tick(struct replica *r);
+/* This node, and the peers that acknowledge its epochs and have responded recently. */
+uint8_t replica_members_responsive(const struct replica *r);
+/* How far a peer's execution is behind; UINT64_MAX: unknown, or more than LAG_SAMPLES reach. */
+uint64_t replica_members_lag_ns(const struct replica *r, uint8_t peer);
 
 /* ---- election_timeout.c ---- */
 void replica_timeout_pass(struct replica *r);
@@ -715,14 +794,22 @@ void replica_recovery_replay_epoch(struct replica *r, const uint8_t *bytes, uint
 void replica_recovery_replay_end(struct replica *r);
 
 static inline uint32_t peers_count(const struct replica *r) {
-    return r->config.node_count;
+    return r->node_limit;
 }
 static inline uint64_t repeat_first_ns(const struct replica *r, const struct peer *p) {
     uint64_t least_ns = r->config.durable ? REPEAT_MIN_DURABLE_NS : REPEAT_MIN_NS;
     return 4 * p->rtt_ns > least_ns ? 4 * p->rtt_ns : least_ns;
 }
 static inline bool is_peer(const struct replica *r, uint32_t i) {
-    return i < r->config.node_count && i != r->config.index;
+    return wire_nodes_have(r->peer_mask, i);
+}
+static inline bool is_voter(const struct replica *r, uint32_t i) {
+    return wire_nodes_have(wire_members_voting(&r->members.now), i);
+}
+/* How many batches of epochs or bodies are requested from this peer at once. */
+static inline uint32_t fetch_batches(const struct peer *p) {
+    uint64_t batches = 1 + p->rtt_ns / FAR_RTT_NS;
+    return batches < FAR_BATCHES_MAX ? (uint32_t)batches : FAR_BATCHES_MAX;
 }
 static inline uint64_t min_u64(uint64_t a, uint64_t b) {
     return a < b ? a : b;

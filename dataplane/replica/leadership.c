@@ -11,6 +11,7 @@ void replica_lead_step_down(struct replica *r) {
     r->lead.control_count = 0;
     r->lead.setting = 0;
     r->lead.order_count = 0;
+    r->change.wanted.members = 0;
     for (uint32_t i = 0; i < r->range_count; i++)
         r->ranges[i].open_waiting = r->ranges[i].seal_waiting = false;
     if (r->epoch_fetch.purpose == FETCH_ADOPT)
@@ -21,7 +22,7 @@ void replica_lead_step_down(struct replica *r) {
 /* Promises `term` to `winner`: nothing of an older term is taken part in from here on. */
 void replica_lead_raise_promise(struct replica *r, uint64_t term, uint8_t winner, uint64_t token) {
     assert(term > r->promised_term && !r->amnesiac); /* I11 */
-    assert(winner == REPLICA_NODE_NONE || winner < r->config.node_count);
+    assert(winner == REPLICA_NODE_NONE || winner < peers_count(r));
     if (!MUTANT(leads_on))
         replica_lead_step_down(r);
     replica_timeout_deposed(r);
@@ -50,26 +51,6 @@ static bool promise_stable(const struct replica *r) {
            r->promise_position <= r->stable_position;
 }
 
-/* ---- the ring and its delays ---- */
-
-static uint8_t ring_place(const struct replica *r, uint8_t node) {
-    for (uint8_t i = 0; i < r->config.node_count; i++)
-        if (r->config.ring[i] == node)
-            return i;
-    return 0;
-}
-
-/* Ring distance from the last leader, who has n itself; at the first start from the ring's
- * beginning, plus one. */
-uint8_t replica_lead_distance(const struct replica *r) {
-    uint8_t n = r->config.node_count, mine = ring_place(r, r->config.index);
-    if (r->last_leader == REPLICA_NODE_NONE)
-        return (uint8_t)(mine + 1);
-    uint8_t last = ring_place(r, r->last_leader);
-    uint8_t distance = (uint8_t)((mine + n - last) % n);
-    return distance ? distance : n;
-}
-
 /* ---- campaign ---- */
 
 static void campaign(struct replica *r, bool at_once) {
@@ -92,26 +73,29 @@ static void ping_all(struct replica *r) {
 /* "Only if k nodes (itself counted) told it within the last timeout that they hear no leader either."
  */
 static bool nobody_hears(struct replica *r, bool *ret_better) {
-    uint32_t silent = 1;
+    uint8_t silent = wire_node_bit(r->config.index);
     *ret_better = false;
     uint64_t term = replica_log_term(r, r->acked_seq);
     for (uint32_t i = 0; i < peers_count(r); i++) {
         const struct peer *p = &r->peers[i];
-        if (!is_peer(r, i) || !p->pong_ns || r->now_ns - p->pong_ns > r->timeout.election_ns)
+        if (!is_peer(r, i) || !is_voter(r, i) || !p->pong_ns ||
+            r->now_ns - p->pong_ns > r->timeout.election_ns)
             continue;
         if (p->ping_ns < r->timeout.stood_ns) /* it may have been true then */
             continue;
-        silent += !p->pong_hears_leader;
+        if (!p->pong_hears_leader)
+            silent |= wire_node_bit(i);
         if (p->pong_last_term > term ||
             (p->pong_last_term == term && p->pong_last_seq > r->acked_seq))
             *ret_better = true;
     }
-    return silent >= r->config.quorum;
+    return wire_members_is_quorum(&r->members.now, silent);
 }
 
 static void follower_tick(struct replica *r) {
     if (r->amnesiac || replica_quarantined(r) || r->role != REPLICA_ROLE_FOLLOWER ||
-        r->election.campaigning || !r->election.key_known || replica_lead_hears(r))
+        r->election.campaigning || !r->election.key_known || replica_lead_hears(r) ||
+        !is_voter(r, r->config.index))
         return;
     if (!r->silence.silent_ns)
         r->silence.silent_ns = r->now_ns;
@@ -136,8 +120,8 @@ void replica_lead_key(struct replica *r, uint64_t revision, uint64_t term, uint8
     r->election.key_known = true;
     r->election.key_revision = node == REPLICA_NODE_NONE ? 0 : revision;
     r->election.key_ours = ours;
-    if (node != REPLICA_NODE_NONE && r->last_leader == REPLICA_NODE_NONE &&
-        node < r->config.node_count && !ours && r->promised_term == 0)
+    if (node != REPLICA_NODE_NONE && r->last_leader == REPLICA_NODE_NONE && node < WIRE_NODES_MAX &&
+        !ours && r->promised_term == 0)
         r->leader_heard_ns = r->now_ns; /* somebody has just taken it: give it its turn */
 }
 
@@ -151,6 +135,7 @@ static void own_promise(struct replica *r) {
     p->last_hash = *replica_log_hash(r, r->acked_seq);
     p->commit_seq = r->commit_seq;
     p->wall_us = r->wall_us;
+    p->members = *replica_members_at(r, r->acked_seq);
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         p->incarnations[i] = r->peers[i].incarnation;
 }
@@ -206,13 +191,14 @@ static void send_promise(struct replica *r, uint8_t peer, uint64_t term, uint64_
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         promise.incarnations[i] =
             i == r->config.index ? r->config.incarnation : r->peers[i].incarnation;
-    replica_send_frame(r, peer, WIRE_PROMISE, refused ? WIRE_PROMISE_REFUSED : 0, &promise,
-                       sizeof promise, NULL, 0);
+    replica_members_send(r, peer, WIRE_PROMISE, refused ? WIRE_PROMISE_REFUSED : 0, &promise,
+                         sizeof promise, r->acked_seq);
 }
 
 void replica_lead_prepare_frame(struct replica *r, const struct replica_event_frame *frame) {
     const struct wire_prepare *prepare = (const void *)frame->payload;
-    if (r->amnesiac || r->stopped)
+    if (r->amnesiac || r->stopped ||
+        (MUTANT(members_nonvoter_never_promises) && !is_voter(r, r->config.index)))
         return;
     uint64_t term = prepare->term, token = prepare->token;
     if (term > r->promised_term)
@@ -261,25 +247,43 @@ static void established(struct replica *r) {
     for (uint32_t i = 0; i < peers_count(r); i++) {
         struct peer *p = &r->peers[i];
         p->acked = MUTANT(old_acks_kept) ? p->acked : 0;
-        p->sent = r->commit_seq;
-        p->held_back = 0;
-        p->repeat_ns = repeat_first_ns(r, p);
-        p->repeat_at_ns = r->now_ns + p->repeat_ns;
+        replica_order_peer_reset(r, p);
+        p->keeps_up_ns = 0;
         p->answered_ns = r->now_ns;
     }
     for (uint32_t i = 0; i < r->range_count; i++)
         replica_range_mark(r, &r->ranges[i]); /* who waits is known again */
 }
 
+static bool promises_suffice(const struct replica *r, const struct promise *best, uint8_t valid) {
+    struct wire_members members = MUTANT(members_promises_own_log) ? r->members.now : best->members;
+    if (MUTANT(promises_too_few))
+        members.quorum--;
+    if (MUTANT(members_promises_old_only))
+        members.next_quorum = 0;
+    if (MUTANT(members_promises_new_only) && wire_members_joint(&members))
+        members.quorum = 0;
+    return wire_members_is_quorum(&members, valid);
+}
+
+/* Whoever reports a newer membership also reports the incarnations that it was made with. */
+static void learn_incarnations(struct replica *r) {
+    uint64_t newest[WIRE_NODES_MAX] = {0};
+    for (uint32_t i = 0; i < peers_count(r) && !MUTANT(incarnations_local); i++)
+        for (uint32_t j = 0; j < WIRE_NODES_MAX && r->peers[i].promise.given; j++)
+            newest[j] = max_u64(newest[j], r->peers[i].promise.incarnations[j]);
+    for (uint8_t j = 0; j < WIRE_NODES_MAX; j++)
+        replica_peer_restarted(r, j, newest[j]);
+}
+
 static void adopt_or_establish(struct replica *r) {
-    uint8_t best = REPLICA_NODE_NONE;
-    uint32_t count = 0;
+    uint8_t best = REPLICA_NODE_NONE, valid = 0;
     assert(r->role == REPLICA_ROLE_PREPARING && !r->adoption.running);
     for (uint8_t i = 0; i < peers_count(r); i++) {
         const struct promise *p = &r->peers[i].promise;
         if (!p->given || outdated(r, i))
             continue;
-        count++;
+        valid |= wire_node_bit(i);
         const struct promise *b = best == REPLICA_NODE_NONE ? NULL : &r->peers[best].promise;
         bool greater =
             !b || (p->last_term > b->last_term && !MUTANT(longest_log)) ||
@@ -288,18 +292,18 @@ static void adopt_or_establish(struct replica *r) {
             (p->last_term == b->last_term && p->last_seq == b->last_seq && i == r->config.index))
             best = i;
     }
-    if (count + MUTANT(promises_too_few) < r->config.quorum ||
-        !r->peers[r->config.index].promise.given)
+    if (best == REPLICA_NODE_NONE || !r->peers[r->config.index].promise.given ||
+        !promises_suffice(r, &r->peers[best].promise, valid))
         return;
+    replica_clock_adopt(r, wire_members_voting(&r->peers[best].promise.members));
+    learn_incarnations(r);
     if (MUTANT(adoption_skipped))
         best = r->config.index;
-    assert(best != REPLICA_NODE_NONE);
     const struct promise *b = &r->peers[best].promise;
     r->adoption.source = best;
     r->adoption.seq = b->last_seq;
     r->adoption.hash = b->last_hash;
     r->adoption.from = 0;
-    replica_clock_adopt(r);
     r->adoption.running = true;
     r->election.progress++;
     r->takeover.promised_ns = r->now_ns;
@@ -340,6 +344,7 @@ void replica_lead_promise_frame(struct replica *r, const struct replica_event_fr
     p->commit_seq = promise->commit_seq;
     p->wall_us = promise->wall_clock_us;
     memcpy(p->incarnations, promise->incarnations, sizeof p->incarnations);
+    p->members = replica_members_of_frame(r, frame, sizeof *promise);
     r->peers[frame->peer].answered_ns = r->now_ns;
     if (news && !r->adoption.running)
         adopt_or_establish(r);
@@ -437,6 +442,7 @@ void replica_lead_ping_frame(struct replica *r, const struct replica_event_frame
         .term = r->promised_term,
         .last_term = r->amnesiac ? 0 : replica_log_term(r, r->acked_seq),
         .last_seq = r->amnesiac ? 0 : r->acked_seq,
+        .members_id = r->amnesiac ? 0 : wire_members_id(replica_members_at(r, r->acked_seq)),
     };
     uint8_t flags = (uint8_t)((replica_lead_hears(r) ? WIRE_PONG_HEARS_LEADER : 0) |
                               (r->amnesiac ? WIRE_PONG_AMNESIAC : 0));
@@ -464,20 +470,34 @@ void replica_lead_pong_frame(struct replica *r, const struct replica_event_frame
     p->pong_term = pong->term;
     p->pong_last_term = pong->last_term;
     p->pong_last_seq = pong->last_seq;
+    p->pong_members_id = pong->members_id;
     if (pong->term == r->promised_term)
         p->answered_ns = r->now_ns;
 }
 
 /* ---- hand-over ---- */
 
-void replica_lead_handover(struct replica *r) {
-    if (r->role != REPLICA_ROLE_LEADER)
-        return;
+/* The one of these peers that has acknowledged most; REPLICA_NODE_NONE: none has anything. */
+static uint8_t most_acknowledged(const struct replica *r, uint8_t nodes) {
     uint8_t best = REPLICA_NODE_NONE;
     for (uint8_t i = 0; i < peers_count(r); i++)
-        if (is_peer(r, i) && r->peers[i].acked &&
+        if (wire_nodes_have(nodes & r->peer_mask, i) && r->peers[i].acked &&
             (best == REPLICA_NODE_NONE || r->peers[i].acked > r->peers[best].acked))
             best = i;
+    return best;
+}
+
+void replica_lead_handover(struct replica *r, uint8_t nodes) {
+    if (r->role != REPLICA_ROLE_LEADER)
+        return;
+    const struct wire_members *members = &r->members.now;
+    uint8_t voters = wire_members_joint(members) ? members->next_voters : members->voters;
+    if (nodes)
+        voters &= nodes;
+    uint8_t able = voters & replica_members_responsive(r) & (uint8_t)~r->differing;
+    uint8_t best = most_acknowledged(r, able & r->members.preferred);
+    if (best == REPLICA_NODE_NONE)
+        best = most_acknowledged(r, able & r->peer_mask ? able : voters);
     if (best == REPLICA_NODE_NONE)
         return;
     struct wire_handover handover = {r->promised_term};
@@ -498,11 +518,11 @@ void replica_lead_handover_frame(struct replica *r, const struct replica_event_f
 
 /* "A leader without ACK or PONG of its term from k nodes for 4 timeouts stops." */
 static void leader_contact(struct replica *r) {
-    uint32_t answering = 1;
+    uint8_t answering = wire_node_bit(r->config.index);
     for (uint32_t i = 0; i < peers_count(r); i++)
         if (is_peer(r, i) && r->now_ns - r->peers[i].answered_ns < 4 * r->timeout.turn_ns)
-            answering++;
-    if (answering >= r->config.quorum)
+            answering |= wire_node_bit(i);
+    if (wire_members_is_quorum(&r->members.now, answering))
         return;
     replica_action_new(r, REPLICA_ACTION_RESIGN)->revision = r->election.own_revision;
     replica_lead_step_down(r);
@@ -572,7 +592,8 @@ void replica_lead_tick(struct replica *r) {
     if (r->role == REPLICA_ROLE_PREPARING)
         preparing_tick(r);
     else if (r->role == REPLICA_ROLE_LEADER) {
-        if (peers_count(r) > 1) {
+        if (r->peer_mask) {
+            replica_members_tick(r);
             leader_able(r);
             leader_contact(r);
         }

@@ -36,6 +36,12 @@ static enum log_outcome continues(struct replica *r, const uint8_t *bytes) {
     if (head->term < replica_log_term(r, r->last_seq) ||
         head->logical_time_us <= replica_log_time(r, r->last_seq))
         return LOG_IMPOSSIBLE;
+    const struct wire_members *record = wire_epoch_members(bytes);
+    if (record) {
+        bool follows = wire_members_follows(&r->members.now, record) || MUTANT(members_no_joint) ||
+                       MUTANT(members_kept_after_truncation) || MUTANT(members_lost_in_snapshot);
+        return level_has(r->level, FEATURE_MEMBERSHIP) && follows ? LOG_OK : LOG_IMPOSSIBLE;
+    }
     if (of_cluster) {
         uint32_t level = wire_epoch_level(bytes);
         enum level_feature needed =
@@ -63,7 +69,7 @@ static enum log_outcome continues(struct replica *r, const uint8_t *bytes) {
     return LOG_OK;
 }
 
-/* A step or a setting. */
+/* A step, a setting or a MEMBERS record. */
 static bool changes_rules(const uint8_t *epoch) {
     const struct wire_control *control = wire_epoch_of_cluster(epoch);
     return control && control->kind != WIRE_CONTROL_ORDER;
@@ -80,6 +86,8 @@ static void apply(struct replica *r, struct epoch *e, const uint8_t *bytes) {
         r->level += wire_epoch_level(bytes) != 0;
         if (changes_rules(bytes))
             r->of_cluster_seq = e->seq;
+        if (wire_epoch_members(bytes))
+            replica_members_append(r, e);
         return;
     }
     for (uint32_t i = 0; i < head->control_count; i++) {
@@ -134,6 +142,8 @@ static void undo(struct replica *r, const struct epoch *e) {
             r->level -= wire_epoch_level(e->bytes) != 0;
         if (changes_rules(e->bytes))
             r->of_cluster_seq = r->commit_seq; /* one before it was committed */
+        if (wire_epoch_members(e->bytes))
+            replica_members_undo(r, e);
         return;
     }
     for (uint32_t i = 0; i < head_of(e)->interval_count; i++) {
@@ -427,6 +437,8 @@ static void release(struct replica *r, uint32_t budget) {
         r->base_term = e->term;
         r->base_time_us = head_of(e)->logical_time_us;
         r->base_result_hash = e->result_hash;
+        if (r->members.seq >= e->seq && wire_epoch_members(e->bytes))
+            r->members.base = *wire_epoch_members(e->bytes);
         r->base_seq++;
         r->release.interval = 0;
         assert_log(r);
@@ -437,7 +449,7 @@ static void deliver(struct replica *r) {
     replica_log_advance(r);
     /* A single node has no peer to hold what it executes: only what is stable here. */
     uint64_t limit = min_u64(MUTANT(uncommitted_executed) ? r->last_seq : r->commit_seq,
-                             r->config.quorum == 1 ? r->acked_seq : r->held_seq);
+                             r->members.now.quorum == 1 ? r->acked_seq : r->held_seq);
     if (replica_quarantined(r))
         return;
     while (r->delivered_seq < limit && r->delivered_seq - r->exec_seq < r->config.deliver_max) {

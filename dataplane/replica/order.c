@@ -2,6 +2,7 @@
 
 #define DUE_LOOK_US UINT64_C(1000000) /* what is further away is looked at again by then */
 #define DUE_IDLE_NS UINT64_C(10000000000)
+#define EPOCH_INTERVAL_MIN_NS 10000u /* assumed of the busiest leader */
 
 /* ---- follower ---- */
 
@@ -222,11 +223,23 @@ void replica_order_ack_frame(struct replica *r, const struct replica_event_frame
     }
 }
 
-/* What k replicas, ourselves included, acknowledged in our term. */
-static uint64_t quorum_acked(const struct replica *r) {
+void replica_order_peer_reset(struct replica *r, struct peer *p) {
+    p->sent = r->commit_seq;
+    p->held_back = 0;
+    p->repeat_ns = repeat_first_ns(r, p);
+    p->repeat_at_ns = r->now_ns + p->repeat_ns;
+}
+
+/* What `quorum` of these voters acknowledged in our term. */
+static uint64_t voters_acked(const struct replica *r, uint32_t voters, uint32_t quorum) {
     uint64_t acked[WIRE_NODES_MAX];
     uint32_t count = 0;
-    for (uint32_t i = 0; i < peers_count(r); i++) {
+    if (MUTANT(members_nonvoter_counted))
+        voters |= r->members.now.members;
+    if (MUTANT(members_leader_counts_itself))
+        voters |= wire_node_bit(r->config.index);
+    for (; voters; voters &= voters - 1) {
+        uint32_t i = (uint32_t)__builtin_ctz(voters);
         uint64_t seq = i == r->config.index ? r->acked_seq : r->peers[i].acked;
         if (MUTANT(old_acks_kept))
             seq = min_u64(seq, r->last_seq);
@@ -235,7 +248,18 @@ static uint64_t quorum_acked(const struct replica *r) {
             acked[at] = acked[at - 1];
         acked[at] = seq;
     }
-    return acked[(r->config.quorum - 1) / (MUTANT(quorum_wrong) ? 2 : 1)];
+    assert(quorum >= 1 && quorum <= count);
+    return acked[(quorum - 1) / (MUTANT(quorum_wrong) ? 2 : 1)];
+}
+
+/* What a quorum under the newest record acknowledged in our term. */
+static uint64_t quorum_acked(const struct replica *r) {
+    const struct wire_members *members = &r->members.now;
+    uint64_t seq = voters_acked(r, members->voters, members->quorum);
+    if (!wire_members_joint(members) || MUTANT(members_acks_old_only))
+        return seq;
+    uint64_t next_seq = voters_acked(r, members->next_voters, members->next_quorum);
+    return MUTANT(members_acks_new_only) ? next_seq : min_u64(seq, next_seq);
 }
 
 /* Commits the highest epoch of our own term that k replicas acknowledged, and with it everything
@@ -383,6 +407,8 @@ static bool order_due(const struct replica *r) {
 static inline uint8_t due_of_cluster(const struct replica *r) {
     if (!r->lead.first_seq)
         return 0;
+    if (replica_members_due(r))
+        return WIRE_CONTROL_MEMBERS;
     if ((r->level_wanted > r->level || MUTANT(level_unfenced)) && r->level < wire_level_newest)
         return WIRE_CONTROL_LEVEL;
     if (r->lead.setting && level_has(r->level, FEATURE_SETTINGS))
@@ -404,6 +430,10 @@ static uint32_t cut_of_cluster(struct replica *r, uint8_t kind, uint8_t *epoch) 
         r->lead.order_head = (r->lead.order_head + 1) % ORDERS_WAITING_MAX;
         r->lead.order_count--;
         r->lead.order_seq = r->last_seq + 1;
+    } else if (kind == WIRE_CONTROL_MEMBERS) {
+        struct wire_members record = replica_members_next(r);
+        control.value = order_bytes = sizeof record;
+        memcpy(epoch + sizeof(struct wire_epoch_head) + sizeof control, &record, sizeof record);
     }
     memcpy(epoch + sizeof(struct wire_epoch_head), &control, sizeof control);
     return order_bytes;
@@ -426,7 +456,8 @@ void replica_order_setting(struct replica *r, uint64_t setting) {
 
 static void propose(struct replica *r) {
     assert(r->role == REPLICA_ROLE_LEADER && !r->amnesiac && !replica_quarantined(r));
-    assert(!r->lead.first_seq || r->of_cluster_seq <= r->commit_seq); /* I10 */
+    assert(!r->lead.first_seq || r->of_cluster_seq <= r->commit_seq ||
+           MUTANT(members_final_early)); /* I10 */
     struct wire_control controls[WIRE_EPOCH_CONTROLS_MAX];
     struct wire_interval intervals[WIRE_EPOCH_INTERVALS_MAX];
     uint8_t bytes[WIRE_EPOCH_MAX_BYTES];
@@ -507,7 +538,8 @@ static bool may_propose(const struct replica *r) {
         return false;
     if (r->commit_seq < r->lead.first_seq)
         return false; /* no second until that one is committed */
-    if (r->commit_seq < r->of_cluster_seq && !MUTANT(step_overtaken))
+    if (r->commit_seq < r->of_cluster_seq && !MUTANT(step_overtaken) &&
+        !(MUTANT(members_final_early) && wire_members_joint(&r->members.now)))
         return false; /* nothing stands on rules that may be cut again */
     if (r->last_seq - r->commit_seq >= r->config.epochs_in_flight || replica_clock_waits(r))
         return false;
@@ -523,6 +555,12 @@ static void send_proposal(struct replica *r, uint8_t peer, uint64_t seq) {
                        sizeof propose, e->bytes, e->length_bytes);
 }
 
+/* How many epochs a peer may leave unacknowledged. A distant one needs a round trip's worth. */
+static uint64_t unacknowledged_max(const struct replica *r, const struct peer *p) {
+    bool far = p->rtt_ns >= FAR_RTT_NS && p->acked && r->now_ns - p->answered_ns < 4 * p->rtt_ns;
+    return 4 * r->config.epochs_in_flight + (far ? p->rtt_ns / EPOCH_INTERVAL_MIN_NS : 0);
+}
+
 /* New epochs go to everybody as they are made; to whom they are missing again after repeat_ns,
  * doubling up to an election timeout. */
 static void send_proposals(struct replica *r, uint8_t peer) {
@@ -536,7 +574,7 @@ static void send_proposals(struct replica *r, uint8_t peer) {
         return;
     if (due) {
         p->sent = min_u64(p->sent, max_u64(p->acked, r->base_seq));
-        p->repeat_ns = min_u64(p->repeat_ns * 2, r->timeout.election_ns);
+        p->repeat_ns = min_u64(p->repeat_ns * 2, max_u64(r->timeout.election_ns, 2 * p->rtt_ns));
         p->repeat_at_ns = r->now_ns + max_u64(p->repeat_ns, REPEAT_MIN_NS);
     }
     if (p->sent < r->base_seq) {
@@ -545,7 +583,7 @@ static void send_proposals(struct replica *r, uint8_t peer) {
         p->sent = r->base_seq;
     }
     /* A peer that does not answer gets the newest only as often as the rest is repeated. */
-    uint64_t limit = max_u64(p->acked, r->base_seq) + 4 * r->config.epochs_in_flight;
+    uint64_t limit = max_u64(p->acked, r->base_seq) + unacknowledged_max(r, p);
     for (uint32_t i = 0; i < TICK_REPEATS_MAX && p->sent < r->last_seq && p->sent < limit; i++)
         send_proposal(r, peer, ++p->sent);
     if (p->sent >= limit)

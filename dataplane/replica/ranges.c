@@ -33,7 +33,7 @@ static void place_blank(struct replica *r, struct range *g) {
                           .vector_dirty = g->vector_dirty,
                           .progress_dirty = g->progress_dirty};
     *g = blank;
-    memset(range_peers(r, g), 0, r->config.node_count * sizeof(uint32_t));
+    memset(range_peers(r, g), 0, WIRE_NODES_MAX * sizeof(uint32_t));
 }
 
 static struct range *range_make(struct replica *r, uint64_t range, bool for_log) {

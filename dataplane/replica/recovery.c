@@ -44,26 +44,38 @@ void replica_recovery_recover_frame(struct replica *r, const struct replica_even
     /* A leader's log counts once an epoch of its own term is in it: before, its log is still being
      * adopted. */
     bool leads = r->role == REPLICA_ROLE_LEADER && r->lead.first_seq;
-    replica_send_frame(r, frame->peer, WIRE_RECOVERED, leads ? WIRE_RECOVERED_LEADS : 0, &answer,
-                       sizeof answer, NULL, 0);
+    replica_members_send(r, frame->peer, WIRE_RECOVERED, leads ? WIRE_RECOVERED_LEADS : 0, &answer,
+                         sizeof answer, r->last_seq);
+}
+
+/* Whether these nodes intersect every quorum of the voters. */
+static bool meets_quorums(uint8_t nodes, uint8_t voters, uint8_t quorum) {
+    uint8_t counted = MUTANT(members_nonvoter_in_recovery) ? nodes : nodes & voters;
+    return !voters ||
+           wire_nodes_count(counted) + MUTANT(recovery_too_few) > wire_nodes_count(voters) - quorum;
+}
+
+static bool answers_suffice(const struct wire_members *members, uint8_t nodes) {
+    return (meets_quorums(nodes, members->voters, members->quorum) ||
+            (MUTANT(members_recovery_new_only) && wire_members_joint(members))) &&
+           (meets_quorums(nodes, members->next_voters, members->next_quorum) ||
+            MUTANT(members_recovery_old_only));
 }
 
 /* n-k+1 answers, one of them from the leader of the highest promised term among them. */
 static void choose(struct replica *r) {
-    uint32_t count = 0;
+    uint8_t answered = 0;
     uint64_t highest = 0;
     for (uint32_t i = 0; i < peers_count(r); i++)
         if (r->peers[i].answer.given) {
-            count++;
+            answered |= wire_node_bit(i);
             highest = max_u64(highest, r->peers[i].answer.promised_term);
         }
-    if (count < (uint32_t)(r->config.node_count - r->config.quorum + 1 - MUTANT(recovery_too_few)))
-        return;
     for (uint8_t i = 0; i < peers_count(r); i++) {
         const struct answer *a = &r->peers[i].answer;
         if (!a->given || !a->leads ||
             (a->promised_term != highest && !MUTANT(recovery_any_leader)) ||
-            a->last_seq < r->commit_seq)
+            a->last_seq < r->commit_seq || !answers_suffice(&a->members, answered))
             continue;
         r->recovery.chosen = true;
         r->recovery.leader = i;
@@ -94,6 +106,9 @@ void replica_recovery_recovered_frame(struct replica *r, const struct replica_ev
     a->last_seq = recovered->last_seq;
     a->commit_seq = recovered->commit_seq;
     memcpy(a->last_hash.bytes, recovered->last_hash, sizeof a->last_hash);
+    a->members = replica_members_of_frame(r, frame, sizeof *recovered);
+    if (a->members.generation > r->recovery.reported.generation)
+        r->recovery.reported = a->members;
     choose(r);
 }
 
@@ -150,7 +165,7 @@ static bool answers_stale(struct replica *r) {
 }
 
 void replica_recovery_tick(struct replica *r) {
-    if (!r->amnesiac || r->stopped || peers_count(r) == 1)
+    if (!r->amnesiac || r->stopped)
         return;
     if (r->recovery.chosen) {
         if (answers_stale(r)) {
@@ -181,14 +196,25 @@ static bool leader_heard_by_any(const struct replica *r) {
 }
 
 /* "If more memories are lost than n-k": who could answer is too few, for good. */
-bool replica_recovery_lost(const struct replica *r) {
-    uint32_t gone = r->amnesiac;
-    for (uint32_t i = 0; i < peers_count(r); i++)
-        gone += is_peer(r, i) && r->peers[i].pong_ns && r->peers[i].pong_amnesiac;
-    if (gone <= (uint32_t)(r->config.node_count - r->config.quorum))
+static bool voters_lost(const struct replica *r, uint8_t amnesiacs, uint8_t voters,
+                        uint8_t quorum) {
+    uint8_t gone = wire_nodes_count(amnesiacs & voters);
+    if (gone <= wire_nodes_count(voters) - quorum)
         return false;
     /* Too few voters are left to elect a leader, so only one that still leads can restore the rest. */
-    return gone >= r->config.quorum || !leader_heard_by_any(r);
+    return gone >= quorum || !leader_heard_by_any(r);
+}
+
+bool replica_recovery_lost(const struct replica *r) {
+    uint8_t amnesiacs = r->amnesiac ? wire_node_bit(r->config.index) : 0;
+    for (uint32_t i = 0; i < peers_count(r); i++)
+        if (is_peer(r, i) && r->peers[i].pong_ns && r->peers[i].pong_amnesiac)
+            amnesiacs |= wire_node_bit(i);
+    const struct wire_members *members = &r->members.now;
+    if (r->amnesiac && r->recovery.reported.generation > members->generation)
+        members = &r->recovery.reported; /* its own log may be empty */
+    return voters_lost(r, amnesiacs, members->voters, members->quorum) ||
+           voters_lost(r, amnesiacs, members->next_voters, members->next_quorum);
 }
 
 /* ---- snapshots ---- */
@@ -345,6 +371,7 @@ void replica_recovery_restored(struct replica *r, const struct replica_event_res
         r->level = restored->level; /* steps that are kept above it are applied again */
     r->release.interval = r->release.offset = 0;
     r->of_cluster_seq = 0;
+    replica_members_reset(r, &restored->members);
     replica_ranges_over_below(r, restored->ranges_over);
     if (keep)
         replica_log_apply_above_base(r);

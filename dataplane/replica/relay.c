@@ -55,6 +55,6 @@ void replica_relay_bodies(struct replica *r, uint8_t peer, const struct epoch *e
  * further. */
 bool replica_relay_offered(const struct replica *r) {
     return r->role == REPLICA_ROLE_LEADER && level_has(r->level, FEATURE_BODY_RELAY) &&
-           peers_count(r) > 1 && r->now_ns - r->lead.many_ns >= CALM_NS &&
+           r->peer_mask && r->now_ns - r->lead.many_ns >= CALM_NS &&
            2 * (r->last_seq - r->commit_seq) <= max_u64(r->config.epochs_in_flight, 2);
 }

@@ -19,7 +19,7 @@ static uint8_t stage_of(enum wire_kind kind) {
 
 void replica_send_frame(struct replica *r, uint8_t peer, enum wire_kind kind, uint8_t flags,
                         const void *payload, size_t length, const void *tail, uint32_t tail_bytes) {
-    assert(length <= REPLICA_INLINE_MAX && is_peer(r, peer));
+    assert(length <= REPLICA_INLINE_MAX && peer < peers_count(r) && peer != r->config.index);
     struct replica_action *a = replica_action_new(r, REPLICA_ACTION_SEND);
     a->peer = peer;
     a->stage = stage_of(kind);
@@ -50,7 +50,7 @@ static bool power_of_two(uint32_t n) {
 }
 
 static bool config_allowed(const struct replica_config *c) {
-    return c->node_count >= 1 && c->node_count <= WIRE_NODES_MAX && c->index < c->node_count &&
+    return c->node_count >= 1 && c->node_count <= WIRE_NODES_MAX && c->index < WIRE_NODES_MAX &&
            c->quorum >= 1 && c->quorum <= c->node_count && 2 * c->quorum > c->node_count &&
            c->epochs_in_flight >= 1 && c->epochs_in_flight <= 64 && c->epoch_cap >= 1 &&
            c->epoch_cap <= WIRE_EPOCH_BODIES_MAX && c->window >= 1 &&
@@ -94,7 +94,9 @@ struct replica *replica_init(void *memory, const struct replica_config *config, 
     replica_ranges_reset(r);
     r->now_ns = r->started_ns = r->leader_heard_ns = r->timeout.window_ns = now_ns;
     r->loading = config->durable;
-    r->amnesiac = config->amnesiac && config->node_count > 1 && !MUTANT(amnesiac_votes);
+    bool single = config->node_count == 1 && config->index == 0 &&
+                  (!config->grown || MUTANT(members_grown_skips_recovery));
+    r->amnesiac = config->amnesiac && !single && !MUTANT(amnesiac_votes);
     r->role = r->amnesiac ? REPLICA_ROLE_LEARNER : REPLICA_ROLE_FOLLOWER;
     r->base_hash = config->genesis_hash;
     r->level = r->exec_level = WIRE_LEVEL_FIRST;
@@ -103,6 +105,7 @@ struct replica *replica_init(void *memory, const struct replica_config *config, 
     r->recovery.at_ns = r->election.next_ping_ns = now_ns;
     r->next_fetch_ns = r->work_due_us = UINT64_MAX;
     r->peers[config->index].incarnation = config->incarnation;
+    replica_members_reset(r, NULL);
     return r;
 }
 
@@ -114,26 +117,13 @@ static void frame_event(struct replica *r, const struct replica_event_frame *fra
         return;
     }
     struct peer *p = &r->peers[frame->peer];
-    if (frame->incarnation < p->incarnation && !MUTANT(incarnations_ignored)) {
+    if ((frame->incarnation < p->incarnation && !MUTANT(incarnations_ignored)) ||
+        frame->incarnation < p->accepted_from) {
         replica_dropped(r, WIRE_DROP_INCARNATION_OLD);
         return;
     }
-    if (frame->incarnation > p->incarnation &&
-        !MUTANT(incarnations_ignored)) { /* it forgot: what its predecessor said counts no more */
-        p->incarnation = frame->incarnation;
-        p->acked = p->commit_seq = p->exec_seq = p->acknowledged_seq = p->vector_packet =
-            p->pong_ns = p->answered_ns = 0;
-        p->result_seq = 0;
-        p->pong_amnesiac = false;
-        replica_follower_commit_forget(r, frame->peer);
-        r->timeout.deposed =
-            r->timeout.deposed == frame->peer ? REPLICA_NODE_NONE : r->timeout.deposed;
-        r->differing &= (uint8_t) ~(1u << frame->peer);
-        p->promise.given = p->answer.given = false;
-        p->sent = r->commit_seq;
-        for (uint32_t i = 0; i < r->range_count; i++)
-            range_peers(r, &r->ranges[i])[frame->peer] = 0;
-    }
+    if (frame->incarnation > p->incarnation)
+        replica_peer_restarted(r, frame->peer, frame->incarnation);
     p->heard_ns = r->now_ns;
     switch ((enum wire_kind)frame->kind) {
     case WIRE_VECTOR: replica_fetch_vector_frame(r, frame); break;
@@ -172,18 +162,9 @@ static void frame_event(struct replica *r, const struct replica_event_frame *fra
     case WIRE_READ_AS:
     case WIRE_TX_QUERY_AS:
     case WIRE_READ_RESULT:
+    case WIRE_DIRECTORY:
     case WIRE_LIMITS: replica_dropped(r, WIRE_DROP_FRAME_ROLE); break;
     }
-}
-
-static void incarnations_event(struct replica *r, const uint64_t *newest) {
-    for (uint32_t i = 0; i < peers_count(r); i++)
-        if (is_peer(r, i) && newest[i] > r->peers[i].incarnation && !MUTANT(incarnations_ignored)) {
-            r->peers[i].incarnation = newest[i];
-            r->peers[i].acked = r->peers[i].exec_seq = r->peers[i].vector_packet = 0;
-            r->peers[i].promise.given = r->peers[i].answer.given = false;
-            replica_follower_commit_forget(r, i);
-        }
 }
 
 static void tick_event(struct replica *r) {
@@ -280,7 +261,9 @@ void replica_step(struct replica *r, const struct replica_event *event,
                                      event->campaign.token, event->campaign.won,
                                      event->campaign.late);
         break;
-    case REPLICA_EVENT_INCARNATIONS: incarnations_event(r, event->incarnations.newest); break;
+    case REPLICA_EVENT_INCARNATIONS:
+        replica_members_registered(r, event->incarnations.newest, event->incarnations.removed);
+        break;
     case REPLICA_EVENT_ETCD_LATENCY: r->timeout.etcd_latency_ns = event->etcd.latency_ns; break;
     case REPLICA_EVENT_RANGE_HELLO:
         replica_range_hello(r, event->range_hello.range, event->range_hello.owner,
@@ -298,7 +281,14 @@ void replica_step(struct replica *r, const struct replica_event *event,
         replica_range_expired(r, event->range_expired.range, event->range_expired.owner,
                               event->range_expired.for_good);
         break;
-    case REPLICA_EVENT_HANDOVER: replica_lead_handover(r); break;
+    case REPLICA_EVENT_HANDOVER: replica_lead_handover(r, event->nodes); break;
+    case REPLICA_EVENT_MEMBERS:
+        replica_members_request(r, &event->members.change, event->members.nonce);
+        break;
+    case REPLICA_EVENT_PREFERRED:
+        r->members.preferred = event->nodes;
+        replica_ring_update(r);
+        break;
     case REPLICA_EVENT_LEVEL:
         if (event->level.newest > r->level_wanted)
             r->level_wanted = event->level.newest;
@@ -396,7 +386,15 @@ void replica_facts(const struct replica *r, struct replica_facts *f) {
         f->peer_heard_ns[i] = r->peers[i].heard_ns;
         f->peer_commit_seq[i] = r->peers[i].commit_seq;
         f->peer_exec_seq[i] = r->peers[i].exec_seq;
+        if (is_peer(r, i) && r->peers[i].pong_ns && r->peers[i].pong_amnesiac)
+            f->amnesiacs |= wire_node_bit(i);
+        if (is_peer(r, i) && replica_leads(r))
+            f->peer_lag_ns[i] = replica_members_lag_ns(r, (uint8_t)i);
     }
+    f->members = r->members.now;
+    f->committed_members = *replica_members_at(r, r->commit_seq);
+    f->peers = r->peer_mask;
+    f->responsive = replica_leads(r) ? replica_members_responsive(r) : 0;
     f->range_count = r->ranges_used;
     f->ranges_retired = r->retired_count;
     f->ranges_retired_max = r->config.retired_max;
@@ -503,7 +501,7 @@ uint64_t replica_next_deadline_ns(const struct replica *r) {
     if (r->purge_place < r->range_count)
         return r->now_ns;
     uint64_t at = r->election.next_ping_ns;
-    if (peers_count(r) > 1)
+    if (r->peer_mask)
         at = min_u64(at, min_u64(r->vector.forced_ns, r->next_fetch_ns));
     if (r->range_count)
         at = min_u64(at, r->rotation.next_ns);

@@ -84,7 +84,8 @@
  *       epoch of its term
  *   I11 nothing goes back: promises and the terms of epochs, and logical time grows with each epoch
  *   I12 a leader never cuts its log, and commits by counting only epochs of its own term
- *   I13 a slot holds one body, and each that is used is counted */
+ *   I13 a slot holds one body, and each that is used is counted
+ *   I14 the membership in force is the newest record of the log, and its members are peers */
 #ifndef MAROON_REPLICA_H
 #define MAROON_REPLICA_H
 
@@ -92,7 +93,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proto/wire.h"
+#include "proto/wire_members.h"
 
 #define REPLICA_BODIES_MAX 32    /* of one event */
 #define REPLICA_ACTIONS_MAX 2048 /* room every call of replica_step needs */
@@ -101,12 +102,16 @@
 #define REPLICA_RANGES_ALL UINT64_MAX /* APPEND_DROP: in all ranges, what no epoch so far names */
 
 struct replica_config {
-    uint8_t index, node_count, quorum; /* 2 * quorum > node_count */
-    uint8_t ring[WIRE_NODES_MAX];      /* node index at each place of the ring (order of public key
+    /* node_count and quorum are those of genesis, 2 * quorum > node_count. A node that joined later may
+     * have any index. */
+    uint8_t index, node_count, quorum;
+    uint8_t ring[WIRE_NODES_MAX]; /* node index at each place of the ring (order of public key
                                           hashes) */
     bool durable;  /* durability = disk: acknowledge only what the journal made stable */
     bool amnesiac; /* incarnation not in genesis and no journal of it: learner until recovered */
+    bool grown;    /* the arbiter shows that other nodes have joined, or may have */
     uint64_t incarnation; /* ours */
+    uint64_t cluster_id;
     uint64_t configuration_id;
     struct wire_hash genesis_hash; /* previous hash of epoch 1 */
     uint32_t epochs_in_flight;     /* W, 1..64 */
@@ -157,6 +162,9 @@ enum replica_event_kind {
                                     those that wait */
     REPLICA_EVENT_ORDER,   /* operator: the leader orders these bytes (wire_orders.h). Lost when it
                               does not lead, or its room for them is full: asked again */
+    REPLICA_EVENT_MEMBERS, /* operator: change the membership. MEMBERS_VERDICT responds; an
+                                accepted change is lost if the leader steps down first */
+    REPLICA_EVENT_PREFERRED,     /* the nodes of the zone that should lead */
     REPLICA_EVENT_RESTORE_RANGE, /* one range of a snapshot; before RESTORED */
     REPLICA_EVENT_RESTORED,      /* the runtime holds the snapshot of epoch `seq` */
     REPLICA_EVENT_LEARN, /* an epoch that a peer has executed, out of its journal; its bodies follow
@@ -194,9 +202,10 @@ struct replica_event_restored {
     uint64_t seq, term, logical_time_us;
     struct wire_hash hash, result_hash;
     uint32_t level;
-    uint64_t ranges_over; /* runtime_ranges_over */
-    bool keys_held;       /* as in EXECUTED */
-    uint64_t due_us;      /* the same */
+    uint64_t ranges_over;        /* runtime_ranges_over */
+    bool keys_held;              /* as in EXECUTED */
+    uint64_t due_us;             /* the same */
+    struct wire_members members; /* the last record executed; generation 0: none */
 };
 
 struct replica_event {
@@ -238,7 +247,13 @@ struct replica_event {
         } campaign;
         struct {
             uint64_t newest[WIRE_NODES_MAX];
+            uint8_t removed; /* bit per node: that incarnation was removed from the cluster */
         } incarnations;
+        struct {
+            struct wire_members_change change;
+            uint64_t nonce;
+        } members;
+        uint8_t nodes; /* bit per node. PREFERRED; HANDOVER: to one of these, 0: to any voter */
         struct {
             uint64_t latency_ns;
         } etcd;
@@ -315,6 +330,8 @@ enum replica_action_kind {
     REPLICA_ACTION_RANGE_CHECK,   /* ask the arbiter whether owner owns range */
     REPLICA_ACTION_RANGE_SEALED,  /* SEAL was executed: tell the arbiter */
     REPLICA_ACTION_NEED_SNAPSHOT, /* get a snapshot newer than `seq` from `peer` */
+    REPLICA_ACTION_MEMBERS_VERDICT, /* `outcome` is an enum wire_members_verdict, `token` the request's
+                                       nonce, and `peer` has a bit for each node that it is about */
     REPLICA_ACTION_DROPPED, /* a body or frame was refused for this reason (its slot is freed by
                                FREE_SLOTS) */
     REPLICA_ACTION_FAIL_STOP
@@ -436,12 +453,19 @@ struct replica_facts {
     /* an executed seq at which our result differs from k others'; 0: none */
     uint64_t quarantined_seq;
     uint8_t differing; /* bit per node: its result differed from ours */
-    bool lost;         /* so many memories are gone that no recovery can gather its answers (§7) */
+    struct wire_members members, committed_members; /* at last_seq, at commit_seq */
+    uint8_t peers;      /* bit per node: members and registered nodes, except this one */
+    uint8_t amnesiacs;  /* bit per peer: it has not recovered, by its last PONG */
+    uint8_t responsive; /* leader only; bit per node that is acknowledging its epochs */
+    uint64_t peer_lag_ns[WIRE_NODES_MAX]; /* leader only: of execution; UINT64_MAX: unknown */
+    bool lost; /* so many memories are gone that no recovery can gather its answers (§7) */
 };
 void replica_facts(const struct replica *replica, struct replica_facts *ret_facts);
 
 /* Of the facts, those that are asked for in every pass and at every answer. */
 bool replica_leads(const struct replica *replica);
+bool replica_alone(const struct replica *replica);    /* it has no peer */
+uint8_t replica_peers(const struct replica *replica); /* bit per node */
 void replica_progress(const struct replica *replica, uint64_t *ret_commit_seq,
                       uint64_t *ret_exec_seq, uint64_t *ret_acknowledged_seq,
                       struct wire_hash *ret_result_hash);

@@ -10,8 +10,8 @@ static uint8_t peer_ahead(const struct stage *s) {
     struct replica_facts f;
     replica_facts(s->gossip.replica, &f);
     uint8_t best = REPLICA_NODE_NONE;
-    for (uint8_t i = 0; i < s->setup.identity->node_count; i++)
-        if (i != s->setup.identity->node_index && f.peer_exec_seq[i] > f.exec_seq &&
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(f.peers, i) && f.peer_exec_seq[i] > f.exec_seq &&
             (best == REPLICA_NODE_NONE || f.peer_heard_ns[i] > f.peer_heard_ns[best]))
             best = i;
     return best;
@@ -40,6 +40,14 @@ void stage_ask_control(struct stage *s, const struct replica_action *a) {
         port_drop(&s->gossip.port, WIRE_DROP_RING_FULL);
     else
         stage_fail(s, MRN_ERR_FULL, "the control plane does not take messages");
+}
+
+void stage_tell_verdict(struct stage *s, const struct replica_action *a) {
+    struct mailbox_up up = {.kind = MAILBOX_UP_MEMBERS_VERDICT,
+                            .nonce = a->token,
+                            .peer = a->peer,
+                            .verdict = (enum wire_members_verdict)a->outcome};
+    (void)mailbox_send_up(s->setup.mailbox, &up); /* if it is lost, the request times out */
 }
 
 /* ---- the control plane ---- */
@@ -111,6 +119,7 @@ static void take_down(struct stage *s, const struct mailbox_down *down) {
     case MAILBOX_DOWN_INCARNATIONS:
         event.kind = REPLICA_EVENT_INCARNATIONS;
         memcpy(event.incarnations.newest, down->incarnations, sizeof event.incarnations.newest);
+        event.incarnations.removed = down->nodes;
         break;
     case MAILBOX_DOWN_RANGE_GRANT: grant(s, down); return;
     case MAILBOX_DOWN_RANGE_CHECKED:
@@ -142,7 +151,19 @@ static void take_down(struct stage *s, const struct mailbox_down *down) {
         event.kind = REPLICA_EVENT_SETTING;
         event.setting.packed = down->revision;
         break;
-    case MAILBOX_DOWN_HANDOVER: event.kind = REPLICA_EVENT_HANDOVER; break;
+    case MAILBOX_DOWN_HANDOVER:
+        event.kind = REPLICA_EVENT_HANDOVER;
+        event.nodes = down->nodes;
+        break;
+    case MAILBOX_DOWN_MEMBERS:
+        event.kind = REPLICA_EVENT_MEMBERS;
+        event.members.change = down->change;
+        event.members.nonce = down->nonce;
+        break;
+    case MAILBOX_DOWN_PREFERRED:
+        event.kind = REPLICA_EVENT_PREFERRED;
+        event.nodes = down->nodes;
+        break;
     case MAILBOX_DOWN_ETCD_LATENCY:
         event.kind = REPLICA_EVENT_ETCD_LATENCY;
         event.etcd.latency_ns = down->etcd_latency_us * 1000;

@@ -109,8 +109,8 @@ static void journal_trim(struct stage *s, const struct replica_facts *f) {
     if (!s->gossip.storage)
         return;
     uint64_t floor = s->setup.config->store_url[0] ? s->gossip.dumped_seq : UINT64_MAX;
-    for (uint32_t i = 0; i < s->setup.identity->node_count; i++)
-        if (i != s->setup.identity->node_index && f->peer_exec_seq[i] < floor)
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(f->peers, i) && f->peer_exec_seq[i] < floor)
             floor = f->peer_exec_seq[i];
     uint64_t reader_floor = atomic_load(&mailbox_epoch_tap(s->setup.mailbox)->retain_after);
     floor = reader_floor < floor ? reader_floor : floor;
@@ -224,9 +224,9 @@ static void differences(struct stage *s, const struct replica_facts *f) {
 }
 
 /* Of the peers that are there. */
-static bool one_is_behind(const struct stage *s, const struct replica_facts *f, uint64_t now_ns) {
-    for (uint8_t i = 0; i < s->setup.identity->node_count; i++)
-        if (i != s->setup.identity->node_index && f->peer_heard_ns[i] &&
+static bool one_is_behind(const struct replica_facts *f, uint64_t now_ns) {
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(f->peers, i) && f->peer_heard_ns[i] &&
             now_ns - f->peer_heard_ns[i] < PEER_THERE_NS && f->peer_exec_seq[i] < f->base_seq)
             return true;
     return false;
@@ -246,7 +246,7 @@ static void paths(struct stage *s, const struct replica_facts *f, struct mailbox
     if (f->fetch_requests != s->gossip.fetches_seen)
         net_session_doubt_paths(sessions, s->gossip.worker->now_us);
     s->gossip.fetches_seen = f->fetch_requests;
-    for (uint8_t i = 0; i < s->setup.identity->node_count; i++) {
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
         const struct net_peer *peer = net_session_node(sessions, i);
         struct net_path path = peer ? net_session_path(sessions, peer) : (struct net_path){0};
         uint32_t before = m->peer_path_bytes[i];
@@ -263,10 +263,11 @@ static void paths(struct stage *s, const struct replica_facts *f, struct mailbox
 /* A leader whose long bodies and epochs come and go no more holds up everybody. It hands over, once:
  * the next one may have no better paths. */
 static void leave_if_cut_off(struct stage *s, const struct mailbox_facts *m) {
-    uint32_t reached = 0;
-    for (uint8_t i = 0; i < m->node_count; i++)
-        reached += !m->peer_path_bytes[i] || m->peer_path_bytes[i] >= WIRE_IP_SENT_BYTES;
-    bool cut_off = reached < m->quorum;
+    uint8_t reached = 0;
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (!m->peer_path_bytes[i] || m->peer_path_bytes[i] >= WIRE_IP_SENT_BYTES)
+            reached |= wire_node_bit(i);
+    bool cut_off = !wire_members_is_quorum(&m->members, reached);
     if (cut_off && !s->gossip.cut_off && m->role != MAILBOX_ROLE_LEADER)
         return; /* not yet, should it lead later */
     if (cut_off && !s->gossip.cut_off)
@@ -288,6 +289,19 @@ static void tell_ranges_full(struct stage *s, const struct replica_facts *f) {
         g->ranges_full_ns = now_ns;
 }
 
+/* After the facts are written, because the control plane reads the membership there. */
+static void tell_members(struct stage *s, const struct mailbox_facts *m) {
+    struct gossip *g = &s->gossip;
+    uint64_t led_term = m->role == MAILBOX_ROLE_LEADER ? m->term : g->members_told.led_term;
+    if (m->committed_members.generation == g->members_told.generation &&
+        led_term == g->members_told.led_term)
+        return;
+    if (mailbox_send_up(s->setup.mailbox, &(struct mailbox_up){.kind = MAILBOX_UP_MEMBERS}))
+        return;
+    g->members_told.generation = m->committed_members.generation;
+    g->members_told.led_term = led_term;
+}
+
 void stage_facts_poll(struct stage *s) {
     struct gossip *g = &s->gossip;
     uint64_t now_ns = g->worker->now_ns;
@@ -305,12 +319,18 @@ void stage_facts_poll(struct stage *s) {
     const struct control_identity *identity = s->setup.identity;
     differences(s, &f);
     trail(s);
-    atomic_store_explicit(&s->peer_behind, one_is_behind(s, &f, now_ns), memory_order_relaxed);
+    atomic_store_explicit(&s->peer_behind, one_is_behind(&f, now_ns), memory_order_relaxed);
     m->role = role_of(&f);
     m->node_index = identity->node_index;
-    m->node_count = identity->node_count;
-    m->quorum = identity->quorum;
+    m->node_count = wire_nodes_count(f.members.members);
+    m->quorum = f.members.quorum;
+    m->members = f.members;
+    m->committed_members = f.committed_members;
+    m->peers = f.peers;
+    m->amnesiacs = f.amnesiacs;
+    m->responsive = f.responsive;
     m->leader = f.leader;
+    m->ring_position = identity->node_index;
     for (uint8_t i = 0; i < identity->node_count; i++)
         if (identity->ring[i] == identity->node_index)
             m->ring_position = i;
@@ -334,6 +354,8 @@ void stage_facts_poll(struct stage *s) {
         m->peer_incarnation[i] = f.peer_incarnation[i];
         m->peer_rtt_ns[i] = f.peer_rtt_ns[i];
         m->peer_commit_seq[i] = f.peer_commit_seq[i];
+        m->peer_exec_seq[i] = f.peer_exec_seq[i];
+        m->peer_lag_ns[i] = f.peer_lag_ns[i];
         m->peer_silence_us[i] =
             f.peer_heard_ns[i] ? (now_ns - f.peer_heard_ns[i]) / 1000 : UINT64_MAX;
     }
@@ -345,4 +367,5 @@ void stage_facts_poll(struct stage *s) {
     g->ranges_full = m->ranges_full = f.ranges_full;
     tell_ranges_full(s, &f);
     mailbox_facts_write(s->status, m);
+    tell_members(s, m);
 }

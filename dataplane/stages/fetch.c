@@ -21,7 +21,7 @@ static void take_frame(void *context, struct net_received *received,
                        const struct wire_frame *frame) {
     struct stage *s = context;
     const struct net_peer *peer = received->peer;
-    if (peer->role != WIRE_ROLE_NODE || peer->index >= s->setup.identity->node_count) {
+    if (peer->role != WIRE_ROLE_NODE || peer->index >= WIRE_NODES_MAX) {
         port_drop(&s->fetch.port, WIRE_DROP_FRAME_ROLE);
         return;
     }

@@ -175,6 +175,7 @@ static void act(struct stage *s, const struct replica_action *a) {
     case REPLICA_ACTION_RANGE_CHECK:
     case REPLICA_ACTION_RANGE_SEALED:
     case REPLICA_ACTION_NEED_SNAPSHOT: stage_ask_control(s, a); break;
+    case REPLICA_ACTION_MEMBERS_VERDICT: stage_tell_verdict(s, a); break;
     case REPLICA_ACTION_DROPPED: port_drop(&s->gossip.port, (enum wire_drop)a->outcome); break;
     case REPLICA_ACTION_FAIL_STOP: stage_fail(s, MRN_ERR_MISMATCH, a->reason); break;
     }
@@ -217,7 +218,7 @@ static void take_frame(void *context, struct net_received *received,
                        const struct wire_frame *frame) {
     struct stage *s = context;
     const struct net_peer *peer = received->peer;
-    if (peer->role != WIRE_ROLE_NODE || peer->index >= s->setup.identity->node_count)
+    if (peer->role != WIRE_ROLE_NODE || peer->index >= WIRE_NODES_MAX)
         port_drop(&s->gossip.port, WIRE_DROP_FRAME_ROLE);
     else if (frame->kind == WIRE_BODY)
         take_body(s, peer->index, frame);
@@ -286,7 +287,7 @@ static void ask_range(struct stage *s, const struct ask *a) {
 /* The leader renews the lease of a gateway that it hears whenever it is asked to. It may not hear
  * one that the others do, so they renew it too, now and then, each at its own time. */
 static bool renews_lease(const struct stage *s, uint64_t range) {
-    if (atomic_load_explicit(&s->leads, memory_order_relaxed) || s->setup.identity->node_count == 1)
+    if (atomic_load_explicit(&s->leads, memory_order_relaxed) || replica_alone(s->gossip.replica))
         return true;
     uint64_t period_s = s->setup.config->range_ttl_s / 2;
     uint64_t now_s = s->gossip.worker->now_us / 1000000;

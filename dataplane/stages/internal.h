@@ -288,6 +288,9 @@ struct gossip {
     uint64_t ranges_full_ns; /* when that was told; 0: never */
     uint32_t delivery;       /* last one given out */
     uint64_t facts_at_ns;
+    struct {
+        uint64_t generation, led_term;
+    } members_told;               /* by MAILBOX_UP_MEMBERS */
     uint64_t trails_told;         /* of those that were lost */
     bool cut_off;                 /* packets of full size do not reach a quorum */
     uint64_t fetches_seen;        /* of the replica's requests: what was sent was lost */
@@ -480,6 +483,7 @@ void stage_refuse_range(struct stage *s, const struct wire_range_request *reques
 uint32_t stage_done_poll(struct stage *s);    /* what execute has done */
 uint32_t stage_storage_poll(struct stage *s); /* what is stable; a snapshot when it is time */
 void stage_ask_control(struct stage *s, const struct replica_action *a);
+void stage_tell_verdict(struct stage *s, const struct replica_action *a);
 void stage_facts_poll(struct stage *s);
 /* Each pass: how long epochs take from proposal to commit, and how long a leader is silent. */
 void stage_facts_pace(struct stage *s);

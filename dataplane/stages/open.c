@@ -18,7 +18,9 @@ static void replica_configure(const struct stage_setup *setup, struct replica_co
     c->node_count = identity->node_count;
     c->quorum = identity->quorum;
     c->amnesiac = !identity->in_genesis;
+    c->grown = identity->grown;
     c->incarnation = identity->incarnation;
+    c->cluster_id = identity->cluster_id;
     c->configuration_id = identity->configuration_id;
     c->genesis_hash = identity->genesis_hash;
     memcpy(c->ring, identity->ring, sizeof c->ring);
@@ -303,7 +305,7 @@ static int open_snapshots(void *context) {
     snprintf(path, sizeof path, "%s/snapshots", g->data_dir);
     int error =
         snapshots_open(c->durable ? path : NULL, SNAPSHOTS_RING_BYTES, &s->execute.snapshots);
-    if (!error && !c->durable && c->node_count > 1) {
+    if (!error && !c->durable && (c->node_count > 1 || g->arbiter == CONFIG_ARBITER_ETCD)) {
         snprintf(path, sizeof path, "%s/tmp/" TRAIL_NAME, g->data_dir);
         error = trail_open(path, g->retain_bytes, &s->execute.trail);
     }

@@ -240,7 +240,7 @@ static uint64_t may_sleep_us(const struct worker *w) {
     if (s->gossip.storage && !storage_idle(s->gossip.storage) &&
         (!w->blocks || storage_fd(s->gossip.storage) < 0))
         return 0;
-    bool alone = s->setup.identity->node_count == 1 && replica_leads(s->gossip.replica);
+    bool alone = replica_alone(s->gossip.replica) && replica_leads(s->gossip.replica);
     uint64_t at =
         alone ? replica_due_ns(s->gossip.replica) : replica_next_deadline_ns(s->gossip.replica);
     uint64_t wait_us = at > w->now_ns ? (at - w->now_ns) / 1000 : 0;

@@ -120,7 +120,8 @@ void stage_tell_restored(struct stage *s) {
         .level = (uint32_t)info->level,
         .ranges_over = runtime_ranges_over(s->execute.runtime),
         .keys_held = runtime_idempotency_keys(s->execute.runtime) != 0,
-        .due_us = runtime_due_us(s->execute.runtime)};
+        .due_us = runtime_due_us(s->execute.runtime),
+        .members = runtime_members(s->execute.runtime)};
     stage_step(s, &event);
 }
 
