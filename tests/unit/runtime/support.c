@@ -274,7 +274,8 @@ int feed_try(struct feed *feed) {
                                   .bodies = feed->bodies,
                                   .body_count = feed->body_count,
                                   .order = feed->order,
-                                  .order_bytes = feed->order_bytes};
+                                  .order_bytes = feed->order_bytes,
+                                  .members = feed->members};
     int error = execute(feed, &epoch);
     for (uint32_t i = 0; i < feed->body_count; i++)
         free((void *)(uintptr_t)feed->bodies[i].bytes);

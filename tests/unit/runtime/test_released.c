@@ -7,7 +7,7 @@
  *   test_runtime_released FILE      compares with the file of a release
  *   test_runtime_released           prints what this build makes (a release adds it as a file)
  *   test_runtime_released - SEED    prints it for other epochs and sizes, with each snapshot
- *   test_runtime_released FILE 4    the same, but the state goes on to level 4, 5 or 6; - 4 prints it
+ *   test_runtime_released FILE 4    the same, but the state goes on to a level from 4 to 8; - 4 prints it
  *
  * tests/cluster/epochs.py compiles this file in a release's tree as well: it uses only what is there. */
 #include <stdio.h>
@@ -154,6 +154,8 @@ static void of_cluster(struct feed *feed, unsigned epoch, unsigned level) {
         {310, 0, 5},
         {320, WIRE_SETTING_results_kept, 40}, /* fewer than before */
         {340, 0, 6},
+        {345, 0, 7},
+        {350, 0, 8},
     };
     for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
         if (!all[i].setting && all[i].value > level)
@@ -167,6 +169,20 @@ static void of_cluster(struct feed *feed, unsigned epoch, unsigned level) {
             all[i].setting ? WIRE_CONTROL_SETTING : WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, value};
         feed_run(feed);
     }
+#    ifdef WIRE_NODES_ALL
+    if (level >= 8 && epoch > 350 && epoch % 10 == 0) {
+        struct wire_members record = wire_members_genesis(4711, (uint8_t)(epoch / 10 - 33), 4);
+        record.generation = epoch;
+        record.quorum = wire_nodes_majority(record.voters);
+        record.incarnations[1] = epoch;
+        feed->members = &record;
+        feed->controls[feed->control_count++] =
+            (struct wire_control){WIRE_CONTROL_MEMBERS, WIRE_RANGE_NONE, sizeof record};
+        feed_run(feed);
+        feed->members = NULL;
+        assert_int_equal(runtime_members(feed->runtime).generation, epoch);
+    }
+#    endif
 }
 static uint64_t seal_value(unsigned epoch, uint32_t end) {
     return epoch > 10 && epoch % 3 ? end | WIRE_SEAL_FOR_GOOD : end;
@@ -264,7 +280,7 @@ static void test_same_as_released(void **state) {
 }
 
 int main(int count, char **words) {
-    if (count == 3 && words[2][0] >= '4' && words[2][0] <= '6' && words[2][1] == '\0')
+    if (count == 3 && words[2][0] >= '4' && words[2][0] <= '8' && words[2][1] == '\0')
         later_level = (unsigned)(words[2][0] - '0');
     if (count != 2 && (!later_level || strcmp(words[1], "-") == 0)) {
         run(&(struct lines){0}, count < 3 || later_level ? SEED : strtoull(words[2], NULL, 10),

@@ -1,14 +1,16 @@
-/* Nodes of two builds execute the same orders and calls of deployed applications: what level 5 makes
+/* Nodes of two builds execute the same orders and calls of deployed applications: what a level makes
  * of them stays to the bit. After each step, the result hash and the state hash must be as recorded.
  *
- *   test_runtime_released_orders FILE    compares with tests/released/level-5/orders.txt
- *   test_runtime_released_orders         prints what this build makes */
+ *   test_runtime_released_orders LEVEL FILE    compares with tests/released/level-LEVEL/orders.txt
+ *   test_runtime_released_orders LEVEL         prints what this build makes */
 #include <stdio.h>
 
 #include "orders.h"
 #include "recorded.h"
 
 enum { STEPS = 120, ROWS = 60, VERSIONS = 8 };
+
+static uint32_t level;
 
 /* Deploys a version over the active one: some add or drop indexes, fields or tables, some are refused
  * by the rows. Returns the code. */
@@ -34,6 +36,7 @@ static void test_orders(void **state) {
     for (uint32_t i = 0; i < VERSIONS; i++)
         versions[i] = version_new("shop", i * 11 % VERSION_KINDS, i);
     struct feed *feed = orders_feed(versions);
+    orders_raise_level(feed, level);
     struct stream s = {88172645463325252};
     orders_nonce = 0;
     (void)deploy(feed, versions[0], &active);
@@ -52,9 +55,10 @@ static void test_orders(void **state) {
 }
 
 int main(int argc, char **argv) {
-    FILE *released = argc > 1 ? fopen(argv[1], "re") : NULL;
-    if (argc > 1 && released == NULL)
+    FILE *released = argc > 2 ? fopen(argv[2], "re") : NULL;
+    if (argc < 2 || (argc > 2 && released == NULL))
         return 2;
+    level = (uint32_t)strtoul(argv[1], NULL, 10);
     const struct CMUnitTest tests[] = {cmocka_unit_test_prestate(test_orders, released)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
     if (released != NULL)

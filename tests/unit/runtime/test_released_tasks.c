@@ -1,8 +1,8 @@
-/* Nodes of two builds execute the same durable calls: what level 5 makes of them stays to the bit. After each
+/* Nodes of two builds execute the same durable calls: what a level makes of them stays to the bit. After each
  * epoch, the result hash and the state hash must be as recorded.
  *
- *   test_runtime_released_tasks SET FILE    compares with tests/released/level-5/tasks.txt
- *   test_runtime_released_tasks SET         prints what this build makes
+ *   test_runtime_released_tasks LEVEL SET FILE    compares with tests/released/level-LEVEL/tasks.txt
+ *   test_runtime_released_tasks LEVEL SET         prints what this build makes
  *
  * SET: script.proto as it was when the file was recorded. */
 #include <stdio.h>
@@ -11,6 +11,8 @@
 #include "steps_cluster.h"
 
 enum { EPOCHS = 300, ROWS = 6, STEPS = 8 };
+
+static uint32_t level;
 
 static struct step one(struct stream *s) {
     static const uint8_t KINDS[] = {STEP_ADD,   STEP_ADD,  STEP_MARK, STEP_SLEEP, STEP_SLEEP,
@@ -51,6 +53,7 @@ static void test_calls(void **state) {
     struct runtime_config config = small_config();
     config.idempotency_span_us = 300 * SECOND;
     struct cluster c = cluster_begin_with(config);
+    orders_raise_level(c.feed, level);
     struct stream s = {88172645463325252};
     uint32_t active = 0;
     for (uint32_t epoch = 1; epoch <= EPOCHS; epoch++) {
@@ -73,10 +76,11 @@ static void test_calls(void **state) {
 }
 
 int main(int argc, char **argv) {
-    FILE *released = argc > 2 ? fopen(argv[2], "re") : NULL;
-    if (argc < 2 || (argc > 2 && released == NULL))
+    FILE *released = argc > 3 ? fopen(argv[3], "re") : NULL;
+    if (argc < 3 || (argc > 3 && released == NULL))
         return 2;
-    cluster_schema = argv[1];
+    level = (uint32_t)strtoul(argv[1], NULL, 10);
+    cluster_schema = argv[2];
     orders_nonce = 0;
     const struct CMUnitTest tests[] = {cmocka_unit_test_prestate(test_calls, released)};
     int failed = cmocka_run_group_tests(tests, NULL, NULL);
