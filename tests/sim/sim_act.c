@@ -307,6 +307,7 @@ static void act(struct sim *sim, struct sim_node *node, const struct replica_act
         ask_range(sim, node, a, SIM_REQUEST_SEALED);
         break;
     case REPLICA_ACTION_NEED_SNAPSHOT: act_need_snapshot(sim, node, a); break;
+    case REPLICA_ACTION_MEMBERS_VERDICT: break; /* whoever made the request reads it */
     case REPLICA_ACTION_DROPPED:
         if (a->outcome >= WIRE_DROP_COUNT)
             sim_fail(sim, "action contract", "n%u drops for reason %u", node->index, a->outcome);
