@@ -265,7 +265,7 @@ bool channel_handshake_next(struct net_sessions *s, void *bytes, uint32_t *ret_l
 
 /* ---- channel_upkeep.c ---- */
 
-/* The configured node that has this address, or whose name points to it; NULL: none. */
+/* The node that is at this address, or else may be; NULL: none. */
 struct net_peer *channel_node_near(struct net_sessions *s, struct net_address address);
 void channel_timers(struct net_sessions *s);
 void channel_invite_received(struct net_sessions *s, const struct wire_handshake *invite,

@@ -14,8 +14,7 @@
 struct net_peer *channel_node_near(struct net_sessions *s, struct net_address address) {
     struct net_peer *node = session_node_at(s, address);
     for (uint32_t i = 0; !node && i < s->node_count; i++)
-        if (s->peers[i].address.port == address.port &&
-            session_named_at(s, &s->peers[i], address.ipv4))
+        if (session_may_be_at(s, &s->peers[i], address))
             node = &s->peers[i];
     return node;
 }

@@ -72,11 +72,11 @@ static_assert(CONFIG_NODES_MAX <= WIRE_NODES_MAX &&
 int net_names_from_config(struct config *g,
                           void (*told)(void *context, const struct net_names_news *news),
                           struct net_names **ret_names) {
-    struct net_names_config c = {.count = g->node_count, .told = told};
+    struct net_names_config c = {.count = CONFIG_NODES_MAX, .told = told};
     bool any = false;
     *ret_names = NULL;
-    for (uint32_t i = 0; i < g->node_count; i++) {
-        if (g->node[i].ipv4)
+    for (uint32_t i = 0; i < CONFIG_NODES_MAX; i++) {
+        if (g->node[i].ipv4 || !g->node[i].host[0])
             continue;
         any = true;
         memcpy(c.hosts[i], g->node[i].host, sizeof g->node[i].host);

@@ -9,7 +9,7 @@ endforeach
 # Logging is a library of its own since DPDK 23.11.
 net_dpdk_link += cc.find_library('rte_log', required: false)
 net_session_sources = files('address.c', 'names.c', 'session.c', 'session_receive.c',
-  'session_path.c', 'channel_table.c', 'channel_packet.c', 'channel_handshake.c', 'channel_upkeep.c')
+  'session_path.c', 'session_directory.c', 'channel_table.c', 'channel_packet.c', 'channel_handshake.c', 'channel_upkeep.c')
 net_session_lib = static_library('net_session', net_session_sources,
   include_directories: root_inc, dependencies: [proto_dep, packet_cipher_dep, dependency('threads')])
 net_session_dep = declare_dependency(link_with: net_session_lib, include_directories: root_inc,

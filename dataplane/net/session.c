@@ -147,11 +147,8 @@ struct net_peer *session_node_at(struct net_sessions *s, struct net_address addr
     return NULL;
 }
 
-struct net_peer *net_session_add_node(struct net_sessions *s, uint8_t index,
-                                      struct net_address address) {
-    if (s->node_count == WIRE_NODES_MAX || session_node_at(s, address))
-        return NULL;
-    struct net_peer *peer = &s->peers[s->node_count++];
+void session_node_begin(struct net_sessions *s, struct net_peer *peer, uint8_t index,
+                        struct net_address address) {
     peer->role = WIRE_ROLE_NODE;
     peer->index = index;
     peer->stage = s->own.role == WIRE_ROLE_GATEWAY ? WIRE_STAGE_INGRESS : s->own.stage;
@@ -159,11 +156,20 @@ struct net_peer *net_session_add_node(struct net_sessions *s, uint8_t index,
     peer->ranges[0] = peer->ranges[1] = WIRE_RANGE_NONE;
     peer->version = WIRE_PACKET_VERSION_FIRST;
     session_path_forget(s, peer);
-    peer->hello_delay_us = NET_HELLO_MIN_US;
-    peer->name = (uint8_t)(s->own.names ? net_names_number(address.ipv4) : WIRE_NODES_MAX);
-    s->quiet_until_us = 0;
+    session_introduce(s, peer);
+    session_search_again(s, peer);
     if (s->channels)
         channel_node_moved(s, peer);
+}
+
+struct net_peer *net_session_add_node(struct net_sessions *s, uint8_t index,
+                                      struct net_address address) {
+    if (s->node_count == WIRE_NODES_MAX || session_node_at(s, address))
+        return NULL;
+    s->addresses[s->node_count].configured = address;
+    struct net_peer *peer = &s->peers[s->node_count++];
+    peer->name = (uint8_t)(s->own.names ? net_names_number(address.ipv4) : WIRE_NODES_MAX);
+    session_node_begin(s, peer, index, address);
     return peer;
 }
 
@@ -186,45 +192,6 @@ void session_renew(struct net_sessions *s, struct net_peer *peer) {
     session_path_forget(s, peer);
 }
 
-/* ---- nodes with names ---- */
-
-/* Between two nodes the fetch stage is silent for hours: it goes where the others heard the peer.
- */
-static bool hears_enough(const struct net_sessions *s) {
-    return s->own.stage != WIRE_STAGE_FETCH;
-}
-
-bool session_named_at(const struct net_sessions *s, const struct net_peer *peer, uint32_t ipv4) {
-    return peer->name != WIRE_NODES_MAX && net_names_found(s->own.names, peer->name) == ipv4;
-}
-
-void session_move(struct net_sessions *s, struct net_peer *peer, uint32_t ipv4) {
-    peer->address.ipv4 = ipv4;
-    session_path_forget(s, peer);
-    session_introduce(s, peer);
-    if (s->own.role == WIRE_ROLE_GATEWAY)
-        peer->index = NET_INDEX_UNKNOWN;
-    net_names_use(s->own.names, peer->name, ipv4);
-    if (s->channels)
-        channel_node_moved(s, peer);
-}
-
-void session_follow_names(struct net_sessions *s, uint64_t now_us) {
-    for (uint32_t i = 0; i < s->node_count; i++) {
-        struct net_peer *peer = &s->peers[i];
-        bool silent = !peer->heard_us || now_us - peer->heard_us >= NET_NAME_SILENT_US;
-        if (peer->name == WIRE_NODES_MAX || (hears_enough(s) && !silent))
-            continue;
-        uint32_t ipv4 = net_names_used(s->own.names, peer->name);
-        if (hears_enough(s))
-            net_names_want(s->own.names, peer->name);
-        if (hears_enough(s) || !ipv4)
-            ipv4 = net_names_found(s->own.names, peer->name);
-        if (ipv4 && ipv4 != peer->address.ipv4)
-            session_move(s, peer, ipv4);
-    }
-}
-
 static void introduce_again(struct net_sessions *s) {
     for (uint32_t i = 0; i < s->node_count; i++)
         session_introduce(s, &s->peers[i]);
@@ -245,6 +212,7 @@ void net_session_set_ranges(struct net_sessions *s, const uint64_t ranges[2]) {
 
 void net_session_set_configuration(struct net_sessions *s, uint64_t configuration_id) {
     s->own.configuration_id = configuration_id;
+    session_forget_directory(s);
     for (uint32_t i = 0; i < s->node_count; i++)
         session_renew(s, &s->peers[i]);
     while (s->oldest != NONE)
@@ -264,7 +232,7 @@ void net_session_leave_first(struct net_sessions *s) {
 
 struct net_peer *net_session_node(struct net_sessions *s, uint8_t index) {
     for (uint32_t i = 0; i < s->node_count; i++)
-        if (s->peers[i].index == index)
+        if (s->peers[i].index == index && s->peers[i].role)
             return &s->peers[i];
     return NULL;
 }

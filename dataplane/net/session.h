@@ -2,7 +2,7 @@
  *
  * Vocabulary
  *   session    the random number a sender's packets carry, introduced by HELLO (proto/wire.h)
- *   peer       a record of this table: a node (fixed, by configured address) or a gateway (comes
+ *   peer       a record of this table: a node (configured or registered) or a gateway (comes
  *              with its HELLO, leaves when silent and its place is needed)
  *
  *   node:     configured --HELLO from it--> known
@@ -14,6 +14,8 @@
  *   names:    a node with a stand-in for its address (names.h) is where its name points. It moves
  *             when a HELLO comes from there, or when it has been silent at the old address for
  *             NET_NAME_SILENT_US: a wrong answer of DNS cuts no line that works
+ *   directory: a node may also have a registered address (net_session_set_directory). Its
+ *             configured address is used while its current incarnation responds there
  *   stranger: a PING of session 0 is answered by a PONG that says our process token and nothing
  *             else, whoever asks: a node that starts finds out so whether another process lives
  *             under its index (probe.h)
@@ -50,7 +52,7 @@
 
 #include "dataplane/net/address.h"
 #include "dataplane/net/names.h"
-#include "proto/wire.h"
+#include "proto/wire_directory.h"
 
 #define NET_SESSIONS_DEFAULT_COUNT 2048
 #define NET_INDEX_UNKNOWN 255 /* of a node whose HELLO has not come yet */
@@ -79,6 +81,7 @@ struct net_session_config {
                                          session need numbers apart */
     struct net_names *names;          /* of nodes whose address is a stand-in; NULL: none is */
     uint32_t payload_bytes; /* the longest that our interface takes; 0: NET_SESSION_PAYLOAD_BYTES */
+    bool follows_members;   /* gateway: its HELLOs have WIRE_HELLO_FOLLOWS_MEMBERS */
 };
 
 struct net_peer {
@@ -89,6 +92,7 @@ struct net_peer {
     uint8_t stage;              /* of the peer's endpoint */
     bool knows_us;              /* its last HELLO named our session */
     uint8_t version;            /* of packets to it */
+    bool follows_members;       /* its last HELLO had WIRE_HELLO_FOLLOWS_MEMBERS */
     uint16_t packet_bytes;      /* of the longest that is filled for it */
     uint16_t takes_bytes;       /* what it says that its interface takes; 0: it does not say */
     uint32_t generation;        /* + 1 whenever the record stands for another process */
@@ -125,10 +129,18 @@ size_t net_sessions_size(uint32_t capacity);
 struct net_sessions *net_sessions_init(void *memory, const struct net_session_config *config);
 
 /* A node to speak to, at its endpoint of the stage this table speaks with. `index`: known to nodes;
- * a gateway may say NET_INDEX_UNKNOWN. Returns its record (never evicted), or NULL when
+ * a gateway may say NET_INDEX_UNKNOWN. Returns its record, or NULL when
  * WIRE_NODES_MAX are there or the address is there already. HELLOs go to it until it knows us. */
 struct net_peer *net_session_add_node(struct net_sessions *sessions, uint8_t index,
                                       struct net_address address);
+
+/* Adds, moves and drops nodes to match their registrations. A node without one is dropped unless its
+ * index is in `kept_nodes`; a gateway's seeds are never dropped. The record of a dropped node has role
+ * 0, and on a gateway it may be reused for another index. Nodes have record numbers below
+ * WIRE_NODES_MAX. */
+void net_session_set_directory(struct net_sessions *sessions,
+                               const struct wire_directory_node nodes[WIRE_NODES_MAX],
+                               uint8_t kept_nodes);
 
 /* From now on nodes that speak the first packet version only are no peers: they are of a build that
  * cannot follow the cluster any more. Gateways may. May be called again. */

@@ -47,6 +47,15 @@ struct session_path { /* to a node */
     uint8_t rounds, tries; /* in a row: answered, but not the longest; not answered */
 };
 
+struct session_addresses {         /* of a node; zero: it has none */
+    struct net_address configured; /* may have a stand-in */
+    struct net_address registered;
+    uint64_t incarnation;  /* registered */
+    uint64_t search_at_us; /* when the address that is not in use may get a HELLO */
+    uint32_t search_delay_us;
+    uint8_t returns_left;
+};
+
 struct net_sessions {
     struct net_session_config own;
     uint64_t packet_number;
@@ -55,7 +64,7 @@ struct net_sessions {
     struct net_peer *peers;        /* nodes first: WIRE_NODES_MAX, then gateways */
     uint32_t *slots;               /* number + 1 of a peer; 0: empty */
     uint32_t peer_max, slot_mask;
-    uint32_t node_count, gateway_count;
+    uint32_t node_count, gateway_count; /* node_count includes dropped nodes */
     uint32_t oldest, newest, free;
     uint32_t answer_first, answer_count;
     uint64_t quiet_until_us; /* no node wants an unasked HELLO before; 0: not known */
@@ -63,6 +72,9 @@ struct net_sessions {
     struct session_limits limits;
     struct session_path paths[WIRE_NODES_MAX];
     uint64_t probe_at_us, probes;
+    struct session_addresses addresses[WIRE_NODES_MAX];
+    struct net_address own_registered;
+    bool has_directory;
     struct net_session_refusal refusal;
     uint64_t drops[WIRE_DROP_COUNT];
 };
@@ -74,13 +86,6 @@ void session_heard(struct net_sessions *sessions, struct net_peer *peer, uint64_
 /* A record for a gateway; NULL when all are live. */
 struct net_peer *session_gateway_new(struct net_sessions *sessions, uint64_t now_us);
 struct net_peer *session_node_at(struct net_sessions *sessions, struct net_address address);
-/* Whether the peer has a name and that points to `ipv4`. */
-bool session_named_at(const struct net_sessions *sessions, const struct net_peer *peer,
-                      uint32_t ipv4);
-/* The node is to be found there from now on. Its session stays: what it last said still holds. */
-void session_move(struct net_sessions *sessions, struct net_peer *peer, uint32_t ipv4);
-/* Asks for the names of silent nodes, and moves those whose names have moved. */
-void session_follow_names(struct net_sessions *sessions, uint64_t now_us);
 /* Whether the PONG, in a packet of `length_bytes`, answers a probe of ours. */
 bool session_path_pong(struct net_sessions *sessions, const struct wire_frame *frame,
                        size_t length_bytes, struct net_address source, uint64_t now_us);
@@ -94,6 +99,37 @@ void session_fill_up(struct wire_writer *writer);
 void session_renew(struct net_sessions *sessions, struct net_peer *peer);
 /* Sends HELLOs to the node, starting now, until it responds. */
 void session_introduce(struct net_sessions *sessions, struct net_peer *node);
+
+/* Starts a node's record, whose addresses and name are set. */
+void session_node_begin(struct net_sessions *sessions, struct net_peer *node, uint8_t index,
+                        struct net_address address);
+
+/* ---- session_directory.c ---- */
+
+/* Whether the address is the node's configured or registered one. */
+bool session_may_be_at(const struct net_sessions *sessions, const struct net_peer *node,
+                       struct net_address address);
+/* The node is to be found there from now on. Its session stays: what it last said still holds. */
+void session_move(struct net_sessions *sessions, struct net_peer *node, struct net_address address);
+/* Resets the backoff of HELLOs to the node's other address. */
+void session_search_again(struct net_sessions *sessions, const struct net_peer *node);
+/* Follows the names of silent nodes, and looks for them at their other addresses. */
+void session_follow_nodes(struct net_sessions *sessions, uint64_t now_us);
+/* Another cluster may come next: keeps the addresses, but not who is there. */
+void session_forget_directory(struct net_sessions *sessions);
+/* A gateway with a directory accepts a node at the address of any node, because they may have swapped.
+ * Returns the record of `index` in that case, otherwise NULL. */
+struct net_peer *session_relocated_node(struct net_sessions *sessions, uint8_t index,
+                                        struct net_address source);
+/* Whether a HELLO from `source` may move the node there. */
+enum wire_drop session_address_allowed(struct net_sessions *sessions, struct net_peer *node,
+                                       const struct wire_hello *hello, struct net_address source,
+                                       uint64_t now_us);
+/* If `source` is the seed of another record, the two records swap their seeds. */
+void session_claim_seed(struct net_sessions *sessions, struct net_peer *node,
+                        struct net_address source);
+
+/* ---- session_receive.c ---- */
 
 /* Allows one response per address every NET_HELLO_MIN_US. */
 bool session_limits_allow(struct session_limits *limits, struct net_address source,

@@ -96,13 +96,15 @@ static enum wire_drop stranger_ping(struct net_sessions *s, const struct wire_fr
 /* Who the node is that speaks from there: of that index, or nobody's yet, at that address or with a
  * name that points to it by now. Two may have one address while DNS is behind. */
 static struct net_peer *node_of(struct net_sessions *s, uint8_t index, struct net_address source) {
-    struct net_peer *best = NULL;
+    struct net_peer *best = session_relocated_node(s, index, source);
+    if (best)
+        return best;
     int best_fit = 0;
     for (uint32_t i = 0; i < s->node_count; i++) {
         struct net_peer *peer = &s->peers[i];
-        int fit = net_address_equal(peer->address, source)                                      ? 4
-                  : peer->address.port == source.port && session_named_at(s, peer, source.ipv4) ? 2
-                                                                                                : 0;
+        int fit = net_address_equal(peer->address, source) ? 4
+                  : session_may_be_at(s, peer, source)     ? 2
+                                                           : 0;
         if (peer->index != index)
             fit = peer->index == NET_INDEX_UNKNOWN ? fit - 1 : 0;
         if (peer->index == index && !fit && peer->name != WIRE_NODES_MAX)
@@ -128,7 +130,7 @@ static void forget_false_claims(struct net_sessions *s, const struct wire_hello 
             session_renew(s, node);
         /* A node knows the indexes from its configuration; a gateway learns them. */
         if (s->own.role == WIRE_ROLE_GATEWAY && node->index != NET_INDEX_UNKNOWN &&
-            here != (node->index == hello->index)) {
+            !s->addresses[i].incarnation && here != (node->index == hello->index)) {
             session_renew(s, node);
             node->index = NET_INDEX_UNKNOWN;
         }
@@ -137,7 +139,7 @@ static void forget_false_claims(struct net_sessions *s, const struct wire_hello 
 
 static enum wire_drop node_hello(struct net_sessions *s, const struct wire_hello *hello,
                                  struct net_address source, const struct channel *via,
-                                 struct net_peer **ret_peer, bool *ret_renewed) {
+                                 uint64_t now_us, struct net_peer **ret_peer, bool *ret_renewed) {
     if (via && s->channels->config.mode == SECURITY_PERMISSIVE)
         forget_false_claims(s, hello, source);
     struct net_peer *peer = node_of(s, hello->index, source);
@@ -154,8 +156,12 @@ static enum wire_drop node_hello(struct net_sessions *s, const struct wire_hello
     struct net_peer *holder = session_find(s, hello->session);
     if (holder && holder != peer) /* two drew one number; the later must draw again */
         return WIRE_DROP_SESSION_ADDRESS;
-    if (peer->address.ipv4 != source.ipv4)
-        session_move(s, peer, source.ipv4);
+    reason = session_address_allowed(s, peer, hello, source, now_us);
+    if (reason != WIRE_DROP_NONE)
+        return reason;
+    session_claim_seed(s, peer, source);
+    if (!net_address_equal(peer->address, source))
+        session_move(s, peer, source);
     if (peer->session != hello->session || peer->process_token != hello->process_token ||
         peer->incarnation != hello->incarnation) {
         session_renew(s, peer);
@@ -226,7 +232,7 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
     if (s->left_first && hello->role == WIRE_ROLE_NODE && version == WIRE_PACKET_VERSION_FIRST)
         return refuse_version(s, source, version);
     enum wire_drop reason = hello->role == WIRE_ROLE_NODE
-                                ? node_hello(s, hello, source, via, &peer, &renewed)
+                                ? node_hello(s, hello, source, via, now_us, &peer, &renewed)
                                 : gateway_hello(s, hello, source, via, now_us, &peer);
     if (reason == WIRE_DROP_PLAINTEXT)
         channel_remind(s, session_find(s, hello->session), source);
@@ -237,6 +243,7 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
     if (id == 0) /* we are a gateway and this is the first node heard */
         s->own.configuration_id = hello->configuration_id;
     peer->stage = hello->stage;
+    peer->follows_members = flags & WIRE_HELLO_FOLLOWS_MEMBERS;
     peer->incarnation = hello->incarnation;
     peer->process_token = hello->process_token;
     memcpy(peer->ranges, hello->ranges, sizeof(peer->ranges));
@@ -505,6 +512,8 @@ static uint32_t write_hello(struct net_sessions *s, void *bytes, struct channel 
     session_control_begin(&writer, bytes, NET_HELLO_PACKET_BYTES + WIRE_SEAL_BYTES, stage, via);
     if (s->channels && !via)
         flags |= WIRE_HELLO_SECURABLE;
+    if (s->own.follows_members)
+        flags |= WIRE_HELLO_FOLLOWS_MEMBERS;
     struct wire_hello *hello =
         wire_writer_frame(&writer, WIRE_HELLO, flags, sizeof(struct wire_hello));
     assert(hello);
@@ -563,8 +572,8 @@ static __attribute__((noinline)) bool hello_next(struct net_sessions *s, uint64_
     if (now_us < s->quiet_until_us)
         return false;
     uint64_t next_us = UINT64_MAX;
-    if (s->own.names) {
-        session_follow_names(s, now_us);
+    if (s->own.names || s->has_directory) {
+        session_follow_nodes(s, now_us);
         next_us = now_us + NAMES_LOOK_US;
     }
     for (uint32_t i = 0; i < s->node_count; i++) {

@@ -368,4 +368,5 @@ void stage_facts_poll(struct stage *s) {
     tell_ranges_full(s, &f);
     mailbox_facts_write(s->status, m);
     tell_members(s, m);
+    stage_directory_poll(s, m);
 }

@@ -38,6 +38,8 @@ static void take_frame(void *context, struct net_received *received,
 }
 
 uint32_t stage_fetch_poll(struct stage *s) {
+    if (stage_directory_changed(s, s->fetch.directory_version))
+        stage_directory_update_fetch(s);
     uint32_t count = port_receive(&s->fetch.port, s->fetch.worker->now_us, take_frame, s);
     stage_refusals(&s->fetch.port, WIRE_STAGE_FETCH, s->fetch.worker->now_us, &s->fetched);
     return count;

@@ -166,12 +166,13 @@ static void take_query_as(struct ingress *in, uint32_t number, const struct wire
     put(in, &ask);
 }
 
-static void take_question(struct ingress *in, const struct net_peer *peer, uint32_t number,
+static void take_question(struct ingress *in, struct net_peer *peer, uint32_t number,
                           const struct wire_frame *frame) {
     struct ask ask = {ASK_QUERY, number, {{0}}};
     if (frame->kind == WIRE_RANGE_REQUEST) {
         ask.kind = ASK_RANGE_REQUEST;
         memcpy(&ask.request, frame->payload, sizeof ask.request);
+        stage_directory_send(in, peer);
     } else {
         memcpy(&ask.query, frame->payload, sizeof ask.query);
         ask.asker = (struct asker){0};
@@ -230,6 +231,8 @@ static bool has_room(const struct ingress *in) {
 uint32_t stage_ingress_poll(struct ingress *in) {
     uint32_t total = 0;
     in->stepped_count = 0;
+    if (stage_directory_changed(in->stage, in->directory_version))
+        stage_directory_update_ingress(in);
     for (uint32_t i = 0; i < BURSTS_PER_PASS && has_room(in); i++) {
         uint32_t count = port_receive(&in->port, in->worker->now_us, take_frame, in);
         put_bodies(in);

@@ -18,6 +18,7 @@
  *   state.c    its snapshots, and the start from disk
  *   deployed.c applications that come while the cluster runs
  *   facts.c    the status page
+ *   directory.c the addresses of nodes, for the ports and for gateways
  *   memory.c   what all of it takes
  *
  * Every stage is run by one thread and owns what its struct holds. Shared are: bodies' bytes (a
@@ -249,6 +250,8 @@ struct ingress {
     struct wire_body_bytes body_bytes[INGRESS_BODIES];
     uint32_t body_count;
     uint32_t stepped_count; /* of bodies that went past the queue in this pass */
+    uint32_t directory_version; /* of `directory`; 0: there is none yet */
+    struct wire_directory directory;
 #define WIRING_QUEUE_RING(name, type, room, from, to, wakes, carries) struct queue name;
 #include "dataplane/stages/wiring.def"
 };
@@ -257,6 +260,7 @@ struct fetch {
     struct worker *worker;
     struct port port;
     uint32_t slots[SLOTS_AT_ONCE], slot_count;
+    uint32_t directory_version; /* that the port follows */
 };
 
 /* Epochs of a peer's journal that are being taken, out of a mapped file. */
@@ -405,6 +409,12 @@ struct stage {
     _Atomic uint64_t reads_until_ns; /* the state may be shown until then */
     _Atomic uint64_t
         body_ns; /* when the last body came, to a millisecond, or a durable call went on */
+    struct {
+        _Atomic uint32_t version; /* rises when one of the others changes */
+        _Atomic uint8_t peers;    /* as in the facts */
+        uint32_t sequence;        /* gossip only: of the mailbox's directory */
+        uint64_t generation;      /* gossip only: of the committed membership */
+    } directory;
     int failed_error;
     char failed_text[MAILBOX_PATH_MAX];
 };
@@ -540,6 +550,21 @@ static inline struct ingress *stage_ingress_of(struct stage *s, uint32_t gateway
     assert(number < s->ingress_count);
     return &s->ingress[number];
 }
+
+/* ---- directory.c ---- */
+
+/* Makes a port follow the registered nodes, once the control plane has published them. */
+void stage_directory_apply(struct stage *s, struct port *port, uint8_t kept_nodes);
+/* Gossip, after it has published these facts. */
+void stage_directory_poll(struct stage *s, const struct mailbox_facts *facts);
+static inline bool stage_directory_changed(const struct stage *s, uint32_t version) {
+    return atomic_load_explicit(&s->directory.version, memory_order_relaxed) != version;
+}
+/* Fetch and ingress, when it has changed. Ingress sends DIRECTORY to its gateways. */
+void stage_directory_update_fetch(struct stage *s);
+void stage_directory_update_ingress(struct ingress *in);
+/* Sends DIRECTORY, if the gateway understands it. */
+void stage_directory_send(struct ingress *in, struct net_peer *gateway);
 
 /* ---- deployed.c: the execute stage's, but for stage_deployed_lead ---- */
 int stage_deployed_open(struct stage *s);

@@ -12,6 +12,7 @@ void stage_limits_heard(struct ingress *in, const struct net_peer *peer, uint32_
                           (uint64_t)peer->address.ipv4 << 16 | peer->address.port,
                           memory_order_relaxed);
     atomic_store_explicit(&gateway->limits, SAID(peer), memory_order_relaxed);
+    atomic_store_explicit(&gateway->follows_members, peer->follows_members, memory_order_relaxed);
     atomic_store_explicit(&gateway->heard_ns, in->worker->now_ns, memory_order_relaxed);
 }
 
@@ -29,6 +30,7 @@ void stage_limits_take(struct ingress *in, struct net_peer *peer, uint32_t numbe
     memcpy(&limits, frame->payload, sizeof limits);
     SAID(peer) = (uint64_t)limits.transaction_bytes << 32 | limits.results_kept;
     stage_limits_heard(in, peer, number);
+    stage_directory_send(in, peer);
     limits.transaction_bytes = stage_setting_told(in->stage, WIRE_SETTING_max_transaction_bytes);
     limits.results_kept = results_kept(in->stage, in->worker->now_ns);
     if (limits.transaction_bytes && limits.results_kept) /* else no state is here yet */

@@ -66,6 +66,19 @@ static uint32_t new_session(void) {
     return randombytes_random() | 1;
 }
 
+/* An entry that is empty, or has another one's address, leaves its node to the directory. */
+static void add_peers(struct stage *s, enum wire_stage stage, struct port *port) {
+    const struct config *g = s->setup.config;
+    for (uint8_t i = 0; i < g->node_count; i++) {
+        struct net_address address = {
+            .ipv4 = g->node[i].ipv4,
+            .port = (uint16_t)(g->node[i].port + (uint32_t)stage * WIRE_STAGE_PORT_STEP)};
+        if (i != s->setup.identity->node_index && address.ipv4)
+            (void)net_session_add_node(port->sessions, i, address);
+    }
+    stage_directory_apply(s, port, WIRE_NODES_ALL);
+}
+
 static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uint32_t session,
                      struct worker *worker, struct port *port) {
     const struct control_identity *identity = s->setup.identity;
@@ -84,13 +97,8 @@ static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uin
     memcpy(c.cluster, g->cluster, strnlen(g->cluster, sizeof c.cluster));
     int error = port_open(port, s->setup.net, queue, &c);
     port_wakes(port, &worker->sleeper);
-    for (uint8_t i = 0; !error && i < identity->node_count && stage != WIRE_STAGE_INGRESS; i++) {
-        struct net_address address = {
-            .ipv4 = g->node[i].ipv4,
-            .port = (uint16_t)(g->node[i].port + (uint32_t)stage * WIRE_STAGE_PORT_STEP)};
-        if (i != identity->node_index && !net_session_add_node(port->sessions, i, address))
-            error = MRN_ERR_INVALID;
-    }
+    if (!error && stage != WIRE_STAGE_INGRESS)
+        add_peers(s, stage, port);
     return error;
 }
 
