@@ -32,8 +32,11 @@ struct ctl_options {
     const char *nodes[CTL_NODES_MAX]; /* admin addresses "host:port" */
     int node_count;
     bool json, handover, follow, raise, replace, all, check, wasm, native, yes, history, markdown;
-    bool force, allow_stale;
-    uint64_t count; /* of lines or rounds; 0: the command's own */
+    bool force, allow_stale, any_zone;
+    bool given_nodes;        /* `nodes` is not the default */
+    uint64_t with, to_node;  /* node indexes; UINT64_MAX: not given */
+    const char *prefer_zone; /* NULL: not given */
+    uint64_t count;          /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
     uint64_t grace_s, window_s, wait_s;
     uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */
@@ -52,6 +55,10 @@ struct ctl_options {
  * *ret_options points into `config`, whose list of nodes is cut up. */
 bool ctl_options_read(struct ctl_options *ret_options, struct config *config,
                       char ret_error[CONFIG_ERROR_BYTES]);
+
+static inline uint64_t ctl_wait_s(const struct ctl_options *options, uint64_t default_s) {
+    return options->wait_s == UINT64_MAX ? default_s : options->wait_s;
+}
 
 /* Calls from now on carry this token, unless they use TLS (ctl_tls.h); NULL: none. It stays the
  * caller's. */

@@ -6,6 +6,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_help.h"
+#include "ctl/ctl_member.h"
 #include "ctl/ctl_revoke.h"
 #include "ctl/ctl_security.h"
 #include "ctl/ctl_sql.h"
@@ -27,6 +28,25 @@
 #define SELECTION                                                                          \
     " Name the calls by ID, or select them by METHOD (a full method name, a service or a " \
     "package), `--stage`, `--older` or `--all`. A selection needs confirmation."
+
+/* What the commands that change the membership have in common. */
+#define MEMBER_CHANGE .sets = CTL_SET_NODES | CTL_SET_ETCD, .run = ctl_member_change
+#define MEMBER_INDEXES ARGUMENTS("NODE...", 1, ANY), .choices = "0 1 2 3 4 5 6"
+#define MEMBER_FLAGS                                                                              \
+    {"--wait-s", "Give up after this long. The default is 600. With this flag, the command also " \
+                 "waits if no node responds at first."},                                          \
+    {                                                                                             \
+        "--json", "Print the resulting membership as JSON."                                       \
+    }
+#define VOTER_FLAGS                                                                               \
+    {"--quorum", "The new quorum. The default is the smallest majority of the voters. Required "  \
+                 "if the current quorum is larger than a majority."},                             \
+        {"--force", "Accept voters that are badly spread over zones, two voters in memory mode, " \
+                    "and gateways that do not follow the membership."},                           \
+        MEMBER_FLAGS
+#define RESUMABLE                                                                                \
+    " The command returns when the change is committed. If it is interrupted, run it again: it " \
+    "does what is left."
 
 const struct ctl_command ctl_commands[] = {
     {.section = "Develop applications",
@@ -360,11 +380,16 @@ const struct ctl_command ctl_commands[] = {
      .sets = CTL_SET_NODES,
      .run = ctl_top},
     {.name = "leader",
-     .summary = "Show the leader, or transfer leadership",
+     .summary = "Show the leader, transfer leadership, or set its preferred zone",
      .description = "Shows the leader, the round-trip times between the nodes, and the follower "
                     "that would take over first.",
-     .examples = {"leader", "leader --handover"},
+     .examples = {"leader", "leader --handover --to 2", "leader --prefer-zone a"},
      .flags = {{"--handover", "Transfer leadership to another node, and wait until it leads."},
+               {"--to=NODE", "With `--handover`, the index of the voter that should lead."},
+               {"--prefer-zone", "Keep the leader in this zone whenever a voter there has kept up "
+                                 "for 10 s. Leadership moves for this at most once a minute."},
+               {"--any-zone", "Clear the preferred zone."},
+               {"--wait-s", "Wait this long for a change to take effect. The default is 5."},
                {.name = "--json"}},
      .sets = CTL_SET_NODES,
      .run = ctl_leader},
@@ -459,6 +484,69 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"key new billing"},
      .flags = {{.name = "--json"}},
      .run = ctl_key_new},
+
+    {.section = "Change the membership",
+     .name = "member list",
+     .summary = "List the members with their role, zone, address and lag",
+     .description =
+         "Shows the membership as the leader sees it, or with a warning as another node does. "
+         "Every `member` command finds the leader from any one node in `--admin`, or from etcd "
+         "with `--etcd-endpoints`.",
+     .examples = {"member list --admin 10.0.0.1:9100",
+                  "member list --etcd-endpoints http://10.0.0.9:2379 --json"},
+     .flags = {{.name = "--json"}},
+     .sets = CTL_SET_NODES | CTL_SET_ETCD,
+     .run = ctl_member_list},
+    {.name = "member add",
+     MEMBER_INDEXES,
+     .summary = "Add nodes as non-voters",
+     .description = "Adds node indexes from 0 to 6. Start each new node before or afterwards, with "
+                    "an empty data directory, `--index`, `--advertise` and the cluster's etcd. The "
+                    "cluster must be at level 8 or later." RESUMABLE,
+     .examples = {"member add 3 4"},
+     .flags = {MEMBER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member promote",
+     MEMBER_INDEXES,
+     .summary = "Make non-voters voters",
+     .description =
+         "Waits until the nodes have caught up, and then promotes all of them in one "
+         "change. To change only the quorum, name a voter and give `--quorum`." RESUMABLE,
+     .examples = {"member promote 3 4", "member promote 3 4 --quorum 4 --wait-s 3600"},
+     .flags = {VOTER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member demote",
+     MEMBER_INDEXES,
+     .summary = "Make voters non-voters",
+     .description = "Demotes the nodes in one change. They keep replicating and serving reads. A "
+                    "demoted leader transfers leadership." RESUMABLE,
+     .examples = {"member demote 3 4"},
+     .flags = {VOTER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member remove",
+     MEMBER_INDEXES,
+     .summary = "Remove nodes from the cluster",
+     .description = "Demotes the nodes that are voters, transfers leadership if necessary, and "
+                    "removes them. A removed node exits and keeps its data, but cannot start on it "
+                    "again." RESUMABLE,
+     .examples = {"member remove 3 4"},
+     .flags = {VOTER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member replace",
+     ARGUMENTS("OLD", 1, 1),
+     .summary = "Replace a node with one that has another index",
+     .description = "Adds the new node if necessary and waits until it has started and caught up. "
+                    "If OLD is a voter, the two then swap roles in one change. Finally, OLD is "
+                    "removed." RESUMABLE,
+     .examples = {"member replace 1 --with 3"},
+     .flags = {{"--with", "The index of the new node. Required."}, VOTER_FLAGS},
+     .rejects = "--check",
+     .choices = "0 1 2 3 4 5 6",
+     MEMBER_CHANGE},
 
     {.section = "Manage certificates",
      .name = "cert init",

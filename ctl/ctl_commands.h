@@ -13,7 +13,7 @@
 #define CTL_COMMAND_EXAMPLES_MAX 3
 
 struct ctl_command_flag {
-    const char *name; /* in ctl_flags */
+    const char *name; /* in ctl_flags; "--flag=VALUE" overrides the placeholder */
     const char *text; /* NULL: the text in ctl_flags */
 };
 

@@ -50,7 +50,7 @@ void ctl_tell(void *context, const struct dump_progress *done) {
 static int named_by_etcd(struct dump_command *c, char ret_path[DUMP_NAME_MAX], uint64_t *ret_seq) {
     char pointer[1024];
     ret_path[0] = '\0';
-    int error = ctl_etcd_pointer(c->options->config, pointer, sizeof pointer);
+    int error = ctl_etcd_read(c->options->config, "dump/latest", pointer, sizeof pointer);
     if (!error)
         error = dump_pointer_read(pointer, strlen(pointer), ret_path, ret_seq, c->text);
     else if (error != MRN_ERR_NOT_FOUND)

@@ -27,9 +27,9 @@ uint64_t ctl_now_ns(void); /* monotonic */
 /* Shows progress on stderr; `show` is a struct dump_show. For dump_read. */
 void ctl_tell(void *show, const struct dump_progress *done);
 
-/* Text of dump/latest in the etcd that the configuration names. NOT_FOUND: there is none, or no
- * etcd is named; UNAVAILABLE: etcd does not answer. */
-int ctl_etcd_pointer(const struct config *config, char *ret_text, size_t room);
+/* Reads a key of the configured cluster, such as "dump/latest". NOT_FOUND: there is none, or no etcd is
+ * configured; UNAVAILABLE: etcd does not respond. */
+int ctl_etcd_read(const struct config *config, const char *name, char *ret_text, size_t room);
 
 int ctl_restore(struct dump_command *command); /* restore DATA-DIR... */
 int ctl_cat(struct dump_command *command);     /* dump cat */

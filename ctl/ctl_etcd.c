@@ -27,7 +27,7 @@ static void on_read(void *context, const struct etcd_answer *answer) {
         snprintf(reading->text, reading->room, "%s", answer->responses[0].kvs[0].value);
 }
 
-int ctl_etcd_pointer(const struct config *config, char *ret_text, size_t room) {
+int ctl_etcd_read(const struct config *config, const char *name, char *ret_text, size_t room) {
     struct reading reading = {.text = ret_text, .room = room};
     char key[ETCD_KEY_MAX + 1];
     struct etcd_config to;
@@ -38,7 +38,7 @@ int ctl_etcd_pointer(const struct config *config, char *ret_text, size_t room) {
     struct etcd *etcd = http ? etcd_create(loop, http, &to) : NULL;
     int error = etcd ? MRN_ERR_UNAVAILABLE : MRN_ERR_NO_MEMORY;
     uint64_t until_ns = ctl_now_ns() + PATIENCE_NS;
-    snprintf(key, sizeof key, "/maroon/%s/dump/latest", config->cluster);
+    snprintf(key, sizeof key, "/maroon/%s/%s", config->cluster, name);
     while (error == MRN_ERR_UNAVAILABLE && ctl_now_ns() < until_ns) { /* each member in turn */
         reading.done = false;
         if (etcd_range(etcd, key, NULL, 0, on_read, &reading))

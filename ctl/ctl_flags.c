@@ -15,6 +15,7 @@ const struct ctl_flag ctl_flags[] = {
      .text = "Accept changes that the plan flags: `package`, `stored-values` or `waiting-calls`, "
              "separated by commas. `--yes` does not imply this."},
     {OWN("--allow-stale", allow_stale, SWITCH)},
+    {OWN("--any-zone", any_zone, SWITCH)},
     {OWN("--check", check, SWITCH)},
     {OWN("--cluster-id", cluster_id, HEX), .value = "HEX",
      .text = "Select a cluster if the object store holds dumps of several."},
@@ -37,6 +38,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--native", native, SWITCH)},
     {OWN("--older", older, TEXT), .value = "AGE",
      .text = "Select calls that have not changed for this long, such as 90s, 10m, 2h or 3d."},
+    {OWN("--prefer-zone", prefer_zone, TEXT), .value = "ZONE"},
     {OWN("--quorum", quorum, DECIMAL), .value = "K",
      .text = "Wait until K nodes are ready. The default is all nodes that respond."},
     {OWN("--raise", raise, SWITCH)},
@@ -53,6 +55,7 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--wait-s", wait_s, DECIMAL), .value = "SECONDS"},
     {OWN("--wasm", wasm, SWITCH)},
     {OWN("--window", window_s, DECIMAL), .value = "SECONDS"},
+    {OWN("--with", with, DECIMAL), .value = "NEW"},
     {OWN("--yes", yes, SWITCH), .text = "Do not ask for confirmation."},
 
     {OWN("--gateway", import.gateway, TEXT), .value = "URL,...",

@@ -43,6 +43,15 @@ static void print_wrapped(const char *text, int indent, FILE *out) {
     fputc('\n', out);
 }
 
+/* The flag with the text and the placeholder that one command gives it. */
+static struct ctl_flag describe_flag(const struct ctl_command_flag *own) {
+    struct ctl_flag flag = *ctl_flag_find(own->name);
+    const char *equals = strchr(own->name, '=');
+    flag.value = equals ? equals + 1 : flag.value;
+    flag.text = own->text ? own->text : flag.text;
+    return flag;
+}
+
 static void print_flag(const struct ctl_flag *flag, const char *text, FILE *out) {
     int used = fprintf(out, "  %s%s%s", flag->name, flag->value ? " " : "",
                        flag->value ? flag->value : "");
@@ -80,8 +89,8 @@ static void print_command(const struct ctl_command *command, FILE *out) {
     if (command->flags[0].name)
         fputs("\nFlags:\n", out);
     for (const struct ctl_command_flag *own = command->flags; own->name; own++) {
-        const struct ctl_flag *flag = ctl_flag_find(own->name);
-        print_flag(flag, ctl_command_flag_text(command, flag), out);
+        const struct ctl_flag flag = describe_flag(own);
+        print_flag(&flag, flag.text, out);
     }
     print_sets(command->sets, out);
 }
@@ -134,8 +143,8 @@ static void markdown_command(const struct ctl_command *command) {
     printf("```\n\n%s\n%s", command->description,
            command->flags[0].name ? MARKDOWN_FLAG_HEADING : "");
     for (const struct ctl_command_flag *own = command->flags; own->name; own++) {
-        const struct ctl_flag *flag = ctl_flag_find(own->name);
-        markdown_flag(flag, ctl_command_flag_text(command, flag));
+        const struct ctl_flag flag = describe_flag(own);
+        markdown_flag(&flag, flag.text);
     }
     for (size_t i = 0, listed = 0; i < SET_COUNT; i++)
         if (command->sets & SETS[i].set)

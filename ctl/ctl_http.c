@@ -11,6 +11,7 @@
 #define ANSWER_MAX_BYTES (16u << 20)
 #define STATUS_PATH "/v1/status"
 #define TIMEOUT_MS 3000
+#define POST_JSON_TIMEOUT_MS 10000
 #define SEND_TIMEOUT_MS 60000
 
 struct answer {
@@ -131,6 +132,7 @@ static long transfer(CURL *easy, const char *address, const char *path, struct a
     struct curl_slist *connect_to;
     long status = 0;
     curl_easy_setopt(easy, CURLOPT_PROXY, "");
+    curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* a timeout must not wait for the resolver */
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, why);
     curl_easy_setopt(easy, CURLOPT_MAXCONNECTS, (long)CTL_NODES_MAX + 1);
     CURLcode code = ctl_tls_direct(easy, address, path, &connect_to);
@@ -254,6 +256,14 @@ long ctl_http_wait(const char *address, const char *method, const char *path, ui
 long ctl_http_send(const char *address, const char *path, const void *bytes, size_t count,
                    char **ret_body) {
     return call(address, "POST", path, SEND_TIMEOUT_MS, bytes, count, ret_body);
+}
+
+long ctl_http_post_json(const char *address, const char *path, const json_t *request,
+                        char **ret_body) {
+    char *text = ctl_must(json_dumps(request, JSON_COMPACT));
+    long status = call(address, "POST", path, POST_JSON_TIMEOUT_MS, text, strlen(text), ret_body);
+    free(text);
+    return status;
 }
 
 struct sink {

@@ -2,6 +2,7 @@
 #ifndef MAROON_CTL_HTTP_H
 #define MAROON_CTL_HTTP_H
 
+#include <jansson.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -14,6 +15,10 @@ enum ctl_obstacle ctl_http_obstacle(const char *address);
 /* The last line of a command that could use no node: that access was refused, that TLS failed, or
  * `otherwise`. */
 const char *ctl_http_no_node(const char *otherwise);
+
+/* Posts a small request to a node. Returns as ctl_http does. */
+long ctl_http_post_json(const char *address, const char *path, const json_t *request,
+                        char **ret_body);
 
 struct ctl_http_stream {
     bool (*write)(void *user, const char *bytes, size_t length_bytes); /* false: abort */

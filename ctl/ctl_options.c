@@ -27,6 +27,7 @@ static bool set_flag(struct ctl_options *o, struct config *config, const struct 
                      const char *value) {
     void *to = (char *)o + flag->field;
     uint32_t marks = 0;
+    uint64_t index;
     switch (flag->kind) {
     case CTL_FLAG_SWITCH: *(bool *)to = true; return true;
     case CTL_FLAG_DECIMAL: return number(value, 10, to);
@@ -38,7 +39,13 @@ static bool set_flag(struct ctl_options *o, struct config *config, const struct 
             return false;
         *(uint32_t *)to |= marks;
         return true;
-    case CTL_FLAG_NODES: return value && config_text_take(config, "admin", value);
+    case CTL_FLAG_NODES:
+        if (number(value, 10, &index)) {
+            o->to_node = index;
+            return true;
+        }
+        o->given_nodes = true;
+        return value && config_text_take(config, "admin", value);
     case CTL_FLAG_CONFIG: break;
     }
     return false;
@@ -114,7 +121,8 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
     *o = (struct ctl_options){.config = config, .json = config->json == CONFIG_ON};
     o->epoch = o->to_epoch = o->from = o->keep = o->quorum = o->cluster_id = UINT64_MAX;
     o->grace_s = GRACE_S;
-    o->wait_s = UINT64_MAX;
+    o->wait_s = o->with = o->to_node = UINT64_MAX;
+    o->given_nodes = config_source_of(config, "admin") != CONFIG_SOURCE_DEFAULT;
     o->window_s = CTL_SECURITY_WINDOW_S;
     for (uint32_t i = 0; i < config->argument_count;) {
         const char *word = config->arguments[i];
@@ -131,6 +139,10 @@ bool ctl_options_read(struct ctl_options *o, struct config *config,
         }
         i += took ? (uint32_t)took : 1;
     }
+    if (o->to_node != UINT64_MAX && (!o->word_count || strcmp(o->words[0], "leader") != 0))
+        return refuse(ret_error,
+                      "--to takes addresses of the form HOST:PORT; a node index is only for ",
+                      "`leader --handover`");
     if (!read_nodes(o, config->admin))
         return refuse(ret_error,
                       "--admin takes 1 to 16 addresses of the form HOST:PORT: ", config->admin);

@@ -120,7 +120,7 @@ static int report_response(struct command *command, const char *address, long st
 
 static int run_on_reader(struct command *command, const struct ctl_options *options) {
     const char *address = options->reader;
-    const uint64_t wait_s = options->wait_s != UINT64_MAX ? options->wait_s : WAIT_DEFAULT_S;
+    const uint64_t wait_s = ctl_wait_s(options, WAIT_DEFAULT_S);
     json_t *request = ctl_must(json_pack("{s:s, s:s, s:i, s:b}", "sql", command->sql, "format",
                                          command->format->reader_name, "waitMs", (int)wait_s * 1000,
                                          "allowStale", options->allow_stale));

@@ -1,15 +1,13 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/text.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_leader.h"
 #include "ctl/ctl_security.h"
 #include "ctl/ctl_task.h"
 
-#define HANDOVER_PAUSE_US 50000
-#define HANDOVER_TRIES 100
 #define CTL_RTT_BYTES 256
 
 static int print_json(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]) {
@@ -143,48 +141,6 @@ static const json_t *leader_of(json_t *statuses[CTL_NODES_MAX], int *ret_place) 
     return NULL;
 }
 
-/* The node asked decides to whom; that one then needs the key, so it takes etcd's answer. */
-static int wait_for_another(const struct ctl_options *options, const json_t *before) {
-    uint64_t term = ctl_number(before, "term");
-    for (int tries = 0; tries < HANDOVER_TRIES; tries++) {
-        json_t *statuses[CTL_NODES_MAX];
-        int place;
-        usleep(HANDOVER_PAUSE_US);
-        (void)ctl_statuses(options, statuses);
-        const json_t *now = leader_of(statuses, &place);
-        bool moved = now && ctl_number(now, "term") > term &&
-                     ctl_number(now, "node") != ctl_number(before, "node");
-        if (moved)
-            printf("leadership moved from node %s (term %" PRIu64 ") to node %s (term %s)\n",
-                   ctl_text(before, "node"), term, ctl_text(now, "node"), ctl_text(now, "term"));
-        ctl_statuses_free(statuses);
-        if (moved)
-            return 0;
-    }
-    fprintf(stderr,
-            "maroonctl: node %s was asked to hand over, but no other node leads after %d s; use "
-            "`maroonctl status` to check that another node is up to date and that etcd responds\n",
-            ctl_text(before, "node"), HANDOVER_TRIES * HANDOVER_PAUSE_US / 1000000);
-    return 1;
-}
-
-static int hand_over(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]) {
-    int place;
-    const json_t *before = leader_of(statuses, &place);
-    if (!before) {
-        fprintf(stderr,
-                "maroonctl: none of these nodes is the leader; list all nodes in --admin\n");
-        return 1;
-    }
-    char *body = NULL;
-    long status = ctl_http(options->nodes[place], "POST", "/v1/handover", &body);
-    if (status != 202)
-        fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", options->nodes[place], status,
-                ctl_line(body));
-    free(body);
-    return status == 202 ? wait_for_another(options, before) : 1;
-}
-
 /* "0: 84, 2: 91": round trips to the peers, us. */
 static const char *round_trips(const json_t *status, char text[CTL_RTT_BYTES]) {
     size_t place;
@@ -237,10 +193,11 @@ static void leader_table(const struct ctl_options *options, json_t *statuses[CTL
 
 int ctl_leader(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
+    if (options->handover || options->to_node != UINT64_MAX || options->prefer_zone ||
+        options->any_zone)
+        return ctl_leader_change(options);
     int answered = ctl_statuses(options, statuses), failed = 0;
-    if (options->handover)
-        failed = hand_over(options, statuses);
-    else if (options->json)
+    if (options->json)
         failed = print_json(options, statuses);
     else
         leader_table(options, statuses);
