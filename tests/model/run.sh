@@ -1,6 +1,6 @@
 #!/bin/sh
-# Builds the checker three times and runs the lists below, one run at a time: about 20 minutes, under 6 GB.
-# usage: run.sh [bugs|readings|design|all] [DIRECTORY for programs and outputs, default build/model]    CXX (g++)
+# Builds the checkers and runs the lists below, one run at a time: about 20 minutes, under 6 GB.
+# usage: run.sh [bugs|readings|design|members|all] [DIRECTORY for programs and outputs, default build/model]    CXX (g++)
 # Every run has a limit of states (CAPPED: not exhaustive). Ends with status 1 when a run differs from what is expected.
 set -u
 cd "$(dirname "$0")" || exit 2
@@ -9,13 +9,16 @@ out=${2:-../../build/model}
 mkdir -p "$out" || exit 2
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1 # huge pages for the table of states
 
-build() { # program, flags
+build() { # program, source and flags
     # shellcheck disable=SC2086
-    ${CXX:-g++} -O3 -march=native -w -std=c++17 $2 check.cpp -o "$out/$1" || exit 2
+    ${CXX:-g++} -O3 -march=native -w -std=c++17 $2 -o "$out/$1" || exit 2
 }
-build check3 "-DN=3"
-build check3m "-DN=3 -DMEM"
-build check5m "-DN=5 -DMEM"
+if [ "$what" != members ]; then
+    build check3 "check.cpp -DN=3"
+    build check3m "check.cpp -DN=3 -DMEM"
+    build check5m "check.cpp -DN=5 -DMEM"
+fi
+build members members.cpp
 
 # name of the run (begins with its switch, if it has one) | program | arguments
 bugs='
@@ -94,6 +97,36 @@ mem-3-2-2-1|3m|eager nomono mem T=3 E=2 C=2 B1=1 nolost maxstates=88000000
 n5-mem-etcdread|5m|L_INC_LOCAL F_ETCD_INC mem pre1 eager nomono T=2 E=2 C=1 B1=0 nolost maxstates=12000000
 n5-mem-2-2-1|5m|eager nomono mem pre1 T=2 E=2 C=1 B1=0 nolost maxstates=12000000
 '
+# expected result | arguments of members.cpp
+members='
+FAIL|NO_JOINT N=3 T=2 E=4 from=012 to=0
+FAIL|LEAVE_EARLY N=3 T=2 E=4 from=012 to=0
+FAIL|PROMISES_BY_OWN_LOG N=3 T=2 E=4 from=012 to=0
+FAIL|PROMISES_OLD_ONLY N=3 T=2 E=4 from=012 to=0
+FAIL|PROMISES_NEW_ONLY N=3 T=3 E=3 from=012 to=0
+FAIL|ACKS_NEW_ONLY N=3 T=2 E=4 from=012 to=0
+FAIL|ACKS_OLD_ONLY N=4 T=3 E=2 from=012 to=3 taker2=1 taker3=0
+FAIL|TELL_WHILE_JOINT N=4 T=3 E=2 from=012 to=3 taker2=1 taker3=0
+FAIL|TELL_NONVOTER N=4 T=2 E=2 from=012
+FAIL|NONVOTER_COUNTED N=4 T=2 E=2 from=012
+FAIL|LEADER_COUNTS_ITSELF N=4 T=2 E=3 from=012 to=123
+FAIL|RECOVERY_NONVOTER N=4 T=2 E=2 C=1 from=012
+FAIL|RECOVERY_NEW_ONLY N=3 T=2 E=3 C=1 from=012 to=0
+FAIL|RECOVERY_OLD_ONLY N=4 T=3 E=2 C=1 from=012 to=123 taker2=1 taker3=3 crasher=2
+FAIL|RECORD_WITHOUT_INCARNATIONS N=4 T=2 E=3 C=1 from=0 to=012 taker2=3 crasher=1
+PASS|N=3 T=3 E=3 from=0 to=012
+PASS|N=3 T=3 E=3 from=012 to=0
+PASS|N=5 T=2 E=3 from=012 to=01234
+PASS|N=5 T=2 E=3 from=01234 to=012
+PASS|N=4 T=2 E=4 from=012 to=123
+PASS|N=4 T=2 E=4 from=012 to=3
+PASS|N=4 T=3 E=2 from=012 to=3 taker2=1 taker3=0
+PASS|N=3 T=2 E=3 C=1 from=0 to=012
+PASS|N=3 T=2 E=3 C=1 from=012 to=0
+PASS|N=4 T=2 E=2 C=1 from=012 to=123
+PASS|N=4 T=2 E=3 C=1 from=0 to=012 taker2=3 crasher=1
+PASS|N=4 T=3 E=2 C=1 from=012 to=123 taker2=1 taker3=3 crasher=2
+'
 different=0
 go() { # expected result, list
     while IFS='|' read -r name program arguments; do
@@ -121,7 +154,22 @@ go() { # expected result, list
 $2
 EOF_LIST
 }
+go_members() {
+    while IFS='|' read -r expected arguments; do
+        [ -n "$expected" ] || continue
+        # shellcheck disable=SC2086
+        result=$("$out/members" $arguments | tail -n 1)
+        printf '%-82s %s\n' "$arguments" "$result"
+        if [ "${result%%:*}" != "$expected" ]; then
+            echo "    expected $expected"
+            different=1
+        fi
+    done <<EOF_LIST
+$members
+EOF_LIST
+}
 case $what in bugs | all) echo "== planted bugs: each must FAIL" && go FAIL "$bugs" ;; esac
 case $what in readings | all) echo "== readings that an earlier wording permitted: each must FAIL" && go FAIL "$readings" ;; esac
 case $what in design | all) echo "== the design: each must PASS" && go PASS "$design" ;; esac
+case $what in members | all) echo "== membership: each planted bug must FAIL, the design must PASS" && go_members ;; esac
 exit $different
