@@ -67,17 +67,17 @@ static void core_ranges(void *context, uint64_t owner, const uint64_t ranges[2])
 static void take_frame(void *context, struct net_received *received,
                        const struct wire_frame *frame) {
     struct mrn_gateway *g = context;
-    uint8_t node = 0;
-    while (node < g->config.node_count && g->peers[node] != received->peer)
-        node++;
-    if (node < g->config.node_count && frame->kind == WIRE_LIMITS) {
+    const uint8_t node = (uint8_t)(received->peer - g->peers[0]); /* all its peers are nodes */
+    enum wire_drop drop = WIRE_DROP_NONE;
+    if (frame->kind == WIRE_DIRECTORY)
+        drop = gateway_members_take(g, node, frame);
+    else if (frame->kind == WIRE_LIMITS)
         gateway_limits_take(g, node, frame);
-        return;
-    }
-    enum wire_drop drop = WIRE_DROP_FRAME_ROLE;
-    if (node < g->config.node_count && frame->kind == WIRE_READ_RESULT)
+    else if (!(g->members.member_slots >> node & 1))
+        drop = WIRE_DROP_STALE;
+    else if (frame->kind == WIRE_READ_RESULT)
         drop = gateway_reads_frame(&g->reads, g->now_us, node, g->leader, frame);
-    else if (node < g->config.node_count) {
+    else {
         gateway_calls_reads_listen(g, node, frame);
         if (frame->kind == WIRE_RESULT && gateway_tasks_frame(&g->tasks, g->now_us, frame))
             return;
@@ -89,14 +89,17 @@ static void take_frame(void *context, struct net_received *received,
 
 /* What the widest path takes, when none takes packets of full size; else 0. A node that is away takes
  * nothing, whatever its path did. */
-static uint32_t narrow_paths(const struct mrn_gateway *g, const uint32_t *paths) {
+static uint32_t narrow_paths(const struct mrn_gateway *g) {
     uint32_t widest = 0;
-    for (uint32_t i = 0; i < g->config.node_count; i++) {
-        if (!g->peers[i]->heard_us || g->now_us - g->peers[i]->heard_us >= AWAY_US)
+    for (uint32_t i = 0; i < g->members.slot_count; i++) {
+        const struct net_peer *node = g->peers[i];
+        if (!wire_nodes_have(g->members.voter_slots, i) || !node->heard_us ||
+            g->now_us - node->heard_us >= AWAY_US)
             continue;
-        if (!paths[i] || paths[i] >= WIRE_IP_SENT_BYTES)
+        uint32_t bytes = net_session_path(g->port.sessions, node).takes_bytes;
+        if (!bytes || bytes >= WIRE_IP_SENT_BYTES)
             return 0;
-        widest = paths[i] > widest ? paths[i] : widest;
+        widest = bytes > widest ? bytes : widest;
     }
     return widest;
 }
@@ -119,7 +122,7 @@ uint64_t gateway_leaderless_us(struct mrn_gateway *g) {
 
 static void find_refusal(struct mrn_gateway *g, const struct gateway_core_facts *c) {
     uint32_t refusal = IDENTITY_ACCEPTED;
-    for (uint32_t i = 0; !c->nodes_heard && !refusal && i < g->config.node_count; i++)
+    for (uint32_t i = 0; !c->nodes_heard && !refusal && i < g->members.slot_count; i++)
         refusal = net_channel_facts(g->port.sessions, g->peers[i]).refusal;
     /* Without an identity on both sides no handshake begins, and the table refuses the packets. */
     const struct net_session_refusal *last = net_session_last_refusal(g->port.sessions);
@@ -138,11 +141,14 @@ uint32_t gateway_refusal(struct mrn_gateway *g) {
 static void publish(struct mrn_gateway *g) {
     struct gateway_core_facts c;
     struct net_counters n;
+    struct mrn_gateway_members members;
+    gateway_members_poll(g);
     gateway_core_facts(g->core, g->now_us, &c);
     net_endpoint_counters(g->port.endpoint, &n);
     find_refusal(g, &c);
     if (measure_leaderless(g, &c) >= FAILOVER_US)
         c.leader = 255;
+    c.leader = gateway_members_list(g, c.leader, &members);
     struct mrn_gateway_facts f = {.range = c.range,
                                   .next_range = c.next_range,
                                   .owner = g->owner,
@@ -153,7 +159,7 @@ static void publish(struct mrn_gateway *g) {
                                   .outstanding = c.outstanding_parts,
                                   .waiting = g->waiting.count,
                                   .nodes_heard = c.nodes_heard,
-                                  .node_count = g->config.node_count,
+                                  .node_count = members.count,
                                   .leader = c.leader,
                                   .ready = c.range != WIRE_RANGE_NONE && c.leader != 255 &&
                                            c.nodes_heard > 0,
@@ -182,19 +188,16 @@ static void publish(struct mrn_gateway *g) {
     if (c.resent != g->resent_seen)
         net_session_doubt_paths(g->port.sessions, g->now_us);
     g->resent_seen = c.resent;
-    uint32_t paths[WIRE_NODES_MAX];
-    for (uint32_t i = 0; i < g->config.node_count; i++)
-        paths[i] = net_session_path(g->port.sessions, g->peers[i]).takes_bytes;
-    for (uint32_t i = 0; i < g->config.node_count; i++)
+    for (uint32_t i = 0; i < g->members.slot_count; i++)
         if (g->peers[i]->heard_us && g->peers[i]->version != WIRE_PACKET_VERSION_FIRST)
             atomic_store_explicit(&g->heard_newer, true, memory_order_relaxed);
-    gateway_core_narrow(g->core, narrow_paths(g, paths));
+    gateway_core_narrow(g->core, narrow_paths(g));
     pthread_mutex_lock(&g->mutex);
     g->facts = f;
     if (refusal->drop == WIRE_DROP_PLAINTEXT || refusal->drop == WIRE_DROP_SEAL)
         g->plaintext_refusal = (struct gateway_plaintext_refusal){
             refusal->count, refusal->address.ipv4, refusal->address.port};
-    memcpy(g->path_bytes, paths, g->config.node_count * sizeof paths[0]);
+    g->members_told = members;
     g->undelivered = (struct mrn_gateway_undelivered){c.undelivered, c.undelivered_bytes};
     g->waiting_count = g->waiting.count;
     g->reads_told = g->reads_count;
@@ -261,6 +264,8 @@ static void look_for_any_cluster(struct mrn_gateway *g, const struct gateway_cor
         return;
     g->heard_us = g->now_us;
     net_session_set_configuration(g->port.sessions, 0);
+    g->members.follows = false;
+    gateway_members_update(g);
 }
 
 static void leave(struct mrn_gateway *g) {
@@ -365,13 +370,6 @@ struct gateway_plaintext_refusal gateway_plaintext_refusal(struct mrn_gateway *g
     return refusal;
 }
 
-uint32_t mrn_gateway_path_bytes(struct mrn_gateway *g, uint32_t node) {
-    pthread_mutex_lock(&g->mutex);
-    uint32_t bytes = node < g->config.node_count ? g->path_bytes[node] : 0;
-    pthread_mutex_unlock(&g->mutex);
-    return bytes;
-}
-
 const char *mrn_gateway_drop_name(uint32_t reason) {
     return reason < WIRE_DROP_COUNT ? wire_drop_label((enum wire_drop)reason) : NULL;
 }
@@ -381,6 +379,7 @@ static int open_port(struct mrn_gateway *g) {
                                    .stage = WIRE_STAGE_INGRESS,
                                    .incarnation = g->owner,
                                    .capacity = 16,
+                                   .follows_members = true,
                                    .names = net_names(g->net),
                                    .ranges = {WIRE_RANGE_NONE, WIRE_RANGE_NONE}};
     c.session = randombytes_random() | 1;
@@ -390,8 +389,8 @@ static int open_port(struct mrn_gateway *g) {
     for (uint32_t i = 0; !error && i < g->config.node_count; i++) {
         struct net_address address = {.ipv4 = g->config.nodes[i].ipv4,
                                       .port = g->config.nodes[i].port};
-        g->peers[i] = net_session_add_node(g->port.sessions, NET_INDEX_UNKNOWN, address);
-        error = g->peers[i] ? 0 : MRN_ERR_INVALID;
+        if (!net_session_add_node(g->port.sessions, NET_INDEX_UNKNOWN, address))
+            error = MRN_ERR_INVALID;
     }
     return error;
 }
@@ -435,6 +434,7 @@ int mrn_gateway_open(const struct mrn_gateway_config *config, struct net *net,
         error = !bytes ? MRN_ERR_INVALID : !g->core_memory ? MRN_ERR_NO_MEMORY : open_port(g);
     if (!error) {
         g->core = gateway_core_init(g->core_memory, &c, &shell, gateway_clock_us());
+        gateway_members_open(g);
         error = pthread_create(&g->thread, NULL, run, g) ? MRN_ERR_NO_MEMORY : 0;
     }
     if (error) {

@@ -23,6 +23,7 @@
 #include "gateway/client_system.h"
 #include "gateway/client_watch.h"
 #include "gateway/core/gateway_core.h"
+#include "gateway/core/gateway_directory.h"
 #include "gateway/core/gateway_reads.h"
 #include "gateway/core/gateway_shed.h"
 #include "gateway/core/gateway_tasks.h"
@@ -64,6 +65,18 @@ struct ready { /* an answer for mrn_gateway_poll */
     uint8_t bytes[];
 };
 
+struct members { /* client_members.c */
+    struct gateway_directory directory;
+    bool follows; /* the session table has the directory's view */
+    uint8_t member_slots, voter_slots;
+    uint8_t slot_count; /* all that are in use are below it */
+    struct member_slot {
+        uint8_t index; /* of the node that the core knows under this slot */
+        uint64_t incarnation;
+        uint64_t poll_at_us;
+    } slots[WIRE_NODES_MAX];
+};
+
 struct mrn_gateway {
     struct mrn_gateway_config config;
     mrn_gateway_callback late;         /* mrn_gateway_on_late */
@@ -87,7 +100,8 @@ struct mrn_gateway {
     _Atomic uint64_t leaderless_us;   /* gateway_leaderless_us */
     _Atomic uint32_t refusal;         /* gateway_refusal */
     uint64_t refusals_before_silence; /* of the sessions, when a node was last heard */
-    struct net_peer *peers[MRN_GATEWAY_NODES_MAX];
+    struct net_peer *peers[MRN_GATEWAY_NODES_MAX]; /* by slot; role 0: unused */
+    struct members members;
     pthread_t thread;
 
     pthread_mutex_t mutex;
@@ -96,7 +110,7 @@ struct mrn_gateway {
     struct mrn_gateway_facts facts;
     struct gateway_plaintext_refusal plaintext_refusal;
     struct mrn_gateway_undelivered undelivered;
-    uint32_t path_bytes[WIRE_NODES_MAX];
+    struct mrn_gateway_members members_told;
     bool closing;
     pthread_cond_t ready_cond;
     struct ready *ready_first, **ready_last;
@@ -212,6 +226,21 @@ void gateway_limits_take(struct mrn_gateway *g, uint8_t node, const struct wire_
 void gateway_limits_say(struct mrn_gateway *g, uint8_t node);
 /* Tells all when it has become less; `outstanding`: bodies without an answer. */
 void gateway_limits_tick(struct mrn_gateway *g, uint32_t outstanding);
+
+/* ---- client_members.c ---- */
+
+/* After the port, the core and the reads are open. */
+void gateway_members_open(struct mrn_gateway *g);
+/* Takes a DIRECTORY frame. */
+enum wire_drop gateway_members_take(struct mrn_gateway *g, uint8_t slot,
+                                    const struct wire_frame *frame);
+/* After the session table or `follows` has changed. */
+void gateway_members_update(struct mrn_gateway *g);
+/* Every few milliseconds: updates, and requests DIRECTORY from nodes that have sent none recently. */
+void gateway_members_poll(struct mrn_gateway *g);
+/* Lists the members. Returns the leader's position in the list, or 255. */
+uint8_t gateway_members_list(const struct mrn_gateway *g, uint8_t leader_slot,
+                             struct mrn_gateway_members *ret_members);
 
 /* ---- client_parts.c ---- */
 

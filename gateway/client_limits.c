@@ -71,8 +71,9 @@ void gateway_limits_tick(struct mrn_gateway *g, uint32_t outstanding) {
     uint32_t kept = outstanding > most ? outstanding : most;
     bool less = kept == most && kept < g->said_kept; /* somebody may wait for it */
     g->said_kept = kept;
-    for (uint8_t i = 0; less && i < g->config.node_count; i++)
-        gateway_limits_say(g, i);
+    for (uint8_t i = 0; less && i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(g->members.member_slots, i))
+            gateway_limits_say(g, i);
 }
 
 void mrn_gateway_follow(struct mrn_gateway *g) {

@@ -119,9 +119,11 @@ void gateway_calls_reads_run(struct mrn_gateway *g) {
         }
         atomic_store(&g->configuration_id, configuration_id);
     }
-    for (uint8_t i = 0; i < g->config.node_count; i++)
+    for (uint8_t i = 0; i < g->members.slot_count; i++)
         if (g->generations[i] != g->peers[i]->generation) {
             g->generations[i] = g->peers[i]->generation;
+            g->members.slots[i].poll_at_us = 0;
+            gateway_members_update(g);
             gateway_reads_node_began(&g->reads, i);
         }
     gateway_watches_tick(&g->watches, g->now_us, g->leader, gateway_callers_error(g));

@@ -52,6 +52,7 @@ void net_from_config(const struct config *g, struct net_config *c) {
         snprintf(c->ports[0].device, sizeof c->ports[0].device, "%s", g->interface);
     }
     c->queue_count = g->queue_packets;
+    snprintf(c->zone, sizeof c->zone, "%s", g->zone);
     c->eal.hugepages = g->hugepages == CONFIG_HUGEPAGES_ON    ? NET_HUGEPAGES_ON
                        : g->hugepages == CONFIG_HUGEPAGES_OFF ? NET_HUGEPAGES_OFF
                                                               : NET_HUGEPAGES_AUTO;

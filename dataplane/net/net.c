@@ -187,6 +187,10 @@ struct net_names *net_names(const struct net *net) {
     return net->names;
 }
 
+const char *net_zone(const struct net *net) {
+    return net->config.zone;
+}
+
 void net_use_security(struct net *net, struct security *security) {
     net->security = security;
 }

@@ -130,6 +130,7 @@ struct net_config {
     /* The link of a port is lost, or back. On a thread of the net; NULL: nobody is told. */
     void (*link_told)(const char *device, bool lost);
     struct net_eal_config eal;
+    char zone[32]; /* of this process, for net_zone; empty: none */
 };
 
 /* Fills zero with defaults: one UDP endpoint for INGRESS on `udp_port`, all else 0. */
@@ -185,6 +186,9 @@ struct net_names *net_names(const struct net *net);
 struct security;
 void net_use_security(struct net *net, struct security *security);
 struct security *net_security(const struct net *net);
+
+/* The zone of the configuration, valid until net_stop. */
+const char *net_zone(const struct net *net);
 
 /* The endpoint of a stage; NULL when the config had none. */
 struct net_endpoint *net_endpoint(struct net *net, enum wire_stage stage);

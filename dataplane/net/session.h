@@ -142,6 +142,9 @@ void net_session_set_directory(struct net_sessions *sessions,
                                const struct wire_directory_node nodes[WIRE_NODES_MAX],
                                uint8_t kept_nodes);
 
+/* Whether packets to the node go to its configured address. */
+bool net_session_at_configured(const struct net_sessions *sessions, const struct net_peer *node);
+
 /* From now on nodes that speak the first packet version only are no peers: they are of a build that
  * cannot follow the cluster any more. Gateways may. May be called again. */
 void net_session_leave_first(struct net_sessions *sessions);

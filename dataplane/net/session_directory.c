@@ -32,6 +32,10 @@ bool session_may_be_at(const struct net_sessions *s, const struct net_peer *node
             net_address_equal(s->addresses[node - s->peers].registered, address));
 }
 
+bool net_session_at_configured(const struct net_sessions *s, const struct net_peer *node) {
+    return is_usable(node->address) && net_address_equal(node->address, configured_of(s, node));
+}
+
 static bool responds(const struct net_sessions *s, const struct net_peer *node, uint64_t now_us) {
     return node->heard_us && now_us - node->heard_us < NET_NAME_SILENT_US &&
            node->incarnation >= s->addresses[node - s->peers].incarnation;
@@ -212,7 +216,7 @@ enum wire_drop session_address_allowed(struct net_sessions *s, struct net_peer *
         return WIRE_DROP_INCARNATION_OLD;
     if (!s->has_directory || net_address_equal(node->address, source) ||
         node->session != hello->session || !responds(s, node, now_us) ||
-        !net_address_equal(node->address, configured_of(s, node)))
+        !net_session_at_configured(s, node))
         return WIRE_DROP_NONE;
     node->knows_us = false; /* it may now have our other address, which a HELLO corrects */
     s->quiet_until_us = 0;

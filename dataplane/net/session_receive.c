@@ -475,7 +475,8 @@ static __attribute__((noinline)) bool may_send_secured(struct net_sessions *s,
 }
 
 bool net_session_may_send(struct net_sessions *s, struct net_peer *peer, uint64_t now_us) {
-    assert(peer->role != 0);
+    if (!peer->role) /* a node that was just dropped */
+        return false;
     return s->channels ? may_send_secured(s, peer, now_us) : may_send_via(s, peer, NULL, now_us);
 }
 

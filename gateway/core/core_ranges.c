@@ -12,8 +12,9 @@
 
 static void send_all(struct gateway_core *c, enum wire_kind kind, const void *payload,
                      uint32_t bytes) {
-    for (uint8_t i = 0; i < c->config.node_count; i++)
-        c->shell.send(c->shell.context, i, kind, 0, payload, bytes, NULL, 0);
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(c->members, i))
+            c->shell.send(c->shell.context, i, kind, 0, payload, bytes, NULL, 0);
 }
 
 static void tell_ranges(struct gateway_core *c) {
@@ -121,7 +122,7 @@ static void ask_range(struct gateway_core *c, uint64_t now_us) {
     c->ask_at_us = now_us + RANGE_ASK_US;
     struct wire_range_request request = {c->range_nonce, c->config.owner,
                                          c->had_range ? WIRE_RANGE_NONE : c->config.pinned_range};
-    c->ask_node = (uint8_t)((c->ask_node + 1) % c->config.node_count);
+    c->ask_node = gateway_members_after(c->voters, c->ask_node);
     c->shell.send(c->shell.context, c->ask_node, WIRE_RANGE_REQUEST, 0, &request, sizeof request,
                   NULL, 0);
 }
@@ -426,9 +427,7 @@ static struct denial *denial_of(struct gateway_core *c, uint64_t range) {
 }
 
 static bool denied(const struct gateway_core *c, const struct denial *d) {
-    uint32_t count = (uint32_t)__builtin_popcount(d->nodes);
-    return (c->leader < c->config.node_count && d->nodes >> c->leader & 1) ||
-           2 * count > c->config.node_count;
+    return wire_nodes_have((uint8_t)d->nodes, c->leader) || most_voters(c, d->nodes);
 }
 
 void gateway_ranges_affirmed(struct gateway_core *c, uint8_t node, uint64_t range) {

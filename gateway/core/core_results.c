@@ -27,16 +27,19 @@ static void query_send(struct gateway_core *c, uint8_t node, const struct wire_t
 static void ask(struct gateway_core *c, uint64_t id, uint32_t owner_mark, uint32_t offset_bytes,
                 uint32_t turn, bool for_caller) {
     struct wire_tx_query query = {id, owner_mark, offset_bytes, PIECES_AHEAD_BYTES};
-    uint32_t turns = turn % c->config.node_count;
-    uint8_t node = c->leader != 255 && turn % 2 == 0 ? c->leader : (uint8_t)turns;
+    uint8_t voter = WIRE_NODES_MAX - 1;
+    for (uint32_t i = 0; i <= turn % wire_nodes_count(c->voters); i++)
+        voter = gateway_members_after(c->voters, voter);
+    uint8_t node = c->leader != 255 && turn % 2 == 0 ? c->leader : voter;
     query_send(c, node, &query, for_caller);
     c->queries++;
 }
 
 static void ask_all(struct gateway_core *c, uint64_t id, uint32_t owner_mark, bool for_caller) {
     struct wire_tx_query query = {id, owner_mark, 0, PIECES_AHEAD_BYTES};
-    for (uint8_t i = 0; i < c->config.node_count; i++)
-        query_send(c, i, &query, for_caller);
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(voters_and_leader(c), i))
+            query_send(c, i, &query, for_caller);
     c->queries++;
 }
 
@@ -281,7 +284,7 @@ enum wire_drop gateway_results_state(struct gateway_core *c, uint64_t now_us, ui
     c->query.answered |= 1u << node;
     if (t.outcome > c->query.outcome && t.outcome <= WIRE_TX_COMMITTED)
         c->query.outcome = t.outcome;
-    if (c->query.answered == (1u << c->config.node_count) - 1)
+    if (!(voters_and_leader(c) & ~c->query.answered))
         query_end(c, c->query.outcome);
     return WIRE_DROP_NONE;
 }
@@ -332,7 +335,7 @@ static void query_tick(struct gateway_core *c, uint64_t now_us) {
     }
     uint64_t waited_us = now_us - c->query.since_us;
     bool known = c->query.outcome != WIRE_TX_UNKNOWN;
-    bool most = 2 * (uint32_t)__builtin_popcount(c->query.answered) > c->config.node_count;
+    bool most = most_voters(c, c->query.answered);
     if (c->asked.id == NO_ID &&
         ((known && waited_us >= QUERY_WAIT_US) || (most && waited_us >= QUERY_DOUBT_US)))
         query_end(c, c->query.outcome);

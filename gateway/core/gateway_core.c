@@ -52,6 +52,8 @@ struct gateway_core *gateway_core_init(void *memory, const struct gateway_core_c
     c->range_nonce = 1;
     c->close_at_us = UINT64_MAX;
     c->own.id = c->asked.id = c->query.id = NO_ID;
+    const uint8_t nodes = (uint8_t)((1u << config->node_count) - 1);
+    gateway_core_set_members(c, nodes, nodes);
     return c;
 }
 
@@ -209,12 +211,14 @@ static void part_send(struct gateway_core *c, const struct part *p, uint8_t node
 
 static void part_send_all(struct gateway_core *c, const struct part *p, const struct segment *s,
                           bool again) {
-    uint8_t node = c->leader < c->config.node_count ? c->leader : 0; /* everybody waits for it */
-    for (uint8_t i = 0; i < c->config.node_count; i++) {
-        if (!again || s->received[node] <= wire_tx_offset(p->id))
+    const uint8_t first = c->leader != 255 ? c->leader : c->first_member; /* all wait for it */
+    uint8_t node = first;
+    do {
+        if (!again || (wire_nodes_have(voters_and_leader(c), node) &&
+                       s->received[node] <= wire_tx_offset(p->id)))
             part_send(c, p, node, 0);
-        node = (uint8_t)(node + 1u) < c->config.node_count ? (uint8_t)(node + 1u) : 0;
-    }
+        node = c->next_member[node];
+    } while (node != first);
 }
 
 /* The leader has to send the others a proposal in any case: with the body in it, each of them gets one
@@ -378,7 +382,7 @@ static void vector(struct gateway_core *c, uint8_t node, const struct wire_frame
             continue;
         s->folds |= (frame->flags & WIRE_VECTOR_FOLDS) != 0;
         s->received[node] = entries[i].received;
-        if (entries[i].received > s->head) {
+        if (entries[i].received > s->head && wire_nodes_have(voters_and_leader(c), node)) {
             s->head = entries[i].received;
             head_wait(c, s);
         }
@@ -399,7 +403,7 @@ static void vector(struct gateway_core *c, uint8_t node, const struct wire_frame
 
 enum wire_drop gateway_core_frame(struct gateway_core *c, uint64_t now_us, uint8_t node,
                                   const struct wire_frame *frame) {
-    assert(node < c->config.node_count);
+    assert(node < WIRE_NODES_MAX);
     c->heard_us[node] = now_us;
     if (frame->kind == WIRE_VECTOR) {
         vector(c, node, frame);
@@ -445,7 +449,7 @@ void gateway_core_facts(const struct gateway_core *c, uint64_t now_us,
     f->limit = s ? s->limit : 0;
     f->outstanding_parts = (uint32_t)(c->end - c->low);
     f->leader = c->leader;
-    for (uint32_t i = 0; i < c->config.node_count; i++)
+    for (uint32_t i = 0; c->members >> i; i++) /* heard_us is 0 for other nodes */
         f->nodes_heard += c->heard_us[i] && now_us - c->heard_us[i] < 1000000;
     f->submitted = c->submitted;
     f->answered = c->answered;

@@ -50,7 +50,7 @@
 struct gateway_core_config {
     uint64_t owner;                 /* random, not 0: names this process until a grant says more */
     uint64_t pinned_range;          /* WIRE_RANGE_NONE: ask for one */
-    uint8_t node_count;             /* nodes are 0..node_count-1, in the shell's order */
+    uint8_t node_count;             /* at first, nodes 0..node_count-1 are the voters */
     uint32_t parts_max;             /* parts outstanding; power of two */
     uint32_t transaction_max_bytes; /* payload */
     uint32_t result_max_bytes;
@@ -154,7 +154,14 @@ void gateway_core_query_as(struct gateway_core *core, uint64_t now_us,
                            const struct mrn_gateway_caller *caller, uint64_t id,
                            uint32_t owner_mark);
 
-/* Takes one checked frame from node `node`. Returns WIRE_DROP_NONE, or why it was refused. */
+/* Sets the nodes, a bit each; `voters` is a nonempty subset of `members`. Bodies and renewals go to all
+ * members. Resends and questions go only to voters and the leader, and majorities count only voters. */
+void gateway_core_set_members(struct gateway_core *core, uint8_t members, uint8_t voters);
+
+/* Forgets what is known of the node, because its number now stands for another one. */
+void gateway_core_reset_node(struct gateway_core *core, uint8_t node);
+
+/* Takes one checked frame from the member `node`. Returns WIRE_DROP_NONE, or why it was refused. */
 enum wire_drop gateway_core_frame(struct gateway_core *core, uint64_t now_us, uint8_t node,
                                   const struct wire_frame *frame);
 

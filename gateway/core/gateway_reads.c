@@ -12,6 +12,7 @@
 #define SILENT_MAX 4 /* then the node is taken for one that does not know READ */
 #define PROBE_FIRST_US 50000
 #define PROBE_MOST_US 10000000
+#define RECHECK_US 100000 /* between probes of a node that lags */
 #define SHORT_BYTES 2048 /* responses up to this length need no window */
 #define STALL_US 1000000 /* after this much silence, queued reads become transactions */
 
@@ -20,8 +21,31 @@ void gateway_reads_init(struct gateway_reads *r, const struct gateway_reads_shel
     memset(r, 0, sizeof *r);
     r->shell = *shell;
     r->node_count = node_count;
+    r->members = r->eligible = (uint8_t)((1u << node_count) - 1);
     r->latency_us = 1000;
     TAILQ_INIT(&r->queue);
+}
+
+void gateway_reads_reset_node(struct gateway_reads *r, uint8_t node) {
+    r->nodes[node] = (struct gateway_reads_node){0};
+}
+
+void gateway_reads_set_members(struct gateway_reads *r, const struct gateway_reads_members *m) {
+    for (uint8_t node = 0; node < WIRE_NODES_MAX; node++) {
+        if (wire_nodes_have(r->members ^ m->members, node))
+            gateway_reads_reset_node(r, node);
+        if (wire_nodes_have(m->members, node))
+            r->node_count = (uint8_t)(node + 1);
+    }
+    r->members = m->members;
+    r->eligible = m->voters | m->local;
+    r->non_voters = m->local & (uint8_t)~m->voters;
+    r->preferred = m->prefers_local ? m->local : 0;
+}
+
+/* Whether the choice of this node depends on gateway_reads_node.lags. */
+static bool lag_matters(const struct gateway_reads *r, uint8_t node) {
+    return wire_nodes_have(r->preferred | r->non_voters, node);
 }
 
 void gateway_reads_forget(struct gateway_reads *r) {
@@ -44,13 +68,13 @@ static void order(struct gateway_reads *r, struct gateway_read *read, bool silen
 
 /* Reads are spread over the nodes that are known to have the epoch. One that may lack it is asked
  * only when none has it: the leader first. 255: nobody. */
-static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_seq, uint8_t leader,
-                      uint32_t avoided_nodes) {
+static uint8_t choose_among(struct gateway_reads *r, uint64_t now_us, uint64_t from_seq,
+                            uint8_t leader, uint32_t nodes) {
     uint8_t best = 255;
     for (uint8_t i = 0; i < r->node_count; i++) {
         uint8_t node = (uint8_t)((r->turn + i) % r->node_count);
         const struct gateway_reads_node *n = &r->nodes[node];
-        if (!n->able || (avoided_nodes >> node & 1) || now_us < n->away_until_us)
+        if (!n->able || !(nodes >> node & 1) || now_us < n->away_until_us)
             continue;
         if (n->exec_seq >= from_seq) {
             r->turn = (uint8_t)(node + 1);
@@ -61,6 +85,20 @@ static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_se
             best = node;
     }
     return best;
+}
+
+/* A local node that keeps up is asked even if it is not known to have the epoch: it will in a moment. */
+static uint8_t choose(struct gateway_reads *r, uint64_t now_us, uint64_t from_seq, uint8_t leader,
+                      uint32_t avoided_nodes) {
+    uint32_t nodes = r->eligible & ~avoided_nodes, lagging = 0;
+    if (!(r->preferred | r->non_voters))
+        return choose_among(r, now_us, from_seq, leader, nodes);
+    for (uint8_t i = 0; i < r->node_count; i++)
+        lagging |= (uint32_t)r->nodes[i].lags << i;
+    uint8_t node = choose_among(r, now_us, from_seq, leader, nodes & r->preferred & ~lagging);
+    if (node != 255)
+        return node;
+    return choose_among(r, now_us, from_seq, leader, nodes & ~(lagging & r->non_voters));
 }
 
 /* A node that tracks reads saves the gateway from repeating this one every second. */
@@ -143,7 +181,7 @@ static void learn_size(struct gateway_reads *r, const struct gateway_read *read,
  * would have no window. */
 static bool is_stalled(const struct gateway_reads *r, uint64_t now_us) {
     for (uint8_t i = 0; i < r->node_count; i++)
-        if (r->nodes[i].able)
+        if (r->nodes[i].able && wire_nodes_have(r->eligible, i))
             return false;
     return now_us - r->heard_us < STALL_US;
 }
@@ -268,10 +306,15 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
     struct wire_read_result result;
     memcpy(&result, frame->payload, sizeof result);
     struct gateway_reads_node *n = &r->nodes[node];
+    if (!n->able)
+        n->probe_at_us = 0;
+    if (result.nonce || !n->able || !lag_matters(r, node)) { /* rechecks must not delay retries */
+        n->heard_us = r->heard_us = now_us;
+        n->heard_nonce = result.nonce;
+    }
     n->able = true;
+    n->lags = result.outcome == WIRE_READ_BEHIND;
     n->silent_count = 0;
-    n->heard_us = r->heard_us = now_us;
-    n->heard_nonce = result.nonce;
     n->exec_seq = result.epoch_seq; /* also less than before: it may have restarted */
     if (!result.nonce)
         return WIRE_DROP_NONE;
@@ -304,12 +347,23 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
 
 /* ---- time ---- */
 
+static void recheck(struct gateway_reads *r, uint64_t now_us, uint8_t node) {
+    const struct wire_read empty = {.from_seq = r->newest_seq};
+    r->nodes[node].probe_at_us = now_us + RECHECK_US;
+    r->shell.send(r->shell.context, node, WIRE_READ, 0, &empty, sizeof empty, NULL, 0);
+}
+
 static void probe(struct gateway_reads *r, uint64_t now_us) {
     static const struct wire_read nothing;
     for (uint8_t i = 0; i < r->node_count; i++) {
         struct gateway_reads_node *n = &r->nodes[i];
-        if (n->able || now_us < n->probe_at_us)
+        if ((n->able && !n->lags) || now_us < n->probe_at_us || !wire_nodes_have(r->members, i))
             continue;
+        if (n->able) {
+            if (lag_matters(r, i))
+                recheck(r, now_us, i);
+            continue;
+        }
         uint64_t pause_us = n->probe_pause_us ? 2 * n->probe_pause_us : PROBE_FIRST_US;
         n->probe_pause_us = pause_us < PROBE_MOST_US ? pause_us : PROBE_MOST_US;
         n->probe_at_us = now_us + n->probe_pause_us;
@@ -320,12 +374,14 @@ static void probe(struct gateway_reads *r, uint64_t now_us) {
 void gateway_reads_node_began(struct gateway_reads *r, uint8_t node) {
     r->nodes[node].probe_at_us = r->nodes[node].probe_pause_us = 0;
     r->nodes[node].untracked = false;
+    r->nodes[node].lags = true;
 }
 
 /* A node that has answered others meanwhile is not silent: this read was lost. */
 static void retry(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
                   struct gateway_read *read, bool silent) {
     struct gateway_reads_node *n = &r->nodes[read->own.node];
+    n->lags |= silent;
     if (silent && ++n->silent_count >= SILENT_MAX)
         *n = (struct gateway_reads_node){0};
     uint32_t bytes = expected_bytes(r, read);

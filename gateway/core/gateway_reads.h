@@ -9,6 +9,9 @@
  * Each answer has seen what any answer before it, and any transaction told by _saw, had seen: time
  * never goes back for who asks here.
  *
+ * Zones: nodes of the gateway's zone are asked first, unless they lag; then the voters. A non-voter is
+ * asked only if it is in that zone and does not lag.
+ *
  * Flow control: a node sends a whole response at once, and what the socket cannot hold is lost. Reads
  * of a method that recently had a long response therefore share a window of bytes, and wait for it in
  * a queue. Other reads wait only while all slots are in use.
@@ -23,7 +26,7 @@
 #include <sys/queue.h>
 
 #include "proto/caller.h"
-#include "proto/wire.h"
+#include "proto/wire_members.h"
 
 #define GATEWAY_READS_MAX 1024 /* at once; a power of two */
 #define GATEWAY_READS_QUEUED_MAX 16384
@@ -77,6 +80,7 @@ struct gateway_reads_shell {
 struct gateway_reads_node {
     bool able;         /* it has answered one */
     bool untracked;    /* it ignored WIRE_READ_TRACKED */
+    bool lags;         /* it was behind or silent when it was last asked */
     uint64_t exec_seq; /* that it was seen to have executed */
     uint64_t probe_at_us, probe_pause_us;
     uint32_t silent_count;  /* tries in a row without an answer */
@@ -88,9 +92,19 @@ struct gateway_reads_size { /* of a method's recent responses */
     uint32_t service, method, length_bytes;
 };
 
+struct gateway_reads_members { /* a bit for each node */
+    uint8_t members, voters;
+    uint8_t local;      /* members with the gateway's zone, which may be none */
+    bool prefers_local; /* the gateway has a zone */
+};
+
 struct gateway_reads {
     struct gateway_reads_shell shell;
-    uint8_t node_count, turn;
+    uint8_t node_count, turn; /* all members are below node_count */
+    uint8_t members;
+    uint8_t eligible; /* voters and local members */
+    uint8_t preferred;
+    uint8_t non_voters; /* of the eligible */
     bool wanted; /* somebody has read: nodes are asked whether they answer */
     uint64_t newest_seq, latency_us, counter;
     uint64_t heard_us; /* the latest READ_RESULT of any node */
@@ -103,6 +117,13 @@ struct gateway_reads {
 
 void gateway_reads_init(struct gateway_reads *reads, const struct gateway_reads_shell *shell,
                         uint8_t node_count);
+
+/* Until this is called, nodes 0..node_count-1 are voters without a zone. */
+void gateway_reads_set_members(struct gateway_reads *reads,
+                               const struct gateway_reads_members *members);
+
+/* Forgets what is known of the node, because its number now stands for another one. */
+void gateway_reads_reset_node(struct gateway_reads *reads, uint8_t node);
 
 /* Asks. `leader`: the node that leads, or 255. May call done at once. */
 void gateway_reads_begin(struct gateway_reads *reads, uint64_t now_us, uint8_t leader,

@@ -278,7 +278,7 @@ static bool try_another_node(struct gateway_watches *w, uint8_t node) {
     if (w->poll.tried & bit)
         return false;
     w->poll.tried |= bit;
-    if (__builtin_popcount(w->poll.tried) == w->reads->node_count)
+    if (!(w->reads->eligible & ~w->poll.tried))
         return false;
     w->poll.next_us = 0;
     return true;

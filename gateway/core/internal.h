@@ -8,6 +8,7 @@
 
 #include "gateway/core/gateway_core.h"
 #include "proto/retired.h"
+#include "proto/wire_members.h"
 
 #define RESEND_MIN_US 3000
 #define RESEND_FIRST_MAX_US 200000
@@ -111,7 +112,9 @@ struct gateway_core {
     uint64_t range_nonce, ask_at_us, renew_at_us, resend_at_us; /* of any part, at the earliest */
     uint64_t close_at_us,
         close_wait_us; /* what is given up: when it is said again; the next pause */
-    uint8_t ask_node, leader;
+    uint8_t members, voters;                           /* a bit each */
+    uint8_t first_member, next_member[WIRE_NODES_MAX]; /* the members as a ring */
+    uint8_t ask_node, leader;                          /* leader: a member, or 255 */
     uint8_t passer; /* the node that leads and passes bodies on, as it said last; 255: none */
     uint64_t alone_from_us; /* before, all bodies go to every node */
     uint64_t heard_us[WIRE_NODES_MAX], latency_us;
@@ -178,6 +181,20 @@ static inline void event_tell(const struct gateway_core *c, enum gateway_core_ev
     if (c->shell.event)
         c->shell.event(c->shell.context, &event);
 }
+
+/* The nodes whose responses matter. A leader may have been promoted or demoted a moment ago. */
+static inline uint8_t voters_and_leader(const struct gateway_core *c) {
+    return c->leader == 255 ? c->voters : c->voters | wire_node_bit(c->leader);
+}
+
+static inline bool most_voters(const struct gateway_core *c, uint32_t nodes) {
+    return wire_nodes_count((uint8_t)nodes & c->voters) >= wire_nodes_majority(c->voters);
+}
+
+/* ---- core_members.c ---- */
+
+/* The next of `nodes`, which is not empty, in cyclic order. */
+uint8_t gateway_members_after(uint8_t nodes, uint8_t node);
 
 /* ---- core_ranges.c ---- */
 

@@ -14,6 +14,7 @@
 #include "gateway/outside/outside.h"
 #include "gateway/server/connections.h"
 #include "gateway/server/learn.h"
+#include "gateway/server/members.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
 #include "gateway/watch/watch.h"
@@ -42,11 +43,13 @@ static void drops(struct metric metric, const struct mrn_gateway_facts *f) {
         metric_series(metric, "reason", name, f->rx_dropped[i]);
 }
 
-static void paths(struct metric metric, struct mrn_gateway *gateway, uint32_t node_count) {
+static void paths(struct metric metric, struct mrn_gateway *gateway) {
+    struct mrn_gateway_members m;
     char node[12];
-    for (uint32_t i = 0; i < node_count; i++) {
-        snprintf(node, sizeof node, "%" PRIu32, i);
-        metric_series(metric, "node", node, mrn_gateway_path_bytes(gateway, i));
+    mrn_gateway_members(gateway, &m);
+    for (uint32_t i = 0; i < m.count; i++) {
+        snprintf(node, sizeof node, "%u", m.members[i].index);
+        metric_series(metric, "node", node, m.members[i].path_bytes);
     }
 }
 
@@ -152,17 +155,19 @@ void server_status(struct request *r) {
     struct mrn_gateway_undelivered undelivered;
     mrn_gateway_facts(r->server->gateway, &f);
     mrn_gateway_undelivered(r->server->gateway, &undelivered);
+    struct mrn_gateway_members m;
+    mrn_gateway_members(r->server->gateway, &m);
     struct outside_facts outside;
     outside_facts(&outside);
     struct net_link link;
     net_link(r->server->net, &link);
-    char *t = malloc(2048 + SECURITY_JSON_BYTES), range[24] = "null",
+    char *t = malloc(2048 + MEMBERS_JSON_BYTES + SECURITY_JSON_BYTES), range[24] = "null",
          paths[12 * MRN_GATEWAY_NODES_MAX] = "";
     if (!t)
         return;
-    for (uint32_t i = 0, end = 0; i < f.node_count; i++)
+    for (uint32_t i = 0, end = 0; i < m.count; i++)
         end += (uint32_t)snprintf(paths + end, sizeof paths - end, "%s%u", i ? "," : "",
-                                  mrn_gateway_path_bytes(r->server->gateway, i));
+                                  m.members[i].path_bytes);
     if (f.range != MRN_GATEWAY_RANGE_NONE)
         snprintf(range, sizeof range, "\"%" PRIu64 "\"", f.range);
     int at = snprintf(
@@ -178,12 +183,13 @@ void server_status(struct request *r) {
         "\",\"pathBytes\":[%s],\"linkLost\":%s,\"outsideCalls\":%" PRIu64
         ",\"outsideServices\":%" PRIu64 ",\"outsideServicesAway\":%" PRIu64,
         f.ready ? "true" : "false", range, f.owner, f.offset, f.committed, f.limit, f.outstanding,
-        f.waiting, mrn_gateway_window(r->server->gateway), f.leader == 255 ? -1 : f.leader,
-        f.nodes_heard, f.node_count,
+        f.waiting, mrn_gateway_window(r->server->gateway),
+        f.leader < m.count ? m.members[f.leader].index : -1, f.nodes_heard, m.count,
         f.range_outcome == WIRE_RANGE_TAKEN && f.range == MRN_GATEWAY_RANGE_NONE ? "true" : "false",
         f.range_held_by, f.configuration_id, f.submitted, f.answered, f.resent, f.window_full,
         f.sealed, f.lost, f.doubt, undelivered.count, paths, link.lost ? "true" : "false",
         outside.calls, outside.services, outside.away);
+    at += (int)members_json(&m, t + at);
     server_respond(r, 200, "application/json", t, (size_t)at + security_json(r->server, t + at));
 }
 
@@ -209,13 +215,17 @@ void server_ready(struct request *r) {
         server_respond_text(r, 503, "text/plain", text);
         return;
     }
+    struct mrn_gateway_members members;
+    mrn_gateway_members(r->server->gateway, &members);
+    const char *leaderless = members.from_cluster
+                                 ? "no leader heard among the members\n"
+                                 : "no leader heard among the nodes in node-urls\n";
     bool ready = f.ready && learn_settled();
     const char *why = f.ready ? "no node has said yet which services there are\n"
                       : f.range == MRN_GATEWAY_RANGE_NONE && f.range_outcome == WIRE_RANGE_TAKEN
                           ? "the pinned key range is held by another gateway\n"
-                      : gateway_leaderless_us(r->server->gateway)
-                          ? "no leader heard among the nodes in node-urls\n"
-                      : f.range == MRN_GATEWAY_RANGE_NONE ? "no key range yet\n"
-                                                          : "no leader heard\n";
+                      : gateway_leaderless_us(r->server->gateway) ? leaderless
+                      : f.range == MRN_GATEWAY_RANGE_NONE         ? "no key range yet\n"
+                                                                  : "no leader heard\n";
     server_respond_text(r, ready ? 200 : 503, "text/plain", ready ? "ready\n" : why);
 }

@@ -25,6 +25,7 @@
 #include "gateway/outside/outside.h"
 #include "gateway/server/learn.h"
 #include "gateway/server/loop.h"
+#include "gateway/server/members.h"
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
 #include "gateway/server/waits.h"
@@ -133,10 +134,10 @@ static void tell_undelivered(void) {
 }
 
 /* Once for each node, and again after it was whole. */
-static void tell_paths(const struct mrn_gateway_facts *f) {
+static void tell_paths(const struct mrn_gateway_members *m) {
     static bool told[WIRE_NODES_MAX];
-    for (uint32_t i = 0; i < f->node_count; i++) {
-        uint32_t bytes = mrn_gateway_path_bytes(server.gateway, i);
+    for (uint32_t place = 0; place < m->count; place++) {
+        uint32_t i = m->members[place].index, bytes = m->members[place].path_bytes;
         if (!bytes || (bytes < WIRE_IP_SENT_BYTES) == told[i])
             continue;
         told[i] = !told[i];
@@ -154,21 +155,24 @@ static void tell_paths(const struct mrn_gateway_facts *f) {
 #define LEADERLESS_US 3000000
 #define LEADERLESS_REPEAT_US 60000000
 
-/* Only the leader sends results, so every call times out while it is missing from node-urls. */
-static void tell_leaderless(const struct mrn_gateway_facts *f) {
+/* Only the leader sends results, so every call times out while it is not heard. */
+static void tell_leaderless(const struct mrn_gateway_facts *f,
+                            const struct mrn_gateway_members *m) {
     static uint64_t next_us = LEADERLESS_US;
     uint64_t leaderless_us = gateway_leaderless_us(server.gateway);
     if (leaderless_us >= next_us) {
         next_us = leaderless_us + LEADERLESS_REPEAT_US;
         mrn_log_warning("leader_not_heard",
                         "seconds=%" PRIu64 " nodes_heard=%u node_urls=%s do=\"none of the nodes "
-                        "that respond is the leader: list every node in node-urls, and check that "
+                        "that respond is the leader: %s, and check that "
                         "the cluster has a leader (maroonctl status)\"",
                         leaderless_us / 1000000, f->nodes_heard,
-                        mrn_log_quote(server.config.node_urls));
+                        mrn_log_quote(server.config.node_urls),
+                        m->from_cluster ? "make every member's address reachable from here"
+                                        : "list every node in node-urls");
     } else if (next_us > LEADERLESS_US && !leaderless_us && f->ready) {
         next_us = LEADERLESS_US;
-        mrn_log_info("leader_heard", "node=%u", f->leader);
+        mrn_log_info("leader_heard", "node=%u", m->members[f->leader].index);
     }
 }
 
@@ -208,6 +212,7 @@ static bool wait_for_end(void) {
     const uint32_t step_ms = 200;
     for (;;) {
         struct mrn_gateway_facts f;
+        struct mrn_gateway_members members;
         if (poll(&(struct pollfd){.fd = wake_pipe[0], .events = POLLIN}, 1, (int)step_ms) > 0)
             return false;
         waits_run(false);
@@ -219,8 +224,10 @@ static bool wait_for_end(void) {
         tell_plaintext();
         tell_lost(&f);
         tell_undelivered();
-        tell_paths(&f);
-        tell_leaderless(&f);
+        mrn_gateway_members(server.gateway, &members);
+        members_log(&members, server.config.node_urls);
+        tell_paths(&members);
+        tell_leaderless(&f, &members);
         if (!taken_for_good(&f, step_ms))
             continue;
         mrn_log_error("range_taken",

@@ -44,6 +44,8 @@ struct mrn_gateway_event {
 
 typedef void (*mrn_gateway_observer)(void *user, const struct mrn_gateway_event *event);
 
+/* `nodes` are seeds: any of the cluster's members, in any order. The gateway learns the others from
+ * them. Its zone is the setting `zone` of mrn_net_open. */
 struct mrn_gateway_config {
     uint32_t node_count;
     struct {
@@ -235,7 +237,7 @@ enum mrn_gateway_callers mrn_gateway_callers(struct mrn_gateway *gateway);
 struct mrn_gateway_facts {
     uint64_t range, next_range, owner, configuration_id;
     uint32_t offset, committed, limit, outstanding, waiting, nodes_heard, node_count;
-    uint8_t leader;         /* 255: none heard */
+    uint8_t leader;         /* its position in mrn_gateway_members; 255: none heard */
     bool ready;             /* holds a range and hears a leader */
     uint32_t range_outcome; /* of the last request for a range, enum wire_range_outcome */
     uint64_t range_held_by;
@@ -259,8 +261,30 @@ struct mrn_gateway_undelivered {
 void mrn_gateway_undelivered(struct mrn_gateway *gateway,
                              struct mrn_gateway_undelivered *ret_undelivered);
 
-/* IP packets so long reach the node with this place in `nodes`; 0: not known yet. Less than 1,264:
- * too narrow a path, on which long transactions are lost. */
+#define MRN_GATEWAY_ZONE_BYTES 32
+struct mrn_gateway_member {
+    uint8_t index;
+    bool votes;
+    bool heard;    /* recently */
+    bool is_seed;  /* it is reached at one of the configured `nodes` */
+    uint32_t ipv4; /* where packets go, in host byte order; 0: not known */
+    uint16_t port;
+    uint32_t path_bytes; /* as mrn_gateway_path_bytes */
+    char zone[MRN_GATEWAY_ZONE_BYTES];
+};
+
+/* The committed membership, by ascending index. Until the cluster reports it, which older releases
+ * never do, these are the configured `nodes`, with their positions as indexes. */
+struct mrn_gateway_members {
+    bool from_cluster;
+    uint64_t generation;
+    uint32_t count; /* mrn_gateway_facts.node_count */
+    struct mrn_gateway_member members[MRN_GATEWAY_NODES_MAX];
+};
+void mrn_gateway_members(struct mrn_gateway *gateway, struct mrn_gateway_members *ret_members);
+
+/* IP packets so long reach the node with this position in mrn_gateway_members; 0: not known yet. Less
+ * than 1,264: too narrow a path, on which long transactions are lost. */
 uint32_t mrn_gateway_path_bytes(struct mrn_gateway *gateway, uint32_t node);
 
 /* Name of a reason, from 0; NULL behind the last. */
