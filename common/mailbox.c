@@ -249,3 +249,28 @@ bool mailbox_blocked(const struct mailbox_status *status, char ret_reason[MAILBO
 bool mailbox_untaken(const struct mailbox_status *status, char ret_service[MAILBOX_SERVICE_BYTES]) {
     return load_text(status->calls.untaken, ret_service, MAILBOX_SERVICE_BYTES);
 }
+
+/* Whoever asked for these asks again. The rest must not get lost. */
+bool mailbox_down_is_repeated(enum mailbox_down_kind kind) {
+    switch (kind) {
+    case MAILBOX_DOWN_RANGE_GRANT:
+    case MAILBOX_DOWN_RANGE_CHECKED:
+    case MAILBOX_DOWN_RANGE_EXPIRED:
+    case MAILBOX_DOWN_LEVEL:
+    case MAILBOX_DOWN_SETTING:
+    case MAILBOX_DOWN_MEMBERS:
+    case MAILBOX_DOWN_ETCD_LATENCY: return true;
+    case MAILBOX_DOWN_LEADER_KEY:
+    case MAILBOX_DOWN_CAMPAIGN_RESULT:
+    case MAILBOX_DOWN_INCARNATIONS:
+    case MAILBOX_DOWN_EPOCH_WANTED:
+    case MAILBOX_DOWN_SNAPSHOT_TAKE:
+    case MAILBOX_DOWN_DUMPED:
+    case MAILBOX_DOWN_LEARN:
+    case MAILBOX_DOWN_SNAPSHOT_RESTORE:
+    case MAILBOX_DOWN_HANDOVER:
+    case MAILBOX_DOWN_PREFERRED:
+    case MAILBOX_DOWN_STOP: return false;
+    }
+    return false;
+}

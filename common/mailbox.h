@@ -224,6 +224,8 @@ int mailbox_down_fd(const struct mailbox *mailbox);
 
 /* Control side. */
 int mailbox_send_down(struct mailbox *mailbox, const struct mailbox_down *message);
+/* Whether a message of this kind may be dropped, because its request is repeated. */
+bool mailbox_down_is_repeated(enum mailbox_down_kind kind);
 /* 0 or MRN_ERR_FULL: 32 wait. */
 int mailbox_send_order(struct mailbox *mailbox, const struct mailbox_order *order);
 int mailbox_receive_up(struct mailbox *mailbox, struct mailbox_up *ret_message);

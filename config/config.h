@@ -109,11 +109,15 @@ struct config {
     uint32_t node_count;                      /* n; 1 when `nodes` is empty (node[0] is then
                                                  127.0.0.1:port) */
     uint32_t quorum;                          /* k */
-    uint32_t own_ipv4;                        /* of `address`, else of node[index], else 0 */
-    uint32_t loopback_ipv4;                   /* that UDP sockets bind; 0: all addresses */
-    uint32_t prefix_bits;                     /* of `address`, else 24 */
-    uint32_t next_hop_ipv4;                   /* 0: none */
-    uint32_t http_ipv4;                       /* of http_address */
+    /* `advertise` is set and `nodes` has no entry for this node, so it never creates a cluster. Then
+     * node_count is index + 1, and the entries that `nodes` lacks are zero. */
+    bool joins;
+    bool durability_auto;   /* `durability` was derived, and the cluster's may replace it */
+    uint32_t own_ipv4;      /* of `address`, else of node[index], else 0 */
+    uint32_t loopback_ipv4; /* that UDP sockets bind; 0: all addresses */
+    uint32_t prefix_bits;   /* of `address`, else 24 */
+    uint32_t next_hop_ipv4; /* 0: none */
+    uint32_t http_ipv4;     /* of http_address */
     struct config_link link[CONFIG_LINKS_MAX];
     uint32_t link_count;
     uint32_t cpu[CONFIG_CPUS_MAX];
@@ -177,6 +181,9 @@ const char *config_fabric_name(enum config_fabric fabric);
 
 /* Source of the value of a key ("port"); CONFIG_SOURCE_DEFAULT for an unknown one. */
 enum config_source config_source_of(const struct config *config, const char *key);
+
+/* Whether a zone name has at most 31 letters, digits, '-', '_' and '.'. It may be empty. Pure. */
+bool config_zone_is_valid(const char *zone);
 
 /* Parses one URL. Returns 0 or MRN_ERR_INVALID. Pure. */
 int config_url_parse(const char *text, struct config_url *ret_url);

@@ -50,15 +50,17 @@ static int check_members(struct config *config, char *error) {
     if (config->index >= n)
         return refuse(error,
                       "index = %" PRIu32 ": `nodes` has %" PRIu32
-                      " entries, so the greatest index is %" PRIu32,
+                      " entries, so the greatest index is %" PRIu32
+                      "; to join an existing cluster, set advertise",
                       config->index, n, n - 1);
-    config->quorum = config->consensus_nodes != 0 ? config->consensus_nodes : n / 2 + 1;
+    config->quorum =
+        config->consensus_nodes != 0 && !config->joins ? config->consensus_nodes : n / 2 + 1;
     if (config->quorum > n || 2 * config->quorum <= n)
         return refuse(error,
                       "consensus-nodes = %" PRIu32 " of %" PRIu32 " nodes: allowed are %" PRIu32
                       " to %" PRIu32 " (more than half, so that any two quorums share a node)",
                       config->quorum, n, n / 2 + 1, n);
-    return check_doubles(config, "nodes", error);
+    return 0;
 }
 
 static int check_etcd(struct config *config, char *error) {
@@ -76,6 +78,17 @@ static int check_etcd(struct config *config, char *error) {
 
 static int check_arbiter(struct config *config, char *error) {
     int code = check_etcd(config, error);
+    bool imports = code == 0 && config->arbiter_import == CONFIG_ON;
+    if (imports && config->arbiter != CONFIG_ARBITER_ETCD)
+        return refuse(error, "arbiter-import moves this node to etcd: set etcd-endpoints");
+    if (imports && config->durability == CONFIG_DURABILITY_MEMORY && !config->durability_auto)
+        return refuse(error, "arbiter-import needs durability = disk: a node in memory mode loses "
+                             "its state when it restarts. Restore a dump into a cluster on etcd "
+                             "instead");
+    if (code == 0 && config->arbiter == CONFIG_ARBITER_EMBEDDED && config->joins)
+        return refuse(error,
+                      "a node with advertise and no entry in `nodes` joins an existing "
+                      "cluster: set that cluster's etcd-endpoints, or set nodes to create one");
     if (code == 0 && config->arbiter == CONFIG_ARBITER_EMBEDDED && config->node_count > 1)
         return refuse(error,
                       "%" PRIu32 " nodes need etcd to agree on a leader: set etcd-endpoints "
@@ -184,16 +197,19 @@ static bool is_loopback(uint32_t ipv4) {
     return ipv4 >> 24 == 127;
 }
 
+static bool has_own_url(const struct config *config) {
+    return config->program == CONFIG_NODE && (config->nodes[0] || config->advertise[0]);
+}
+
 /* Any other configuration binds all addresses: remote gateways and NAT depend on that. */
 static uint32_t loopback_of(const struct config *config) {
     if (config->fabric != CONFIG_FABRIC_UDP || !config->address[0] ||
         !is_loopback(config->own_ipv4))
         return 0;
     for (uint32_t i = 0; i < config->node_count; i++)
-        if (!is_loopback(config->node[i].ipv4))
+        if (config->node[i].port && !is_loopback(config->node[i].ipv4))
             return 0;
-    bool listed = config->program == CONFIG_NODE && config->nodes[0];
-    return listed ? config->node[config->index].ipv4 : config->own_ipv4;
+    return has_own_url(config) ? config->node[config->index].ipv4 : config->own_ipv4;
 }
 
 bool config_is_secured(const struct config *config) {
@@ -211,7 +227,7 @@ static void derive_addresses(struct config *config) {
     config->prefix_bits = 24;
     if (config->address[0] != '\0')
         (void)config_ipv4_parse(config->address, &config->own_ipv4, &config->prefix_bits);
-    else if (config->program == CONFIG_NODE && config->nodes[0] != '\0')
+    else if (has_own_url(config))
         config->own_ipv4 = config->node[config->index].ipv4;
     config->loopback_ipv4 = loopback_of(config);
     if (config->next_hop[0] != '\0')
@@ -228,17 +244,55 @@ static void take_port_of_nodes(struct config *config) {
     uint32_t port = config->node[config->index].port;
     uint8_t *source = &config->source[config_key_find("port", strlen("port"))];
     if (port != config->port && *source != CONFIG_SOURCE_DEFAULT) {
-        config_note(config,
-                    "port = %" PRIu32 " is not used: this node listens on %" PRIu32
-                    ", the port of its entry in `nodes`",
-                    config->port, port);
-        *source = (uint8_t)config_source_of(config, "nodes");
+        config_note(
+            config,
+            "port = %" PRIu32 " is not used: this node listens on %" PRIu32 ", the port of %s",
+            config->port, port, config->advertise[0] ? "`advertise`" : "its entry in `nodes`");
+        *source = (uint8_t)config_source_of(config, config->advertise[0] ? "advertise" : "nodes");
     }
     config->port = port;
 }
 
+static int take_advertise(struct config *config, char *error) {
+    struct config_url *own = &config->node[config->index];
+    if (config->advertise[0] == '\0')
+        return 0;
+    if (config_urls_parse(config->advertise, own, 1) != 1)
+        return refuse(error, "advertise = \"%s\": give one URL, such as /ip4/10.0.0.4/udp/3000",
+                      config->advertise);
+    if (own->port > 45535)
+        return refuse(error,
+                      "advertise: port %u: at most 45535, nodes use port + 10000 and + 20000",
+                      own->port);
+    config->joins = config->index >= config->node_count;
+    if (config->joins)
+        config->node_count = config->index + 1;
+    return 0;
+}
+
+/* A single node on etcd may grow, so it registers `address` instead of the loopback address. */
+static void register_address(struct config *config) {
+    if (has_own_url(config) || config->arbiter != CONFIG_ARBITER_ETCD || !config->own_ipv4)
+        return;
+    config->node[0].ipv4 = config->own_ipv4;
+    snprintf(config->node[0].host, sizeof config->node[0].host, "%.*s",
+             (int)strcspn(config->address, "/"), config->address);
+}
+
+static void default_admin(struct config *config) {
+    snprintf(config->admin, sizeof config->admin, "127.0.0.1:%" PRIu32, 9100 + config->index);
+    if (config->advertise[0] && !config->admin_advertise[0] &&
+        !is_loopback(config->node[config->index].ipv4))
+        config_note(config,
+                    "admin defaults to %.32s, where other hosts cannot fetch snapshots or change "
+                    "the membership: set admin",
+                    config->admin);
+}
+
 static int check_node(struct config *config, char *error) {
     config->node_count = (uint32_t)config_urls_parse(config->nodes, config->node, CONFIG_NODES_MAX);
+    if (check_doubles(config, "nodes", error) != 0 || take_advertise(config, error) != 0)
+        return MRN_ERR_INVALID;
     if (config->node_count == 0) {
         config->node_count = 1;
         config->node[0] =
@@ -256,7 +310,7 @@ static int check_node(struct config *config, char *error) {
     take_port_of_nodes(config);
     derive_addresses(config);
     if (config->admin[0] == '\0')
-        snprintf(config->admin, sizeof config->admin, "127.0.0.1:%" PRIu32, 9100 + config->index);
+        default_admin(config);
     else if (strchr(config->admin, ',') != NULL)
         return refuse(error,
                       "admin = \"%.80s\": a node has one address, and a list is for maroonctl; "
@@ -267,15 +321,17 @@ static int check_node(struct config *config, char *error) {
                       ADMIN_NODE_BYTES);
     if (config->admin_token_for == CONFIG_TOKEN_DATA && config->admin_token_file[0] == '\0')
         return refuse(error, "admin-token-for = data needs admin-token-file");
-    if (config->durability == CONFIG_DURABILITY_AUTO)
-        config->durability =
-            config->node_count > 1 ? CONFIG_DURABILITY_DISK : CONFIG_DURABILITY_MEMORY;
+    config->durability_auto = config->durability == CONFIG_DURABILITY_AUTO;
+    if (config->durability_auto)
+        config->durability = config->node_count > 1 || config->joins ? CONFIG_DURABILITY_DISK
+                                                                     : CONFIG_DURABILITY_MEMORY;
     if (config->durability == CONFIG_DURABILITY_DISK && config->data_dir[0] == '\0')
         return refuse(error, "durability = disk needs data-dir");
     if ((code = check_arbiter(config, error)) != 0 ||
         (code = config_sizes_check(config, error)) != 0 ||
         (code = check_store(config, error)) != 0 || (code = check_times(config, error)) != 0)
         return code;
+    register_address(config);
     return check_fabric(config, error);
 }
 

@@ -11,6 +11,7 @@ enum config_kind { CONFIG_KIND_NUMBER, CONFIG_KIND_WORD, CONFIG_KIND_TEXT };
 enum config_form { /* what the text of a key must look like */
                    CONFIG_FORM_PLAIN,
                    CONFIG_FORM_NAME,     /* a-z 0-9 - */
+                   CONFIG_FORM_ZONE,     /* config_zone_is_valid */
                    CONFIG_FORM_PATH,     /* of a file or directory */
                    CONFIG_FORM_SECRET,   /* as PLAIN, never printed */
                    CONFIG_FORM_IPV4,     /* A.B.C.D */

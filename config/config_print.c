@@ -42,8 +42,12 @@ void config_print(const struct config *config, FILE *out) {
                 source_name((enum config_source)config->source[i]),
                 unused != NULL ? "; not used because " : "", unused != NULL ? unused : "");
     }
-    fprintf(out, "# nodes %" PRIu32 ", quorum %" PRIu32 ", config file %s, digest %016" PRIx64 "\n",
-            config->node_count, config->quorum,
+    if (config->joins)
+        fprintf(out, "# joins an existing cluster%s",
+                config->durability_auto ? " and takes its durability" : "");
+    else
+        fprintf(out, "# nodes %" PRIu32 ", quorum %" PRIu32, config->node_count, config->quorum);
+    fprintf(out, ", config file %s, digest %016" PRIx64 "\n",
             config->config_file[0] != '\0' ? config->config_file : "none", config->digest);
 }
 

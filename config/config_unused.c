@@ -10,6 +10,9 @@ static bool is_udp(const struct config *c) {
 
 /* A node that `nodes` lists by name still registers `address` as its own. */
 static bool binds_all(const struct config *c) {
+    if (c->program == CONFIG_NODE && c->arbiter == CONFIG_ARBITER_ETCD && !c->nodes[0] &&
+        !c->advertise[0])
+        return false; /* a single node on etcd registers it too */
     return is_udp(c) && !c->loopback_ipv4 && (c->program != CONFIG_NODE || c->node[c->index].ipv4);
 }
 
@@ -49,6 +52,10 @@ static bool has_security_off(const struct config *c) {
     return c->program != CONFIG_CTL && !config_is_secured(c);
 }
 
+static bool joins(const struct config *c) {
+    return c->joins;
+}
+
 static bool is_ctl(const struct config *c) {
     return c->program == CONFIG_CTL;
 }
@@ -79,6 +86,7 @@ static const struct rule {
     {has_directory_store, S3_FIELDS, "store-url is a directory"},
     {has_no_admin, " admin_advertise admin_token_for ", "admin is off"},
     {has_security_off, " identity_file admin_plain ", "security is off"},
+    {joins, " consensus_nodes ", "this node joins an existing cluster"},
     {is_ctl, " node_urls ", "maroonctl reaches nodes at their admin addresses"},
 };
 

@@ -222,6 +222,12 @@ static bool printable(const char *text) {
     return true;
 }
 
+bool config_zone_is_valid(const char *zone) {
+    size_t length =
+        strspn(zone, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.");
+    return zone[length] == '\0' && length < sizeof((struct config *)NULL)->zone;
+}
+
 static bool form_valid(enum config_form form, const char *text) {
     struct config_url urls[CONFIG_NODES_MAX];
     struct config_link links[CONFIG_LINKS_MAX];
@@ -235,6 +241,7 @@ static bool form_valid(enum config_form form, const char *text) {
     case CONFIG_FORM_NAME:
         return *text != '\0' &&
                strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789-") == strlen(text);
+    case CONFIG_FORM_ZONE: return config_zone_is_valid(text);
     case CONFIG_FORM_IPV4: return *text == '\0' || config_ipv4_parse(text, &ipv4, NULL) == 0;
     case CONFIG_FORM_PREFIX: return *text == '\0' || config_ipv4_parse(text, &ipv4, &bits) == 0;
     case CONFIG_FORM_URLS: return config_urls_parse(text, urls, CONFIG_NODES_MAX) >= 0;
@@ -331,6 +338,7 @@ static const char *form_words(enum config_form form) {
     switch (form) {
     case CONFIG_FORM_PLAIN: return "text";
     case CONFIG_FORM_NAME: return "letters a-z, digits and -";
+    case CONFIG_FORM_ZONE: return "letters, digits, -, _ and .";
     case CONFIG_FORM_PATH: return "a path";
     case CONFIG_FORM_SECRET: return "text";
     case CONFIG_FORM_IPV4: return "an IPv4 address A.B.C.D";

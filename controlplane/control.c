@@ -17,6 +17,8 @@
 #include "common/parts.h"
 #include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_access.h"
+#include "controlplane/admin/admin_members_change.h"
+#include "controlplane/admin/admin_standby.h"
 #include "controlplane/arbiter/arbiter.h"
 #include "controlplane/arbiter/arbiter_import.h"
 #include "controlplane/arbiter/nodes_differ.h"
@@ -30,6 +32,7 @@
 #include "controlplane/dump/dump_manifest.h"
 #include "controlplane/dump/dump_turns.h"
 #include "controlplane/failure_log.h"
+#include "controlplane/membership.h"
 #include "controlplane/revocation/revoker.h"
 #include "maroon/error.h"
 #include "wasm/wasm.h"
@@ -63,6 +66,7 @@ struct control {
     struct admin *admin;
     struct publisher publisher;
     struct failure_log failure_log;
+    struct membership membership;
     struct nodes_differ nodes_differ;
     struct mailbox *mailbox;
     int lock_fd, stop_fd;
@@ -98,31 +102,6 @@ static void flush_pending(void *context) {
                        control);
 }
 
-/* Whoever asked for these asks again. The rest must not get lost. */
-static bool is_repeated(enum mailbox_down_kind kind) {
-    switch (kind) {
-    case MAILBOX_DOWN_RANGE_GRANT:
-    case MAILBOX_DOWN_RANGE_CHECKED:
-    case MAILBOX_DOWN_RANGE_EXPIRED:
-    case MAILBOX_DOWN_LEVEL:
-    case MAILBOX_DOWN_SETTING:
-    case MAILBOX_DOWN_MEMBERS:
-    case MAILBOX_DOWN_ETCD_LATENCY: return true;
-    case MAILBOX_DOWN_LEADER_KEY:
-    case MAILBOX_DOWN_CAMPAIGN_RESULT:
-    case MAILBOX_DOWN_INCARNATIONS:
-    case MAILBOX_DOWN_EPOCH_WANTED:
-    case MAILBOX_DOWN_SNAPSHOT_TAKE:
-    case MAILBOX_DOWN_DUMPED:
-    case MAILBOX_DOWN_LEARN:
-    case MAILBOX_DOWN_SNAPSHOT_RESTORE:
-    case MAILBOX_DOWN_HANDOVER:
-    case MAILBOX_DOWN_PREFERRED:
-    case MAILBOX_DOWN_STOP: return false;
-    }
-    return false;
-}
-
 static void send_down(void *context, const struct mailbox_down *message) {
     struct control *control = context;
     if (!control->mailbox)
@@ -131,7 +110,7 @@ static void send_down(void *context, const struct mailbox_down *message) {
         return;
     struct pending *pending = NULL;
     if (control->pending_count < PENDING_MAX / 2 ||
-        (!is_repeated(message->kind) && control->pending_count < PENDING_MAX))
+        (!mailbox_down_is_repeated(message->kind) && control->pending_count < PENDING_MAX))
         pending = malloc(sizeof *pending);
     if (!pending) {
         mrn_log_warning("mailbox_full", "kind=%d waiting=%u", (int)message->kind,
@@ -183,14 +162,14 @@ static void on_campaign(void *context, enum mailbox_campaign result,
 
 static void on_members(void *context) {
     struct control *control = context;
-    const struct arbiter_member *members = arbiter_members(control->arbiter);
-    struct mailbox_down message = {.kind = MAILBOX_DOWN_INCARNATIONS};
-    for (int i = 0; i < WIRE_NODES_MAX; i++) {
-        message.incarnations[i] = members[i].incarnation;
-        message.genesis[i] = arbiter_genesis(control->arbiter)->incarnations[i];
-    }
-    send_down(control, &message);
-    nodes_differ_look(&control->nodes_differ, &control->config, members);
+    membership_registered(&control->membership);
+    nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
+}
+
+static void on_durability(void *context, bool durable) {
+    struct control *control = context;
+    control->config.durable = durable;
+    control_directory_check_journal(&control->config);
 }
 
 static void on_range_granted(void *context, const struct arbiter_grant *grant) {
@@ -304,8 +283,8 @@ static void handle_up(struct control *control, const struct mailbox_up *message)
     case MAILBOX_UP_TAKEOVER: control_log_takeover(&message->takeover); return;
     case MAILBOX_UP_EPOCH: publisher_epoch(&control->publisher); return;
     case MAILBOX_UP_REFUSED: control_log_refused(&control->config, message); return;
-    case MAILBOX_UP_MEMBERS_VERDICT:
-    case MAILBOX_UP_MEMBERS: return;
+    case MAILBOX_UP_MEMBERS_VERDICT: admin_members_verdict(control->admin, message); return;
+    case MAILBOX_UP_MEMBERS: membership_committed(&control->membership); return;
     case MAILBOX_UP_FAILED: fail(control, message->error, message->text); return;
     }
     assert(!"a kind of message that does not exist");
@@ -353,6 +332,9 @@ static int wait_ready(struct control *control) {
         int error = wait_a_moment(control);
         if (error)
             return error;
+        membership_follow_name(&control->config);
+        if (arbiter_health(control->arbiter)->unlisted)
+            admin_standby_serve(control->admin);
     }
     if (control->ready_error == MRN_ERR_MISMATCH) /* how many there are is a matter of `nodes` */
         nodes_differ_look(&control->nodes_differ, &control->config,
@@ -375,6 +357,7 @@ static int start_arbiter(void *context) {
         .published = on_published,
         .publish_done = on_publish_done,
         .index_lost = on_index_lost,
+        .durability = on_durability,
         .context = control,
     };
     struct arbiter_setup setup = {
@@ -397,6 +380,7 @@ static int start_arbiter(void *context) {
         return MRN_ERR_INVALID;
     }
     error = wait_ready(control);
+    admin_standby_stop(control->admin);
     if (error)
         arbiter_destroy(control->arbiter);
     return error;
@@ -447,7 +431,6 @@ static int start_dumper(void *context) {
         .executed = executed,
         .context = control,
         .node = config->node_index,
-        .node_count = config->node_count,
         .interval_s = config->dump_interval_s,
     };
     int error = dumper_start(&setup, &control->dumps.dumper, text);
@@ -466,26 +449,8 @@ static void stop_dumper(void *context) {
     control->dumps.dumper = NULL;
 }
 
-/* Registered with the node, so that whoever reads a dump can tell that a node of ours wrote it. */
 static int read_dump_key(void *context) {
-    struct control *control = context;
-    struct control_config *config = &control->config;
-    struct dump_signer signer;
-    char path[MAILBOX_PATH_MAX + 16];
-    if (!config->store.url || !config->store.url[0])
-        return 0;
-    snprintf(path, sizeof path, "%s/dump.key", config->data_dir);
-    int error = dump_signer_load(path, &signer);
-    const char *why = error == MRN_ERR_IO ? strerror(errno) : "it is damaged";
-    if (error)
-        mrn_log_error("dump_key",
-                      "file=%s error=%s why=%s do=\"let this user read and make it, or remove it "
-                      "and get a new one\"",
-                      mrn_log_quote(path), mrn_error_name(error), mrn_log_quote(why));
-    else
-        memcpy(config->dump_key, signer.public_key, sizeof config->dump_key);
-    sodium_memzero(&signer, sizeof signer);
-    return error;
+    return control_directory_read_dump_key(&((struct control *)context)->config);
 }
 
 static int check(void *context) {
@@ -669,6 +634,14 @@ const struct control_limits *control_limits(const struct control *control) {
     return &arbiter_genesis(control->arbiter)->limits;
 }
 
+bool control_is_durable(const struct control *control) {
+    return control->config.durable;
+}
+
+struct wire_members control_members(const struct control *control) {
+    return arbiter_listed(control->arbiter);
+}
+
 /* ---- running ---- */
 
 static void on_stop(void *context, int fd, uint32_t events) {
@@ -727,13 +700,21 @@ static int use_mailbox(void *context) {
     struct control *control = context;
     struct mailbox_down level = {.kind = MAILBOX_DOWN_LEVEL,
                                  .revision = arbiter_genesis(control->arbiter)->protocol_version};
-    on_members(control);
+    control->membership = (struct membership){.loop = control->loop,
+                                              .config = &control->config,
+                                              .arbiter = control->arbiter,
+                                              .mailbox = control->mailbox,
+                                              .send_down = send_down,
+                                              .context = control};
+    membership_start(&control->membership);
+    nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
     send_down(control, &level); /* first: a new cluster takes no transaction at a lower one */
     on_leader(control, arbiter_leader(control->arbiter));
     return 0;
 }
 
 static void let_go_of_mailbox(void *context) {
+    membership_stop(&((struct control *)context)->membership);
     ((struct control *)context)->mailbox = NULL; /* its owner may destroy it from now on */
 }
 
@@ -809,6 +790,7 @@ static int start_admin(void *context) {
         .dumps = control->dumps.dumper ? &control->dumps : NULL,
         .upload = control->upload,
         .revoker = control->revoker,
+        .membership = &control->membership,
         .send_down = send_down,
         .context = control,
     };

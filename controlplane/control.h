@@ -68,6 +68,9 @@ struct control_limits {
 struct control_config {
     char cluster[CONTROL_NAME_MAX]; /* [a-z0-9-], part of the etcd prefix /maroon/<cluster>/ */
     uint8_t node_index, node_count, quorum; /* node_index < node_count <= WIRE_NODES_MAX, 2q > n */
+    bool joins;           /* it never creates a cluster; node_count and quorum are placeholders */
+    bool durability_auto; /* the cluster's durability may replace `durable` */
+    char zone[WIRE_ZONE_BYTES];
     bool durable;                    /* durability = disk: the incarnation is kept in data_dir */
     uint64_t retain_bytes;           /* limits the catch-up log for readers */
     struct control_limits limits;    /* of a cluster that this node founds */
@@ -110,12 +113,16 @@ struct control_config {
      * in words. Called on the control thread. NULL: it has. */
     bool (*setting_fits)(void *context, enum wire_setting setting, uint64_t value,
                          char ret_why[CONTROL_WHY_BYTES]);
-    void *setting_context;
+    /* Whether the node's own name now resolves to another "A:P". Called often; may be NULL. */
+    bool (*moved)(void *context, char ret_address[CONTROL_ADDRESS_MAX]);
+    void *setting_context; /* of both */
 
     /* Why the process should end (fail-stop of the dataplane, loss of our index to another node).
      * Called once, on the control thread; must only set a flag or write to an fd. */
     void (*failed)(void *context, int error, const char *reason);
-    void *failed_context;
+    /* The node was removed from the cluster and should exit. The same rules apply; may be NULL. */
+    void (*removed)(void *context);
+    void *failed_context; /* of both */
     /* control_prepare gives up when this turns true (set by a signal handler). May be NULL. */
     const volatile bool *interrupted;
 };
@@ -126,12 +133,17 @@ struct control;
  * the arbiter answers and k nodes have registered, logging what it waits for. Returns 0 with
  * *ret_control and *ret_identity set, or MRN_ERR_INVALID (config), _EXISTS (data_dir locked, or a
  * live node holds our index), _MISMATCH (cluster made with another configuration), _IO, _CORRUPT
- * (files in data_dir), _CLOSED (interrupted). */
+ * (files in data_dir), _DENIED (this node was removed), _CLOSED (interrupted). A new node also waits
+ * until it is a member. */
 int control_prepare(const struct control_config *config, struct control **ret_control,
                     struct control_identity *ret_identity);
 
 /* Of the cluster: they rule, whatever this node was started with. Until control_destroy. */
 const struct control_limits *control_limits(const struct control *control);
+
+/* The cluster's durability, and its members as etcd lists them. Call these before control_start. */
+bool control_is_durable(const struct control *control);
+struct wire_members control_members(const struct control *control);
 
 /* Starts the thread and the admin server. Returns 0, MRN_ERR_IO (no thread, or the admin address
  * cannot be bound). */

@@ -53,7 +53,7 @@ int control_config_check(const struct control_config *config) {
  * them apart and places them on the ring; it seals nothing. */
 void control_derive_keys(struct control_config *config) {
     static const uint8_t none[CONTROL_KEY_BYTES];
-    for (int i = 0; i < config->node_count; i++) {
+    for (int i = 0; i < WIRE_NODES_MAX; i++) {
         char text[CONTROL_NAME_MAX + 32];
         if (memcmp(config->member_keys[i], none, sizeof none) != 0)
             continue;
@@ -68,10 +68,10 @@ static int compare_ring(const struct wire_hash hashes[WIRE_NODES_MAX], uint8_t a
     return order ? order : (int)a - (int)b;
 }
 
-void control_config_ring(const struct control_config *config, uint8_t ret_ring[WIRE_NODES_MAX]) {
+static void founding_ring(const struct arbiter_genesis *genesis, uint8_t ret_ring[WIRE_NODES_MAX]) {
     struct wire_hash hashes[WIRE_NODES_MAX];
-    for (uint8_t i = 0; i < config->node_count; i++) {
-        hashes[i] = wire_hash_blake2b(config->member_keys[i], CONTROL_KEY_BYTES);
+    for (uint8_t i = 0; i < genesis->node_count; i++) {
+        hashes[i] = wire_hash_blake2b(genesis->member_keys[i], CONTROL_KEY_BYTES);
         uint8_t place = i;
         while (place > 0 && compare_ring(hashes, ret_ring[place - 1], i) > 0) {
             ret_ring[place] = ret_ring[place - 1];
@@ -95,13 +95,16 @@ void control_config_identity(const struct control_config *config, const struct a
     identity->incarnation = arbiter_incarnation(arbiter);
     identity->in_genesis = genesis->incarnations[config->node_index] == identity->incarnation;
     identity->node_index = config->node_index;
-    identity->node_count = config->node_count;
-    identity->quorum = config->quorum;
-    control_config_ring(config, identity->ring);
+    identity->node_count = genesis->node_count;
+    identity->quorum = genesis->quorum;
+    identity->grown = arbiter_has_grown(arbiter);
+    founding_ring(genesis, identity->ring);
     for (int i = 0; i < WIRE_NODES_MAX; i++) {
         struct control_member *member = &identity->members[i];
-        member->incarnation = members[i].incarnation;
         member->genesis = genesis->incarnations[i];
+        if (members[i].removed)
+            continue;
+        member->incarnation = members[i].incarnation;
         memcpy(member->address, members[i].address, sizeof member->address);
         memcpy(member->admin, members[i].admin, sizeof member->admin);
     }

@@ -13,9 +13,6 @@
 /* Returns 0 or MRN_ERR_INVALID. Reads the token file. */
 int control_config_check(const struct control_config *config);
 
-/* The nodes in the order of the hashes of their public keys. */
-void control_config_ring(const struct control_config *config, uint8_t ret_ring[WIRE_NODES_MAX]);
-
 /* Who this node is in the cluster that the arbiter has found or made. The process token stays. */
 void control_config_identity(const struct control_config *config, const struct arbiter *arbiter,
                              struct control_identity *identity);

@@ -1,12 +1,14 @@
 #include "controlplane/control_directory.h"
 
 #include <errno.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "common/files.h"
 #include "common/log.h"
+#include "controlplane/dump/dump_manifest.h"
 #include "maroon/error.h"
 
 int control_directory_lock(const struct control_config *config, int *ret_fd) {
@@ -40,4 +42,24 @@ void control_directory_check_journal(const struct control_config *config) {
                         mrn_log_quote(config->data_dir));
         (void)unlink(number);
     }
+}
+
+/* Registered with the node, so that whoever reads a dump can tell that a node of ours wrote it. */
+int control_directory_read_dump_key(struct control_config *config) {
+    struct dump_signer signer;
+    char path[MAILBOX_PATH_MAX + 16];
+    if (!config->store.url || !config->store.url[0])
+        return 0;
+    snprintf(path, sizeof path, "%s/dump.key", config->data_dir);
+    int error = dump_signer_load(path, &signer);
+    const char *why = error == MRN_ERR_IO ? strerror(errno) : "it is damaged";
+    if (error)
+        mrn_log_error("dump_key",
+                      "file=%s error=%s why=%s do=\"let this user read and make it, or remove it "
+                      "and get a new one\"",
+                      mrn_log_quote(path), mrn_error_name(error), mrn_log_quote(why));
+    else
+        memcpy(config->dump_key, signer.public_key, sizeof config->dump_key);
+    sodium_memzero(&signer, sizeof signer);
+    return error;
 }

@@ -12,4 +12,7 @@ int control_directory_lock(const struct control_config *config, int *ret_fd);
 /* Removes the incarnation of a locked directory that has lost its journal. */
 void control_directory_check_journal(const struct control_config *config);
 
+/* Fills config->dump_key if an object store is configured, and creates the key if necessary. */
+int control_directory_read_dump_key(struct control_config *config);
+
 #endif

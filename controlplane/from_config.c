@@ -47,6 +47,9 @@ void control_from_config(const struct config *config, struct control_config *ret
     c->node_index = (uint8_t)config->index;
     c->node_count = (uint8_t)config->node_count;
     c->quorum = (uint8_t)config->quorum;
+    c->joins = config->joins;
+    c->durability_auto = config->durability_auto;
+    snprintf(c->zone, sizeof c->zone, "%s", config->zone);
     c->durable = config->durability == CONFIG_DURABILITY_DISK;
 #define CONTROL_LIMIT(field, name, key) c->limits.field = config->field;
 #include "controlplane/control_limits.def"

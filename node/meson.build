@@ -1,2 +1,2 @@
-node_sources = files('main.c', 'admin_look.c', 'node.c', 'notify.c', 'prober.c')
+node_sources = files('main.c', 'admin_look.c', 'node.c', 'notify.c', 'own_address.c', 'prober.c')
 node_deps = [common_dep, config_dep, version_dep, net_config_dep, stages_dep, preflight_dep, controlplane_dep]

@@ -26,6 +26,7 @@
 #include "dataplane/stages/stage.h"
 #include "dataplane/stages/telemetry.h"
 #include "node/notify.h"
+#include "node/own_address.h"
 #include "node/prober.h"
 #include "preflight/preflight.h"
 #include "security/describe.h"
@@ -38,7 +39,7 @@
 #define HANDOVER_US 200000 /* how long the others may take to follow another leader */
 
 /* Why a node ends: a byte in the wake pipe. */
-enum end { END_SIGNAL = 's', END_FAILED = 'f', END_DATAPLANE = 'e' };
+enum end { END_SIGNAL = 's', END_FAILED = 'f', END_DATAPLANE = 'e', END_REMOVED = 'r' };
 
 static volatile bool interrupted;
 static int wake_pipe[2] = {-1, -1};
@@ -49,6 +50,7 @@ struct node {
     struct security *security; /* NULL: security is off */
     struct net_names *names;   /* NULL: all nodes are given by address */
     struct net *net;
+    struct own_address own_address;
     struct prober prober;
     struct mailbox *mailbox;
     struct control_config control_config;
@@ -121,6 +123,9 @@ static int find_own_address(void *context) {
             return MRN_ERR_CLOSED;
         own->ipv4 = net_names_found(node->names, g->index);
     }
+    if (!g->address[0])
+        node->own_address = (struct own_address){
+            .names = node->names, .index = g->index, .ipv4 = own->ipv4, .port = own->port};
     return 0;
 }
 
@@ -173,6 +178,15 @@ static void on_failed(void *context, int error, const char *reason) {
     wake(END_FAILED);
 }
 
+static void on_removed(void *context) {
+    (void)context;
+    wake(END_REMOVED);
+}
+
+static bool has_moved(void *context, char ret_address[CONTROL_ADDRESS_MAX]) {
+    return own_address_moved(&((struct node *)context)->own_address, ret_address);
+}
+
 static void configure_setting(struct config *config, enum wire_setting setting, uint64_t value) {
     switch (setting) {
     case WIRE_SETTING_state_bytes: config->state_bytes = value; break;
@@ -222,6 +236,8 @@ static int join_cluster(void *context) {
     c->security = node->security;
     c->admin_plain_metrics = node->config->admin_plain == CONFIG_PLAIN_METRICS;
     c->failed = on_failed;
+    c->removed = on_removed;
+    c->moved = has_moved;
     c->setting_fits = setting_fits;
     c->setting_context = node;
     c->interrupted = &interrupted;
@@ -239,6 +255,9 @@ static int follow_cluster(void *context) {
     struct node *node = context;
     const struct control_limits *limits = control_limits(node->control);
     char text[CONFIG_ERROR_BYTES], why[PREFLIGHT_WHY_BYTES];
+    node->control_config.durable = control_is_durable(node->control);
+    node->config->durability =
+        node->control_config.durable ? CONFIG_DURABILITY_DISK : CONFIG_DURABILITY_MEMORY;
     if (memcmp(&node->control_config.limits, limits, sizeof *limits) == 0)
         return 0;
     int error = control_limits_to_config(limits, node->config, text);
@@ -258,12 +277,13 @@ static void leave_cluster(void *context) {
 static void tell_started(const struct node *node) {
     const struct config *g = node->config;
     char text[NET_TEXT_BYTES] = "", secured[SECURITY_DESCRIPTION_BYTES];
+    struct wire_members members = control_members(node->control);
     net_describe(node->net, text, sizeof text);
-    mrn_log_info("started",
-                 "version=%s node=%u of=%u quorum=%u port=%u durability=%s config=%016llx %s %s",
-                 config_version(), g->index, g->node_count, g->quorum, g->node[g->index].port,
-                 g->durability == CONFIG_DURABILITY_DISK ? "disk" : "memory",
-                 (unsigned long long)g->digest, text, security_describe(node->security, secured));
+    mrn_log_info(
+        "started", "version=%s node=%u of=%u quorum=%u port=%u durability=%s config=%016llx %s %s",
+        config_version(), g->index, wire_nodes_count(members.members), members.quorum,
+        g->node[g->index].port, g->durability == CONFIG_DURABILITY_DISK ? "disk" : "memory",
+        (unsigned long long)g->digest, text, security_describe(node->security, secured));
     mrn_log_info("storage", "%s", stage_describe(node->stage));
 }
 
@@ -357,8 +377,10 @@ static int start_stages(void *context) {
 static void stop_stages(void *context) {
     struct node *node = context;
     if (node->end == END_SIGNAL) { /* give the leadership away first */
+        struct mailbox_facts facts;
+        mailbox_facts_read(mailbox_status(node->mailbox), &facts);
         control_announce_stop(node->control);
-        usleep(node->config->node_count > 1 ? HANDOVER_US : 1000);
+        usleep(facts.peers ? HANDOVER_US : 1000);
     }
     stage_stop(node->stage);
     pthread_join(node->stage_thread, NULL);
@@ -432,6 +454,9 @@ int node_run(struct config *config, const struct net_config *net_config,
     if (!error)
         node.end = wait_for_end(&node);
     parts_stop(&all);
-    mrn_log_info("stopped", "why=%s", node.end == END_SIGNAL ? "signal" : "fail_stop");
-    return node.end == END_SIGNAL ? 0 : 1;
+    mrn_log_info("stopped", "why=%s",
+                 node.end == END_SIGNAL    ? "signal"
+                 : node.end == END_REMOVED ? "removed"
+                                           : "fail_stop");
+    return node.end == END_SIGNAL || node.end == END_REMOVED ? 0 : 1;
 }

@@ -11,7 +11,7 @@ void preflight_names(struct preflight *p) {
     uint32_t named = 0, missing = 0;
     for (uint32_t i = 0; i < g->node_count; i++) {
         struct addrinfo *found = NULL;
-        if (g->node[i].ipv4)
+        if (g->node[i].ipv4 || !g->node[i].host[0])
             continue;
         named++;
         int error = getaddrinfo(g->node[i].host, NULL, &hints, &found);

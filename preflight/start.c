@@ -12,7 +12,7 @@ void preflight_warn(const struct config *g) {
         mrn_log_warning("udp_open", "do=\"" CONFIG_PERMISSIVE_WARNING "\"");
     else if (g->program == CONFIG_NODE && config_udp_is_open(g))
         mrn_log_warning("udp_open", "port=%u do=\"" CONFIG_UDP_OPEN_WARNING "\"", g->port);
-    if (g->program == CONFIG_NODE && g->durability == CONFIG_DURABILITY_MEMORY &&
+    if (g->program == CONFIG_NODE && g->durability == CONFIG_DURABILITY_MEMORY && !g->joins &&
         g->node_count > 1 && g->quorum == g->node_count)
         mrn_log_warning(
             "no_restart_tolerated",

@@ -15,6 +15,7 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_bind.h"
 #include "controlplane/admin/admin_listener.h"
+#include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_routes.h"
 #include "maroon/error.h"
@@ -34,14 +35,15 @@ static void run(struct admin *admin);
 /* Behind the limit it is only counted. */
 static bool take_file(struct admin_request *request, const char *bytes, size_t count) {
     size_t whole = request->file_bytes + count;
-    if (whole > request->file_room && whole <= WIRE_CODE_MAX_BYTES) {
+    size_t max_bytes = request->takes_json ? ADMIN_JSON_MAX_BYTES : WIRE_CODE_MAX_BYTES;
+    if (whole > request->file_room && whole <= max_bytes) {
         uint8_t *grown = realloc(request->file, 2 * whole);
         if (!grown)
             return false;
         request->file = grown;
         request->file_room = 2 * whole;
     }
-    if (whole <= WIRE_CODE_MAX_BYTES)
+    if (whole <= max_bytes)
         memcpy(request->file + request->file_bytes, bytes, count);
     request->file_bytes = whole;
     return true;
@@ -174,6 +176,7 @@ static enum MHD_Result begin_upload(struct admin *admin, struct admin_request *r
                                     const char *method, const char *url) {
     enum MHD_Result result = MHD_YES;
     const struct admin_route *route = route_of(method, url);
+    request->takes_json = route && admin_route_takes_json(route);
     if (!route || !admin_route_takes_file(route) || admin->stopping ||
         !allowed(admin, request, method, url, &result))
         return result;
@@ -229,7 +232,8 @@ static enum MHD_Result answer(void *context, struct MHD_Connection *connection, 
         return begin_upload(admin, request, method, url);
     }
     if (*upload_bytes > 0) { /* nothing else here takes a body */
-        bool taken = admin->uploads != request || take_file(request, sent, *upload_bytes);
+        bool taken = (admin->uploads != request && !request->takes_json) ||
+                     take_file(request, sent, *upload_bytes);
         *upload_bytes = 0;
         return taken ? MHD_YES : MHD_NO;
     }
@@ -424,6 +428,7 @@ int admin_start(struct admin *admin, const struct admin_setup *setup) {
 void admin_stop(struct admin *admin) {
     admin->stopping = true;
     admin_waiting_look(admin, true);
+    admin_members_stop(admin);
     admin_readers_stop(admin->setup.readers);
     admin_reads_close(admin->reads);
     admin->reads = NULL;

@@ -8,12 +8,14 @@
  *                                              is kept begins later
  *         /v1/reader                           registers a reader: admin_readers.h
  *         /v1/epochs?from=S&limit=N&wait_ms=M  published epochs; waits for one when there is none
+ *         /v1/members                          the membership: admin_members.h
  *         /v1/settings                         of the cluster
  *         /v1/settings?name=N&value=V          can it have that one? 200, or 409 and why not
  *         /v1/applications                     what is deployed: admin_deploy.h
  *         /v1/logs                             the applications' log lines: admin_calls.h
  *         /v1/tasks                            durable calls: admin_tasks.h
  *   POST  /v1/handover  /v1/upgrade  /v1/dump  /v1/term-base?to=T
+ *         /v1/members  /v1/leader-zone         admin_members_change.h
  *         /v1/set?name=N&value=V               the leader only: orders a setting
  *
  * libmicrohttpd with its external event loop: everything runs on the loop's thread and reads the
@@ -34,10 +36,12 @@
 
 #define ADMIN_ETCD_AWAY_FAILURES 6
 #define ADMIN_ETCD_DENIED 3
+#define ADMIN_SILENT_US 1000000 /* a peer that sent nothing for this long is shown as silent */
 
 struct admin;
 struct admin_audit;
 struct admin_readers;
+struct membership;
 
 struct admin_setup {
     const struct control_config *config;
@@ -45,10 +49,11 @@ struct admin_setup {
     const struct control_identity *identity;
     struct mailbox *mailbox;
     struct snapshot *snapshot;
-    struct stretches *stretches;   /* NULL: no log ranges are served */
-    struct dump_turns *dumps;      /* NULL: no store is configured */
-    struct upload *upload;         /* of applications */
-    struct revoker *revoker;       /* NULL: security is off, and no name is revoked */
+    struct stretches *stretches;         /* NULL: no log ranges are served */
+    struct dump_turns *dumps;            /* NULL: no store is configured */
+    struct upload *upload;               /* of applications */
+    struct revoker *revoker;             /* NULL: security is off, and no name is revoked */
+    const struct membership *membership; /* NULL: no alarm depends on its timers */
     struct admin_audit *audit;     /* admin_start sets it in its copy; NULL: security is off */
     struct admin_readers *readers; /* admin_start sets it in its copy */
     void (*send_down)(void *context, const struct mailbox_down *message);
@@ -88,6 +93,10 @@ bool admin_setting_refused(const struct admin_setup *setup, const char *name, ui
 /* The same of the gateways that are heard here. */
 bool admin_gateways_refuse(const struct admin_setup *setup, enum wire_setting setting,
                            uint64_t value, char ret_why[CONTROL_WHY_BYTES], bool *ret_soon);
+/* Whether a gateway that does not follow membership changes was heard recently, and their addresses. */
+#define ADMIN_GATEWAYS_TEXT_BYTES 128
+bool admin_gateways_outdated(const struct admin_setup *setup,
+                             char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]);
 json_t *admin_bootstrap_json(const struct admin_setup *setup);
 #define ADMIN_ALARM_BYTES 512
 /* Whether something stands in the way of dumps; in words. */

@@ -116,6 +116,9 @@ static json_t *describe(const char *event, const struct admin_request *request, 
     MHD_get_connection_values_n(request->connection, MHD_GET_ARGUMENT_KIND, add_argument,
                                 &arguments);
     set(record, "arguments", arguments.object);
+    json_t *body = refused ? NULL : admin_request_json(request);
+    if (body)
+        set(record, "body", body);
     if (request->change_number)
         admin_number(record, "change", request->change_number);
     return record;

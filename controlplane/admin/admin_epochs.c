@@ -10,6 +10,7 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
+#include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_security.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/revocation/revoker.h"
@@ -142,6 +143,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
                    "call; add it with its url to the outside-file of the gateways");
         add_cause(array, service);
     }
+    admin_members_alarms(setup, facts, array);
     admin_security_alarms(setup, array);
     if (atomic_load(&status->link_lost))
         add(array, "the interface has no link: this node cannot reach its peers or the gateways");

@@ -55,6 +55,22 @@ static void find(const struct admin_setup *setup, enum wire_setting setting, uin
     }
 }
 
+bool admin_gateways_outdated(const struct admin_setup *setup,
+                             char ret_addresses[ADMIN_GATEWAYS_TEXT_BYTES]) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    uint64_t now_ns = clock_now_ms() * 1000000;
+    struct those those = {0};
+    for (uint32_t i = 0; i < MAILBOX_GATEWAYS_MAX; i++) {
+        const struct mailbox_gateway *gateway = &status->gateways[i];
+        uint64_t heard_ns = atomic_load(&gateway->heard_ns);
+        if (heard_ns && heard_ns + HEARD_NS >= now_ns && !atomic_load(&gateway->follows_members))
+            add(&those, atomic_load(&gateway->address), 0, false, false);
+    }
+    snprintf(ret_addresses, ADMIN_GATEWAYS_TEXT_BYTES, "%s%s", those.names,
+             those.count > NAMED_MAX ? " and more" : "");
+    return those.count > 0;
+}
+
 bool admin_gateways_refuse(const struct admin_setup *setup, enum wire_setting setting,
                            uint64_t value, char ret_why[CONTROL_WHY_BYTES], bool *ret_soon) {
     struct mailbox_status *status = mailbox_status(setup->mailbox);

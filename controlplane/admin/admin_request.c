@@ -77,6 +77,13 @@ enum MHD_Result admin_reply(struct MHD_Connection *connection, unsigned status, 
     return admin_reply_with(connection, status, type, body, NULL, NULL);
 }
 
+json_t *admin_request_json(const struct admin_request *request) {
+    if (!request->takes_json || !request->file || request->file_bytes > ADMIN_JSON_MAX_BYTES)
+        return NULL;
+    return json_loadb((const char *)request->file, request->file_bytes, JSON_REJECT_DUPLICATES,
+                      NULL);
+}
+
 char *admin_message_json(const char *message) {
     json_t *object = json_pack("{so}", "message", admin_text(message));
     char *text = json_dumps(object, JSON_COMPACT), *body = NULL;

@@ -20,6 +20,7 @@ struct admin {
     int fd;                          /* the port; -1 once a daemon owns it */
     struct admin_listener *listener; /* NULL without security: the plain daemon accepts */
     struct MHD_Daemon *daemons[2];   /* plain, TLS; NULL: not started */
+    struct MHD_Daemon *standby;      /* admin_standby.h */
     unsigned idle_runs;              /* of the daemons, since a request last made progress */
     struct admin_callers callers;
     struct loop_timer timer, waiting_timer, hangups_timer;
@@ -27,6 +28,7 @@ struct admin {
     struct admin_request *waiting; /* for an epoch, or for the audit log */
     struct admin_request *uploads; /* who sends a file; one at a time */
     struct admin_reads *reads;
+    struct admin_change *changes; /* admin_members_change.h */
     bool stopping, closing;
 };
 
@@ -38,6 +40,7 @@ struct admin_request {
     bool suspended, answered; /* answered: by the callback that it waited for */
     bool abandoned; /* resumed before that callback, which frees it if `connection` is NULL */
     bool http_1_1;
+    bool takes_json; /* its body is kept in `file` */
     unsigned status; /* of the state's answer, and its body */
     char *body;
     int error, fd;
@@ -59,6 +62,11 @@ typedef enum MHD_Result admin_handler(struct admin *admin, struct admin_request 
 
 /* The value of a query argument, or NULL. It has the type admin_argument. */
 const char *admin_request_argument(void *request, const char *name);
+
+/* The body of a route that takes JSON; the caller owns the reference. NULL if it is malformed or longer
+ * than ADMIN_JSON_MAX_BYTES. */
+#define ADMIN_JSON_MAX_BYTES 1024
+json_t *admin_request_json(const struct admin_request *request);
 
 /* These take `body`, which is malloc'ed; NULL gives status 500. `header` may be NULL. */
 enum MHD_Result admin_reply(struct MHD_Connection *connection, unsigned status, const char *type,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "controlplane/membership.h"
 #include "controlplane/revocation/revoker.h"
 #include "maroon/error.h"
 #include "security/report.h"
@@ -45,8 +46,14 @@ static json_t *describe_name(const struct admin_request *request, const char *na
     const struct arbiter_member *members = arbiter_members(setup->arbiter);
     json_t *admins = json_array();
     struct user user;
-    for (uint8_t i = 0; i < setup->config->node_count; i++)
-        (void)json_array_append_new(admins, admin_text(members[i].admin));
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    uint8_t listed = membership_newest(setup->arbiter, &facts).members;
+    for (uint8_t i = 0; listed >> i; i++) /* by index, with null where there is no member */
+        (void)json_array_append_new(admins,
+                                    !wire_nodes_have(listed, i)
+                                        ? json_null()
+                                        : admin_text(members[i].removed ? "" : members[i].admin));
     bool used = find_user(request, name, &user);
     json_t *object = json_pack(
         "{s:i, s:s, s:b, s:b, s:s?, s:b, s:b, s:o}", "node", setup->config->node_index, "mode",

@@ -16,6 +16,8 @@
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_deploy.h"
+#include "controlplane/admin/admin_members.h"
+#include "controlplane/admin/admin_members_change.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_revoked.h"
 #include "controlplane/admin/admin_security.h"
@@ -52,17 +54,6 @@ static enum MHD_Result readyz(struct admin *admin, struct admin_request *request
     const char *why = admin_not_ready(&facts);
     return why ? admin_reply_message(connection, MHD_HTTP_SERVICE_UNAVAILABLE, why)
                : admin_reply_message(connection, MHD_HTTP_OK, "ready");
-}
-
-static enum MHD_Result handover(struct admin *admin, struct admin_request *request) {
-    struct MHD_Connection *connection = request->connection;
-    struct mailbox_facts facts;
-    mailbox_facts_read(mailbox_status(admin->setup.mailbox), &facts);
-    if (facts.role != MAILBOX_ROLE_LEADER)
-        return admin_reply_message(connection, MHD_HTTP_CONFLICT, "this node does not lead");
-    struct mailbox_down message = {.kind = MAILBOX_DOWN_HANDOVER};
-    admin->setup.send_down(admin->setup.context, &message);
-    return admin_reply_message(connection, MHD_HTTP_ACCEPTED, "asked to hand over");
 }
 
 static enum MHD_Result dump(struct admin *admin, struct admin_request *request) {
@@ -491,7 +482,10 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
      get_stretch}, /* its name before; what peers ask for */
     {ADMIN_GET, "/v1/reader", IDENTITY_ROLE_DATA, admin_readers_register},
-    {ADMIN_POST, "/v1/handover", IDENTITY_ROLE_OPERATE, handover},
+    {ADMIN_POST, "/v1/handover", IDENTITY_ROLE_OPERATE, admin_handover},
+    {ADMIN_GET, "/v1/members", IDENTITY_ROLE_READ, admin_members_get},
+    {ADMIN_POST, "/v1/members", IDENTITY_ROLE_OPERATE, admin_members_change},
+    {ADMIN_POST, "/v1/leader-zone", IDENTITY_ROLE_OPERATE, admin_leader_zone},
     {ADMIN_POST, "/v1/dump", IDENTITY_ROLE_OPERATE, dump},
     {ADMIN_POST, "/v1/term-base", IDENTITY_ROLE_OPERATE, raise_term_base},
     {ADMIN_POST, "/v1/upgrade", IDENTITY_ROLE_OPERATE, upgrade},
@@ -531,6 +525,10 @@ const struct admin_route *admin_route_find(const char *url, enum admin_method me
             (!found || routes[i].method == method))
             found = &routes[i];
     return found;
+}
+
+bool admin_route_takes_json(const struct admin_route *route) {
+    return route->answer == admin_members_change || route->answer == admin_leader_zone;
 }
 
 bool admin_route_takes_file(const struct admin_route *route) {

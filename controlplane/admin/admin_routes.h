@@ -24,6 +24,9 @@ const struct admin_route *admin_route_find(const char *url, enum admin_method me
 /* Whether the route takes a file as its body. */
 bool admin_route_takes_file(const struct admin_route *route);
 
+/* Whether it takes a small JSON body: see admin_request_json. */
+bool admin_route_takes_json(const struct admin_route *route);
+
 /* Suspends a change until its record is in the audit log, for at most a second. */
 void admin_wait_for_audit(struct admin *admin, struct admin_request *request);
 

@@ -3,6 +3,8 @@
 #include <inttypes.h>
 
 #include "common/clock.h"
+#include "controlplane/admin/admin_members.h"
+#include "controlplane/membership.h"
 #include "proto/packet_cipher.h"
 #include "security/revocations.h"
 #include "security/summary.h"
@@ -135,7 +137,11 @@ static char *security_json(const struct admin_setup *setup) {
         packet_cipher_has_aes() ? PACKET_AES_256_GCM : PACKET_CHACHA20_POLY1305;
     json_t *root = json_object(), *alarms = json_array();
     set(&page, root, "node", json_integer(setup->config->node_index));
-    set(&page, root, "nodeCount", json_integer(setup->config->node_count));
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    uint8_t members = membership_newest(setup->arbiter, &facts).members;
+    set(&page, root, "nodeCount", json_integer(wire_nodes_count(members)));
+    set(&page, root, "membership", admin_members_json(setup, &facts));
     set(&page, root, "cluster", admin_text(setup->config->cluster));
     set(&page, root, "mode", json_string(security_mode_name(security_mode(security))));
     set(&page, root, "identity", identity_json(&page, security));

@@ -15,8 +15,10 @@
 #include "controlplane/admin/admin_access.h"
 #include "controlplane/admin/admin_callers.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/membership.h"
 #include "security/security.h"
 #include "security/summary.h"
 
@@ -42,7 +44,7 @@ const char *admin_not_ready(const struct mailbox_facts *facts) {
         return "no known leader";
     if (facts->commit_seq > facts->exec_seq + READY_LAG_EPOCHS)
         return "execution lags behind commits";
-    for (int i = 0; i < facts->node_count && i < WIRE_NODES_MAX; i++)
+    for (int i = 0; i < WIRE_NODES_MAX; i++)
         if (facts->peer_commit_seq[i] > facts->commit_seq + READY_LAG_EPOCHS)
             return "commits lag behind a peer";
     return NULL;
@@ -74,7 +76,10 @@ static json_t *node_or_null(uint8_t node) {
 static json_t *peers_json(const struct admin_setup *setup, const struct mailbox_facts *facts) {
     const struct arbiter_member *members = arbiter_members(setup->arbiter);
     json_t *array = json_array();
-    for (int i = 0; i < setup->config->node_count; i++) {
+    uint8_t nodes = membership_newest(setup->arbiter, facts).members;
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
+        if (!wire_nodes_have(nodes, i))
+            continue;
         json_t *peer = json_object();
         set(peer, "node", json_integer(i));
         set(peer, "address", admin_text(members[i].address));
@@ -240,8 +245,10 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "role", json_string(admin_role_name(facts.role)));
     set(root, "ready", json_boolean(!not_ready));
     set(root, "notReady", not_ready ? json_string(not_ready) : json_null());
-    set(root, "nodeCount", json_integer(setup->config->node_count));
-    set(root, "quorum", json_integer(setup->config->quorum));
+    struct wire_members members = membership_newest(setup->arbiter, &facts);
+    set(root, "nodeCount", json_integer(wire_nodes_count(members.members)));
+    set(root, "quorum", json_integer(members.quorum));
+    set(root, "membership", admin_members_json(setup, &facts));
     set(root, "durable", json_boolean(setup->config->durable));
     set(root, "security", json_string(security_mode_name(security_mode(setup->config->security))));
     levels(root, setup, facts.level);
@@ -361,9 +368,9 @@ static void busy(struct metric metric, const struct mailbox_status *status) {
 
 static void paths(struct metric metric, const struct mailbox_facts *facts) {
     char peer[12];
-    for (uint32_t i = 0; i < facts->node_count && i < WIRE_NODES_MAX; i++) {
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
         snprintf(peer, sizeof peer, "%" PRIu32, i);
-        if (i != facts->node_index)
+        if (i != facts->node_index && wire_nodes_have(facts->members.members, i))
             metric_series(metric, "peer", peer, facts->peer_path_bytes[i]);
     }
 }
@@ -410,6 +417,7 @@ static void write_metrics(const struct admin_setup *setup, FILE *out) {
     struct mailbox_facts facts;
     etcd = etcd ? etcd : &none;
     mailbox_facts_read(status, &facts);
+    struct wire_members members = membership_newest(setup->arbiter, &facts);
 #define METRICS_NODE
 #include "common/metrics.def"
 }

@@ -66,6 +66,7 @@ void arbiter_own_member(const struct arbiter *arbiter, struct arbiter_member *re
         .limits = config->limits,
     };
     memcpy(member.dump_key, config->dump_key, sizeof member.dump_key);
+    memcpy(member.zone, config->zone, sizeof member.zone);
     snprintf(member.address, sizeof member.address, "%s", config->address);
     snprintf(member.nodes, sizeof member.nodes, "%s", config->nodes ? config->nodes : "");
     snprintf(member.admin, sizeof member.admin, "%s",
@@ -98,8 +99,9 @@ static bool limit_missing(const char *key, uint64_t ours, uint64_t theirs) {
 int arbiter_check_genesis(const struct arbiter_setup *setup,
                           const struct arbiter_genesis *genesis) {
     const struct control_config *config = setup->config;
-    if (differs("node_count", config->node_count, genesis->node_count) ||
-        differs("quorum", config->quorum, genesis->quorum) ||
+    bool fixed = !config->joins && !level_has(genesis->protocol_version, FEATURE_MEMBERSHIP);
+    if ((fixed && (differs("node_count", config->node_count, genesis->node_count) ||
+                   differs("quorum", config->quorum, genesis->quorum))) ||
         differs("durable", config->durable, genesis->durable))
         return MRN_ERR_MISMATCH;
     if (genesis->protocol_version < WIRE_LEVEL_FIRST ||
@@ -153,6 +155,30 @@ const struct arbiter_genesis *arbiter_genesis(const struct arbiter *arbiter) {
 
 const struct arbiter_member *arbiter_members(const struct arbiter *arbiter) {
     return arbiter->members;
+}
+
+struct wire_members arbiter_listed(const struct arbiter *arbiter) {
+    const struct arbiter_genesis *genesis = &arbiter->genesis;
+    return arbiter->listing.generation
+               ? arbiter->listing
+               : wire_members_genesis(genesis->cluster_id, genesis->node_count, genesis->quorum);
+}
+
+bool arbiter_has_grown(const struct arbiter *arbiter) {
+    bool grown = arbiter->listing_revision != 0;
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        grown |= i != arbiter->setup.config->node_index && arbiter->members[i].incarnation;
+    return grown;
+}
+
+bool arbiter_is_removed(const struct arbiter *arbiter) {
+    const struct arbiter_member *own = &arbiter->members[arbiter->setup.config->node_index];
+    return own->removed && own->incarnation == arbiter->incarnation &&
+           own->store_token == arbiter->store_token;
+}
+
+const char *arbiter_leader_zone(const struct arbiter *arbiter) {
+    return arbiter->leader_zone;
 }
 
 uint64_t arbiter_incarnation(const struct arbiter *arbiter) {
@@ -236,9 +262,11 @@ void arbiter_fence(struct arbiter *arbiter, uint32_t level, bool stands) {
 
 bool arbiter_all_know(const struct arbiter *arbiter, uint32_t level,
                       char ret_why[ARBITER_WHY_BYTES]) {
-    for (uint8_t i = 0; i < arbiter->genesis.node_count; i++) {
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
         const struct arbiter_member *member = &arbiter->members[i];
-        if (!member->incarnation) {
+        if (!wire_nodes_have(arbiter_listed(arbiter).members, i))
+            continue;
+        if (!arbiter_is_registered(member)) {
             snprintf(ret_why, ARBITER_WHY_BYTES, "node %u has never been started", i);
             return false;
         }

@@ -41,6 +41,8 @@ struct arbiter_member {
     char address[CONTROL_ADDRESS_MAX], admin[CONTROL_ADDRESS_MAX];
     uint64_t cluster_id;   /* that it belonged to when it registered; 0: none yet, or not told */
     uint64_t mod_revision; /* of the registration */
+    bool removed;          /* this incarnation was removed from the cluster */
+    char zone[WIRE_ZONE_BYTES];
     /* what it was started with */
     uint8_t node_count, quorum;
     bool durable;
@@ -50,6 +52,10 @@ struct arbiter_member {
     uint8_t dump_key[CONTROL_KEY_BYTES]; /* public, that signs its dumps; zeros: makes none */
     char nodes[ARBITER_NODES_MAX];       /* its `nodes`, as configured; "": not told */
 };
+
+static inline bool arbiter_is_registered(const struct arbiter_member *member) {
+    return member->incarnation && !member->removed;
+}
 
 /* Of a cluster that begins with the state of another one (maroonctl restore). */
 struct arbiter_restored {
@@ -111,6 +117,7 @@ typedef void (*arbiter_turn_done)(void *context, enum arbiter_turn turn);
 /* What operators should see; also in /v1/status and /metrics. */
 struct arbiter_health {
     bool no_space;               /* etcd's quota is used up: no leader, range, publication */
+    bool unlisted;               /* while opening: the node has had to wait to become a member */
     bool went_back;              /* etcd was restored from an older snapshot */
     uint64_t went_from, went_to; /* its revisions */
     uint64_t refused_term;       /* a term that was won and goes back; 0: none */
@@ -129,7 +136,7 @@ struct arbiter_sink {
     void (*leader)(void *context, const struct arbiter_leader *leader);
     void (*campaign)(void *context, enum mailbox_campaign result,
                      const struct arbiter_leader *leader);
-    void (*members)(void *context); /* arbiter_members has changed */
+    void (*members)(void *context); /* arbiter_members, _listed or _leader_zone has changed */
     void (*range_granted)(void *context, const struct arbiter_grant *grant);
     /* start: where the owner's holding begins. */
     void (*range_checked)(void *context, uint64_t range, uint64_t owner, bool owned,
@@ -143,6 +150,8 @@ struct arbiter_sink {
     void (*published)(void *context, const struct epochs_entry *entry); /* by any node */
     void (*publish_done)(void *context, int error);                     /* of arbiter_publish */
     void (*index_lost)(void *context, const struct arbiter_member *other);
+    /* Before ready, if config->durability_auto: sets config->durable to the cluster's value. */
+    void (*durability)(void *context, bool durable);
     void *context;
 };
 
@@ -167,6 +176,23 @@ const struct arbiter_leader *arbiter_leader(const struct arbiter *arbiter);
 const struct etcd_metrics *arbiter_etcd_metrics(const struct arbiter *arbiter); /* NULL: no etcd */
 /* The client stays the arbiter's. NULL with the embedded arbiter. */
 struct etcd *arbiter_etcd_client(struct arbiter *arbiter);
+
+/* The committed membership as the key `members` lists it, or that of genesis. */
+struct wire_members arbiter_listed(const struct arbiter *arbiter);
+/* Whether that key exists, or another node has registered. */
+bool arbiter_has_grown(const struct arbiter *arbiter);
+/* If the leader key is ours, copies the newest committed membership to that key and marks the
+ * registrations of removed nodes. It never lowers the generation. It may fail or be skipped, and
+ * costs nothing when etcd is up to date, so call it repeatedly. */
+void arbiter_list_members(struct arbiter *arbiter, const struct wire_members *committed);
+/* Whether this node's own registration is marked as removed. */
+bool arbiter_is_removed(const struct arbiter *arbiter);
+/* Records that in the data directory, which is refused from then on. Blocks for the write. */
+void arbiter_note_removal(const struct arbiter *arbiter);
+/* The zone that should lead, or "". */
+const char *arbiter_leader_zone(const struct arbiter *arbiter);
+/* Sets it. Returns as etcd_transaction does, or MRN_ERR_UNSUPPORTED with the embedded arbiter. */
+int arbiter_prefer_zone(struct arbiter *arbiter, const char *zone, etcd_done done, void *context);
 
 const struct epochs *arbiter_epochs(const struct arbiter *arbiter);
 /* The loop runs again after a pause. Requests that were sent before say nothing about etcd's latency. */
@@ -264,6 +290,9 @@ struct arbiter { /* first member of an implementation's struct */
     struct arbiter_genesis genesis;
     struct arbiter_member members[WIRE_NODES_MAX];
     struct arbiter_leader leader;
+    struct wire_members listing; /* the key `members`; generation 0: none for this cluster */
+    uint64_t listing_revision;   /* 0: the key is absent */
+    char leader_zone[WIRE_ZONE_BYTES];
     struct epochs epochs; /* published */
     struct arbiter_dump dump;
     uint64_t dump_turn_losses; /* turns of ours that another took over */

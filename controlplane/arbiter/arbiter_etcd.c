@@ -165,10 +165,6 @@ static void genesis_wait(struct arbiter_etcd *arbiter) {
 
 /* ---- reading what is there ---- */
 
-static const struct etcd_kv *only_kv(const struct etcd_response *response) {
-    return response->kv_count == 1 ? &response->kvs[0] : NULL;
-}
-
 static int check_members(struct arbiter_etcd *arbiter) {
     const struct control_config *config = arbiter->base.setup.config;
     for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
@@ -193,8 +189,8 @@ static int check_members(struct arbiter_etcd *arbiter) {
 }
 
 static int take_genesis(struct arbiter_etcd *arbiter, const struct etcd_answer *answer) {
-    const struct etcd_kv *genesis = only_kv(&answer->responses[0]);
-    const struct etcd_kv *config = only_kv(&answer->responses[1]);
+    const struct etcd_kv *genesis = arbiter_etcd_only_kv(&answer->responses[0]);
+    const struct etcd_kv *config = arbiter_etcd_only_kv(&answer->responses[1]);
     arbiter->genesis_known = false;
     if (!genesis)
         return check_members(arbiter);
@@ -213,12 +209,12 @@ static int take_genesis(struct arbiter_etcd *arbiter, const struct etcd_answer *
 static void entered_read(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
     const struct control_config *config = arbiter->base.setup.config;
-    if (answer->error || answer->response_count != 4) {
+    if (answer->error || answer->response_count != 5) {
         arbiter_etcd_enter_failed(arbiter, "read_cluster", answer);
         return;
     }
     arbiter->read_revision = answer->revision;
-    arbiter_etcd_term_base_seen(arbiter, only_kv(&answer->responses[3]));
+    arbiter_etcd_term_base_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[3]));
     memset(arbiter->base.members, 0, sizeof arbiter->base.members);
     for (uint32_t i = 0; i < answer->responses[2].kv_count; i++)
         arbiter_etcd_member_seen(arbiter, &answer->responses[2].kvs[i]);
@@ -226,15 +222,24 @@ static void entered_read(void *context, const struct etcd_answer *answer) {
     for (uint8_t i = 0; i < config->node_count; i++)
         arbiter->registered_count += arbiter->base.members[i].incarnation != 0;
     arbiter->own_mod_revision = arbiter->base.members[config->node_index].mod_revision;
-    if (!arbiter_etcd_store_look(arbiter) ||
-        (!answer->responses[0].kv_count && !arbiter_etcd_may_found(arbiter)))
+    const struct etcd_kv *genesis = arbiter_etcd_only_kv(&answer->responses[0]);
+    const struct etcd_kv *settings = arbiter_etcd_only_kv(&answer->responses[1]);
+    if (!genesis && config->joins) {
+        arbiter_etcd_await_cluster(arbiter);
+        return;
+    }
+    if (genesis && settings)
+        arbiter_etcd_follow_durability(arbiter, genesis->value, settings->value);
+    if (!arbiter_etcd_store_look(arbiter) || (!genesis && !arbiter_etcd_may_found(arbiter)))
         return;
     int error = take_genesis(arbiter, answer);
     if (error) {
         arbiter_etcd_enter_end(arbiter, error);
         return;
     }
-    if (!arbiter_etcd_store_fits(arbiter) || !arbiter_etcd_enter_index(arbiter))
+    (void)arbiter_etcd_listing_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[4]));
+    if (!arbiter_etcd_store_fits(arbiter) || !arbiter_etcd_may_join(arbiter) ||
+        !arbiter_etcd_enter_index(arbiter))
         return;
     if (arbiter->genesis_known)
         arbiter_etcd_enter_end(arbiter, 0);
@@ -244,18 +249,19 @@ static void entered_read(void *context, const struct etcd_answer *answer) {
 
 static void enter_read(void *context) {
     struct arbiter_etcd *arbiter = context;
-    char keys[4][ETCD_KEY_MAX + 1], nodes_end[ETCD_KEY_MAX + 1];
+    char keys[5][ETCD_KEY_MAX + 1], nodes_end[ETCD_KEY_MAX + 1];
     arbiter_etcd_key(arbiter, "genesis", keys[0]);
     arbiter_etcd_key(arbiter, "config", keys[1]);
     arbiter_etcd_key(arbiter, "nodes/", keys[2]);
     arbiter_etcd_key(arbiter, "term_base", keys[3]);
+    arbiter_etcd_key(arbiter, "members", keys[4]);
     etcd_prefix_end(keys[2], nodes_end);
-    struct etcd_operation reads[4];
-    for (int i = 0; i < 4; i++)
+    struct etcd_operation reads[5];
+    for (int i = 0; i < 5; i++)
         reads[i] = (struct etcd_operation){.kind = ETCD_OP_RANGE, .key = keys[i]};
     reads[2].range_end = nodes_end;
     reads[2].limit = 64;
-    struct etcd_txn txn = {.success = reads, .success_count = 4};
+    struct etcd_txn txn = {.success = reads, .success_count = 5};
     if (etcd_transaction(arbiter->etcd, &txn, entered_read, arbiter))
         arbiter_etcd_enter_again(arbiter, POLL_MS);
 }

@@ -2,6 +2,8 @@
  *
  *   arbiter_etcd.c           opening: genesis
  *   arbiter_etcd_enter.c     opening: are index and store ours, does another process use them
+ *   arbiter_etcd_join.c      opening: whether this node is a member
+ *   arbiter_etcd_members.c   members, leader-zone
  *   arbiter_etcd_follow.c    what others do: leader key, registrations, ranges, by watch
  *   arbiter_etcd_leader.c    our lease, campaign, resignation
  *   arbiter_etcd_ranges.c    requests of gateways
@@ -53,7 +55,7 @@ struct arbiter_etcd {
     bool genesis_known;
     uint64_t enough_since_ns; /* since when k nodes are registered; 0: not yet */
     uint64_t read_revision, own_mod_revision, checked_process;
-    uint32_t registered_count, waiting_logged;
+    uint32_t registered_count, waiting_logged, unlisted_polls;
     int enter_error; /* of the last step that failed, told once, and now and then again */
     uint32_t enter_failures;
     uint64_t probe_nonce;
@@ -118,6 +120,14 @@ struct arbiter_etcd {
         uint64_t kept_ns;           /* when we wrote it last */
     } turn;
 
+    /* members */
+    struct {
+        bool running;
+        struct wire_members wanted;
+        uint64_t leader_revision; /* under which it is written */
+    } listing;
+    uint64_t leader_zone_revision;
+
     /* level */
     struct {
         bool running, stands; /* stands: the state has the step, only etcd forgot */
@@ -144,6 +154,11 @@ static inline struct arbiter_etcd *etcd_arbiter(struct arbiter *arbiter) {
     return (struct arbiter_etcd *)arbiter; /* base is its first member */
 }
 
+/* The key of a read of one key, or NULL if it is absent. */
+static inline const struct etcd_kv *arbiter_etcd_only_kv(const struct etcd_response *response) {
+    return response->kv_count == 1 ? &response->kvs[0] : NULL;
+}
+
 /* prefix + name, or prefix + name + number. `ret_key` has room for ETCD_KEY_MAX + 1. */
 void arbiter_etcd_key(const struct arbiter_etcd *arbiter, const char *name, char *ret_key);
 void arbiter_etcd_key_number(const struct arbiter_etcd *arbiter, const char *name, uint64_t number,
@@ -168,6 +183,19 @@ void arbiter_etcd_enter_again(struct arbiter_etcd *arbiter, uint64_t delay_ms); 
 void arbiter_etcd_enter_end(struct arbiter_etcd *arbiter, int error);
 void arbiter_etcd_enter_failed(struct arbiter_etcd *arbiter, const char *what,
                                const struct etcd_answer *answer);
+
+/* join */
+/* For a joining node that found no genesis: reads again later. */
+void arbiter_etcd_await_cluster(struct arbiter_etcd *arbiter);
+/* Resolves `durability = auto`, before the data directory is examined. */
+void arbiter_etcd_follow_durability(struct arbiter_etcd *arbiter, const char *genesis_text,
+                                    const char *config_text);
+/* Whether the node may register. If not, it reads again later or ends the opening. */
+bool arbiter_etcd_may_join(struct arbiter_etcd *arbiter);
+
+/* members; `kv` is NULL for an absent key. Both return whether the key has changed. */
+bool arbiter_etcd_listing_seen(struct arbiter_etcd *arbiter, const struct etcd_kv *kv);
+bool arbiter_etcd_leader_zone_seen(struct arbiter_etcd *arbiter, const struct etcd_kv *kv);
 
 /* follow */
 void arbiter_etcd_follow_start(struct arbiter_etcd *arbiter);

@@ -63,16 +63,21 @@ static void registered(void *context, const struct etcd_answer *answer) {
 int arbiter_etcd_register(struct arbiter_etcd *arbiter, uint64_t mod_revision, etcd_done done) {
     const struct control_config *config = arbiter->base.setup.config;
     struct arbiter_member own;
-    char key[ETCD_KEY_MAX + 1];
+    char key[ETCD_KEY_MAX + 1], listing[ETCD_KEY_MAX + 1];
     arbiter_own_member(&arbiter->base, &own);
     own.cluster_id = arbiter->genesis_known ? arbiter->base.genesis.cluster_id : 0;
     arbiter_etcd_key_number(arbiter, "nodes/", config->node_index, key);
     char *value = arbiter_encode_member(config->node_index, config->cluster,
                                         config->member_keys[config->node_index], &own);
-    struct etcd_compare compare = {ETCD_MOD, key, mod_revision};
+    /* A starting node must not register after its removal. */
+    arbiter_etcd_key(arbiter, "members", listing);
+    struct etcd_compare compares[] = {{ETCD_MOD, key, mod_revision},
+                                      {ETCD_MOD, listing, arbiter->base.listing_revision}};
     struct etcd_operation put = {.kind = ETCD_OP_PUT, .key = key, .value = value};
-    struct etcd_txn txn = {
-        .compares = &compare, .compare_count = 1, .success = &put, .success_count = 1};
+    struct etcd_txn txn = {.compares = compares,
+                           .compare_count = arbiter->ready ? 1 : 2,
+                           .success = &put,
+                           .success_count = 1};
     int error = value ? etcd_transaction(arbiter->etcd, &txn, done, arbiter) : MRN_ERR_NO_MEMORY;
     free(value);
     return error;
@@ -182,6 +187,7 @@ static bool replaces_store(const struct arbiter_etcd *arbiter) {
     const struct control_config *config = arbiter->base.setup.config;
     uint64_t listed = arbiter->base.genesis.incarnations[config->node_index];
     return config->durable && arbiter->genesis_known && !arbiter->store.has_journal &&
+           !arbiter->base.members[config->node_index].removed &&
            (arbiter->base.members[config->node_index].incarnation ||
             (listed && !(arbiter->store_known && listed == arbiter->base.incarnation)));
 }
@@ -376,7 +382,7 @@ bool arbiter_etcd_enter_index(struct arbiter_etcd *arbiter) {
     }
     if (!same && found->incarnation >= base->incarnation)
         arbiter->store_known = false; /* somebody was faster: draw a greater number */
-    if (found->incarnation && config->probe && found->address[0] &&
+    if (arbiter_is_registered(found) && config->probe && found->address[0] &&
         found->process_token != arbiter->checked_process)
         probe_begin(arbiter, found, holder_probed);
     else if (same)

@@ -10,8 +10,8 @@
 #include "controlplane/arbiter/arbiter_etcd.h"
 #include "maroon/error.h"
 
-/* What others do comes by one watch over [leader, rangf): leader, nodes/, range-leases/,
- * range-owners/, ranges/ (but not latest and history). It starts behind a read of everything; when
+/* What others do comes by one watch over [leader, rangf): leader, leader-zone, members, nodes/,
+ * range-leases/, range-owners/, ranges/ (but not latest and history). It starts behind a read of everything; when
  * the watch is compacted away, or a read on a timer shows what the watch should have told, all is
  * read anew.
  *
@@ -216,6 +216,18 @@ static void look_for_copy(struct arbiter_etcd *arbiter) {
     arbiter_etcd_register_again(arbiter, own->mod_revision);
 }
 
+static void address_registered(void *context, const struct etcd_answer *answer) {
+    (void)context, (void)answer; /* the next poll retries */
+}
+
+static void register_new_address(struct arbiter_etcd *arbiter) {
+    const struct arbiter_setup *setup = &arbiter->base.setup;
+    const struct arbiter_member *own = &arbiter->base.members[setup->config->node_index];
+    if (own->process_token == setup->process_token && !own->removed &&
+        strcmp(own->address, setup->config->address) != 0)
+        (void)arbiter_etcd_register(arbiter, own->mod_revision, address_registered);
+}
+
 static void member_changed(struct arbiter_etcd *arbiter, const struct etcd_kv *kv) {
     struct arbiter *base = &arbiter->base;
     const struct arbiter_sink *sink = base->setup.sink;
@@ -229,6 +241,7 @@ static void member_changed(struct arbiter_etcd *arbiter, const struct etcd_kv *k
 /* ---- the watch ---- */
 
 static void event_seen(struct arbiter_etcd *arbiter, const struct etcd_event *event) {
+    const struct arbiter_sink *sink = arbiter->base.setup.sink;
     const struct etcd_kv *kv = &event->kv;
     const char *name = kv->key + strlen(arbiter->prefix);
     uint64_t number;
@@ -236,6 +249,12 @@ static void event_seen(struct arbiter_etcd *arbiter, const struct etcd_event *ev
         return;
     if (strcmp(name, "leader") == 0) {
         arbiter_etcd_leader_seen(arbiter, event->deleted ? NULL : kv, kv->mod_revision);
+    } else if (strcmp(name, "members") == 0) {
+        if (arbiter_etcd_listing_seen(arbiter, event->deleted ? NULL : kv))
+            sink->members(sink->context);
+    } else if (strcmp(name, "leader-zone") == 0) {
+        if (arbiter_etcd_leader_zone_seen(arbiter, event->deleted ? NULL : kv))
+            sink->members(sink->context);
     } else if (strncmp(name, "nodes/", 6) == 0) {
         if (!event->deleted)
             member_changed(arbiter, kv);
@@ -339,7 +358,7 @@ static void sync_page(struct arbiter_etcd *arbiter) {
 
 static void cluster_read(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
-    if (answer->error || answer->response_count != 3) {
+    if (answer->error || answer->response_count != 5) {
         sync_failed(arbiter, answer->message);
         return;
     }
@@ -350,6 +369,9 @@ static void cluster_read(void *context, const struct etcd_answer *answer) {
         arbiter->newest_revision = answer->revision;
     arbiter_etcd_term_base_seen(arbiter, base->kv_count ? &base->kvs[0] : NULL);
     arbiter_etcd_leader_seen(arbiter, leader->kv_count ? &leader->kvs[0] : NULL, answer->revision);
+    /* The sink is called with the registrations. */
+    (void)arbiter_etcd_listing_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[3]));
+    (void)arbiter_etcd_leader_zone_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[4]));
     uint64_t own_revision = 0;
     bool own_stands = false;
     for (uint32_t i = 0; i < nodes->kv_count; i++) {
@@ -369,7 +391,7 @@ static void cluster_read(void *context, const struct etcd_answer *answer) {
 
 static void sync_begin(void *context) {
     struct arbiter_etcd *arbiter = context;
-    char keys[3][ETCD_KEY_MAX + 1], nodes_end[ETCD_KEY_MAX + 1];
+    char keys[5][ETCD_KEY_MAX + 1], nodes_end[ETCD_KEY_MAX + 1];
     etcd_watch_stop(arbiter->watch);
     arbiter->watch = NULL;
     arbiter->syncing = true;
@@ -377,13 +399,17 @@ static void sync_begin(void *context) {
     arbiter_etcd_key(arbiter, "leader", keys[0]);
     arbiter_etcd_key(arbiter, "nodes/", keys[1]);
     arbiter_etcd_key(arbiter, "term_base", keys[2]);
+    arbiter_etcd_key(arbiter, "members", keys[3]);
+    arbiter_etcd_key(arbiter, "leader-zone", keys[4]);
     etcd_prefix_end(keys[1], nodes_end);
     struct etcd_operation reads[] = {
         {.kind = ETCD_OP_RANGE, .key = keys[0]},
         {.kind = ETCD_OP_RANGE, .key = keys[1], .range_end = nodes_end, .limit = 64},
         {.kind = ETCD_OP_RANGE, .key = keys[2]},
+        {.kind = ETCD_OP_RANGE, .key = keys[3]},
+        {.kind = ETCD_OP_RANGE, .key = keys[4]},
     };
-    struct etcd_txn txn = {.success = reads, .success_count = 3};
+    struct etcd_txn txn = {.success = reads, .success_count = 5};
     if (etcd_transaction(arbiter->etcd, &txn, cluster_read, arbiter))
         sync_failed(arbiter, "no memory");
 }
@@ -392,24 +418,30 @@ static void sync_begin(void *context) {
 
 static void poll_leader(void *context);
 
+static uint64_t revision_of(const struct etcd_response *response) {
+    return response->kv_count ? response->kvs[0].mod_revision : 0;
+}
+
 static void polled(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
     const struct arbiter_sink *sink = arbiter->base.setup.sink;
     loop_timer_set(arbiter->base.setup.loop, &arbiter->poll_timer, POLL_MS, poll_leader, arbiter);
     look_for_copy(arbiter);
-    if (answer->error || answer->response_count != 3)
+    register_new_address(arbiter);
+    if (answer->error || answer->response_count != 5)
         return;
     arbiter_etcd_latency(arbiter, answer);
     sink->latency(sink->context, arbiter->base.health.latency_us);
     const struct etcd_response *found = &answer->responses[0], *base = &answer->responses[1];
-    uint64_t revision = found->kv_count ? found->kvs[0].mod_revision : 0;
     if (arbiter_etcd_store_seen(arbiter, arbiter->poll_sent_at, answer->revision))
         return;
     arbiter_etcd_term_base_seen(arbiter, base->kv_count ? &base->kvs[0] : NULL);
     arbiter_etcd_fence_seen(arbiter,
                             answer->responses[2].kv_count ? &answer->responses[2].kvs[0] : NULL);
-    if (revision == arbiter->base.leader.revision || arbiter->syncing ||
-        answer->revision < arbiter->leader_known_at)
+    bool current = revision_of(found) == arbiter->base.leader.revision &&
+                   revision_of(&answer->responses[3]) == arbiter->base.listing_revision &&
+                   revision_of(&answer->responses[4]) == arbiter->leader_zone_revision;
+    if (current || arbiter->syncing || answer->revision < arbiter->leader_known_at)
         return;
     /* The watch is late by a moment, or dead. Reading all is cheap and right in both cases. */
     arbiter_etcd_leader_seen(arbiter, found->kv_count ? &found->kvs[0] : NULL, answer->revision);
@@ -418,14 +450,18 @@ static void polled(void *context, const struct etcd_answer *answer) {
 
 static void poll_leader(void *context) {
     struct arbiter_etcd *arbiter = context;
-    char keys[3][ETCD_KEY_MAX + 1];
+    char keys[5][ETCD_KEY_MAX + 1];
     arbiter_etcd_key(arbiter, "leader", keys[0]);
     arbiter_etcd_key(arbiter, "term_base", keys[1]);
     arbiter_etcd_key(arbiter, "config", keys[2]);
+    arbiter_etcd_key(arbiter, "members", keys[3]);
+    arbiter_etcd_key(arbiter, "leader-zone", keys[4]);
     struct etcd_operation reads[] = {{.kind = ETCD_OP_RANGE, .key = keys[0]},
                                      {.kind = ETCD_OP_RANGE, .key = keys[1]},
-                                     {.kind = ETCD_OP_RANGE, .key = keys[2]}};
-    struct etcd_txn txn = {.success = reads, .success_count = 3};
+                                     {.kind = ETCD_OP_RANGE, .key = keys[2]},
+                                     {.kind = ETCD_OP_RANGE, .key = keys[3]},
+                                     {.kind = ETCD_OP_RANGE, .key = keys[4]}};
+    struct etcd_txn txn = {.success = reads, .success_count = 5};
     arbiter->poll_sent_at = arbiter->newest_revision;
     if (etcd_transaction(arbiter->etcd, &txn, polled, arbiter))
         loop_timer_set(arbiter->base.setup.loop, &arbiter->poll_timer, POLL_MS, poll_leader,

@@ -54,9 +54,15 @@ static void fence_write(struct arbiter_etcd *arbiter, uint64_t config_revision) 
     struct arbiter_genesis genesis = arbiter->base.genesis;
     char config_key[ETCD_KEY_MAX + 1], node_keys[WIRE_NODES_MAX][ETCD_KEY_MAX + 1];
     arbiter_etcd_key(arbiter, "config", config_key);
-    struct etcd_compare compares[1 + WIRE_NODES_MAX] = {{ETCD_MOD, config_key, config_revision}};
-    uint32_t count = 1;
-    for (uint8_t i = 0; i < genesis.node_count; i++) {
+    char listing_key[ETCD_KEY_MAX + 1];
+    arbiter_etcd_key(arbiter, "members", listing_key);
+    struct etcd_compare compares[2 + WIRE_NODES_MAX] = {
+        {ETCD_MOD, config_key, config_revision},
+        {ETCD_MOD, listing_key, arbiter->base.listing_revision}};
+    uint32_t count = 2;
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
+        if (!wire_nodes_have(arbiter_listed(&arbiter->base).members, i))
+            continue;
         arbiter_etcd_key_number(arbiter, "nodes/", i, node_keys[i]);
         compares[count++] =
             (struct etcd_compare){ETCD_MOD, node_keys[i], arbiter->base.members[i].mod_revision};

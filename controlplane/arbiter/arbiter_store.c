@@ -220,8 +220,9 @@ static int check_kind(const struct control_config *config, const struct arbiter_
         single == (config->arbiter == CONTROL_ARBITER_EMBEDDED))
         return 0;
     return refuse_value(config, "etcd-endpoints", single ? "set" : "none", single ? "none" : "set",
-                        single ? "this directory is a single node's: start it without "
-                                 "etcd-endpoints, or use another data-dir"
+                        single ? "this directory belongs to a single node without etcd: add "
+                                 "--arbiter-import to move it to etcd, or start it without "
+                                 "etcd-endpoints"
                                : "this directory is of a node of a cluster: give it the cluster's "
                                  "etcd-endpoints, or use another data-dir");
 }

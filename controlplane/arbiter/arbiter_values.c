@@ -115,6 +115,8 @@ char *arbiter_encode_member(uint8_t index, const char *cluster, const uint8_t *p
     /* Left out while it says nothing new: what the release wrote, byte for byte. */
     if (root && member->level > WIRE_LEVEL_FIRST)
         (void)json_object_set_new(root, "level", json_integer((json_int_t)member->level));
+    if (root && member->zone[0])
+        (void)json_object_set_new(root, "zone", json_string(member->zone));
     if (root && member->nodes[0])
         (void)json_object_set_new(root, "nodes", json_string(member->nodes));
     if (root && member->cluster_id &&
@@ -149,6 +151,8 @@ static int member_of_json(const json_t *root, struct arbiter_member *member) {
     member->protocol_version = (uint32_t)version;
     member->level = level ? (uint32_t)level : WIRE_LEVEL_FIRST;
     member->durable = json_is_true(json_object_get(root, "durable"));
+    member->removed = json_is_true(json_object_get(root, "removed"));
+    (void)text_of(root, "zone", member->zone, sizeof member->zone);
     (void)text_of(root, "nodes", member->nodes, sizeof member->nodes); /* for people only */
     const json_t *key = json_object_get(root, "dumpKey");
     return key ? bytes_of_hex(key, member->dump_key, sizeof member->dump_key) : 0;
@@ -160,6 +164,85 @@ int arbiter_decode_member(const char *text, struct arbiter_member *ret_member) {
     int error = root ? member_of_json(root, &member) : MRN_ERR_MALFORMED;
     if (!error)
         *ret_member = member;
+    json_decref(root);
+    return error;
+}
+
+char *arbiter_encode_removed(const char *registration) {
+    json_t *root = parse(registration);
+    if (root && json_object_set_new(root, "removed", json_true())) {
+        json_decref(root);
+        return NULL;
+    }
+    return dump(root);
+}
+
+/* ---- members, leader-zone ---- */
+
+json_t *arbiter_json_of_nodes(uint8_t nodes) {
+    json_t *array = json_array();
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(nodes, i) && json_array_append_new(array, json_integer(i))) {
+            json_decref(array);
+            return NULL;
+        }
+    return array;
+}
+
+int arbiter_nodes_of_json(const json_t *array, uint8_t *ret_nodes) {
+    uint8_t nodes = 0;
+    if (!json_is_array(array))
+        return MRN_ERR_MALFORMED;
+    for (size_t i = 0; i < json_array_size(array); i++) {
+        const json_t *value = json_array_get(array, i);
+        json_int_t index = json_is_integer(value) ? json_integer_value(value) : -1;
+        if (index < 0 || index >= WIRE_NODES_MAX || wire_nodes_have(nodes, (uint32_t)index))
+            return MRN_ERR_MALFORMED;
+        nodes |= wire_node_bit((uint32_t)index);
+    }
+    *ret_nodes = nodes;
+    return 0;
+}
+
+char *arbiter_encode_members(const struct wire_members *members) {
+    return dump(json_pack("{s:o, s:o, s:o, s:o, s:i, s:o, s:i}", "clusterId",
+                          arbiter_json_number(members->cluster_id), "generation",
+                          arbiter_json_number(members->generation), "members",
+                          arbiter_json_of_nodes(members->members), "voters",
+                          arbiter_json_of_nodes(members->voters), "quorum", (int)members->quorum,
+                          "nextVoters", arbiter_json_of_nodes(members->next_voters), "nextQuorum",
+                          (int)members->next_quorum));
+}
+
+int arbiter_decode_members(const char *text, struct wire_members *ret_members) {
+    struct wire_members members = {0};
+    uint64_t cluster_id = 0, generation = 0, quorum = 0, next_quorum = 0;
+    json_t *root = parse(text);
+    bool parsed = root && !arbiter_json_u64(root, "clusterId", UINT64_MAX, &cluster_id) &&
+                  !arbiter_json_u64(root, "generation", UINT64_MAX, &generation) &&
+                  !arbiter_json_u64(root, "quorum", WIRE_NODES_MAX, &quorum) &&
+                  !arbiter_json_u64(root, "nextQuorum", WIRE_NODES_MAX, &next_quorum) &&
+                  !arbiter_nodes_of_json(json_object_get(root, "members"), &members.members) &&
+                  !arbiter_nodes_of_json(json_object_get(root, "voters"), &members.voters) &&
+                  !arbiter_nodes_of_json(json_object_get(root, "nextVoters"), &members.next_voters);
+    json_decref(root);
+    members.cluster_id = cluster_id;
+    members.generation = generation;
+    members.quorum = (uint8_t)quorum;
+    members.next_quorum = (uint8_t)next_quorum;
+    if (!parsed || !wire_members_valid(&members))
+        return MRN_ERR_MALFORMED;
+    *ret_members = members;
+    return 0;
+}
+
+char *arbiter_encode_zone(const char *zone) {
+    return dump(json_pack("{s:s}", "zone", zone));
+}
+
+int arbiter_decode_zone(const char *text, char ret_zone[WIRE_ZONE_BYTES]) {
+    json_t *root = parse(text);
+    int error = root ? text_of(root, "zone", ret_zone, WIRE_ZONE_BYTES) : MRN_ERR_MALFORMED;
     json_decref(root);
     return error;
 }

@@ -32,6 +32,13 @@ struct arbiter_leader_value {
 char *arbiter_encode_member(uint8_t index, const char *cluster, const uint8_t *public_key,
                             const struct arbiter_member *member);
 int arbiter_decode_member(const char *text, struct arbiter_member *ret_member);
+/* The text of a registration, marked as removed and otherwise unchanged. */
+char *arbiter_encode_removed(const char *registration);
+/* The key `members` omits the record's incarnations. */
+char *arbiter_encode_members(const struct wire_members *members);
+int arbiter_decode_members(const char *text, struct wire_members *ret_members);
+char *arbiter_encode_zone(const char *zone);
+int arbiter_decode_zone(const char *text, char ret_zone[WIRE_ZONE_BYTES]);
 char *arbiter_encode_leader(const struct arbiter_leader_value *leader);
 int arbiter_decode_leader(const char *text, struct arbiter_leader_value *ret_leader);
 char *arbiter_encode_range(const struct arbiter_range *range);
@@ -53,6 +60,9 @@ int arbiter_decode_genesis(const char *genesis_text, const char *config_text,
 /* JSON helpers, for files that hold several of these. */
 int arbiter_json_u64(const json_t *object, const char *name, uint64_t max, uint64_t *ret_number);
 json_t *arbiter_json_number(uint64_t number);
+/* A set of nodes is an array of distinct indexes. */
+json_t *arbiter_json_of_nodes(uint8_t nodes);
+int arbiter_nodes_of_json(const json_t *array, uint8_t *ret_nodes);
 json_t *arbiter_json_of_range(const struct arbiter_range *range);
 int arbiter_range_of_json(const json_t *object, struct arbiter_range *ret_range);
 

@@ -33,10 +33,12 @@ void nodes_differ_look(struct nodes_differ *state, const struct control_config *
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
         const struct arbiter_member *member = &members[i];
         struct config_difference d;
-        if (!config->nodes || !config->nodes[0] || !member->incarnation ||
+        if (!config->nodes || !config->nodes[0] || !arbiter_is_registered(member) ||
             i == config->node_index || member->mod_revision == state->seen[i])
             continue;
         state->seen[i] = member->mod_revision;
+        if (!member->nodes[0] && level_has(member->level, FEATURE_MEMBERSHIP))
+            continue; /* it joined without `nodes` */
         if (member->nodes[0] ? config_nodes_differ(config->nodes, member->nodes, &d)
                              : address_differs(config->nodes, i, member->address, &d))
             mrn_log_warning("nodes_differ",

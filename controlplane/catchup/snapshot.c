@@ -60,7 +60,7 @@ struct snapshot {
     uint64_t store_reads;                    /* of the key, before */
     struct dump_show show;
     uint8_t peer;
-    uint8_t giver;    /* peer whose snapshot was restored last; node_count: none */
+    uint8_t giver;    /* peer whose snapshot was restored last; WIRE_NODES_MAX: none */
     bool peer_chosen; /* for this round of the sources */
     uint32_t attempts;
     int fd;
@@ -89,7 +89,7 @@ struct snapshot *snapshot_create(const struct snapshot_setup *setup) {
     if (!snapshot)
         return NULL;
     snapshot->setup = *setup;
-    snapshot->giver = setup->config->node_count;
+    snapshot->giver = WIRE_NODES_MAX;
     snapshot->fd = -1;
     snprintf(snapshot->dir, sizeof snapshot->dir, "%s/tmp", setup->config->data_dir);
     if (empty_directory(snapshot->dir)) {
@@ -279,9 +279,9 @@ static bool next_peer(struct snapshot *snapshot) {
     const struct control_config *config = snapshot->setup.config;
     const struct arbiter_member *members = arbiter_members(snapshot->setup.arbiter);
     for (uint32_t turn = snapshot->attempts > 0; turn < 2; turn++)
-        for (uint8_t i = 1; i <= config->node_count; i++) {
-            uint8_t peer = (uint8_t)((snapshot->peer + i) % config->node_count);
-            if (peer == config->node_index || !members[peer].admin[0] ||
+        for (uint8_t i = 1; i <= WIRE_NODES_MAX; i++) {
+            uint8_t peer = (uint8_t)((snapshot->peer + i) % WIRE_NODES_MAX);
+            if (peer == config->node_index || !members[peer].admin[0] || members[peer].removed ||
                 (turn == 0 && !speaks(snapshot, peer)))
                 continue;
             snapshot->peer = peer;
@@ -485,8 +485,7 @@ static bool may_try(const struct snapshot *snapshot, enum fetch_source source) {
     switch (source) {
     case FETCH_STRETCH: /* without journals a peer has what follows the snapshot that it gave */
         return snapshot->setup.config->durable ||
-               (snapshot->bootstrap.needed_seq &&
-                snapshot->giver < snapshot->setup.config->node_count);
+               (snapshot->bootstrap.needed_seq && snapshot->giver < WIRE_NODES_MAX);
     case FETCH_STORE: return snapshot->dumper != NULL;
     case FETCH_PEER: return true;
     case FETCH_SOURCE_COUNT: break;
@@ -526,12 +525,12 @@ void snapshot_needed(struct snapshot *snapshot, const struct mailbox_up *message
     snapshot->peer_chosen = false;
     snapshot->bootstrap.since_ns = loop_now_ns(snapshot->setup.loop);
     /* next_peer goes one further, so start one before the peer that was named. */
-    uint8_t first = message->peer < config->node_count ? message->peer : 0;
+    uint8_t first = message->peer < WIRE_NODES_MAX ? message->peer : 0;
     if (may_try(snapshot, FETCH_STRETCH) && !config->durable)
         first = snapshot->giver;
-    snapshot->peer = (uint8_t)((first + config->node_count - 1) % config->node_count);
+    snapshot->peer = (uint8_t)((first + WIRE_NODES_MAX - 1) % WIRE_NODES_MAX);
     mrn_log_info("snapshot_needed", "newer_than=%" PRIu64 " peer=%d", message->seq,
-                 message->peer < config->node_count ? (int)message->peer : -1);
+                 message->peer < WIRE_NODES_MAX ? (int)message->peer : -1);
     fetch_begin(snapshot);
 }
 
@@ -554,7 +553,7 @@ void snapshot_restored(struct snapshot *snapshot, const struct mailbox_up *messa
         snapshot->bootstrap.from_store++;
     else
         snapshot->bootstrap.from_peers++;
-    snapshot->giver = of_store ? snapshot->setup.config->node_count : snapshot->peer;
+    snapshot->giver = of_store ? WIRE_NODES_MAX : snapshot->peer;
     snapshot->bootstrap.last_seq = message->seq;
     mrn_log_info("snapshot_restored",
                  "from=%s peer=%u seq=%" PRIu64 " restore_ms=%" PRIu64 " ms=%" PRIu64,

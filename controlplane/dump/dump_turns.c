@@ -48,6 +48,11 @@ uint32_t dump_turns_patience(uint32_t node, uint32_t leader, uint32_t node_count
     return 1 + (node + node_count - leader + node_count - 1) % node_count;
 }
 
+/* The members' indexes may have gaps. */
+static uint32_t rank(uint8_t members, uint32_t node) {
+    return wire_nodes_count(members & (uint8_t)(wire_node_bit(node) - 1));
+}
+
 static bool is_due(const struct dump_turns *turns, const struct dumper_status *status,
                    uint64_t now_ns) {
     uint64_t interval_ns = turns->interval_s * SECOND_NS;
@@ -61,9 +66,12 @@ static bool is_due(const struct dump_turns *turns, const struct dumper_status *s
     if (status->other_ns && now_ns - status->other_ns < look_ns(turns) + MARK_OLD_NS)
         return false; /* another node is at it */
     uint32_t leader = arbiter_leader(turns->arbiter)->node;
-    if (leader >= turns->node_count)
+    if (leader >= WIRE_NODES_MAX)
         return false;
-    uint32_t patience = dump_turns_patience(turns->node, leader, turns->node_count);
+    uint8_t members =
+        arbiter_listed(turns->arbiter).members | wire_node_bit(turns->node) | wire_node_bit(leader);
+    uint32_t patience = dump_turns_patience(rank(members, turns->node), rank(members, leader),
+                                            wire_nodes_count(members));
     /* After a rest all have waited long: it is the first transaction since that counts. */
     uint64_t since_ns =
         status->latest_change_ns > turns->fresh_ns ? status->latest_change_ns : turns->fresh_ns;

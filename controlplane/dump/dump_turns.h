@@ -27,7 +27,7 @@ struct dump_turns {
     void (*dumped)(void *context, uint64_t seq); /* the newest dump, when it changes; may be NULL */
     uint64_t (*executed)(void *context); /* newest epoch here: no snapshot is taken for nothing */
     void *context;
-    uint32_t node, node_count, interval_s; /* interval_s 0: only when asked */
+    uint32_t node, interval_s; /* interval_s 0: only when asked */
     struct loop_timer timer;
     uint64_t looked_ns, tried_ns, told_seq;
     /* since when there is something that the newest dump lacks; 0: there is not */

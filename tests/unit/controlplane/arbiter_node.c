@@ -68,6 +68,10 @@ static void on_publish_done(void *context, int error) {
     node->publish_error = error;
 }
 
+static void on_durability(void *context, bool durable) {
+    ((struct arbiter_node *)context)->config.durable = durable;
+}
+
 void arbiter_node_setup(struct arbiter_node *node, const char *endpoints, uint8_t index,
                         uint8_t count) {
     memset(node, 0, sizeof *node);
@@ -83,14 +87,15 @@ void arbiter_node_setup(struct arbiter_node *node, const char *endpoints, uint8_
     config->range_ttl_s = 2;
     config->etcd.endpoints = endpoints;
     snprintf(config->address, sizeof config->address, "127.0.0.1:%d", 3000 + index);
-    for (int i = 0; i < count; i++)
+    for (int i = 0; i < WIRE_NODES_MAX; i++)
         config->member_keys[i][0] = (uint8_t)(i + 1);
 }
 
 void arbiter_node_open(struct arbiter_node *node, struct loop *loop, struct http_client *http) {
-    node->sink = (struct arbiter_sink){
-        on_ready,   on_leader, on_campaign,  on_members,      on_grant,      on_checked, on_expired,
-        on_latency, on_fence,  on_published, on_publish_done, on_index_lost, node};
+    node->sink = (struct arbiter_sink){on_ready,      on_leader,    on_campaign,     on_members,
+                                       on_grant,      on_checked,   on_expired,      on_latency,
+                                       on_fence,      on_published, on_publish_done, on_index_lost,
+                                       on_durability, node};
     struct arbiter_setup setup = {.config = &node->config,
                                   .process_token = arbiter_random(),
                                   .loop = loop,

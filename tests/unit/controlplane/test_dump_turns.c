@@ -99,7 +99,6 @@ static void open_node(struct node *node, uint32_t interval_s) {
                                       .arbiter = node->arbiter.arbiter,
                                       .executed = executed,
                                       .node = config->node_index,
-                                      .node_count = NODES,
                                       .interval_s = interval_s};
     assert_int_equal(dumper_start(&dumper, &node->turns.dumper, text), 0);
     dump_turns_start(&node->turns);

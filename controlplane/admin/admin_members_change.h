@@ -1,0 +1,19 @@
+/* The routes that change the membership or move the leader: POST /v1/members, /v1/handover and
+ * /v1/leader-zone. The replica decides whether a change is safe. The guards that `force` overrides
+ * are here.
+ *
+ * Threads: the loop's. */
+#ifndef MAROON_ADMIN_MEMBERS_CHANGE_H
+#define MAROON_ADMIN_MEMBERS_CHANGE_H
+
+#include "controlplane/admin/admin_request.h"
+
+admin_handler admin_members_change, admin_handover, admin_leader_zone;
+
+/* Responds to the request that a MAILBOX_UP_MEMBERS_VERDICT is for. `admin` may be NULL. */
+void admin_members_verdict(struct admin *admin, const struct mailbox_up *message);
+
+/* Responds with status 503 to every request that is still waiting. */
+void admin_members_stop(struct admin *admin);
+
+#endif
