@@ -7,6 +7,8 @@
  * said in the log.
  *
  * A range's liveness is a timer here: its owner renews, or it is told expired. */
+#include "controlplane/arbiter/arbiter_embedded.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -15,22 +17,13 @@
 
 #include "common/files.h"
 #include "common/log.h"
-#include "controlplane/arbiter/arbiter.h"
-#include "controlplane/arbiter/arbiter_values.h"
 #include "maroon/error.h"
 #include "proto/retired.h"
 
-#define STATE_FILE "embedded.json"
+#define STATE_FILE ARBITER_EMBEDDED_FILE
 #define STATE_MAX_BYTES (4u << 20)
 #define RANGES_MAX 8192
 #define CHECK_MS 1000
-
-struct embedded_range {
-    uint64_t number;
-    struct arbiter_range record;
-    bool pinned;
-    uint64_t alive_until_ns; /* 0: its owner is gone */
-};
 
 struct embedded {
     struct arbiter base;
@@ -133,10 +126,9 @@ static int load_root(struct embedded *embedded, const json_t *root) {
     return error;
 }
 
-static int load(struct embedded *embedded) {
+static int load(struct embedded *embedded, const char *name) {
     char *text;
-    int error =
-        files_read(embedded->base.setup.config->data_dir, STATE_FILE, STATE_MAX_BYTES, &text);
+    int error = files_read(embedded->base.setup.config->data_dir, name, STATE_MAX_BYTES, &text);
     if (error)
         return error;
     json_t *root = json_loads(text, JSON_REJECT_DUPLICATES, NULL);
@@ -203,7 +195,7 @@ static int enter(struct embedded *embedded) {
     int error = arbiter_store_look(config, &store);
     if (error)
         return error;
-    error = config->durable ? load(embedded) : MRN_ERR_NOT_FOUND;
+    error = config->durable ? load(embedded, STATE_FILE) : MRN_ERR_NOT_FOUND;
     if (check_store(embedded, &store, error))
         return MRN_ERR_MISMATCH;
     if (!error && !base->genesis.durable && !store.has_journal)
@@ -226,6 +218,39 @@ static int enter(struct embedded *embedded) {
     base->incarnation = base->genesis.incarnations[0];
     arbiter_own_member(base, &base->members[0]);
     return 0;
+}
+
+int arbiter_embedded_read(const struct arbiter_setup *setup, const char *name,
+                          struct embedded_state *ret_state) {
+    struct embedded embedded = {.base.setup = *setup,
+                                .ranges = calloc(RANGES_MAX, sizeof *embedded.ranges)};
+    int error = embedded.ranges ? load(&embedded, name) : MRN_ERR_NO_MEMORY;
+    if (error) {
+        mrn_log_error("embedded_arbiter", "file=%s/%s error=%s", setup->config->data_dir, name,
+                      mrn_error_name(error));
+        free(embedded.ranges);
+        return error;
+    }
+    *ret_state = (struct embedded_state){.genesis = embedded.base.genesis,
+                                         .store_token = embedded.base.store_token,
+                                         .revision = embedded.revision,
+                                         .next_range = embedded.next_range,
+                                         .ranges = embedded.ranges,
+                                         .range_count = embedded.range_count};
+    return 0;
+}
+
+int arbiter_embedded_check(const struct arbiter_setup *setup, const struct embedded_state *state) {
+    struct control_config config = *setup->config;
+    struct embedded embedded = {.base = {.setup.config = &config, .genesis = state->genesis}};
+    struct arbiter_store store;
+    config.arbiter = CONTROL_ARBITER_EMBEDDED;
+    int error = arbiter_store_look(&config, &store);
+    if (!error)
+        error = check_store(&embedded, &store, 0);
+    if (!error)
+        error = check_name(&embedded, &store);
+    return error ? error : arbiter_check_genesis(setup, &state->genesis);
 }
 
 static void tell_leader(void *context) {
