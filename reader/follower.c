@@ -50,7 +50,8 @@ struct follower {
 
     /* The current request. */
     struct peer_request request;
-    uint32_t node;
+    uint32_t node; /* its slot in the view */
+    char address[CONFIG_ENTRY_BYTES];
     bool done;
     long status; /* 0: the transfer failed */
     char failure[256];
@@ -60,9 +61,9 @@ struct follower {
     int error;                 /* of the executor */
     char message[READER_ERROR_BYTES];
 
-    uint64_t avoid_until_ms[WIRE_NODES_MAX];
+    uint64_t avoid_until_ms[NODES_SLOTS_MAX];
     /* Since when a node has lacked our next epoch, and when it last did. 0: it does not. */
-    uint64_t lacks_since_ms[WIRE_NODES_MAX], lacked_ms[WIRE_NODES_MAX];
+    uint64_t lacks_since_ms[NODES_SLOTS_MAX], lacked_ms[NODES_SLOTS_MAX];
 };
 
 static uint64_t own_epoch(const struct follower *f) {
@@ -168,19 +169,19 @@ static void turn(struct follower *f) {
 /* A node of an older release has log ranges only if it has a journal. */
 static bool can_serve(const struct follower *f, uint32_t index) {
     const struct node_state *node = &f->view.node[index];
-    return nodes_is_voter(&f->view, index) && (node->streams || node->durable);
+    return nodes_view_is_usable(&f->view, index) && (node->streams || node->durable);
 }
 
-/* Prefers a node that is not stale, then one that streams, then a follower, then the current one.
- * -1: none can be used now. */
+/* Prefers a node that is not stale, then one that streams, then a configured one, then a follower, then
+ * the current one. -1: none can be used now. */
 static int choose_node(const struct follower *f) {
     uint64_t now_ms = clock_now_ms();
     int best = -1, best_score = -1;
     for (uint32_t n = 0; n < f->view.count; n++) {
         uint32_t i = (f->node + n) % f->view.count;
         const struct node_state *node = &f->view.node[i];
-        int score = 4 * (node->newest_epoch >= f->earlier_epoch) + 2 * node->streams +
-                    (strcmp(node->role, "leader") != 0);
+        int score = 8 * (node->newest_epoch >= f->earlier_epoch) + 4 * node->streams +
+                    2 * (i < f->view.configured) + (strcmp(node->role, "leader") != 0);
         if (can_serve(f, i) && now_ms >= f->avoid_until_ms[i] && score > best_score) {
             best = (int)i;
             best_score = score;
@@ -204,15 +205,17 @@ static void begin_request(struct follower *f, uint32_t node, const char *path,
     options.context = f;
     options.bulk = true;
     f->node = node;
+    memcpy(f->address, f->view.slot[node].address, sizeof f->address);
     f->status = f->error = 0;
     f->partial.count = 0;
     f->progress_ms = clock_now_ms();
     snprintf(f->failure, sizeof f->failure, "the node no longer responds");
-    f->done = nodes_request(f->reader->nodes, node, f->http, path, &options, &f->request) != 0;
+    f->done =
+        nodes_request(f->reader->nodes, f->address, f->http, path, &options, &f->request) != 0;
 }
 
 static bool request_goes_on(const struct follower *f) {
-    return !f->done && !reader_is_stopping(f->reader) && nodes_is_voter(&f->view, f->node);
+    return !f->done && !reader_is_stopping(f->reader) && nodes_view_is_usable(&f->view, f->node);
 }
 
 static void avoid_node(struct follower *f) {
@@ -265,7 +268,8 @@ static bool may_ask_for_snapshot(const struct follower *f) {
 }
 
 static void load_snapshot(struct follower *f, uint32_t node) {
-    const char *address = reader_node_address(f->reader, node);
+    char address[CONFIG_ENTRY_BYTES];
+    memcpy(address, f->view.slot[node].address, sizeof address);
     uint64_t cluster_id = f->view.cluster_id, begun_ms = clock_now_ms();
     reader_set_phase(f->reader, READER_LOADING, "the reader is loading a snapshot from %s",
                      address);
@@ -316,6 +320,9 @@ static bool load_checkpoint(struct follower *f) {
 }
 
 static void explain_wait(struct follower *f) {
+    uint32_t first = 0;
+    while (!f->view.slot[first].listed)
+        first++;
     for (uint32_t i = 0; i < f->view.count; i++)
         if (can_serve(f, i))
             return; /* it has just failed, and that is the reason */
@@ -325,8 +332,9 @@ static void explain_wait(struct follower *f) {
                          "upgrade the nodes");
     else
         reader_set_phase(f->reader, READER_LOADING, "the reader is waiting for a node; %s: %s",
-                         reader_node_address(f->reader, 0),
-                         f->view.node[0].error[0] ? f->view.node[0].error : "it is not ready");
+                         f->view.slot[first].address,
+                         f->view.node[first].error[0] ? f->view.node[first].error
+                                                      : "it is not ready");
 }
 
 static void load(struct follower *f) {
@@ -423,9 +431,8 @@ static void note_outcome(struct follower *f, uint64_t before) {
         f->lacked_ms[f->node] = now_ms;
         f->avoid_until_ms[f->node] = now_ms + UINT64_C(2) * POLL_MS;
     } else if (f->status != 200 && f->status != 404) {
-        mrn_log_warning("log_interrupted", "address=%s epoch=%" PRIu64 " why=%s",
-                        reader_node_address(f->reader, f->node), own_epoch(f),
-                        mrn_log_quote(f->failure));
+        mrn_log_warning("log_interrupted", "address=%s epoch=%" PRIu64 " why=%s", f->address,
+                        own_epoch(f), mrn_log_quote(f->failure));
         avoid_node(f);
     } else if (own_epoch(f) == before || !f->view.node[f->node].streams) {
         f->idle_until_ms = now_ms + POLL_MS;

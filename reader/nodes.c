@@ -29,18 +29,19 @@
 #define ID_FILE "reader-id"
 #define NAME_BYTES 64
 
-enum probe_question { ASK_READER, ASK_STATUS, ASK_REVOKED };
+enum probe_question { ASK_READER, ASK_STATUS, ASK_REVOKED, ASK_MEMBERS };
 
 struct probe {
     struct nodes *nodes;
-    uint32_t index;
-    char address[CONFIG_ENTRY_BYTES];
+    uint32_t slot;
+    char address[CONFIG_ENTRY_BYTES]; /* "": idle */
     struct peer_request request;
     struct loop_timer timer;
     enum probe_question question;
     bool busy;
     struct dump_bytes body;
     uint64_t started_round, started_ms;
+    uint64_t members_due_ms;
     uint64_t revoked_fetched; /* names that the node had when we last fetched its list */
 };
 
@@ -52,71 +53,51 @@ struct nodes {
     uint64_t id;
     char name[NAME_BYTES];
     int wake_fd;
-    struct probe probes[WIRE_NODES_MAX];
+    struct probe probes[NODES_SLOTS_MAX];
 
-    pthread_mutex_t mutex; /* for the members below */
+    pthread_mutex_t mutex; /* for the members below; the main loop, their only writer apart from
+                              wanted_round, may read the view without it */
     pthread_cond_t responded;
     struct nodes_view view;
-    uint64_t wanted_round, finished_round[WIRE_NODES_MAX];
+    uint64_t wanted_round, finished_round[NODES_SLOTS_MAX];
 };
 
 static void ask(struct probe *probe, enum probe_question question);
+static void on_timer(void *context);
 
 /* ---- the view ---- */
 
-static bool votes(const struct node_state *node) {
-    return node->reachable && (!strcmp(node->role, "leader") || !strcmp(node->role, "follower"));
-}
-
-bool nodes_is_voter(const struct nodes_view *view, uint32_t index) {
-    return votes(&view->node[index]) && view->node[index].cluster_id == view->cluster_id;
-}
-
-/* In a tie, the previous cluster stays. */
-static uint64_t majority_cluster(const struct nodes_view *view) {
-    uint64_t best = 0;
-    uint32_t best_score = 0;
-    for (uint32_t i = 0; i < view->count; i++) {
-        uint64_t id = view->node[i].cluster_id;
-        uint32_t score = id == view->cluster_id;
-        for (uint32_t j = 0; j < view->count; j++)
-            score += votes(&view->node[j]) && view->node[j].cluster_id == id ? 2 : 0;
-        if (votes(&view->node[i]) && score > best_score) {
-            best = id;
-            best_score = score;
-        }
-    }
-    return best;
-}
-
-static void summarize(struct nodes_view *view) {
-    view->cluster_id = majority_cluster(view);
-    view->newest_epoch = view->level = view->reachable = 0;
-    view->has_leader = false;
-    for (uint32_t i = 0; i < view->count; i++) {
-        const struct node_state *node = &view->node[i];
-        view->reachable += node->reachable;
-        if (!nodes_is_voter(view, i))
+/* Updates the view, and points each probe at its slot's address. Needs the mutex. */
+static void update_view(struct nodes *nodes) {
+    nodes_view_update(&nodes->view);
+    for (uint32_t i = 0; i < nodes->view.count; i++) {
+        struct probe *probe = &nodes->probes[i];
+        if (!strcmp(probe->address, nodes->view.slot[i].address))
             continue;
-        view->has_leader |= !strcmp(node->role, "leader");
-        view->level = node->level > view->level ? node->level : view->level;
-        if (node->newest_epoch > view->newest_epoch)
-            view->newest_epoch = node->newest_epoch;
+        peer_request_cancel(&probe->request);
+        loop_timer_clear(nodes->loop, &probe->timer);
+        memcpy(probe->address, nodes->view.slot[i].address, sizeof probe->address);
+        probe->busy = false;
+        probe->members_due_ms = probe->revoked_fetched = 0;
+        if (probe->address[0])
+            loop_timer_set(nodes->loop, &probe->timer, 0, on_timer, probe);
     }
+    pthread_cond_broadcast(&nodes->responded);
 }
 
 static void publish(struct probe *probe, const struct node_state *state) {
     struct nodes *nodes = probe->nodes;
-    pthread_mutex_lock(&nodes->mutex);
-    bool newly_failed = state->error[0] && !nodes->view.node[probe->index].error[0];
-    nodes->view.node[probe->index] = *state;
-    nodes->finished_round[probe->index] = probe->started_round;
-    summarize(&nodes->view);
-    pthread_cond_broadcast(&nodes->responded);
-    pthread_mutex_unlock(&nodes->mutex);
-    if (newly_failed)
+    const struct node_state *before = &nodes->view.node[probe->slot];
+    if (state->error[0] && !before->error[0] && nodes->view.slot[probe->slot].listed)
         mrn_log_warning("node_unreachable", "address=%s why=%s", probe->address,
                         mrn_log_quote(state->error));
+    if (state->cluster_id != before->cluster_id) /* another node may have this address now */
+        probe->members_due_ms = 0;
+    pthread_mutex_lock(&nodes->mutex);
+    nodes->view.node[probe->slot] = *state;
+    nodes->finished_round[probe->slot] = probe->started_round;
+    update_view(nodes);
+    pthread_mutex_unlock(&nodes->mutex);
 }
 
 void nodes_view(struct nodes *nodes, struct nodes_view *ret_view) {
@@ -128,7 +109,13 @@ void nodes_view(struct nodes *nodes, struct nodes_view *ret_view) {
 static bool round_is_over(const struct nodes *nodes, uint64_t round) {
     bool any = false;
     for (uint32_t i = 0; i < nodes->view.count; i++) {
-        if (nodes->finished_round[i] < round && !nodes->view.node[i].error[0])
+        const struct node_state *node = &nodes->view.node[i];
+        if (!nodes->view.slot[i].listed)
+            continue;
+        /* A non-voter may be far away. It matters only while it may lead. */
+        bool matters =
+            nodes->view.slot[i].voter || !nodes->view.has_leader || !strcmp(node->role, "leader");
+        if (matters && nodes->finished_round[i] < round && !node->error[0])
             return false;
         any |= nodes->finished_round[i] >= round;
     }
@@ -210,6 +197,30 @@ static void take_revoked(struct probe *probe, const json_t *names) {
         (void)revocation_file_save(reader->config->data_dir, revocations);
 }
 
+static void take_members(struct probe *probe, const struct http_answer *answer,
+                         const json_t *json) {
+    struct nodes *nodes = probe->nodes;
+    struct nodes_view *view = &nodes->view;
+    struct membership membership;
+    const json_t *self = json_object_get(json, "self");
+    json_int_t index = json_is_integer(self) ? json_integer_value(self) : -1;
+    bool is_valid = index >= 0 && index < WIRE_NODES_MAX &&
+                    membership_parse(json, view->node[probe->slot].cluster_id, &membership);
+    pthread_mutex_lock(&nodes->mutex);
+    view->slot[probe->slot].lacks_members = answer->status == 404;
+    if (is_valid)
+        view->slot[probe->slot].index = (int)index;
+    bool changed = is_valid && nodes_view_take_membership(view, probe->slot, &membership);
+    update_view(nodes);
+    pthread_mutex_unlock(&nodes->mutex);
+    if (!changed)
+        return;
+    mrn_log_info("reader_members", "generation=%" PRIu64 " members=%d voters=%d",
+                 membership.generation, __builtin_popcount(membership.members),
+                 __builtin_popcount(membership.voters));
+    (void)membership_save(nodes->reader->config, &membership); /* it logs a failure */
+}
+
 static void on_timer(void *context) {
     ask(context, ASK_READER);
 }
@@ -224,13 +235,23 @@ static uint64_t spacing_ms(const struct probe *probe) {
 static void rest(struct probe *probe) {
     struct nodes *nodes = probe->nodes;
     pthread_mutex_lock(&nodes->mutex);
-    bool usable = votes(&nodes->view.node[probe->index]) || nodes->view.cluster_id;
     uint64_t delay_ms = nodes->wanted_round > probe->started_round ? spacing_ms(probe)
-                        : usable                                   ? INTERVAL_MS
+                        : nodes->view.cluster_id                   ? INTERVAL_MS
                                                                    : RETRY_MS;
     pthread_mutex_unlock(&nodes->mutex);
     probe->busy = false;
     loop_timer_set(nodes->loop, &probe->timer, delay_ms, on_timer, probe);
+}
+
+/* Queries make the reader ask for the state much more often than it needs the members. */
+static void ask_for_members_or_rest(struct probe *probe) {
+    uint64_t now_ms = clock_now_ms();
+    if (!probe->nodes->view.node[probe->slot].reachable || now_ms < probe->members_due_ms) {
+        rest(probe);
+        return;
+    }
+    probe->members_due_ms = now_ms + INTERVAL_MS;
+    ask(probe, ASK_MEMBERS);
 }
 
 /* Returns whether the node has revoked names that we have not fetched. */
@@ -249,15 +270,18 @@ static void on_done(void *context, const struct http_answer *answer) {
     json_t *json = !answer->error && answer->status == 200 && probe->body.count
                        ? json_loadb((const char *)probe->body.at, probe->body.count, 0, NULL)
                        : NULL;
-    if (probe->question == ASK_REVOKED) {
-        take_revoked(probe, json_object_get(json, "names"));
+    if (probe->question == ASK_MEMBERS) {
         rest(probe);
+        take_members(probe, answer, json);
+    } else if (probe->question == ASK_REVOKED) {
+        take_revoked(probe, json_object_get(json, "names"));
+        ask_for_members_or_rest(probe);
     } else if (probe->question == ASK_READER && answer->status == 404) {
         ask(probe, ASK_STATUS);
     } else if (take_state(probe, answer, json)) {
         ask(probe, ASK_REVOKED);
     } else {
-        rest(probe);
+        ask_for_members_or_rest(probe);
     }
     json_decref(json);
 }
@@ -270,11 +294,10 @@ static bool on_data(void *context, const char *bytes, size_t count) {
 
 /* ---- requests ---- */
 
-int nodes_request(const struct nodes *nodes, uint32_t index, struct http_client *http,
+int nodes_request(const struct nodes *nodes, const char *address, struct http_client *http,
                   const char *path, const struct http_options *options,
                   struct peer_request *ret_request) {
-    return peer_request_start(ret_request, http, &nodes->credentials, nodes->probes[index].address,
-                              path, options);
+    return peer_request_start(ret_request, http, &nodes->credentials, address, path, options);
 }
 
 /* A reader that has stopped needs no epochs, so it names none. */
@@ -293,7 +316,12 @@ static void ask(struct probe *probe, enum probe_question question) {
     struct http_options options = {
         .timeout_ms = TIMEOUT_MS, .data = on_data, .done = on_done, .context = probe};
     char path[sizeof probe->request.path];
-    snprintf(path, sizeof path, "%s", question == ASK_STATUS ? "/v1/status" : "/v1/revoked");
+    snprintf(path, sizeof path, "%s",
+             question == ASK_STATUS    ? "/v1/status"
+             : question == ASK_MEMBERS ? "/v1/members"
+                                       : "/v1/revoked");
+    if (!probe->address[0])
+        return;
     if (question == ASK_READER) {
         pthread_mutex_lock(&nodes->mutex);
         probe->started_round = nodes->wanted_round;
@@ -305,7 +333,7 @@ static void ask(struct probe *probe, enum probe_question question) {
     probe->question = question;
     probe->busy = true;
     probe->body.count = 0;
-    if (nodes_request(nodes, probe->index, nodes->http, path, &options, &probe->request)) {
+    if (nodes_request(nodes, probe->address, nodes->http, path, &options, &probe->request)) {
         publish(probe, &(struct node_state){.error = "the request could not be made"});
         rest(probe);
     }
@@ -361,11 +389,13 @@ static int start(struct nodes *nodes) {
         return error;
     }
     make_name(nodes);
-    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
+    nodes_view_init(&nodes->view, config->admin);
+    (void)membership_load(config, &nodes->view.membership);
+    nodes_view_update(&nodes->view);
+    for (uint32_t i = 0; i < nodes->view.count; i++) {
         struct probe *probe = &nodes->probes[i];
-        *probe = (struct probe){.nodes = nodes, .index = i};
-        config_list_entry(config->admin, i, probe->address);
-        nodes->view.count += strcmp(probe->address, "none") != 0;
+        *probe = (struct probe){.nodes = nodes, .slot = i};
+        memcpy(probe->address, nodes->view.slot[i].address, sizeof probe->address);
     }
     if (!nodes->http || nodes->wake_fd < 0)
         return MRN_ERR_NO_MEMORY;
@@ -406,8 +436,4 @@ void nodes_close(struct nodes *nodes) {
         close(nodes->wake_fd);
     }
     free(nodes);
-}
-
-const char *nodes_address(const struct nodes *nodes, uint32_t index) {
-    return index < nodes->view.count ? nodes->probes[index].address : NULL;
 }

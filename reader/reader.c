@@ -27,8 +27,8 @@ struct security *reader_security(const struct reader *reader) {
     return reader->security;
 }
 
-const char *reader_node_address(const struct reader *reader, uint32_t index) {
-    return nodes_address(reader->nodes, index);
+void reader_nodes(const struct reader *reader, struct nodes_view *ret_view) {
+    nodes_view(reader->nodes, ret_view);
 }
 
 bool reader_is_stopping(const struct reader *reader) {

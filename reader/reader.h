@@ -16,6 +16,7 @@
 
 struct config;
 struct reader;
+struct nodes_view;
 struct recorder;
 struct runtime;
 struct security;
@@ -30,8 +31,8 @@ const struct config *reader_config(const struct reader *reader);
 struct recorder *reader_recorder(struct reader *reader);
 struct security *reader_security(const struct reader *reader); /* NULL: security is off */
 
-/* The admin address of a node, in the order of the key `admin`. NULL after the last one. */
-const char *reader_node_address(const struct reader *reader, uint32_t index);
+/* Copies what the reader knows about the nodes; see nodes_view.h. */
+void reader_nodes(const struct reader *reader, struct nodes_view *ret_view);
 
 /* Takes the state lock and returns the runtime, which is between two epochs. The caller may read it, or
  * fork, and must call reader_unlock soon: the reader does not follow the cluster meanwhile.

@@ -24,7 +24,7 @@ struct reader_status {
     char alarms[READER_ALARM_COUNT][READER_ERROR_BYTES]; /* "": not raised */
     struct reader_position position;                     /* whose changes have been published */
     uint32_t level;
-    int node; /* index of the node that it follows; -1: none */
+    int node; /* slot of the node that it follows; -1: none */
     uint64_t checkpoint_epoch, checkpoint_failures, log_bytes, snapshots;
     uint64_t lag_ms;
     bool was_current; /* at some time since the start */

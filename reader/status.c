@@ -73,14 +73,18 @@ static json_t *text_or_null(const char *text) {
     return text && *text ? admin_text(text) : json_null();
 }
 
-static json_t *nodes_json(const struct reader *reader, const struct nodes_view *cluster) {
+static json_t *nodes_json(const struct nodes_view *cluster) {
     json_t *array = json_array();
     for (uint32_t i = 0; i < cluster->count; i++) {
         const struct node_state *node = &cluster->node[i];
-        json_t *object =
-            json_pack("{so sb so sb so}", "address", admin_text(reader_node_address(reader, i)),
-                      "reachable", node->reachable, "role", text_or_null(node->role), "streams",
-                      node->reachable && node->streams, "error", text_or_null(node->error));
+        if (!cluster->slot[i].listed)
+            continue;
+        json_t *object = json_pack(
+            "{so sb sb so sb so}", "address", admin_text(cluster->slot[i].address), "voter",
+            cluster->slot[i].voter, "reachable", node->reachable, "role", text_or_null(node->role),
+            "streams", node->reachable && node->streams, "error", text_or_null(node->error));
+        int member = cluster->slot[i].member;
+        (void)json_object_set_new(object, "index", member < 0 ? json_null() : json_integer(member));
         admin_number(object, "epoch", node->newest_epoch);
         (void)json_array_append_new(array, object);
     }
@@ -110,12 +114,12 @@ void status_get(struct reader *reader, struct request *request) {
     reader_status(reader, &status);
     nodes_view(reader->nodes, &cluster);
     const char *why = not_ready(&status, &cluster);
-    const char *node = status.node < 0 ? NULL : reader_node_address(reader, (uint32_t)status.node);
+    const char *node = status.node < 0 ? NULL : cluster.slot[status.node].address;
     json_t *root = json_pack(
         "{ss sb so si si ss so so so so}", "state", reader_phase_name(status.phase), "ready", !why,
         "notReady", text_or_null(why), "level", (int)status.level, "newestLevel",
         (int)wire_level_newest, "security", security_mode_name(security_mode(reader->security)),
-        "following", text_or_null(node), "nodes", nodes_json(reader, &cluster), "gateway",
+        "following", text_or_null(node), "nodes", nodes_json(&cluster), "gateway",
         text_or_null(reader->config->gateway), "alarms", alarms_json(reader, &status));
     admin_number(root, "clusterId", status.position.cluster_id);
     admin_number(root, "epoch", status.position.epoch);

@@ -20,9 +20,12 @@ static void compare(struct verifier_node *ours, const struct node_state *node,
 bool verifier_check(struct verifier *verifier, const struct executor *executor, uint64_t epoch,
                     const struct nodes_view *view) {
     int balance = 0, unknown = 0;
+    bool has_voter = false;
+    for (uint32_t i = 0; i < view->count; i++)
+        has_voter |= nodes_view_is_usable(view, i) && view->slot[i].voter;
     for (uint32_t i = 0; i < view->count; i++) {
         struct verifier_node *ours = &verifier->nodes[i];
-        if (!nodes_is_voter(view, i)) {
+        if (!nodes_view_is_usable(view, i) || (has_voter && !view->slot[i].voter)) {
             *ours = (struct verifier_node){0};
             continue;
         }

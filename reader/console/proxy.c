@@ -3,11 +3,13 @@
 #include <curl/curl.h>
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "config/config.h"
 #include "reader/console/relay.h"
 #include "reader/console/sessions.h"
+#include "reader/nodes_view.h"
 #include "security/security.h"
 
 #define URL_BYTES 12288
@@ -128,14 +130,19 @@ static void forward_to_node(struct reader *reader, struct request *request, cons
 void console_proxy_node(struct reader *reader, struct request *request) {
     char token[ADMIN_TOKEN_BYTES] = "", path[URL_BYTES];
     const char *rest = request_path(request) + strlen(CONSOLE_NODES_PREFIX);
-    const char *address =
-        strspn(rest, DIGITS) == 1 ? reader_node_address(reader, (uint32_t)(*rest - '0')) : NULL;
-    if (!address || !is_listed(is_post(request) ? node_changes : node_reads, rest + 1))
+    size_t digits = strspn(rest, DIGITS);
+    struct nodes_view view;
+    reader_nodes(reader, &view);
+    const char *address = digits == 1 || digits == 2
+                              ? nodes_view_address(&view, (uint32_t)strtoul(rest, NULL, 10))
+                              : NULL;
+    rest += digits;
+    if (!address || !is_listed(is_post(request) ? node_changes : node_reads, rest))
         request_reply_error(request, 404, "the console does not forward this request to a node");
     else if (!console_may_act(reader, request, token) && is_post(request))
         refuse_change(request);
-    else if (is_post(request) ? !build_command(request, rest + 1, path)
-                              : !build_path(request, rest + 1, node_arguments, path))
+    else if (is_post(request) ? !build_command(request, rest, path)
+                              : !build_path(request, rest, node_arguments, path))
         request_reply_error(request, 400, "the query is missing, too long or not URL-encoded");
     else
         forward_to_node(reader, request, address, path, token);

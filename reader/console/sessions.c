@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "config/config.h"
 #include "controlplane/admin/admin.h"
+#include "reader/nodes_view.h"
 
 #define SESSIONS_MAX 64
 #define LIFETIME_S (12 * 3600)
@@ -138,8 +139,10 @@ void console_get_session(struct reader *reader, struct request *request) {
     const char *gateway = reader_config(reader)->gateway;
     json_t *nodes = json_array();
     sodium_memzero(token, sizeof token);
-    for (uint32_t i = 0; may_read && reader_node_address(reader, i); i++)
-        (void)json_array_append_new(nodes, admin_text(reader_node_address(reader, i)));
+    struct nodes_view view;
+    reader_nodes(reader, &view);
+    for (uint32_t i = 0; may_read && nodes_view_address(&view, i); i++)
+        (void)json_array_append_new(nodes, admin_text(nodes_view_address(&view, i)));
     request_reply_json(request, 200,
                        json_pack("{sb sb sb sb so so}", "hasToken", has_token(reader), "signedIn",
                                  may_act && has_token(reader), "canRead", may_read, "canAct",

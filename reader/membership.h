@@ -1,0 +1,34 @@
+/* membership: the cluster's members, as a node reports them in GET /v1/members.
+ *
+ * The reader keeps the newest list in its data directory, so that it finds the cluster after a restart
+ * even if every node in the key `admin` has been replaced.
+ *
+ * Threads: any; loading and saving block. All zero is an unknown membership. */
+#ifndef MAROON_READER_MEMBERSHIP_H
+#define MAROON_READER_MEMBERSHIP_H
+
+#include <jansson.h>
+
+#include "common/identity.h"
+#include "config/config.h"
+
+struct membership {
+    uint64_t cluster_id;
+    uint64_t generation;     /* the committed one */
+    uint8_t members, voters; /* masks by index; during a change, the voters of both sets */
+    char admin[WIRE_NODES_MAX][CONTROL_ADDRESS_MAX]; /* HOST:PORT; "": unknown */
+};
+
+/* Returns false if `json` is not a list of members. A malformed address counts as unknown. */
+bool membership_parse(const json_t *json, uint64_t cluster_id, struct membership *ret_membership);
+
+bool membership_equal(const struct membership *a, const struct membership *b);
+
+/* Returns false if no list was saved, or `admin` has changed since: the operator may have pointed the
+ * reader at another cluster. */
+bool membership_load(const struct config *config, struct membership *ret_membership);
+
+/* Returns as files_replace does. */
+int membership_save(const struct config *config, const struct membership *membership);
+
+#endif
