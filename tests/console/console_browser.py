@@ -12,7 +12,7 @@ import tempfile
 import threading
 import time
 
-from lib import clients, scenario
+from lib import clients, members, scenario
 from lib import cluster as c
 from lib import http as client
 from lib.identities import write_private
@@ -91,9 +91,9 @@ class Stage:
         services = cluster.workdir / "services"
         url = f"http://{cluster.network.hosts['client']}:{payments.server_port}"
         services.write_text(f"[shop.v1.Payments]\nurl = {url}\ntimeout-ms = 600000\n")
-        cluster.compilers = dict.fromkeys(range(3), "tcc") if shutil.which("tcc") else {}
-        cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services},
-                           node_keys={**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data"})
+        cluster.compilers = dict.fromkeys(range(4), "tcc") if shutil.which("tcc") else {}
+        self.node_keys = {**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data", "zone": "east"}
+        cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services}, node_keys=self.node_keys)
         self.reader = Reader(cluster)
 
     def ctl(self, *words):
@@ -145,6 +145,19 @@ class Stage:
         self.loaded = threading.Event()
         for _ in range(running * (3 if SHOTS else 1)):
             threading.Thread(target=shop, args=[self.loaded], daemon=True).start()
+
+    def add_member(self):
+        self.ctl("member", "add", 3)
+        self.ctl("leader", "--prefer-zone", "east")
+
+    def start_member(self):
+        members.joiner(self.cluster, 3, {**self.node_keys, "zone": "remote"}).start()
+
+    def kill_member(self):
+        self.cluster.nodes.pop().kill()
+
+    def remove_member(self):
+        self.ctl("member", "remove", 3)
 
     def kill_leader(self):
         leader = self.cluster.leader()

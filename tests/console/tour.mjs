@@ -399,11 +399,59 @@ await step("cluster", async () => {
 });
 
 await step(
+  "members",
+  async () => {
+    await stage("add_member");
+    await see(/non-voter.*not started/, rows("Members").nth(3));
+    await see("Node 3 has not been started", labeled("Alarms"));
+    await stage("start_member");
+    await see(/Node 3non-voterremoteok[\d,]+ epochs?/, rows("Members"));
+    await see(/Node 3follower/, rows("Nodes"));
+    await see(/Node 0votereast preferred/, rows("Members"));
+    await see(/quorum 2 of 3 · leader prefers zone east/, labeled("Members"));
+    await see("Healthy3 of 3 voters ready", labeled("Status"));
+    await shot("cluster-members", true);
+    await checkNarrow("cluster-members");
+    await stage("kill_member");
+    await see("Node 3, a non-voter, is down", labeled("Alarms"));
+    await see("3 of 3 voters ready", labeled("Status"));
+    await stage("remove_member");
+    await seeCount(rows("Nodes"), 3);
+    await see("Healthy", labeled("Status"));
+  },
+  /(404|502).*api\/nodes/,
+);
+
+// A joint membership lasts milliseconds, and nodes refuse markup in a zone, so this step edits their responses.
+await step("a change in progress, and nodes of an older release", async () => {
+  const pattern = "**/console/api/nodes/*/v1/status";
+  let edit = ({ membership }) => {
+    Object.assign(membership, { joint: true, nextQuorum: 2, preferredZone: markup });
+    Object.assign(membership.members[2], { role: "demoting", zone: markup });
+  };
+  await page.route(pattern, async (route) => {
+    const json = await (await route.fetch()).json();
+    edit(json);
+    await route.fulfill({ json });
+  });
+  await see(/change in progress.*quorum 2 of 3, changing to 2 of 2/, labeled("Members"));
+  await see(`demoting${markup} preferred`, rows("Members"));
+  assert.equal(await page.locator("main img, main b").count(), 0);
+  await shot("cluster-joint", true);
+  edit = (status) => delete status.membership;
+  await see("Healthy3 of 3 nodes ready", labeled("Status"));
+  await see("quorum 2 of 3", page.locator(".page-head"));
+  await seeCount(rows("Members"), 0);
+  await page.unrouteAll({ behavior: "wait" });
+});
+
+await step(
   "the leader is killed",
   async () => {
     const old = await stage("kill_leader");
     await see(`Node ${old} is down`, labeled("Alarms"));
     await see(new RegExp(`Node [^${old}]leader`), rows("Nodes"));
+    await see(/No voter to spare.*2 of 3 voters are ready/, labeled("Alarms"));
     await see("Degraded", labeled("Status"));
     await shot("cluster-degraded");
     await stage("load", false);

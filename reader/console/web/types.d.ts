@@ -31,6 +31,7 @@ export interface ReaderStatus {
   epoch: string;
   timeUs: string;
   following: string | null;
+  nodes: { address: string; index: number | null }[];
   alarms: string[];
 }
 
@@ -101,6 +102,26 @@ export type HistoryEvent = { epoch: string; timeUs: string; code?: string; messa
 
 // ---- nodes: docs/reference/admin-api.md ----
 
+export interface Member {
+  index: number;
+  role: string;
+  zone: string;
+  admin: string;
+  state: string;
+  lagEpochs: string | null;
+  lagUs: string | null;
+}
+
+export interface Membership {
+  generation: string;
+  committedGeneration: string;
+  joint: boolean;
+  quorum: number;
+  nextQuorum: number;
+  preferredZone: string;
+  members: Member[];
+}
+
 export interface NodeStatus {
   node: number;
   cluster: string;
@@ -109,6 +130,7 @@ export interface NodeStatus {
   notReady: string | null;
   nodeCount: number;
   quorum: number;
+  membership?: Membership;
   durable: boolean;
   security: string;
   level: number;

@@ -1,5 +1,5 @@
 // The nodes' admin API, through the reader's proxy.
-/** @import { Applications, Query } from "../types.js" */
+/** @import { Applications, Query, Session } from "../types.js" */
 import { ApiError, getJson, queryString, sendOk, session } from "./api.js";
 import { sleep } from "./timing.js";
 
@@ -15,11 +15,19 @@ export const nodePath = (place, path) => `/console/api/nodes/${place}${path}`;
 /** @param {unknown} error */
 const isUnavailable = (error) => error instanceof ApiError && error.status >= 500;
 
+/** The reader's list changes with the cluster's members. It is empty for a session that has ended. */
+async function refreshNodes() {
+  /** @type {Session} */
+  const { nodes } = await getJson("/console/api/session");
+  if (nodes.length) session.nodes = nodes;
+}
+
 /**
  * Asks every node. The result has a response or an error for each of session.nodes.
  * @template T @param {string} path @returns {Promise<(T | Error)[]>}
  */
-export function askAll(path) {
+export async function askAll(path) {
+  await refreshNodes();
   return Promise.all(
     session.nodes.map((_, place) =>
       getJson(nodePath(place, path), {}, AbortSignal.timeout(POLL_TIMEOUT_MS)).catch((error) => error),
@@ -36,6 +44,7 @@ export function responded(results) {
 
 /** Asks one node, and the others if it is down. @template T @param {string} path @param {Query} [query] @returns {Promise<T>} */
 export async function askAny(path, query = {}) {
+  await refreshNodes();
   const first = preferred;
   for (let tried = 0; ; tried++) {
     const place = (first + tried) % session.nodes.length;
@@ -91,6 +100,6 @@ export async function command(path, query) {
   }
   throw new ApiError(
     504,
-    "The command has no result after 30 s, and may still take effect. Check that the cluster has a leader, and that the reader's --admin includes it.",
+    "The command has no result after 30 s, and may still take effect. Check that the cluster has a leader, and that the reader can reach it.",
   );
 }

@@ -6,6 +6,7 @@ import { h } from "../../lib/dom.js";
 import { capitalize } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { notice } from "../../ui/widgets.js";
+import { isNonVoter, readyCount, voterSets } from "./members.js";
 import { isPrivate } from "./samples.js";
 import { nodeName } from "./topology.js";
 
@@ -29,9 +30,21 @@ export function findAlarms(sample) {
   /** @param {Tone} tone @param {string} source @param {string} text */
   const add = (tone, source, text) =>
     found.set(text, { tone, text, sources: [...(found.get(text)?.sources ?? []), source] });
-  sample.nodes.forEach(({ status, error }, place) => {
+  for (const { needed, voters } of sample.membership ? voterSets(sample.membership) : []) {
+    const ready = readyCount(sample, voters);
+    const count = `${ready} of ${voters.length} voters are ready, and a commit needs ${needed}`;
+    if (ready < needed) add("bad", "Cluster", `no quorum: ${count}; start the other voters, or check the network`);
+    else if (ready === needed && ready < voters.length)
+      add("warn", "Cluster", `no voter to spare: ${count}; bring the others back before you stop another one`);
+  }
+  sample.nodes.forEach(({ status, member, error }, place) => {
     const name = nodeName(sample, place);
-    if (!status) add("bad", name, `${name} is down: ${error}; check the process and its log, and start it again`);
+    if (!status && member?.state === "not-started")
+      add("warn", name, `${name} has not been started: it is a member; start it, or run maroonctl member remove`);
+    else if (!status && isNonVoter(member))
+      add("warn", name, `${name}, a non-voter, is down: ${error}; commits don't need it, but it serves no reads`);
+    else if (!status)
+      add("bad", name, `${name} is down: ${error}; check the process and its log, and start it again`);
     else if (status.notReady)
       add(
         "warn",

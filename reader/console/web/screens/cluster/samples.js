@@ -1,5 +1,5 @@
 // Samples the nodes, the gateway and the reader, and derives rates from consecutive samples.
-/** @import { Epoch, GatewayStatus, NodeStatus, ReaderStatus, Setting } from "../../types.js" */
+/** @import { Epoch, GatewayStatus, Member, Membership, NodeStatus, ReaderStatus, Setting } from "../../types.js" */
 /** @import { Metrics } from "../../lib/metrics.js" */
 import { ApiError, getJson, sendOk, session } from "../../lib/api.js";
 import { growth, parseMetrics, quantileUs } from "../../lib/metrics.js";
@@ -10,10 +10,11 @@ const GAP_MS = 20_000; // samples that are further apart give no rates
 const TIMEOUT_MS = 4000;
 
 /**
- * @typedef {{address: string, status?: NodeStatus, error?: string, metrics?: Metrics}} NodeSample
+ * @typedef {{address: string, status?: NodeStatus, member?: Member, error?: string, metrics?: Metrics}} NodeSample
  * @typedef {object} Sample
  * @property {number} timeMs
- * @property {NodeSample[]} nodes
+ * @property {NodeSample[]} nodes In the order of session.nodes, followed by the members that have no address there.
+ * @property {Membership} [membership]
  * @property {number} best The place of the leader, or else of the most advanced node; -1 if none responds.
  * @property {ReaderStatus} reader
  * @property {GatewayStatus | Error | null} gateway
@@ -46,6 +47,18 @@ async function loadGateway() {
     : null;
 }
 
+/** @param {NodeSample[]} nodes @param {Member[]} members @param {ReaderStatus} reader */
+function addMembers(nodes, members, reader) {
+  /** @param {NodeSample} node */
+  const indexOf = ({ status, address }) =>
+    status?.node ?? reader.nodes.find((other) => other.address === address)?.index;
+  for (const member of members) {
+    const node = nodes.find((other) => indexOf(other) === member.index);
+    if (node) node.member = member;
+    else nodes.push({ address: member.admin, member, error: "the reader has no connection to its admin port" });
+  }
+}
+
 /** @returns {Promise<Sample>} */
 async function takeSample() {
   const timeMs = performance.now();
@@ -65,6 +78,8 @@ async function takeSample() {
         Number(b.commitSeq) - Number(a.commitSeq),
     );
   const best = first?.place ?? -1;
+  const membership = first?.membership;
+  addMembers(nodes, membership?.members ?? [], reader);
   /** @param {string} path @returns {Promise<{epochs?: Epoch[], settings?: Setting[]}>} */
   const askBest = async (path) =>
     first ? getJson(nodePath(best, path), {}, AbortSignal.timeout(TIMEOUT_MS)).catch(() => ({})) : {};
@@ -74,7 +89,7 @@ async function takeSample() {
     gateway && !(gateway instanceof Error) ? loadMetrics("/console/api/gateway/metrics") : undefined,
     ...nodes.map(async (node, place) => node.status && (node.metrics = await loadMetrics(nodePath(place, "/metrics")))),
   ]);
-  return { timeMs, nodes, best, reader, gateway, gatewayMetrics, epochs, settings };
+  return { timeMs, nodes, membership, best, reader, gateway, gatewayMetrics, epochs, settings };
 }
 
 /** Growth per second of a counter, or null if it is unknown. @typedef {(read: (sample: Sample) => string | number | undefined) => number | null} Rate */
@@ -100,11 +115,16 @@ function pointOf(now, before, rate) {
   };
 }
 
+/** Rates compare nodes by their place, which changes with the members. @param {Sample} earlier @param {Sample} later */
+const areComparable = (earlier, later) =>
+  later.timeMs > earlier.timeMs &&
+  later.timeMs - earlier.timeMs < GAP_MS &&
+  earlier.nodes.every(({ address }, place) => address === later.nodes[place]?.address);
+
 /** Takes a sample, and adds it to the history of this tab. */
 export async function observe() {
   const sample = await takeSample();
-  const before =
-    previous && sample.timeMs > previous.timeMs && sample.timeMs - previous.timeMs < GAP_MS ? previous : undefined;
+  const before = previous && areComparable(previous, sample) ? previous : undefined;
   /** @type {Rate} */
   const rate = (read) => {
     const [from, to] = [before && read(before), read(sample)];

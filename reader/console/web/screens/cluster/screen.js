@@ -1,15 +1,16 @@
 // The Cluster screen.
-/** @import { Child, Screen } from "../../types.js" */
+/** @import { Child, Member, Screen } from "../../types.js" */
 /** @import { Point, Sample } from "./samples.js" */
 import { h } from "../../lib/dom.js";
-import { bytes, clock, compact, duration, integer, plural } from "../../lib/format.js";
+import { bytes, clock, compact, duration, integer, plural, visible } from "../../lib/format.js";
 import { href } from "../../lib/router.js";
 import { lineChart } from "../../ui/chart.js";
 import { live } from "../../ui/live.js";
 import { badge, card, meter, pageHead, quiet, table } from "../../ui/widgets.js";
 import { alarmNotice, findAlarms } from "./alarms.js";
+import { MEMBER_TONES, isNonVoter, quorumText, readyCount } from "./members.js";
 import { observe } from "./samples.js";
-import { nodeName, topology } from "./topology.js";
+import { nodeName, nodeRole, topology } from "./topology.js";
 
 /** @param {string} label @param {Child} value @param {Child} detail */
 const tile = (label, value, detail) =>
@@ -24,10 +25,19 @@ const tile = (label, value, detail) =>
 /** @param {number | null | undefined} value @param {(value: number) => string} format */
 const orDash = (value, format) => (typeof value === "number" ? format(value) : "–");
 
+/** @param {Sample} sample */
+function readiness(sample) {
+  const { nodes, membership } = sample;
+  if (!membership)
+    return `${nodes.filter((node) => node.status?.ready).length} of ${plural(nodes.length, "node")} ready`;
+  const voters = membership.members.filter((member) => !isNonVoter(member));
+  return `${readyCount(sample, voters)} of ${plural(voters.length, "voter")} ready`;
+}
+
 /** @param {Sample} sample @param {Point | undefined} point @param {boolean} alarmed */
-function tiles({ nodes, best, settings }, point, alarmed) {
+function tiles(sample, point, alarmed) {
+  const { nodes, best, settings } = sample;
   const status = nodes[best]?.status;
-  const ready = nodes.filter((node) => node.status?.ready).length;
   const [health, tone] =
     status?.role !== "leader" ? ["No leader", "bad"] : alarmed ? ["Degraded", "warn"] : ["Healthy", "good"];
   const state = settings.find((setting) => setting.name === "state-bytes");
@@ -35,11 +45,7 @@ function tiles({ nodes, best, settings }, point, alarmed) {
   return h(
     "div.tiles",
     { "data-key": "tiles" },
-    tile(
-      "Status",
-      h("span.health", { class: tone }, h("i.dot"), status ? health : "Down"),
-      `${ready} of ${plural(nodes.length, "node")} ready`,
-    ),
+    tile("Status", h("span.health", { class: tone }, h("i.dot"), status ? health : "Down"), readiness(sample)),
     tile(
       "Transactions",
       [orDash(point?.transactions, compact), h("small", " /s")],
@@ -93,6 +99,39 @@ function charts(points) {
   );
 }
 
+/** @param {Member} member */
+function lag({ lagEpochs, lagUs, state }) {
+  if (lagEpochs === null || state === "not-started") return "–";
+  return [plural(lagEpochs, "epoch"), lagUs !== null && h("span.muted", ` · ${duration(Number(lagUs))}`)];
+}
+
+/** @param {Sample} sample */
+function memberTable({ membership }) {
+  if (!membership) return null;
+  const { members, joint, generation, committedGeneration, preferredZone } = membership;
+  /** @param {string} zone */
+  const zoneCell = (zone) => (zone ? [visible(zone), zone === preferredZone && [" ", badge("preferred", "info")]] : "–");
+  return card(
+    "Members",
+    table(
+      "Members",
+      [
+        ["Node", ({ index }) => h("strong", `Node ${index}`)],
+        ["Role", ({ role }) => badge(role, role === "voter" ? "info" : MEMBER_TONES[role])],
+        ["Zone", ({ zone }) => zoneCell(zone)],
+        ["State", ({ state }) => badge(state.replace("-", " "), MEMBER_TONES[state])],
+        ["Lag", lag, "number"],
+      ],
+      members,
+    ),
+    [
+      (joint || generation !== committedGeneration) && [badge("change in progress", "accent"), " "],
+      `generation ${integer(generation)} · ${quorumText(membership)}`,
+      preferredZone && ` · leader prefers zone ${visible(preferredZone)}`,
+    ],
+  );
+}
+
 /** @param {Sample} sample */
 function nodeTable(sample) {
   const peers = sample.nodes[sample.best]?.status?.peers ?? [];
@@ -107,14 +146,7 @@ function nodeTable(sample) {
       "Nodes",
       [
         ["Node", ({ place }) => h("strong", nodeName(sample, place))],
-        [
-          "Role",
-          ({ status }) =>
-            badge(
-              status?.role ?? "down",
-              !status ? "bad" : !status.ready ? "warn" : status.role === "leader" ? "info" : "good",
-            ),
-        ],
+        ["Role", (node) => badge(...nodeRole(node))],
         ["Admin address", ({ address }) => address, "mono"],
         ["Term", ({ status }) => status && integer(status.term), "number"],
         ["Committed", ({ status }) => status && integer(status.commitSeq), "number"],
@@ -189,7 +221,7 @@ export function clusterScreen({ signal }) {
         : [
             status.cluster,
             `level ${status.level}`,
-            `quorum ${status.quorum} of ${status.nodeCount}`,
+            sample.membership ? quorumText(sample.membership) : `quorum ${status.quorum} of ${status.nodeCount}`,
             status.durable ? "on disk" : "in memory",
             `security ${status.security}`,
           ].join(" · ");
@@ -201,6 +233,7 @@ export function clusterScreen({ signal }) {
         tiles(sample, points.at(-1), urgent.length > 0),
         card("Flows", topology(sample, rate), "at their measured rates"),
         charts(points),
+        memberTable(sample),
         nodeTable(sample),
         h("div.columns", { "data-key": "positions" }, rangeTable(sample), epochTable(sample)),
         notes.length > 0 &&

@@ -1,9 +1,10 @@
 // Draws gateways, nodes and the reader. The width and speed of each flow follow its measured rate.
 /** @import { Tone } from "../../types.js" */
-/** @import { Rate, Sample } from "./samples.js" */
+/** @import { NodeSample, Rate, Sample } from "./samples.js" */
 import { session } from "../../lib/api.js";
 import { h, svg } from "../../lib/dom.js";
 import { compact, integer, plural } from "../../lib/format.js";
+import { isNonVoter } from "./members.js";
 import { isPrivate } from "./samples.js";
 
 const BOX = { width: 176, height: 72, gap: 16 };
@@ -90,20 +91,33 @@ function gatewayBoxes({ nodes, best, gateway }, rate) {
 
 /** @param {Sample} sample @param {number} place */
 export function nodeName({ nodes, best }, place) {
-  const { status, address } = nodes[place];
-  const index = status?.node ?? nodes[best]?.status?.peers.find((peer) => peer.admin === address)?.node;
+  const { status, address, member } = nodes[place];
+  const index =
+    status?.node ?? member?.index ?? nodes[best]?.status?.peers.find((peer) => peer.admin === address)?.node;
   return index === undefined ? `Address ${place + 1}` : `Node ${index}`;
+}
+
+/** The node's part in replication, and its color. @param {NodeSample} node @returns {[string, Tone]} */
+export function nodeRole({ status, member }) {
+  if (member?.state === "not-started" && !status) return ["not started", "warn"];
+  if (!status) return ["down", isNonVoter(member) ? "warn" : "bad"];
+  return [status.role, !status.ready ? "warn" : status.role === "leader" ? "info" : "good"];
 }
 
 /** @param {Sample} sample @param {Rate} rate @returns {Box[]} */
 function nodeBoxes(sample, rate) {
-  return sample.nodes.map(({ address, status }, place) => ({
-    title: nodeName(sample, place),
-    state: status?.role ?? "down",
-    tone: !status ? "bad" : !status.ready ? "warn" : status.role === "leader" ? "info" : "good",
-    lines: [address, status ? `epoch ${integer(status.commitSeq)}` : "no response"],
-    rate: rate((other) => other.nodes[place]?.status?.commitSeq),
-  }));
+  return sample.nodes.map((node, place) => {
+    const { address, status, member } = node;
+    const [role, tone] = nodeRole(node);
+    const progress = status ? `epoch ${integer(status.commitSeq)}` : "no response";
+    return {
+      title: nodeName(sample, place),
+      state: role === "follower" && isNonVoter(member) ? "non-voter" : role,
+      tone,
+      lines: [address, member?.zone ? `${progress} · ${member.zone}` : progress],
+      rate: rate((other) => other.nodes[place]?.status?.commitSeq),
+    };
+  });
 }
 
 /** @param {Sample} sample @param {Rate} rate */
