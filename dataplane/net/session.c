@@ -211,8 +211,8 @@ void net_session_set_ranges(struct net_sessions *s, const uint64_t ranges[2]) {
 }
 
 void net_session_set_configuration(struct net_sessions *s, uint64_t configuration_id) {
-    s->own.configuration_id = configuration_id;
     session_forget_directory(s);
+    s->own.configuration_id = configuration_id;
     for (uint32_t i = 0; i < s->node_count; i++)
         session_renew(s, &s->peers[i]);
     while (s->oldest != NONE)

@@ -191,6 +191,8 @@ void net_session_set_directory(struct net_sessions *s,
 }
 
 void session_forget_directory(struct net_sessions *s) {
+    if (s->own.configuration_id)
+        s->previous_configuration_id = s->own.configuration_id;
     for (uint32_t i = 0; s->has_directory && i < s->node_count; i++) {
         s->addresses[i].incarnation = 0;
         if (s->own.role == WIRE_ROLE_GATEWAY)
@@ -207,10 +209,21 @@ struct net_peer *session_relocated_node(struct net_sessions *s, uint8_t index,
     return known ? net_session_node(s, index) : NULL;
 }
 
+static struct net_peer *configured_at(struct net_sessions *s, struct net_address address) {
+    for (uint32_t i = 0; i < s->node_count; i++)
+        if (s->peers[i].role && net_address_equal(configured_of(s, &s->peers[i]), address))
+            return &s->peers[i];
+    return NULL;
+}
+
 enum wire_drop session_address_allowed(struct net_sessions *s, struct net_peer *node,
                                        const struct wire_hello *hello, struct net_address source,
                                        uint64_t now_us) {
     const struct session_addresses *a = addresses_of(s, node);
+    /* A learned address may have passed to an unrelated cluster. */
+    if (!s->own.configuration_id && s->previous_configuration_id && s->has_directory &&
+        hello->configuration_id != s->previous_configuration_id && !configured_at(s, source))
+        return WIRE_DROP_CONFIGURATION;
     if (hello->incarnation < a->incarnation && is_usable(a->registered) &&
         !net_address_equal(a->registered, source))
         return WIRE_DROP_INCARNATION_OLD;
@@ -224,29 +237,23 @@ enum wire_drop session_address_allowed(struct net_sessions *s, struct net_peer *
 }
 
 void session_claim_seed(struct net_sessions *s, struct net_peer *node, struct net_address source) {
-    if (!s->has_directory || s->own.role != WIRE_ROLE_GATEWAY ||
+    struct net_peer *other = configured_at(s, source);
+    if (!s->has_directory || s->own.role != WIRE_ROLE_GATEWAY || !other ||
         net_address_equal(configured_of(s, node), source))
         return;
-    for (uint32_t i = 0; i < s->node_count; i++) {
-        struct net_peer *other = &s->peers[i];
-        struct session_addresses *ours = addresses_of(s, node), *theirs = &s->addresses[i];
-        if (!other->role || !net_address_equal(configured_of(s, other), source))
-            continue;
-        struct net_address seed = theirs->configured;
-        uint8_t name = other->name;
-        theirs->configured = ours->configured;
-        other->name = node->name;
-        ours->configured = seed;
-        node->name = name;
-        if (!theirs->incarnation)
-            unregister(s, other);
-        else if (net_address_equal(other->address, source)) {
-            bool left =
-                !is_usable(theirs->registered) || net_address_equal(theirs->registered, source);
-            other->heard_us = 0;
-            session_move(s, other, left ? configured_of(s, other) : theirs->registered);
-        }
-        return;
+    struct session_addresses *ours = addresses_of(s, node), *theirs = addresses_of(s, other);
+    struct net_address seed = theirs->configured;
+    uint8_t name = other->name;
+    theirs->configured = ours->configured;
+    other->name = node->name;
+    ours->configured = seed;
+    node->name = name;
+    if (!theirs->incarnation) {
+        unregister(s, other);
+    } else if (net_address_equal(other->address, source)) {
+        bool left = !is_usable(theirs->registered) || net_address_equal(theirs->registered, source);
+        other->heard_us = 0;
+        session_move(s, other, left ? configured_of(s, other) : theirs->registered);
     }
 }
 

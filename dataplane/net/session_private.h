@@ -75,6 +75,7 @@ struct net_sessions {
     struct session_addresses addresses[WIRE_NODES_MAX];
     struct net_address own_registered;
     bool has_directory;
+    uint64_t previous_configuration_id; /* gateway: the last one that was not 0 */
     struct net_session_refusal refusal;
     uint64_t drops[WIRE_DROP_COUNT];
 };

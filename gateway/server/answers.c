@@ -135,7 +135,7 @@ static void answer_error(struct request *r) {
     case MRN_ERR_TIMEOUT:
         if (has_id && gateway_leaderless_us(r->server->gateway))
             server_refuse(r, MRN_CODE_DEADLINE_EXCEEDED, 0,
-                          "no result yet: none of the nodes in node-urls is the leader; the "
+                          "no result yet: no leader is heard among the members or node-urls; the "
                           "transaction goes on, ask for it by its id");
         else if (has_id)
             server_refuse(r, MRN_CODE_DEADLINE_EXCEEDED, 0,

@@ -10,6 +10,8 @@ test('gateway_core_results', executable('test_gateway_core_results', 'test_core_
   include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_core_callers', executable('test_gateway_core_callers', 'test_core_callers.c', 'fixture.c',
   include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('gateway_core_members', executable('test_gateway_core_members', 'test_core_members.c', 'fixture.c',
+  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 shapes_protos = []
 foreach name : ['shapes', 'known', 'presence']
   shapes_protos += custom_target(name + '_proto', input: name + '.proto', output: [name + '.pb-c.c', name + '.pb-c.h'],

@@ -352,11 +352,52 @@ static void test_a_node_that_begins_is_asked_at_once(void **state) {
     free(w);
 }
 
+/* Starts and cancels some reads; returns the nodes that were asked. */
+static uint8_t asked_nodes(struct world *w) {
+    uint8_t nodes = 0;
+    for (int i = 0; i < 8; i++) {
+        struct gateway_read read;
+        w->sent_count = 0;
+        begin(w, &read, 0);
+        assert_int_equal(w->sent_count, 1);
+        nodes |= wire_node_bit(w->sent[0].node);
+        gateway_reads_cancel(&w->reads, &read);
+    }
+    w->sent_count = 0;
+    return nodes;
+}
+
+static void test_zones_and_non_voters(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read read;
+    /* Node 4 is a non-voter in another zone, and node 5 is one that joins in ours. */
+    gateway_reads_set_members(&w->reads, &(struct gateway_reads_members){0x37, 0x07, 0x20, true});
+    say(w, 4, 0, 10, WIRE_READ_ORDERED, 0, 0, 0);
+    say(w, 5, 0, 10, WIRE_READ_BEHIND, 0, 0, 0);
+    assert_int_equal(asked_nodes(w), 0x07);
+    pass_time(w, 1000);
+    assert_true(w->sent_count == 1 && w->sent[0].node == 5 && w->sent[0].nonce == 0);
+    say(w, 5, 0, 10, WIRE_READ_ORDERED, 0, 0, 0);
+    assert_int_equal(asked_nodes(w), 0x20);
+
+    gateway_reads_saw(&w->reads, 11);
+    gateway_reads_node_has(&w->reads, LEADER, 11);
+    assert_int_equal(asked_nodes(w), 0x20);
+    begin(w, &read, 0);
+    pass_time(w, 30000); /* node 5 is silent */
+    assert_int_equal(w->sent[1].node, LEADER);
+    gateway_reads_cancel(&w->reads, &read);
+    assert_int_equal(asked_nodes(w), wire_node_bit(LEADER));
+    free(w);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_spread_over_nodes_that_have_it),
         cmocka_unit_test(test_time_never_goes_back),
         cmocka_unit_test(test_refusals),
+        cmocka_unit_test(test_zones_and_non_voters),
         cmocka_unit_test(test_silence),
         cmocka_unit_test(test_long_answers),
         cmocka_unit_test(test_a_node_that_begins_is_asked_at_once),

@@ -3,7 +3,7 @@ foreach name : ['address', 'session', 'session_versions', 'names']
     dependencies: [net_session_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
 channel_world_lib = static_library('channel_world', 'channel_world.c', dependencies: [net_session_dep, cmocka_dep])
-foreach name : ['channel_packets', 'channel_handshakes', 'channel_permissive']
+foreach name : ['channel_packets', 'channel_handshakes', 'channel_permissive', 'session_directory']
   test('net_' + name, executable('test_net_' + name, 'test_' + name + '.c', link_with: channel_world_lib,
     dependencies: [net_session_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
