@@ -33,10 +33,11 @@ struct ctl_options {
     int node_count;
     bool json, handover, follow, raise, replace, all, check, wasm, native, yes, history, markdown;
     bool force, allow_stale, any_zone;
-    bool given_nodes;        /* `nodes` is not the default */
-    uint64_t with, to_node;  /* node indexes; UINT64_MAX: not given */
-    const char *prefer_zone; /* NULL: not given */
-    uint64_t count;          /* of lines or rounds; 0: the command's own */
+    bool given_nodes;                 /* `nodes` is not the default */
+    uint64_t with, to_node;           /* node indexes; UINT64_MAX: not given */
+    const char *from_node, *from_dir; /* restore; NULL: not given */
+    const char *prefer_zone;          /* NULL: not given */
+    uint64_t count;                   /* of lines or rounds; 0: the command's own */
     uint64_t epoch, to_epoch, from, keep, quorum, cluster_id; /* UINT64_MAX: not said */
     uint64_t grace_s, window_s, wait_s;
     uint32_t allow;                                    /* SCHEMA_NEEDS_ bits (schema/plan.h) */

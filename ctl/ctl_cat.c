@@ -14,6 +14,7 @@
 #include "controlplane/restore/restore_state.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_dump.h"
+#include "ctl/ctl_member_plan.h"
 #include "ctl/ctl_rows.h"
 #include "ctl/ctl_terminal.h"
 #include "gateway/transcode/transcode.h"
@@ -56,11 +57,12 @@ static void time_text(uint64_t us, char ret_text[48]) {
 /* ---- epochs ---- */
 
 static const char *control_kind(uint8_t kind) {
-    return kind == WIRE_CONTROL_OPEN    ? "open"
-           : kind == WIRE_CONTROL_SEAL  ? "seal"
-           : kind == WIRE_CONTROL_LEVEL ? "level"
-           : kind == WIRE_CONTROL_ORDER ? "order"
-                                        : "setting";
+    return kind == WIRE_CONTROL_OPEN      ? "open"
+           : kind == WIRE_CONTROL_SEAL    ? "seal"
+           : kind == WIRE_CONTROL_LEVEL   ? "level"
+           : kind == WIRE_CONTROL_ORDER   ? "order"
+           : kind == WIRE_CONTROL_MEMBERS ? "members"
+                                          : "setting";
 }
 
 static const char *control_value(uint8_t kind) {
@@ -99,12 +101,33 @@ static const char *order_name(const void *epoch) {
     return "unknown";
 }
 
+static void print_members(const struct wire_members *record) {
+    char members[CTL_NODES_TEXT_BYTES], voters[CTL_NODES_TEXT_BYTES];
+    printf("  membership generation %" PRIu64 "; members: %s; voters: %s; quorum: %u",
+           record->generation, ctl_nodes_text(record->members, members),
+           ctl_nodes_text(record->voters, voters), record->quorum);
+    if (wire_members_joint(record))
+        printf("; next voters: %s; next quorum: %u", ctl_nodes_text(record->next_voters, voters),
+               record->next_quorum);
+    printf("\n");
+}
+
+static void set_members(json_t *control, const struct wire_members *record) {
+    set_number(control, "generation", record->generation);
+    (void)json_object_update_new(
+        control,
+        json_pack("{s:o, s:o, s:i, s:o, s:i}", "members", ctl_nodes_json(record->members), "voters",
+                  ctl_nodes_json(record->voters), "quorum", record->quorum, "nextVoters",
+                  ctl_nodes_json(record->next_voters), "nextQuorum", record->next_quorum));
+}
+
 static void on_epoch(void *context, const struct wire_record *record) {
     struct cat *cat = context;
     const struct wire_epoch_head *head = (const void *)record->epoch;
     const struct wire_control *controls = wire_epoch_controls(record->epoch);
     const char *setting = setting_name(wire_epoch_of_cluster(record->epoch));
     const char *order = order_name(record->epoch);
+    const struct wire_members *members = wire_epoch_members(record->epoch);
     char when[48], hash[65];
     cat->record = record->seq >= cat->from ? record : NULL;
     if (!cat->record)
@@ -121,6 +144,8 @@ static void on_epoch(void *context, const struct wire_record *record) {
         if (setting)
             printf("  %s is %" PRIu64 " from here on\n", setting,
                    wire_setting_value(controls[0].value));
+        if (members)
+            print_members(members);
         if (order)
             printf("  admin command: %s, %" PRIu64 " bytes\n", order, controls[0].value);
         for (uint32_t i = 0; !wire_epoch_of_cluster(record->epoch) && i < head->control_count; i++)
@@ -140,8 +165,11 @@ static void on_epoch(void *context, const struct wire_record *record) {
             set_number(control, "range", controls[i].range);
         if (setting || order)
             (void)json_object_set_new(control, "name", json_string(setting ? setting : order));
-        set_number(control, control_value(controls[i].kind),
-                   setting ? wire_setting_value(controls[i].value) : controls[i].value);
+        if (members)
+            set_members(control, members);
+        else
+            set_number(control, control_value(controls[i].kind),
+                       setting ? wire_setting_value(controls[i].value) : controls[i].value);
         (void)json_array_append_new(list, control);
     }
     (void)json_object_set_new(epoch, "controls", list);

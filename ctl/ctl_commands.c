@@ -18,13 +18,14 @@
 #define ANY CTL_WORDS_MAX
 
 /* What the commands that change many durable calls have in common. */
-#define TASK_CHANGE                                \
-    ARGUMENTS("[ID... | METHOD]", 0, ANY),         \
-        .flags = {{.name = "--stage"},             \
-                  {.name = "--older"},             \
-                  {"--all", "Select every call."}, \
-                  {.name = "--yes"}},              \
-        .rejects = "--count --key", .sets = CTL_SET_NODES, .run = ctl_task_change
+#define TASK_CHANGE                                                                      \
+    ARGUMENTS("[ID... | METHOD]", 0, ANY),                                               \
+        .flags = {{.name = "--stage"},                                                   \
+                  {.name = "--older"},                                                   \
+                  {"--all", "Select every call."},                                       \
+                  {.name = "--yes"}},                                                    \
+        .rejects = "--count --key", .sets = CTL_SET_NODES, .follows = CTL_FOLLOWS_READY, \
+        .run = ctl_task_change
 #define SELECTION                                                                          \
     " Name the calls by ID, or select them by METHOD (a full method name, a service or a " \
     "package), `--stage`, `--older` or `--all`. A selection needs confirmation."
@@ -147,6 +148,7 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--yes"}, {.name = "--allow"}, {.name = "--quorum"}},
      .sets = CTL_SET_NODES,
      .takes_paths = true,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_app_deploy},
     {.name = "app versions",
      .summary = "List the deployed versions",
@@ -165,6 +167,7 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"app activate shop 3fa9c1"},
      .flags = {{.name = "--yes"}, {.name = "--allow"}, {.name = "--quorum"}},
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_app_activate},
     {.name = "app prune",
      ARGUMENTS("NAME", 1, 1),
@@ -175,6 +178,7 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"app prune shop"},
      .flags = {{.name = "--yes"}},
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_app_prune},
     {.name = "app remove",
      ARGUMENTS("NAME", 1, 1),
@@ -186,6 +190,7 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"app remove shop"},
      .flags = {{.name = "--yes"}},
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_app_remove},
     {.name = "app logs",
      ARGUMENTS("[NAME]", 0, 1),
@@ -346,6 +351,7 @@ const struct ctl_command ctl_commands[] = {
                {.name = "--yes"}},
      .rejects = "--stage --older",
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_task_resolve},
     {.name = "task skip",
      ARGUMENTS("ID", 1, 1),
@@ -357,6 +363,7 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{.name = "--yes"}},
      .rejects = "--count --key --stage --older",
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_task_skip},
 
     {.section = "Monitor a cluster",
@@ -364,7 +371,8 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Show the role, progress and alarms of each node",
      .description = "Shows each node's role, term, log positions and result hash, followed by the "
                     "cluster's level, the security mode, alarms, and durable calls that appear to "
-                    "be stuck. The exit "
+                    "be stuck. If the membership has changed or nodes have zones, it also shows "
+                    "whether each node votes, and its zone. The exit "
                     "status is 1 if a node does not respond or if the nodes' results differ.",
      .examples = {"status --admin 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100", "status --json"},
      .flags = {{.name = "--json"}},
@@ -449,6 +457,7 @@ const struct ctl_command ctl_commands[] = {
                     "the value. VALUE is written as in a configuration file.",
      .examples = {"set state-bytes 4G"},
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_set},
     {.name = "upgrade",
      .summary = "Raise the cluster to the newest level that all nodes support",
@@ -457,6 +466,7 @@ const struct ctl_command ctl_commands[] = {
      .examples = {"upgrade --check", "upgrade"},
      .flags = {{"--check", "Report whether the upgrade is possible, and change nothing."}},
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
      .run = ctl_upgrade},
     {.name = "term-base",
      .summary = "Show the term base, or raise it after restoring etcd",
@@ -466,6 +476,7 @@ const struct ctl_command ctl_commands[] = {
      .flags = {{"--raise",
                 "Raise the base above every term that a node has seen. All nodes must respond."}},
      .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_ALL,
      .run = ctl_term_base},
     {.name = "verify",
      ARGUMENTS("DIR", 1, 1),
@@ -707,21 +718,34 @@ const struct ctl_command ctl_commands[] = {
      .run = ctl_dump_bootstrap},
     {.name = "restore",
      ARGUMENTS("DATA-DIR...", 1, ANY),
-     .summary = "Create a new cluster from dumps",
+     .summary = "Create a new cluster from dumps, or from one node",
      .description =
          "Writes one data directory for each node of a new cluster, which `--cluster` "
-         "names, and reports which epochs are lost. More than one node needs `--etcd-endpoints`.",
-     .examples = {"restore data --store-url dir:/mnt/dumps --to-epoch 1200",
-                  "restore n0 n1 n2 --cluster second --store-url s3://backups/maroon "
-                  "--etcd-endpoints http://10.0.0.9:2379"},
-     .flags = {{"--to-epoch", "Restore exactly this epoch. The default is the newest."},
+         "names, and reports which epochs are lost. More than one node needs `--etcd-endpoints`. "
+         "All new nodes are voters, whatever the old membership was. The state comes from "
+         "`--store-url`, `--from-node` or `--from-dir`. The last two ask for confirmation, because "
+         "they do not stop the old cluster.",
+     .examples =
+         {"restore data --store-url dir:/mnt/dumps --to-epoch 1200",
+          "restore n0 n1 n2 --cluster second --store-url s3://backups/maroon "
+          "--etcd-endpoints http://10.0.0.9:2379",
+          "restore n0 n1 n2 --from-node 10.1.0.1:9100 --etcd-endpoints http://10.1.0.9:2379"},
+     .flags = {{"--from-node",
+                "Take all that the running node at this admin address has executed."},
+               {"--from-dir", "Take all that this data directory of a stopped node holds. The "
+                              "directory is not modified."},
+               {.name = "--yes"},
+               {"--to-epoch", "Restore exactly this epoch from dumps. The default is the newest."},
                {"--quorum", "The quorum of the new cluster. The default is a majority."},
                {"--replace", "Permanently replace a stopped cluster of the same name in etcd."},
-               {"--force", "Continue if the revoked names in the store cannot be read."},
+               {"--force", "Continue if the revoked names cannot be read, or if the journal in "
+                           "`--from-dir` is damaged."},
                {.name = "--cluster-id"},
                {.name = "--json"},
                {.name = "--applications"},
-               {.name = "--segment-bytes"}},
+               {.name = "--segment-bytes"},
+               {.name = "--identity-file"},
+               {.name = "--admin-token-file"}},
      .rejects = "--check --epoch",
      .sets = CTL_SET_STORE | CTL_SET_ETCD,
      .takes_paths = true,

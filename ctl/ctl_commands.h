@@ -31,7 +31,9 @@ struct ctl_command {
     const char *choices; /* arguments for completion, separated by spaces; may be NULL */
     int (*run)(const struct ctl_options *options); /* returns the exit status */
     uint32_t arguments_min, arguments_max;
-    unsigned sets;    /* enum ctl_flag_set, or-ed */
+    unsigned sets; /* enum ctl_flag_set, or-ed */
+    /* Which members to use in addition to --admin (ctl_discovery_follow_members). */
+    enum { CTL_FOLLOWS_NONE, CTL_FOLLOWS_READY, CTL_FOLLOWS_ALL } follows;
     bool takes_paths; /* arguments complete to files and directories */
     bool raw_streams; /* it runs the user's code, which may use stdout and stderr in any way */
 };

@@ -40,7 +40,7 @@ static void print_description(enum shell shell, const char *text) {
 }
 
 static bool takes_file(const struct ctl_flag *flag) {
-    return flag->value && !strcmp(flag->value, "FILE");
+    return flag->value && (!strcmp(flag->value, "FILE") || !strcmp(flag->value, "DIR"));
 }
 
 /* ---- candidates; `context` is the command or family on the line, or "" ---- */

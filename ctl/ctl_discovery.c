@@ -7,7 +7,9 @@
 #include "controlplane/arbiter/arbiter_values.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_http.h"
+#include "ctl/ctl_member_plan.h"
 #include "maroon/error.h"
+#include "proto/wire_members.h"
 
 #define ETCD_VALUE_BYTES 8192
 
@@ -124,6 +126,7 @@ static bool visit(struct ctl_discovery *discovery, struct ctl_candidate *candida
         return false;
     discovery->has_responded = true;
     candidate->node = (int)ctl_number(status, "node");
+    candidate->is_ready = json_is_true(json_object_get(status, "ready"));
     add_reported(discovery, json_object_get(json_object_get(status, "membership"), "members"),
                  "index");
     add_reported(discovery, json_object_get(status, "peers"), "node");
@@ -196,4 +199,46 @@ bool ctl_discovery_is_worth_retrying(const struct ctl_discovery *discovery) {
     if (!discovery->status && ctl_http_was_denied())
         return false;
     return discovery->has_responded || discovery->options->wait_s != UINT64_MAX;
+}
+
+/* ---- following the membership ---- */
+
+/* Visits every node. Returns those that responded; none if the membership has never changed. */
+static uint8_t survey(struct ctl_discovery *discovery) {
+    uint8_t responded = 0;
+    for (int i = 0; i < discovery->candidate_count; i++) {
+        struct ctl_candidate *candidate = &discovery->candidates[i];
+        if (candidate->node >= 0 && wire_nodes_have(responded, (uint32_t)candidate->node))
+            continue;
+        (void)visit(discovery, candidate);
+        if (candidate->failed_ms || candidate->node < 0 || candidate->node >= WIRE_NODES_MAX)
+            continue;
+        if (!ctl_number(json_object_get(discovery->status, "membership"), "generation"))
+            return 0;
+        responded |= wire_node_bit((uint32_t)candidate->node);
+    }
+    return responded;
+}
+
+void ctl_discovery_follow_members(struct ctl_options *options, bool only_ready) {
+    static struct ctl_discovery discovery;
+    static struct ctl_options given;
+    given = *options;
+    given.config = NULL; /* no etcd */
+    ctl_discovery_open(&discovery, &given);
+    const uint8_t responded = survey(&discovery);
+    const uint8_t members = ctl_membership_of_status(discovery.status);
+    ctl_discovery_close(&discovery);
+    if (!responded)
+        return;
+    options->node_count = 0;
+    for (int i = 0; i < discovery.candidate_count && options->node_count < CTL_NODES_MAX; i++) {
+        const struct ctl_candidate *candidate = &discovery.candidates[i];
+        const bool responds = candidate->is_visited && !candidate->failed_ms;
+        const bool is_kept = i < given.node_count
+                                 ? responds || (members & ~responded)
+                                 : responds && (candidate->is_ready || !only_ready);
+        if (is_kept)
+            options->nodes[options->node_count++] = candidate->address;
+    }
 }

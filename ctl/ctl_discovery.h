@@ -18,7 +18,8 @@ struct ctl_candidate {
     char address[CTL_ADDRESS_BYTES];
     int node;           /* -1: unknown */
     uint64_t failed_ms; /* when the last request failed; 0: it succeeded, or there was none */
-    bool is_visited;    /* in the current search */
+    bool is_ready;
+    bool is_visited; /* in the current search */
 };
 
 struct ctl_discovery {
@@ -46,5 +47,11 @@ bool ctl_discovery_find_leader(struct ctl_discovery *discovery);
 /* Whether to search again after a failure. If no node has ever responded, the addresses or the
  * credentials are probably wrong, so only an explicit --wait-s makes a command wait for one. */
 bool ctl_discovery_is_worth_retrying(const struct ctl_discovery *discovery);
+
+/* For commands that act on a whole cluster. If its membership has ever changed, --admin may be outdated,
+ * so this appends the members that it lacks and that respond; with `only_ready`, those that are not
+ * catching up. If all members respond, it also drops the addresses that do not. The new addresses are in
+ * static storage. */
+void ctl_discovery_follow_members(struct ctl_options *options, bool only_ready);
 
 #endif

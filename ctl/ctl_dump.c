@@ -413,5 +413,7 @@ int ctl_dump_bootstrap(const struct ctl_options *options) {
 }
 
 int ctl_dump_restore(const struct ctl_options *options) {
+    if (options->from_node || options->from_dir)
+        return ctl_restore_from_source(options);
     return with_store(options, ctl_restore);
 }

@@ -32,7 +32,9 @@ void ctl_tell(void *show, const struct dump_progress *done);
 int ctl_etcd_read(const struct config *config, const char *name, char *ret_text, size_t room);
 
 int ctl_restore(struct dump_command *command); /* restore DATA-DIR... */
-int ctl_cat(struct dump_command *command);     /* dump cat */
+/* restore --from-node or --from-dir, which needs no store. */
+int ctl_restore_from_source(const struct ctl_options *options);
+int ctl_cat(struct dump_command *command); /* dump cat */
 
 /* Entry points for the command table. They open the store and return the exit status. */
 int ctl_dump_list(const struct ctl_options *options);

@@ -27,6 +27,8 @@ const struct ctl_flag ctl_flags[] = {
     {OWN("--force", force, SWITCH)},
     {OWN("--format", format, TEXT), .value = "FORMAT", .choices = "table csv json jsonl"},
     {OWN("--from", from, DECIMAL), .value = "N"},
+    {OWN("--from-dir", from_dir, TEXT), .value = "DIR"},
+    {OWN("--from-node", from_node, TEXT), .value = "HOST:PORT"},
     {OWN("--grace-s", grace_s, DECIMAL), .value = "SECONDS"},
     {OWN("--handover", handover, SWITCH)},
     {OWN("--history", history, SWITCH)},
@@ -112,7 +114,7 @@ const struct ctl_flag ctl_flags[] = {
      .text = "File with the admin token, if the nodes require one."},
 
     {KEY("--store-url", STORE), .value = "URL",
-     .text = "The object store: `s3://BUCKET/PREFIX` or `dir:/PATH`. Required."},
+     .text = "The object store: `s3://BUCKET/PREFIX` or `dir:/PATH`."},
     {KEY("--dump-key-file", STORE), .value = "FILE", .text = "Key of encrypted dumps."},
     {KEY("--store-endpoint", STORE), .value = "URL", .text = "Address of the S3 service."},
     {KEY("--store-region", STORE), .value = "REGION", .text = "S3 region."},

@@ -31,8 +31,8 @@ enum ctl_flag_set {
 struct ctl_flag {
     const char *name; /* "--count" */
     const char
-        *value;       /* placeholder in the help, where "FILE" completes to files; NULL: a switch */
-    const char *text; /* NULL: each command describes the flag */
+        *value; /* placeholder in the help, "FILE" and "DIR" complete to paths; NULL: a switch */
+    const char *text;    /* NULL: each command describes the flag */
     const char *choices; /* values for completion, separated by spaces; may be NULL */
     size_t field;        /* offset in struct ctl_options */
     enum ctl_flag_kind kind;

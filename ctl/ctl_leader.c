@@ -9,8 +9,7 @@
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_discovery.h"
 #include "ctl/ctl_http.h"
-#include "ctl/ctl_member_plan.h"
-#include "proto/wire_members.h"
+#include "proto/wire.h"
 
 #define WAIT_DEFAULT_S 5
 #define POLL_US 50000
@@ -35,71 +34,90 @@ static bool wait_for_leader(struct ctl_discovery *discovery) {
 
 /* ---- handover ---- */
 
-static bool can_lead(const json_t *status, uint64_t node) {
-    struct ctl_membership now;
-    if (!ctl_membership_read(json_object_get(status, "membership"), &now)) {
-        fprintf(stderr, "maroonctl: the leader's release cannot hand over to a chosen node; leave "
-                        "out --to\n");
-        return false;
-    }
-    if (!wire_nodes_have(now.voters, (uint32_t)node))
-        fprintf(stderr,
-                "maroonctl: node %" PRIu64 " is not a voter, so it cannot lead; see `maroonctl "
-                "member list`\n",
-                node);
-    return wire_nodes_have(now.voters, (uint32_t)node);
+struct handover {
+    struct ctl_discovery *discovery;
+    uint64_t from, term, to; /* to: UINT64_MAX for any node */
+    bool is_accepted;
+    char refusal[CTL_PROBLEM_BYTES]; /* the last one */
+};
+
+/* Returns false if it is no use asking again. */
+static bool request_handover(struct handover *handover) {
+    static const char *const transient[] = {"not_leader", "busy", "silent", "unrecovered"};
+    const char *leader = handover->discovery->address;
+    char path[64] = "/v1/handover", *body = NULL;
+    if (handover->to != UINT64_MAX)
+        snprintf(path, sizeof path, "/v1/handover?to=%" PRIu64, handover->to);
+    const long status = ctl_http(leader, "POST", path, &body);
+    json_t *response = body ? json_loads(body, 0, NULL) : NULL;
+    bool may_succeed = status == 202;
+    for (size_t i = 0; i < sizeof transient / sizeof *transient; i++)
+        may_succeed |= !strcmp(ctl_text(response, "reason"), transient[i]);
+    handover->is_accepted = status == 202;
+    snprintf(handover->refusal, sizeof handover->refusal, "%.207s: %.511s", leader,
+             ctl_message(body));
+    json_decref(response);
+    free(body);
+    return may_succeed;
 }
 
-static bool request_handover(const struct ctl_discovery *discovery) {
-    char path[64] = "/v1/handover", *body = NULL;
-    if (discovery->options->to_node != UINT64_MAX)
-        snprintf(path, sizeof path, "/v1/handover?to=%" PRIu64, discovery->options->to_node);
-    const long status = ctl_http(discovery->address, "POST", path, &body);
-    if (status != 202)
-        fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", discovery->address, status,
-                ctl_line(body));
-    free(body);
-    return status == 202;
+static bool has_moved(const struct handover *handover) {
+    const json_t *leader = handover->discovery->status;
+    const uint64_t node = ctl_number(leader, "node");
+    if (ctl_number(leader, "term") <= handover->term ||
+        (handover->to == UINT64_MAX ? node == handover->from : node != handover->to))
+        return false;
+    printf("leadership moved from node %" PRIu64 " (term %" PRIu64 ") to node %" PRIu64
+           " (term %s)\n",
+           handover->from, handover->term, node, ctl_text(leader, "term"));
+    return true;
+}
+
+static int report_failure(const struct handover *handover) {
+    const bool to_any = handover->to == UINT64_MAX;
+    if (!handover->is_accepted)
+        fprintf(stderr, "maroonctl: %s\n", handover->refusal);
+    else
+        fprintf(stderr,
+                "maroonctl: node %" PRIu64 " was asked to hand over, but %s after %" PRIu64
+                " s; use `maroonctl status` to check that %s node is up to date and that etcd "
+                "responds\n",
+                handover->from, to_any ? "no other node leads" : "the chosen node does not lead",
+                ctl_wait_s(handover->discovery->options, WAIT_DEFAULT_S),
+                to_any ? "another" : "that");
+    return 1;
 }
 
 static int hand_over(struct ctl_discovery *discovery) {
-    const struct ctl_options *options = discovery->options;
-    const uint64_t from = ctl_number(discovery->status, "node"), to = options->to_node;
-    const uint64_t term = ctl_number(discovery->status, "term");
-    char successor[40] = "no other node leads";
-    if (to == from) {
-        printf("node %" PRIu64 " is already the leader\n", to);
+    struct handover handover = {.discovery = discovery,
+                                .from = ctl_number(discovery->status, "node"),
+                                .term = ctl_number(discovery->status, "term"),
+                                .to = discovery->options->to_node};
+    if (handover.to == handover.from) {
+        printf("node %" PRIu64 " is already the leader\n", handover.to);
         return 0;
     }
-    if ((to != UINT64_MAX && !can_lead(discovery->status, to)) || !request_handover(discovery))
+    if (handover.to != UINT64_MAX && !json_object_get(discovery->status, "membership")) {
+        fprintf(stderr, "maroonctl: the leader's release cannot hand over to a chosen node; leave "
+                        "out --to\n");
         return 1;
+    }
+    if (!request_handover(&handover))
+        return report_failure(&handover);
     const uint64_t started_ms = clock_now_ms();
-    for (uint64_t requested_ms = started_ms; has_time_left(options, started_ms);) {
+    for (uint64_t requested_ms = started_ms; has_time_left(discovery->options, started_ms);) {
         (void)usleep(POLL_US);
         if (!ctl_discovery_find_leader(discovery))
             continue;
-        const uint64_t node = ctl_number(discovery->status, "node");
-        if (ctl_number(discovery->status, "term") > term &&
-            (to == UINT64_MAX ? node != from : node == to)) {
-            printf("leadership moved from node %" PRIu64 " (term %" PRIu64 ") to node %" PRIu64
-                   " (term %s)\n",
-                   from, term, node, ctl_text(discovery->status, "term"));
+        if (has_moved(&handover))
             return 0;
-        }
-        if (to != UINT64_MAX && clock_now_ms() - requested_ms >= RETRY_MS) {
-            (void)request_handover(discovery);
-            requested_ms = clock_now_ms();
-        }
+        if (clock_now_ms() - requested_ms < RETRY_MS)
+            continue;
+        requested_ms = clock_now_ms();
+        if (!request_handover(&handover))
+            break;
     }
-    if (to != UINT64_MAX)
-        snprintf(successor, sizeof successor, "node %u does not lead", (unsigned)to);
-    fprintf(stderr,
-            "maroonctl: node %" PRIu64 " was asked to hand over, but %s after %" PRIu64
-            " s; use `maroonctl status` to check that %s node is up to date and that etcd "
-            "responds\n",
-            from, successor, ctl_wait_s(options, WAIT_DEFAULT_S),
-            to == UINT64_MAX ? "another" : "that");
-    return 1;
+    return report_failure(&handover);
 }
 
 /* ---- the preferred zone ---- */

@@ -97,6 +97,43 @@ int ctl_member_list(const struct ctl_options *options) {
     return status;
 }
 
+/* ---- in the tables of other commands ---- */
+
+const char *ctl_member_cell(const json_t *status, const char *name) {
+    const json_t *members = json_object_get(json_object_get(status, "membership"), "members");
+    for (size_t i = 0; i < json_array_size(members); i++)
+        if (ctl_number(json_array_get(members, i), "index") == ctl_number(status, "node"))
+            return text_or_dash(json_array_get(members, i), name);
+    return "-";
+}
+
+int ctl_member_columns(json_t *statuses[CTL_NODES_MAX]) {
+    for (int i = 0; i < CTL_NODES_MAX; i++)
+        if (ctl_number(json_object_get(statuses[i], "membership"), "generation") ||
+            strcmp(ctl_member_cell(statuses[i], "zone"), "-") != 0)
+            return 2;
+    return 0;
+}
+
+void ctl_member_print_missing(json_t *statuses[CTL_NODES_MAX]) {
+    char names[CTL_NODES_TEXT_BYTES];
+    uint64_t newest = 0;
+    uint8_t members = 0, shown = 0;
+    for (int i = 0; i < CTL_NODES_MAX; i++) {
+        const uint64_t generation =
+            ctl_number(json_object_get(statuses[i], "membership"), "generation");
+        if (statuses[i] && ctl_number(statuses[i], "node") < WIRE_NODES_MAX)
+            shown |= wire_node_bit((uint32_t)ctl_number(statuses[i], "node"));
+        if (generation > newest) {
+            newest = generation;
+            members = ctl_membership_of_status(statuses[i]);
+        }
+    }
+    if (members & ~shown)
+        printf("members not shown: %s; see `maroonctl member list`\n",
+               ctl_nodes_text(members & (uint8_t)~shown, names));
+}
+
 /* ---- changes ---- */
 
 enum outcome { PENDING, SUCCEEDED, FAILED };
@@ -128,14 +165,6 @@ static void announce(struct change *change) {
     (void)fflush(stdout);
 }
 
-static json_t *index_array(uint8_t nodes) {
-    json_t *array = json_array();
-    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
-        if (wire_nodes_have(nodes, i))
-            (void)json_array_append_new(array, json_integer(i));
-    return array;
-}
-
 static bool is_transient(const struct change *change, const char *reason) {
     static const char *const reasons[] = {"not_leader",  "busy", "conflict", "is_leader",
                                           "unrecovered", "lags", "silent"};
@@ -153,7 +182,7 @@ static enum outcome request_step(struct change *change) {
     snprintf(generation, sizeof generation, "%" PRIu64, change->now.generation);
     json_t *request =
         ctl_must(json_pack("{s:s, s:o, s:o, s:i, s:b}", "generation", generation, "members",
-                           index_array(step->members), "voters", index_array(step->voters),
+                           ctl_nodes_json(step->members), "voters", ctl_nodes_json(step->voters),
                            "quorum", step->quorum, "force", change->options->force));
     const long status = ctl_http_post_json(leader, "/v1/members", request, &body);
     json_t *response = body ? json_loads(body, 0, NULL) : NULL;

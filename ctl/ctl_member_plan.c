@@ -55,6 +55,14 @@ const char *ctl_nodes_text(uint8_t nodes, char ret_text[CTL_NODES_TEXT_BYTES]) {
     return ret_text;
 }
 
+json_t *ctl_nodes_json(uint8_t nodes) {
+    json_t *array = json_array();
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (wire_nodes_have(nodes, i))
+            (void)json_array_append_new(array, json_integer(i));
+    return array;
+}
+
 __attribute__((format(printf, 2, 3))) static bool reject(struct ctl_member_step *step,
                                                          const char *format, ...) {
     va_list arguments;

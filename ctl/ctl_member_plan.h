@@ -57,4 +57,7 @@ struct ctl_member_step ctl_member_plan(const struct ctl_member_goal *goal,
 /* "node 3", or "nodes 3, 4". Returns ret_text. */
 const char *ctl_nodes_text(uint8_t nodes, char ret_text[CTL_NODES_TEXT_BYTES]);
 
+/* A new array of the indexes. */
+json_t *ctl_nodes_json(uint8_t nodes);
+
 #endif

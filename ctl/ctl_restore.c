@@ -11,8 +11,10 @@
 #include "controlplane/restore/restore_revocations.h"
 #include "controlplane/revocation/revocation_store.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_commands.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_progress.h"
+#include "ctl/ctl_restore_source.h"
 #include "maroon/error.h"
 
 struct restoring {
@@ -20,6 +22,7 @@ struct restoring {
     struct control_config config; /* of the new cluster */
     struct restore_look look;
     struct restore_state state;
+    const struct ctl_restore_source *source; /* NULL: the state comes from the store */
     struct restore_plan plan;
     struct dump_show show;
     struct revocations *revoked;
@@ -35,6 +38,10 @@ static void configure(struct restoring *r) {
     config->quorum = r->c->options->quorum == UINT64_MAX ? (uint8_t)(config->node_count / 2 + 1)
                                                          : (uint8_t)r->c->options->quorum;
     config->durable = true;
+}
+
+static void complete_config(struct restoring *r) {
+    struct control_config *config = &r->config;
     const struct snapshot_sizes *sizes = &r->state.any->head.sizes;
     config->limits =
         (struct control_limits){.results_kept = sizes->results_kept,
@@ -54,7 +61,7 @@ static int say(struct restoring *r, int error, const char *what) {
 }
 
 /* All that can be refused is, before anything is written. */
-static int check(struct restoring *r) {
+static int check(struct restoring *r, const char *old_cluster) {
     const struct control_config *config = &r->config;
     struct dump_command *c = r->c;
     if (config->node_count > RESTORE_NODES_MAX)
@@ -69,7 +76,7 @@ static int check(struct restoring *r) {
         if (error)
             return error;
     }
-    int error = restore_cluster_look(config, r->state.any->cluster, &r->look, c->text);
+    int error = restore_cluster_look(config, old_cluster, &r->look, c->text);
     if (error)
         return error;
     if (r->look.led)
@@ -200,18 +207,12 @@ static int reach(struct restoring *r, uint64_t *to, char file[600]) {
     }
 }
 
-static int make(struct restoring *r) {
+static int create_cluster(struct restoring *r) {
     struct dump_command *c = r->c;
     const struct config *config = c->options->config;
-    char file[600];
-    uint64_t to = c->options->to_epoch == RESTORE_NEWEST ? r->end : c->options->to_epoch;
-    int error = reach(r, &to, file);
-    if (error)
-        return error;
-    if (c->options->to_epoch == RESTORE_NEWEST)
-        r->end = to; /* what lies above was in the store, and is lost */
+    complete_config(r);
     restore_cluster_plan(&r->config, &r->look, &r->state, newest_term(&r->state), &r->plan);
-    error = runtime_found(r->state.runtime, r->plan.configuration_id, &r->plan.genesis_hash);
+    int error = runtime_found(r->state.runtime, r->plan.configuration_id, &r->plan.genesis_hash);
     if (error)
         return say(r, error, "cannot create a new cluster from this state");
     uint64_t segment_bytes = config->segment_bytes ? config->segment_bytes : UINT64_C(64) << 20;
@@ -232,6 +233,19 @@ static int make(struct restoring *r) {
         if (!error)
             error = restore_cluster_directory_done(r->dirs[i], c->text);
     }
+    return error;
+}
+
+static int make(struct restoring *r) {
+    struct dump_command *c = r->c;
+    char file[600];
+    uint64_t to = c->options->to_epoch == RESTORE_NEWEST ? r->end : c->options->to_epoch;
+    int error = reach(r, &to, file);
+    if (error)
+        return error;
+    if (c->options->to_epoch == RESTORE_NEWEST)
+        r->end = to; /* what lies above was in the store, and is lost */
+    error = create_cluster(r);
     if (!error)
         (void)unlink(file);
     return error;
@@ -276,10 +290,12 @@ static void print(const struct restoring *r) {
         return;
     }
     printf("epoch %" PRIu64 ", term %" PRIu64 ", state hash %s\n", s->seq, s->term, state_hash);
-    printf("from cluster %s, id %" PRIx64 ": %s of epoch %" PRIu64 ", and %" PRIu64
-           " epochs executed after it\n",
-           s->any->cluster, s->any->cluster_id, s->base ? "the dump" : "the beginning",
-           s->base ? s->base->head.seq : 0, r->epochs);
+    printf("from cluster %s, id %" PRIx64 ": ", s->any->cluster, s->any->cluster_id);
+    if (r->source)
+        printf("the state of %s\n", r->source->name);
+    else
+        printf("%s of epoch %" PRIu64 ", and %" PRIu64 " epochs executed after it\n",
+               s->base ? "the dump" : "the beginning", s->base ? s->base->head.seq : 0, r->epochs);
     printf("new cluster %s, id %" PRIx64 ", %u nodes, quorum %u, terms above %" PRIu64 "\n",
            r->config.cluster, r->plan.genesis.cluster_id, r->config.node_count, r->config.quorum,
            r->plan.term_base);
@@ -297,8 +313,9 @@ static void print(const struct restoring *r) {
                r->end, s->any->cluster);
     else if (r->look.latest_seq > r->end)
         printf("lost: epochs %" PRIu64 " to %" PRIu64
-               ", and possibly later ones, were committed but are in no dump\n",
-               r->end + 1, r->look.latest_seq);
+               ", and possibly later ones, were committed but %s\n",
+               r->end + 1, r->look.latest_seq,
+               r->source ? "did not reach that node" : "are in no dump");
     else
         printf("lost: nothing that was published (epoch %" PRIu64 " was the last)\n",
                r->look.latest_seq);
@@ -320,7 +337,7 @@ int ctl_restore(struct dump_command *c) {
                 r.state.history.damaged, r.state.history.damage);
     if (!error) {
         configure(&r);
-        error = check(&r);
+        error = check(&r, r.state.any->cluster);
     }
     if (!error)
         error = read_revoked(&r);
@@ -331,4 +348,70 @@ int ctl_restore(struct dump_command *c) {
     revocations_destroy(r.revoked);
     restore_state_close(&r.state);
     return error ? ctl_dump_failed(c, "restore", error) : 0;
+}
+
+static int make_from_source(struct restoring *r, struct ctl_restore_source *source) {
+    static struct restore_hooks hooks;
+    char scratch[600];
+    const struct restore_directory *directory = &source->directory;
+    hooks = (struct restore_hooks){.executed = count_epoch, .context = r};
+    if (directory->last_seq > directory->origin.head.seq)
+        r->epochs_total = directory->last_seq - directory->origin.head.seq;
+    size_t length = strlen(r->dirs[0]);
+    while (length > 1 && r->dirs[0][length - 1] == '/') /* the directory must stay empty */
+        length--;
+    snprintf(scratch, sizeof scratch, "%.*s.download", length < 500 ? (int)length : 500,
+             r->dirs[0]);
+    int error = ctl_restore_source_load(source, &r->state, scratch, &hooks, r->c->text);
+    if (error)
+        return error;
+    r->end = r->state.seq;
+    if (directory->last_seq > r->end)
+        fprintf(stderr,
+                "maroonctl: warning: epochs %" PRIu64 " to %" PRIu64
+                " of the journal are incomplete, and are left out\n",
+                r->end + 1, directory->last_seq);
+    return create_cluster(r);
+}
+
+/* Returns NULL, or what is wrong with the command line. */
+static const char *check_source_flags(const struct ctl_options *options) {
+    static struct config scratch;
+    if ((options->from_node && options->from_dir) ||
+        config_source_of(options->config, "store-url") == CONFIG_SOURCE_FLAG)
+        return "give only one of --from-node, --from-dir and --store-url";
+    if (options->to_epoch != UINT64_MAX || options->cluster_id != UINT64_MAX)
+        return "--to-epoch and --cluster-id apply only to a restore from dumps";
+    if (options->from_node && (strchr(options->from_node, ',') ||
+                               !config_text_take(&scratch, "admin", options->from_node)))
+        return "--from-node takes one admin address of the form HOST:PORT";
+    return NULL;
+}
+
+int ctl_restore_from_source(const struct ctl_options *options) {
+    static struct dump_command c;
+    static struct restoring r;
+    static struct ctl_restore_source source;
+    const char *problem = check_source_flags(options), *old = source.directory.origin.cluster;
+    if (problem)
+        return ctl_command_misused(options->command, problem);
+    c.options = options;
+    r.c = &c;
+    r.dirs = options->words + 1;
+    r.source = &source;
+    r.revoked = ctl_must(revocations_create());
+    configure(&r);
+    int error = ctl_restore_source_open(options, &source, r.revoked, c.text);
+    if (!error)
+        error = check(&r, old);
+    if (!error)
+        error = restore_revocations_read(&r.config, old, r.revoked, c.text);
+    const bool is_confirmed = !error && ctl_restore_source_confirm(&source);
+    if (is_confirmed)
+        error = make_from_source(&r, &source);
+    if (is_confirmed && !error)
+        print(&r);
+    revocations_destroy(r.revoked);
+    restore_state_close(&r.state);
+    return error ? ctl_dump_failed(&c, "restore", error) : !is_confirmed;
 }

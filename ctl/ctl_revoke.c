@@ -21,8 +21,9 @@
 struct node {
     char address[208];
     char problem[256]; /* why it did not answer the last time; "" if it did */
-    bool reachable;    /* it answered before the revocation */
-    bool denied;       /* it refused our identity the last time */
+    bool is_member;
+    bool reachable; /* it answered before the revocation */
+    bool denied;    /* it refused our identity the last time */
     bool revoked;
 };
 
@@ -30,7 +31,7 @@ struct revoking {
     const struct ctl_options *options;
     const char *name;
     struct node nodes[WIRE_NODES_MAX]; /* by index */
-    size_t node_count;
+    size_t node_count;                 /* above the highest index of a member */
     char cluster_id[24];
     char used_by[128];
     bool in_use; /* by anyone, even if the name is already revoked */
@@ -67,7 +68,8 @@ static void record(struct revoking *revoking, const char *address, const json_t 
     const json_t *admins = json_object_get(answer, "admins");
     const char *user = json_string_value(json_object_get(answer, "usedBy"));
     struct node *node = &revoking->nodes[ctl_number(answer, "node")];
-    *node = (struct node){.reachable = true,
+    *node = (struct node){.is_member = true,
+                          .reachable = true,
                           .revoked = json_is_true(json_object_get(answer, "revoked"))};
     snprintf(node->address, sizeof node->address, "%s", address);
     snprintf(revoking->cluster_id, sizeof revoking->cluster_id, "%s",
@@ -83,6 +85,7 @@ static void record(struct revoking *revoking, const char *address, const json_t 
     for (size_t i = 0; i < json_array_size(admins) && i < WIRE_NODES_MAX; i++) {
         const char *admin = json_string_value(json_array_get(admins, i));
         struct node *other = &revoking->nodes[i];
+        other->is_member |= admin != NULL;
         if (admin && !other->address[0]) {
             snprintf(other->address, sizeof other->address, "%s", admin);
             text_clean_string(other->address);
@@ -106,7 +109,7 @@ static bool survey(struct revoking *revoking) {
     }
     for (size_t i = 0; i < revoking->node_count; i++) {
         struct node probe = revoking->nodes[i];
-        if (probe.reachable)
+        if (probe.reachable || !probe.is_member)
             continue;
         json_t *answer = probe.address[0] ? ask(revoking, &probe) : NULL;
         if (answer && ctl_number(answer, "node") == i)
@@ -166,10 +169,13 @@ static bool poll_nodes(struct revoking *revoking) {
 
 /* Returns the exit status. */
 static int report(const struct revoking *revoking) {
-    size_t confirmed = 0;
+    size_t confirmed = 0, members = 0;
     bool lagging = false;
     for (size_t i = 0; i < revoking->node_count; i++) {
         const struct node *node = &revoking->nodes[i];
+        if (!node->is_member)
+            continue;
+        members++;
         confirmed += node->revoked;
         lagging |= !node->revoked && !node->problem[0];
         if (!node->revoked)
@@ -179,14 +185,14 @@ static int report(const struct revoking *revoking) {
                                      : "it still accepts the name; check that it reaches etcd");
     }
     printf("revoked \"%s\"; %zu of %zu nodes have confirmed it\n", revoking->name, confirmed,
-           revoking->node_count);
+           members);
     if (!revoking->in_use)
         printf("Check the spelling: no node or connected gateway has this name, and maroon cannot "
                "know whether it was ever issued.\n");
     printf("The name can never be used again: delete %s.pem from the certificate directory, and "
            "issue its replacement under another name.\n",
            revoking->name);
-    if (confirmed < revoking->node_count)
+    if (confirmed < members)
         printf("A node that is down reads the revoked names before it accepts a connection.\n");
     if (revoking->used_by_node)
         printf("WARNING: this is a node's name. Admin clients do not check revocation, so whoever "

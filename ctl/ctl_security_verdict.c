@@ -5,6 +5,7 @@
 
 #include "common/text.h"
 #include "ctl/ctl_http.h"
+#include "ctl/ctl_member_plan.h"
 #include "ctl/ctl_security.h"
 #include "security/identity.h"
 
@@ -97,7 +98,7 @@ const char *ctl_security_cause(const char *address) {
 }
 
 static void find_unknown(struct verdict *verdict, const struct ctl_options *options) {
-    uint64_t node_count = 0, seen = 0;
+    uint64_t members = 0, seen = 0;
     for (int i = 0; i < options->node_count; i++) {
         const json_t *page = verdict->pages[i];
         if (page == NULL) {
@@ -109,8 +110,7 @@ static void find_unknown(struct verdict *verdict, const struct ctl_options *opti
         }
         verdict->answered++;
         seen |= UINT64_C(1) << ctl_number(page, "node") % CTL_NODES_MAX;
-        if (ctl_number(page, "nodeCount") > node_count)
-            node_count = ctl_number(page, "nodeCount");
+        members |= ctl_membership_of_status(page);
         if (!is(page, "mode", "off") && !is_true(page, "reporting"))
             list(verdict->unknown, options->nodes[i],
                  "node %s has no recent report of its peers: it is starting or stalled",
@@ -118,10 +118,10 @@ static void find_unknown(struct verdict *verdict, const struct ctl_options *opti
     }
     if (verdict->answered < options->node_count)
         return; /* the missing nodes may be those */
-    for (uint32_t node = 0; node < node_count && node < CTL_NODES_MAX; node++) {
+    for (uint32_t node = 0; node < CTL_NODES_MAX; node++) {
         char subject[16];
         snprintf(subject, sizeof subject, "node %" PRIu32, node);
-        if ((seen >> node & 1) == 0)
+        if ((members & ~seen) >> node & 1)
             list(verdict->unknown, subject, "%s was not asked: list all nodes in --admin", subject);
     }
 }

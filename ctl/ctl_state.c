@@ -38,9 +38,8 @@ struct node_state {
     char error[DUMP_TEXT_BYTES];
 };
 
-/* Without `newer_than`, the node may send a snapshot that is some seconds old. Returns the HTTP status,
- * or 0 if there was no response. */
-static long download(const char *node, const char *file) {
+/* Without `newer_than`, the node may send a snapshot that is some seconds old. */
+long ctl_state_download(const char *node, const char *file) {
     char path[64], *body = NULL;
     long status = ctl_http(node, "GET", "/v1/status", &body);
     json_t *said = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
@@ -58,7 +57,7 @@ static bool download_from_any(const struct ctl_options *options, const char *fil
     long status = 0;
     int tried = 0;
     while (status == 0 && tried < options->node_count)
-        status = download(options->nodes[tried++], file);
+        status = ctl_state_download(options->nodes[tried++], file);
     if (status == 200)
         return true;
     const char *reason =

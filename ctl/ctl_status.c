@@ -5,6 +5,7 @@
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_leader.h"
+#include "ctl/ctl_member.h"
 #include "ctl/ctl_security.h"
 #include "ctl/ctl_task.h"
 
@@ -95,23 +96,26 @@ int ctl_status(const struct ctl_options *options) {
         return failed || answered < options->node_count;
     }
     struct ctl_table table = {0};
-    ctl_table_row(&table, 10, "NODE", "ADMIN", "ROLE", "READY", "TERM", "LEADER", "COMMIT", "EXEC",
-                  "RANGES", "RESULT HASH");
+    const int columns = 10 + ctl_member_columns(statuses);
+    ctl_table_row(&table, columns, "NODE", "ADMIN", "ROLE", "READY", "TERM", "LEADER", "COMMIT",
+                  "EXEC", "RANGES", "RESULT HASH", "MEMBER", "ZONE");
     for (int i = 0; i < options->node_count; i++) {
         char hash[20];
         if (!statuses[i]) {
-            ctl_table_row(&table, 10, "?", options->nodes[i], "no answer", "", "", "", "", "", "",
-                          "");
+            ctl_table_row(&table, columns, "?", options->nodes[i], "no answer", "", "", "", "", "",
+                          "", "", "", "");
             continue;
         }
         snprintf(hash, sizeof hash, "%.16s", ctl_text(statuses[i], "resultHash"));
-        ctl_table_row(&table, 10, ctl_text(statuses[i], "node"), options->nodes[i],
+        ctl_table_row(&table, columns, ctl_text(statuses[i], "node"), options->nodes[i],
                       ctl_text(statuses[i], "role"), ctl_text(statuses[i], "ready"),
                       ctl_text(statuses[i], "term"), ctl_text(statuses[i], "leader"),
                       ctl_text(statuses[i], "commitSeq"), ctl_text(statuses[i], "execSeq"),
-                      ctl_text(statuses[i], "rangeCount"), hash);
+                      ctl_text(statuses[i], "rangeCount"), hash,
+                      ctl_member_cell(statuses[i], "role"), ctl_member_cell(statuses[i], "zone"));
     }
     ctl_table_print(&table, stdout);
+    ctl_member_print_missing(statuses);
     ctl_level_print(statuses);
     ctl_security_mode_print(statuses);
     for (int i = 0; i < options->node_count; i++) {
@@ -168,7 +172,8 @@ static void leader_table(const struct ctl_options *options, json_t *statuses[CTL
         const json_t *status = statuses[i];
         if (!status)
             continue;
-        bool follows = strcmp(ctl_text(status, "role"), "follower") == 0;
+        bool follows = strcmp(ctl_text(status, "role"), "follower") == 0 &&
+                       strcmp(ctl_member_cell(status, "role"), "non-voter") != 0;
         if (follows &&
             (!next || ctl_number(status, "takeoverDelayUs") < ctl_number(next, "takeoverDelayUs")))
             next = status;
@@ -186,6 +191,10 @@ static void leader_table(const struct ctl_options *options, json_t *statuses[CTL
         printf("leader: node %s, term %s\n", ctl_text(leader, "node"), ctl_text(leader, "term"));
     else
         printf("leader: none of these nodes\n");
+    const char *zone =
+        ctl_text(json_object_get(leader ? leader : next, "membership"), "preferredZone");
+    if (*zone)
+        printf("preferred zone: %s\n", zone);
     if (next)
         printf("next to try: node %s, after %s us without a leader\n", ctl_text(next, "node"),
                ctl_text(next, "takeoverDelayUs"));

@@ -6,6 +6,7 @@
 
 #include "common/clock.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_member.h"
 #include "ctl/ctl_terminal.h"
 
 static double seconds_now(void) {
@@ -34,13 +35,14 @@ static void print_json(const struct ctl_options *options, json_t *statuses[CTL_N
 static void print_table(const struct ctl_options *options, json_t *before[CTL_NODES_MAX],
                         json_t *after[CTL_NODES_MAX], double seconds) {
     struct ctl_table table = {0};
-    ctl_table_row(&table, 10, "NODE", "ROLE", "TERM", "COMMIT", "BEHIND", "EPOCHS/S", "TX/S",
-                  "PUBLISHED", "RANGES", "ALARMS");
+    const int columns = 10 + ctl_member_columns(after);
+    ctl_table_row(&table, columns, "NODE", "ROLE", "TERM", "COMMIT", "BEHIND", "EPOCHS/S", "TX/S",
+                  "PUBLISHED", "RANGES", "ALARMS", "MEMBER", "ZONE");
     for (int i = 0; i < options->node_count; i++) {
         char epochs[24], transactions[24], behind[24], alarms[24];
         if (!after[i]) {
-            ctl_table_row(&table, 10, "?", "no answer", "", "", "", "", "", "", "",
-                          options->nodes[i]);
+            ctl_table_row(&table, columns, "?", "no answer", "", "", "", "", "", "", "",
+                          options->nodes[i], "", "");
             continue;
         }
         rate_text(epochs, sizeof epochs, before[i], after[i], "epochsCommitted", seconds);
@@ -50,14 +52,16 @@ static void print_table(const struct ctl_options *options, json_t *before[CTL_NO
                  ctl_number(after[i], "commitSeq") - ctl_number(after[i], "execSeq"));
         snprintf(alarms, sizeof alarms, "%zu",
                  json_array_size(json_object_get(after[i], "alarms")));
-        ctl_table_row(&table, 10, ctl_text(after[i], "node"), ctl_text(after[i], "role"),
+        ctl_table_row(&table, columns, ctl_text(after[i], "node"), ctl_text(after[i], "role"),
                       ctl_text(after[i], "term"), ctl_text(after[i], "commitSeq"), behind, epochs,
                       transactions, ctl_text(after[i], "publishedSeq"),
-                      ctl_text(after[i], "rangeCount"), alarms);
+                      ctl_text(after[i], "rangeCount"), alarms, ctl_member_cell(after[i], "role"),
+                      ctl_member_cell(after[i], "zone"));
     }
     if (isatty(STDOUT_FILENO))
         ctl_terminal_control(stdout, "\033[H\033[2J");
     ctl_table_print(&table, stdout);
+    ctl_member_print_missing(after);
     for (int i = 0; i < options->node_count; i++)
         ctl_alarms_print(after[i]);
     fflush(stdout);

@@ -8,6 +8,7 @@
 #include "common/thread_stacks.h"
 #include "controlplane/admin/admin_access.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_discovery.h"
 #include "ctl/ctl_help.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_terminal.h"
@@ -71,6 +72,8 @@ int main(int argc, char **argv) {
         ctl_progress_enable(true);
     }
     curl_global_init(CURL_GLOBAL_DEFAULT);
+    if (options.command->follows != CTL_FOLLOWS_NONE)
+        ctl_discovery_follow_members(&options, options.command->follows == CTL_FOLLOWS_READY);
     int status = options.command->run(&options);
     ctl_progress_end();
     ctl_http_close();

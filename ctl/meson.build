@@ -12,7 +12,7 @@ ctl_sources += files('ctl_key.c', 'ctl_revoke.c')
 ctl_sources += files('ctl_tls.c')
 ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('app_remove.c')
-ctl_sources += files('ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c')
+ctl_sources += files('ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')
 ctl_import_file_sources = files('import_cell.c', 'import_csv.c', 'import_file.c', 'import_header.c', 'import_number.c', 'import_rows.c',
   'import_rules.c', 'import_time.c')

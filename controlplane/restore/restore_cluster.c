@@ -338,21 +338,23 @@ static void on_written(void *context, const struct etcd_answer *answer) {
 /* Everything of the cluster that was there goes; what is new comes; if nobody leads it. */
 static void write_keys(struct etcd_talk *asked, const struct control_config *config,
                        const struct restore_look *look, const char *const texts[3]) {
-    static const char *const gone[] = {"nodes/",   "ranges/", "range-leases/",
-                                       "history/", "dump/",   "latest"};
+    static const char *const gone[] = {"nodes/", "ranges/", "range-leases/", "history/",
+                                       "dump/",  "latest",  "members",       "leader-zone"};
+    enum { MADE = 3, GONE = sizeof gone / sizeof *gone };
     static const char *const made[] = {"genesis", "config", "term_base"};
-    char keys[9][ETCD_KEY_MAX + 1], ends[6][ETCD_KEY_MAX + 1], leader[ETCD_KEY_MAX + 1];
-    struct etcd_operation operations[9];
-    for (int i = 0; i < 3; i++) {
+    char keys[MADE + GONE][ETCD_KEY_MAX + 1], ends[GONE][ETCD_KEY_MAX + 1],
+        leader[ETCD_KEY_MAX + 1];
+    struct etcd_operation operations[MADE + GONE];
+    for (int i = 0; i < MADE; i++) {
         snprintf(keys[i], sizeof keys[i], "/maroon/%.63s/%s", config->cluster, made[i]);
         operations[i] =
             (struct etcd_operation){.kind = ETCD_OP_PUT, .key = keys[i], .value = texts[i]};
     }
-    for (int i = 0; i < 6; i++) {
-        snprintf(keys[3 + i], sizeof keys[0], "/maroon/%.63s/%s", config->cluster, gone[i]);
-        etcd_prefix_end(keys[3 + i], ends[i]);
-        operations[3 + i] = (struct etcd_operation){
-            .kind = ETCD_OP_DELETE, .key = keys[3 + i], .range_end = ends[i]};
+    for (int i = 0; i < GONE; i++) {
+        snprintf(keys[MADE + i], sizeof keys[0], "/maroon/%.63s/%s", config->cluster, gone[i]);
+        etcd_prefix_end(keys[MADE + i], ends[i]);
+        operations[MADE + i] = (struct etcd_operation){
+            .kind = ETCD_OP_DELETE, .key = keys[MADE + i], .range_end = ends[i]};
     }
     snprintf(leader, sizeof leader, "/maroon/%.63s/leader", config->cluster);
     const struct etcd_compare compares[] = {
@@ -360,8 +362,10 @@ static void write_keys(struct etcd_talk *asked, const struct control_config *con
         {ETCD_MOD, keys[2], look->term_base_revision},
         {ETCD_CREATE, leader, 0},
     };
-    const struct etcd_txn txn = {
-        .compares = compares, .compare_count = 3, .success = operations, .success_count = 9};
+    const struct etcd_txn txn = {.compares = compares,
+                                 .compare_count = 3,
+                                 .success = operations,
+                                 .success_count = MADE + GONE};
     talk(asked, &txn, on_written);
 }
 

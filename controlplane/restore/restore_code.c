@@ -81,7 +81,7 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
         return error;
     }
     struct wire_hash identity = runtime_identity(*ret_runtime);
-    if (!memcmp(&identity, &head->identity, sizeof identity))
+    if (!head->head_bytes || !memcmp(&identity, &head->identity, sizeof identity))
         return 0;
     snprintf(text, DUMP_TEXT_BYTES,
              "the state is of other applications than this program has, or of other versions: give "

@@ -20,7 +20,8 @@ void restore_code_close(struct restore_code *code); /* also all zeros */
 
 /* An empty one that can take the state of this snapshot, with the applications of this program. Returns 0 or, with
  * a sentence in `text` (DUMP_TEXT_BYTES), MRN_ERR_NO_MEMORY or, where it is of others, MRN_ERR_UNSUPPORTED. It is the
- * caller's in any case, and may be NULL. */
+ * caller's in any case, and may be NULL. A head with head_bytes 0 describes an empty state, which fits any
+ * applications. */
 struct snapshot_head;
 int restore_code_runtime(struct restore_code *code, const struct snapshot_head *head,
                          struct runtime **ret_runtime, char *text);

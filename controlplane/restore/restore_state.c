@@ -76,7 +76,7 @@ static void name_applications(const struct dump_manifest *m, char *text, size_t 
 
 static int open_runtime(struct restore_state *state, char *text) {
     int error = restore_code_runtime(&state->code, &state->any->head, &state->runtime, text);
-    if (error == MRN_ERR_UNSUPPORTED && state->runtime) {
+    if (error == MRN_ERR_UNSUPPORTED && state->runtime && state->any->application_count) {
         size_t length = strlen(text);
         length += (size_t)snprintf(text + length, DUMP_TEXT_BYTES - length, ". It has ");
         name_applications(state->any, text + length, DUMP_TEXT_BYTES - length);
@@ -84,25 +84,29 @@ static int open_runtime(struct restore_state *state, char *text) {
     return error;
 }
 
-static int load_base(struct restore_state *state, const char *file, char *text) {
+static int load_snapshot(struct restore_state *state, const char *file, char *text) {
     struct runtime_snapshot_info info;
-    int error = dump_read(state->history.store, state->history.key, state->base->path, file,
-                          state->hooks->progress, state->hooks->context, NULL, text);
-    if (error)
-        return error;
     int fd = open(file, O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         snprintf(text, DUMP_TEXT_BYTES, "cannot open %.250s: %s", file, strerror(errno));
         return MRN_ERR_IO;
     }
-    error = runtime_restore_file(state->runtime, fd, &info);
+    int error = runtime_restore_file(state->runtime, fd, &info);
     close(fd);
-    if (error)
-        return wrong(text, error, "the runtime does not take the dump's state");
+    if (error) {
+        snprintf(text, DUMP_TEXT_BYTES, "cannot load the snapshot %.250s", file);
+        return error;
+    }
     state->seq = info.seq;
     state->term = info.term;
     state->epoch_hash = info.epoch_hash;
     return 0;
+}
+
+static int load_base(struct restore_state *state, const char *file, char *text) {
+    int error = dump_read(state->history.store, state->history.key, state->base->path, file,
+                          state->hooks->progress, state->hooks->context, NULL, text);
+    return error ? error : load_snapshot(state, file, text);
 }
 
 /* ---- the epochs ---- */
@@ -124,9 +128,7 @@ static int compare_state(struct restore_state *state, const struct wire_hash *ex
     return MRN_ERR_MISMATCH;
 }
 
-static int execute(void *context, const struct wire_record *record,
-                   const struct wire_hash *state_hash) {
-    struct restore_state *state = context;
+int restore_state_execute(struct restore_state *state, const struct wire_record *record) {
     const struct wire_epoch_head *head = (const void *)record->epoch;
     struct runtime_epoch epoch = runtime_epoch_of(record->epoch, record->hash);
     const uint8_t *at = record->bodies;
@@ -161,26 +163,67 @@ static int execute(void *context, const struct wire_record *record,
     state->epoch_hash = record->hash;
     if (state->hooks->executed)
         state->hooks->executed(state->hooks->context, record->seq);
-    return state_hash ? compare_state(state, state_hash) : 0;
+    return 0;
 }
 
-int restore_state_run(struct restore_state *state, uint64_t to, const char *file,
-                      const struct restore_hooks *hooks, char *text) {
-    uint64_t reached;
+static int execute(void *context, const struct wire_record *record,
+                   const struct wire_hash *state_hash) {
+    int error = restore_state_execute(context, record);
+    return error || !state_hash ? error : compare_state(context, state_hash);
+}
+
+static int start(struct restore_state *state, const char *file, const struct restore_hooks *hooks,
+                 char *text) {
     state->hooks = hooks;
     state->text = text;
     state->bodies = calloc(WIRE_EPOCH_BODIES_MAX, sizeof *state->bodies);
     if (!state->bodies)
         return wrong(text, MRN_ERR_NO_MEMORY, "no memory");
     restore_code_open(&state->code, file);
-    int error = open_runtime(state, text);
+    state->epoch_hash = state->any->head.origin;
+    return open_runtime(state, text);
+}
+
+int restore_state_run(struct restore_state *state, uint64_t to, const char *file,
+                      const struct restore_hooks *hooks, char *text) {
+    uint64_t reached;
+    int error = start(state, file, hooks, text);
     if (error)
         return error;
-    state->epoch_hash = state->any->head.origin;
     if (state->base && (error = load_base(state, file, text)))
         return error;
     error = dump_history_read(&state->history, state->seq, &state->epoch_hash, to, execute, state,
                               &reached, text);
+    if (!error)
+        state->state_hash = runtime_state_hash(state->runtime);
+    return error;
+}
+
+/* ---- without a store ---- */
+
+int restore_state_head(const char *snapshot, struct snapshot_head *ret_head, char *text) {
+    int fd = open(snapshot, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        snprintf(text, DUMP_TEXT_BYTES, "cannot open %.250s: %s", snapshot, strerror(errno));
+        return MRN_ERR_IO;
+    }
+    bool whole = read(fd, ret_head, sizeof *ret_head) == sizeof *ret_head;
+    close(fd);
+    struct wire_hash checksum =
+        wire_hash_blake2b(ret_head, offsetof(struct snapshot_head, checksum));
+    if (whole && same(&checksum, &ret_head->checksum))
+        return 0;
+    snprintf(text, DUMP_TEXT_BYTES, "the snapshot %.250s is damaged", snapshot);
+    return MRN_ERR_CORRUPT;
+}
+
+int restore_state_load(struct restore_state *state, const struct dump_manifest *origin,
+                       const char *snapshot, const char *scratch, const struct restore_hooks *hooks,
+                       char *text) {
+    *state = (struct restore_state){.any = origin};
+    int error = start(state, scratch, hooks, text);
+    if (!error && snapshot)
+        error = load_snapshot(state, snapshot, text);
     if (!error)
         state->state_hash = runtime_state_hash(state->runtime);
     return error;

@@ -54,6 +54,21 @@ int restore_state_open(struct restore_state *state, struct dump_store *store,
 int restore_state_run(struct restore_state *state, uint64_t to, const char *file,
                       const struct restore_hooks *hooks, char *text);
 
+/* ---- without a store ---- */
+
+/* Reads and checks the head of a snapshot file. */
+int restore_state_head(const char *snapshot, struct snapshot_head *ret_head, char *text);
+
+/* Opens the state with a snapshot file, or empty if `snapshot` is NULL. `origin` gives the cluster and the
+ * snapshot's head; it, `hooks` and `text` must outlive the state. Machine code is kept beside the path
+ * `scratch`. Call restore_state_close in any case. */
+int restore_state_load(struct restore_state *state, const struct dump_manifest *origin,
+                       const char *snapshot, const char *scratch, const struct restore_hooks *hooks,
+                       char *text);
+
+/* Executes the next epoch, which the caller has checked. Does not update state_hash. */
+int restore_state_execute(struct restore_state *state, const struct wire_record *record);
+
 void restore_state_close(struct restore_state *state);
 
 #endif

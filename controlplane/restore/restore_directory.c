@@ -1,0 +1,205 @@
+#include "controlplane/restore/restore_directory.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <inttypes.h>
+#include <jansson.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "applications/applications.h"
+#include "controlplane/arbiter/arbiter_store.h"
+#include "controlplane/dump/dump_cluster_file.h"
+#include "controlplane/dump/dump_journal.h"
+#include "dataplane/journal/journal.h"
+#include "maroon/error.h"
+
+#define PATH_BYTES 512
+#define SNAPSHOT_PREFIX "snapshot-"
+#define SNAPSHOT_DIGITS 16
+#define RESULT_HEADROOM_BYTES 4096 /* as in stage_runtime_limits */
+
+static int fail(const struct restore_directory *directory, int error, const char *problem,
+                char *text) {
+    snprintf(text, DUMP_TEXT_BYTES, "%.120s: %.190s", directory->path, problem);
+    return error;
+}
+
+static int note_epoch(void *context, enum journal_kind kind, uint64_t position,
+                      const uint8_t *bytes, uint32_t length_bytes) {
+    struct restore_directory *directory = context;
+    const uint32_t prefix_bytes = sizeof(uint64_t); /* commit_seq */
+    struct wire_epoch_head head;
+    (void)position;
+    if (kind != JOURNAL_EPOCH)
+        return 0;
+    if (length_bytes < prefix_bytes + sizeof head)
+        return MRN_ERR_CORRUPT;
+    memcpy(&head, bytes + prefix_bytes, sizeof head);
+    directory->last_seq = head.seq;
+    directory->last_hash = wire_hash_blake2b(bytes + prefix_bytes, length_bytes - prefix_bytes);
+    return 0;
+}
+
+static int scan_journal(struct restore_directory *directory, bool accept_damage,
+                        struct journal_identity *ret_identity, char *text) {
+    char path[PATH_BYTES], why[JOURNAL_TEXT_BYTES] = "";
+    struct journal_report report;
+    snprintf(path, sizeof path, "%.490s/journal", directory->path);
+    int error = journal_identify(path, ret_identity, why);
+    if (error == MRN_ERR_NOT_FOUND)
+        return fail(directory, error,
+                    "it has no journal; name the data-dir of a node with durability = disk", text);
+    if (error)
+        return fail(directory, error, why, text);
+    error = journal_read(path, note_epoch, directory, &report, why);
+    if (error == MRN_ERR_EXISTS)
+        return fail(directory, error, "its node is running; stop it, or use --from-node", text);
+    if (error == MRN_ERR_CORRUPT && accept_damage)
+        return 0;
+    if (error)
+        snprintf(text, DUMP_TEXT_BYTES, "%.265s%s", why,
+                 error == MRN_ERR_CORRUPT ? "; --force restores the epochs before the damage" : "");
+    return error;
+}
+
+static int find_snapshot(struct restore_directory *directory, char *text) {
+    char path[PATH_BYTES], newest[sizeof SNAPSHOT_PREFIX + SNAPSHOT_DIGITS] = "";
+    snprintf(path, sizeof path, "%.490s/snapshots", directory->path);
+    DIR *list = opendir(path);
+    if (!list)
+        return errno == ENOENT ? 0 : fail(directory, MRN_ERR_IO, strerror(errno), text);
+    for (const struct dirent *entry; (entry = readdir(list));) {
+        const char *name = entry->d_name;
+        if (strlen(name) == sizeof newest - 1 &&
+            !strncmp(name, SNAPSHOT_PREFIX, strlen(SNAPSHOT_PREFIX)) &&
+            strspn(name + strlen(SNAPSHOT_PREFIX), "0123456789abcdef") == SNAPSHOT_DIGITS &&
+            strcmp(name, newest) > 0)
+            memcpy(newest, name, sizeof newest);
+    }
+    (void)closedir(list);
+    if (*newest)
+        snprintf(directory->snapshot, sizeof directory->snapshot, "%s/%s", path, newest);
+    return 0;
+}
+
+/* Without a snapshot, only owner.json shows which applications executed the journal. */
+static int check_applications(const struct restore_directory *directory, char *text) {
+    char path[PATH_BYTES], ours[ARBITER_APPLICATIONS_BYTES] = "";
+    uint32_t count;
+    const struct mrn_application *const *applications = applications_list(&count);
+    size_t length = 0;
+    for (uint32_t i = 0; i < count && length < sizeof ours; i++)
+        length += (size_t)snprintf(ours + length, sizeof ours - length, "%s%s:%" PRIu32,
+                                   i ? "," : "", applications[i]->name, applications[i]->version);
+    snprintf(path, sizeof path, "%.490s/owner.json", directory->path);
+    json_t *owner = json_load_file(path, 0, NULL);
+    const char *theirs = json_string_value(json_object_get(owner, "applications"));
+    int error = theirs ? 0 : fail(directory, MRN_ERR_CORRUPT, "cannot read owner.json", text);
+    if (theirs && strcmp(theirs, ours) != 0) {
+        snprintf(text, DUMP_TEXT_BYTES,
+                 "the node ran the applications \"%.100s\", not \"%.100s\": give --applications as "
+                 "the node had it",
+                 theirs, ours);
+        error = MRN_ERR_UNSUPPORTED;
+    }
+    json_decref(owner);
+    return error;
+}
+
+static struct snapshot_head head_of_empty_state(const struct dump_cluster_file *file) {
+    const struct control_limits *limits = &file->limits;
+    struct runtime_config defaults;
+    runtime_config_defaults(&defaults);
+    return (struct snapshot_head){
+        .configuration_id = file->configuration_id,
+        .origin = file->origin_hash,
+        .sizes = {.state_bytes = limits->state_bytes,
+                  .result_bytes = defaults.result_bytes,
+                  .idempotency_bytes = limits->idempotency_bytes,
+                  .idempotency_span_us = limits->idempotency_span_s * 1000000,
+                  .ranges_max = (uint32_t)limits->ranges_max,
+                  .retired_max = (uint32_t)limits->ranges_retired_max,
+                  .results_kept = (uint32_t)limits->results_kept,
+                  .idempotency_slots = (uint32_t)limits->idempotency_keys,
+                  .max_transaction_bytes = (uint32_t)limits->max_transaction_bytes,
+                  .max_result_bytes =
+                      (uint32_t)limits->max_transaction_bytes + RESULT_HEADROOM_BYTES,
+                  .undo_bytes = defaults.undo_bytes}};
+}
+
+static int read_origin(struct restore_directory *directory, const struct dump_cluster_file *file,
+                       char *text) {
+    struct dump_manifest *origin = &directory->origin;
+    snprintf(origin->cluster, sizeof origin->cluster, "%s", file->cluster);
+    origin->cluster_id = file->cluster_id;
+    origin->digest_key = file->digest_key;
+    if (*directory->snapshot) {
+        const int error = restore_state_head(directory->snapshot, &origin->head, text);
+        if (error || origin->head.configuration_id == file->configuration_id)
+            return error;
+        return fail(directory, MRN_ERR_MISMATCH, "its snapshot is from another cluster", text);
+    }
+    if (file->restored_seq || !directory->last_seq)
+        return fail(directory, MRN_ERR_NOT_FOUND, "the node had not received the state yet", text);
+    origin->head = head_of_empty_state(file);
+    return check_applications(directory, text);
+}
+
+int restore_directory_open(const char *path, bool accept_damage,
+                           struct restore_directory *ret_directory, char *text) {
+    struct journal_identity journal;
+    struct dump_cluster_file file;
+    *ret_directory = (struct restore_directory){.path = path};
+    int error = scan_journal(ret_directory, accept_damage, &journal, text);
+    if (error)
+        return error;
+    error = dump_cluster_file_load(path, &file);
+    if (error == MRN_ERR_NOT_FOUND)
+        return fail(ret_directory, error,
+                    "it has no " DUMP_CLUSTER_FILE
+                    ", which older releases did not write; use --from-node or a dump",
+                    text);
+    if (error)
+        return fail(ret_directory, error, "cannot read " DUMP_CLUSTER_FILE, text);
+    if (memcmp(journal.cluster_id, &file.cluster_id, sizeof file.cluster_id) != 0)
+        return fail(ret_directory, MRN_ERR_MISMATCH,
+                    "its journal and " DUMP_CLUSTER_FILE " are from different clusters", text);
+    error = find_snapshot(ret_directory, text);
+    return error ? error : read_origin(ret_directory, &file, text);
+}
+
+static int execute_record(void *context, uint64_t seq, const struct wire_hash *hash,
+                          const void *bytes, size_t length_bytes) {
+    struct wire_record record;
+    (void)seq;
+    if (wire_record_next(bytes, length_bytes, &record) < 0)
+        return MRN_ERR_CORRUPT;
+    record.hash = *hash;
+    return restore_state_execute(context, &record);
+}
+
+int restore_directory_replay(const struct restore_directory *directory, struct restore_state *state,
+                             const char *scratch, const struct restore_hooks *hooks, char *text) {
+    struct dump_journal journal = {0};
+    int error =
+        restore_state_load(state, &directory->origin,
+                           *directory->snapshot ? directory->snapshot : NULL, scratch, hooks, text);
+    if (error || directory->last_seq <= state->seq)
+        return error;
+    const struct dump_journal_span span = {.after_seq = state->seq,
+                                           .after_hash = state->epoch_hash,
+                                           .to_seq = directory->last_seq,
+                                           .to_hash = directory->last_hash,
+                                           .digest_key = directory->origin.digest_key};
+    snprintf(journal.directory, sizeof journal.directory, "%.490s/journal", directory->path);
+    error = dump_journal_read(&journal, &span, execute_record, state, text);
+    if (error == MRN_ERR_UNAVAILABLE && state->seq) { /* the remaining epochs are incomplete */
+        text[0] = '\0';
+        error = 0;
+    }
+    if (!error)
+        state->state_hash = runtime_state_hash(state->runtime);
+    return error;
+}

@@ -1,0 +1,32 @@
+/* restore_directory: the state in a stopped node's data directory, which is not modified.
+ *
+ * The newest snapshot is loaded, and the journal is replayed for as long as its epochs continue the hash
+ * chain and have their bodies. That includes epochs that are not marked as committed: a journal records
+ * a commit only with the next epoch, so the node may have executed them.
+ *
+ * Threads: one that may block.
+ * Errors, with a message in `text` (DUMP_TEXT_BYTES): EXISTS (the node is running), and those of
+ * restore_state.h. */
+#ifndef MAROON_RESTORE_DIRECTORY_H
+#define MAROON_RESTORE_DIRECTORY_H
+
+#include "controlplane/restore/restore_state.h"
+
+struct restore_directory {
+    const char *path;
+    struct dump_manifest origin; /* the cluster, its digest key, and the snapshot's head */
+    char snapshot[600];          /* "": the replay starts with the cluster's first epoch */
+    uint64_t last_seq;           /* of the journal's last epoch; 0: it has none */
+    struct wire_hash last_hash;
+};
+
+/* Checks the directory and its journal. If the journal is damaged and `accept_damage` is set, the replay
+ * stops at the damage. `path` must outlive the result. */
+int restore_directory_open(const char *path, bool accept_damage,
+                           struct restore_directory *ret_directory, char *text);
+
+/* `scratch` and `hooks` are as for restore_state_load. Call restore_state_close in any case. */
+int restore_directory_replay(const struct restore_directory *directory, struct restore_state *state,
+                             const char *scratch, const struct restore_hooks *hooks, char *text);
+
+#endif
