@@ -308,7 +308,9 @@ static void on_wake(void *context, int fd, uint32_t events) {
 static bool peers_are_others(const struct control *control) {
     const struct control_probe *probe = control->config.probe;
     char theirs[WIRE_CLUSTER_BYTES + 1], from[CONTROL_ADDRESS_MAX];
-    if (!probe->other(probe->context, theirs, from))
+    /* After a membership change, `nodes` may name a host that another cluster now uses. */
+    if (!arbiter_health(control->arbiter)->contacted ||
+        arbiter_listed(control->arbiter).generation || !probe->other(probe->context, theirs, from))
         return false;
     mrn_log_error("configuration_mismatch",
                   "what=cluster ours=%s cluster=%s from=%s do=\"give this node the other's cluster "

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/clock.h"
 #include "common/log.h"
@@ -76,7 +77,9 @@ void control_log_refused(const struct control_config *config, const struct mailb
                  "nodes has it at %s: compare nodes here and there; after a move it is let in once "
                  "its name points to where it speaks from",
                  place);
-        advice = elsewhere;
+        advice = strcmp(place, "none") != 0
+                     ? elsewhere
+                     : "it sends from another address than it registered: correct its advertise";
     }
     mrn_log_warning("hello_refused",
                     "reason=%s %s peer=%s theirs=%016" PRIx64 " ours=%016" PRIx64

@@ -39,7 +39,7 @@ const char *admin_role_name(enum mailbox_node_role role) {
 
 const char *admin_not_ready(const struct mailbox_facts *facts) {
     if (facts->role != MAILBOX_ROLE_LEADER && facts->role != MAILBOX_ROLE_FOLLOWER)
-        return "not a voting member";
+        return "neither leader nor follower";
     if (facts->leader == MAILBOX_NODE_NONE)
         return "no known leader";
     if (facts->commit_seq > facts->exec_seq + READY_LAG_EPOCHS)

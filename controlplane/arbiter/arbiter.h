@@ -117,6 +117,7 @@ typedef void (*arbiter_turn_done)(void *context, enum arbiter_turn turn);
 /* What operators should see; also in /v1/status and /metrics. */
 struct arbiter_health {
     bool no_space;               /* etcd's quota is used up: no leader, range, publication */
+    bool contacted;              /* etcd has responded at least once */
     bool unlisted;               /* while opening: the node has had to wait to become a member */
     bool went_back;              /* etcd was restored from an older snapshot */
     uint64_t went_from, went_to; /* its revisions */

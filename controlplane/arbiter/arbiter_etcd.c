@@ -214,6 +214,7 @@ static void entered_read(void *context, const struct etcd_answer *answer) {
         return;
     }
     arbiter->read_revision = answer->revision;
+    arbiter->base.health.contacted = true;
     arbiter_etcd_term_base_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[3]));
     memset(arbiter->base.members, 0, sizeof arbiter->base.members);
     for (uint32_t i = 0; i < answer->responses[2].kv_count; i++)

@@ -68,6 +68,16 @@ static const struct etcd_kv *find_key(const struct etcd_response *response, cons
     return NULL;
 }
 
+/* A restored etcd may lack a registration that the running nodes still know. */
+static char *mark_forgotten(const struct arbiter_etcd *arbiter, uint8_t index) {
+    const struct control_config *config = arbiter->base.setup.config;
+    char *known = arbiter_encode_member(index, config->cluster, config->member_keys[index],
+                                        &arbiter->base.members[index]);
+    char *marked = known ? arbiter_encode_removed(known) : NULL;
+    free(known);
+    return marked;
+}
+
 /* Returns whether a transaction was sent. */
 static bool listing_write(struct arbiter_etcd *arbiter, const struct etcd_response *nodes) {
     const struct wire_members *wanted = &arbiter->listing.wanted;
@@ -85,17 +95,18 @@ static bool listing_write(struct arbiter_etcd *arbiter, const struct etcd_respon
         puts[txn.success_count++] = (struct etcd_operation){.kind = ETCD_OP_PUT, .key = key};
     }
     for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
-        struct arbiter_member registration;
+        struct arbiter_member registration = arbiter->base.members[i];
         if (wire_nodes_have(wanted->members, i))
             continue;
         arbiter_etcd_key_number(arbiter, "nodes/", i, node_keys[i]);
         const struct etcd_kv *kv = find_key(nodes, node_keys[i]);
         compares[txn.compare_count++] =
             (struct etcd_compare){ETCD_MOD, node_keys[i], kv ? kv->mod_revision : 0};
-        if (!kv || arbiter_decode_member(kv->value, &registration) ||
+        if ((kv && arbiter_decode_member(kv->value, &registration)) ||
             !needs_mark(arbiter, i, &registration))
             continue;
-        texts[txn.success_count] = arbiter_encode_removed(kv->value);
+        texts[txn.success_count] =
+            kv ? arbiter_encode_removed(kv->value) : mark_forgotten(arbiter, i);
         puts[txn.success_count++] =
             (struct etcd_operation){.kind = ETCD_OP_PUT, .key = node_keys[i]};
     }

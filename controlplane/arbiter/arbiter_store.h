@@ -7,6 +7,7 @@
  *                  number was drawn, and no journal made yet, so that nothing was promised with it.
  *                  Builds that do not know this file leave it alone: it counts only for the number
  *                  and the journal that it names
+ *   removed.json   this incarnation was removed from its cluster (arbiter_etcd_join.c)
  *   journal/store  who the journal is (docs/internals/journal-format.md)
  *
  * Order of the writes: owner.json without a journal, incarnation, the journal, owner.json with it;

@@ -1,13 +1,17 @@
 """A single node on disk grows, and nodes join, move and leave: waiting to be added, an etcd restore, a wiped founder, new addresses
-for all nodes, removal, and reuse of an index."""
+for all nodes, removal, and reuse of an index. Then one in memory grows: a joiner's name is stale, and the founder restarts."""
 import base64
 import json
+import os
 import shutil
+import sys
+import time
 
 from etcd_trouble import etcdctl, restore
 from lib import cluster as c
 from lib import http, members, scenario
 from lib.process import wait_until
+from names import Names
 
 ALL = [0, 1, 2]
 KEYS = {**c.CALM, "durability": "disk"}
@@ -104,6 +108,40 @@ def remove_and_reuse(cluster):
     cluster.wait_equal()
 
 
+def grow_in_memory(cluster):
+    """Starts a second cluster on the same hosts. The name of node 1 first resolves to an unused address, as a recreated pod's may."""
+    for node in cluster.nodes:
+        node.kill()
+    keys = {**c.CALM, "cluster": "memory", "fabric": "udp", "interface": "", "address": ""}
+    names = Names(cluster.workdir)
+    names.set({0: cluster.node_addresses[0], 1: "10.77.0.99"})
+    founder = members.joiner(cluster, 0, {**keys, "nodes": f"/dns4/n0/udp/{c.PORT}", "advertise": ""}).start()
+    cluster.wait_node_ready(0)
+    members.change(cluster, ALL, [0])
+    members.joiner(cluster, 1, {**keys, "advertise": f"/dns4/n1/udp/{c.PORT}"}).start()
+    members.joiner(cluster, 2, keys).start()
+    wait_until(lambda: members.view(cluster)["members"][1]["address"] == f"10.77.0.99:{c.PORT}", 60, "the stale address is registered")
+    names.set(dict(enumerate(cluster.node_addresses)))
+    for index in ALL:
+        cluster.wait_node_ready(index, 120)
+    assert not cluster.status(1)["durable"]
+    members.change(cluster, ALL, ALL)
+
+    founder.kill()
+    for index in (1, 2):
+        cluster.nodes[index].pause()
+    founder.start()
+    wait_until(lambda: cluster.status(0)["role"] != "starting", 60, "the founder has restarted")
+    until = time.monotonic() + 3
+    while time.monotonic() < until:
+        assert cluster.status(0)["role"] == "learner", "the founder lost its state, so it must recover from the others"
+        time.sleep(0.1)
+    for index in (1, 2):
+        cluster.nodes[index].resume()
+    cluster.wait_node_ready(0, 120)
+    assert members.roles(cluster) == dict.fromkeys(ALL, "voter")
+
+
 def run(cluster):
     cluster.start(nodes=1, gateways=1, etcd=1, node_keys=KEYS)
     snapshot = cluster.workdir / "before-growth.db"
@@ -117,9 +155,14 @@ def run(cluster):
         print(step.__name__, flush=True)
         step(cluster)
     assert cluster.wait_equal()[0] > executed
+    grow_in_memory(cluster)
 
 
 if __name__ == "__main__":
     if not shutil.which("etcdctl"):
         scenario.skip("needs etcdctl (Debian: etcd-client)")
+    scenario.need_root()
+    if "MRN_OWN_MOUNTS" not in os.environ:  # the mounts of Names end with this process
+        os.execvpe("unshare", ["unshare", "-m", "--propagation", "private", sys.executable, *sys.argv],
+                   {**os.environ, "MRN_OWN_MOUNTS": "1"})
     scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL, c.LOAD))

@@ -654,8 +654,48 @@ static int remove_file(void **state) {
     return unlink(path);
 }
 
+#define JOINER "node --etcd-endpoints http://e:2379 --advertise /ip4/10.0.0.9/udp/3100 "
+
+static void test_advertise(void **state) {
+    (void)state;
+    assert_int_equal(load(CONFIG_NODE, JOINER "--index 6 --zone EU_west-1.a"), 0);
+    assert_true(config.joins && config.durability_auto);
+    assert_int_equal(config.node[6].ipv4, 0x0a000009);
+    assert_int_equal(config.own_ipv4, 0x0a000009);
+    assert_int_equal(config.port, 3100);
+    assert_int_equal(config.node[0].port, 0);
+    assert_non_null(strstr(config.notes, "admin defaults to 127.0.0.1:9106"));
+    assert_int_equal(load(CONFIG_NODE, JOINER "--index 2 --nodes /dns4/a/udp/3000"), 0);
+    assert_true(config.joins);
+    assert_string_equal(config.node[0].host, "a");
+    assert_int_equal(load(CONFIG_NODE, JOINER "--nodes /dns4/a/udp/3000"), 0);
+    assert_false(config.joins);
+    assert_string_equal(config.node[0].host, "10.0.0.9");
+    assert_int_equal(load(CONFIG_NODE, JOINER "--address 127.0.0.1"), 0);
+    assert_true(config_udp_is_open(&config));
+    assert_int_equal(load(CONFIG_NODE, "node --etcd-endpoints http://e:2379 --index 3 --address "
+                                       "127.0.0.1 --advertise /ip4/127.0.0.1/udp/3003"),
+                     0);
+    assert_false(config_udp_is_open(&config));
+    assert_int_equal(load(CONFIG_NODE, "node --etcd-endpoints http://e:2379 --address 10.0.0.9/8"),
+                     0);
+    assert_string_equal(config.node[0].host, "10.0.0.9");
+
+    assert_refused(CONFIG_NODE, "node --advertise /ip4/10.0.0.9/udp/3000", MRN_ERR_INVALID,
+                   "etcd-endpoints");
+    assert_refused(CONFIG_NODE, "node --advertise /dns4/a/udp/1,/dns4/b/udp/1", MRN_ERR_INVALID,
+                   "one URL");
+    assert_refused(CONFIG_NODE, "node --advertise /dns4/a/udp/45536", MRN_ERR_INVALID, "45535");
+    assert_refused(CONFIG_NODE, "node --index 3", MRN_ERR_INVALID, "set advertise");
+    assert_refused(CONFIG_NODE, JOINER "--zone a/b", MRN_ERR_INVALID, "zone");
+    assert_refused(CONFIG_NODE, "node --arbiter-import on", MRN_ERR_INVALID, "etcd-endpoints");
+    assert_refused(CONFIG_NODE, JOINER "--arbiter-import on --durability memory", MRN_ERR_INVALID,
+                   "durability = disk");
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(test_advertise),
         cmocka_unit_test(test_defaults_are_a_single_node),
         cmocka_unit_test(test_a_cluster_keeps_what_it_acknowledges_on_disk),
         cmocka_unit_test(test_renamed_keys_keep_their_old_names),

@@ -142,8 +142,6 @@ static void test_other_configuration_is_refused(void **state) {
     (void)state;
     static struct arbiter_node nodes[3], other;
     static const char *const said[] = {
-        "what=quorum ours=3 cluster=2 ",
-        "what=node_count ours=5 cluster=3 ",
         "what=durable ours=1 cluster=0 ",
         "what=member_key index=1 ours=",
     };
@@ -152,10 +150,8 @@ static void test_other_configuration_is_refused(void **state) {
         arbiter_node_setup(&other, server.endpoint, 2, 3);
         snprintf(other.config.cluster, sizeof other.config.cluster, "t%d", cluster_number);
         switch (i) {
-        case 0: other.config.quorum = 3; break;
-        case 1: other.config.node_count = 5, other.config.quorum = 3; break;
-        case 2: other.config.durable = !other.config.durable; break;
-        case 3: other.config.member_keys[1][5] = 1; break;
+        case 0: other.config.durable = !other.config.durable; break;
+        case 1: other.config.member_keys[1][5] = 1; break;
         }
         int kept;
         FILE *heard = listen_to_stderr(&kept);
@@ -172,6 +168,19 @@ static void test_other_configuration_is_refused(void **state) {
     char wanted[80];
     int kept;
     assert_int_equal(arbiter_check_genesis(setup, &genesis), 0);
+    for (int i = 0; i < 2; i++) { /* from level 8, n and k only create a cluster */
+        struct arbiter_genesis resized = genesis;
+        resized.node_count = i ? 5 : 3;
+        resized.quorum = 3;
+        memcpy(resized.member_keys, setup->config->member_keys, sizeof resized.member_keys);
+        assert_int_equal(arbiter_check_genesis(setup, &resized), 0);
+        resized.protocol_version = 7;
+        FILE *log = listen_to_stderr(&kept);
+        int refusal = arbiter_check_genesis(setup, &resized);
+        expect_said(log, kept,
+                    i ? "what=node_count ours=3 cluster=5 " : "what=quorum ours=2 cluster=3 ");
+        assert_int_equal(refusal, MRN_ERR_MISMATCH);
+    }
     genesis.protocol_version = wire_level_newest + 1;
     snprintf(wanted, sizeof wanted, "what=protocol_version ours=%u cluster=%u ", wire_level_newest,
              wire_level_newest + 1);
