@@ -173,6 +173,33 @@ groups:
         annotations:
           summary: The node's results differ from those of a quorum
           runbook: docs/how-to/runbooks.md#replace-or-rebuild-a-node
+      - alert: MaroonMembershipJoint
+        expr: maroon_alarm{alarm="membership_joint"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: A change of voters has not finished
+          runbook: docs/reference/alarms.md#membership
+      - alert: MaroonMemberNotStarted
+        expr: maroon_alarm{alarm="member_not_started"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A member has not been started
+          runbook: docs/reference/alarms.md#membership
+      - alert: MaroonZonePlacement
+        expr: maroon_alarm{alarm="zone_placement"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Losing one zone would stop the cluster
+          runbook: docs/reference/alarms.md#membership
+      - alert: MaroonGatewayOutdated
+        expr: maroon_alarm{alarm="gateway_outdated"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: A gateway does not follow membership changes
+          runbook: docs/reference/alarms.md#membership
       - alert: MaroonRevocationsNotSaved
         expr: maroon_alarm{alarm="revocations_not_saved"} == 1
         for: 1m
