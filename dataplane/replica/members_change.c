@@ -88,7 +88,7 @@ check(const struct replica *r, const struct wire_members_change *change, uint8_t
         r->commit_seq < max_u64(r->lead.first_seq, r->members.seq))
         return WIRE_MEMBERS_BUSY;
     struct wire_members record = record_of(r, change);
-    if (!wire_members_valid(&record) || !wire_members_follows(now, &record) ||
+    if (!change->voters || !wire_members_valid(&record) || !wire_members_follows(now, &record) ||
         (!wire_members_joint(&record) && record.members == now->members))
         return WIRE_MEMBERS_INVALID;
     if (!wire_nodes_have(record.members, r->config.index)) {
