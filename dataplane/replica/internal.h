@@ -256,6 +256,7 @@ struct replica {
     struct {
         struct wire_members now, base; /* at last_seq, at base_seq */
         struct wire_members sent;      /* the end of this step's PROMISE or RECOVERED */
+        uint64_t id;                   /* wire_members_id of `now` */
         uint64_t seq;                  /* of the newest record; 0: none since the snapshot */
         uint8_t registered, preferred;
         uint8_t distance[WIRE_NODES_MAX + 1]; /* in the ring, by last leader; the last: by none */
@@ -715,6 +716,7 @@ void replica_peer_restarted(struct replica *r, uint8_t peer, uint64_t incarnatio
 void replica_members_registered(struct replica *r, const uint64_t *newest, uint8_t removed);
 /* The membership after epoch `seq`, from base_seq to last_seq. */
 const struct wire_members *replica_members_at(const struct replica *r, uint64_t seq);
+uint64_t replica_members_id(const struct replica *r, uint64_t seq); /* of the same */
 void replica_members_append(struct replica *r, struct epoch *e);
 void replica_members_undo(struct replica *r, const struct epoch *e);
 /* Sets the membership at base_seq to a snapshot's record, or to genesis for NULL. */

@@ -442,7 +442,7 @@ void replica_lead_ping_frame(struct replica *r, const struct replica_event_frame
         .term = r->promised_term,
         .last_term = r->amnesiac ? 0 : replica_log_term(r, r->acked_seq),
         .last_seq = r->amnesiac ? 0 : r->acked_seq,
-        .members_id = r->amnesiac ? 0 : wire_members_id(replica_members_at(r, r->acked_seq)),
+        .members_id = r->amnesiac ? 0 : replica_members_id(r, r->acked_seq),
     };
     uint8_t flags = (uint8_t)((replica_lead_hears(r) ? WIRE_PONG_HEARS_LEADER : 0) |
                               (r->amnesiac ? WIRE_PONG_AMNESIAC : 0));

@@ -62,20 +62,28 @@ const struct wire_members *replica_members_at(const struct replica *r, uint64_t 
     return at > r->base_seq ? wire_epoch_members(epoch_at(r, at)->bytes) : &r->members.base;
 }
 
+uint64_t replica_members_id(const struct replica *r, uint64_t seq) {
+    return seq >= r->members.seq ? r->members.id : wire_members_id(replica_members_at(r, seq));
+}
+
+static void set_membership(struct replica *r, const struct wire_members *members) {
+    r->members.now = *members;
+    r->members.id = wire_members_id(members);
+    update_peers(r);
+}
+
 void replica_members_append(struct replica *r, struct epoch *e) {
     e->previous_members_seq = r->members.seq;
     r->members.seq = e->seq;
-    r->members.now = *wire_epoch_members(e->bytes);
-    learn_incarnations(r, &r->members.now);
-    update_peers(r);
+    learn_incarnations(r, wire_epoch_members(e->bytes));
+    set_membership(r, wire_epoch_members(e->bytes));
 }
 
 void replica_members_undo(struct replica *r, const struct epoch *e) {
     assert(r->members.seq == e->seq);
     r->members.seq = e->previous_members_seq;
     if (!MUTANT(members_kept_after_truncation))
-        r->members.now = *replica_members_at(r, e->seq - 1);
-    update_peers(r);
+        set_membership(r, replica_members_at(r, e->seq - 1));
 }
 
 /* A restored cluster starts with the state of another, whose incarnations mean nothing here. */
@@ -85,11 +93,10 @@ void replica_members_reset(struct replica *r, const struct wire_members *record)
     r->members.base = ours && !MUTANT(members_lost_in_snapshot)
                           ? *record
                           : wire_members_genesis(c->cluster_id, c->node_count, c->quorum);
-    r->members.now = r->members.base;
     r->members.seq = 0;
     if (ours || (record && MUTANT(members_incarnations_restored)))
         learn_incarnations(r, record);
-    update_peers(r);
+    set_membership(r, &r->members.base);
 }
 
 /* ---- records in frames ---- */

@@ -19,14 +19,18 @@ static uint64_t asked_ns(const struct replica *r, uint32_t node) {
 
 /* The latest time since which a quorum has reported its logs; 0: none has. */
 static uint64_t quorum_asked_ns(const struct replica *r) {
-    uint64_t latest_ns = 0;
+    uint64_t latest_ns = 0, asked[WIRE_NODES_MAX];
+    for (uint32_t i = 0; i < peers_count(r); i++)
+        asked[i] = asked_ns(r, i);
     for (uint32_t i = 0; i < peers_count(r); i++) {
         uint8_t nodes = 0;
+        if (asked[i] <= latest_ns)
+            continue;
         for (uint32_t j = 0; j < peers_count(r); j++)
-            if (asked_ns(r, j) >= asked_ns(r, i))
+            if (asked[j] >= asked[i])
                 nodes |= wire_node_bit(j);
         if (wire_members_is_quorum(&r->members.now, nodes))
-            latest_ns = max_u64(latest_ns, asked_ns(r, i));
+            latest_ns = asked[i];
     }
     return latest_ns;
 }
@@ -35,7 +39,7 @@ void replica_reads(const struct replica *r, struct replica_reads *ret_reads) {
     uint64_t confirmed_ns = quorum_asked_ns(r);
     uint64_t seq = r->amnesiac ? 0 : r->acked_seq;
     uint64_t term = r->amnesiac ? 0 : replica_log_term(r, seq);
-    uint64_t members_id = r->amnesiac ? 0 : wire_members_id(replica_members_at(r, seq));
+    uint64_t members_id = r->amnesiac ? 0 : replica_members_id(r, seq);
     for (uint32_t i = 0; i < peers_count(r); i++) {
         const struct peer *p = &r->peers[i];
         if (!is_peer(r, i) || !confirmed_ns || asked_ns(r, i) < confirmed_ns)
@@ -46,7 +50,7 @@ void replica_reads(const struct replica *r, struct replica_reads *ret_reads) {
             members_id = p->pong_members_id;
         }
     }
-    if (members_id != wire_members_id(&r->members.now) && !MUTANT(members_read_stale_quorum))
+    if (members_id != r->members.id && !MUTANT(members_read_stale_quorum))
         confirmed_ns = 0;
     *ret_reads = (struct replica_reads){.allowed = !replica_quarantined(r) && !r->stopped,
                                         .exec_seq = r->exec_seq,
