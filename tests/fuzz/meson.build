@@ -1,7 +1,8 @@
 # libFuzzer comes with clang only; the decoder is compiled again for it.
 clang = find_program('clang', required: false)
 wire_sources = files('../../proto/caller.c', '../../proto/wire.c',
-  '../../proto/wire_blake2b.c', '../../proto/wire_epoch.c', '../../proto/wire_hash.c', '../../proto/wire_level.c', '../../proto/wire_settings.c')
+  '../../proto/wire_blake2b.c', '../../proto/wire_epoch.c', '../../proto/wire_hash.c', '../../proto/wire_level.c', '../../proto/wire_members.c',
+  '../../proto/wire_settings.c')
 if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib/linux/libclang_rt.fuzzer-x86_64.a', check: false).returncode() == 0
   fuzz_packet = custom_target('fuzz_packet', input: ['fuzz_packet.c', wire_sources], output: 'fuzz_packet',
     command: [clang, '-g', '-O1', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize=alignment',

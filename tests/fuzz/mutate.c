@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/wire_directory.h"
 #include "proto/wire_orders.h"
 #include "proto/wire_security.h"
 #include "proto/wire_watch.h"
@@ -35,6 +36,18 @@ uint32_t mutate_hello(struct mutate_endpoint *e, uint8_t *packet) {
     return wire_writer_end(&writer, ++e->packet_number, 0);
 }
 
+#define RECORD_EPOCH_BYTES (wire_epoch_bytes(1, 0) + (uint32_t)sizeof(struct wire_members))
+
+/* One epoch in eight has the length of a MEMBERS epoch. */
+static uint32_t epoch_bytes(struct mutator *m) {
+    uint64_t shape = mutate_random(m);
+    return shape % 8 ? wire_epoch_bytes(shape >> 8 & 3, shape >> 16 & 7) : RECORD_EPOCH_BYTES;
+}
+
+static uint32_t perhaps_with_record(struct mutator *m, size_t fixed_bytes) {
+    return (uint32_t)(fixed_bytes + mutate_random(m) % 2 * sizeof(struct wire_members));
+}
+
 /* Payload lengths of frames without a variable part, and a valid start of those with one. */
 static uint32_t payload_bytes(struct mutator *m, enum wire_kind kind) {
     switch (kind) {
@@ -52,20 +65,16 @@ static uint32_t payload_bytes(struct mutator *m, enum wire_kind kind) {
     case WIRE_GONE: return sizeof(struct wire_gone);
     case WIRE_NOT_YET: return sizeof(struct wire_not_yet);
     case WIRE_PREPARE: return sizeof(struct wire_prepare);
-    case WIRE_PROMISE: return sizeof(struct wire_promise);
-    case WIRE_PROPOSE:
-        return (uint32_t)sizeof(struct wire_propose) +
-               wire_epoch_bytes((uint32_t)(mutate_random(m) % 4), (uint32_t)(mutate_random(m) % 8));
+    case WIRE_PROMISE: return perhaps_with_record(m, sizeof(struct wire_promise));
+    case WIRE_PROPOSE: return (uint32_t)sizeof(struct wire_propose) + epoch_bytes(m);
     case WIRE_ACK: return sizeof(struct wire_ack);
     case WIRE_HEARTBEAT: return sizeof(struct wire_heartbeat);
     case WIRE_EPOCH_FETCH: return sizeof(struct wire_epoch_fetch);
-    case WIRE_EPOCH:
-        return (uint32_t)sizeof(struct wire_epoch_answer) +
-               wire_epoch_bytes((uint32_t)(mutate_random(m) % 4), (uint32_t)(mutate_random(m) % 8));
+    case WIRE_EPOCH: return (uint32_t)sizeof(struct wire_epoch_answer) + epoch_bytes(m);
     case WIRE_EPOCH_GONE: return sizeof(struct wire_epoch_gone);
     case WIRE_HANDOVER: return sizeof(struct wire_handover);
     case WIRE_RECOVER: return sizeof(struct wire_recover);
-    case WIRE_RECOVERED: return sizeof(struct wire_recovered);
+    case WIRE_RECOVERED: return perhaps_with_record(m, sizeof(struct wire_recovered));
     case WIRE_RESULT: return (uint32_t)(sizeof(struct wire_result) + mutate_random(m) % 100);
     case WIRE_SEALED: return sizeof(struct wire_sealed);
     case WIRE_NOT_OWNER: return sizeof(struct wire_not_owner);
@@ -76,6 +85,7 @@ static uint32_t payload_bytes(struct mutator *m, enum wire_kind kind) {
     case WIRE_RANGE_RENEW: return sizeof(struct wire_range_renew);
     case WIRE_RANGE_CLOSE: return sizeof(struct wire_range_close);
     case WIRE_LIMITS: return sizeof(struct wire_limits);
+    case WIRE_DIRECTORY: return sizeof(struct wire_directory);
     case WIRE_PING: return sizeof(struct wire_ping);
     case WIRE_PONG: return sizeof(struct wire_pong);
     case WIRE_TX_QUERY_AS: return sizeof(struct wire_tx_query_as);
@@ -139,6 +149,34 @@ static void aim_order(struct mutator *m, uint8_t *epoch, uint32_t length) {
     memcpy(epoch + sizeof head + sizeof control, &order, sizeof order);
 }
 
+/* Writes a record that is valid, except that half of them have one random byte. */
+static void aim_record(struct mutator *m, uint8_t *at) {
+    uint64_t sets = mutate_random(m);
+    struct wire_members record = {.generation = 1 + mutate_random(m) % 4,
+                                  .voters = (uint8_t)(sets & WIRE_NODES_ALL) | 1,
+                                  .next_voters =
+                                      (uint8_t)(sets & 1 ? sets >> 8 & WIRE_NODES_ALL : 0)};
+    record.members = wire_members_voting(&record) | (uint8_t)(sets >> 16 & WIRE_NODES_ALL);
+    record.quorum = wire_nodes_majority(record.voters);
+    record.next_quorum = record.next_voters ? wire_nodes_majority(record.next_voters) : 0;
+    memcpy(at, &record, sizeof record);
+    if (mutate_random(m) & 1)
+        fill(m, at + mutate_random(m) % offsetof(struct wire_members, incarnations), 1);
+}
+
+static void aim_epoch(struct mutator *m, uint8_t *epoch, uint32_t length) {
+    const struct wire_epoch_head head = {.seq = 2, .term = 1, .control_count = 1};
+    const struct wire_control control = {WIRE_CONTROL_MEMBERS, WIRE_RANGE_NONE,
+                                         sizeof(struct wire_members)};
+    if (length != RECORD_EPOCH_BYTES) {
+        aim_order(m, epoch, length);
+        return;
+    }
+    memcpy(epoch, &head, sizeof head);
+    memcpy(epoch + sizeof head, &control, sizeof control);
+    aim_record(m, epoch + sizeof head + sizeof control);
+}
+
 /* Half of the reads ask for changes. The frame's random flags decide whether they are tracked. */
 static void aim_changes(struct mutator *m, uint8_t *payload) {
     const struct wire_read read = {mutate_random(m), 0, WIRE_WATCH_SERVICE, WIRE_WATCH_CHANGES};
@@ -181,8 +219,13 @@ static uint32_t frames(struct mutator *m, struct mutate_endpoint *e, uint8_t *pa
         if (kind == WIRE_READ)
             aim_changes(m, payload);
         if (kind == WIRE_PROPOSE || kind == WIRE_EPOCH)
-            aim_order(m, payload + sizeof(struct wire_propose),
+            aim_epoch(m, payload + sizeof(struct wire_propose),
                       length - (uint32_t)sizeof(struct wire_propose));
+        if ((kind == WIRE_PROMISE && length > sizeof(struct wire_promise)) ||
+            (kind == WIRE_RECOVERED && length > sizeof(struct wire_recovered)))
+            aim_record(m, payload + length - sizeof(struct wire_members));
+        if (kind == WIRE_DIRECTORY)
+            aim_record(m, payload + offsetof(struct wire_directory, members));
     }
     return wire_writer_end(&writer, ++e->packet_number, e->configuration_id);
 }
