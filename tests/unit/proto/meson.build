@@ -4,3 +4,4 @@ test('reasons', executable('test_reasons', 'test_reasons.c', dependencies: [prot
 test('caller', executable('test_caller', 'test_caller.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('packet_cipher', executable('test_packet_cipher', 'test_packet_cipher.c', dependencies: [packet_cipher_dep, gnutls_dep, cmocka_dep]),
   suite: 'unit', timeout: 60)
+test('wire_members', executable('test_wire_members', 'test_members.c', dependencies: [proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)

@@ -24,3 +24,5 @@ test('replica_run', executable('test_run', 'test_run.c', 'follower.c', dependenc
   suite: 'unit', timeout: 120)
 test('replica_quorum', executable('test_quorum', 'test_quorum.c', 'follower.c', dependencies: [replica_dep, cmocka_dep]),
   suite: 'unit')
+test('replica_members', executable('test_replica_members', 'test_members.c', dependencies: [replica_dep, cmocka_dep]),
+  suite: 'unit', timeout: 60)
