@@ -43,7 +43,7 @@ static bool two_suffice(const struct replica *r, const struct epoch *e) {
     const struct wire_members *members = &r->members.now;
     return members->quorum == 2 && wire_nodes_have(members->voters, r->config.index) &&
            (!wire_members_joint(members) || MUTANT(members_tell_while_joint)) &&
-           (r->lead.first_seq || r->commit_seq + 1 == e->seq || MUTANT(members_tell_while_joint));
+           (r->lead.first_seq || r->commit_seq + 1 == e->seq);
 }
 
 /* Not used in disk mode, where the leader's sync runs in parallel with the followers' and they
@@ -51,8 +51,10 @@ static bool two_suffice(const struct replica *r, const struct epoch *e) {
 void replica_follower_commit_proposed(struct replica *r, struct epoch *e) {
     bool held = r->acked_seq + 1 == e->seq; /* so the leader holds this epoch too */
     look_at_executed(r);
-    if (!r->config.durable && held && e->alone && e->alone == e->body_count &&
-        level_has(r->level, FEATURE_FOLLOWER_COMMIT) && two_suffice(r, e))
+    bool lone = (e->alone && e->alone == e->body_count) ||
+                (MUTANT(members_tell_while_joint) && wire_members_joint(&r->members.now));
+    if (!r->config.durable && held && lone && level_has(r->level, FEATURE_FOLLOWER_COMMIT) &&
+        two_suffice(r, e))
         e->teller = r->follower_commit.teller = choose(r, e->seq);
 }
 

@@ -19,6 +19,8 @@ leases = custom_target('leases_maroon', input: 'leases.proto', output: ['leases.
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 calls_lib = [calls_lib, static_library('sim_leases', 'sim_expiry_app.c', leases, c_args: '-Dmrn_module=sim_leases_module', include_directories: root_inc)]
 sim_sources += files('sim_expiry.c')
+# Membership changes: sim_members.h.
+sim_sources += files('sim_members.c', 'sim_members_check.c', 'sim_members_directed.c')
 # Callers and access rules: sim_callers.h.
 calls_lib += vault_lib
 sim_sources += files('sim_callers.c')

@@ -200,7 +200,8 @@ static void begin(struct sim *sim) {
         sim_node_create(sim, &sim->nodes[i]);
     }
     sim_arbiter_init(sim);
-    for (uint8_t i = 0; i < sim_nodes(sim); i++)
+    sim_members_init(sim);
+    for (uint8_t i = 0; i < sim->config.replica.node_count; i++)
         sim_at(sim, sim_random_below(random, 5 * SIM_MS), SIM_EVENT_START, i, sim->nodes[i].life, 0,
                NULL);
     for (uint8_t i = 0; i < sim->config.gateways; i++)

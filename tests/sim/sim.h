@@ -15,6 +15,7 @@
  *   sim_replay.c   a journal at start                   sim_stretch.c  a peer's journal
  *   sim_level.c    programs of two levels               sim_main.c     seeds, jobs, replay,
  *   sim_orders.c   what operators order                                shrinking
+ *   sim_members.h  membership changes
  *
  * Determinism: all chance is from `random` streams, all time from `now_ns`; no addresses, clocks or
  * hash orders of the host decide anything. One sim belongs to one thread. */
@@ -34,6 +35,7 @@
 #include "proto/wire_digest.h"
 #include "tests/sim/sim_calls.h"
 #include "tests/sim/sim_map.h"
+#include "tests/sim/sim_members.h"
 #include "tests/sim/sim_random.h"
 
 #define SIM_DELIVERED_MAX 128 /* twice the epochs in flight */
@@ -58,7 +60,7 @@
  * ones are rough too; rough, and memories are lost during take-overs; rough, and leaders are cut
  * off and come back; promises of dead processes; bodies that go with who promised them; slots that
  * epochs in flight fill to the last; one range, three gateways; programs of two levels;
- * durable calls. */
+ * durable calls; membership changes. */
 #define SIM_SEED_ROUGH UINT64_C(1000000000)
 #define SIM_SEED_CHURN UINT64_C(2000000000)
 #define SIM_SEED_AMNESIA UINT64_C(3000000000)
@@ -69,6 +71,7 @@
 #define SIM_SEED_CONTEST UINT64_C(8000000000)
 #define SIM_SEED_LEVEL UINT64_C(9000000000)
 #define SIM_SEED_CALLS UINT64_C(10000000000)
+#define SIM_SEED_MEMBERS UINT64_C(11000000000)
 
 enum sim_fault {
 #define SIM_FAULT(name, word, sentence) SIM_FAULT_##name,
@@ -128,6 +131,7 @@ struct sim_config {
     uint32_t check_every;     /* steps between runs of replica_check */
     uint64_t snapshot_epochs; /* between snapshots of a node; 0: none */
     uint64_t snapshot_ns;     /* to write one */
+    struct sim_members_config members;
 };
 
 /* ---- events ---- */
@@ -203,6 +207,7 @@ struct sim_runtime {
         uint32_t count;
         uint64_t fired;
     } timers;
+    struct wire_members members; /* the last record executed */
     struct wire_hash epoch_hash;
     uint64_t chain[4]; /* over everything executed and its results */
     int64_t balances[SIM_ACCOUNTS];
@@ -365,6 +370,8 @@ struct sim_request {
     bool won, owned, absent; /* absent: it has no record of the range */
     struct sim_key key;
     uint64_t newest[WIRE_NODES_MAX];
+    uint8_t removed;             /* bit per node: its newest incarnation is marked as removed */
+    struct wire_members members; /* KEEPALIVE of a leader: the committed record */
     uint32_t expired_count;
     struct {
         uint64_t range, owner;
@@ -378,6 +385,8 @@ struct sim_arbiter_store { /* what a backup holds */
     uint32_t lease_life[WIRE_NODES_MAX];
     uint64_t newest[WIRE_NODES_MAX];
     uint32_t newest_life[WIRE_NODES_MAX]; /* process that asked for it */
+    uint64_t removed[WIRE_NODES_MAX];     /* the incarnation that is marked as removed */
+    struct wire_members members;
     struct sim_arbiter_range ranges[SIM_RANGES_MAX];
     uint32_t range_count;
 };
@@ -424,11 +433,14 @@ struct sim_seen { /* facts of the step before, and what this process has shown *
     bool valid;
     uint64_t verified_seq, verified_term; /* acknowledged and checked up to here */
     struct wire_hash verified_hash;
+    uint64_t removed[WIRE_NODES_MAX]; /* the newest incarnations that it knows to be removed */
 };
 
 struct sim_node {
     uint8_t index;
     bool up, starting, amnesiac_start, recovered, wiped;
+    bool absent;      /* switched off, until etcd lists it as a member */
+    bool grown;       /* as in replica_config */
     bool failed;      /* fail-stop */
     bool rotten;      /* a record of its journal is damaged, which its next start will notice */
     bool diverges;    /* its next execution goes wrong */
@@ -574,6 +586,7 @@ struct sim_epoch { /* one committed seq */
     uint32_t length_bytes;
     bool executed;
     uint8_t first;
+    struct wire_members members; /* after it */
 };
 
 struct sim_fact { /* of an executed transaction */
@@ -586,6 +599,8 @@ struct sim_check {
     uint64_t committed, room;
     uint64_t held_from; /* below: executed everywhere, not looked at any more */
     struct sim_runtime *reference;
+    struct sim_runtime *origin; /* the state that the cluster was restored from; NULL: none */
+    struct sim_map promisers;   /* term -> bit per node that sent a promise */
     struct sim_map facts_by_id, body_by_id, operations, leaders, promises, seals;
     struct sim_fact *facts;
     uint64_t fact_count, fact_room;
@@ -618,6 +633,7 @@ struct sim {
     struct sim_gone gone;
     struct sim_contest contest;
     struct sim_level level;
+    struct sim_members members;
     struct wire_body_key body_key;
     struct sim_check checks;
     struct replica_actions *actions;
@@ -638,7 +654,8 @@ _Noreturn void sim_fail(struct sim *sim, const char *check, const char *format, 
 void sim_at(struct sim *sim, uint64_t at_ns, enum sim_event_kind kind, uint8_t target,
             uint32_t life, uint64_t number, void *data);
 static inline uint32_t sim_nodes(const struct sim *sim) {
-    return sim->config.replica.node_count;
+    uint32_t machines = sim->config.members.machines, founders = sim->config.replica.node_count;
+    return machines > founders ? machines : founders;
 }
 static inline bool sim_faulty(const struct sim *sim, enum sim_fault fault) {
     return !sim->healed && (sim->config.faults >> fault & 1);
@@ -648,7 +665,13 @@ static inline bool sim_faulty(const struct sim *sim, enum sim_fault fault) {
 void sim_faults_start(struct sim *sim);
 void sim_fault_event(struct sim *sim, enum sim_fault fault);
 void sim_heal(struct sim *sim);
+/* Bit per node that has lost its state, or whose state is of no use. */
+uint8_t sim_forgetful_nodes(const struct sim *sim);
+/* Whether every quorum has at least two nodes, so that one wrong clock is outvoted. */
+bool sim_clock_outvoted(const struct sim *sim);
 /* ---- sim_directed.c ---- */
+/* The leader of the highest term; REPLICA_NODE_NONE: no node leads. */
+uint8_t sim_newest_leader(const struct sim *sim);
 void sim_fault_return(struct sim *sim, struct sim_random *random);
 void sim_fault_dead(struct sim *sim, struct sim_random *random);
 void sim_fault_gone(struct sim *sim, struct sim_random *random);
@@ -774,6 +797,8 @@ static inline struct sim_record *sim_journal_record(const struct sim_journal *j,
 
 /* ---- sim_arbiter.c ---- */
 void sim_arbiter_init(struct sim *sim);
+bool sim_arbiter_reachable(const struct sim *sim, const struct sim_node *node);
+uint8_t sim_arbiter_removed(const struct sim *sim); /* as in sim_request */
 void sim_arbiter_ask(struct sim *sim, struct sim_node *node, struct sim_request *request);
 void sim_arbiter_request(struct sim *sim, struct sim_request *request, uint32_t life);
 void sim_arbiter_answer(struct sim *sim, struct sim_node *node, struct sim_request *request);
@@ -807,6 +832,8 @@ void sim_gateway_core_frame(struct sim *sim, struct sim_gateway *gateway, uint8_
 /* ---- sim_check.c ---- */
 void sim_check_init(struct sim *sim);
 void sim_check_free(struct sim *sim);
+/* The cluster starts with the state after this epoch, the first of another cluster. */
+void sim_check_restored(struct sim *sim, const uint8_t *bytes, uint32_t length_bytes);
 void sim_check_started(struct sim *sim, struct sim_node *node);
 void sim_check_replayed(struct sim_node *node);
 void sim_check_step(struct sim *sim, struct sim_node *node);

@@ -307,7 +307,7 @@ static void act(struct sim *sim, struct sim_node *node, const struct replica_act
         ask_range(sim, node, a, SIM_REQUEST_SEALED);
         break;
     case REPLICA_ACTION_NEED_SNAPSHOT: act_need_snapshot(sim, node, a); break;
-    case REPLICA_ACTION_MEMBERS_VERDICT: break; /* whoever made the request reads it */
+    case REPLICA_ACTION_MEMBERS_VERDICT: break; /* sim_members_request reads it */
     case REPLICA_ACTION_DROPPED:
         if (a->outcome >= WIRE_DROP_COUNT)
             sim_fail(sim, "action contract", "n%u drops for reason %u", node->index, a->outcome);
@@ -348,6 +348,7 @@ void sim_node_step(struct sim *sim, struct sim_node *node, struct replica_event 
     if (sim->actions->count > REPLICA_ACTIONS_MAX)
         sim_fail(sim, "action contract", "n%u: %u actions in one step", node->index,
                  sim->actions->count);
+    sim_members_check_event(sim, node, event);
     for (uint32_t i = 0; i < sim->actions->count; i++)
         act(sim, node, &sim->actions->items[i]);
     node->idle_passes = sim->actions->count ? 0 : node->idle_passes;

@@ -9,7 +9,7 @@
 
 /* ---- the way there and back ---- */
 
-static bool reachable(const struct sim *sim, const struct sim_node *node) {
+bool sim_arbiter_reachable(const struct sim *sim, const struct sim_node *node) {
     return sim->arbiter.away_until_ns <= sim->now_ns && node->control.cut_until_ns <= sim->now_ns;
 }
 
@@ -68,7 +68,7 @@ static bool changes(const struct sim_request *request) {
 static void reply(struct sim *sim, struct sim_request *request, uint32_t life) {
     request->seen_at = sim->arbiter.store.revision;
     request->term_base = sim->arbiter.store.term_base;
-    if (!reachable(sim, &sim->nodes[request->node]) || swallowed(sim)) {
+    if (!sim_arbiter_reachable(sim, &sim->nodes[request->node]) || swallowed(sim)) {
         sim->tally[SIM_TALLY_answer_lost] += changes(request);
         sim->tally[SIM_TALLY_won_unheard] += request->kind == SIM_REQUEST_CAMPAIGN && request->won;
         free(request);
@@ -136,7 +136,7 @@ void sim_arbiter_init(struct sim *sim) {
     struct sim_arbiter *arbiter = &sim->arbiter;
     arbiter->store.revision = sim_random_between(&sim->random[SIM_STREAM_ARBITER], 1, 50);
     arbiter->store.term_base = sim->config.term_base;
-    for (uint8_t i = 0; i < sim_nodes(sim); i++) {
+    for (uint8_t i = 0; i < sim->config.replica.node_count; i++) {
         arbiter->store.newest[i] = sim->config.term_base + ++arbiter->store.revision;
         sim->nodes[i].incarnation = arbiter->store.newest[i];
         if (i < sim->config.listed)
@@ -187,7 +187,7 @@ void sim_arbiter_backup(struct sim *sim, uint64_t raise_after_ns) {
         return;
     for (uint32_t i = 0; i < sim_nodes(sim);
          i++) /* "do not restart nodes": docs/how-to/runbooks.md */
-        if (!sim->nodes[i].up && !sim->nodes[i].incarnation)
+        if (!sim->nodes[i].up && !sim->nodes[i].incarnation && !sim->nodes[i].absent)
             return;
     SIM_TRACE(sim, "etc", "RESTORE of revision %llu, was %llu",
               (unsigned long long)arbiter->backup.revision,
@@ -334,10 +334,20 @@ static void grant(struct sim *sim, struct sim_request *request) {
     request->outcome = WIRE_RANGE_GRANTED;
 }
 
+uint8_t sim_arbiter_removed(const struct sim *sim) {
+    const struct sim_arbiter_store *store = &sim->arbiter.store;
+    uint8_t removed = 0;
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
+        if (store->removed[i] && store->removed[i] == store->newest[i])
+            removed |= wire_node_bit(i);
+    return removed;
+}
+
 static void read_all(struct sim *sim, struct sim_request *request) {
     struct sim_arbiter *arbiter = &sim->arbiter;
     request->key = arbiter->store.key;
     memcpy(request->newest, arbiter->store.newest, sizeof request->newest);
+    request->removed = sim_arbiter_removed(sim);
     request->fence = sim->level.fence;
     request->expired_count = 0;
     for (uint32_t i = 0; i < arbiter->store.range_count; i++) {
@@ -366,7 +376,7 @@ static void sealed(struct sim *sim, const struct sim_request *request) {
 void sim_arbiter_request(struct sim *sim, struct sim_request *request, uint32_t life) {
     struct sim_arbiter *arbiter = &sim->arbiter;
     struct sim_arbiter_range *r;
-    if (!reachable(sim, &sim->nodes[request->node])) {
+    if (!sim_arbiter_reachable(sim, &sim->nodes[request->node])) {
         sim->tally[arbiter->away_until_ns > sim->now_ns ? SIM_TALLY_etcd_away
                                                         : SIM_TALLY_etcd_cut]++;
         free(request);
@@ -395,6 +405,8 @@ void sim_arbiter_request(struct sim *sim, struct sim_request *request, uint32_t 
             arbiter->store.lease_life[request->node] = life;
             arbiter->lease_until_ns[request->node] = sim->now_ns + sim->config.lease_ns;
         }
+        if (request->members.generation)
+            sim_members_publish(sim, &request->members);
         read_all(sim, request);
         break;
     case SIM_REQUEST_CAMPAIGN: campaign(sim, request, life); break;
@@ -531,7 +543,10 @@ static void tell_rest(struct sim *sim, struct sim_node *node, const struct sim_r
         sim_node_crash(sim, node, sim->config.replica.durable);
         return;
     }
+    if (!sim_members_read(sim, node, request))
+        return;
     sim_level_seen(sim, node);
+    event.incarnations.removed = request->removed;
     memcpy(event.incarnations.newest, request->newest, sizeof event.incarnations.newest);
     sim_node_push(sim, node, SIM_ITEM_EVENT, NULL, &event);
     event = (struct replica_event){.kind = REPLICA_EVENT_ETCD_LATENCY};
@@ -683,6 +698,8 @@ void sim_arbiter_answer(struct sim *sim, struct sim_node *node, struct sim_reque
 void sim_control_timer(struct sim *sim, struct sim_node *node) {
     struct sim_control *control = &node->control;
     struct sim_request keepalive = {.kind = SIM_REQUEST_KEEPALIVE, .revision = node->incarnation};
+    if (node->seen.facts.role == REPLICA_ROLE_LEADER)
+        keepalive.members = node->seen.facts.committed_members;
     sim_arbiter_ask(sim, node, &keepalive);
     if (control->campaigning && sim->now_ns >= control->timeout_ns) {
         control->unknown = true;

@@ -24,6 +24,7 @@ void sim_check_init(struct sim *sim) {
     sim_map_init(&c->leaders);
     sim_map_init(&c->promises);
     sim_map_init(&c->seals);
+    sim_map_init(&c->promisers);
     sim_calls_wrong[0] = '\0';
     c->reference = sim_runtime_new(sim->config.calls);
     sim_runtime_init(c->reference, &sim->config.replica.genesis_hash);
@@ -38,6 +39,8 @@ void sim_check_free(struct sim *sim) {
     sim_map_free(&c->leaders);
     sim_map_free(&c->promises);
     sim_map_free(&c->seals);
+    sim_map_free(&c->promisers);
+    free(c->origin);
     for (uint64_t i = 1; i <= c->committed; i++)
         free(c->epochs[i].bytes);
     free(c->epochs);
@@ -106,20 +109,21 @@ static bool holds(struct sim *sim, struct sim_node *node, const struct sim_epoch
 }
 
 /* "Every committed epoch's bodies are held by k replicas, stable as configured"; one that lost its
- * memory counts until its recovery ends. */
+ * memory counts until its recovery ends. The newest committed membership says which nodes count. */
 static void check_held(struct sim *sim, uint64_t seq, const char *when) {
     const struct sim_epoch *epoch = &sim->checks.epochs[seq];
-    uint32_t count = 0, forgetful = 0;
+    const struct wire_members *members = &sim->members.committed;
+    uint8_t holders = 0, forgetful = 0;
     for (uint32_t i = 0; i < sim_nodes(sim); i++) {
         struct sim_node *node = &sim->nodes[i];
         if (holds(sim, node, epoch, seq))
-            count++;
+            holders |= wire_node_bit(i);
         else if (!node->recovered || node->rotten)
-            forgetful++;
+            forgetful |= wire_node_bit(i);
     }
-    if (count + forgetful < sim->config.replica.quorum || count == 0)
-        sim_fail(sim, "10.2 held by k", "%s: epoch %llu and its bodies are held by %u, quorum %u",
-                 when, U(seq), count, sim->config.replica.quorum);
+    if (!wire_members_is_quorum(members, holders | forgetful) || !(holders & members->voters))
+        sim_fail(sim, "10.2 held by k", "%s: epoch %llu is held by %#x; voters %#x k %u, next %#x",
+                 when, U(seq), holders, members->voters, members->quorum, members->next_voters);
 }
 
 void sim_check_held(struct sim *sim) {
@@ -130,7 +134,8 @@ void sim_check_held(struct sim *sim) {
         uint64_t safe = node->up ? node->runtime->exec_seq : 0;
         if (sim->config.replica.durable)
             safe = node->journal.snapshot ? node->journal.snapshot->exec_seq : 0;
-        least = safe < least ? safe : least;
+        if (wire_nodes_have(wire_members_voting(&sim->members.committed), i))
+            least = safe < least ? safe : least;
     }
     while (c->held_from <= c->committed && c->held_from <= least)
         c->held_from++;
@@ -139,6 +144,38 @@ void sim_check_held(struct sim *sim) {
 }
 
 /* ---- 10.1, 10.6: what becomes committed ---- */
+
+static struct sim_epoch *epoch_add(struct sim *sim, const uint8_t *bytes, uint32_t length,
+                                   uint64_t term) {
+    struct sim_check *c = &sim->checks;
+    if (c->committed + 2 > c->room) {
+        c->room = c->room ? 2 * c->room : 256;
+        c->epochs = realloc(c->epochs, (c->room + 1) * sizeof *c->epochs);
+        if (!c->epochs)
+            abort();
+    }
+    struct sim_epoch *epoch = &c->epochs[++c->committed];
+    *epoch = (struct sim_epoch){.hash = wire_hash_blake2b(bytes, length),
+                                .term = term,
+                                .committed_ns = sim->now_ns,
+                                .bytes = malloc(length),
+                                .length_bytes = length};
+    if (!epoch->bytes)
+        abort();
+    memcpy(epoch->bytes, bytes, length);
+    return epoch;
+}
+
+void sim_check_restored(struct sim *sim, const uint8_t *bytes, uint32_t length_bytes) {
+    struct sim_check *c = &sim->checks;
+    struct sim_epoch *epoch = epoch_add(sim, bytes, length_bytes, 1);
+    sim_runtime_execute(c->reference, bytes, &epoch->hash, NULL, 0, NULL, NULL);
+    c->reference->level = wire_level_newest;
+    c->origin = sim_runtime_copy(c->reference);
+    c->held_from = 2; /* the founding nodes get it as they start */
+    epoch->result_hash = sim_runtime_hash(c->reference);
+    epoch->members = sim->members.committed;
+}
 
 static void committed_new(struct sim *sim, struct sim_node *node, uint64_t seq, uint64_t term) {
     struct sim_check *c = &sim->checks;
@@ -151,23 +188,8 @@ static void committed_new(struct sim *sim, struct sim_node *node, uint64_t seq, 
     if (wire_epoch_check(bytes, length) != WIRE_DROP_NONE)
         sim_fail(sim, "10.1 agreement", "n%u committed a malformed epoch %llu", node->index,
                  U(seq));
-    if (seq + 1 > c->room) {
-        c->room = c->room ? 2 * c->room : 256;
-        c->epochs = realloc(c->epochs, (c->room + 1) * sizeof *c->epochs);
-        if (!c->epochs)
-            abort();
-    }
-    struct sim_epoch *epoch = &c->epochs[seq];
-    *epoch = (struct sim_epoch){.hash = wire_hash_blake2b(bytes, length),
-                                .term = term,
-                                .committed_ns = sim->now_ns,
-                                .length_bytes = length,
-                                .first = node->index};
-    epoch->bytes = malloc(length);
-    if (!epoch->bytes)
-        abort();
-    memcpy(epoch->bytes, bytes, length);
-    c->committed = seq;
+    struct sim_epoch *epoch = epoch_add(sim, bytes, length, term);
+    epoch->first = node->index;
     const struct wire_epoch_head *head = (const void *)bytes;
     const struct wire_hash *previous =
         seq == 1 ? &sim->config.replica.genesis_hash : &c->epochs[seq - 1].hash;
@@ -176,6 +198,7 @@ static void committed_new(struct sim *sim, struct sim_node *node, uint64_t seq, 
     if (!hash_equal(&hash, &epoch->hash))
         sim_fail(sim, "10.1 agreement", "n%u has a wrong hash for epoch %llu", node->index, U(seq));
     SIM_TRACE(sim, sim_name(node->index), "  first to commit %llu, in term %llu", U(seq), U(term));
+    sim_members_committed(sim, seq);
     check_held(sim, seq, "at its commit");
 }
 
@@ -189,7 +212,7 @@ static void check_time(struct sim *sim, uint64_t seq) {
     if (head->logical_time_us <= c->last_time_us)
         sim_fail(sim, "10.6 logical time", "epoch %llu: %llu us after %llu us", U(seq),
                  U(head->logical_time_us), U(c->last_time_us));
-    if (sim->config.replica.quorum >= 2 && head->logical_time_us > bound)
+    if (sim_clock_outvoted(sim) && head->logical_time_us > bound)
         sim_fail(sim, "10.6 logical time", "epoch %llu is %llu us ahead of every honest clock",
                  U(seq), U(head->logical_time_us - bound));
     if (seq > 1 &&
@@ -261,6 +284,7 @@ static void check_established(struct sim *sim, struct sim_node *node,
                      "n%u leads term %llu without epoch %llu, committed in term %llu", node->index,
                      U(f->promised_term), U(seq), U(c->epochs[seq].term));
     }
+    sim_members_check_elected(sim, node, f);
 }
 
 /* ---- after every step ---- */
@@ -388,6 +412,7 @@ void sim_check_step(struct sim *sim, struct sim_node *node) {
     check_cut(sim, node, &f);
     check_counted(sim, node, &f);
     check_role(sim, node, &f);
+    sim_members_check_step(sim, node, &f);
     sim_check_reads(sim, node);
     if (node->seen.valid)
         sim->tally[SIM_TALLY_replaced] += f.bodies_replaced - node->seen.facts.bodies_replaced;
@@ -480,6 +505,7 @@ static void sent_promise(struct sim *sim, struct sim_node *node, const struct wi
         sim_fail(sim, "10.6 promises", "n%u promises term %llu to two winners", node->index,
                  U(p->term));
     *token = p->token;
+    *sim_map_put(&sim->checks.promisers, p->term) |= wire_node_bit(node->index);
     check_acknowledgeable(sim, node, p->last_seq, "PROMISE");
 }
 
@@ -833,6 +859,8 @@ bool sim_check_quiet(struct sim *sim) {
         struct sim_node *node = &sim->nodes[i];
         const struct replica_facts *f = &node->seen.facts;
         bool member = f->role == REPLICA_ROLE_FOLLOWER || f->role == REPLICA_ROLE_LEADER;
+        if (!wire_nodes_have(sim->members.committed.members, i))
+            continue;
         if (node->up && sim_node_differs(sim, node)) {
             if (f->role != REPLICA_ROLE_QUARANTINED)
                 return false;
@@ -842,5 +870,5 @@ bool sim_check_quiet(struct sim *sim) {
             return false;
         leader |= f->role == REPLICA_ROLE_LEADER;
     }
-    return leader;
+    return leader && sim_members_settled(sim);
 }

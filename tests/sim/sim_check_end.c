@@ -7,7 +7,7 @@
 
 /* A node's records of retired ranges must match what its runtime executed. */
 static void retired_end(struct sim *sim, struct sim_node *node) {
-    if (node->seen.facts.exec_seq != node->runtime->exec_seq)
+    if (!node->up || node->seen.facts.exec_seq != node->runtime->exec_seq)
         return;
     for (uint32_t i = 0; i < node->runtime->range_count; i++) {
         const struct sim_runtime_range *state = &node->runtime->ranges[i];
@@ -31,6 +31,8 @@ void sim_check_end(struct sim *sim) {
     struct sim_check *c = &sim->checks;
     for (uint32_t i = 0; i < sim_nodes(sim); i++) {
         struct sim_node *node = &sim->nodes[i];
+        if (!node->up) /* not a member */
+            continue;
         const char *broken = replica_check(node->replica);
         if (broken)
             sim_fail(sim, "replica_check", "n%u: %s", node->index, broken);

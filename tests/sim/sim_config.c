@@ -377,6 +377,66 @@ static void draw_calls(struct sim_config *config, uint64_t seed) {
     config->transaction_gap_ns = sim_random_between(random, 300, 3000) * 1000;
 }
 
+/* A directed schedule needs three voters, spare machines, and few other faults. */
+static void draw_members_plan(struct sim_config *config, struct sim_random *random) {
+    struct sim_members_config *members = &config->members;
+    bool overlap = sim_random_chance(random, 600000);
+    set_nodes(config, 3);
+    members->plan = overlap ? SIM_MEMBERS_OVERLAP : SIM_MEMBERS_PROMISE;
+    members->machines = (uint8_t)sim_random_u32(random, 5, 6);
+    members->voters_min = 3;
+    config->faults = 1u << SIM_FAULT_MEMBERS | (uint32_t)overlap << SIM_FAULT_SPLIT;
+    config->faults |= perhaps(random, SIM_FAULT_DUPLICATE);
+    config->replica.timeout_max_ns = 30 * SIM_MS;
+    config->lease_ns = sim_random_between(random, 200, 400) * SIM_MS;
+}
+
+/* Constant membership changes, under any of the ordinary faults. */
+static void draw_members(struct sim_config *config, uint64_t seed) {
+    static const uint32_t founders[] = {1, 1, 1, 2, 3, 3, 3, 3, 4, 5};
+    static const enum sim_fault later[] = {SIM_FAULT_ROT,    SIM_FAULT_FULL,   SIM_FAULT_DIVERGE,
+                                           SIM_FAULT_BACKUP, SIM_FAULT_CLOCKS, SIM_FAULT_ORDERS};
+    struct sim_random stream, *random = &stream;
+    sim_random_seed(random, seed, 1013);
+    struct replica_config *c = &config->replica;
+    struct sim_members_config *members = &config->members;
+    set_nodes(config, one_of(random, founders, sizeof founders / sizeof *founders));
+    c->cluster_id = sim_random_next(random);
+    c->durable = sim_random_chance(random, 500000);
+    members->machines = (uint8_t)sim_random_u32(random, c->node_count < 4 ? 4 : 6, WIRE_NODES_MAX);
+    members->voters_min = c->node_count > 1 && sim_random_chance(random, 400000) ? 2 : 1;
+    members->restored = sim_random_chance(random, 200000);
+    members->change_gap_ns = sim_random_between(random, 2, 12) * SIM_MS;
+    config->founded_newest = true;
+    config->check_every = 500;
+    config->faults = draw_faults(random) | 1u << SIM_FAULT_MEMBERS;
+    config->faults |= (uint32_t)sim_random_chance(random, 750000) << SIM_FAULT_SPLIT;
+    for (uint32_t i = 0; i < sizeof later / sizeof *later; i++)
+        config->faults |= perhaps(random, later[i]);
+    config->fault_gap_ns = sim_random_between(random, 20, 150) * SIM_MS;
+    config->fault_ns = sim_random_between(random, 400, 1000) * SIM_MS;
+    config->arbiter_ns = sim_random_between(random, 50, 500) * 1000;
+    config->hop_ns = config->hop_spread_ns = sim_random_between(random, 50, 500) * 1000;
+    config->sync_ns = sim_random_between(random, 50, 500) * 1000;
+    config->range_lease_ns = sim_random_between(random, 100, 400) * SIM_MS;
+    config->transaction_gap_ns = sim_random_between(random, 1000, 4000) * 1000;
+    uint64_t variant = sim_random_below(random, 100);
+    if (variant < 25) {
+        draw_members_plan(config, random);
+    } else if (variant < 40) {
+        members->distant = wire_node_bit(members->machines - 1u);
+        if (members->machines > c->node_count + 2 && sim_random_chance(random, 500000))
+            members->distant |= wire_node_bit(members->machines - 2u);
+        c->timeout_max_ns = 100 * SIM_MS;
+    } else if (variant < 45) { /* 10 s until the transfer, and a minute if that is lost */
+        members->awaits_zone = true;
+        c->heartbeat_interval_ns = 5 * SIM_MS;
+        c->timeout_floor_ns = 25 * SIM_MS;
+        c->timeout_max_ns = 100 * SIM_MS;
+        config->quiet_ns += 70 * SIM_SECOND;
+    }
+}
+
 void sim_config_draw(struct sim_config *config, uint64_t seed) {
     struct sim_random stream, *random = &stream;
     sim_random_seed(random, seed, 1000);
@@ -413,7 +473,9 @@ void sim_config_draw(struct sim_config *config, uint64_t seed) {
     config->founded_newest = sim_random_chance(&founding, 400000);
     if (sim_rough(seed))
         draw_rough(config, seed);
-    if (seed >= SIM_SEED_CALLS)
+    if (seed >= SIM_SEED_MEMBERS)
+        draw_members(config, seed);
+    else if (seed >= SIM_SEED_CALLS)
         draw_calls(config, seed);
     else if (seed >= SIM_SEED_LEVEL)
         draw_level(config, seed);
@@ -502,5 +564,8 @@ void sim_config_print(const struct sim_config *config, FILE *out) {
     for (uint32_t fault = 0; fault < SIM_FAULT_COUNT; fault++)
         if (config->faults >> fault & 1)
             fprintf(out, " %s", fault_words[fault]);
+    if (config->members.machines)
+        fprintf(out, "; %u machines, plan %d, distant %#x", config->members.machines,
+                config->members.plan, config->members.distant);
     fprintf(out, config->faults ? "\n" : " no faults\n");
 }

@@ -9,7 +9,7 @@ static bool leads(const struct sim_node *node) {
 }
 
 /* The one of the highest term; of older terms there may be others that do not know it yet. */
-static uint8_t newest_leader(const struct sim *sim) {
+uint8_t sim_newest_leader(const struct sim *sim) {
     uint8_t best = REPLICA_NODE_NONE;
     uint64_t term = 0;
     for (uint8_t i = 0; i < sim_nodes(sim); i++)
@@ -30,7 +30,7 @@ static void dead_cut(struct sim *sim, uint8_t a, uint8_t b, uint64_t until_ns) {
 static void dead_sent(struct sim *sim, struct sim_node *node, const struct replica_action *a) {
     struct sim_random *random = &sim->random[SIM_FAULT_DEAD];
     struct sim_dead *dead = &sim->dead;
-    uint8_t leader = newest_leader(sim);
+    uint8_t leader = sim_newest_leader(sim);
     if (a->frame_kind == WIRE_PREPARE && dead->step == SIM_DEAD_NONE &&
         leader != REPLICA_NODE_NONE && leader != node->index) {
         dead->step = SIM_DEAD_PREPARES;
@@ -150,7 +150,7 @@ void sim_fault_gone(struct sim *sim, struct sim_random *random) {
     const struct replica_facts *keeper = &sim->nodes[gone->keeper].seen.facts;
     switch (gone->step) {
     case SIM_GONE_NONE: {
-        uint8_t leader = newest_leader(sim);
+        uint8_t leader = sim_newest_leader(sim);
         if (sim->now_ns >= gone->until_ns && leader != REPLICA_NODE_NONE)
             gone_apart(sim, random, leader);
         if (gone->step == SIM_GONE_NONE)
@@ -178,7 +178,7 @@ void sim_fault_gone(struct sim *sim, struct sim_random *random) {
 void sim_fault_contest(struct sim *sim, struct sim_random *random) {
     struct sim_contest *contest = &sim->contest;
     struct sim_arbiter *arbiter = &sim->arbiter;
-    uint8_t leader = newest_leader(sim);
+    uint8_t leader = sim_newest_leader(sim);
     switch (contest->step) {
     case SIM_CONTEST_NONE:
         if (leader == REPLICA_NODE_NONE)
@@ -217,6 +217,8 @@ void sim_fault_sent(struct sim *sim, struct sim_node *node, const struct replica
         dead_sent(sim, node, a);
     if (sim_faulty(sim, SIM_FAULT_GONE))
         gone_sent(sim, node, a);
+    if (sim_faulty(sim, SIM_FAULT_SPLIT))
+        sim_split_sent(sim, node, a);
     if (!sim_faulty(sim, SIM_FAULT_AMNESIA))
         return;
     struct sim_random *random = &sim->random[SIM_FAULT_AMNESIA];
@@ -299,7 +301,7 @@ static void return_back(struct sim *sim, struct sim_random *random, uint8_t succ
 
 void sim_fault_return(struct sim *sim, struct sim_random *random) {
     struct sim_return *way = &sim->way;
-    uint8_t leader = newest_leader(sim);
+    uint8_t leader = sim_newest_leader(sim);
     uint64_t next_ns = sim->now_ns + SIM_MS / 2;
     switch (way->step) {
     case SIM_RETURN_NONE:

@@ -15,14 +15,21 @@ static bool forgetful(const struct sim *sim, const struct sim_node *node) {
            (node->incarnation != node->listed && !node->journal.promised_stable);
 }
 
+uint8_t sim_forgetful_nodes(const struct sim *sim) {
+    uint8_t nodes = 0;
+    for (uint32_t i = 0; i < sim_nodes(sim); i++)
+        if (forgetful(sim, &sim->nodes[i]))
+            nodes |= wire_node_bit(i);
+    return nodes;
+}
+
 bool sim_loss_allowed(const struct sim *sim, const struct sim_node *node) {
-    uint32_t n = sim_nodes(sim), k = sim->config.replica.quorum, count = 0;
-    uint32_t limit = n - k < k - 1 ? n - k : k - 1;
-    if (forgetful(sim, node))
-        return true; /* it has nothing to lose */
-    for (uint32_t i = 0; i < n; i++)
-        count += forgetful(sim, &sim->nodes[i]);
-    return count < limit;
+    return forgetful(sim, node) || /* it has nothing to lose */
+           sim_members_tolerate(sim, sim_forgetful_nodes(sim), node->index);
+}
+
+bool sim_clock_outvoted(const struct sim *sim) {
+    return sim->config.replica.quorum >= 2 && sim->config.members.voters_min != 1;
 }
 
 static struct sim_node *some_node(struct sim *sim, struct sim_random *random) {
@@ -138,7 +145,7 @@ static void clock_fault(struct sim *sim, struct sim_random *random) {
         jump = hour_us;
     else if (kind == 3)
         jump = 24 * 365 * 10 * hour_us;
-    if (sim->config.replica.quorum < 2)
+    if (!sim_clock_outvoted(sim))
         return;
     struct sim_node *node = &sim->nodes[sim->seed % sim_nodes(sim)];
     SIM_TRACE(sim, sim_name(node->index), "CLOCK jumps by %lld us", (long long)jump);
@@ -242,6 +249,8 @@ void sim_fault_event(struct sim *sim, enum sim_fault fault) {
     case SIM_FAULT_GONE: sim_fault_gone(sim, random); return;
     case SIM_FAULT_CONTEST: sim_fault_contest(sim, random); return;
     case SIM_FAULT_RETURN: sim_fault_return(sim, random); return; /* it has its own steps */
+    case SIM_FAULT_MEMBERS: sim_fault_members(sim, random); return;
+    case SIM_FAULT_SPLIT: sim_fault_split(sim, random); return;
     case SIM_FAULT_UPGRADE: sim_fault_upgrade(sim, random); break;
     case SIM_FAULT_ORDERS: sim_fault_orders(sim, random); break;
     case SIM_FAULT_LOSS:

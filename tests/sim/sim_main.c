@@ -231,6 +231,8 @@ static uint64_t mixed_seed(uint64_t seed, uint64_t turn) {
         return SIM_SEED_LEVEL + seed;
     if (turn % 24 == 8)
         return SIM_SEED_CALLS + seed;
+    if (turn % 24 == 17)
+        return SIM_SEED_MEMBERS + seed;
     if (turn % 24 == 22)
         return (turn % 48 == 22 ? SIM_SEED_GONE : SIM_SEED_FULL) + seed;
     return kinds[turn % (sizeof kinds / sizeof *kinds)] + seed;

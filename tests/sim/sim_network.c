@@ -49,6 +49,9 @@ static void damage(struct sim *sim, const struct sim_packet *packet) {
 static uint64_t delay(struct sim *sim, uint8_t from, uint8_t to) {
     struct sim_random *random = &sim->random[SIM_STREAM_NETWORK];
     uint64_t ns = sim->config.hop_ns + sim_random_below(random, sim->config.hop_spread_ns + 1);
+    uint8_t distant = sim->config.members.distant;
+    if (wire_nodes_have(distant, from) != wire_nodes_have(distant, to))
+        ns += 15 * SIM_MS;
     if (sim_faulty(sim, SIM_FAULT_DELAY)) {
         uint64_t usual_ns = ns;
         if (sim_random_chance(random, sim->config.late_ppm))

@@ -484,7 +484,7 @@ static bool amnesiac(const struct sim *sim, const struct sim_node *node) {
 void sim_node_start(struct sim *sim, struct sim_node *node) {
     struct sim_random *random = &sim->random[SIM_STREAM_NODE];
     bool durable = sim->config.replica.durable;
-    if (node->up)
+    if (node->up || !sim_members_may_start(sim, node))
         return;
     if (node->incarnation == 0) { /* a new store needs a number first; asks until it gets one */
         node->starting = true;
@@ -502,6 +502,7 @@ void sim_node_start(struct sim *sim, struct sim_node *node) {
     node->config = sim->config.replica;
     node->config.index = node->index;
     node->config.incarnation = node->incarnation;
+    node->config.grown = node->grown;
     node->config.amnesiac = node->amnesiac_start = amnesiac(sim, node);
     node->recovered = !node->amnesiac_start;
     node->started_committed = sim->checks.committed;
@@ -514,9 +515,11 @@ void sim_node_start(struct sim *sim, struct sim_node *node) {
     node->replica = replica_init(node->memory, &node->config, sim_node_mono_ns(sim, node));
     sim_check_started(sim, node);
     node->journal.base = node->journal.next;
+    sim_members_found(sim, node);
     if (durable)
         sim_replay(sim, node);
     sim_check_replayed(node);
+    sim_members_started(sim, node);
     sim_node_flush(sim, node);
     sim_control_start(sim, node);
     next_pass(sim, node);
@@ -545,10 +548,11 @@ void sim_node_crash(struct sim *sim, struct sim_node *node, bool wipe) {
     if (wipe || !sim->config.replica.durable) {
         node->incarnation = 0;
         node->visible_term = 0;
-        node->recovered = false;
+        node->recovered = node->grown = false;
     }
-    bool soon =
-        sim->config.faults >> SIM_FAULT_AMNESIA & 1 || sim->config.faults >> SIM_FAULT_DEAD & 1;
+    bool soon = sim->config.faults >> SIM_FAULT_AMNESIA & 1 ||
+                sim->config.faults >> SIM_FAULT_DEAD & 1 ||
+                sim->config.members.plan != SIM_MEMBERS_RANDOM;
     struct sim_random *random = &sim->random[SIM_FAULT_CRASH];
     uint64_t down_ns = soon ? sim_random_exponential(random, SIM_MS)
                             : SIM_MS + sim_random_exponential(random, 15 * SIM_MS);

@@ -157,6 +157,7 @@ void sim_node_restore(struct sim *sim, struct sim_node *node, const struct sim_r
         .hash = snapshot->epoch_hash,
         .result_hash = sim_runtime_hash(snapshot),
         .level = snapshot->level ? (uint32_t)snapshot->level : WIRE_LEVEL_FIRST,
+        .members = snapshot->members,
         .keys_held = sim_runtime_keys_held(snapshot),
         .due_us = sim_runtime_due_us(node->runtime)};
     SIM_TRACE(sim, sim_name(node->index), "RESTORED at %llu",
@@ -184,7 +185,7 @@ static struct sim_node *source(struct sim *sim, const struct sim_node *node, uin
         peer = (uint8_t)sim_random_below(&sim->random[SIM_STREAM_NODE], nodes);
     for (uint32_t i = 0; i < nodes; i++) {
         struct sim_node *from = &sim->nodes[(peer + i) % nodes];
-        if (from != node && (stretch || !sim_node_differs(sim, from)))
+        if (from != node && !from->absent && (stretch || !sim_node_differs(sim, from)))
             return from;
     }
     return NULL;

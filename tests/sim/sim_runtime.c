@@ -285,6 +285,8 @@ void sim_runtime_execute(struct sim_runtime *runtime, const uint8_t *epoch,
         chain_add(runtime, of_cluster->value);
     if (of_cluster && of_cluster->kind == WIRE_CONTROL_SETTING)
         setting(runtime, of_cluster->value);
+    if (wire_epoch_members(epoch))
+        runtime->members = *wire_epoch_members(epoch);
     uint32_t order_bytes;
     const uint8_t *order = wire_epoch_order(epoch, &order_bytes);
     for (uint32_t i = 0; i < order_bytes; i++)

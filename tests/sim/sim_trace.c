@@ -54,11 +54,12 @@ static int epoch_text(char *text, size_t room, const uint8_t *epoch) {
                       hash.bytes[0], hash.bytes[1]);
     for (uint32_t i = 0; i < head->control_count && at > 0 && (size_t)at < room; i++)
         at += snprintf(text + at, room - (size_t)at, " %s r%llu %llx",
-                       controls[i].kind == WIRE_CONTROL_OPEN    ? "OPEN"
-                       : controls[i].kind == WIRE_CONTROL_SEAL  ? "SEAL"
-                       : controls[i].kind == WIRE_CONTROL_LEVEL ? "LEVEL"
-                       : controls[i].kind == WIRE_CONTROL_ORDER ? "ORDER"
-                                                                : "SETTING",
+                       controls[i].kind == WIRE_CONTROL_OPEN      ? "OPEN"
+                       : controls[i].kind == WIRE_CONTROL_SEAL    ? "SEAL"
+                       : controls[i].kind == WIRE_CONTROL_LEVEL   ? "LEVEL"
+                       : controls[i].kind == WIRE_CONTROL_ORDER   ? "ORDER"
+                       : controls[i].kind == WIRE_CONTROL_MEMBERS ? "MEMBERS"
+                                                                  : "SETTING",
                        U(controls[i].range), U(controls[i].value));
     for (uint32_t i = 0; i < head->interval_count && at > 0 && (size_t)at < room; i++)
         at += snprintf(text + at, room - (size_t)at, " %s x%u", id_text(intervals[i].first_id),
@@ -163,6 +164,9 @@ static void dump_node(struct sim_node *node) {
            node->index, sim_role_name(f.role), U(f.promised_term), f.leader, U(f.base_seq),
            U(f.exec_seq), U(f.commit_seq), U(f.matched), U(f.acknowledged_seq), U(f.held_seq),
            U(f.last_seq), f.slots_used, U(f.promised_term));
+    printf("   generation %llu: members %#x, voters %#x k %u, next %#x k %u; peers %#x\n",
+           U(f.members.generation), f.members.members, f.members.voters, f.members.quorum,
+           f.members.next_voters, f.members.next_quorum, f.peers);
     for (uint32_t place = 0; replica_range_next(node->replica, &place, &r);) {
         uint32_t held = 0, least = UINT32_MAX;
         for (uint32_t slot = 0; slot < node->config.body_slots; slot++)
