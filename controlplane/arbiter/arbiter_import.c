@@ -58,6 +58,15 @@ static int refuse(const struct control_config *config, const char *why, const ch
     return MRN_ERR_MISMATCH;
 }
 
+/* Without `durability`, a single node defaults to memory mode. */
+static int refuse_memory_mode(const struct control_config *config) {
+    return refuse(config,
+                  "arbiter-import needs durability = disk, because a node in memory mode loses its "
+                  "state when it restarts",
+                  "set durability = disk if the node ran with it; otherwise restore a dump into a "
+                  "cluster on etcd");
+}
+
 /* ---- requests ---- */
 
 static void on_answer(void *context, const struct etcd_answer *answer) {
@@ -331,6 +340,8 @@ static int check_cluster_exists(struct import *import) {
     int error = inspect_prefix(import);
     if (error || import->genesis_revision)
         return error;
+    if (!import->config->durable)
+        return refuse_memory_mode(import->config);
     return refuse(import->config,
                   "the directory has no " ARBITER_EMBEDDED_FILE ", and etcd has no such cluster",
                   "check data-dir and its volume; to create a new cluster, start without "
@@ -367,24 +378,18 @@ static int run(const struct arbiter_setup *setup, bool has_state, bool resumes) 
 
 int arbiter_import(const struct arbiter_setup *setup) {
     const struct control_config *config = setup->config;
-    bool has_etcd = config->arbiter == CONTROL_ARBITER_ETCD;
+    bool is_requested = config->arbiter_import && config->arbiter == CONTROL_ARBITER_ETCD;
     bool resumes = has_file(config, IMPORTING_FILE);
-    if (resumes && !(has_etcd && config->arbiter_import))
+    if (resumes && !is_requested)
         return refuse(config, "the import of this directory into etcd was interrupted",
                       "start the node with --etcd-endpoints and --arbiter-import to finish it");
-    if (!config->arbiter_import)
-        return 0;
-    if (!has_etcd)
-        return refuse(config, "arbiter-import is set, but the node does not use etcd",
-                      "set etcd-endpoints, or start without --arbiter-import");
-    if (!config->durable)
-        return refuse(config,
-                      "arbiter-import needs durability = disk, because a node in memory mode loses "
-                      "its state when it restarts",
-                      "set durability = disk if the node ran with it; otherwise restore a dump "
-                      "into a cluster on etcd");
     bool has_state = resumes || has_file(config, ARBITER_EMBEDDED_FILE);
-    if (!has_state && has_file(config, "incarnation"))
+    if (!is_requested || (!has_state && has_file(config, "incarnation")))
         return 0;
+    if (has_state && !config->durable)
+        return refuse_memory_mode(config);
+    if (has_state && config->node_index != 0)
+        return refuse(config, "a single node has index 0, but index is set to another value",
+                      "start with --index 0");
     return run(setup, has_state, resumes);
 }

@@ -235,7 +235,8 @@ def under_load(cluster: c.Cluster, etcd: Etcd, node: Node, template: pathlib.Pat
     wait_until(lambda: {"dump/latest", "revoked/former-admin"} <= etcd.keys().keys(), 120, "etcd has the dump and the revoked name")
 
     node.refuses("etcd-endpoints")
-    assert node.run(*importing(etcd.url))["clusterId"] == before["clusterId"] and "arbiter_import" not in node.log()
+    again = node.run(*importing(etcd.url), "--durability", "auto")
+    assert again["clusterId"] == before["clusterId"] and again["durable"] and "arbiter_import" not in node.log()
     return addresses[0]
 
 
@@ -261,7 +262,8 @@ def refusals(etcd: Etcd, node: Node, template: pathlib.Path) -> None:
     node.reset(template)
     node.refuses("already imported from another copy", *importing(etcd.url))
     etcd.clear()
-    node.refuses("arbiter-import needs durability = disk", *importing(etcd.url), "--durability", "memory")
+    for durability in ("memory", "auto"):
+        node.refuses("arbiter-import needs durability = disk", *importing(etcd.url), "--durability", durability)
     node.refuses("etcd-endpoints", "--arbiter-import")
     node.refuses("what=cluster", *importing(etcd.url), "--cluster", "other")
     shutil.rmtree(node.data)

@@ -110,7 +110,8 @@ function memberTable({ membership }) {
   if (!membership) return null;
   const { members, joint, generation, committedGeneration, preferredZone } = membership;
   /** @param {string} zone */
-  const zoneCell = (zone) => (zone ? [visible(zone), zone === preferredZone && [" ", badge("preferred", "info")]] : "–");
+  const zoneCell = (zone) =>
+    zone ? [visible(zone), zone === preferredZone && [" ", badge("preferred", "info")]] : "–";
   return card(
     "Members",
     table(
