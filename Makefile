@@ -29,11 +29,11 @@ comma := ,
 export BUILD BUILD_ASAN NODE GATEWAY CTL
 
 .PHONY: help deps deps-test deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
-  run-compose stop-compose compose-logs test-compose package test-package test test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-check \
+  run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-check \
   docs format tidy clean
 
 help: ## lists these commands
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 	@echo
 	@echo "  make run-local PORT=3000 CONSENSUS_NODES=1"
 	@echo "  make run-gateway KEY_RANGE=1 NODE_URLS=/ip4/127.0.0.1/udp/3000 GATEWAY_PORT=5000"
@@ -97,6 +97,13 @@ compose-logs: ## prints the containers' logs
 
 test-compose: deps-compose ## starts the Compose stack, runs fault drills and removes it (root); SECURE=1; takes minutes
 	@bash deploy/docker/test.sh
+
+image: ## builds the image for Kubernetes, named IMAGE; DOCKER=podman for another builder
+	@sh deploy/docker/build.sh $(or $(IMAGE),$(error name the image, as in: make image IMAGE=registry.example.com/maroon:0.2.0))
+
+test-kubernetes: build ## tests the Helm chart with real pods, in namespaces of its own (root, network, micromamba); takes minutes
+	@sh deploy/install-deps.sh kubernetes
+	@exec bash tests/kubernetes/run.sh
 
 test: deps-test ## unit tests, a short simulation and real clusters; SUITES=style,unit: only these suites
 	@sh tests/run.sh $(subst $(comma), ,$(SUITES))

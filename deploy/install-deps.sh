@@ -9,6 +9,7 @@
 #   install-deps.sh servers  PostgreSQL and Prometheus, for the long tests; their services stay off, also after a reboot
 #   install-deps.sh package  what builds run, and what makes and tries the Debian package
 #   install-deps.sh compose  what docker-compose.yml, its images and the drills on it need
+#   install-deps.sh kubernetes  the container runtime and image builder for `make test-kubernetes`; their services stay off, also after a reboot
 #   install-deps.sh peers  the databases that `make bench-peers` measures beside maroon; their services stay off, also after a reboot
 # For the tests on emulated cards `test` also unpacks a kernel into /var/cache/maroon/kernel (27 MB to fetch, Debian on amd64). It is
 # not installed: this machine would boot it the next time. Where it cannot be had those tests are skipped.
@@ -37,6 +38,8 @@ test_packages="$test_packages $node_packages"
 typescript_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 xz-utils util-linux ca-certificates $node_packages"
 rust_packages="cargo rustc libstd-rust-dev-wasm32 rust-clippy rustfmt lld gcc libc6-dev protobuf-compiler libprotobuf-dev"
 compose_packages="docker.io docker-compose debootstrap iptables python3 curl jq iproute2 nftables util-linux procps"
+kubernetes_packages="containerd runc containernetworking-plugins podman debootstrap etcd-server etcd-client
+  iptables conntrack iproute2 util-linux busybox-static openssl curl python3"
 
 peer_packages="redis-server postgresql"
 
@@ -52,6 +55,7 @@ typescript) packages=$typescript_packages ;;
 browser) packages=chromium ;;
 servers) packages="postgresql prometheus" ;;
 peers) packages=$peer_packages ;;
+kubernetes) packages=$kubernetes_packages ;;
 compose)
     packages=$compose_packages
     if ! dpkg-query -W docker.io >/dev/null 2>&1 && docker info >/dev/null 2>&1; then # another Docker serves as well
@@ -59,7 +63,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|rust|typescript|browser|servers|package|compose|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|rust|typescript|browser|servers|package|compose|kubernetes|peers" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 
@@ -106,8 +110,13 @@ if [ -n "$missing" ] && ! install; then # the lists may be older than the archiv
 fi
 for package in $missing; do
     case $package in
-    redis-server | postgresql | prometheus) # each has a service of the same name
+    redis-server | postgresql | prometheus | containerd) # each has a service of the same name
         ! command -v systemctl >/dev/null || systemctl disable --quiet "$package" || echo "install-deps: $package may start with the machine" >&2
+        ;;
+    podman)
+        ! command -v systemctl >/dev/null ||
+            systemctl disable --quiet podman.service podman.socket podman-restart.service podman-auto-update.service podman-auto-update.timer ||
+            echo "install-deps: $package may start with the machine" >&2
         ;;
     esac
 done

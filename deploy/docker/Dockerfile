@@ -1,4 +1,4 @@
-# All images of docker-compose.yml, one target each: maroon, etcd, s3, prometheus. Made by build.sh.
+# All images of docker-compose.yml, one target each: maroon, etcd, s3, prometheus. Made by build.sh. The Helm chart uses the first.
 # Everything comes from Debian's packages, this tree and (s3 only) the npm registry.
 ARG BASE_IMAGE=debian:bookworm-slim
 
@@ -20,9 +20,10 @@ RUN for library in $(ldd /out/usr/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | s
 FROM ${BASE_IMAGE} AS maroon
 COPY --from=build /out/packages /tmp/packages
 # gcc: nodes make machine code of the applications that are deployed. tcc: large modules start with it.
+# curl and jq: health checks, and the scripts of the Helm chart.
 # File capabilities: Docker gives the capabilities of cap_add to root only, and this image's user is not root. They are on
 # copies, so that the plain programs start where these capabilities are not given (fabric udp needs none).
-RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q curl gcc tcc $(cat /tmp/packages) \
+RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q curl jq gcc tcc $(cat /tmp/packages) \
     && rm -rf /var/lib/apt/lists/* /tmp/packages \
     && useradd --system --uid 990 --home-dir /var/lib/maroon --shell /usr/sbin/nologin maroon \
     && install -d -o maroon -g maroon -m 0700 /var/lib/maroon /run/maroon

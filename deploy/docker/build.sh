@@ -1,7 +1,9 @@
 #!/bin/sh
 # Builds the images that .env names and that are ours to build: those named *:local. Another name (ETCD_IMAGE=...) is taken
 # as it is, and docker-compose pulls it.
-#   build.sh            environment: DOCKER, BUILD_NETWORK, and all that .env sets
+#   build.sh                builds all of them
+#   build.sh IMAGE          builds only maroon's own image, under that name
+# environment: DOCKER, BUILD_NETWORK, and all that .env sets
 set -eu
 cd "$(dirname "$0")/../.."
 . deploy/docker/environment.sh
@@ -22,7 +24,7 @@ sh config/commit.sh >"$context/tree/.commit"
 mkdir -p "$context/tree/deploy"
 for entry in deploy/*; do
     case $entry in
-    deploy/docker | deploy/drills) ;;
+    deploy/docker | deploy/drills | deploy/helm) ;;
     *) cp -R "$entry" "$context/tree/deploy" ;;
     esac
 done
@@ -32,11 +34,17 @@ cp tests/store/package.json tests/store/package-lock.json "$context/s3"
 cat /etc/ssl/certs/ca-certificates.crt >"$context/ca-certificates.crt" 2>/dev/null || true
 
 sh deploy/docker/base-image.sh "$BASE_IMAGE" "$DEBIAN_SUITE"
-for pair in "maroon $MAROON_IMAGE" "etcd $ETCD_IMAGE" "s3 $S3_IMAGE" "prometheus $PROMETHEUS_IMAGE"; do
+named=${1:-}
+if [ -n "$named" ]; then
+    set -- "maroon $named"
+else
+    set -- "maroon $MAROON_IMAGE" "etcd $ETCD_IMAGE" "s3 $S3_IMAGE" "prometheus $PROMETHEUS_IMAGE"
+fi
+for pair in "$@"; do
     target=${pair%% *}
     image=${pair#* }
     case $image in
-    *:local) ;;
+    *:local | "$named") ;;
     *) continue ;;
     esac
     began=$(date +%s)

@@ -1,0 +1,67 @@
+{{/* Names, labels and addresses. A template that is given a dict takes the chart's context as "root". */}}
+
+{{/* At most 40 characters, so that the labels that a StatefulSet or Job derives from its name are valid. */}}
+{{- define "maroon.fullname" -}}
+{{- $name := .Values.fullnameOverride | default (contains "maroon" .Release.Name | ternary .Release.Name (print .Release.Name "-maroon")) -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) -}}
+{{- fail (printf "%q cannot start the names of objects: it needs a letter first, no dots and at most 40 characters; set fullnameOverride" $name) -}}
+{{- end -}}
+{{- $name -}}
+{{- end }}
+
+{{/* Takes root and component. */}}
+{{- define "maroon.selector" -}}
+app.kubernetes.io/name: maroon
+app.kubernetes.io/instance: {{ .root.Release.Name | quote }}
+app.kubernetes.io/component: {{ .component }}
+{{- end }}
+
+{{/* An object's name, namespace and labels. Takes root, component and, if the name does not end in the component, suffix. */}}
+{{- define "maroon.metadata" -}}
+name: {{ include "maroon.fullname" .root }}-{{ .suffix | default .component }}
+namespace: {{ .root.Release.Namespace | quote }}
+labels:
+  {{- include "maroon.selector" . | nindent 2 }}
+  app.kubernetes.io/version: {{ .root.Chart.AppVersion | quote }}
+  app.kubernetes.io/managed-by: {{ .root.Release.Service }}
+{{- end }}
+
+{{- define "maroon.image" -}}
+{{ required "image.repository is empty; build and push an image with `make image`, and name it there" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end }}
+
+{{/* Takes root and component. */}}
+{{- define "maroon.identitySecret" -}}
+{{ get .root.Values.security.identitySecrets .component | default (printf "%s-%s-identity" (include "maroon.fullname" .root) .component) }}
+{{- end }}
+
+{{/* The DNS names of the first `count` nodes, each put into `format`, separated by commas. */}}
+{{- define "maroon.nodeList" -}}
+{{- $name := print (include "maroon.fullname" .root) "-node" -}}
+{{- $entries := list -}}
+{{- range until (int .count) -}}
+{{- $host := printf "%s-%d.%s.%s.svc.%s" $name . $name $.root.Release.Namespace $.root.Values.clusterDomain -}}
+{{- $entries = append $entries (printf $.format $host) -}}
+{{- end -}}
+{{- if gt (len (join "," $entries)) 1023 -}}
+{{- fail "the nodes' DNS names exceed 1023 bytes together; use a shorter release name, fullnameOverride or namespace" -}}
+{{- end -}}
+{{- join "," $entries -}}
+{{- end }}
+
+{{/* The values with which the cluster was created, as YAML. Fails if the current values contradict them. */}}
+{{- define "maroon.founding" -}}
+{{- $name := print (include "maroon.fullname" .) "-cluster" -}}
+{{- $recorded := (lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict -}}
+{{- $founders := .Values.nodes.founders | default $recorded.founders | default .Values.nodes.replicas -}}
+{{- $values := dict "founders" (toString $founders) -}}
+{{- range $key, $value := .Values.cluster -}}
+{{- $_ := set $values $key (toString $value) -}}
+{{- end -}}
+{{- range $key, $value := $values -}}
+{{- if and (hasKey $recorded $key) (ne $value (get $recorded $key)) -}}
+{{- fail (printf "%s.%s is %s, but the cluster was created with %s, which cannot change; to create a new cluster, first delete the old one's claims, etcd keys and ConfigMap %s" (eq $key "founders" | ternary "nodes" "cluster") $key $value (get $recorded $key) $name) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml $values -}}
+{{- end }}

@@ -1,0 +1,48 @@
+{{- $gateway := dict "root" . "component" "gateway" "values" .Values.gateways }}
+{{- include "maroon.service" $gateway }}
+---
+{{ include "maroon.disruptionBudget" (merge (dict "unhealthy" "AlwaysAllow") $gateway) }}
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  {{- include "maroon.metadata" $gateway | nindent 2 }}
+spec:
+  replicas: {{ .Values.gateways.replicas }}
+  strategy:
+    {{- /* With one gateway per host, an additional pod may fit nowhere. */}}
+    {{- $surge := eq .Values.gateways.antiAffinity "required" | ternary 0 1 }}
+    rollingUpdate: {maxSurge: {{ $surge }}, maxUnavailable: {{ sub 1 $surge }}}
+  selector:
+    matchLabels:
+      {{- include "maroon.selector" $gateway | nindent 6 }}
+  template:
+    metadata:
+      {{- include "maroon.podMetadata" $gateway | nindent 6 }}
+    spec:
+      {{- include "maroon.podSettings" $gateway | nindent 6 }}
+      {{- include "maroon.placement" $gateway | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.gateways.drainSeconds 25 }}
+      {{- include "maroon.zoneContainer" $gateway | nindent 6 }}
+      containers:
+        - name: gateway
+          {{- include "maroon.containerSettings" $gateway | nindent 10 }}
+          command: [maroon-gateway]
+          {{- include "maroon.args" $gateway | nindent 10 }}
+          env:
+            - name: MAROON_NODE_URLS
+              valueFrom: {configMapKeyRef: {name: {{ include "maroon.fullname" . }}-seeds, key: node-urls}}
+            - {name: MAROON_HTTP_ADDRESS, value: 0.0.0.0}
+            - {name: MAROON_FABRIC, value: udp}
+            - {name: MAROON_HUGEPAGES, value: "off"}
+            {{- include "maroon.env" $gateway | trim | nindent 12 }}
+          ports:
+            - {name: api, containerPort: 5000}
+          {{- include "maroon.probes" (merge (dict "port" "api" "scheme" (empty .Values.gateways.tlsSecret | ternary "HTTP" "HTTPS")) $gateway) | nindent 10 }}
+          lifecycle:
+            preStop:
+              sleep: {seconds: {{ .Values.gateways.drainSeconds }}}
+          volumeMounts:
+            {{- include "maroon.volumeMounts" $gateway | nindent 12 }}
+      volumes:
+        {{- include "maroon.volumes" $gateway | nindent 8 }}

@@ -1,0 +1,59 @@
+"""Checks the Helm chart without a cluster: it passes `helm lint`, passes values on, and refuses bad ones. Needs helm in PATH."""
+import json
+import pathlib
+import subprocess
+
+CHART = pathlib.Path(__file__).resolve().parents[2] / "deploy/helm/maroon"
+REQUIRED = ["--set=image.repository=maroon", "--set=etcd.endpoints={http://etcd:2379}"]
+EVERYTHING = {
+    "image": {"pullSecrets": ["pull"]},
+    "cluster": {"name": "123"},
+    "security": {"identityKey": "", "tokenSecret": "token"},
+    "store": {"url": "s3://bucket/$(prefix)", "pathStyle": True, "credentialsSecret": "s3", "dumpKeySecret": "dump-key"},
+    "nodes": {"config": {"state-bytes": 4294967296}, "tolerations": [{"operator": "Exists"}], "extraEnv": [{"name": "A", "value": "b"}],
+              "extraVolumes": [{"name": "extra", "emptyDir": {}}], "extraVolumeMounts": [{"name": "extra", "mountPath": "/extra"}]},
+    "gateways": {"config": {"http-import": True}, "outsideSecret": "outside", "antiAffinity": "required"},
+    "reader": {"enabled": True},
+}
+EXPECTED = ['"--state-bytes=4294967296"', '"--http-import=on"', '"s3://bucket/$$(prefix)"', 'MAROON_CLUSTER, value: "123"',
+            "MAROON_IDENTITY_FILE, value: /etc/maroon/identity}", "MAROON_DUMP_KEY_FILE", "MAROON_OUTSIDE_FILE", "AWS_SECRET_ACCESS_KEY"]
+# Bad settings, and a part of the error for each.
+REFUSED = {
+    "image.repository=": "image.repository is empty",
+    "etcd.endpoints=null": "etcd.endpoints is empty",
+    "etcd.endpoints={etcd:2379}": "endpoints",
+    "nodes.replicas=4": "replicas",
+    "nodes.replica=5": "replica",
+    "cluster.name=Main": "name",
+    "store.url=bucket": "url",
+    "nodes.config.index=1": "cannot set index",
+    "reader.enabled=true,security.enabled=false": "security.tokenSecret",
+}
+
+
+def helm(*words, values=None):
+    return subprocess.run(["helm", *words, CHART, "--values=-"], input=json.dumps(values or {}), capture_output=True, text=True)
+
+
+def render(*flags, values=None):
+    done = helm("template", *REQUIRED, *flags, values=values)
+    assert done.returncode == 0, done.stderr
+    return done.stdout
+
+
+def main():
+    for values in ({}, EVERYTHING, {"security": {"enabled": False}, "zones": {"enabled": False}}):
+        done = helm("lint", "--strict", "--kube-version=1.30.0", *REQUIRED, values=values)
+        assert done.returncode == 0, done.stdout + done.stderr
+    manifests = render(values=EVERYTHING)
+    for text in EXPECTED:
+        assert text in manifests, f"{text} is not in the manifests"
+    assert "kind: ClusterRole" not in render("--set=zones.enabled=false")
+    for setting, error in REFUSED.items():
+        done = helm("template", *REQUIRED, f"--set={setting}")
+        assert done.returncode != 0 and error in done.stderr, f"{setting} was not refused with {error!r}: {done.stderr}"
+    print("test-kubernetes: the chart passes its static checks")
+
+
+if __name__ == "__main__":
+    main()
