@@ -404,6 +404,11 @@ def reader(options):
     reader_cost.reader_profile(options)
 
 
+def members(options):
+    import member_changes
+    member_changes.members_profile(options)
+
+
 def sql(options):
     import sql_cost
     sql_cost.sql(options)
@@ -418,7 +423,8 @@ def main():
     global OUT
     profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
                 "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
-                "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql, "import": bulk_load}
+                "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql, "import": bulk_load,
+                "members": members}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, help="rounds (default 3; for peers with --quick, 1)")
