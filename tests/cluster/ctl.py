@@ -148,7 +148,7 @@ def check_membership(cluster):
     cluster.nodes[2].start()
     cluster.wait_node_ready(2)
     before[2] = cluster.status(2)["incarnation"]
-    refused(cluster, "x1", 2, {**own["x1"], "consensus-nodes": 3}, ["what=quorum", "ours=3", "cluster=2", "do="])
+    refused(cluster, "x1", 2, {**own["x1"], "durability": "disk"}, ["what=durable", "ours=1", "cluster=0", "do="])
     assert [cluster.status(index)["incarnation"] for index in range(3)] == before, "nobody was disturbed"
     assert all(node.alive() for node in cluster.nodes)
 

@@ -22,6 +22,7 @@ executable('cluster-ctl-mutant', revocation_mutant_sources, '../../controlplane/
   dependencies: [version_dep, restore_dep, sql_dep, transcode_dep, trace_dep, csv_dep], link_args: export_api, build_by_default: false)
 cluster_programs += executable('cluster-caller-client', 'caller_client.c', include_directories: root_inc, link_with: maroon_lib,
   implicit_include_directories: false)
+cluster_programs += executable('cluster-delay-line', 'delay_line.c', include_directories: root_inc, implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'wall_clock.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-many-cpus', 'many_cpus.c', name_prefix: '', implicit_include_directories: false)
 
@@ -182,6 +183,10 @@ foreach name, scenario : {
   'epochs': ['epochs.py', 900, []],
   'level': ['level.py', 900, []],
   'level_memory': ['level.py', 900, ['--durability', 'memory']],
+  'members_disk': ['members.py', 400, ['disk']],
+  'members_memory': ['members.py', 400, ['memory']],
+  'members_released': ['members.py', 400, ['released']],
+  'members_distant': ['members.py', 400, ['distant']],
   'grow': ['grow.py', 300, []],
   'settings': ['settings.py', 240, []],
   'starts': ['starts.py', 180, []],

@@ -37,14 +37,18 @@ def rows_and_calls(cluster, billing):
     cluster.wait_equal()
 
 
-def from_directories(cluster):
+def start_from_directories(cluster):
     unpack(lockers.SAMPLE / "lockers-cluster.tar.xz", cluster.workdir)
     for name, place in (("etcd", "e0"), ("n0", "n0"), ("n1", "n1"), ("n2", "n2")):
         (cluster.workdir / "cluster" / name).rename(cluster.workdir / f"{place}.data")
     cluster.start_network()
     billing = lockers.Billing(cluster, BILLING)
     cluster.start_rest(etcd=1, node_keys=KEYS, gateway_keys={"outside-file": billing.file})
-    rows_and_calls(cluster, billing)
+    return billing
+
+
+def from_directories(cluster):
+    rows_and_calls(cluster, start_from_directories(cluster))
 
 
 def from_dumps(cluster):

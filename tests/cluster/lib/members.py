@@ -3,9 +3,11 @@ import json
 import shutil
 
 from . import http
-from .cluster import PORT, Cluster
+from .cluster import BUILD, PORT, Cluster
+from .network import run
 from .process import Process, wait_until
 
+DELAY_LINE = BUILD / "tests/cluster/cluster-delay-line"
 # Refusals that pass by themselves.
 TRANSIENT = ("not_leader", "busy", "conflict", "unrecovered", "lags", "silent")
 
@@ -22,6 +24,21 @@ def joiner(cluster: Cluster, index: int, keys: dict[str, object] | None = None) 
     node = cluster._node(index, {"nodes": "", "advertise": advertise, "durability": "auto", **(keys or {})})
     cluster.nodes[index] = node
     return node
+
+
+def move_away(cluster: Cluster, index: int, round_trip_ms: int) -> None:
+    """Replaces the link of a node that is not running by one with this round trip time."""
+    network, host = cluster.network, f"n{index}"
+    switch, namespace, port, tap = network.switch, network.namespace(host), f"p-{host}", f"t-{host}"
+    run("ip", "-n", switch, "link", "del", port)
+    line = Process(f"link-{host}", [DELAY_LINE, port, tap, round_trip_ms * 500], cluster.workdir, switch)
+    line.own_session = False
+    cluster.others.append(line.start())
+    wait_until(lambda: run("ip", "-n", switch, "link", "show", tap, check=False).returncode == 0, 60, "the link exists", alive=[line])
+    run("ip", "-n", switch, "link", "set", port, "txqueuelen", 16384, "master", "br0", "up")
+    run("ip", "-n", switch, "link", "set", tap, "netns", namespace, "name", "eth0")
+    run("ip", "-n", namespace, "addr", "add", f"{cluster.node_addresses[index]}/24", "dev", "eth0")
+    run("ip", "-n", namespace, "link", "set", "eth0", "txqueuelen", 16384, "up")
 
 
 def running(cluster: Cluster) -> list[int]:
