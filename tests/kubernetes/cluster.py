@@ -124,8 +124,8 @@ def start_control_plane():
                  f"--service-account-private-key-file={key}", "--node-monitor-grace-period=10m", f"--flex-volume-plugin-dir={WORK}/plugins")
     start_daemon("kube-scheduler", "kube-scheduler", *common)
     start_daemon("kube-proxy", "kube-proxy", "--config", write("kube-proxy.json", {
-        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": "iptables", "hostnameOverride": "host-0",
-        "clientConnection": {"kubeconfig": str(kubeconfig)}, "clusterCIDR": POD_NETWORK, "oomScoreAdj": 0,
+        "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": "iptables",
+        "hostnameOverride": "host-0", "clientConnection": {"kubeconfig": str(kubeconfig)}, "clusterCIDR": POD_NETWORK, "oomScoreAdj": 0,
         "conntrack": {"maxPerCore": 0, "tcpEstablishedTimeout": "0s", "tcpCloseWaitTimeout": "0s"}}))
     # Records live for 30 s, as in a cluster that kubeadm sets up.
     start_daemon("coredns", "coredns", "-conf", write("Corefile", f""". {{
@@ -155,7 +155,8 @@ def make_pause_image():
               "rootfs": {"type": "layers", "diff_ids": ["sha256:" + hashlib.sha256(layer).hexdigest()]}}
     manifest = [{"Config": "config.json", "RepoTags": [PAUSE_IMAGE], "Layers": ["layer.tar"]}]
     path = WORK / "pause.tar"
-    path.write_bytes(archive({"layer.tar": layer, "config.json": json.dumps(config).encode(), "manifest.json": json.dumps(manifest).encode()}))
+    path.write_bytes(archive({"layer.tar": layer, "config.json": json.dumps(config).encode(),
+                              "manifest.json": json.dumps(manifest).encode()}))
     return path
 
 
@@ -186,15 +187,17 @@ def start_host(number, name, images):
     enter = ["nsenter", "--mount", "--target", containerd.pid]
     for image in images:
         run(*enter, "ctr", "--address", socket, "--namespace", "k8s.io", "images", "import", image)
-    start_daemon(f"{name}-kubelet", *enter, "kubelet", f"--kubeconfig={WORK}/kubeconfig", f"--hostname-override={name}", f"--node-ip={ADDRESS}",
-                 f"--node-labels=topology.kubernetes.io/zone={ZONES[name]}", "--housekeeping-interval=1m", "--config", write(f"{name}/kubelet.json", {
-                     "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "port": 10260 + number, "healthzPort": 0,
-                     "containerRuntimeEndpoint": f"unix://{socket}", "featureGates": {"KubeletInUserNamespace": True},
-                     "cgroupsPerQOS": False, "enforceNodeAllocatable": [], "failSwapOn": False, "oomScoreAdj": 0,
-                     "evictionHard": {"memory.available": "1Mi"}, "imageGCHighThresholdPercent": 100, "localStorageCapacityIsolation": False,
-                     "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}}, "authorization": {"mode": "AlwaysAllow"},
-                     "clusterDNS": [ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "", "makeIPTablesUtilChains": False,
-                     "volumePluginDir": "/var/lib/kubelet/volume-plugins"}))
+    config = write(f"{name}/kubelet.json", {
+        "apiVersion": "kubelet.config.k8s.io/v1beta1", "kind": "KubeletConfiguration", "port": 10260 + number, "healthzPort": 0,
+        "containerRuntimeEndpoint": f"unix://{socket}", "featureGates": {"KubeletInUserNamespace": True},
+        "cgroupsPerQOS": False, "enforceNodeAllocatable": [], "failSwapOn": False, "oomScoreAdj": 0,
+        "evictionHard": {"memory.available": "1Mi"}, "imageGCHighThresholdPercent": 100, "localStorageCapacityIsolation": False,
+        "authentication": {"anonymous": {"enabled": True}, "webhook": {"enabled": False}}, "authorization": {"mode": "AlwaysAllow"},
+        "clusterDNS": [ADDRESS], "clusterDomain": "cluster.local", "resolvConf": "", "makeIPTablesUtilChains": False,
+        "volumePluginDir": "/var/lib/kubelet/volume-plugins"})
+    start_daemon(f"{name}-kubelet", *enter, "kubelet", f"--kubeconfig={WORK}/kubeconfig", f"--hostname-override={name}",
+                 f"--node-ip={ADDRESS}", f"--node-labels=topology.kubernetes.io/zone={ZONES[name]}", "--housekeeping-interval=1m",
+                 "--config", config)
 
 
 def create_volumes():
@@ -208,8 +211,8 @@ def create_volumes():
             path = WORK / host / f"volume-{number}"
             (path / "lost+found").mkdir(parents=True)
             objects.append({"apiVersion": "v1", "kind": "PersistentVolume", "metadata": {"name": f"{host}-{number}"}, "spec": {
-                "storageClassName": "local", "capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"], "local": {"path": str(path)},
-                "nodeAffinity": {"required": {"nodeSelectorTerms": [on_host]}}}})
+                "storageClassName": "local", "capacity": {"storage": "100Gi"}, "accessModes": ["ReadWriteOnce"],
+                "local": {"path": str(path)}, "nodeAffinity": {"required": {"nodeSelectorTerms": [on_host]}}}})
     apply(*objects)
 
 

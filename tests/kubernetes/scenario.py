@@ -112,7 +112,7 @@ def check_voters(count):
     hosts = [found[f"maroon-node-{index}"]["spec"]["nodeName"] for index in range(count)]
     expected = [(index, "voter", "ok", ZONES[host]) for index, host in enumerate(hosts)]
     wait_until(f"the members are {expected}",
-               lambda: [(member["index"], member["role"], member["state"], member["zone"]) for member in membership()["members"]] == expected)
+               lambda: [(m["index"], m["role"], m["state"], m["zone"]) for m in membership()["members"]] == expected)
     assert max(map(hosts.count, hosts)) == -(-count // len(ZONES)), f"the nodes are not spread evenly: {hosts}"
     return hosts
 

@@ -1,11 +1,8 @@
 # docs/how-to/kubernetes.md explains how to install, scale and upgrade. Only image.repository and etcd.endpoints are required.
 # FULLNAME below is the release's name, followed by "-maroon" unless it already contains "maroon".
 
-# Replaces FULLNAME in the names of all objects.
+# Replaces FULLNAME in the names of all objects. FULLNAME can have at most 25 characters.
 fullnameOverride: ""
-
-# The Kubernetes cluster's DNS domain.
-clusterDomain: cluster.local
 
 image:
   # The image from `make image`, in a registry that the cluster can reach.

@@ -59,6 +59,6 @@ if [ -z "$pods" ]; then
     echo "StatefulSet $STATEFUL_SET does not exist yet"
     exit 0
 fi
-MAROON_ADMIN=$(seq -s , -f "$STATEFUL_SET-%g.$STATEFUL_SET.$NAMESPACE.svc.$DOMAIN:9100" 0 $((pods > 0 ? pods - 1 : 0)))
+MAROON_ADMIN=$(seq -s , -f "$STATEFUL_SET-%g.$STATEFUL_SET:9100" 0 $((pods > 0 ? pods - 1 : 0)))
 export MAROON_ADMIN
 "$1"

@@ -1,10 +1,10 @@
 {{/* Names, labels and addresses. A template that is given a dict takes the chart's context as "root". */}}
 
-{{/* At most 40 characters, so that the labels that a StatefulSet or Job derives from its name are valid. */}}
+{{/* At most 25 characters: a node's host name contains it twice, and maroon allows 63. */}}
 {{- define "maroon.fullname" -}}
 {{- $name := .Values.fullnameOverride | default (contains "maroon" .Release.Name | ternary .Release.Name (print .Release.Name "-maroon")) -}}
-{{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) -}}
-{{- fail (printf "%q cannot start the names of objects: it needs a letter first, no dots and at most 40 characters; set fullnameOverride" $name) -}}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,24}$" $name) -}}
+{{- fail (printf "%q cannot start the names of objects: it needs a letter first, no dots and at most 25 characters; set fullnameOverride" $name) -}}
 {{- end -}}
 {{- $name -}}
 {{- end }}
@@ -35,16 +35,12 @@ labels:
 {{ get .root.Values.security.identitySecrets .component | default (printf "%s-%s-identity" (include "maroon.fullname" .root) .component) }}
 {{- end }}
 
-{{/* The DNS names of the first `count` nodes, each put into `format`, separated by commas. */}}
+{{/* The DNS names of the first `count` nodes within the namespace, each put into `format`, separated by commas. */}}
 {{- define "maroon.nodeList" -}}
 {{- $name := print (include "maroon.fullname" .root) "-node" -}}
 {{- $entries := list -}}
 {{- range until (int .count) -}}
-{{- $host := printf "%s-%d.%s.%s.svc.%s" $name . $name $.root.Release.Namespace $.root.Values.clusterDomain -}}
-{{- $entries = append $entries (printf $.format $host) -}}
-{{- end -}}
-{{- if gt (len (join "," $entries)) 1023 -}}
-{{- fail "the nodes' DNS names exceed 1023 bytes together; use a shorter release name, fullnameOverride or namespace" -}}
+{{- $entries = append $entries (printf $.format (printf "%s-%d.%s" $name . $name)) -}}
 {{- end -}}
 {{- join "," $entries -}}
 {{- end }}

@@ -73,7 +73,6 @@ spec:
           env:
             - {name: NAMESPACE, value: {{ quote $.Release.Namespace }}}
             - {name: STATEFUL_SET, value: {{ $name }}-node}
-            - {name: DOMAIN, value: {{ quote $.Values.clusterDomain }}}
             - {name: REPLICAS, value: {{ quote $.Values.nodes.replicas }}}
             - {name: FORCE, value: {{ $.Values.scaler.force | ternary "--force" "" | quote }}}
             - {name: MAROON_CLUSTER, value: {{ quote $.Values.cluster.name }}}
