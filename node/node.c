@@ -19,6 +19,7 @@
 #include "config/version.h"
 #include "controlplane/arbiter/arbiter_store.h"
 #include "controlplane/control.h"
+#include "controlplane/dump/dump_cluster_file.h"
 #include "controlplane/from_config.h"
 #include "dataplane/net/from_config.h"
 #include "dataplane/net/name_log.h"
@@ -312,6 +313,8 @@ static int open_dataplane(void *context) {
         stage_close(node->stage);
         return refuse_dataplane(error, text);
     }
+    if (node->control_config.durable)
+        dump_cluster_file_save(node->config, &node->identity);
     tell_started(node);
     return 0;
 }
