@@ -101,6 +101,8 @@ static void arbitrate(struct perf_cluster *c, uint8_t index, const struct mailbo
     case MAILBOX_UP_PATH:
     case MAILBOX_UP_TAKEOVER:
     case MAILBOX_UP_EPOCH:
+    case MAILBOX_UP_MEMBERS:
+    case MAILBOX_UP_MEMBERS_VERDICT:
     case MAILBOX_UP_REFUSED: break; /* nothing that a measurement waits for */
     }
 }

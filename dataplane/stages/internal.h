@@ -249,7 +249,7 @@ struct ingress {
     struct replica_event_body bodies[INGRESS_BODIES];
     struct wire_body_bytes body_bytes[INGRESS_BODIES];
     uint32_t body_count;
-    uint32_t stepped_count; /* of bodies that went past the queue in this pass */
+    uint32_t stepped_count;     /* of bodies that went past the queue in this pass */
     uint32_t directory_version; /* of `directory`; 0: there is none yet */
     struct wire_directory directory;
 #define WIRING_QUEUE_RING(name, type, room, from, to, wakes, carries) struct queue name;

@@ -13,8 +13,8 @@
 #define PROBE_FIRST_US 50000
 #define PROBE_MOST_US 10000000
 #define RECHECK_US 100000 /* between probes of a node that lags */
-#define SHORT_BYTES 2048 /* responses up to this length need no window */
-#define STALL_US 1000000 /* after this much silence, queued reads become transactions */
+#define SHORT_BYTES 2048  /* responses up to this length need no window */
+#define STALL_US 1000000  /* after this much silence, queued reads become transactions */
 
 void gateway_reads_init(struct gateway_reads *r, const struct gateway_reads_shell *shell,
                         uint8_t node_count) {

@@ -105,7 +105,7 @@ struct gateway_reads {
     uint8_t eligible; /* voters and local members */
     uint8_t preferred;
     uint8_t non_voters; /* of the eligible */
-    bool wanted; /* somebody has read: nodes are asked whether they answer */
+    bool wanted;        /* somebody has read: nodes are asked whether they answer */
     uint64_t newest_seq, latency_us, counter;
     uint64_t heard_us; /* the latest READ_RESULT of any node */
     uint32_t count, queued_count, window_bytes;

@@ -111,8 +111,8 @@ struct gateway_core {
     bool had_range; /* a grant came: the pinned range is never asked for again */
     uint64_t range_nonce, ask_at_us, renew_at_us, resend_at_us; /* of any part, at the earliest */
     uint64_t close_at_us,
-        close_wait_us; /* what is given up: when it is said again; the next pause */
-    uint8_t members, voters;                           /* a bit each */
+        close_wait_us;       /* what is given up: when it is said again; the next pause */
+    uint8_t members, voters; /* a bit each */
     uint8_t first_member, next_member[WIRE_NODES_MAX]; /* the members as a ring */
     uint8_t ask_node, leader;                          /* leader: a member, or 255 */
     uint8_t passer; /* the node that leads and passes bodies on, as it said last; 255: none */

@@ -35,7 +35,8 @@ def hand_over(cluster, node):
 def assert_members(cluster, voters, non_voters=(), quorum=None):
     """A command must not return before its last record is committed, so this does not wait."""
     now = members.view(cluster)
-    assert {m["index"]: m["role"] for m in now["members"]} == {**dict.fromkeys(voters, "voter"), **dict.fromkeys(non_voters, "non-voter")}, now
+    roles = {member["index"]: member["role"] for member in now["members"]}
+    assert roles == {**dict.fromkeys(voters, "voter"), **dict.fromkeys(non_voters, "non-voter")}, now
     assert now["quorum"] == (quorum or len(voters) // 2 + 1) and now["committedGeneration"] == now["generation"], now
 
 
@@ -63,7 +64,8 @@ def check_growth(cluster):
     late = ctl(admin, "member", "promote", 3, 4, "--wait-s", 2, status=1)
     assert "not finished after 2 s" in late and "ode 3" in late.split("not finished")[1], late
     members.joiner(cluster, 3, c.CALM).start()
-    with subprocess.Popen(command(admin, "member", "promote", 3, 4), stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as waiting:
+    promote = command(admin, "member", "promote", 3, 4)
+    with subprocess.Popen(promote, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as waiting:
         try:
             assert any("waiting for node 4 to start" in line for line in waiting.stderr)
         finally:
@@ -92,7 +94,8 @@ def check_removing_the_leader(cluster):
 def check_replacement(cluster):
     hand_over(cluster, 1)
     admin = cluster.admin(2)
-    with subprocess.Popen(command(admin, "member", "replace", 1, "--with", 3), stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as first:
+    replace = command(admin, "member", "replace", 1, "--with", 3)
+    with subprocess.Popen(replace, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as first:
         try:
             assert any("promoting node 3 and demoting node 1" in line for line in first.stdout)
         finally:

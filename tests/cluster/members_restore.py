@@ -16,7 +16,8 @@ ACCOUNTS = range(900, 910)
 
 
 def ctl(*words, status=0):
-    done = subprocess.run([c.absolute(c.CTL), *map(str, words)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=300, check=False)
+    done = subprocess.run([c.absolute(c.CTL), *map(str, words)], stdin=subprocess.DEVNULL, capture_output=True, text=True,
+                          timeout=300, check=False)
     assert done.returncode == status, done
     return done.stderr if status else done.stdout
 
@@ -43,7 +44,8 @@ def start(cluster, count, keys=None):
     for index in range(count):
         cluster.wait_node_ready(index, 120)
     gateway = cluster.gateways[0].start()
-    wait_until(lambda: http.request(cluster.gateway_addresses[0], "/readyz", timeout=2).status == 200, 120, "the gateway is ready", alive=[gateway])
+    wait_until(lambda: http.request(cluster.gateway_addresses[0], "/readyz", timeout=2).status == 200, 120, "the gateway is ready",
+               alive=[gateway])
     assert members.view(cluster)["generation"] == "0" and members.roles(cluster) == dict.fromkeys(range(count), "voter")
 
 
@@ -104,7 +106,8 @@ def check_from_node(cluster, before, seq):
     source = ("--from-node", cluster.admin(4))
     assert "its node is running" in restore(cluster, 3, "--from-dir", data_dir(cluster, 4), "--yes", status=1)
     assert "only one of" in restore(cluster, 3, *source, "--from-dir", data_dir(cluster, 4), status=2)
-    assert "access was refused" in restore(cluster, 3, *source, "--yes", "--identity-file", cluster.identities.issue("viewer", "read"), status=1)
+    viewer = cluster.identities.issue("viewer", "read")
+    assert "access was refused" in restore(cluster, 3, *source, "--yes", "--identity-file", viewer, status=1)
     unconfirmed = restore(cluster, 3, *source, status=1)
     assert "not stopped" in unconfirmed and "--yes" in unconfirmed, unconfirmed
     done = restore(cluster, 3, *source, "--yes")

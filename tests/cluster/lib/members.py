@@ -34,7 +34,7 @@ def move_away(cluster: Cluster, index: int, round_trip_ms: int) -> None:
     line = Process(f"link-{host}", [DELAY_LINE, port, tap, round_trip_ms * 500], cluster.workdir, switch)
     line.own_session = False
     cluster.others.append(line.start())
-    wait_until(lambda: run("ip", "-n", switch, "link", "show", tap, check=False).returncode == 0, 60, "the link exists", alive=[line])
+    wait_until(lambda: run("ip", "-n", switch, "link", "show", tap, check=False), 60, "the link exists", alive=[line])
     run("ip", "-n", switch, "link", "set", port, "txqueuelen", 16384, "master", "br0", "up")
     run("ip", "-n", switch, "link", "set", tap, "netns", namespace, "name", "eth0")
     run("ip", "-n", namespace, "addr", "add", f"{cluster.node_addresses[index]}/24", "dev", "eth0")
