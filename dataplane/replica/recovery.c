@@ -213,6 +213,8 @@ bool replica_recovery_lost(const struct replica *r) {
     const struct wire_members *members = &r->members.now;
     if (r->amnesiac && r->recovery.reported.generation > members->generation)
         members = &r->recovery.reported; /* its own log may be empty */
+    if (!members->generation && r->config.node_count == 1 && !replica_alone(r))
+        return false; /* a single node has grown, and only its peers know the voters */
     return voters_lost(r, amnesiacs, members->voters, members->quorum) ||
            voters_lost(r, amnesiacs, members->next_voters, members->next_quorum);
 }

@@ -134,7 +134,8 @@ def grow_in_memory(cluster):
     wait_until(lambda: cluster.status(0)["role"] != "starting", 60, "the founder has restarted")
     until = time.monotonic() + 3
     while time.monotonic() < until:
-        assert cluster.status(0)["role"] == "learner", "the founder lost its state, so it must recover from the others"
+        role = cluster.status(0)["role"]
+        assert role == "learner", f"the founder lost its state, so it must recover from the others, but it is {role}"
         time.sleep(0.1)
     for index in (1, 2):
         cluster.nodes[index].resume()
