@@ -108,7 +108,8 @@ static void explain(enum wire_members_verdict verdict, uint8_t nodes, struct ref
                "membership changes need level 8: upgrade all nodes, then run maroonctl upgrade");
         return;
     case WIRE_MEMBERS_BUSY:
-        REFUSE(refusal, "busy", 0, "another change or a failover is in progress: retry");
+        REFUSE(refusal, "busy", 0,
+               "another change, a failover or a level upgrade is in progress: retry");
         return;
     case WIRE_MEMBERS_CONFLICT:
         REFUSE(refusal, "conflict", 0,
@@ -160,7 +161,8 @@ static bool changes_voters(const struct wire_members *now,
 }
 
 /* Repeats the replica's first checks, so that the guards see only valid changes of `members`. */
-static enum wire_members_verdict precheck(const struct mailbox_facts *facts,
+static enum wire_members_verdict precheck(const struct admin_setup *setup,
+                                          const struct mailbox_facts *facts,
                                           const struct wire_members_change *change) {
     const struct wire_members *now = &facts->members;
     struct wire_members result = {.generation = now->generation + 1,
@@ -173,8 +175,10 @@ static enum wire_members_verdict precheck(const struct mailbox_facts *facts,
         return WIRE_MEMBERS_CONFLICT;
     if (wire_members_joint(now))
         return WIRE_MEMBERS_BUSY;
-    if (!level_has(facts->level, FEATURE_MEMBERSHIP))
-        return WIRE_MEMBERS_LEVEL;
+    if (!level_has(facts->level, FEATURE_MEMBERSHIP)) /* a new cluster is still raising its level */
+        return level_has(arbiter_genesis(setup->arbiter)->protocol_version, FEATURE_MEMBERSHIP)
+                   ? WIRE_MEMBERS_BUSY
+                   : WIRE_MEMBERS_LEVEL;
     return wire_members_valid(&result) &&
                    changes_voters(now, change) != (change->members != now->members)
                ? WIRE_MEMBERS_ACCEPTED
@@ -251,7 +255,7 @@ enum MHD_Result admin_members_change(struct admin *admin, struct admin_request *
     if (!arbiter_etcd_client(admin->setup.arbiter))
         refuse_embedded(&refusal);
     else
-        explain(precheck(&facts, &message.change), 0, &refusal);
+        explain(precheck(&admin->setup, &facts, &message.change), 0, &refusal);
     if (!refusal.reason && joint && !force)
         guard_voters(&admin->setup, &message.change, &refusal);
     if (refusal.reason)

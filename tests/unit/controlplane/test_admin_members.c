@@ -108,13 +108,13 @@ static void test_the_embedded_arbiter_refuses(void **state) {
            "\"reason\":\"embedded\"");
 }
 
-static void test_level_7_refuses(void **state) {
+static void test_new_cluster_is_busy_until_level_8(void **state) {
     (void)state;
     start_node(CONTROL_ARBITER_ETCD);
     facts.level = 7;
     mailbox_facts_write(mailbox_status(mailbox), &facts);
     expect(send_request("POST /v1/members", PROMOTION ",\"force\":true}"), " 409 ",
-           "\"reason\":\"level\"");
+           "\"reason\":\"busy\"");
 }
 
 static void test_an_old_gateway_needs_force(void **state) {
@@ -183,7 +183,7 @@ static void test_alarms_wait_for_their_timers(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(test_the_embedded_arbiter_refuses, stop_node),
-        cmocka_unit_test_teardown(test_level_7_refuses, stop_node),
+        cmocka_unit_test_teardown(test_new_cluster_is_busy_until_level_8, stop_node),
         cmocka_unit_test_teardown(test_an_old_gateway_needs_force, stop_node),
         cmocka_unit_test_teardown(test_a_stopping_node_releases_a_request, stop_node),
         cmocka_unit_test_teardown(test_a_joint_membership, stop_node),
