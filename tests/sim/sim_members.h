@@ -42,6 +42,7 @@ struct sim_split {
     uint8_t leader, side; /* side: bit per node that stays with the leader */
     bool stalls;          /* the leader is paused until an empty node asks it for its log */
     uint8_t empty;        /* that node; REPLICA_NODE_NONE: not chosen yet */
+    uint8_t may_empty;    /* bit per node that may be chosen */
 };
 
 enum sim_stale_step {

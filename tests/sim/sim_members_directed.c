@@ -32,6 +32,7 @@ static void split_begin(struct sim *sim, const struct sim_node *leader, uint8_t 
         sim->now_ns + sim_random_between(random, 3, 12) * leader->seen.facts.election_timeout_ns;
     split->stalls = sim_random_chance(random, 500000);
     split->empty = REPLICA_NODE_NONE;
+    split->may_empty = (uint8_t)~wire_node_bit(leader->index);
     split_apply(sim);
 }
 
@@ -51,16 +52,25 @@ static uint8_t draw_side(struct sim *sim, struct sim_random *random) {
 }
 
 /* The final record stays with its leader, a voter of both sets. The next leader has only the joint
- * record, and loses the new voters at once: they can elect the first leader again. */
+ * record, and keeps the old voters and one new voter. The other new voter can elect the first leader
+ * again, lose its state, and return to the second leader. */
 static void overlap_proposed(struct sim *sim, const struct sim_node *node,
                              const struct replica_facts *f, bool is_record) {
     struct sim_split *split = &sim->members.split;
-    if (is_record && wire_members_joint(&sim->members.committed)) {
+    if (is_record && wire_members_joint(&f->committed_members)) {
         split_begin(sim, node, 0);
         split->stalls = false;
     } else if (!is_record) {
-        split_begin(sim, node, f->members.voters & (uint8_t)~f->members.next_voters);
+        uint8_t leaving = f->members.voters & (uint8_t)~f->members.next_voters;
+        uint8_t joining = f->members.next_voters & (uint8_t)~f->members.voters;
+        if (!joining)
+            return;
+        uint8_t kept = wire_nodes_have(joining, node->index)
+                           ? node->index
+                           : sim_members_pick(&sim->random[SIM_FAULT_SPLIT], joining);
+        split_begin(sim, node, leaving | wire_node_bit(kept));
         split->stalls = true;
+        split->may_empty = joining & (uint8_t)~split->side;
     }
 }
 
@@ -96,7 +106,8 @@ static void split_empty_node(struct sim *sim, struct sim_random *random) {
     struct sim_split *split = &sim->members.split;
     uint8_t candidates = 0;
     for (uint8_t i = 0; i < sim_nodes(sim); i++)
-        if (i != split->leader && sim->nodes[i].up && sim_loss_allowed(sim, &sim->nodes[i]))
+        if (wire_nodes_have(split->may_empty, i) && sim->nodes[i].up &&
+            sim_loss_allowed(sim, &sim->nodes[i]))
             candidates |= wire_node_bit(i);
     if (!candidates) {
         split->stalls = false;
