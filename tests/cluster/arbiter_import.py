@@ -235,7 +235,7 @@ def under_load(cluster: c.Cluster, etcd: Etcd, node: Node, template: pathlib.Pat
     wait_until(lambda: {"dump/latest", "revoked/former-admin"} <= etcd.keys().keys(), 120, "etcd has the dump and the revoked name")
 
     node.refuses("etcd-endpoints")
-    again = node.run(*importing(etcd.url), "--durability", "auto")
+    again = node.run(*importing(etcd.url))
     assert again["clusterId"] == before["clusterId"] and again["durable"] and "arbiter_import" not in node.log()
     return addresses[0]
 

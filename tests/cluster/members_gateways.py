@@ -44,14 +44,14 @@ def call(cluster: c.Cluster, gateway: int, method: str, message: dict) -> dict:
 
 
 def count_reads(cluster: c.Cluster, gateway: int) -> dict[int, float]:
-    """Reads own writes through a gateway. Returns how many reads each node answered."""
+    """Reads its own write through a gateway, repeatedly. Returns how many reads each node answered."""
     def counters() -> dict[int, float]:
         return {index: cluster.metric(index, "maroon_reads_answered_total") for index in members.running(cluster)}
+    number = next(NUMBERS)
+    site = f"site {number}"
+    call(cluster, gateway, "Add", {"id": number, "code": site, "site": site})
     before = counters()
     for _ in range(READS):
-        number = next(NUMBERS)
-        site = f"site {number}"
-        call(cluster, gateway, "Add", {"id": number, "code": site, "site": site})
         assert len(call(cluster, gateway, "List", {"site": site})["lockers"]) == 1
     return {index: count - before[index] for index, count in counters().items()}
 

@@ -4,7 +4,7 @@ import json
 import sys
 
 from lib import cluster as c
-from lib import feed, http, members, scenario
+from lib import feed, http, lockers, members, scenario
 from lib.postgres import Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -14,9 +14,10 @@ KEYS = {**c.CALM, "heartbeat-interval-us": 50000, "vector-interval-idle-us": 500
 
 class Test:
     def __init__(self, cluster: c.Cluster) -> None:
-        self.cluster, self.postgres, self.balance = cluster, Postgres(cluster), 0
+        self.cluster, self.postgres, self.rows = cluster, Postgres(cluster), 0
         cluster.secure = "--plain" not in sys.argv
         cluster.start(nodes=3, etcd=1, node_keys=KEYS)
+        cluster.ctl("app", "deploy", lockers.SAMPLE / "lockers.wasm", "--yes")
         self.reader = Reader(cluster, keys={"admin": cluster.admin(0)})
         self.follower = feed.Follower([self.reader], lambda *_: None)
         identity = ("--identity-file", cluster.identities.issue("sink", "data")) if cluster.secure else ()
@@ -28,16 +29,14 @@ class Test:
         return answer.json()["rows"]
 
     def check_data(self) -> None:
-        """A new deposit reaches SQL, the feed and PostgreSQL."""
-        self.balance += 1
-        answer = self.cluster.bank("Deposit", {"account": 1, "amount": 1})
-        assert answer.status == 200 and int(answer.json()["balance"]) == self.balance, answer
-        query = "select value from bank_accounts"
-        wait_until(lambda: [int(value) for value, in self.sql(query)] == [self.balance], 120, "SQL has the deposit")
-        assert ["bank_accounts"] in self.sql("select name from maroon_tables")
-        self.follower.wait_for(lambda replica: any(int(row[2]) == self.balance for rows in replica.rows.values() for row in rows.values()),
-                               "the feed has the deposit")
-        wait_until(lambda: self.postgres.run(query) == str(self.balance), 120, "PostgreSQL has the deposit")
+        """A new row reaches SQL, the feed and PostgreSQL."""
+        self.rows += 1
+        answer = lockers.call(self.cluster, "Add", {"id": self.rows, "code": str(self.rows)}, **{"idempotency-key": str(self.rows)})
+        assert answer.status == 200, answer
+        query = "select count(*) from lockers_locker"
+        wait_until(lambda: int(self.sql(query)[0][0]) == self.rows, 120, "SQL has the row")
+        self.follower.wait_for(lambda replica: sum(map(len, replica.rows.values())) == self.rows, "the feed has the row")
+        wait_until(lambda: self.postgres.run(query) == str(self.rows), 120, "PostgreSQL has the row")
 
     def wait_listed(self, voters: list[int], non_voters: tuple[int, ...] = ()) -> None:
         expected = [(index, self.cluster.admin(index), index in voters, True) for index in sorted([*voters, *non_voters])]
@@ -81,7 +80,8 @@ def run(cluster: c.Cluster) -> None:
     test.check_proxy(new)
     assert test.reader.metric("maroon_reader_snapshots_total") == 1 and test.follower.streams == 1
 
-    test.reader.restart()
+    assert test.reader.process.stop() == 0  # its last checkpoint is older than the new nodes' logs
+    test.reader.start()
     test.wait_listed(new)
     test.check_data()
     followed = wait_until(lambda: test.reader.status()["following"], 120, "the reader follows a node")

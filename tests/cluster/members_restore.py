@@ -145,7 +145,7 @@ def check_joint_dump(cluster, store):
     ctl("dump", "now", *admin)
     kill(cluster, [0, 2])
 
-    epochs = json.loads(ctl("dump", "cat", "--from", first, "--json", *in_store))["epochs"]
+    epochs = json.loads(ctl("dump", "cat", "--from", first + 1, "--json", *in_store))["epochs"]
     records = [(epoch["seq"], control) for epoch in epochs for control in epoch["controls"] if control["kind"] == "members"]
     assert [(record["voters"], record["nextVoters"]) for _, record in records] == [([0], []), ([0], [0, 2]), ([0, 2], [])], records
     joint = records[1][0]

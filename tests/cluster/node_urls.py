@@ -1,4 +1,5 @@
-"""A gateway whose node-urls omit the leader says so in its log, in /readyz and in its timeouts, and recovers when a listed node leads."""
+"""A gateway finds a leader that its node-urls omit. One that cannot reach the leader says so in its log, in /readyz and in its timeouts,
+and recovers when another node leads."""
 import subprocess
 
 from lib import cluster as c
@@ -12,33 +13,25 @@ KEYS = {"election-timeout-floor-us": 10000000, "election-timeout-max-us": 100000
 def node_urls(cluster):
     cluster.start(nodes=3, gateways=0, etcd=1, node_keys=KEYS)
     leader = cluster.leader()
+    cluster.add_gateway(keys={"node-urls": f"/ip4/{cluster.node_addresses[(leader + 1) % 3]}/udp/{c.PORT}"})
+    gateway, deposit = cluster.gateways[0], {"account": "1", "amount": "1"}
+    assert cluster.bank("Deposit", deposit).status == 200
 
-    def add_gateway(indexes, wait):
-        urls = ",".join(f"/ip4/{cluster.node_addresses[index]}/udp/{c.PORT}" for index in indexes)
-        cluster.add_gateway(keys={"node-urls": urls}, wait=wait)
-
-    def expect_report(index):
-        gateway = cluster.gateways[index]
-        wait_until(lambda: "leader_not_heard" in gateway.tail(), 60, "the log names the cause", alive=[gateway])
-
-        def not_ready():
-            answer = http.request(cluster.gateway_addresses[index], "/readyz")
-            assert answer.status == 503 and b"node-urls" in answer.body, answer
-        wait_passes(not_ready, 60, "/readyz names the cause")  # it does not while the gateway hears no node at all
+    def not_ready():
+        answer = http.request(cluster.gateway_addresses[0], "/readyz")
+        assert answer.status == 503 and b"no leader heard among the members" in answer.body, answer
 
     def times_out():
-        answer = cluster.bank("Deposit", {"account": "1", "amount": "1"}, 1, headers={"connect-timeout-ms": "500"})
-        assert answer.status == 200 or (answer.status == 504 and "node-urls" in answer.json()["message"]), answer
+        answer = cluster.bank("Deposit", deposit, headers={"connect-timeout-ms": "500"})
+        assert answer.status == 200 or (answer.status == 504 and "no leader is heard" in answer.json()["message"]), answer
 
-    add_gateway(set(range(3)) - {leader}, wait=False)
-    add_gateway([leader], wait=True)
-    expect_report(0)
-    assert "leader_not_heard" not in cluster.gateways[1].tail()
-    subprocess.run([c.absolute(c.CTL), "leader", "--handover", "--admin", ",".join(map(cluster.admin, range(3)))], timeout=60, check=True)
-    wait_until(lambda: "leader_heard" in cluster.gateways[0].tail(), 60, "the first gateway hears the new leader")
-    assert cluster.bank("Deposit", {"account": "1", "amount": "1"}).status == 200
-    expect_report(1)
+    cluster.network.cut("g0", f"n{leader}")
+    wait_until(lambda: "leader_not_heard" in gateway.tail(), 60, "the log names the cause", alive=[gateway])
+    wait_passes(not_ready, 60, "/readyz names the cause")  # it does not while the gateway hears no node at all
     wait_passes(times_out, 60, "a timeout names the cause")
+    subprocess.run([c.absolute(c.CTL), "leader", "--handover", "--admin", ",".join(map(cluster.admin, range(3)))], timeout=60, check=True)
+    wait_until(lambda: "leader_heard" in gateway.tail(), 60, "the gateway hears the new leader")
+    assert cluster.bank("Deposit", deposit).status == 200
 
 
 if __name__ == "__main__":
