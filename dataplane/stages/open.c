@@ -76,7 +76,6 @@ static void add_peers(struct stage *s, enum wire_stage stage, struct port *port)
         if (i != s->setup.identity->node_index && address.ipv4)
             (void)net_session_add_node(port->sessions, i, address);
     }
-    stage_directory_apply(s, port, WIRE_NODES_ALL);
 }
 
 static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uint32_t session,

@@ -423,6 +423,9 @@ static void *run_thread(void *argument) {
 
 int stage_run(struct stage *s) {
     uint32_t started = 1;
+    /* A joining node has no configured peers, and their HELLOs may be waiting already. */
+    stage_directory_apply(s, &s->gossip.port, WIRE_NODES_ALL);
+    stage_directory_apply(s, &s->fetch.port, WIRE_NODES_ALL);
     for (; started < s->worker_count; started++) {
         struct worker *w = &s->workers[started];
         char name[16];
