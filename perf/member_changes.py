@@ -5,18 +5,25 @@ import signal
 import statistics
 import subprocess
 import time
+import typing
 
 import bench
 from cluster import Bench
 from lib import members
-from lib.cluster import Cluster
+from lib.cluster import CALM, Cluster
 from lib.process import wait_until
 
 PAUSE_RATE = 2000
-RATE = 50000
+LOADS = (("memory", 50000), ("disk", 25000), ("disk", 50000))  # transactions per second
 ROUND_TRIP_MS = 30
 MARGIN_NS = 20e6  # around a change, in which a pause is counted as its own
 DISTANT = 3
+
+
+class Run(typing.NamedTuple):
+    per_s: float
+    p50_us: float
+    lag_ms: float  # the greatest
 
 
 class Site(Bench):
@@ -76,29 +83,27 @@ def pauses_ms(rounds: int) -> dict[str, list[float]]:
     return found
 
 
-def with_non_voter(round_trip_ms: int | None, durability: str, seconds: int) -> tuple[float, float]:
-    """Returns the median latency in microseconds at RATE, and the non-voter's greatest lag in milliseconds.
-    round_trip_ms None: there is no non-voter."""
+def with_non_voter(round_trip_ms: int | None, durability: str, rate: int, seconds: int) -> Run:
+    """Offers `rate` transactions per second. round_trip_ms None: there is no non-voter."""
     with Site(etcd_members=1) as cluster:
         cluster.start_network()
         host = cluster.host()
-        cluster.start_rest(nodes=3, gateways=0, etcd=1, node_keys={"durability": durability})
+        cluster.start_rest(nodes=3, gateways=0, etcd=1, node_keys={**CALM, "durability": durability})
         cluster.leader()
         if round_trip_ms is not None:
             members.change(cluster, [0, 1, 2, DISTANT], [0, 1, 2])
-            node = members.joiner(cluster, DISTANT)
+            node = members.joiner(cluster, DISTANT, CALM)
             if round_trip_ms:
                 members.move_away(cluster, DISTANT, round_trip_ms)
             node.start()
             cluster.wait_node_ready(DISTANT)
-        client = start_client(cluster, host, rate=RATE, flight=4096, warm_up=RATE, seconds=seconds)
+        client = start_client(cluster, host, rate=rate, flight=4096, warm_up=rate, seconds=seconds)
         lags_ms = [0.0]
         while client.poll() is None:
             time.sleep(0.5)
             lags_ms.append(lag_ms(cluster))
         result = result_of(client)
-        assert result["per_s"] > 0.95 * RATE, f"only {result['per_s']:.0f} transactions per second"
-        return result["latency"]["p50"] / 1000, max(lags_ms)
+        return Run(result["per_s"], result["latency"]["p50"] / 1000, max(lags_ms))
 
 
 def lag_ms(cluster: Bench) -> float:
@@ -113,15 +118,18 @@ def members_profile(options: argparse.Namespace) -> None:
     for name, found in pauses_ms(3 * rounds).items():
         lines.append(f"| {name} | {statistics.median(found):.1f} ms | {max(found):.1f} ms |")
     lines += ["", f"Five nodes in memory at {PAUSE_RATE:,} transactions per second, {3 * rounds} rounds. Pauses under 2 ms count as 0.", "",
-              "| durability | non-voter | p50 | to none | to a local one | greatest lag |", "|---|---|---|---|---|---|"]
+              "| durability | non-voter | per second | p50 | to none | to a local one | greatest lag |", "|---|---|---|---|---|---|---|"]
     cases = {"none": None, "local": 0, f"{ROUND_TRIP_MS} ms away": ROUND_TRIP_MS}
-    for durability in ("disk", "memory"):
-        runs = [{name: with_non_voter(round_trip_ms, durability, seconds) for name, round_trip_ms in cases.items()} for _ in range(rounds)]
+    for durability, rate in LOADS:
+        runs = [{name: with_non_voter(round_trip_ms, durability, rate, seconds) for name, round_trip_ms in cases.items()}
+                for _ in range(rounds)]
         for name in cases:
-            to_none, to_local = (statistics.median(run[name][0] / run[other][0] for run in runs) for other in ("none", "local"))
-            lines.append(f"| {durability} | {name} | {statistics.median(run[name][0] for run in runs):.0f} us | {to_none:.2f} | "
-                         f"{to_local:.2f} | {max(run[name][1] for run in runs):.0f} ms |")
-    text = "\n".join(lines) + f"\n\nThree voters at {RATE:,} transactions per second; medians of {rounds} rounds of {seconds} s.\n"
+            to_none, to_local = (statistics.median(run[name].p50_us / run[other].p50_us for run in runs)
+                                 for other in ("none", "local"))
+            lines.append(f"| {durability} | {name} | {statistics.median(run[name].per_s for run in runs):,.0f} | "
+                         f"{statistics.median(run[name].p50_us for run in runs):.0f} us | {to_none:.2f} | {to_local:.2f} | "
+                         f"{max(run[name].lag_ms for run in runs):.0f} ms |")
+    text = "\n".join(lines) + f"\n\nThree voters; medians of {rounds} rounds of {seconds} s.\n"
     print(f"\n{text}", end="")
     bench.OUT.mkdir(parents=True, exist_ok=True)
     (bench.OUT / "members.md").write_text(text)
