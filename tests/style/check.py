@@ -168,6 +168,7 @@ def check_operations():
     alarms = list(literals(sources[ROOT / "controlplane/admin/admin_epochs.c"], r"add\(array,"))
     for file in ("admin_audit.c", "admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
+    alarms += list(literals(sources[ROOT / "controlplane/admin/admin_members.c"], r"add\(alarms,"))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
     alarms += list(literals((ROOT / "security/summary.c").read_text(), r"add_alarm\(summary,"))
     alarms += list(literals((ROOT / "security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))
