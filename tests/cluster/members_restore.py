@@ -27,7 +27,7 @@ def data_dir(cluster, index):
 
 
 def restore(cluster, count, *words, status=0):
-    """Creates the cluster "test" anew, in the data directories of the first `count` nodes."""
+    """Creates the cluster "test" again, in the data directories of the first `count` nodes."""
     directories = [data_dir(cluster, index) for index in range(count)]
     for directory in directories:
         shutil.rmtree(directory, ignore_errors=True)
