@@ -37,8 +37,9 @@ def start_client(cluster: Bench, host: tuple[str, str], **options: int) -> subpr
     return subprocess.Popen(cluster.client_command(host, **options), stdout=subprocess.PIPE, text=True)
 
 
-def result_of(client: subprocess.Popen[str]) -> dict:
-    return json.loads(client.communicate(timeout=bench.PROBE_SECONDS)[0])
+def result_of(client: subprocess.Popen[str]) -> dict[str, typing.Any]:
+    result: dict[str, typing.Any] = json.loads(client.communicate(timeout=bench.PROBE_SECONDS)[0])
+    return result
 
 
 def pauses_ms(rounds: int) -> dict[str, list[float]]:

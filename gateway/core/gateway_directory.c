@@ -49,10 +49,18 @@ bool gateway_directory_merge(struct gateway_directory *d, uint64_t now_us,
     return changed;
 }
 
+/* The core calls no string functions: see tests/style/purity.sh. */
+static bool same_zone(const char *a, const char *b) {
+    size_t i = 0;
+    while (i < WIRE_ZONE_BYTES && a[i] && a[i] == b[i])
+        i++;
+    return i == WIRE_ZONE_BYTES || a[i] == b[i];
+}
+
 uint8_t gateway_directory_in_zone(const struct gateway_directory *d, const char *zone) {
     uint8_t nodes = 0;
     for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
-        if (strncmp(d->view.nodes[i].zone, zone, WIRE_ZONE_BYTES) == 0)
+        if (same_zone(d->view.nodes[i].zone, zone))
             nodes |= wire_node_bit(i);
     return nodes & d->view.members.members;
 }

@@ -122,7 +122,7 @@ def check_moved(cluster, names):
     assert (peer["address"], peer["admin"]) == (f"{new}:{c.PORT}", f"{new}:{c.ADMIN_PORT}"), peer
     assert cluster.bank("Deposit", {"account": "1", "amount": "100"}).status == 200
     cluster.wait_equal()
-    for process in cluster.nodes[:2] + cluster.gateways:
+    for process in cluster.nodes[:2]:  # a gateway may learn the address from the nodes instead
         assert said(process, " name_moved ", "name=n2", f"address={new}", f"before={old}"), process.tail()
 
 

@@ -654,7 +654,7 @@ static int remove_file(void **state) {
     return unlink(path);
 }
 
-#define JOINER "node --etcd-endpoints http://e:2379 --advertise /ip4/10.0.0.9/udp/3100 "
+#define JOINER "--etcd-endpoints http://e:2379 --advertise /ip4/10.0.0.9/udp/3100 "
 
 static void test_advertise(void **state) {
     (void)state;
@@ -673,22 +673,22 @@ static void test_advertise(void **state) {
     assert_string_equal(config.node[0].host, "10.0.0.9");
     assert_int_equal(load(CONFIG_NODE, JOINER "--address 127.0.0.1"), 0);
     assert_true(config_udp_is_open(&config));
-    assert_int_equal(load(CONFIG_NODE, "node --etcd-endpoints http://e:2379 --index 3 --address "
+    assert_int_equal(load(CONFIG_NODE, "--etcd-endpoints http://e:2379 --index 3 --address "
                                        "127.0.0.1 --advertise /ip4/127.0.0.1/udp/3003"),
                      0);
     assert_false(config_udp_is_open(&config));
-    assert_int_equal(load(CONFIG_NODE, "node --etcd-endpoints http://e:2379 --address 10.0.0.9/8"),
+    assert_int_equal(load(CONFIG_NODE, "--etcd-endpoints http://e:2379 --address 10.0.0.9/8"),
                      0);
     assert_string_equal(config.node[0].host, "10.0.0.9");
 
-    assert_refused(CONFIG_NODE, "node --advertise /ip4/10.0.0.9/udp/3000", MRN_ERR_INVALID,
+    assert_refused(CONFIG_NODE, "--advertise /ip4/10.0.0.9/udp/3000", MRN_ERR_INVALID,
                    "etcd-endpoints");
-    assert_refused(CONFIG_NODE, "node --advertise /dns4/a/udp/1,/dns4/b/udp/1", MRN_ERR_INVALID,
+    assert_refused(CONFIG_NODE, "--advertise /dns4/a/udp/1,/dns4/b/udp/1", MRN_ERR_INVALID,
                    "one URL");
-    assert_refused(CONFIG_NODE, "node --advertise /dns4/a/udp/45536", MRN_ERR_INVALID, "45535");
-    assert_refused(CONFIG_NODE, "node --index 3", MRN_ERR_INVALID, "set advertise");
+    assert_refused(CONFIG_NODE, "--advertise /dns4/a/udp/45536", MRN_ERR_INVALID, "45535");
+    assert_refused(CONFIG_NODE, "--index 3", MRN_ERR_INVALID, "set advertise");
     assert_refused(CONFIG_NODE, JOINER "--zone a/b", MRN_ERR_INVALID, "zone");
-    assert_refused(CONFIG_NODE, "node --arbiter-import on", MRN_ERR_INVALID, "etcd-endpoints");
+    assert_refused(CONFIG_NODE, "--arbiter-import on", MRN_ERR_INVALID, "etcd-endpoints");
     assert_refused(CONFIG_NODE, JOINER "--arbiter-import on --durability memory", MRN_ERR_INVALID,
                    "durability = disk");
 }

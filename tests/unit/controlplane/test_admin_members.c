@@ -146,7 +146,8 @@ static void test_a_stopping_node_releases_a_request(void **state) {
     start_node(CONTROL_ARBITER_ETCD);
     int fd = send_request("POST /v1/members", PROMOTION "}");
     (void)next_change();
-    control_stop(control);
+    control_destroy(control);
+    control = NULL;
     expect(fd, " 503 ", "the outcome is unknown");
 }
 

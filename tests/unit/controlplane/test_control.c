@@ -172,7 +172,7 @@ static void test_single_node_leads_grants_and_shows(void **state) {
     assert_int_equal(grant.nonce, 6);
 
     expect_page(&node, "/healthz", 503, "does not turn");
-    expect_page(&node, "/readyz", 503, "voting");
+    expect_page(&node, "/readyz", 503, "neither leader nor follower");
     show(&node, MAILBOX_ROLE_LEADER, 0);
     atomic_fetch_add(&mailbox_status(node.mailbox)->rx_dropped[WIRE_DROP_MAGIC], 3);
     struct mailbox_histogram *histogram = &mailbox_status(node.mailbox)->epoch_latency;
