@@ -258,8 +258,7 @@ static int take_advertise(struct config *config, char *error) {
     if (config->advertise[0] == '\0')
         return 0;
     if (config_urls_parse(config->advertise, own, 1) != 1)
-        return refuse(error, "advertise = \"%s\": give one URL, such as /ip4/10.0.0.4/udp/3000",
-                      config->advertise);
+        return refuse(error, "advertise = \"%s\": give one URL", config->advertise);
     if (own->port > 45535)
         return refuse(error,
                       "advertise: port %u: at most 45535, nodes use port + 10000 and + 20000",

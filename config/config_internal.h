@@ -16,6 +16,7 @@ enum config_form { /* what the text of a key must look like */
                    CONFIG_FORM_SECRET,   /* as PLAIN, never printed */
                    CONFIG_FORM_IPV4,     /* A.B.C.D */
                    CONFIG_FORM_PREFIX,   /* A.B.C.D or A.B.C.D/BITS */
+                   CONFIG_FORM_URL,      /* /ip4/A/udp/P */
                    CONFIG_FORM_URLS,     /* /ip4/A/udp/P,... */
                    CONFIG_FORM_LINKS,    /* A.B.C.D=PATH[:server],... */
                    CONFIG_FORM_CPUS,     /* number,... */

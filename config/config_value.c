@@ -244,6 +244,7 @@ static bool form_valid(enum config_form form, const char *text) {
     case CONFIG_FORM_ZONE: return config_zone_is_valid(text);
     case CONFIG_FORM_IPV4: return *text == '\0' || config_ipv4_parse(text, &ipv4, NULL) == 0;
     case CONFIG_FORM_PREFIX: return *text == '\0' || config_ipv4_parse(text, &ipv4, &bits) == 0;
+    case CONFIG_FORM_URL: return config_urls_parse(text, urls, 1) >= 0;
     case CONFIG_FORM_URLS: return config_urls_parse(text, urls, CONFIG_NODES_MAX) >= 0;
     case CONFIG_FORM_LINKS: return config_links_parse(text, links, CONFIG_LINKS_MAX) >= 0;
     case CONFIG_FORM_CPUS: return config_cpus_parse(text, cpus, CONFIG_CPUS_MAX) >= 0;
@@ -258,7 +259,8 @@ static bool form_valid(enum config_form form, const char *text) {
 static const char *plain_list(enum config_form form, const char *text,
                               char plain[CONFIG_VALUE_TEXT_BYTES]) {
     bool address = form == CONFIG_FORM_ENDPOINT;
-    bool url = address || form == CONFIG_FORM_URLS || form == CONFIG_FORM_HTTPS;
+    bool url =
+        address || form == CONFIG_FORM_URL || form == CONFIG_FORM_URLS || form == CONFIG_FORM_HTTPS;
     if ((!url && form != CONFIG_FORM_LINKS && form != CONFIG_FORM_CPUS) ||
         strlen(text) >= CONFIG_VALUE_TEXT_BYTES)
         return text;
@@ -343,6 +345,7 @@ static const char *form_words(enum config_form form) {
     case CONFIG_FORM_SECRET: return "text";
     case CONFIG_FORM_IPV4: return "an IPv4 address A.B.C.D";
     case CONFIG_FORM_PREFIX: return "A.B.C.D or A.B.C.D/BITS";
+    case CONFIG_FORM_URL: return "one URL: /ip4/A.B.C.D/udp/PORT or /dns4/HOST/udp/PORT";
     case CONFIG_FORM_URLS: return "up to 7 of /ip4/A.B.C.D/udp/PORT or /dns4/HOST/udp/PORT";
     case CONFIG_FORM_LINKS: return "up to 8 of A.B.C.D=SOCKET[:server]";
     case CONFIG_FORM_CPUS: return "up to 7 CPU numbers";

@@ -77,9 +77,11 @@ void control_log_refused(const struct control_config *config, const struct mailb
                  "nodes has it at %s: compare nodes here and there; after a move it is let in once "
                  "its name points to where it speaks from",
                  place);
-        advice = strcmp(place, "none") != 0
-                     ? elsewhere
-                     : "it sends from another address than it registered: correct its advertise";
+        advice =
+            strcmp(place, "none") != 0
+                ? elsewhere
+                : "it sends from another address than it registered: correct its advertise, or "
+                  "its address if it has several";
     }
     mrn_log_warning("hello_refused",
                     "reason=%s %s peer=%s theirs=%016" PRIx64 " ours=%016" PRIx64

@@ -262,9 +262,17 @@ static void print_result(const struct change *change) {
         print_json(json_object_get(change->discovery.status, "membership"));
         return;
     }
-    if (!*change->announced)
+    char names[CTL_NODES_TEXT_BYTES];
+    const uint8_t strangers = change->goal.nodes & (uint8_t)~change->now.members;
+    if (!*change->announced && strangers)
+        printf("nothing to do: %s %s\n", ctl_nodes_text(strangers, names),
+               wire_nodes_count(strangers) == 1 ? "is not a member" : "are not members");
+    else if (!*change->announced)
         printf("nothing to do\n");
     print_summary(&change->now);
+    if (change->goal.verb != CTL_MEMBER_ADD &&
+        change->now.quorum == wire_nodes_count(change->now.voters))
+        printf("warning: commits stop if any voter fails\n");
 }
 
 static int run(struct change *change) {

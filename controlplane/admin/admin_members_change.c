@@ -191,12 +191,14 @@ static void guard_voters(const struct admin_setup *setup, const struct wire_memb
     uint8_t crowded = membership_crowded(registrations, change->voters, change->quorum);
     uint8_t count = wire_nodes_count(change->voters);
     char nodes[MEMBERSHIP_TEXT_BYTES], gateways[ADMIN_GATEWAYS_TEXT_BYTES];
+    const char *zone = crowded ? registrations[__builtin_ctz(crowded)].zone : "";
     if (crowded)
         REFUSE(refusal, "zones", crowded,
-               "zone \"%s\" would hold %u of the %u voters (%s), so losing it would leave no "
-               "quorum of %u: spread the voters over more zones, or use --force",
-               registrations[__builtin_ctz(crowded)].zone, wire_nodes_count(crowded), count,
-               membership_text(crowded, nodes), change->quorum);
+               "losing %s%s (node%s %s) would leave %u of %u voters, fewer than the quorum of %u: "
+               "use at least three voters in at least three zones, or use --force",
+               zone[0] ? "zone " : "the voters without a zone", zone,
+               wire_nodes_count(crowded) == 1 ? "" : "s", membership_text(crowded, nodes),
+               count - wire_nodes_count(crowded), count, change->quorum);
     else if (count == 2 && !setup->config->durable)
         REFUSE(refusal, "two_voters", change->voters,
                "with durability = memory, restarting either of two voters stops the cluster "

@@ -26,7 +26,8 @@ void arbiter_etcd_await_cluster(struct arbiter_etcd *arbiter) {
         mrn_log_warning("waiting_for_cluster",
                         "cluster=%s do=\"etcd has no cluster of this name, and a node that is not "
                         "in `nodes` never creates one: start the founding nodes, or correct "
-                        "cluster and etcd-endpoints\"",
+                        "cluster and etcd-endpoints; to move a single node to etcd, set "
+                        "arbiter-import = on\"",
                         arbiter->base.setup.config->cluster);
 }
 

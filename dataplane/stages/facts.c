@@ -4,6 +4,7 @@
 #define RANGES_FULL_AGAIN_NS UINT64_C(600000000000)
 #define PEER_THERE_NS UINT64_C(300000000000) /* it is silent while it loads a large snapshot */
 #define FACTS_INTERVAL_NS 10000000u
+#define LEADER_SILENT_US 2000000 /* after which a non-voter reports no leader */
 
 static void store(_Atomic uint64_t *counter, uint64_t value) {
     atomic_store_explicit(counter, value, memory_order_relaxed);
@@ -359,6 +360,11 @@ void stage_facts_poll(struct stage *s) {
         m->peer_silence_us[i] =
             f.peer_heard_ns[i] ? (now_ns - f.peer_heard_ns[i]) / 1000 : UINT64_MAX;
     }
+    /* A non-voter never campaigns, so the replica keeps naming a leader that is gone. */
+    if (m->role == MAILBOX_ROLE_FOLLOWER && f.leader < WIRE_NODES_MAX &&
+        !wire_nodes_have(wire_members_voting(&f.members), identity->node_index) &&
+        m->peer_silence_us[f.leader] > LEADER_SILENT_US)
+        m->leader = MAILBOX_NODE_NONE;
     paths(s, &f, m);
     leave_if_cut_off(s, m);
     ranges(s, m, f.range_count);

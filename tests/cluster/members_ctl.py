@@ -107,7 +107,7 @@ def check_replacement(cluster):
     assert "adding" not in ctl(admin, "member", "replace", 1, "--with", 3, "--force", *PATIENT)
     assert_members(cluster, [2, 3, 4])
     assert int(members.view(cluster)["generation"]) == generation + 3, "a joint record, its final record, and the removal"
-    assert "nothing to do" in ctl(admin, "member", "replace", 1, "--with", 3, *PATIENT)
+    assert "nothing to do: node 1 is not a member" in ctl(admin, "member", "replace", 1, "--with", 3, *PATIENT)
 
 
 def check_other_commands(cluster):

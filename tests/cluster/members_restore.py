@@ -108,8 +108,9 @@ def check_from_node(cluster, before, seq):
     assert "only one of" in restore(cluster, 3, *source, "--from-dir", data_dir(cluster, 4), status=2)
     viewer = cluster.identities.issue("viewer", "read")
     assert "access was refused" in restore(cluster, 3, *source, "--yes", "--identity-file", viewer, status=1)
+    wait_until(lambda: cluster.status(4)["leader"] is None, 60, "the non-voter reports no leader")
     unconfirmed = restore(cluster, 3, *source, status=1)
-    assert "not stopped" in unconfirmed and "--yes" in unconfirmed, unconfirmed
+    assert "not stopped" in unconfirmed and "--yes" in unconfirmed and "reports a leader" not in unconfirmed, unconfirmed
     done = restore(cluster, 3, *source, "--yes")
     assert int(done["epoch"]) >= seq, (done, seq)
     check_restored(cluster, 3, before)  # node 4 still runs, and must not disturb it

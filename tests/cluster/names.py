@@ -136,8 +136,7 @@ def check_order(cluster):
                "both values are told", alive=cluster.nodes)
     wait_until(lambda: said(cluster.nodes[0], " nodes_differ ", "peer=node-2", f"ours={first}", f"theirs={second}"), 60,
                "to the others, too")
-    wait_until(lambda: said(cluster.nodes[2], " hello_refused reason=session_address ", "nodes has it at /dns4/n"), 60,
-               "a refusal names nodes")
+    cluster.wait_node_ready(2)  # it finds its peers at the addresses that they registered
     assert cluster.nodes[2].stop() == 0
     # The same nodes, one by name and one by address: no difference.
     mixed = f"/ip4/{cluster.node_addresses[0]}/udp/{c.PORT},{second},/dns4/n2/udp/{c.PORT}"

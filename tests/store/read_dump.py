@@ -208,6 +208,8 @@ def body_digest(digest_key, number, body):
 def read_epoch(epoch, bodies, digest_key):
     seq, term, previous, configuration, time_us, low, high, controls, intervals = struct.unpack_from("<QQ32sQQQQBB", epoch)
     at = 82 + 17 * controls
+    if controls == 1 and epoch[82] in (5, 6):  # ORDER and MEMBERS are followed by as many bytes as their value says
+        at += struct.unpack_from("<Q", epoch, 91)[0]
     assert len(epoch) == at + 10 * intervals
     named = list(struct.iter_unpack("<QH", epoch[at:]))
     turn = seq % intervals if intervals else 0
