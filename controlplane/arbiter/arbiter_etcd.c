@@ -79,14 +79,14 @@ static void genesis_written(void *context, const struct etcd_answer *answer) {
         enter_read(arbiter);
 }
 
-/* A new cluster takes the steps to the newest level that all its nodes know at once. Who is not there
- * yet may know the first one only. */
+/* The newest level that all registered nodes support. A node that starts late must not leave the
+ * cluster at the first level. If it is too old, it reads this level in `config` and refuses to run. */
 static uint32_t founders_level(const struct arbiter_etcd *arbiter, uint8_t node_count) {
     uint32_t level = wire_level_newest;
     for (uint8_t i = 0; i < node_count; i++) {
         const struct arbiter_member *member = &arbiter->base.members[i];
-        uint32_t knows = member->incarnation ? member->level : WIRE_LEVEL_FIRST;
-        level = knows < level ? knows : level;
+        if (member->incarnation && member->level < level)
+            level = member->level;
     }
     return level;
 }

@@ -80,10 +80,7 @@ def check_out(cluster, customer, count):
                          headers={"Prefer": "respond-async"})
     assert answer.status == 202, answer
     order = answer.json()["id"]
-    try:
-        wait_until(lambda: state(cluster, order).get("state") == "waiting", 60, "the checkout waits", alive=cluster.nodes)
-    except AssertionError as error:
-        raise AssertionError(f"{error}: {client.request(cluster.gateway_addresses[0], f'/v1/tx/{order}')}") from None
+    wait_until(lambda: state(cluster, order).get("state") == "waiting", 60, "the checkout waits", alive=cluster.nodes)
     return order
 
 

@@ -58,6 +58,7 @@ def check_missing(cluster, names, store):
     for process in cluster.nodes + cluster.gateways:
         assert said(process, " name_unknown ", "name=n2", "why="), process.tail()
     assert cluster.bank("Deposit", {"account": "1", "amount": "100"}).status == 200
+    wait_until(lambda: cluster.status(0)["level"] == 8, 60, "the absent node does not hold back the level")
     cluster.node_addresses.append(cluster.network.add_host("n2", 12))
     cluster.nodes.append(cluster._node(2, KEYS).start())
     wait_until(lambda: said(cluster.nodes[2], " waiting_for_name ", "name=n2"), 60, "it says what it waits for",
@@ -122,8 +123,8 @@ def check_moved(cluster, names):
     assert (peer["address"], peer["admin"]) == (f"{new}:{c.PORT}", f"{new}:{c.ADMIN_PORT}"), peer
     assert cluster.bank("Deposit", {"account": "1", "amount": "100"}).status == 200
     cluster.wait_equal()
-    for process in cluster.nodes[:2]:  # a gateway may learn the address from the nodes instead
-        assert said(process, " name_moved ", "name=n2", f"address={new}", f"before={old}"), process.tail()
+    for process in cluster.nodes[:2] + cluster.gateways:  # the registration may have told them before DNS does
+        wait_until(lambda: said(process, " name_moved ", "name=n2", f"address={new}", f"before={old}"), 120, "the name is resolved again")
 
 
 def check_order(cluster):

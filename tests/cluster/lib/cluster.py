@@ -120,8 +120,15 @@ class Cluster:
         self.node_addresses = [self.network.add_host(f"n{index}", 10 + index) for index in range(nodes)]
         for index in range(nodes):
             self.nodes.append(self._node(index, node_keys or {}))
-        for node in self.nodes:
-            node.start()
+        # Older programs register first. Otherwise the others might create the cluster at a level that excludes them.
+        first = sorted(self.node_programs) if len(self.node_programs) < nodes else []
+        for index in first:
+            self.nodes[index].start()
+            wait_until(lambda: (self.etcd.get(self.etcd.addresses[0], f"/maroon/test/nodes/{index}") or {}).get("kvs"), 120,
+                       "the node registers", alive=[self.nodes[index]])
+        for index in range(nodes):
+            if index not in first:
+                self.nodes[index].start()
         for index in range(nodes):
             self.wait_node_ready(index)
         for index in range(gateways):
