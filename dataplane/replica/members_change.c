@@ -24,8 +24,10 @@ uint64_t replica_members_lag_ns(const struct replica *r, uint8_t peer) {
     return lag_ns;
 }
 
+/* An acknowledgement proves nothing once its sender has been removed or has gone silent. */
 static enum wire_members_verdict readiness(const struct replica *r, uint8_t peer) {
-    if (!r->peers[peer].acked)
+    const struct peer *p = &r->peers[peer];
+    if (!p->acked || p->incarnation < p->accepted_from || r->now_ns - p->answered_ns > LAG_MAX_NS)
         return WIRE_MEMBERS_UNRECOVERED;
     if (wire_nodes_have(r->differing, peer))
         return WIRE_MEMBERS_DIVERGED;
@@ -136,8 +138,7 @@ static uint8_t preferred_and_ready(struct replica *r) {
     uint8_t candidates = r->members.preferred & r->members.now.voters & r->peer_mask, ready = 0;
     for (uint8_t i = 0; i < peers_count(r); i++) {
         struct peer *p = &r->peers[i];
-        if (!wire_nodes_have(candidates, i) || r->now_ns - p->answered_ns > LAG_MAX_NS ||
-            readiness(r, i) != WIRE_MEMBERS_ACCEPTED)
+        if (!wire_nodes_have(candidates, i) || readiness(r, i) != WIRE_MEMBERS_ACCEPTED)
             p->keeps_up_ns = 0;
         else if (!p->keeps_up_ns)
             p->keeps_up_ns = r->now_ns;

@@ -307,6 +307,20 @@ static void a_new_voter_must_have_recovered(void **state) {
     assert_int_equal(facts(c, 4).committed_members.generation, 3); /* add, joint, final */
 }
 
+static void a_removed_node_does_not_vouch_for_its_index(void **state) {
+    struct cluster *c = *state;
+    add_two(c);
+    change(c, 0x17, 0x07, 2);
+    c->paused = 0x08;
+    struct replica_event *event = &post(c, 0, REPLICA_EVENT_INCARNATIONS)->event;
+    event->incarnations.newest[3] = 1;
+    event->incarnations.removed = 0x08;
+    deliver_all(c);
+    change(c, 0x1f, 0x07, 2);
+    assert_int_equal(request(c, 0x1f, 0x1f, 3), WIRE_MEMBERS_UNRECOVERED);
+    assert_int_equal(c->verdict.peer, 0x08);
+}
+
 static void a_new_voter_must_keep_up(void **state) {
     struct cluster *c = *state;
     add_two(c);
@@ -432,6 +446,7 @@ int main(void) {
         TEST(one_change_runs_at_a_time),
         TEST(invalid_changes_are_refused),
         TEST(a_new_voter_must_have_recovered),
+        TEST(a_removed_node_does_not_vouch_for_its_index),
         TEST(a_new_voter_must_keep_up),
         TEST(a_new_voter_must_not_have_diverged),
         TEST(non_voters_quarantine_no_voter),
