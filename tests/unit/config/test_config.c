@@ -677,8 +677,7 @@ static void test_advertise(void **state) {
                                        "127.0.0.1 --advertise /ip4/127.0.0.1/udp/3003"),
                      0);
     assert_false(config_udp_is_open(&config));
-    assert_int_equal(load(CONFIG_NODE, "--etcd-endpoints http://e:2379 --address 10.0.0.9/8"),
-                     0);
+    assert_int_equal(load(CONFIG_NODE, "--etcd-endpoints http://e:2379 --address 10.0.0.9/8"), 0);
     assert_string_equal(config.node[0].host, "10.0.0.9");
 
     assert_refused(CONFIG_NODE, "--advertise /ip4/10.0.0.9/udp/3000", MRN_ERR_INVALID,
