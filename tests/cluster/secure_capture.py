@@ -167,7 +167,8 @@ def capture(cluster, secure):
     assert all(sizes[link] for link in ("etcd", "TCP between nodes", "TCP of operators")), sizes
     if secure:
         assert not found and sizes["encrypted UDP"], found
-        assert "HANDSHAKE" in kinds and kinds <= {"HANDSHAKE", "PING", "PONG"}, kinds
+        # Before a node creates a cluster, it may probe a peer with a HELLO that holds no data (dataplane/net/probe.c).
+        assert "HANDSHAKE" in kinds and kinds <= {"HANDSHAKE", "PING", "PONG", "HELLO"}, kinds
     else:
         assert found >= {"TX", "RESULT", "READ", "READ_RESULT", "BODY", "TCP between nodes", "TCP of operators"}, found
         assert "etcd" not in found
