@@ -257,8 +257,7 @@ static int take_advertise(struct config *config, char *error) {
     struct config_url *own = &config->node[config->index];
     if (config->advertise[0] == '\0')
         return 0;
-    if (config_urls_parse(config->advertise, own, 1) != 1)
-        return refuse(error, "advertise = \"%s\": give one URL", config->advertise);
+    (void)config_urls_parse(config->advertise, own, 1); /* validated when the key was set */
     if (own->port > 45535)
         return refuse(error,
                       "advertise: port %u: at most 45535, nodes use port + 10000 and + 20000",

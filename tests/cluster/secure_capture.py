@@ -79,6 +79,11 @@ def frames(packet):
         at += 4 + length
 
 
+def is_probe(kind, frame):
+    """Whether this is the constant HELLO that a starting node may send (net_probe_runs): its process token and configuration id are 1."""
+    return kind == "HELLO" and struct.unpack_from("<QQ", frame, 20) == (1, 1)
+
+
 def has_marker(data):
     return any(form in data for form in FORMS)
 
@@ -93,7 +98,7 @@ def examine(cluster, packets):
             sizes["encrypted UDP" if is_encrypted(payload) else "plaintext UDP"] += len(payload)
             found |= {"UDP"} if has_marker(payload) else set()
             for kind, frame in () if is_encrypted(payload) else frames(payload):
-                kinds.add(kind)
+                kinds.add("probe" if is_probe(kind, frame) else kind)
                 found |= {kind} if has_marker(frame) else set()
         elif protocol != socket.IPPROTO_TCP:
             streams["other", source, target] += payload  # ICMP quotes the packet that caused it
@@ -167,8 +172,7 @@ def capture(cluster, secure):
     assert all(sizes[link] for link in ("etcd", "TCP between nodes", "TCP of operators")), sizes
     if secure:
         assert not found and sizes["encrypted UDP"], found
-        # Before a node creates a cluster, it may probe a peer with a HELLO that holds no data (dataplane/net/probe.c).
-        assert "HANDSHAKE" in kinds and kinds <= {"HANDSHAKE", "PING", "PONG", "HELLO"}, kinds
+        assert "HANDSHAKE" in kinds and kinds <= {"HANDSHAKE", "PING", "PONG", "probe"}, kinds
     else:
         assert found >= {"TX", "RESULT", "READ", "READ_RESULT", "BODY", "TCP between nodes", "TCP of operators"}, found
         assert "etcd" not in found

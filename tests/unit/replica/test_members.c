@@ -321,6 +321,15 @@ static void a_removed_node_does_not_vouch_for_its_index(void **state) {
     assert_int_equal(c->verdict.peer, 0x08);
 }
 
+static void a_new_voter_must_respond(void **state) {
+    struct cluster *c = *state;
+    add_two(c);
+    c->paused = 0x08;
+    run(c, 1500 * MS);
+    assert_int_equal(request(c, 0x1f, 0x1f, 3), WIRE_MEMBERS_UNRECOVERED);
+    assert_int_equal(c->verdict.peer, 0x08);
+}
+
 static void a_new_voter_must_keep_up(void **state) {
     struct cluster *c = *state;
     add_two(c);
@@ -447,6 +456,7 @@ int main(void) {
         TEST(invalid_changes_are_refused),
         TEST(a_new_voter_must_have_recovered),
         TEST(a_removed_node_does_not_vouch_for_its_index),
+        TEST(a_new_voter_must_respond),
         TEST(a_new_voter_must_keep_up),
         TEST(a_new_voter_must_not_have_diverged),
         TEST(non_voters_quarantine_no_voter),
