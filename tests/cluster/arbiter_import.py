@@ -356,7 +356,9 @@ def first_release(cluster: c.Cluster, etcd: Etcd) -> None:
     released.check(address, expected)
     node.ctl("upgrade")
     assert json.loads(etcd.keys()["config"])["protocolVersion"] == c.LEVEL
-    assert node.run("--etcd-endpoints", etcd.url)["level"] == c.LEVEL
+    node.run("--etcd-endpoints", etcd.url)  # a ready node may not have executed its last epochs yet
+    wait_until(lambda: http.request(node.admin, "/v1/status").json()["level"] == c.LEVEL, 120, "the upgrade survives a restart",
+               alive=[node.process])
     released.check(address, expected)
 
 

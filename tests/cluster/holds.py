@@ -183,7 +183,7 @@ def across_the_upgrade(cluster):
     assert f"key     {key}" in desk.ctl("task", "show", call)
     assert "no call matches" in desk.ctl("task", "cancel", f"{DESK}/Pa", "--yes", status=1)
     restart(cluster, keys)
-    assert cluster.status(0)["level"] == 7
+    cluster.wait_level(0, 7)
     is_visible(desk, call, key)
     assert "needs cluster level 8" in desk.ctl("task", "resolve", call, "--key", key, "--response", "{}", "--yes", status=1)
     desk.ctl("upgrade", "--check")

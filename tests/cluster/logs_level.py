@@ -23,7 +23,7 @@ def run(cluster):
     node.command[0] = str(c.absolute(c.NODE))
     node.start()
     cluster.wait_node_ready(0, 300)
-    assert cluster.status(0)["level"] == 7
+    cluster.wait_level(0, 7)
     assert ADVICE in diary.maroonctl([admin], "app", "deploy", logging, "--yes", status=1).stderr
     answer = http.request(admin, "/v1/applications/upload", "POST", logging.read_bytes())
     assert answer.status == 409 and ADVICE in answer.json()["message"], answer

@@ -279,6 +279,10 @@ class Cluster:
         wait_until(lambda: http.request(self.admin(index), "/readyz", timeout=2).status == 200, seconds,
                    f"n{index} is ready", alive=[self.nodes[index]])
 
+    def wait_level(self, index, level, seconds=120):
+        """A restarted node is ready before it has executed its last epochs, so it may first report a lower level."""
+        wait_until(lambda: self.status(index)["level"] == level, seconds, f"n{index} is at level {level}", alive=[self.nodes[index]])
+
     def leader(self, seconds=60):
         """Index of the node that leads."""
         def found():
