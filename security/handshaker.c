@@ -19,7 +19,7 @@
 #define RING_FULL_US 1000 /* between looks at a port that does not take its events */
 #define NS_PER_US 1000
 
-enum kind { NODES, GATEWAYS, KIND_COUNT }; /* in the order of priority */
+enum kind { NODES, GATEWAYS, KIND_COUNT };
 
 struct pending {
     struct handshaker_tls *tls; /* NULL: the slot is free */
@@ -166,7 +166,9 @@ static uint64_t link_wait_us(const struct handshaker_link *link) {
     return queue_room(&link->events) ? 0 : RING_FULL_US;
 }
 
-/* Links of one kind take turns. Without a link to serve, *ret_wait_us is the time to sleep. */
+/* Links take turns. No kind has priority: on a busy machine the thread gets less CPU time than either
+ * share, so a flood of one kind would starve the other. Without a link to serve, *ret_wait_us is the
+ * time to sleep. */
 static struct handshaker_link *next_link(uint64_t *ret_wait_us) {
     struct handshaker_link *best = NULL;
     *ret_wait_us = IDLE_US;
@@ -174,8 +176,7 @@ static struct handshaker_link *next_link(uint64_t *ret_wait_us) {
         uint64_t wait_us = link_wait_us(link);
         if (wait_us < *ret_wait_us)
             *ret_wait_us = wait_us;
-        if (!wait_us && (!best || kind_of(link) < kind_of(best) ||
-                         (kind_of(link) == kind_of(best) && link->served_turn < best->served_turn)))
+        if (!wait_us && (!best || link->served_turn < best->served_turn))
             best = link;
     }
     return best;

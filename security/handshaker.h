@@ -1,7 +1,7 @@
 /* The TLS engine of proto/handshake.h: one thread per process that runs the handshakes of all ports.
  *
- * Each port has a link to it, which consists of rings. The thread serves links to nodes before links to
- * gateways, and gives each of the two kinds a limited share of one CPU, so that a flood of handshakes
+ * Each port has a link to it, which consists of rings. The thread serves the links in turn. Links to
+ * nodes and links to gateways each have a limited share of one CPU, so that a flood of handshakes
  * takes little from a dataplane thread on the same core. It also writes the ports' log lines.
  *
  * Threads: start, stop, open and close: any; they may block. The other functions belong to the one

@@ -360,8 +360,27 @@ static uint64_t other_threads_cpu_us(void) {
     return clock_read_us(CLOCK_PROCESS_CPUTIME_ID) - clock_read_us(CLOCK_THREAD_CPUTIME_ID);
 }
 
+/* On a busy machine the thread gets less than the node ports' share, so they never run out of it. */
+static void busy_node_ports_do_not_starve_gateways(void **state) {
+    (void)state;
+    struct handshaker_link *ingress = link_of(node, true, true), *busy = link_of(node, false, true);
+    struct handshake_event hello = ask(client, HANDSHAKE_START, false, ++last_key, NULL);
+    usleep(HANDSHAKER_BURST_US * 100 / HANDSHAKER_NODES_PERCENT); /* the share is saved up again */
+    for (uint32_t i = 0; i < HANDSHAKER_RING_COUNT; i++) {
+        struct handshake_request r = request_of(HANDSHAKE_START, true, ++last_key, &hello);
+        assert_true(handshaker_request(busy, &r));
+        if (i == HANDSHAKER_RING_COUNT / 4)
+            assert_true(handshaker_request(ingress, &r));
+    }
+    for (uint32_t i = 0; i < HANDSHAKER_RING_COUNT * 3 / 4; i++)
+        (void)next_event(busy);
+    assert_true(handshaker_has_event(ingress));
+    handshaker_link_close(busy);
+    handshaker_link_close(ingress);
+}
+
 /* An upper bound on CPU time holds however slow the machine is. */
-static void a_flood_gets_a_small_share_and_nodes_go_first(void **state) {
+static void a_flood_gets_a_small_share_and_nodes_still_connect(void **state) {
     (void)state;
     struct handshaker_link *flooded = link_of(node, true, true);
     struct handshake_event hello = ask(client, HANDSHAKE_START, false, ++last_key, NULL), event;
@@ -425,7 +444,8 @@ int main(void) {
         cmocka_unit_test(garbage_fails_the_handshake),
         cmocka_unit_test(cancelled_and_displaced_handshakes_are_forgotten),
         cmocka_unit_test(another_client_gets_the_specified_keys_or_is_refused),
-        cmocka_unit_test(a_flood_gets_a_small_share_and_nodes_go_first),
+        cmocka_unit_test(busy_node_ports_do_not_starve_gateways),
+        cmocka_unit_test(a_flood_gets_a_small_share_and_nodes_still_connect),
         cmocka_unit_test(log_lines_are_limited_by_reason_and_address),
         cmocka_unit_test(a_gateway_is_logged_once_for_each_address),
     };
