@@ -1,9 +1,12 @@
 #include "keys.h"
 
+#include <stdio.h>
+
 extern const struct mrn_module keys_full_module, keys_narrow_module, keys_plain_module,
     keys_other_module;
 
 struct feed *keys_feed;
+char **keys_sets;
 
 static struct version *versions[KEYS_VERSIONS + 1], *active;
 static struct runtime_config config;
@@ -13,9 +16,9 @@ static struct {
 } submitted, running;
 
 /* A module with only a schema, and the export that selects ABI 2. */
-static struct version *make_version(const struct mrn_module *module) {
+static struct version *make_version(const void *schema, size_t schema_bytes) {
     static const char HEAD[] = "\0asm\1\0\0\0\7\13\1\7call_v2\0\0\0", NAME[] = "\15maroon.schema";
-    const size_t section_bytes = sizeof NAME - 1 + module->schema_bytes;
+    const size_t section_bytes = sizeof NAME - 1 + schema_bytes;
     struct version *version = calloc(1, sizeof *version);
     assert_non_null(version);
     assert_true(section_bytes < 1 << 14);
@@ -24,11 +27,24 @@ static struct version *make_version(const struct mrn_module *module) {
     uint8_t *at = mempcpy(version->file, HEAD, sizeof HEAD - 1);
     *at++ = (uint8_t)(section_bytes | 128);
     *at++ = (uint8_t)(section_bytes >> 7);
-    at = mempcpy(mempcpy(at, NAME, sizeof NAME - 1), module->schema, module->schema_bytes);
+    at = mempcpy(mempcpy(at, NAME, sizeof NAME - 1), schema, schema_bytes);
     version->file_bytes = (uint32_t)(at - version->file);
     version->code = wire_hash_blake2b(version->file, version->file_bytes);
     version->ready = true;
     return version;
+}
+
+static struct version *load_version(enum keys_version which) {
+    static const struct mrn_module *const MODULES[KEYS_VERSIONS] = {
+        &keys_full_module, &keys_narrow_module, &keys_plain_module, &keys_other_module};
+    static uint8_t set[1 << 14];
+    if (keys_sets == NULL)
+        return make_version(MODULES[which]->schema, MODULES[which]->schema_bytes);
+    FILE *file = fopen(keys_sets[which], "rbe");
+    assert_non_null(file);
+    size_t set_bytes = fread(set, 1, sizeof set, file);
+    fclose(file);
+    return make_version(set, set_bytes);
 }
 
 static uint32_t call(void *machine, uint32_t method, const void *request, void *response) {
@@ -51,10 +67,8 @@ static uint32_t resume(void *machine, uint32_t method, const void *saved, uint32
 }
 
 void keys_open(enum keys_version version, uint64_t state_bytes) {
-    versions[KEYS_FULL] = make_version(&keys_full_module);
-    versions[KEYS_NARROW] = make_version(&keys_narrow_module);
-    versions[KEYS_PLAIN] = make_version(&keys_plain_module);
-    versions[KEYS_OTHER] = make_version(&keys_other_module);
+    for (uint32_t i = 0; i < KEYS_VERSIONS; i++)
+        versions[i] = load_version((enum keys_version)i);
     active = NULL;
     config = small_config();
     config.state_bytes = state_bytes;

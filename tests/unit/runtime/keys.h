@@ -19,6 +19,8 @@ enum { KEYS_ITEM, KEYS_PAGE, KEYS_LEASE, KEYS_TOKEN }; /* tables */
 typedef uint32_t keys_job(void *user);
 
 extern struct feed *keys_feed;
+/* The path of each version's schema, set before keys_open. NULL: the schemas of this build. */
+extern char **keys_sets;
 
 void keys_open(enum keys_version version, uint64_t state_bytes);
 void keys_close(void);

@@ -141,6 +141,12 @@ endforeach
 test('runtime_released_values_8', executable('test_runtime_released_values', 'test_released_values.c', 'documents.c', dependencies: runtime_test_dep,
   link_with: deployed_test_lib), args: files('../../released/level-8/documents_old.set', '../../released/level-8/documents_new.set',
     '../../released/level-8/values.txt'), suite: 'unit', timeout: 120)
+keys_recorded = []
+foreach name : ['keys_full.set', 'keys_narrow.set', 'keys_plain.set', 'keys_other.set', 'expiry.txt']
+  keys_recorded += files('../../released/level-8' / name)
+endforeach
+test('runtime_released_expiry_8', executable('test_runtime_released_expiry', 'test_released_expiry.c', dependencies: runtime_test_dep,
+  link_with: [keys_test_lib, deployed_test_lib] + keys_versions), args: keys_recorded, suite: 'unit', timeout: 120)
 # By hand: build/tests/unit/runtime/bench_runtime. As a test only that it runs.
 bench_runtime = executable('bench_runtime', 'bench_runtime.c', dependencies: runtime_dep)
 test('runtime_bench', bench_runtime, args: ['1000', '20000', '4'], suite: 'unit')
