@@ -130,7 +130,8 @@ $compose exec -T node-2 maroonctl dump verify
 step "at rest"
 rest=$(${DRILL_BY:-} $compose cpu 15) # /dev/stderr opened again would cut off a file that all of this goes to
 echo "$rest"
-echo "$rest" | awk '/^together/ { exit !($2 < 15) }' || { echo "nodes and gateways take more than 15 % of a core at rest"; exit 1; }
+# A process that polls takes a whole core. The cost of sleeping depends on the machine, and is benchmark M1.
+echo "$rest" | awk '/^together/ { exit !($2 < 50) }' || { echo "nodes and gateways take more than half a core at rest"; exit 1; }
 
 step "the leader is paused"
 ${DRILL_BY:-} deploy/drills/pause-leader.sh --on compose --rounds "${ROUNDS:-1}"
