@@ -115,7 +115,7 @@ def next_level(cluster, old):
     refused(cluster, 2, old, f"what=protocol_version ours=3 cluster={c.LEVEL}")
     shutil.rmtree(cluster.workdir / "n2.data")  # a node with an empty disk
     replace(cluster, 2, c.NODE)
-    wait_until(lambda: cluster.status(2)["level"] == c.LEVEL, 60, "n2 is of the cluster's level")
+    cluster.wait_level(2, c.LEVEL, 60)  # n2 is of the cluster's level
 
     result = load.end()
     assert result["ok"] > 0 and cluster.total(0) == result["deposited"], result

@@ -58,7 +58,7 @@ def check_missing(cluster, names, store):
     for process in cluster.nodes + cluster.gateways:
         assert said(process, " name_unknown ", "name=n2", "why="), process.tail()
     assert cluster.bank("Deposit", {"account": "1", "amount": "100"}).status == 200
-    wait_until(lambda: cluster.status(0)["level"] == c.LEVEL, 60, "the absent node does not hold back the level")
+    cluster.wait_level(0, c.LEVEL, 60)  # the absent node does not hold back the level
     cluster.node_addresses.append(cluster.network.add_host("n2", 12))
     cluster.nodes.append(cluster._node(2, KEYS).start())
     wait_until(lambda: said(cluster.nodes[2], " waiting_for_name ", "name=n2"), 60, "it says what it waits for",

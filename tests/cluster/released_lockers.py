@@ -16,7 +16,7 @@ BILLING = "retry-for-s = 1000000000\n"
 def rows_and_calls(cluster, billing):
     # A ready node may still be executing its journal. After this read, the gateway's reads see all of it.
     assert lockers.call(cluster, "List", {"site": next(iter(EXPECTED))}, **{"maroon-read": "latest"}).status == 200
-    wait_until(lambda: cluster.status(0)["level"] == 7, 60, "the release's level")
+    cluster.wait_level(0, 7, 60)  # the release's level
     assert {site: lockers.rows(cluster, site) for site in EXPECTED} == EXPECTED
     for number in range(1, 5):
         lockers.finish_hold(cluster, number)
