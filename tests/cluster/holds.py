@@ -1,5 +1,5 @@
 """An operator finds, retries and resolves held external calls, across a restart and a restore, and selects calls by name.
-With --upgrade the cluster starts at level 7 and steps to level 8, and the released gateway serves it afterwards."""
+With --upgrade the cluster starts at level 7 and steps to the newest, and the released gateway serves it afterwards."""
 import argparse
 import json
 import shutil
@@ -156,7 +156,7 @@ def restored(desk, keys):
     desk.ctl("task", "resume", "--all", "--yes")
 
 
-def at_level_8(cluster):
+def at_newest_level(cluster):
     (cluster.workdir / "store").mkdir()
     keys = {"durability": "disk", "dump-interval-s": 0, "store-url": f"dir:{cluster.workdir / 'store'}"}
     desk = Desk(cluster, keys)
@@ -208,4 +208,4 @@ def across_the_upgrade(cluster):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--upgrade", action="store_true")
-    scenario.main(across_the_upgrade if parser.parse_args().upgrade else at_level_8, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.main(across_the_upgrade if parser.parse_args().upgrade else at_newest_level, programs=(c.NODE, c.GATEWAY, c.CTL))

@@ -1,4 +1,4 @@
-"""A reader polls a node of the previous release, streams once that node is replaced, and follows the upgrade to the next level.
+"""A reader polls a node of 6cfbd354, streams once that node is replaced, and follows the upgrade to the newest level.
 `maroonctl upgrade --check` names a reader that would not."""
 from lib import cluster as c
 from lib import http, released, scenario
@@ -19,7 +19,7 @@ def upgrade(cluster):
     solo = Solo(cluster, free_port(), "--applications", "bank", node=released.programs("6cfbd354")[0])
     reader = Reader(cluster, solo)
     status = deposit(solo, reader)
-    assert status["level"] == c.LEVEL - 1 and not status["nodes"][0]["streams"], status
+    assert status["level"] == 7 and not status["nodes"][0]["streams"], status
 
     solo.node.command[0] = str(c.absolute(c.NODE))
     solo.restart()
