@@ -258,6 +258,14 @@ static int on_socket_made(void *context, curl_socket_t fd, curlsocktype purpose)
     return CURL_SOCKOPT_OK;
 }
 
+/* libcurl would also trust the system's CA directory. Without that directory it would cache the file
+ * for a day, and miss a rotation. Both options fail only with TLS libraries that lack the feature. */
+static CURLcode trust_only(CURL *easy, const char *ca_file) {
+    (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    (void)curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
+    return curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file);
+}
+
 static int call_configure(struct http_call *call, const struct http_options *options) {
     CURL *easy = call->easy;
     for (int i = 0; i < HTTP_HEADERS_MAX && options->headers[i]; i++) {
@@ -308,7 +316,7 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     bad |= refused;
     const struct http_tls *tls = options->tls;
     if (tls && tls->ca_file && *tls->ca_file)
-        bad |= curl_easy_setopt(easy, CURLOPT_CAINFO, tls->ca_file);
+        bad |= trust_only(easy, tls->ca_file);
     if (tls && tls->certificate_file && *tls->certificate_file)
         bad |= curl_easy_setopt(easy, CURLOPT_SSLCERT, tls->certificate_file);
     if (tls && tls->key_file && *tls->key_file)

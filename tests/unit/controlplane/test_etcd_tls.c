@@ -1,5 +1,6 @@
 /* A real etcd that speaks TLS and asks for a client certificate, and for a user besides: what the
  * client needs, and what it refuses. The certificates are made here, by openssl. */
+#include <sched.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -10,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mount.h>
 
 #include "arbiter_node.h"
 #include "common/log.h"
@@ -30,7 +32,9 @@ static const char certificates[] =
     "  openssl x509 -req -in $2.csr -CA $1.pem -CAkey $1-key.pem -CAcreateserial -days 2"
     "    -extfile $2.ext -out $2.pem; };"
     "{ authority ca; authority other; sign ca server /CN; sign ca client /O;"
-    "  sign ca named /CN; sign other stranger /O; }"
+    "  sign ca named /CN; sign other stranger /O;"
+    "  mkdir system; cp ca.pem system/ca-certificates.crt; openssl rehash system;"
+    "  cp other.pem rotated.pem; cp ca.pem next.pem; }"
     " >/dev/null 2>&1";
 
 static char *file(const char *name) {
@@ -111,6 +115,23 @@ static void test_calls_and_watches_with_a_client_certificate(void **state) {
     assert_true(arbiter_await(loop, watched.events == 2, PATIENCE_MS));
     assert_string_equal(watched.event_value, "two");
     etcd_watch_stop(watch);
+    etcd_destroy(etcd);
+}
+
+/* The server's authority becomes the system's, in a private mount namespace. */
+static void test_only_the_ca_file_is_trusted(void **state) {
+    (void)state;
+    char authorities[96];
+    snprintf(authorities, sizeof authorities, "%s/system", dir);
+    if (unshare(CLONE_NEWNS) || mount(NULL, "/", NULL, MS_REC | MS_PRIVATE, NULL) ||
+        mount(authorities, "/etc/ssl/certs", NULL, MS_BIND, NULL))
+        skip();
+    struct etcd *etcd = client("127.0.0.1", "rotated", "client", NULL, NULL);
+    int error = range(etcd, "/r").error;
+    assert_int_equal(umount("/etc/ssl/certs"), 0);
+    assert_int_not_equal(error, 0);
+    assert_int_equal(rename(file("next"), file("rotated")), 0);
+    assert_int_equal(range(etcd, "/r").error, 0);
     etcd_destroy(etcd);
 }
 
@@ -263,6 +284,7 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_calls_and_watches_with_a_client_certificate),
         cmocka_unit_test(test_strangers_are_refused_on_both_sides),
+        cmocka_unit_test(test_only_the_ca_file_is_trusted),
         cmocka_unit_test(test_an_arbiter_leads_over_tls),
         cmocka_unit_test(test_user_and_token_over_tls),
     };
