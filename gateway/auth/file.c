@@ -15,6 +15,8 @@
 #define LIST_MAX 256
 #define URL_MAX_BYTES 1024
 #define RATE_MAX 10000000
+#define LEFT_QUOTE "\xe2\x80\x9c" /* as word processors write it */
+#define SEPARATE_THEM "separate them with commas, or put quotes around the whole value if it is one"
 
 struct reading {
     struct ini ini;
@@ -73,8 +75,24 @@ static bool take_roles(struct reading *r, const char *value) {
     return true;
 }
 
+/* Refuses a list in another syntax, whose entries would pass for names that no token has. Quotes around the value allow `separators`. */
+static bool check_names(struct reading *r, const struct auth_list *list, const char *separators) {
+    for (uint32_t i = 0; i < list->count; i++) {
+        const char *name = list->items[i];
+        if (strchr("[{'", *name) || strchr(name, '"') || strstr(name, "' '") ||
+            strstr(name, LEFT_QUOTE))
+            return refuse(
+                r, "%.60s: write a list as a, b, without brackets or quotes around its entries",
+                name);
+        if (!r->ini.quoted && strpbrk(name, separators))
+            return refuse(r, "\"%.60s\" looks like several entries: " SEPARATE_THEM, name);
+    }
+    return true;
+}
+
 static bool take_audience(struct reading *r, const char *value) {
-    return take_list(r, value, &r->section->audiences);
+    return take_list(r, value, &r->section->audiences) &&
+           check_names(r, &r->section->audiences, BLANKS ";");
 }
 
 /* Splits each NAME=VALUE in place. */
@@ -91,6 +109,9 @@ static bool split_claims(struct reading *r, struct auth_section *key) {
         *equals = '\0';
         ini_trim(name);
         key->claim_values[i] = ini_trim(equals + 1);
+        const char *gap = strpbrk(key->claim_values[i], BLANKS ";");
+        if (!r->ini.quoted && gap && strchr(gap, '='))
+            return refuse(r, "the claim %.60s looks like several claims: " SEPARATE_THEM, name);
         for (uint32_t k = 0; k < i; k++)
             if (!strcmp(key->claims.items[k], name))
                 return refuse(r, "\"%.60s\" is listed twice", name);
@@ -100,10 +121,16 @@ static bool split_claims(struct reading *r, struct auth_section *key) {
 
 static bool take_claims(struct reading *r, const char *value) {
     return take_list(r, value, &r->section->claims) &&
-           (r->section->kind != AUTH_KEY || split_claims(r, r->section));
+           (r->section->kind != AUTH_KEY || split_claims(r, r->section)) &&
+           check_names(r, &r->section->claims, BLANKS ";|");
 }
 
 static bool take_roles_claim(struct reading *r, const char *value) {
+    if (!*value || (!r->ini.quoted && strpbrk(value, BLANKS ",;")))
+        return refuse(r,
+                      "roles-claim = %.60s: expected the name of one claim; if this is one, put "
+                      "quotes around it",
+                      value);
     return take_text(r, value, &r->section->roles_claim);
 }
 
@@ -243,7 +270,7 @@ static bool take_value(struct reading *r, const struct key *key, const char *val
                       "the value of %s has the form $NAME, which is not expanded; write "
                       "${env:NAME} or ${file:PATH}",
                       key->name);
-    char *expanded = ini_expand(&r->ini, value);
+    char *expanded = ini_expand(&r->ini, value, INI_PLAIN);
     if (!expanded)
         return false;
     size_t length = strlen(expanded);
@@ -370,18 +397,16 @@ static bool check_section(struct reading *r, struct auth_section *section) {
 
 struct auth_file *auth_file_open(const char *path, char ret_error[INI_TEXT_BYTES]) {
     struct auth_file *file = calloc(1, sizeof *file);
-    struct secrets secrets = {0};
     if (!file) {
         snprintf(ret_error, INI_TEXT_BYTES, "%.200s: no memory", path);
         return NULL;
     }
-    struct reading r = {.ini = {.files = &file->files, .secrets = &secrets, .error = ret_error},
+    struct reading r = {.ini = {.files = &file->files, .error = ret_error},
                         .file = auth_file_hold(file),
                         .end = &file->sections};
     bool good = ini_read(&r.ini, path, take_section, take_key, &r);
     for (struct auth_section *section = file->sections; good && section; section = section->next)
         good = check_section(&r, section);
-    secrets_end(&secrets);
     if (good)
         return file;
     auth_file_release(file);

@@ -139,8 +139,40 @@ char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes) {
 
 /* ---- values ---- */
 
+static bool mask_part(struct ini *ini, const char *text, size_t length) {
+    while (length && text[length - 1] == '/')
+        length--;
+    if (length < SECRETS_LEAST_BYTES)
+        return true;
+    char *part = strndup(text, length);
+    bool added = part && secrets_add(ini->secrets, part);
+    free(part);
+    return added || ini_refuse(ini, "no memory");
+}
+
+/* Error messages quote the host or the path of a URL alone. */
+static bool mask_url(struct ini *ini, const char *text) {
+    const char *scheme_end = strstr(text, "://"), *host = scheme_end ? scheme_end + 3 : text;
+    const char *path = host + strcspn(host, "/");
+    return mask_part(ini, host, strlen(host)) && mask_part(ini, path, strlen(path)) &&
+           (!scheme_end || mask_part(ini, host, strcspn(host, ":/")));
+}
+
+static bool accept_inserted(struct ini *ini, const char *name, const char *text,
+                            enum ini_masking masking) {
+    if (!*text)
+        return ini_refuse(ini, "${%.80s} is empty", name);
+    if (masking != INI_SECRET)
+        return masking == INI_PLAIN || mask_url(ini, text);
+    if (strlen(text) < SECRETS_LEAST_BYTES)
+        return ini_refuse(
+            ini, "${%.80s}: a secret has at least %d bytes, or it cannot be told from other text",
+            name, SECRETS_LEAST_BYTES);
+    return secrets_add(ini->secrets, text) || ini_refuse(ini, "no memory");
+}
+
 /* Returns the value of ${env:NAME} or ${file:PATH}, which the caller frees, or NULL. */
-static char *find_secret(struct ini *ini, const char *name) {
+static char *find_secret(struct ini *ini, const char *name, enum ini_masking masking) {
     char *secret = NULL;
     const char *variable = strlen(name) > 4 ? getenv(name + 4) : NULL;
     if (!strncmp(name, "file:", 5))
@@ -154,16 +186,13 @@ static char *find_secret(struct ini *ini, const char *name) {
     if (!secret)
         return NULL;
     secret[strcspn(secret, "\r\n")] = '\0'; /* editors end a file with a newline */
-    if (strlen(secret) >= SECRETS_LEAST_BYTES && secrets_add(ini->secrets, secret))
+    if (accept_inserted(ini, name, secret, masking))
         return secret;
-    (void)ini_refuse(
-        ini, "${%.80s}: a secret has at least %d bytes, or it cannot be told from other text", name,
-        SECRETS_LEAST_BYTES);
     free(secret);
     return NULL;
 }
 
-char *ini_expand(struct ini *ini, const char *value) {
+char *ini_expand(struct ini *ini, const char *value, enum ini_masking masking) {
     char *whole = NULL, name[INI_PATH_BYTES + 8];
     size_t length = 0;
     FILE *out = open_memstream(&whole, &length);
@@ -177,7 +206,7 @@ char *ini_expand(struct ini *ini, const char *value) {
         if (!good || !end)
             continue;
         snprintf(name, sizeof name, "%.*s", (int)(end - at - 2), at + 2);
-        char *secret = find_secret(ini, name);
+        char *secret = find_secret(ini, name, masking);
         good = secret && fputs(secret, out) >= 0;
         free(secret);
         value = end + 1;
@@ -225,37 +254,48 @@ char *ini_trim(char *text) {
     return text;
 }
 
-/* As in the gateway's configuration, a '#' after a blank starts a comment. Returns NULL if none does. */
-static char *find_comment(char *text) {
-    char *at = strchr(text, '#');
-    while (at && at != text && !strchr(BLANKS, at[-1]))
-        at = strchr(at + 1, '#');
-    return at;
+/* Whether the '#' or ';' at `at` belongs to a header, as in "X-Channel: #sales" or "Cookie: a=1 ; b=2". */
+static bool continues_header(const char *header, const char *at) {
+    const char *colon = strchr(header, ':'), *word = at + 1 + strspn(at + 1, BLANKS);
+    size_t length = strspn(word, KEY_CHARACTERS ".*");
+    if (*at == ';' && length && word[length] == '=')
+        return true;
+    return !strchr(BLANKS, at[1]) && colon && at == colon + 1 + strspn(colon + 1, BLANKS);
+}
+
+/* A '#' or ';' after a blank starts a comment, but a value may start with ';'. Returns NULL if there is no comment. */
+static char *find_comment(char *value, bool header) {
+    for (char *at = value; (at = strpbrk(at, "#;")); at++) {
+        bool starts =
+            at == value ? *at == '#' || strchr(BLANKS, at[1]) : strchr(BLANKS, at[-1]) != NULL;
+        if (starts && !(header && continues_header(value, at)))
+            return at;
+    }
+    return NULL;
 }
 
 /* Removes a trailing comment, and quotes around the whole value. */
 static char *plain_value(struct ini *ini, const char *key, char *value) {
     value = ini_trim(value);
+    ini->quoted = false;
     char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
     for (; quote; quote = strchr(quote + 1, *value)) {
         char next = quote[1 + strspn(quote + 1, BLANKS)];
-        if (!next || next == '#') {
+        if (!next || next == '#' ||
+            (next == ';' && (strchr(BLANKS, quote[1]) || !strchr(quote + 1, *value)))) {
+            ini->quoted = true;
             *quote = '\0';
             return value + 1;
         }
     }
-    char *comment = find_comment(value);
     bool header = !strcmp(key, "header");
-    if (comment && header && !strchr(BLANKS, comment[1])) {
-        char *colon = strchr(value, ':');
-        if (colon && comment == colon + 1 + strspn(colon + 1, BLANKS)) /* X-Channel: #sales */
-            comment = find_comment(comment + 1);
-        else if (ini->warning && !*ini->warning)
-            snprintf(ini->warning, INI_TEXT_BYTES,
-                     "%.200s:%u: the header ends before the #, which starts a comment; if the # "
-                     "belongs to it, put quotes around \"Name: value\"",
-                     ini->path, ini->line);
-    }
+    char *comment = find_comment(value, header);
+    if (comment && header && (*comment == ';' || !strchr(BLANKS, comment[1])) && ini->warning &&
+        !*ini->warning)
+        snprintf(ini->warning, INI_TEXT_BYTES,
+                 "%.200s:%u: the header ends before the %c, which starts a comment; if the %c "
+                 "belongs to it, put quotes around \"Name: value\"",
+                 ini->path, ini->line, *comment, *comment);
     if (comment)
         *comment = '\0';
     return ini_trim(value);

@@ -30,12 +30,13 @@ void ini_files_free(struct ini_files *files);
 
 struct ini {
     struct ini_files *files; /* receives each file that is read */
-    struct secrets *secrets; /* receives each secret that is expanded */
+    struct secrets *secrets; /* receives the values to mask; may be NULL with INI_PLAIN */
     char *error;             /* INI_TEXT_BYTES */
     char *
         warning; /* NULL, or INI_TEXT_BYTES for the first `header` value that a comment may have cut */
     char path[INI_PATH_BYTES];
     unsigned line; /* that errors name; 0: none */
+    bool quoted;   /* the value in this line was in quotes */
 };
 
 /* `title` is the text between the brackets, or "" if the line is malformed. The callback may modify it. */
@@ -54,8 +55,15 @@ __attribute__((format(printf, 2, 3))) bool ini_refuse(struct ini *ini, const cha
  * base64 padding was taken for the equals sign. */
 const char *ini_shown_key(const char *key, const char *value);
 
+/* Which inserted values are added to `secrets`. */
+enum ini_masking {
+    INI_PLAIN,  /* none */
+    INI_URL,    /* those that are long enough, unlike a port */
+    INI_SECRET, /* all; a short one is an error */
+};
+
 /* Returns the value with each ${file:PATH} and ${env:NAME} replaced. */
-char *ini_expand(struct ini *ini, const char *value);
+char *ini_expand(struct ini *ini, const char *value, enum ini_masking masking);
 /* Returns the contents of a text file, and adds it to `files`. */
 char *ini_read_file(struct ini *ini, const char *path, size_t max_bytes);
 bool ini_number(struct ini *ini, const char *key, const char *value, uint32_t least,

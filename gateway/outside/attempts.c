@@ -85,10 +85,10 @@ static void log_request(const struct outside_call *call, long status, enum judge
     const struct http_rule *route = call->messages.route;
     char request[1024], status_text[24] = "none";
     if (call->format.rest)
-        snprintf(request, sizeof request, "%s %s%s", http_rule_verb_name(route->verb), service->url,
-                 route->path);
+        snprintf(request, sizeof request, "%s %s%s", http_rule_verb_name(route->verb),
+                 service->shown_url, route->path);
     else
-        snprintf(request, sizeof request, "POST %s/%s/%s", service->url, service->there,
+        snprintf(request, sizeof request, "POST %s/%s/%s", service->shown_url, service->there,
                  call->ask->method);
     if (status)
         snprintf(status_text, sizeof status_text, "%ld", status);
@@ -96,7 +96,8 @@ static void log_request(const struct outside_call *call, long status, enum judge
                     service->name, call->ask->method, mrn_log_quote(request), status_text);
 }
 
-/* Masks the attempt's own token, the service's recent tokens, and the secrets of the file. */
+/* Masks the attempt's own token, the service's recent tokens, and the secrets of the file in a message.
+ * Responses are never masked: an inserted value may also be part of the application's data. */
 static void mask(struct outside_call *call, char *text) {
     const struct services_entry *service = services_find(call->of->services, call->ask->service);
     const struct secrets own = {&call->token,
@@ -104,10 +105,8 @@ static void mask(struct outside_call *call, char *text) {
     const struct secrets *const all[] = {
         &own, service && service->tokens ? oauth_secrets(service->tokens) : &own,
         &call->of->services->secrets};
-    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++) {
-        secrets_hide_cut(all[i], text);
-        secrets_hide(all[i], call->response, call->response_bytes);
-    }
+    for (size_t i = 0; i < sizeof all / sizeof all[0]; i++)
+        secrets_hide(all[i], text);
 }
 
 static void decide(struct outside_call *call, const struct judge_verdict *v) {
@@ -157,6 +156,11 @@ static const char *masked_header(struct outside_call *call, const struct http_an
     return buffer;
 }
 
+/* Whether the response has no fields. */
+static bool is_unread(const struct outside_call *call) {
+    return call->messages.exact && !call->messages.method->output->n_fields;
+}
+
 static void on_reply(void *context, const struct http_answer *a) {
     struct outside_call *call = context;
     char type[HEADER_BYTES], encoding[HEADER_BYTES], location[HEADER_BYTES];
@@ -181,6 +185,7 @@ static void on_reply(void *context, const struct http_answer *a) {
         .body_max_bytes = OUTSIDE_BODY_MAX_BYTES,
         .now_s = time(NULL),
         .rest = call->format.rest,
+        .unread = is_unread(call),
         .keyless = !call->sent_key};
     struct judge_verdict v;
     judge_reply(&reply, &call->policy, &v);
@@ -328,6 +333,8 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     call->format = (struct messages_format){
         .proto = service->proto, .rest = rest, .style = {service->form, service->json_names}};
     call->policy = services_policy_of(service, call->ask->method);
+    if (is_unread(call)) /* releases a call that an earlier release held */
+        call->policy.on_unusable = POLICY_UNUSABLE_EMPTY;
     call->sent_key = *service->key_header;
     call->state.reads = call->messages.reads || verb == HTTP_RULE_GET;
     call->state.keyless = !call->sent_key && verb != HTTP_RULE_PUT && verb != HTTP_RULE_DELETE;

@@ -297,6 +297,10 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
 void judge_reply(const struct judge_reply *r, const struct policy *policy,
                  struct judge_verdict *v) {
     memset(v, 0, sizeof *v);
+    if (r->unread && is_success(r->status)) {
+        classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
+        return;
+    }
     bool complete = !judge_incomplete(r, v);
     if (complete && is_success(r->status))
         judge_success(r, v);

@@ -44,6 +44,7 @@ struct judge_reply {
     uint32_t body_max_bytes; /* the limit behind MRN_ERR_TOO_LARGE */
     int64_t now_s;           /* Unix time, for a Retry-After date that comes without Date */
     bool rest;               /* the service has protocol = rest */
+    bool unread;             /* the method has no use for the body of a success */
     bool keyless;            /* the request had no idempotency key */
 };
 

@@ -27,6 +27,7 @@ struct oauth {
     struct loop *loop;
     struct http_client *http;
     char *url, *body, *authorization; /* of the token request; `authorization` may be empty */
+    char shown_url[URL_SHOWN_MAX_BYTES + 1];
     char ca_file[SERVICES_PATH_BYTES], certificate_file[SERVICES_PATH_BYTES],
         key_file[SERVICES_PATH_BYTES];
     uint32_t timeout_ms;
@@ -140,7 +141,7 @@ static void fail(struct oauth *o, long status, const char *why, uint64_t retry_a
     if (status && strncmp(why, STATUS, strlen(STATUS)) != 0)
         snprintf(status_text, sizeof status_text, STATUS "%ld: ", status);
     snprintf(v.message, sizeof v.message, "cannot get an OAuth2 token from %.*s: %s%.270s",
-             (int)least(strcspn(o->url, "?"), URL_SHOWN_MAX_BYTES), o->url, status_text, why);
+             (int)strcspn(o->shown_url, "?"), o->shown_url, status_text, why);
     text_clean_string(v.message);
     o->renew_ns = loop_now_ns(o->loop) + RENEW_GAP_MS * NS_PER_MS;
     wake(o, &v);
@@ -289,6 +290,7 @@ struct oauth *oauth_open(struct loop *loop, struct http_client *http,
     o->loop = loop;
     o->http = http;
     o->url = strdup(settings->token_url);
+    snprintf(o->shown_url, sizeof o->shown_url, "%s", settings->shown_url);
     o->body = make_body(settings);
     o->authorization = settings->in_body ? strdup("") : make_authorization(settings);
     o->timeout_ms = services_policy_of(service, "").timeout_ms;
@@ -333,6 +335,6 @@ void oauth_close(struct oauth *o, struct oauth *successor) {
     erase(o->token);
     erase(o->body);
     erase(o->authorization);
-    free(o->url);
+    erase(o->url);
     free(o);
 }

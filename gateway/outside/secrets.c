@@ -42,17 +42,7 @@ void secrets_end(struct secrets *s) {
     *s = (struct secrets){0};
 }
 
-void secrets_hide(const struct secrets *s, void *bytes, size_t length_bytes) {
-    char *end = (char *)bytes + length_bytes;
-    for (size_t i = 0; i < s->count && length_bytes; i++) {
-        size_t length = strlen(s->texts[i]);
-        for (char *at = bytes; (at = memmem(at, (size_t)(end - at), s->texts[i], length));
-             at += length)
-            memset(at, '*', length);
-    }
-}
-
-void secrets_hide_cut(const struct secrets *s, char *text) {
+void secrets_hide(const struct secrets *s, char *text) {
     const size_t least = SECRETS_LEAST_BYTES / 2;
     size_t length = strlen(text), hidden = 0;
     for (size_t i = 0; i < s->count; i++) {
@@ -64,5 +54,7 @@ void secrets_hide_cut(const struct secrets *s, char *text) {
             hidden = begun;
     }
     memset(text + length - hidden, '*', hidden);
-    secrets_hide(s, text, length);
+    for (size_t i = 0; i < s->count; i++)
+        for (char *at = text; (at = strstr(at, s->texts[i])); at += strlen(s->texts[i]))
+            memset(at, '*', strlen(s->texts[i]));
 }

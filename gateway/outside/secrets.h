@@ -1,5 +1,5 @@
-/* secrets: every secret that this gateway has put into a request, so that none leaves it towards the
- * nodes, whatever a service answers. A secret that was replaced stays known: an answer may still hold it.
+/* secrets: every secret that this gateway has put into a request, so that none appears in an error
+ * message or a log. A secret that was replaced stays known: a response may still quote it.
  *
  * Threads: one.
  * Ownership: copies, until secrets_end. */
@@ -23,10 +23,7 @@ bool secrets_add(struct secrets *secrets, const char *text);
 void secrets_remove(struct secrets *secrets, const char *text);
 void secrets_end(struct secrets *secrets);
 
-/* Writes stars over each secret in `bytes`. Their length stays, so also messages in protobuf stay
- * whole. */
-void secrets_hide(const struct secrets *secrets, void *bytes, size_t length_bytes);
-/* The same in a text that may have been cut: it can end in the midst of a secret. */
-void secrets_hide_cut(const struct secrets *secrets, char *text);
+/* Overwrites each secret with asterisks. The text may have been cut in the middle of one. */
+void secrets_hide(const struct secrets *secrets, char *text);
 
 #endif

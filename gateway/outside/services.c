@@ -19,11 +19,18 @@ struct reading {
     struct ini ini;
     struct services_entry *service;
     struct services_method *method; /* of a section that names one */
+    const char *written;            /* the current value, before ${...} was replaced */
 };
 
 #define refuse(r, ...) ini_refuse(&(r)->ini, __VA_ARGS__)
 
 /* ---- values ---- */
+
+static void erase(char *text) {
+    if (text)
+        explicit_bzero(text, strlen(text));
+    free(text);
+}
 
 static bool is_own_header(const char *name, size_t length) {
     static const char *const ours[] = {"Content-Type",    "Content-Length", "Content-Encoding",
@@ -44,8 +51,8 @@ static bool take_header(struct reading *r, const char *value) {
         return refuse(r, "header %.*s is the gateway's own", (int)name, value);
     if (count == SERVICES_HEADERS_MAX)
         return refuse(r, "more than %d headers", SERVICES_HEADERS_MAX);
-    r->service->headers[count] = ini_expand(&r->ini, value);
-    return r->service->headers[count] != NULL;
+    r->service->headers[count] = strdup(value);
+    return r->service->headers[count] || refuse(r, "no memory");
 }
 
 /* Returns where the host starts, or 0 if the URL is not http or https with a host. */
@@ -54,17 +61,22 @@ static size_t host_offset(const char *url) {
     return url[scheme] && url[scheme] != '/' ? scheme : 0;
 }
 
+static bool copy_url(struct reading *r, const char *url, char **to) {
+    size_t length = strlen(url);
+    while (length && url[length - 1] == '/')
+        length--;
+    erase(*to);
+    *to = strndup(url, length);
+    return *to || refuse(r, "no memory");
+}
+
 static bool take_url(struct reading *r, const char *value) {
     size_t scheme = host_offset(value), length = strlen(value);
     if (!scheme)
         return refuse(r, "url = https://HOST[:PORT][/PATH], or http://");
     if (strcspn(value + scheme, "@?# \t") < length - scheme)
         return refuse(r, "a url has no user, no query and no blanks: secrets belong in a header");
-    while (length && value[length - 1] == '/')
-        length--;
-    free(r->service->url);
-    r->service->url = strndup(value, length);
-    return r->service->url || refuse(r, "no memory");
+    return copy_url(r, value, &r->service->url) && copy_url(r, r->written, &r->service->shown_url);
 }
 
 static bool take_name(struct reading *r, const char *value) {
@@ -116,18 +128,12 @@ static bool take_error_message(struct reading *r, const char *value, struct poli
 
 /* ---- OAuth2 ---- */
 
-static void erase(char *text) {
-    if (text)
-        explicit_bzero(text, strlen(text));
-    free(text);
-}
-
 static bool take_text(struct reading *r, const char *key, const char *value, char **to) {
     if (!*value)
         return refuse(r, "%s is empty", key);
     erase(*to);
-    *to = ini_expand(&r->ini, value);
-    return *to != NULL;
+    *to = strdup(value);
+    return *to || refuse(r, "no memory");
 }
 
 /* `key` starts with "oauth-". */
@@ -136,8 +142,9 @@ static bool take_oauth(struct reading *r, const char *key, const char *value) {
     if (!strcmp(key, "oauth-token-url")) {
         if (!host_offset(value) || strpbrk(value, "@#$" BLANKS))
             return refuse(r,
-                          "oauth-token-url = https://HOST[:PORT]/PATH, without a user or a secret");
-        return take_text(r, key, value, &oauth->token_url);
+                          "oauth-token-url = https://HOST[:PORT]/PATH, without a user, a # or a $");
+        return take_text(r, key, value, &oauth->token_url) &&
+               take_text(r, key, r->written, &oauth->shown_url);
     }
     if (!strcmp(key, "oauth-client-id"))
         return take_text(r, key, value, &oauth->client_id);
@@ -221,8 +228,7 @@ static bool take_policy(struct reading *r, const char *key, const char *value, b
     return true;
 }
 
-static bool take_key(void *user, const char *key, const char *value) {
-    struct reading *r = user;
+static bool take_value(struct reading *r, const char *key, const char *value) {
     bool known = false;
     if (!r->service)
         return refuse(r, "first a line [package.Service], then what holds for it");
@@ -261,6 +267,21 @@ static bool take_key(void *user, const char *key, const char *value) {
                   "field-names, oauth-*, at-once, ca-file, certificate-file, "
                   "key-file, idempotency-header, " POLICY_KEYS,
                   ini_shown_key(key, value));
+}
+
+static enum ini_masking masking_of(const char *key) {
+    if (!strcmp(key, "header") || !strcmp(key, "oauth-client-secret"))
+        return INI_SECRET;
+    return !strcmp(key, "url") || !strcmp(key, "oauth-token-url") ? INI_URL : INI_PLAIN;
+}
+
+static bool take_key(void *user, const char *key, const char *written) {
+    struct reading *r = user;
+    r->written = written;
+    char *value = ini_expand(&r->ini, written, masking_of(key));
+    bool taken = value && take_value(r, key, value);
+    erase(value);
+    return taken;
 }
 
 /* ---- lines ---- */
@@ -305,7 +326,7 @@ static bool begin_method(struct reading *r, const char *name) {
 /* [package.Service] or [package.Service/Method] */
 static bool take_section(void *user, char *title) {
     struct reading *r = user;
-    if (!*title || strlen(title) + 1 >= SERVICES_NAME_BYTES)
+    if (!*title || strchr(title, '$') || strlen(title) + 1 >= SERVICES_NAME_BYTES)
         return refuse(r, "a section is [package.Service] or [package.Service/Method]");
     char *slash = strchr(title, '/');
     if (slash)
@@ -408,7 +429,9 @@ static void entry_free(struct services_entry *service) {
     erase(service->oauth.client_secret);
     erase(service->oauth.scope);
     erase(service->oauth.audience);
-    free(service->url);
+    free(service->oauth.shown_url);
+    erase(service->url);
+    free(service->shown_url);
     free(service);
 }
 

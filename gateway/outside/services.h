@@ -38,6 +38,7 @@ enum services_protocol {
 
 struct services_oauth { /* all NULL if the service does not use OAuth2 */
     char *token_url, *client_id, *client_secret;
+    char *shown_url;        /* token_url as the file has it, without inserted values */
     char *scope, *audience; /* optional */
     bool in_body;           /* the credentials go in the form, not in a Basic header */
 };
@@ -54,6 +55,7 @@ struct services_entry {
     char there[SERVICES_NAME_BYTES]; /* what it is called there */
     unsigned line;
     char *url;                               /* without a slash at its end */
+    char *shown_url;                         /* as the file has it, without inserted values */
     char *headers[SERVICES_HEADERS_MAX + 1]; /* "Name: value", with its secrets; NULL ends */
     char key_header[SERVICES_NAME_BYTES];    /* carries the idempotency key; "": none does */
     bool proto;                              /* messages as protobuf, not JSON */

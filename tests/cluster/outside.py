@@ -15,6 +15,7 @@ from lib.process import wait_until
 
 ERRANDS = "errand.v1.Errands"
 SECRET = "hocus-pocus-4711"
+ACCOUNT = "acme-shop"  # inserted into a header like the secret, and part of each response
 MARK = "ordinary-words"  # in an answer, too, and stored
 STUBBORN = 10  # attempts
 
@@ -86,7 +87,7 @@ class Shelf:
         else:
             if wish.startswith("hold"):
                 (self.held if wish == "hold" else self.undo).wait()
-            self.send(request, 200, {"text": f"{MARK}: {wish} for {SECRET}", "price": "3"})
+            self.send(request, 200, {"text": f"{MARK}: {wish} for {ACCOUNT}", "price": "3"})
 
     @staticmethod
     def send(request, status, message, headers=None):
@@ -110,7 +111,7 @@ def each_way(cluster, shelf):
     stars = "*" * len(SECRET)
     for number, wish in enumerate(("tea", "busy", "breaks")):
         answer = fetch(cluster.gateway_addresses[number % 2], wish, wish)
-        assert answer.status == 200 and answer.json() == {"name": wish, "item": f"{MARK}: {wish} for {stars}", "steps": 1}, answer
+        assert answer.status == 200 and answer.json() == {"name": wish, "item": f"{MARK}: {wish} for {ACCOUNT}", "steps": 1}, answer
         assert len(set(shelf.keys(wish))) == 1, shelf.requests
     assert len(shelf.keys("busy")) == len(shelf.keys("breaks")) == 3
     answer = fetch(cluster.gateway_addresses[0], "refused", "refused")
@@ -292,8 +293,10 @@ def begin(cluster):
     shelf = Shelf(tls)
     secret, services = cluster.workdir / "secret", cluster.workdir / "services"
     secret.write_text(SECRET + "\n")
+    account = cluster.workdir / "account"
+    account.write_text(ACCOUNT)
     services.write_text(f"[errand.v1.Shelf]\nurl = https://{address}:{shelf.port}/api\npause-ms = 10\n"
-                        f"header = Authorization: Bearer ${{file:{secret}}}\n"
+                        f"header = Authorization: Bearer ${{file:{secret}}}\nheader = X-Account: ${{file:{account}}}\n"
                         f"ca-file = {tls}/authority.crt\ncertificate-file = {tls}/gateway.crt\nkey-file = {tls}/gateway.key\n")
     cluster.start_rest(nodes=3, gateways=2, gateway_keys={"outside-file": services},
                        node_keys={**c.CALM, "applications": work / "errand.wasm", "durability": "disk",

@@ -75,7 +75,7 @@ class Provider(http.server.ThreadingHTTPServer):
             if charge["refunded"]:
                 return 400, {"error": {"message": "already refunded"}}
             charge["refunded"] = charge["amount"]
-            return 200, {}
+            return 200, "ok"  # not JSON, but the response message has no fields
         order, amount = form["metadata[order]"], int(form["amount"])
         if amount == DECLINED_CENTS:
             return 402, {"error": {"code": "card_declined", "message": f"Your card was declined. {self.echo(order)}".strip()}}
@@ -205,7 +205,7 @@ def messages_and_masks(test):
     assert test.pay("declined by code", DECLINED_CENTS)["message"] == "<card_declined>"
     test.site.configure(test.file())
     masked = " ".join(["*" * 22] * 2)
-    assert test.pay("echo")["result"]["text"] == masked
+    assert test.pay("echo")["result"]["text"] == test.provider.echo("echo"), "a response is never changed"
     assert test.pay("echo declined", DECLINED_CENTS)["message"] == f"<Your card was declined. {masked}>"
     assert len(test.provider.token_requests) == count, "a reload with the same credentials keeps the token"
 
@@ -220,6 +220,13 @@ def wrong_urls_are_named(test):
     assert "private-order" not in log, log
     site.configure(test.file().replace("/token", "/typo?tenant=private"))
     assert test.call("Audit", "a")["message"] == f"<cannot get an OAuth2 token from {url}/typo: HTTP status 404>"
+    path = test.secret_file.with_name("path")
+    path.write_text("typo-private")
+    for part in ("/api", "/token"):
+        site.configure(test.file().replace(part, f"/${{file:{path}}}"))
+        assert "HTTP status 404" in (message := test.call("Audit", "a")["message"]) and "private" not in message, message
+    log = site.wait(lambda: f"GET {url}/${{file:" in (text := site.gateway.log_path.read_text()) and text, "the URL is logged as written")
+    assert "private" not in log, log
     site.configure(test.file().replace(f"{url}/api", url.replace("http:", "https:")))
     assert "change the URL to http://" in (message := test.call("Audit", "a")["message"]), message
     site.configure(test.file())

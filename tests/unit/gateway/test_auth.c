@@ -56,6 +56,15 @@ static void test_file_errors(void **state) {
         {ISSUER "roles = staff operator", "separate roles with commas"},
         {ISSUER "roles = staff, webhook:pay", "\"webhook:pay\" is not a role"},
         {ISSUER "claims = a, a", "listed twice"},
+        {ISSUER "claims = org plan", ":4: \"org plan\" looks like several entries"},
+        {ISSUER "claims = org;plan", "looks like several entries"},
+        {ISSUER "claims = \"org\", \"plan\"", "without brackets or quotes"},
+        {ISSUER "claims = 'org', 'plan'", "without brackets or quotes"},
+        {ISSUER "claims = [org, plan]", "without brackets or quotes"},
+        {ISSUER "roles-claim = scope, groups", "the name of one claim"},
+        {"[issuer a]\naudience = shop app", "looks like several entries"},
+        {"[key a]\nclaims = org=7 plan=pro", "org looks like several claims"},
+        {"[key a]\nclaims = org=7; plan=pro", "org looks like several claims"},
         {ISSUER "roles-claim = scope", "but no roles"},
         {ISSUER "rate = 50", "such as 50/s"},
         {ISSUER "rate = -1/s", "such as 50/s"},
@@ -97,8 +106,10 @@ static void test_a_key_may_have_claims(void **state) {
     (void)state;
     char text[1024];
     struct mrn_gateway_caller caller = {0};
-    struct auth_file *file = open_text("[key a]\n" HASH "claims = org = 7, query=a=b, none=\n"
-                                       "[webhook b]\nscheme = github\nsecret = $not-a-variable");
+    struct auth_file *file = open_text(
+        "[key a]\n" HASH "claims = org = 7, query=a=b, name=Ann Lee, none= ; a comment\n" ISSUER
+        "claims = \"Given Name, org\"\n"
+        "[webhook b]\nscheme = github\nsecret = $not-a-variable");
     assert_true(file && auth_file_key_caller(file->sections, &caller));
     assert_string_equal(caller_claim(caller.bytes, caller.length_bytes, "org"), "7");
     assert_string_equal(caller_claim(caller.bytes, caller.length_bytes, "query"), "a=b");

@@ -371,7 +371,7 @@ static void test_a_call(void **state) {
     start(shelf_open(&shelf, script), "");
     const struct ask *a = answer_of(ask("outside.v1.Shelf", 0));
     assert_true(a->outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED && a->code == 0);
-    assert_string_equal(a->text, "the key is ***********");
+    assert_string_equal(a->text, "the key is " SECRET);
     shelf_close(&shelf);
     assert_ptr_equal(strstr(shelf.first, "POST /api/outside.v1.Shelf/Get HTTP/1.1\r\n"),
                      shelf.first);
@@ -447,7 +447,7 @@ static void test_a_call_in_protobuf(void **state) {
     start(shelf_open(&shelf, script), "encoding = proto\nservice = library.v2.Shelf\n");
     const struct ask *a = answer_of(ask("outside.v1.Shelf", 0));
     assert_true(a->outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED && a->code == 0);
-    assert_string_equal(a->text, "***********");
+    assert_string_equal(a->text, SECRET);
     shelf_close(&shelf);
     assert_ptr_equal(strstr(shelf.first, "POST /api/library.v2.Shelf/Get HTTP/1.1\r\n"),
                      shelf.first);

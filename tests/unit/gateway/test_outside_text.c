@@ -22,25 +22,24 @@ static void test_secrets_are_hidden(void **state) {
     assert_true(secrets_add(&s, "sesame-open") && secrets_add(&s, "sesame-open-wide") &&
                 secrets_add(&s, "sesame-open"));
     assert_int_equal(s.count, 2);
-    secrets_hide(&s, text, sizeof text - 1);
+    secrets_hide(&s, text);
     assert_string_equal(text, "key=***********, ****************? ***********");
-    secrets_hide(&s, NULL, 0);
     char cut[] = "the key sesame-open-wide is not sesame-open-w", whole[] = "open sesa",
          word[] = "s";
-    secrets_hide_cut(&s, cut);
+    secrets_hide(&s, cut);
     assert_string_equal(cut, "the key **************** is not *************");
-    secrets_hide_cut(&s, whole);
+    secrets_hide(&s, whole);
     assert_string_equal(whole, "open ****");
-    secrets_hide_cut(&s, word);
+    secrets_hide(&s, word);
     assert_string_equal(word, "s");
     char after[] = "sesame-open-wide";
     secrets_remove(&s, "sesame-open-wide");
     secrets_remove(&s, "never added");
-    secrets_hide_cut(&s, after);
+    secrets_hide(&s, after);
     assert_string_equal(after, "***********-wide");
     char masked[] = "sesame-open"; /* A placeholder matches its own mask. */
     assert_true(secrets_add(&s, "********"));
-    secrets_hide_cut(&s, masked);
+    secrets_hide(&s, masked);
     assert_string_equal(masked, "***********");
     secrets_end(&s);
 }
@@ -143,6 +142,50 @@ static void test_comments(void **state) {
     services_close(s);
 }
 
+static void test_semicolons(void **state) {
+    (void)state;
+    struct services *s = open_text("[a.B]\nurl = http://a/b;v=1 ; primary\n"
+                                   "header = Cookie: a=1; b=2 ; c=3\n"
+                                   "header = \"B: x ; y\" ; \"quoted\"\n"
+                                   "header = A: Bearer x ; rotated in March\n"
+                                   "oauth-token-url = http://a/t\t;test\n"
+                                   "oauth-client-id = 'me'; ours\n"
+                                   "oauth-client-secret = ;sesame;open ; old=1\n");
+    assert_string_equal(text, "");
+    const struct services_entry *service = s->entries[0];
+    assert_string_equal(service->url, "http://a/b;v=1");
+    assert_string_equal(service->headers[0], "Cookie: a=1; b=2 ; c=3");
+    assert_string_equal(service->headers[1], "B: x ; y");
+    assert_string_equal(service->headers[2], "A: Bearer x");
+    assert_string_equal(service->oauth.client_id, "me");
+    assert_string_equal(service->oauth.client_secret, ";sesame;open");
+    assert_non_null(strstr(s->warning, ":5: the header ends before the ;"));
+    services_close(s);
+}
+
+static void test_every_key_takes_variables(void **state) {
+    (void)state;
+    setenv("TEST_URL", "https://chat.example/hooks/sesame/", 1);
+    setenv("TEST_NUMBER", "80", 1);
+    setenv("TEST_NAME", "acme.Shop", 1);
+    struct services *s = open_text("[a.B]\nurl = ${env:TEST_URL}\nservice = ${env:TEST_NAME}\n"
+                                   "oauth-token-url = http://a:${env:TEST_NUMBER}/t\n"
+                                   "oauth-client-id = ${env:TEST_NAME}\n"
+                                   "oauth-client-secret = abracadabra\n"
+                                   "[a.B/C]\nattempts = ${env:TEST_NUMBER}\n");
+    assert_string_equal(text, "");
+    const struct services_entry *service = s->entries[0];
+    assert_string_equal(service->url, "https://chat.example/hooks/sesame");
+    assert_string_equal(service->shown_url, "${env:TEST_URL}");
+    assert_string_equal(service->there, "acme.Shop");
+    assert_string_equal(service->oauth.token_url, "http://a:80/t");
+    assert_int_equal(services_policy_of(service, "C").attempts, 80);
+    char message[] = "acme.Shop cannot POST /hooks/sesame/send at chat.example:80";
+    secrets_hide(&s->secrets, message);
+    assert_string_equal(message, "acme.Shop cannot POST *************/send at ************:80");
+    services_close(s);
+}
+
 static void test_keys_that_release_calls(void **state) {
     (void)state;
     struct services *s = open_text("[a.B]\nurl = http://a\nstatus = 404 ok,409  already_exists\n"
@@ -205,6 +248,9 @@ static void test_what_is_refused(void **state) {
         {"[a.B]\nheader = X: ${env:TEST_SHORT}\n", "at least 8 bytes"},
         {"[a.B]\nheader = X: ${env:HOME\n", ":2: ${ without }"},
         {"[a.B]\nca-file = /nowhere/x\n", ":2: /nowhere/x: No such file"},
+        {"[a.B]\nurl = http://a/${HOOK}\n", ":2: ${HOOK}: write ${file:PATH}"},
+        {"[a.B]\nurl = http://a/${file:/dev/null}\n", ":2: ${file:/dev/null} is empty"},
+        {"[${env:TEST_SHORT}]\n", ":1: a section is"},
         {"[a.B]\nprotocol = soap\n", ":2: protocol is connect or rest"},
         {"[a.B]\nurl = http://a\nencoding = form\n", "need protocol = rest"},
         {"[a.B]\nurl = http://a\nprotocol = rest\nencoding = proto\n",
@@ -260,9 +306,14 @@ static int remove_files(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_secrets_are_hidden),         cmocka_unit_test(test_a_file),
-        cmocka_unit_test(test_files_as_editors_save_them), cmocka_unit_test(test_comments),
-        cmocka_unit_test(test_keys_that_release_calls),    cmocka_unit_test(test_what_is_refused),
+        cmocka_unit_test(test_secrets_are_hidden),
+        cmocka_unit_test(test_a_file),
+        cmocka_unit_test(test_files_as_editors_save_them),
+        cmocka_unit_test(test_comments),
+        cmocka_unit_test(test_semicolons),
+        cmocka_unit_test(test_every_key_takes_variables),
+        cmocka_unit_test(test_keys_that_release_calls),
+        cmocka_unit_test(test_what_is_refused),
     };
     return cmocka_run_group_tests(tests, make_names, remove_files);
 }
