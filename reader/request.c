@@ -171,6 +171,7 @@ void request_reply_stream(struct request *request, unsigned status, const char *
                           const struct request_stream *stream) {
     request->stream = *stream;
     request->streams++;
+    request_add_header(request, "X-Accel-Buffering", "no"); /* nginx would hold records back */
     struct MHD_Response *response = MHD_create_response_from_callback(
         MHD_SIZE_UNKNOWN, STREAM_BLOCK_BYTES, read_stream, request, close_stream);
     if (!response)

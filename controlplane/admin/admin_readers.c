@@ -227,6 +227,7 @@ bool admin_readers_stream(struct admin_request *request, uint64_t after,
         return true;
     }
     MHD_add_response_header(response, MHD_HTTP_HEADER_CONTENT_TYPE, "application/octet-stream");
+    MHD_add_response_header(response, "X-Accel-Buffering", "no"); /* nginx would hold epochs back */
     *ret_result = admin_queue(request->connection, MHD_HTTP_OK, response);
     return true;
 }
