@@ -112,8 +112,7 @@ static struct sql_column make_column(const struct sql_table *table,
     const struct schema_field *shown = active != NULL ? active : field;
     struct sql_column column = {.name = shown->name,
                                 .type = type_of(field),
-                                .nullable = field->has_offset != SCHEMA_NOWHERE &&
-                                            shown->has_offset != SCHEMA_NOWHERE,
+                                .nullable = row_json_has_presence(table->printer, field),
                                 .hidden = active == NULL && !table->stored.hidden,
                                 .field = field,
                                 .value = *field};

@@ -235,6 +235,13 @@ const ProtobufCFieldDescriptor *row_json_declared_field(struct row_json *printer
                : NULL;
 }
 
+bool row_json_has_presence(struct row_json *printer, const struct schema_field *field) {
+    const struct table_type *type = declaring_type(printer, field);
+    return field->has_offset != SCHEMA_NOWHERE &&
+           (type == NULL ||
+            stored_active_field(type->table->message, field)->has_offset != SCHEMA_NOWHERE);
+}
+
 /* NULL if the version cannot represent the row. */
 static char *version_form(struct row_json *printer, const struct table_type *type, const void *row,
                           uint32_t number) {

@@ -29,4 +29,7 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
 const ProtobufCFieldDescriptor *row_json_declared_field(struct row_json *printer,
                                                         const struct schema_field *field);
 
+/* Whether the field can be unset, according to that same version. */
+bool row_json_has_presence(struct row_json *printer, const struct schema_field *field);
+
 #endif

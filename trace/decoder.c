@@ -103,6 +103,15 @@ bool decoder_selects(const struct decoder *decoder, uint64_t lasting_id) {
     return table && table->selected;
 }
 
+const struct value_type *decoder_row_type(const struct decoder *decoder, uint64_t lasting_id) {
+    const struct decoder_table *table = find_table(decoder, lasting_id);
+    return table ? table->type : NULL;
+}
+
+bool decoder_same_tables(const struct decoder *a, const struct decoder *b) {
+    return json_equal(a->rows, b->rows);
+}
+
 static int write_dumped(const char *text, size_t length_bytes, void *out) {
     json_write_bytes(out, text, length_bytes);
     return 0;

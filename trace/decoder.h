@@ -19,6 +19,11 @@ void decoder_close(struct decoder *decoder); /* accepts NULL */
 /* Whether the filter selects the table. */
 bool decoder_selects(const struct decoder *decoder, uint64_t lasting_id);
 
+/* NULL if there is no such table. The type lives as long as the decoder. */
+const struct value_type *decoder_row_type(const struct decoder *decoder, uint64_t lasting_id);
+
+bool decoder_same_tables(const struct decoder *a, const struct decoder *b);
+
 /* Writes the members "tables" and "messages" of a `schema` record. */
 void decoder_write_schema(const struct decoder *decoder, struct json_write *out);
 

@@ -141,8 +141,10 @@ static json_t *describe_field(struct describing *d, const struct type *type,
     const struct schema_field *declared = declared_field(type, field->number);
     enum schema_kind kind = join_value_kind(element);
     bool is_map = field->span == SCHEMA_SPAN_MAP, repeated = join_is_repeated(field) && !is_map;
-    bool optional =
-        !join_is_repeated(field) && (kind == SCHEMA_MESSAGE || field->has_offset != SCHEMA_NOWHERE);
+    /* A stored field stays optional for a rollback, but methods see zero where it is unset. */
+    bool has_presence = field->has_offset != SCHEMA_NOWHERE &&
+                        (!declared || declared->has_offset != SCHEMA_NOWHERE);
+    bool optional = !join_is_repeated(field) && (kind == SCHEMA_MESSAGE || has_presence);
     json_t *to = json_pack("{s:I,s:s#,s:o,s:s,s:b,s:b,s:b}", "number", (json_int_t)field->number,
                            "name", field->name, (int)strcspn(field->name, "#"), "jsonName",
                            json_name(type, field), "type", scalar_name(kind), "repeated", repeated,
@@ -194,11 +196,13 @@ static json_t *describe_table(struct describing *d, const struct stored_table *t
         push(d, was, json_sprintf("%s.%s", table->application, table->stored->was[i]));
     for (uint32_t i = 0; i < table->stored->key_count; i++)
         push(d, key, json_integer(table->stored->key[i]->number));
-    return json_pack("{s:I,s:o,s:s,s:o,s:b,s:b,s:o,s:o,s:o}", "id", (json_int_t)table->lasting_id,
-                     "name", json_sprintf("%s.%s", table->application, table->name), "application",
-                     table->application, "version", json_sprintf("%" PRIu64, table->version),
-                     "hidden", table->hidden, "expires", table->active && table->active->expires,
-                     "was", was, "key", key, "fields", describe_fields(d, &type));
+    const struct schema_field *expires = table->active ? table->active->expires : NULL;
+    return json_pack(
+        "{s:I,s:o,s:s,s:o,s:b,s:b,s:o*,s:o,s:o,s:o}", "id", (json_int_t)table->lasting_id, "name",
+        json_sprintf("%s.%s", table->application, table->name), "application", table->application,
+        "version", json_sprintf("%" PRIu64, table->version), "hidden", table->hidden, "expires",
+        expires != NULL, "expiryField", expires ? json_integer(expires->number) : NULL, "was", was,
+        "key", key, "fields", describe_fields(d, &type));
 }
 
 static void describe_response(void *user, const char *service, const char *method,

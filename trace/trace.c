@@ -6,6 +6,7 @@
 
 #include "proto/reasons.h"
 #include "runtime/observer.h"
+#include "trace/decoder.h"
 #include "trace/describe.h"
 
 #define NAME_BYTES 200
@@ -146,6 +147,28 @@ static char *load_catalog(struct trace *trace, size_t *ret_bytes) {
     return schema;
 }
 
+/* A client takes the zeros of a field that becomes optional for unset. That is wrong where an earlier
+ * version set the field to zero, so these rows are sent again. */
+static void emit_set_zeros(struct trace *trace, const struct stored_table *table,
+                           const struct decoder *old, const struct decoder *current) {
+    const struct value_type *before = decoder_row_type(old, table->lasting_id);
+    const struct value_type *after = decoder_row_type(current, table->lasting_id);
+    if (!before || !value_may_gain_presence(before, after))
+        return;
+    uint64_t buffer[STORED_ROW_WORDS], count = stored_row_count(table);
+    for (uint64_t i = 0; i < count && !trace->failed; i++) {
+        struct trace_frame frame = {.kind = TRACE_PUT, .other = table->lasting_id};
+        frame.payload = stored_encode(table, stored_at(table, i, buffer), &trace->encoded,
+                                      &frame.payload_bytes);
+        trace->failed |= !frame.payload;
+        if (frame.payload &&
+            value_has_set_zero(before, after, frame.payload, frame.payload_bytes)) {
+            frame.number = trace->change_count++;
+            emit(trace, frame);
+        }
+    }
+}
+
 static void on_controls(void *user) {
     struct trace *trace = user;
     size_t bytes;
@@ -155,14 +178,22 @@ static void on_controls(void *user) {
         return;
     }
     bool tables_changed = strcmp(schema, trace->schema) != 0;
+    struct trace_frame frame = trace_schema(trace);
+    struct decoder *old = decoder_open(&frame, NULL);
     free(trace->schema);
     trace->schema = schema;
     trace->schema_bytes = bytes;
-    struct trace_frame frame = trace_schema(trace);
+    frame = trace_schema(trace);
     frame.state = tables_changed;
     frame.number = trace->change_count;
     trace->change_count += tables_changed;
     emit(trace, frame);
+    struct decoder *current = decoder_open(&frame, NULL);
+    trace->failed |= !old || !current;
+    for (uint32_t i = 0; i < trace->table_count && !trace->failed; i++)
+        emit_set_zeros(trace, &trace->tables[i], old, current);
+    decoder_close(old);
+    decoder_close(current);
 }
 
 struct trace_frame trace_schema(const struct trace *trace) {

@@ -190,6 +190,77 @@ static bool take_field(struct input *in, uint32_t number, struct item *ret_item)
     return false;
 }
 
+/* ---- fields that become optional ---- */
+
+#define COMPARED_MAX 256
+
+/* The pairs of types that are still to compare follow those that were compared. */
+struct comparison {
+    const struct value_type *before[COMPARED_MAX], *after[COMPARED_MAX];
+    size_t count;
+};
+
+static const struct field *find_field(const struct value_type *type, uint32_t number) {
+    for (size_t i = 0; i < type->field_count; i++)
+        if (type->fields[i].number == number)
+            return &type->fields[i];
+    return NULL;
+}
+
+static bool are_messages(const struct field *a, const struct field *b) {
+    return a->kind >= KIND_MESSAGE && b->kind >= KIND_MESSAGE;
+}
+
+/* False: the queue is full. */
+static bool enqueue(struct comparison *pairs, const struct value_type *before,
+                    const struct value_type *after) {
+    for (size_t i = 0; i < pairs->count; i++)
+        if (pairs->before[i] == before && pairs->after[i] == after)
+            return true;
+    if (pairs->count == COMPARED_MAX)
+        return false;
+    pairs->before[pairs->count] = before;
+    pairs->after[pairs->count++] = after;
+    return true;
+}
+
+bool value_may_gain_presence(const struct value_type *before, const struct value_type *after) {
+    struct comparison pairs = {{before}, {after}, 1};
+    for (size_t p = 0; p < pairs.count; p++) {
+        for (size_t i = 0; i < pairs.after[p]->field_count; i++) {
+            const struct field *field = &pairs.after[p]->fields[i];
+            const struct field *old = find_field(pairs.before[p], field->number);
+            if (old && (are_messages(old, field) ? !enqueue(&pairs, old->message, field->message)
+                                                 : field->optional && !old->optional))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Clients compare by value, so -0.0 counts. */
+static bool is_zero(const struct field *field, const struct item *item) {
+    if (item->wire == WIRE_LENGTH)
+        return item->bytes.at == item->bytes.end;
+    return item->number << (field->kind == KIND_FLOAT ? 33 : field->kind == KIND_DOUBLE) == 0;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as a stored value */
+bool value_has_set_zero(const struct value_type *before, const struct value_type *after,
+                        const uint8_t *bytes, size_t length_bytes) {
+    struct input in = {{bytes, bytes + length_bytes}, false};
+    for (size_t i = 0; i < after->field_count; i++) {
+        const struct field *field = &after->fields[i], *old = find_field(before, field->number);
+        for (struct item item; old && take_field(&in, field->number, &item);)
+            if (are_messages(old, field)
+                    ? value_has_set_zero(old->message, field->message, item.bytes.at,
+                                         (size_t)(item.bytes.end - item.bytes.at))
+                    : field->optional && !old->optional && is_zero(field, &item))
+                return true;
+    }
+    return false;
+}
+
 /* ---- writing JSON ---- */
 
 void value_write_string(struct json_write *out, const void *text, size_t length_bytes) {

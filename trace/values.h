@@ -30,6 +30,13 @@ const struct value_type *value_types_at(const struct value_types *types, size_t 
 bool value_write(struct json_write *out, const struct value_type *type, const uint8_t *bytes,
                  size_t length_bytes, bool key_only);
 
+/* False if no field, at any depth, is optional in `after` but not in `before`. */
+bool value_may_gain_presence(const struct value_type *before, const struct value_type *after);
+
+/* Whether such a field is set to zero or empty in the encoding. */
+bool value_has_set_zero(const struct value_type *before, const struct value_type *after,
+                        const uint8_t *bytes, size_t length_bytes);
+
 /* A JSON string. Invalid UTF-8 becomes U+FFFD. */
 void value_write_string(struct json_write *out, const void *text, size_t length_bytes);
 

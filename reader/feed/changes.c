@@ -111,8 +111,11 @@ static void end_with_error(struct stream *s, int error) {
 }
 
 static int load_schema(struct stream *s, const struct trace_frame *frame) {
-    decoder_close(s->decoder);
+    struct decoder *old = s->decoder;
     s->decoder = decoder_open(frame, s->filter);
+    if (old && s->decoder && !decoder_same_tables(old, s->decoder))
+        s->schema_sent = false; /* even without a deployment, after an upgrade of the reader */
+    decoder_close(old);
     return s->decoder ? 0 : MRN_ERR_NO_MEMORY;
 }
 

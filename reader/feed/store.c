@@ -225,6 +225,11 @@ static void append_commit(struct store *store) {
     store->written_epoch = store->epoch;
 }
 
+static void append_schema(struct store *store, struct trace_frame schema) {
+    schema.epoch = store->epoch;
+    append(store, &schema);
+}
+
 /* Starts a segment after the last committed epoch. */
 static void begin_segment(struct store *store, const struct trace_frame *schema) {
     const struct trace_frame head = {.kind = TRACE_SEGMENT,
@@ -233,8 +238,6 @@ static void begin_segment(struct store *store, const struct trace_frame *schema)
                                      .call = store->view.cluster_id,
                                      .other = store->file_count > 0 ? newest(store)->after_epoch
                                                                     : NO_PREVIOUS};
-    struct trace_frame first = *schema;
-    first.epoch = store->epoch;
     int fd = create_file(store, store->epoch, "log");
     if (fd < 0)
         return;
@@ -246,7 +249,7 @@ static void begin_segment(struct store *store, const struct trace_frame *schema)
     store->unsynced_from = 0;
     store->written_epoch = store->epoch;
     append(store, &head);
-    append(store, &first);
+    append_schema(store, *schema);
     flush(store);
     store->head_bytes = store->error ? 0 : newest(store)->log_bytes;
 }
@@ -383,15 +386,15 @@ static struct found examine(const struct store *store, const char *name, uint64_
 }
 
 /* Scans the newest segment, indexes it up to store->epoch, and cuts off the rest. False: its intact
- * frames end before that epoch. */
-static bool cut_newest(struct store *store) {
+ * frames end before that epoch. It appends `schema` if another release described the state differently. */
+static bool cut_newest(struct store *store, const struct trace_frame *schema) {
     struct store_file *file = newest(store);
     struct frame_reader reader = {.fd = open_file(store, file->after_epoch, "log", O_RDWR),
                                   .end_bytes = file->log_bytes,
                                   .ahead_bytes = SCAN_AHEAD_BYTES};
     struct trace_frame frame;
     uint64_t next_bytes = 0, end_bytes = 0;
-    bool reached = false;
+    bool reached = false, same_schema = false;
     store->head_bytes = 0;
     store->written_epoch = file->after_epoch;
     while (reader.fd >= 0 && !reached && frame_read(&reader, &next_bytes, &frame) == 0) {
@@ -400,6 +403,9 @@ static bool cut_newest(struct store *store) {
             break;
         index_frame(store, &frame, end_bytes);
         end_bytes = next_bytes;
+        if (frame.kind == TRACE_SCHEMA)
+            same_schema = frame.payload_bytes == schema->payload_bytes &&
+                          memcmp(frame.payload, schema->payload, frame.payload_bytes) == 0;
         if (frame.kind == TRACE_SCHEMA && store->head_bytes == 0)
             store->head_bytes = end_bytes;
         if (frame.kind == TRACE_COMMIT)
@@ -415,6 +421,8 @@ static bool cut_newest(struct store *store) {
     *file = (struct store_file){file->after_epoch, file->after_time_us, .log_bytes = end_bytes};
     pthread_mutex_unlock(&store->mutex);
     store->unsynced_from = end_bytes;
+    if (!same_schema)
+        append_schema(store, *schema);
     return true;
 }
 
@@ -435,7 +443,8 @@ static void reset(struct store *store) {
 
 /* Keeps the unbroken chain of segments that ends at store->epoch, if there is one, and deletes all
  * others. */
-static void recover(struct store *store, const struct found *found, size_t count) {
+static void recover(struct store *store, const struct found *found, size_t count,
+                    const struct trace_frame *schema) {
     size_t end = count, first;
     while (end > 0 && (!found[end - 1].valid || found[end - 1].file.after_epoch > store->epoch))
         end--;
@@ -448,7 +457,7 @@ static void recover(struct store *store, const struct found *found, size_t count
         unlink_segment(store, found[i - 1].file.after_epoch);
     for (size_t i = first; i < end; i++)
         add_file(store, found[i].file);
-    if (first < end && (store->error || !cut_newest(store))) {
+    if (first < end && (store->error || !cut_newest(store, schema))) {
         reset(store);
         first = end;
     }
@@ -476,7 +485,7 @@ int store_start(struct store *store, const struct reader_position *position,
     }
     free((void *)names);
     if (found)
-        recover(store, found, (size_t)count);
+        recover(store, found, (size_t)count, schema);
     else
         fail(store, MRN_ERR_NO_MEMORY);
     free(found);

@@ -54,7 +54,7 @@ enum mrn_code till_save(const struct till_%s *request, struct till_nothing *resp
     return MRN_CODE_OK;
 }
 """
-VERSIONS = [("Item", """enum Color { RED = 0; GREEN = 1; } message Part { int32 size = 1; Color color = 2; }
+VERSIONS = [("Item", """enum Color { RED = 0; GREEN = 1; } message Part { optional int32 size = 1; Color color = 2; }
 message Item { option (maroon.table) = {key: "id"}; int32 id = 1; string text = 2; Color color = 3; repeated Part parts = 4;
   int32 gone = 5; double ratio = 6; int32 maybe = 7; optional int32 always = 8; }
 message Old { option (maroon.table) = {key: "id"}; int32 id = 1; }"""),
@@ -190,16 +190,19 @@ def deployments(test):
     postgres = test.postgres
     test.call("Save", {"id": 1, "text": TEXT, "color": "GREEN", "parts": [{"size": 3, "color": "GREEN"}], "gone": 5, "ratio": "NaN"}, "a")
     test.call("Save", {"id": 2, "color": 2, "maybe": 7, "always": 0}, "b")
+    test.call("Save", {"id": 4, "parts": [{"size": 0}, {}]}, "zero and unset")
     test.compare_with_snapshot()
     test.deploy(1)
     test.call("Save", {"id": "3", "big": str(2**64 - 1), "maybe": 0}, "c")
     test.compare_with_snapshot()
-    first, second, third = postgres.rows("select * from till_thing order by id")
+    first, second, third, fourth = postgres.rows("select * from till_thing order by id")
     assert first["order"] == TEXT.replace("\0", "\ufffd") and (first["color"], first["gone"], first["ratio"]) == ("LIME", 5, "NaN"), first
     assert first["parts"] == [{"width": "3", "color": "LIME", "spare": False}] and (second["color"], third["big"]) == ("BLUE", 2**64 - 1)
     assert postgres.columns("till_thing")["id"] == "bigint"
+    assert (first["always"], second["always"], third["always"], fourth["parts"][1]["width"]) == (0, 0, 0, "0")
     test.deploy(0)
     test.compare_with_snapshot()
+    assert postgres.run("select always, maybe from till_item order by id") == "|0\n0|7\n|0\n|0"
     test.deploy(1)
     test.ctl("app", "prune", "till", "--yes")
     test.compare_with_snapshot()
@@ -211,7 +214,7 @@ def deployments(test):
     test.call("Save", {"id": 9}, "d")
     test.compare_with_snapshot()
     (thing,) = [name for name in postgres.tables() if name.startswith("till_thing_pruned_")]
-    assert postgres.run(f"select count(*) from {thing} union all select id from till_item") == "3\n9"
+    assert postgres.run(f"select count(*) from {thing} union all select id from till_item") == "4\n9"
 
 
 def resync(test):
