@@ -54,7 +54,7 @@ struct batch *batch_create(struct database *database, const char *schema, json_t
         table->name = member_text(table->json, "name");
         table->keeps_expired = json_object_get(table->json, "expiredName") != NULL;
         table->pending = json_object();
-        snprintf(table->stage, sizeof table->stage, "pg_temp.maroon_stage_%zu", i);
+        snprintf(table->stage, sizeof table->stage, "pg_temp.maroon_batch_%zu", i);
         if (member_find(tables, "name", json_object_get(table->json, "name")) != table->json)
             database_fail(database, "the feed has two tables named %s", table->name);
         const json_t *fields = json_object_get(table->json, "fields");
@@ -206,6 +206,7 @@ void batch_stage(struct batch *batch) {
 enum part {
     TARGET,
     EXPIRED,
+    UNDONE,
     NAMES,
     TARGET_VALUES,
     STAGED_VALUES,
@@ -213,6 +214,8 @@ enum part {
     KEY_NAMES,
     STAGED_KEY,
     SAME_KEY,
+    TARGET_TIME, /* of expiry; both are empty if the feed names no such field */
+    STAGED_TIME,
     PART_COUNT
 };
 
@@ -220,6 +223,7 @@ static void build_parts(const struct batch *batch, const struct table *table,
                         struct buffer parts[PART_COUNT]) {
     sql_add(&parts[TARGET], "%I.%I", batch->schema, member_text(table->json, "sqlName"));
     sql_add(&parts[EXPIRED], "%I.%I", batch->schema, member_text(table->json, "expiredName"));
+    sql_add(&parts[UNDONE], "%I.%I", batch->schema, member_text(table->json, "undoneName"));
     for (size_t c = 0; c < table->column_count; c++) {
         const char *name = member_text(field_at(table, c), "sqlName"), *comma = c > 0 ? ", " : "";
         char staged[32];
@@ -228,6 +232,11 @@ static void build_parts(const struct batch *batch, const struct table *table,
         sql_add(&parts[TARGET_VALUES], "%st.%I", comma, name);
         sql_add(&parts[STAGED_VALUES], "%s%s", comma, staged);
         sql_add(&parts[NEW_VALUES], "%sexcluded.%I", comma, name);
+        if (member_number(field_at(table, c), "number") ==
+            member_number(table->json, "expiryField")) {
+            sql_add(&parts[TARGET_TIME], "t.%I", name);
+            sql_add(&parts[STAGED_TIME], "%s", staged);
+        }
         if (!table->columns[c].is_key)
             continue;
         bool is_first = parts[KEY_NAMES].length == 0;
@@ -235,6 +244,12 @@ static void build_parts(const struct batch *batch, const struct table *table,
         sql_add(&parts[STAGED_KEY], "%s%s", is_first ? "" : ", ", staged);
         sql_add(&parts[SAME_KEY], "%st.%I = %s", is_first ? "" : " AND ", name, staged);
     }
+}
+
+/* Runs the statements, and empties the buffer. */
+static void run(struct batch *batch, struct buffer *sql) {
+    database_run(batch->database, buffer_text(sql));
+    sql->length = 0;
 }
 
 /* The last value of an expired row is the change before its expiry, or else in the table. */
@@ -251,31 +266,98 @@ static void add_expired_rows(struct buffer *sql, const char *stage, const char *
             part[EXPIRED], part[NAMES], part[STAGED_VALUES], part[STAGED_KEY], stage);
 }
 
-/* DELETE, because TRUNCATE would block queries and show an empty table to older snapshots. A row that vanished
- * while the sink was away may have expired, so it is kept as if it had. */
-static void add_vanished_rows(struct buffer *sql, const struct table *table,
-                              const char *const *part) {
-    sql_add(sql, "ANALYZE %s;", table->stage);
-    if (table->keeps_expired)
-        sql_add(sql, "WITH gone AS (");
-    sql_add(sql, "DELETE FROM %s t WHERE NOT EXISTS (SELECT FROM %s s WHERE %s)", part[TARGET],
-            table->stage, part[SAME_KEY]);
-    if (table->keeps_expired)
-        sql_add(sql, " RETURNING %s) INSERT INTO %s (%s) SELECT * FROM gone", part[TARGET_VALUES],
-                part[EXPIRED], part[NAMES]);
-    sql_add(sql, ";");
+/* A restore brings back rows that expired after the backup, and they will expire again. A key may also
+ * have expired before, so the time decides which expired rows leave: those that are not due before the
+ * row that is back, or the last one if that row has no time yet. A row that the table has as well has
+ * not come back. */
+static void add_returned_rows(struct buffer *sql, const char *stage, const char *const *part,
+                              const struct batch_snapshot *snapshot) {
+    const char *kept = part[TARGET_TIME], *staged = part[STAGED_TIME];
+    struct buffer same = {0};
+    sql_add(&same, "ROW(%s) IS NOT DISTINCT FROM ROW(%s)", part[TARGET_VALUES],
+            part[STAGED_VALUES]);
+    sql_add(sql,
+            "WITH back AS (SELECT * FROM %s s WHERE NOT EXISTS (SELECT FROM %s t WHERE %s AND %s)),"
+            " found AS (SELECT t.tableoid AS part, t.ctid AS place, %s AS same, ",
+            stage, part[TARGET], part[SAME_KEY], buffer_text(&same), buffer_text(&same));
+    if (kept[0] != '\0')
+        sql_add(sql, "%s >= %s OR ", kept, staged);
+    sql_add(sql, "%s AND (%s", snapshot->is_other_cluster ? "true" : "false", buffer_text(&same));
+    if (kept[0] != '\0')
+        sql_add(sql,
+                " OR %s IS NULL AND row_number() OVER (PARTITION BY %s ORDER BY %s DESC) = 1"
+                " AND NOT EXISTS (SELECT FROM %s t WHERE %s)",
+                staged, part[STAGED_KEY], kept, part[TARGET], part[SAME_KEY]);
+    sql_add(sql,
+            ") AS leaves FROM %s t JOIN back s ON %s),"
+            " gone AS (DELETE FROM %s t USING found f WHERE (t.tableoid, t.ctid) = (f.part, "
+            "f.place) AND f.leaves)"
+            " INSERT INTO %s SELECT t.* FROM %s t JOIN found f ON (t.tableoid, t.ctid) = (f.part, "
+            "f.place)"
+            " WHERE f.leaves AND NOT f.same;",
+            part[EXPIRED], part[SAME_KEY], part[EXPIRED], part[UNDONE], part[EXPIRED]);
+    buffer_free(&same);
 }
 
-static void apply_table(struct batch *batch, struct table *table, bool is_snapshot) {
+/* A row that vanished while the sink was away may have expired, so it is kept as if it had. If another
+ * cluster lacks a row that is not due yet, a restore has lost it, and a client may create it again. */
+static void add_vanished_rows(struct buffer *sql, const char *stage, const char *const *part,
+                              const struct batch_snapshot *snapshot) {
+    struct buffer due = {0};
+    if (snapshot->is_other_cluster && part[TARGET_TIME][0] != '\0')
+        buffer_printf(&due, "%s <= timestamptz 'epoch' + interval '%" PRIu64 " us'",
+                      part[TARGET_TIME], snapshot->time_us);
+    else
+        buffer_add_text(&due, "true");
+    for (enum part to = EXPIRED; to <= UNDONE; to++)
+        sql_add(sql,
+                "INSERT INTO %s (%s) SELECT %s FROM %s t WHERE (%s) %s"
+                " AND NOT EXISTS (SELECT FROM %s s WHERE %s);",
+                part[to], part[NAMES], part[TARGET_VALUES], part[TARGET], buffer_text(&due),
+                to == EXPIRED ? "IS TRUE" : "IS NOT TRUE", stage, part[SAME_KEY]);
+    buffer_free(&due);
+}
+
+/* Makes the expired rows agree with a snapshot. Values that only the sink has are set aside, never deleted. */
+static void reconcile_expired(struct batch *batch, const struct table *table,
+                              const char *const *part, const struct batch_snapshot *snapshot) {
+    struct buffer sql = {0};
+    sql_add(&sql, "CREATE TABLE %s AS TABLE %s WITH NO DATA; ALTER TABLE %s REPLICA IDENTITY FULL;",
+            part[UNDONE], part[EXPIRED], part[UNDONE]);
+    add_returned_rows(&sql, table->stage, part, snapshot);
+    add_vanished_rows(&sql, table->stage, part, snapshot);
+    run(batch, &sql);
+    sql_add(&sql, "SELECT FROM %s LIMIT 1", part[UNDONE]);
+    bool has_rows = database_has_row(batch->database, buffer_text(&sql), (const char *[]){NULL});
+    sql.length = 0;
+    if (has_rows)
+        mrn_log_always(MRN_LOG_WARNING, "rows_undone", "table=%s moved_to=%s why=%s",
+                       mrn_log_quote(table->name), member_text(table->json, "undoneName"),
+                       "\"the cluster no longer has these changes, as after a restore\"");
+    else
+        sql_add(&sql, "DROP TABLE %s", part[UNDONE]);
+    run(batch, &sql);
+    buffer_free(&sql);
+}
+
+static void apply_table(struct batch *batch, struct table *table,
+                        const struct batch_snapshot *snapshot) {
     struct buffer parts[PART_COUNT] = {0}, sql = {0};
     const char *part[PART_COUNT];
     build_parts(batch, table, parts);
     for (size_t i = 0; i < PART_COUNT; i++)
         part[i] = buffer_text(&parts[i]);
-    if (is_snapshot)
-        add_vanished_rows(&sql, table, part);
-    else if (table->keeps_expired)
+    if (snapshot != NULL) {
+        sql_add(&sql, "ANALYZE %s", table->stage);
+        run(batch, &sql);
+        if (table->keeps_expired)
+            reconcile_expired(batch, table, part, snapshot);
+        /* TRUNCATE would block queries, and show an empty table to older snapshots. */
+        sql_add(&sql, "DELETE FROM %s t WHERE NOT EXISTS (SELECT FROM %s s WHERE %s);",
+                part[TARGET], table->stage, part[SAME_KEY]);
+    } else if (table->keeps_expired) {
         add_expired_rows(&sql, table->stage, part);
+    }
     sql_add(&sql,
             "WITH latest AS (SELECT DISTINCT ON (%s) * FROM %s s ORDER BY %s, seq DESC),"
             " gone AS (DELETE FROM %s t USING latest s WHERE s.op <> 'p' AND %s)"
@@ -284,20 +366,25 @@ static void apply_table(struct batch *batch, struct table *table, bool is_snapsh
             part[STAGED_KEY], table->stage, part[STAGED_KEY], part[TARGET], part[SAME_KEY],
             part[TARGET], part[NAMES], part[STAGED_VALUES], part[KEY_NAMES], part[NAMES],
             part[NEW_VALUES]);
-    database_run(batch->database, buffer_text(&sql));
+    /* Otherwise the table stays: a new one in each transaction bloats the system catalogs. */
+    if (batch->database->is_pooled) {
+        sql_add(&sql, "; DROP TABLE %s", table->stage);
+        table->stage_exists = false;
+    }
+    run(batch, &sql);
     table->stage_has_rows = false;
     buffer_free(&sql);
     for (size_t i = 0; i < PART_COUNT; i++)
         buffer_free(&parts[i]);
 }
 
-void batch_apply(struct batch *batch, bool is_snapshot) {
+void batch_apply(struct batch *batch, const struct batch_snapshot *snapshot) {
     batch_stage(batch);
     for (size_t i = 0; i < batch->table_count; i++) {
         struct table *table = &batch->tables[i];
-        if (is_snapshot && !table->stage_has_rows)
+        if (snapshot != NULL && !table->stage_has_rows)
             stage_table(batch, table);
         if (table->stage_has_rows)
-            apply_table(batch, table, is_snapshot);
+            apply_table(batch, table, snapshot);
     }
 }

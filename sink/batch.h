@@ -7,6 +7,7 @@
 #define MAROON_SINK_BATCH_H
 
 #include <jansson.h>
+#include <stdint.h>
 
 #include "sink/database.h"
 #include "sink/json_span.h"
@@ -26,9 +27,14 @@ bool batch_add(struct batch *batch, enum change_kind kind, struct span table, st
 
 size_t batch_memory_bytes(const struct batch *batch);
 
-/* These need an open transaction. With `is_snapshot`, the batch has all rows, and others are deleted.
+struct batch_snapshot {
+    uint64_t time_us;
+    bool is_other_cluster; /* than the one that the tables followed, as after a restore */
+};
+
+/* These need an open transaction. With a `snapshot`, the batch has all rows, and others are deleted.
  * After batch_apply the batch may be used again only in another transaction. */
 void batch_stage(struct batch *batch);
-void batch_apply(struct batch *batch, bool is_snapshot);
+void batch_apply(struct batch *batch, const struct batch_snapshot *snapshot);
 
 #endif

@@ -9,12 +9,19 @@
 #include "sink/names.h"
 #include "sink/values.h"
 
+/* This comment identifies the sink's tables if the catalog is lost. */
+#define TABLE_COMMENT "Written by maroon-sink"
+#define SCHEMA_TABLES                                                                             \
+    "SELECT relname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace WHERE nspname = " \
+    "$1"
+
 struct plan {
     struct database *database;
     const struct catalog_change *change;
     struct buffer *ddl;
-    json_t *taken;   /* the names of relations in the schema */
-    char pruned[40]; /* the suffix of what is pruned now */
+    json_t *taken;                  /* the names of relations in the schema */
+    json_t *commented, *identified; /* those with a comment, and with a replica identity */
+    char pruned[40];                /* the suffix of what is pruned now */
 };
 
 /* A table or field of the new catalog, and the same one in the old catalog, or NULL. */
@@ -163,7 +170,7 @@ static void create_table(const struct plan *plan, const char *quoted, const json
 }
 
 static void alter_table(const struct plan *plan, const char *quoted, struct pair table,
-                        const struct pair *pairs, const json_t *taken) {
+                        const struct pair *pairs, const json_t *taken, bool is_archive) {
     const json_t *old_fields = json_object_get(table.before, "fields");
     size_t count = json_array_size(json_object_get(table.after, "fields"));
     struct renames renames = {0};
@@ -183,9 +190,9 @@ static void alter_table(const struct plan *plan, const char *quoted, struct pair
                        member_text(pairs[i].after, "sqlName"));
     finish_renames(plan, &renames);
     for (size_t i = 0; i < count; i++) {
-        struct column_change change = {pairs[i].before, pairs[i].after,
-                                       json_object_get(plan->change->before, "messages"),
-                                       json_object_get(plan->change->record, "messages")};
+        struct column_change change = {
+            pairs[i].before, pairs[i].after, json_object_get(plan->change->before, "messages"),
+            json_object_get(plan->change->record, "messages"), is_archive};
         if (change.before != NULL)
             column_convert(plan->ddl, quoted, &change);
         else
@@ -204,13 +211,22 @@ static void plan_table(const struct plan *plan, struct pair table, const json_t 
             continue;
         struct buffer quoted = {0};
         sql_add(&quoted, "%I.%I", schema, name);
-        if (json_object_get(existing, member_text(table.before, name_members[i])) != NULL)
-            alter_table(plan, buffer_text(&quoted), table, pairs, taken);
-        else if (i == 0)
+        const char *had = member_text(table.before, name_members[i]);
+        bool exists = json_object_get(existing, had) != NULL, is_archive = i > 0;
+        if (!exists && !is_archive)
             create_table(plan, buffer_text(&quoted), table.after);
-        else
-            sql_add(plan->ddl, "CREATE TABLE %s (LIKE %I.%I);", buffer_text(&quoted), schema,
-                    member_text(table.after, "sqlName"));
+        else if (!exists) /* with the values of the columns that a user added */
+            sql_add(plan->ddl,
+                    "CREATE TABLE %s (LIKE %I.%I INCLUDING DEFAULTS INCLUDING GENERATED"
+                    " INCLUDING IDENTITY);",
+                    buffer_text(&quoted), schema, member_text(table.after, "sqlName"));
+        /* Without a replica identity, a published table refuses updates and deletes. */
+        if (is_archive && json_object_get(plan->identified, had) == NULL)
+            sql_add(plan->ddl, "ALTER TABLE %s REPLICA IDENTITY FULL;", buffer_text(&quoted));
+        if (json_object_get(plan->commented, had) == NULL)
+            sql_add(plan->ddl, "COMMENT ON TABLE %s IS %L;", buffer_text(&quoted), TABLE_COMMENT);
+        if (exists)
+            alter_table(plan, buffer_text(&quoted), table, pairs, taken, is_archive);
         buffer_free(&quoted);
     }
     free(pairs);
@@ -291,19 +307,54 @@ static void rename_tables(const struct plan *plan, const struct pair *pairs, siz
     finish_renames(plan, &renames);
 }
 
+/* Without a catalog, the tables of an earlier run would look foreign, and a second set would be filled
+ * while queries read the first. So their names are left free, and choosing one is an error. */
+static void name_tables(const struct plan *plan, struct pair *pairs, size_t count,
+                        const json_t *existing) {
+    const char *schema = plan->change->schema, *name;
+    json_t *orphans = NULL, *value;
+    if (plan->change->before == NULL)
+        orphans =
+            query_names(plan->database,
+                        SCHEMA_TABLES " AND starts_with(obj_description(c.oid, 'pg_class'), $2)",
+                        (const char *[]){schema, TABLE_COMMENT, NULL});
+    json_object_foreach(orphans, name, value) {
+        json_object_del(plan->taken, name);
+    }
+    choose_names(pairs, count, plan->taken, name_claim_table);
+    for (size_t i = 0; i < count; i++)
+        choose_expired_name(plan, pairs[i], existing, plan->taken);
+    json_object_foreach(orphans, name, value) {
+        if (json_object_get(plan->taken, name) != NULL)
+            database_fail(plan->database,
+                          "an earlier sink wrote %s.%s, but its cursor in %s.maroon_sink is gone; "
+                          "rename or drop that sink's tables, or use another --schema",
+                          schema, name, schema);
+    }
+    json_decref(orphans);
+    char suffix[40];
+    snprintf(suffix, sizeof suffix, "_undone%s", strrchr(plan->pruned, '_'));
+    for (size_t i = 0; i < count && plan->change->is_snapshot; i++)
+        json_object_set_new(
+            pairs[i].after, "undoneName",
+            name_claim(plan->taken, member_text(pairs[i].after, "sqlName"), suffix));
+}
+
 json_t *catalog_plan(struct database *database, const struct catalog_change *change,
                      struct buffer *ddl) {
     struct plan plan = {.database = database, .change = change, .ddl = ddl};
     snprintf(plan.pruned, sizeof plan.pruned, "_pruned_%llu",
              strtoull(member_text(change->record, "epoch"), NULL, 10));
     json_t *tables = json_deep_copy(json_object_get(change->record, "tables"));
+    const char *const schema[] = {change->schema, NULL};
     json_t *existing =
         query_names(database,
-                    "SELECT relname FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace "
-                    "WHERE nspname = $1"
-                    " UNION SELECT typname FROM pg_type JOIN pg_namespace n ON n.oid = typnamespace"
-                    " WHERE nspname = $1",
-                    (const char *[]){change->schema, NULL});
+                    SCHEMA_TABLES " UNION SELECT typname FROM pg_type"
+                                  " JOIN pg_namespace n ON n.oid = typnamespace WHERE nspname = $1",
+                    schema);
+    plan.commented = query_names(
+        database, SCHEMA_TABLES " AND obj_description(c.oid, 'pg_class') IS NOT NULL", schema);
+    plan.identified = query_names(database, SCHEMA_TABLES " AND relreplident <> 'd'", schema);
 
     json_t *taken = json_deep_copy(existing);
     plan.taken = taken;
@@ -325,9 +376,7 @@ json_t *catalog_plan(struct database *database, const struct catalog_change *cha
                           "table %s.%s is missing; run once with --resync to load it again",
                           change->schema, had);
     }
-    choose_names(pairs, count, taken, name_claim_table);
-    for (size_t i = 0; i < count; i++)
-        choose_expired_name(&plan, pairs[i], existing, taken);
+    name_tables(&plan, pairs, count, existing);
     rename_tables(&plan, pairs, count, existing, taken);
     for (size_t i = 0; i < count; i++)
         plan_table(&plan, pairs[i], existing);
@@ -335,6 +384,8 @@ json_t *catalog_plan(struct database *database, const struct catalog_change *cha
     free(pairs);
     json_decref(taken);
     json_decref(existing);
+    json_decref(plan.commented);
+    json_decref(plan.identified);
     return json_pack("{s:o*, s:O*}", "tables", tables, "messages",
                      json_object_get(change->record, "messages"));
 }

@@ -1,7 +1,8 @@
 /* catalog: maps the feed's tables to PostgreSQL's, and plans the DDL for a new schema record.
  *
  * A catalog is a schema record with more members. Each table has `sqlName`, and `expiredName` if its expired
- * rows are kept. Each of its fields has `sqlName`, `sqlType` and `isKey`. The cursor row stores the catalog,
+ * rows are kept; in a snapshot also `undoneName`, a free name for the rows that a restore has undone.
+ * Each of its fields has `sqlName`, `sqlType` and `isKey`. The cursor row stores the catalog,
  * so it changes in the same transaction as the tables.
  * Threads: the database's. Errors are recorded in the database. */
 #ifndef MAROON_SINK_CATALOG_H

@@ -11,27 +11,29 @@
  * whose field was pruned stays in the value, under the name that it had while it was hidden. */
 static const char convert_function[] =
     "CREATE OR REPLACE FUNCTION pg_temp.maroon_convert(v jsonb, a jsonb, b jsonb, ma jsonb, mb "
-    "jsonb)"
+    "jsonb, keeps_zeros boolean)"
     " RETURNS jsonb LANGUAGE plpgsql IMMUTABLE AS $$"
     " DECLARE"
-    "  integers text[] := '{enum,int32,uint32,int64,uint64}';"
+    "  integers text[] := '{bool,enum,int32,uint32,int64,uint64}';"
     "  digits text; fa jsonb; fb jsonb;"
     " BEGIN"
     "  IF a->'optional' <> b->'optional' THEN"
-    "   v := CASE WHEN b->'optional' = 'true' THEN nullif(v, a->'default')"
-    "             ELSE coalesce(v, b->'default') END;"
+    "   v := CASE WHEN b->'optional' = 'false' THEN coalesce(v, b->'default')"
+    "             WHEN keeps_zeros THEN v ELSE nullif(v, a->'default') END;"
     "  END IF;"
     "  IF v IS NULL THEN RETURN NULL; END IF;"
     "  IF b->'repeated' = 'true' AND jsonb_typeof(v) = 'array' THEN"
     "   RETURN (SELECT coalesce(jsonb_agg("
-    "            pg_temp.maroon_convert(e, a, b - 'repeated', ma, mb) ORDER BY i), '[]')"
+    "            pg_temp.maroon_convert(e, a, b - 'repeated', ma, mb, keeps_zeros) ORDER BY i), "
+    "'[]')"
     "           FROM jsonb_array_elements(v) WITH ORDINALITY AS x(e, i));"
     "  END IF;"
     "  IF a->>'type' = ANY (integers) AND b->>'type' = ANY (integers) THEN"
     "   digits := coalesce((SELECT key FROM jsonb_each(a->'values') WHERE value = v LIMIT 1),"
-    "                      v #>> '{}');"
+    "                      CASE v WHEN 'true' THEN '1' WHEN 'false' THEN '0' END, v #>> '{}');"
     "   IF digits !~ '^-?[0-9]+$' THEN RETURN v; END IF;"
     "   RETURN CASE WHEN b->>'type' IN ('int64', 'uint64') THEN to_jsonb(digits)"
+    "               WHEN b->>'type' = 'bool' THEN to_jsonb(digits <> '0')"
     "               ELSE coalesce(b->'values'->digits, digits::jsonb) END;"
     "  END IF;"
     "  fa := ma->(a->>'message')::int; fb := mb->(b->>'message')::int;"
@@ -41,20 +43,22 @@ static const char convert_function[] =
     "   fa := jsonb_path_query_first(fa, '$.fields[*] ? (@.number == 2)');"
     "   fb := jsonb_path_query_first(fb, '$.fields[*] ? (@.number == 2)');"
     "   RETURN (SELECT coalesce(jsonb_object_agg(key,"
-    "            pg_temp.maroon_convert(value, fa, fb, ma, mb)), '{}') FROM jsonb_each(v));"
+    "            pg_temp.maroon_convert(value, fa, fb, ma, mb, keeps_zeros)), '{}') FROM "
+    "jsonb_each(v));"
     "  END IF;"
     "  RETURN (SELECT (v - coalesce(array_agg(was) FILTER (WHERE was IS NOT NULL), '{}'))"
     "           || coalesce(jsonb_object_agg(name, value) FILTER (WHERE value IS NOT NULL), '{}')"
     "          FROM (SELECT x->>'jsonName' AS was, y->>'jsonName' AS name,"
     "                 CASE WHEN x IS NULL THEN nullif(y->'default', 'null')"
-    "                 ELSE pg_temp.maroon_convert(v->(x->>'jsonName'), x, y, ma, mb) END AS value"
+    "                 ELSE pg_temp.maroon_convert(v->(x->>'jsonName'), x, y, ma, mb, keeps_zeros) "
+    "END AS value"
     "                FROM jsonb_array_elements(fb->'fields') AS y"
     "                LEFT JOIN jsonb_array_elements(fa->'fields') AS x ON x->'number' = y->'number'"
     "                OFFSET 0) AS members);"
     " END $$;";
 
 static bool is_number(enum value_type type) {
-    return type <= VALUE_ENUM;
+    return type <= VALUE_BOOL;
 }
 
 static bool is_time(enum value_type type) {
@@ -154,8 +158,11 @@ static void convert_json(struct buffer *sql, const char *table, const char *name
         sql_add(&call, ", ");
         add_json(&call, arguments[i]);
     }
-    sql_add(sql, "%s UPDATE %s SET %I = %s) WHERE %I IS DISTINCT FROM %s);", convert_function,
-            table, name, buffer_text(&call), name, buffer_text(&call));
+    sql_add(&call, ", %s)", change->keeps_zeros ? "true" : "false");
+    sql_add(sql,
+            "%s UPDATE %s SET %I = %s WHERE %I IS DISTINCT FROM %s;"
+            "DROP FUNCTION pg_temp.maroon_convert(jsonb, jsonb, jsonb, jsonb, jsonb, boolean);",
+            convert_function, table, name, buffer_text(&call), name, buffer_text(&call));
     buffer_free(&call);
 }
 
@@ -184,11 +191,12 @@ static void convert_number(struct buffer *sql, const char *table, const char *na
     json_t *renamed = renamed_values(change);
     struct buffer map = {0};
     add_json(&map, renamed);
+    const char *cast = value_type_of(change->before) == VALUE_BOOL ? "::int::text" : "::text";
     if (!same_member(change->before, change->after, "sqlType"))
-        sql_add(
-            sql,
-            "ALTER TABLE %s ALTER COLUMN %I TYPE %s USING coalesce(%s->>%I::text, %I::text)::%s;",
-            table, name, type, buffer_text(&map), name, name, type);
+        sql_add(sql,
+                "ALTER TABLE %s ALTER COLUMN %I TYPE %s USING (coalesce(%s->>%I%s, %I%s)%s)::%s;",
+                table, name, type, buffer_text(&map), name, cast, name, cast,
+                value_type_of(change->after) == VALUE_BOOL ? " <> '0'" : "", type);
     else if (json_object_size(renamed) > 0)
         sql_add(sql, "UPDATE %s SET %I = %s->>%I WHERE %s ? %I;", table, name, buffer_text(&map),
                 name, buffer_text(&map), name);
@@ -223,7 +231,7 @@ void column_convert(struct buffer *sql, const char *table, const struct column_c
         convert_json(sql, table, name, change);
         return;
     }
-    if (is_optional && !was_optional) {
+    if (is_optional && !was_optional && !change->keeps_zeros) {
         sql_add(sql, "UPDATE %s SET %I = NULL WHERE %I = ", table, name, name);
         add_default(sql, change->before);
         sql_add(sql, ";");

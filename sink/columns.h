@@ -15,6 +15,8 @@
 struct column_change {
     const json_t *before, *after;
     const json_t *messages_before, *messages_after; /* `messages` of the two schema records */
+    /* For expired rows: the feed cannot tell which zeros of a field that becomes optional were set. */
+    bool keeps_zeros;
 };
 
 /* False if the number now belongs to a field of an unrelated type. */

@@ -21,7 +21,7 @@ bool cursor_parse(const char *text, struct feed_position *position) {
 static void create_missing(struct database *database, const char *schema) {
     const char *const parameters[] = {schema, NULL};
     struct buffer sql = {0};
-    database_run(database, "BEGIN; SELECT pg_advisory_xact_lock(hashtext('maroon_sink'))");
+    database_run(database, "SELECT pg_advisory_xact_lock(hashtext('maroon_sink'))");
     if (!database_has_row(database, "SELECT FROM pg_namespace WHERE nspname = $1", parameters))
         sql_add(&sql, "CREATE SCHEMA %I;", schema);
     if (!database_has_row(
@@ -33,7 +33,6 @@ static void create_missing(struct database *database, const char *schema) {
                 " tables text NOT NULL DEFAULT '', catalog jsonb);"
                 "INSERT INTO %I.maroon_sink DEFAULT VALUES;",
                 schema, schema);
-    sql_add(&sql, "COMMIT");
     database_run(database, buffer_text(&sql));
     buffer_free(&sql);
 }
@@ -41,6 +40,7 @@ static void create_missing(struct database *database, const char *schema) {
 void cursor_row_load(struct database *database, const char *schema, const char *tables,
                      struct cursor_row *ret_row) {
     *ret_row = (struct cursor_row){0};
+    database_begin(database);
     create_missing(database, schema);
     struct buffer sql = {0};
     sql_add(&sql,
@@ -63,6 +63,7 @@ void cursor_row_load(struct database *database, const char *schema, const char *
                       schema);
     }
     PQclear(result);
+    database_run(database, "COMMIT");
 }
 
 static bool update(struct database *database, const char *schema, const char *clauses,
@@ -77,7 +78,7 @@ static bool update(struct database *database, const char *schema, const char *cl
 bool cursor_row_begin(struct database *database, const char *schema, struct cursor_row *row) {
     char expected[24];
     snprintf(expected, sizeof expected, "%" PRIu64, row->generation++);
-    database_run(database, "BEGIN");
+    database_begin(database);
     return update(database, schema, "generation = generation + 1 WHERE generation = $1",
                   (const char *[]){expected, NULL});
 }

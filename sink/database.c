@@ -2,6 +2,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "common/log.h"
@@ -55,6 +56,10 @@ static const char *remedy(const char *state) {
                "--resync";
     if (strcmp(state, "0A000") == 0)
         return "; drop the view, and create it again after the sink has widened the column";
+    if (strcmp(state, "55P03") == 0)
+        return "; a long transaction uses a table that the sink must alter: wait for it, or find "
+               "it "
+               "in pg_stat_activity and end it";
     if (strncmp(state, "23", 2) == 0)
         return "; drop the constraint or unique index: the sink supports only the primary key";
     return "";
@@ -103,13 +108,29 @@ void database_open(struct database *database, const char *to) {
     if (PQserverVersion(database->connection) < SERVER_VERSION_MIN)
         database_fail(database, "the server is PostgreSQL %d; the sink needs %d or later",
                       PQserverVersion(database->connection) / 10000, SERVER_VERSION_MIN / 10000);
-    /* The idle timeout frees the cursor row for a second sink if this one hangs or is cut off. */
-    database_run(database, "SET search_path = pg_catalog, pg_temp;"
-                           "SET client_min_messages = warning;"
-                           "SET default_transaction_isolation = 'read committed';"
-                           "SET statement_timeout = 0;"
-                           "SET idle_in_transaction_session_timeout = '30s';"
-                           "SET jit = off");
+    /* A pooler announces a process id of its own. */
+    PGresult *result =
+        database_query(database, "SELECT pg_catalog.pg_backend_pid()", (const char *[]){NULL});
+    database->is_pooled = PQntuples(result) == 1 && strtol(PQgetvalue(result, 0, 0), NULL, 10) !=
+                                                        PQbackendPID(database->connection);
+    PQclear(result);
+}
+
+/* The idle timeout frees the cursor row for a second sink if this one hangs or is cut off. */
+void database_begin(struct database *database) {
+    database_run(database, "BEGIN ISOLATION LEVEL READ COMMITTED;"
+                           "SET LOCAL search_path = pg_catalog, pg_temp;"
+                           "SET LOCAL client_min_messages = warning;"
+                           "SET LOCAL statement_timeout = 0;"
+                           "SET LOCAL idle_in_transaction_session_timeout = '30s';"
+                           "SET LOCAL jit = off");
+}
+
+/* The timeout exceeds the default deadlock_timeout, after which autovacuum gives up its lock. */
+void database_run_ddl(struct database *database, const char *sql) {
+    database_run(database, "SET LOCAL lock_timeout = '2s'");
+    database_run(database, sql);
+    database_run(database, "SET LOCAL lock_timeout TO DEFAULT");
 }
 
 void database_close(struct database *database) {

@@ -13,6 +13,7 @@
 
 struct database {
     PGconn *connection;
+    bool is_pooled;  /* the next transaction may run in another session, and others use this one */
     char error[600]; /* empty if there was none; never contains the password */
 };
 
@@ -31,6 +32,14 @@ void database_fail(struct database *database, const char *format, ...)
 
 /* Runs statements that are separated by semicolons. */
 void database_run(struct database *database, const char *sql);
+
+/* Begins a transaction with the sink's settings. All statements need one, because behind a pooler no
+ * setting may outlast it. */
+void database_begin(struct database *database);
+
+/* As database_run, but it fails instead of waiting long for a lock: all queries of a table queue up
+ * behind an ALTER TABLE that waits. */
+void database_run_ddl(struct database *database, const char *sql);
 
 /* Runs one statement. `parameters` ends with NULL. The caller clears the result, which is NULL after an error. */
 PGresult *database_query(struct database *database, const char *sql, const char *const *parameters);

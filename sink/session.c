@@ -87,7 +87,11 @@ static bool save(struct session *session) {
     if (session->in_transaction || strcmp(position->cursor, session->row.position.cursor) != 0) {
         if (!begin(session))
             return false;
-        batch_apply(session->batch, session->in_snapshot);
+        const struct batch_snapshot snapshot = {
+            .time_us = position->time_us,
+            .is_other_cluster = strncmp(position->cursor, session->row.position.cursor,
+                                        CURSOR_CLUSTER_DIGITS) != 0};
+        batch_apply(session->batch, session->in_snapshot ? &snapshot : NULL);
         cursor_row_commit(&session->database, session->options->schema, position);
         if (!is_healthy(session))
             return false;
@@ -203,7 +207,7 @@ static bool on_schema(struct session *session, const struct record *record, cons
     if (session->batch != NULL) { /* earlier changes have the old columns */
         if (!begin(session))
             return false;
-        batch_apply(session->batch, false);
+        batch_apply(session->batch, NULL);
         batch_destroy(session->batch);
     }
     struct catalog_change change = {.schema = options->schema,
@@ -212,11 +216,15 @@ static bool on_schema(struct session *session, const struct record *record, cons
                                     .record = json,
                                     .is_snapshot = session->in_snapshot};
     struct buffer ddl = {0};
+    if (!session->in_transaction)
+        database_begin(&session->database);
     json_t *catalog = catalog_plan(&session->database, &change, &ddl);
+    if (!session->in_transaction)
+        database_run(&session->database, "COMMIT");
     bool differs =
         session->in_snapshot || ddl.length > 0 || !json_equal(catalog, session->row.catalog);
     if (differs && begin(session)) {
-        database_run(&session->database, buffer_text(&ddl));
+        database_run_ddl(&session->database, buffer_text(&ddl));
         cursor_row_set_catalog(&session->database, options->schema, options->tables, catalog);
         if (ddl.length > 0 && is_healthy(session))
             mrn_log_info("schema_changed", "epoch=%s tables=%zu",

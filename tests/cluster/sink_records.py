@@ -207,6 +207,80 @@ def expired_rows(script):
     assert script.tables() == {"a_t", "a_other"}
 
 
+def widened_bools(script):
+    def tables(kind):
+        return [table(1, "a.T", field(1, "id", "int32"), field(2, "one", kind), field(3, "many", kind, repeated=True))]
+    script.snapshot(tables("bool"), [put("a.T", id=1, one=True, many=[False, True])])
+    script.deploy(tables("int64"))
+    assert json.dumps(script.rows("a_t")) == '[[1, 1, ["0", "1"]]]', script.rows("a_t")
+    script.deploy(tables("bool"))
+    assert json.dumps(script.rows("a_t")) == "[[1, true, [false, true]]]", script.rows("a_t")
+
+
+def restored_rows(script):
+    """Each row counts once, whatever happened to it after the backup."""
+    def row(key, cents, year=None):
+        return put("a.T", id=key, cents=cents, **({"until": f"{year}-01-01T00:00:00Z"} if year else {}))
+
+    def expired(key, cents, year):
+        return row(key, cents, year), expire("a.T", id=key)
+    tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "cents", "int32"), field(3, "until", "timestamp"), expiryField=3)]
+    script.snapshot(tables, [], "--keep-expired", "a.T")
+    backup = [row(1, 10, 2010), row(2, 20, 2010), row(3, 30), row(4, 40)]
+    script.changes(*expired(1, 1, 2001), *expired(3, 3, 2001), *expired(4, 4, 2001), *expired(5, 5, 2001), *backup)
+    script.changes(expire("a.T", id=1), *expired(2, 21, 2011), *expired(3, 31, 2011), row(4, 41), row(6, 60, 9000), row(7, 70, 2010))
+    script.cluster = "00000000000000cd"
+    assert "rows_undone" in script.snapshot(tables, [*backup, row(5, 50, 9000)], "--resync")
+    assert script.rows(f"a_t_undone_{script.epoch}", "id, cents") == [[2, 21], [3, 31], [6, 60]]
+    assert "rows_undone" not in script.snapshot(tables, [*backup, row(5, 50, 9000)], "--resync")
+    assert script.rows("a_t_expired", "id, cents") == [[1, 1], [3, 3], [4, 4], [5, 5], [7, 70]]
+    assert len(script.tables()) == 3
+
+
+def shared_database(script):
+    """Other people add columns, run long queries and drop tables."""
+    postgres = script.postgres
+    tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "v", "int32", optional=True))]
+    script.snapshot(tables, [put("a.T", id=1), put("a.T", id=2, v=0)])
+    postgres.run("alter table shared.a_t add seen timestamptz not null default now()")
+    script.send([script.record, expire("a.T", id=1), expire("a.T", id=2), script.commit()], "--keep-expired", "a.T")
+    # An earlier release set neither a replica identity nor comments.
+    postgres.run("alter table shared.a_t_expired replica identity default;"
+                 "comment on table shared.a_t is null; comment on table shared.a_t_expired is null")
+    for optional in (False, True):
+        tables[0]["fields"][1] = field(2, "v", "int32", optional=optional)
+        script.deploy(tables)
+        assert script.rows("a_t_expired", "id, v") == [[1, 0], [2, 0]]
+
+    before = script.record
+    tables[0]["fields"].append(field(3, "new", "bool"))
+    with subprocess.Popen([postgres.programs / "psql", "-XqAt", postgres.target], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as report:
+        report.stdin.write(b"begin; select count(*) from shared.a_t;\n")
+        report.stdin.flush()
+        report.stdout.readline()
+        assert "a long transaction" in script.deploy(tables, status=1)
+    script.record = before
+    script.deploy(tables)
+
+    postgres.run("drop table shared.maroon_sink")
+    for name in ("a_t", "a_t_expired"):
+        assert "maroon_sink is gone" in script.snapshot(tables, [], "--keep-expired", "a.T", status=1)
+        postgres.run(f"alter table shared.{name} rename to old_{name}")
+    script.snapshot(tables, [], "--keep-expired", "a.T")
+    assert script.tables() == {"a_t", "a_t_expired", "old_a_t", "old_a_t_expired"}
+
+
+def behind_pooler(script):
+    target = script.postgres.pooler()
+    script.flags += ("--to", target)
+    widened_bools(script)
+    script.changes(put("a.T", id=2, one=False, many=[]))
+    left = script.postgres.run("select name from pg_settings where source = 'session' and name !~* 'application_name|encoding|timezone' "
+                               "union select relname from pg_class where relnamespace = pg_my_temp_schema() "
+                               "union select proname from pg_proc where pronamespace = pg_my_temp_schema()", target)
+    assert not left and len(script.rows("a_t")) == 2, left
+
+
 def peak_bytes(process):
     return 1024 * int(re.search(r"VmHWM:\s+(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text()).group(1))
 
@@ -282,7 +356,9 @@ def failures(script):
 
 def run(cluster):
     postgres, feed = Postgres(cluster), Feed()
+    postgres.run("create publication downstream for all tables")  # it refuses updates to tables without a replica identity
     for schema, check in {"texts": awkward_values, "names": awkward_names, "types": changed_types, "expiry": expired_rows,
+                          "restored": restored_rows, "shared": shared_database, "pooled": behind_pooler,
                           "huge": huge_epoch, "failures": failures}.items():
         check(Script(postgres, feed, schema))
 

@@ -40,7 +40,7 @@ class Postgres:
         self.cluster, self.programs = cluster, programs()
         self.directory = cluster.workdir / "postgres"
         self.directory.mkdir()
-        user = "nobody" if os.geteuid() == 0 else None  # the server refuses to run as root
+        self.user = user = "nobody" if os.geteuid() == 0 else None  # the server refuses to run as root
         if user:
             cluster.workdir.chmod(0o711)
             shutil.chown(self.directory, user)
@@ -50,7 +50,7 @@ class Postgres:
         assert initdb.popen.wait() == 0, initdb.tail()
         (data / "pg_hba.conf").write_text("local all admin trust\nlocal all all password\n")
         self.server = Server("postgres", [self.programs / "postgres", "-D", data, "-k", self.directory, "-h", "", "-p", "5432", "-F",
-                                          "-c", "shared_buffers=32MB"], cluster.workdir, user=user)
+                                          "-c", "shared_buffers=32MB", "-c", "wal_level=logical"], cluster.workdir, user=user)
         cluster.others.append(self.server)
         self.start()
         self.run(f"create role sink login password '{PASSWORD}'; create database analytics owner sink", "postgres")
@@ -59,6 +59,17 @@ class Postgres:
     def start(self):
         self.server.start()
         wait_until(lambda: self.run("select 1", "postgres"), 300, "PostgreSQL accepts connections", 0.2, alive=[self.server])
+
+    def pooler(self):
+        """Starts PgBouncer in transaction mode with one server connection, and returns its connection string."""
+        config = self.directory / "pgbouncer.ini"
+        config.write_text(f"[databases]\nanalytics = {self.target}\n[pgbouncer]\nunix_socket_dir = {self.directory}\nauth_type = any\n"
+                          "pool_mode = transaction\ndefault_pool_size = 1\n")
+        process = Process("pgbouncer", ["/usr/sbin/pgbouncer", config], self.cluster.workdir, user=self.user).start()
+        self.cluster.others.append(process)
+        target = f"host={self.directory} port=6432 dbname=analytics user=sink"
+        wait_until(lambda: self.run("select 1", target), 300, "PgBouncer accepts connections", 0.2, alive=[process])
+        return target
 
     def crash(self):
         self.server.kill()
