@@ -73,6 +73,7 @@ static void done(void *context, struct gateway_read *read, const struct gateway_
 void gateway_calls_reads_open(struct mrn_gateway *g) {
     const struct gateway_reads_shell shell = {g, send, done, room};
     gateway_reads_init(&g->reads, &shell, (uint8_t)g->config.node_count);
+    g->reads.counter = g->owner >> 1; /* nonces seed random numbers, so gateways must differ */
     gateway_calls_watches_open(g);
     g->leader = 255;
 }

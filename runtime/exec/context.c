@@ -104,12 +104,19 @@ uint64_t mrn_logical_time_us(const struct mrn_context *context) {
 }
 
 /* splitmix64 (Steele, Lea and Flood, 2014) */
-uint64_t mrn_random(struct mrn_context *context) {
-    track_volatile(context);
-    uint64_t z = context->random += UINT64_C(0x9e3779b97f4a7c15);
+static uint64_t mix(uint64_t z) {
     z = (z ^ z >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
     z = (z ^ z >> 27) * UINT64_C(0x94d049bb133111eb);
     return z ^ z >> 31;
+}
+
+/* The counters of calls with nearby ids overlap, so the id also keys the output. */
+uint64_t mrn_random(struct mrn_context *context) {
+    track_volatile(context);
+    uint64_t number = mix(context->random += UINT64_C(0x9e3779b97f4a7c15));
+    if (!runtime_has(context->runtime, FEATURE_INDEPENDENT_RANDOM))
+        return number;
+    return mix(number ^ mix(context->id));
 }
 
 void *mrn_alloc(struct mrn_context *context, size_t length_bytes) {

@@ -23,9 +23,9 @@ static const struct method_entry *find_method(struct runtime *runtime, uint32_t 
     return current != NULL ? current : runtime_method_find(runtime, service, method);
 }
 
-int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
-                    uint32_t service, uint32_t method, const void *request, size_t request_bytes,
-                    struct runtime_result *ret_result) {
+int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
+                    uint32_t caller_bytes, uint32_t service, uint32_t method, const void *request,
+                    size_t request_bytes, struct runtime_result *ret_result) {
     const struct region_header *header = region(runtime);
     const struct method_entry *found = find_method(runtime, service, method);
     struct mrn_context *context = &runtime->context;
@@ -39,6 +39,8 @@ int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller
     if (!changes_nothing(runtime, found) || request_bytes > runtime->rules.max_transaction_bytes)
         return MRN_ERR_UNSUPPORTED;
     memcpy(&seed, header->epoch_hash.bytes, sizeof seed);
+    if (runtime_has(runtime, FEATURE_INDEPENDENT_RANDOM))
+        seed += nonce;
     runtime_context_begin(context, found, 0, header->logical_time_us, seed);
     if (caller_bytes > 0)
         runtime_caller_begin(context, caller, caller_bytes);
@@ -60,7 +62,7 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
                  size_t request_bytes, struct runtime_result *ret_result) {
     runtime->context.local_read = true;
     int error =
-        runtime_read_as(runtime, NULL, 0, service, method, request, request_bytes, ret_result);
+        runtime_read_as(runtime, 0, NULL, 0, service, method, request, request_bytes, ret_result);
     runtime->context.local_read = false;
     return error;
 }

@@ -13,11 +13,14 @@
  * order answers this (no such method, it may write, or the request is too large). AGAIN: this node
  * still makes the machine code of an application. CLOSED: the runtime is stopped.
  *
+ * Random numbers follow from the epoch and `nonce`, so all attempts of one read give the same response
+ * in the same epoch.
+ *
  * `caller` is a valid encoded caller (proto/caller.h), which the method's access rule may refuse. AGAIN
  * also if it is not anonymous and this state is below FEATURE_CALLERS. */
-int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
-                    uint32_t service, uint32_t method, const void *request, size_t request_bytes,
-                    struct runtime_result *ret_result);
+int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
+                    uint32_t caller_bytes, uint32_t service, uint32_t method, const void *request,
+                    size_t request_bytes, struct runtime_result *ret_result);
 
 /* An anonymous read that sees the durable calls of every caller: for the admin interface and local
  * tools, never for a gateway. */

@@ -47,9 +47,10 @@ static void add_durable_calls(struct runtime *runtime, uint32_t service, uint32_
     read_set_add_volatile(&runtime->watch->read_set);
 }
 
-int runtime_read_tracked(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
-                         uint32_t service, uint32_t method, const void *request,
-                         size_t request_bytes, struct runtime_result *ret_result) {
+int runtime_read_tracked(struct runtime *runtime, uint64_t nonce, const char *caller,
+                         uint32_t caller_bytes, uint32_t service, uint32_t method,
+                         const void *request, size_t request_bytes,
+                         struct runtime_result *ret_result) {
     struct runtime_watch *watch = runtime->watch;
     assert(!runtime->paused);
     if (runtime->stopped)
@@ -62,7 +63,7 @@ int runtime_read_tracked(struct runtime *runtime, const char *caller, uint32_t c
         return read_changes(runtime, request, request_bytes, ret_result);
     read_set_clear(&watch->read_set);
     runtime->rows.read_set = &watch->read_set;
-    int error = runtime_read_as(runtime, caller, caller_bytes, service, method, request,
+    int error = runtime_read_as(runtime, nonce, caller, caller_bytes, service, method, request,
                                 request_bytes, ret_result);
     runtime->rows.read_set = NULL;
     if (error != 0)

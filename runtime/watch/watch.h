@@ -13,9 +13,10 @@
 /* Like runtime_read_as, between epochs, but the result's bytes start with the read set. It also answers
  * WIRE_WATCH_CHANGES, and runs handlers without a schema unless they try to write (UNSUPPORTED).
  * TOO_LARGE: the response exceeds WIRE_WATCH_RESPONSE_MAX_BYTES. */
-int runtime_read_tracked(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
-                         uint32_t service, uint32_t method, const void *request,
-                         size_t request_bytes, struct runtime_result *ret_result);
+int runtime_read_tracked(struct runtime *runtime, uint64_t nonce, const char *caller,
+                         uint32_t caller_bytes, uint32_t service, uint32_t method,
+                         const void *request, size_t request_bytes,
+                         struct runtime_result *ret_result);
 
 /* Stops recording changes until the next tracked read. Also within an epoch. Restoring a snapshot has
  * the same effect. */

@@ -103,7 +103,7 @@ static void check_durable_call(struct runtime *runtime, uint64_t id, enum who vi
     uint8_t key[TASK_KEY_MAX_BYTES];
     struct runtime_result result;
     struct task_state state;
-    if (runtime_read_as(runtime, callers[viewer].bytes, callers[viewer].length_bytes,
+    if (runtime_read_as(runtime, 0, callers[viewer].bytes, callers[viewer].length_bytes,
                         name_id(TASK_SERVICE), name_id(TASK_LOOK), key, task_key_write(id, key),
                         &result) != 0 ||
         !task_state_read(result.bytes, result.length_bytes, &state))
@@ -139,7 +139,7 @@ static void check_viewers(struct runtime *runtime, uint64_t id, enum who who) {
 static void check_read(struct runtime *runtime, enum who who) {
     uint8_t request[VAULT_REQUEST_MAX_BYTES];
     struct runtime_result result;
-    if (runtime_read_as(runtime, callers[who].bytes, callers[who].length_bytes,
+    if (runtime_read_as(runtime, 0, callers[who].bytes, callers[who].length_bytes,
                         name_id(VAULT_SERVICE), name_id("Peek"), request,
                         vault_request(&callers[who], VAULT_SLEEP, 1, request), &result) != 0)
         wrong("a read was not answered");

@@ -14,7 +14,7 @@ static struct probe {
 static struct runtime_result read_tracked(uint32_t service, uint32_t method, const void *request,
                                           size_t length_bytes) {
     struct runtime_result result;
-    if (runtime_read_tracked(world.reference, NULL, 0, service, method, request, length_bytes,
+    if (runtime_read_tracked(world.reference, 0, NULL, 0, service, method, request, length_bytes,
                              &result) ||
         result.code != MRN_CODE_OK || !wire_watch_list_of(result.bytes, result.length_bytes))
         fail("read set", "a tracked read failed");

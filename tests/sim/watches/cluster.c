@@ -349,8 +349,8 @@ static int read_state(struct runtime *runtime, const struct wire_frame *frame, b
     if (frame->kind == WIRE_READ_AS)
         prefix_bytes = caller_read_prefix(request, length_bytes, &caller, &caller_bytes);
     int error = (tracked ? runtime_read_tracked : runtime_read_as)(
-        runtime, caller, caller_bytes, read->service, read->method, request + prefix_bytes,
-        length_bytes - prefix_bytes, ret_result);
+        runtime, read->nonce, caller, caller_bytes, read->service, read->method,
+        request + prefix_bytes, length_bytes - prefix_bytes, ret_result);
     if (!error && read->service == WIRE_WATCH_SERVICE)
         count_list((const void *)ret_result->bytes);
     return error;
@@ -388,7 +388,7 @@ void cluster_receive(uint8_t index, const struct wire_frame *frame) {
 
 static uint64_t tracked_hash(struct runtime *runtime, const struct request *request) {
     struct runtime_result result;
-    if (runtime_read_tracked(runtime, NULL, 0, request->service, request->method, request->bytes,
+    if (runtime_read_tracked(runtime, 0, NULL, 0, request->service, request->method, request->bytes,
                              request->length_bytes, &result))
         fail("runtime", "it refuses a tracked read");
     return response_hash(result.code, result.bytes, result.length_bytes);
@@ -396,8 +396,8 @@ static uint64_t tracked_hash(struct runtime *runtime, const struct request *requ
 
 uint64_t cluster_fresh_hash(const struct request *request) {
     struct runtime_result result;
-    if (runtime_read_as(world.reference, NULL, 0, request->service, request->method, request->bytes,
-                        request->length_bytes, &result))
+    if (runtime_read_as(world.reference, 0, NULL, 0, request->service, request->method,
+                        request->bytes, request->length_bytes, &result))
         fail("runtime", "it refuses a read");
     return response_hash(result.code, result.bytes, result.length_bytes);
 }

@@ -170,8 +170,8 @@ static void handlers_without_a_schema_and_durable_calls(void) {
 static uint8_t changes_after(struct runtime *runtime, uint64_t seq) {
     const struct wire_changes_request request = {seq, UINT32_MAX};
     struct runtime_result result;
-    EXPECT(runtime_read_tracked(runtime, NULL, 0, WIRE_WATCH_SERVICE, WIRE_WATCH_CHANGES, &request,
-                                sizeof request, &result) == 0);
+    EXPECT(runtime_read_tracked(runtime, 0, NULL, 0, WIRE_WATCH_SERVICE, WIRE_WATCH_CHANGES,
+                                &request, sizeof request, &result) == 0);
     return ((const struct wire_watch_list *)result.bytes)->flags;
 }
 

@@ -124,7 +124,7 @@ static struct runtime_result read_as(struct feed *feed, const struct mrn_gateway
                                      const char *service, const char *method, const uint8_t *bytes,
                                      size_t length_bytes) {
     struct runtime_result result;
-    assert_int_equal(runtime_read_as(feed->runtime, caller->bytes, caller->length_bytes,
+    assert_int_equal(runtime_read_as(feed->runtime, 0, caller->bytes, caller->length_bytes,
                                      wire_name_id(service, strlen(service)),
                                      wire_name_id(method, strlen(method)), bytes, length_bytes,
                                      &result),
@@ -351,7 +351,7 @@ static void test_level_7_refuses_callers(void **state) {
     (void)state;
     assert_refused(call(feed, &ann, "Open", 0), MRN_CODE_INVALID_ARGUMENT,
                    "a body has unknown flags");
-    assert_int_equal(runtime_read_as(feed->runtime, ann.bytes, ann.length_bytes,
+    assert_int_equal(runtime_read_as(feed->runtime, 0, ann.bytes, ann.length_bytes,
                                      wire_name_id("maroon.v1.Tasks", 15), wire_name_id("Look", 4),
                                      NULL, 0, &result),
                      MRN_ERR_AGAIN);

@@ -39,19 +39,20 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
     return read_error;
 }
 
-int runtime_read_as(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
-                    uint32_t service, uint32_t method, const void *request, size_t request_bytes,
-                    struct runtime_result *ret_result) {
+int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
+                    uint32_t caller_bytes, uint32_t service, uint32_t method, const void *request,
+                    size_t request_bytes, struct runtime_result *ret_result) {
     (void)caller, (void)caller_bytes;
     return runtime_read(runtime, service, method, request, request_bytes, ret_result);
 }
 
-int runtime_read_tracked(struct runtime *runtime, const char *caller, uint32_t caller_bytes,
-                         uint32_t service, uint32_t method, const void *request,
-                         size_t request_bytes, struct runtime_result *ret_result) {
+int runtime_read_tracked(struct runtime *runtime, uint64_t nonce, const char *caller,
+                         uint32_t caller_bytes, uint32_t service, uint32_t method,
+                         const void *request, size_t request_bytes,
+                         struct runtime_result *ret_result) {
     recording = true;
-    return runtime_read_as(runtime, caller, caller_bytes, service, method, request, request_bytes,
-                           ret_result);
+    return runtime_read_as(runtime, nonce, caller, caller_bytes, service, method, request,
+                           request_bytes, ret_result);
 }
 
 void runtime_stop_recording(struct runtime *runtime) {
