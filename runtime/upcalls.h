@@ -53,6 +53,8 @@ const struct maroon_joined *tasks_joined(const struct runtime *runtime, const ui
 struct task_step *tasks_step_new(void);
 /* Whether the step belongs to a call that already has a row. */
 bool tasks_step_is_stored(const struct task_step *step);
+/* How many steps the call has committed before this one. */
+uint32_t tasks_step_count(const struct task_step *step);
 /* Whether the step's call has collected a child's error that is stored as a reason. */
 bool tasks_step_relays(const struct task_step *step);
 /* Precedes the call of a durable method for a transaction. */

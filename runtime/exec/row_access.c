@@ -307,6 +307,12 @@ static void change_staged_row(const struct row_table *table, const void *row, bo
     }
 }
 
+static inline void add_entry(struct rows *rows, const struct row_table *table, uint32_t index,
+                             const uint64_t *key) {
+    rows->grown_tables |= runtime_table_bit(table);
+    runtime_index_change(rows, table->first_index + index, key, true);
+}
+
 /* From one row to another; NULL: there is none. */
 static void change_indexes(const struct row_table *table, const void *before, const void *after) {
     struct rows *rows = module_rows();
@@ -328,7 +334,7 @@ static void change_indexes(const struct row_table *table, const void *before, co
         if (after != NULL && index->unique)
             check_unique(table, i, after);
         if (after != NULL)
-            runtime_index_change(rows, table->first_index + i, fresh, true);
+            add_entry(rows, table, i, fresh);
         check_memory();
     }
     if (table->staged != NULL && before != NULL)
@@ -580,7 +586,7 @@ static void insert_plain(const struct row_table *table, void *row, enum mrn_code
     for (uint32_t i = 0; i < schema->index_count; i++) {
         if (schema->indexes[i].unique)
             check_unique(table, i, copy);
-        runtime_index_change(module_rows(), table->first_index + i, keys[i], true);
+        add_entry(module_rows(), table, i, keys[i]);
         check_memory();
     }
     memcpy((uint8_t *)row + schema->message->change_offset, &change, sizeof change);

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/exec/scan_visits.h"
 #include "runtime/internal.h"
 #include "runtime/watch/hooks.h"
 
@@ -13,6 +14,28 @@ struct scan {
 };
 #define SCAN_GIVEN_SHIFT 8 /* flags above: parts of the position that count */
 #define SCAN_SHORT 3       /* rows: one that has given more will go on */
+/* From level 9 on, bits 2 to 7 and 18 to 31 of the flags hold a tag (scan_visits.h). */
+#define SCAN_TAG_LOW UINT32_C(0x000000fc)
+#define SCAN_TAG_HIGH UINT32_C(0xfffc0000)
+
+static uint32_t tag_to_flags(uint32_t tag) {
+    return (tag << 2 & SCAN_TAG_LOW) | (tag << (32 - SCAN_TAG_BITS) & SCAN_TAG_HIGH);
+}
+
+static uint32_t tag_of_flags(uint32_t flags) {
+    return (flags & SCAN_TAG_LOW) >> 2 | (flags & SCAN_TAG_HIGH) >> (32 - SCAN_TAG_BITS);
+}
+
+/* The runtime's own scans see the rows as they are. */
+__attribute__((noinline)) static bool scans_are_stable(void) {
+    const struct module_call *call = module_current;
+    return call->application->code != CATALOGUE_SYSTEM_CODE &&
+           runtime_has(call->runtime, FEATURE_STABLE_SCANS);
+}
+
+static inline bool may_revisit(const struct row_table *table) {
+    return (module_rows()->grown_tables & runtime_table_bit(table)) != 0 && scans_are_stable();
+}
 
 static const struct schema_index *index_at(const struct row_table *table, uint32_t number) {
     if (number >= table->code->index_count)
@@ -57,6 +80,8 @@ void mrn_scan_begin(uint32_t table, uint32_t index, uint32_t given, uint32_t fix
         module_stop(MRN_CODE_INTERNAL, "more fields than the index has");
     (over && !copies ? schema_index_key_over : schema_index_key)(i, row, given, rest, scan->key);
     flags = (flags & (MRN_SCAN_DOWN | MRN_SCAN_BEHIND)) | given << SCAN_GIVEN_SHIFT;
+    if (may_revisit(of))
+        flags |= tag_to_flags(scan_visits_begin());
     scan->head = (struct mrn_scan){table, index, schema_index_bytes(i, fixed), flags};
     if (copies)
         memcpy(ret_scan, &copy, scan_bytes(i));
@@ -66,6 +91,8 @@ void mrn_scan_begin(uint32_t table, uint32_t index, uint32_t given, uint32_t fix
 static uint32_t scan_position(const struct scan *scan, const struct schema_index *code,
                               const struct schema_index *index, uint64_t *ret_key) {
     uint32_t given = scan->head.flags >> SCAN_GIVEN_SHIFT, fixed = 0;
+    if ((scan->head.flags & SCAN_TAG_HIGH) != 0 && scans_are_stable())
+        given &= ~SCAN_TAG_HIGH >> SCAN_GIVEN_SHIFT;
     if (given > code->part_count)
         given = code->part_count;
     schema_index_convert(code, scan->key, given, scan->head.flags & MRN_SCAN_DOWN ? UINT8_MAX : 0,
@@ -114,14 +141,15 @@ static bool scan_read(const struct scan *scan, const struct row_table *table,
     return runtime_generations_read_found(&table->rows, row->key, &row->finding, ret_row);
 }
 
-/* `over`: row and scan have memory in common. */
-static inline uint32_t scan_next(struct scan *scan, const struct row_table *table,
-                                 const struct schema_index *code, void *ret_row, bool over) {
-    uint32_t place = index_place(table, scan->head.index), fixed_bytes;
+/* Reads the row of `found`, if there is one, and moves the scan there. `over`: row and scan have memory
+ * in common. */
+static inline uint32_t scan_advance(struct scan *scan, const struct row_table *table,
+                                    const struct schema_index *code, uint32_t place,
+                                    const uint64_t *found, uint32_t fixed_bytes, void *ret_row,
+                                    bool over) {
     const struct schema_index *index = &table->schema->indexes[place];
-    struct btree *btree = &module_rows()->btrees[table->first_index + place];
+    const struct btree *btree = &module_rows()->btrees[table->first_index + place];
     uint64_t row[ROW_WORDS];
-    const uint64_t *found = scan_find(scan, table, code, index, btree, &fixed_bytes);
     if (found == NULL) {
         memset(ret_row, 0, table->code->message->bytes);
         return 0;
@@ -140,6 +168,15 @@ static inline uint32_t scan_next(struct scan *scan, const struct row_table *tabl
                                                           scan->key);
     }
     return there;
+}
+
+static inline uint32_t scan_next(struct scan *scan, const struct row_table *table,
+                                 const struct schema_index *code, void *ret_row, bool over) {
+    uint32_t place = index_place(table, scan->head.index), fixed_bytes;
+    const uint64_t *found =
+        scan_find(scan, table, code, &table->schema->indexes[place],
+                  &module_rows()->btrees[table->first_index + place], &fixed_bytes);
+    return scan_advance(scan, table, code, place, found, fixed_bytes, ret_row, over);
 }
 
 /* The same for rows that lie as the code has them, and nowhere else. */
@@ -189,6 +226,34 @@ __attribute__((noinline)) static uint32_t next_over(struct scan *scan,
     return there;
 }
 
+/* After the transaction has added index entries. It works on a copy, as the scan may overlap the row. */
+__attribute__((noinline)) static uint32_t next_unvisited(struct scan *scan,
+                                                         const struct row_table *table,
+                                                         const struct schema_index *code,
+                                                         void *ret_row) {
+    uint64_t converted[BTREE_KEY_WORDS_MAX];
+    struct scan copy;
+    memcpy(&copy, scan, scan_bytes(code));
+    struct scan_range range = {.table = table,
+                               .index = index_place(table, copy.head.index),
+                               .position = copy.key,
+                               .fixed_bytes = copy.head.fixed_bytes,
+                               .down = (copy.head.flags & MRN_SCAN_DOWN) != 0,
+                               .inclusive = !(copy.head.flags & MRN_SCAN_BEHIND)};
+    if (table->to_rows != NULL) {
+        range.fixed_bytes =
+            scan_position(&copy, code, &table->schema->indexes[range.index], converted);
+        range.position = converted;
+    }
+    uint32_t tag = tag_of_flags(copy.head.flags);
+    const uint64_t *found = scan_visits_next(&range, &tag);
+    uint32_t there =
+        scan_advance(&copy, table, code, range.index, found, range.fixed_bytes, ret_row, false);
+    copy.head.flags = (copy.head.flags & ~(SCAN_TAG_LOW | SCAN_TAG_HIGH)) | tag_to_flags(tag);
+    memcpy(scan, &copy, scan_bytes(code));
+    return there;
+}
+
 /* Adds the scan's fixed prefix to the read set, and the row that it is about to return. */
 __attribute__((noinline, cold)) static void track_next(const struct scan *scan) {
     const struct row_table *table = module_table(scan->head.table);
@@ -216,6 +281,8 @@ uint32_t mrn_scan_next(void *at, void *ret_row) {
         track_next(scan);
     const struct row_table *table = module_table(scan->head.table);
     const struct schema_index *code = index_at(table, scan->head.index);
+    if (may_revisit(table))
+        return next_unvisited(scan, table, code, ret_row);
     if (scan_over(scan, code, ret_row, table))
         return next_over(scan, table, code, ret_row);
     if (table->to_rows == NULL && table->index_places == NULL && table->rows.count == 1)

@@ -143,17 +143,20 @@ static void observe_undo(const struct rows *rows) {
         runtime->observer->undone(runtime->observer->user);
 }
 
+struct index_change runtime_index_change_before(const struct rows *rows, uint64_t *offset) {
+    struct change change;
+    memcpy(&change, rows->undo + *offset - sizeof change, sizeof change);
+    *offset -= sizeof change + rows->btrees[change.index].key_words * sizeof(uint64_t);
+    return (struct index_change){(const void *)(rows->undo + *offset), change.index,
+                                 change.in != 0};
+}
+
 void runtime_index_undo(struct rows *rows) {
     observe_undo(rows);
     while (rows->undo_used_bytes > 0 && !rows->state->failed) {
-        struct change change;
-        uint64_t key[BTREE_KEY_WORDS_MAX];
-        rows->undo_used_bytes -= sizeof change;
-        memcpy(&change, rows->undo + rows->undo_used_bytes, sizeof change);
-        size_t key_bytes = rows->btrees[change.index].key_words * sizeof key[0];
-        rows->undo_used_bytes -= key_bytes;
-        memcpy(key, rows->undo + rows->undo_used_bytes, key_bytes);
-        btree_change(rows, change.index, key, change.in == 0);
+        const struct index_change change =
+            runtime_index_change_before(rows, &rows->undo_used_bytes);
+        btree_change(rows, change.index, change.key, !change.added);
     }
     rows->undo_used_bytes = 0;
 }

@@ -74,7 +74,9 @@ struct rows {
     struct span dropped; /* what a btree had; it begins with that of the next one, or zeros */
     uint8_t *undo;       /* changes of btrees in this transaction */
     uint64_t undo_used_bytes, undo_room_bytes;
-    struct prefetch prefetch; /* of the scan under way */
+    uint64_t grown_tables;      /* runtime_table_bit of those with index entries added in it */
+    struct scan_visits *visits; /* of its scans (runtime/exec/scan_visits.h), or NULL */
+    struct prefetch prefetch;   /* of the scan under way */
     struct readahead readahead;
     struct row_blobs blobs;
     struct read_set *read_set;       /* of the current tracked read, or NULL (runtime/watch/) */
@@ -141,8 +143,22 @@ void runtime_index_change(struct rows *rows, uint32_t number, const uint64_t *ke
 /* Puts the indexes back; a transaction ends with it or with runtime_index_keep. */
 void runtime_index_undo(struct rows *rows);
 static inline void runtime_index_keep(struct rows *rows) {
-    rows->undo_used_bytes = 0;
+    rows->undo_used_bytes = rows->grown_tables = 0;
+    rows->visits = NULL;
 }
+
+/* The same on all nodes. Tables may share a bit. */
+static inline uint64_t runtime_table_bit(const struct row_table *table) {
+    return UINT64_C(1) << table->lasting % 64;
+}
+
+struct index_change {
+    const uint64_t *key; /* in the undo log */
+    uint32_t index;
+    bool added;
+};
+/* Returns the change that ends at *offset in the undo log, and moves *offset to its start. */
+struct index_change runtime_index_change_before(const struct rows *rows, uint64_t *offset);
 
 /* ---- module.c ---- */
 

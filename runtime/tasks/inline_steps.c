@@ -27,6 +27,10 @@ static void report_step(const struct runtime *runtime, struct runtime_step *made
     made->waited_us = 0;
 }
 
+uint32_t tasks_step_count(const struct task_step *step) {
+    return step->task.steps;
+}
+
 bool tasks_step_inline(struct task_step *step) {
     struct mrn_context *context = module_current->context;
     struct runtime *runtime = context->runtime;

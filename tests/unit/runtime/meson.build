@@ -41,6 +41,8 @@ foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new'
 endforeach
 test('runtime_blobs', executable('test_runtime_blobs', 'test_blobs.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 300)
+test('runtime_random', executable('test_runtime_random', 'test_random.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
+  args: documents_sets, suite: 'unit', timeout: 120)
 test('runtime_import', executable('test_runtime_import', 'test_import.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 120)
 # Long keys, the index kinds of ABI 2, and expiry. Each version of keys.proto is a sed script.
@@ -58,7 +60,7 @@ foreach name, script : {
     c_args: '-Dmrn_module=keys_' + name + '_module', include_directories: root_inc)
 endforeach
 keys_test_lib = static_library('keys_test', 'keys.c', dependencies: runtime_test_dep)
-foreach name : ['expiry', 'index_order']
+foreach name : ['expiry', 'index_order', 'scan_visits']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: runtime_test_dep,
     link_with: [keys_test_lib, deployed_test_lib] + keys_versions), suite: 'unit', timeout: 120)
 endforeach
