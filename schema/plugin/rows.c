@@ -185,6 +185,12 @@ static void by_index(const struct rows *r, uint32_t number) {
           "bool ", word);
     scan_parameters(r, index, index->named_count);
     fprintf(out, ", struct %s *ret_row) {\n", r->name);
+    for (uint32_t i = 0; i < index->named_count; i++)
+        if (index->parts[i].field->has_offset != SCHEMA_NOWHERE)
+            fprintf(out,
+                    "    if (!has_%s) {\n        __builtin_memset(ret_row, 0, sizeof *ret_row);\n"
+                    "        return false;\n    }\n",
+                    index->parts[i].field->name);
     scan_begin(r, number, index->named_count, index->named_count, "0");
     fputs("    return mrn_scan_next(&mrn_scan, ret_row) != 0;\n}\n\n", out);
 }

@@ -13,6 +13,7 @@ struct table_writer {
 /* Fields that a function takes: its parameters, and a closure that writes them into a row. */
 struct arguments {
     const char *parameters, *closure;
+    const char *guards; /* statements that return None if an argument is None */
 };
 
 static const char *parameter_type(struct rust *rust, const struct schema_field *field) {
@@ -26,7 +27,7 @@ static const char *parameter_type(struct rust *rust, const struct schema_field *
 static struct arguments arguments_of(const struct table_writer *w, const struct schema_index *index,
                                      uint32_t count) {
     struct rust *rust = w->rust;
-    struct arguments made = {"", ""};
+    struct arguments made = {"", "", ""};
     for (uint32_t i = 0; i < count; i++) {
         const struct schema_field *field = index != NULL ? index->parts[i].field : w->table->key[i];
         const char *name = rust_snake(rust, field->name), *comma = i > 0 ? ", " : "";
@@ -36,8 +37,10 @@ static struct arguments arguments_of(const struct table_writer *w, const struct 
         const char *value = rust_format(rust, "%s%s", is_reference ? "" : "&", name);
         made.parameters = rust_format(rust, "%s%s%s: %s", made.parameters, comma, name,
                                       parameter_type(rust, field));
+        if (field->has_offset != SCHEMA_NOWHERE)
+            made.guards = rust_format(rust, "%s%s.as_ref()?;\n        ", made.guards, name);
         made.closure = rust_format(
-            rust, "%s %s", made.closure,
+            rust, "%s%s%s", made.closure, i > 0 ? "\n            " : " ",
             rust_store_field(rust, field, value, rust_label(rust, w->table->message, field)));
     }
     made.closure = count > 0 ? rust_format(rust, "|at| {%s }", made.closure) : "|_| {}";
@@ -200,11 +203,11 @@ static void write_index(struct table_writer *w, uint32_t position) {
         w, "Reads the only row with these values.", rust_format(rust, "get_%s", index->name),
         named.parameters, "Option<Self>",
         rust_format(rust,
-                    "let bounds_ = [%s; 2];\n"
+                    "%slet bounds_ = [%s; 2];\n"
                     "        unsafe { maroon::Scan::<Self, %u>::new(%u, %u, bounds_, %s) "
                     "}.next()",
-                    bound(rust, index, index->named_count, FIXED), index->words, position,
-                    index->named_count, named.closure));
+                    named.guards, bound(rust, index, index->named_count, FIXED), index->words,
+                    position, index->named_count, named.closure));
 }
 
 void rust_write_table(struct rust *rust, uint32_t position) {

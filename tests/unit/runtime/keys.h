@@ -35,6 +35,9 @@ const struct kept *keys_try(keys_job *job, void *user);
 /* The same for a job that must succeed. */
 void keys_do(keys_job *job, void *user);
 
+/* A job that checks the generated lookup of Lease.by_owner (keys_methods.c). */
+keys_job keys_check_unset_lookup;
+
 /* Within a job. */
 const struct schema_table *keys_table(uint32_t table);
 const struct schema_field *keys_field(const struct schema_table *table, const char *name);

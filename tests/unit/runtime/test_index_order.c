@@ -289,11 +289,19 @@ static void a_narrower_version_scans_wider_indexes(void **state) {
     keys_close();
 }
 
+static void a_unique_lookup_without_a_value_finds_no_row(void **state) {
+    (void)state;
+    keys_open(KEYS_FULL, 64 << 20);
+    keys_do(keys_check_unset_lookup, NULL);
+    keys_close();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scans_follow_the_fields_at_the_limits),
         cmocka_unit_test(a_deployment_builds_the_indexes),
         cmocka_unit_test(a_narrower_version_scans_wider_indexes),
+        cmocka_unit_test(a_unique_lookup_without_a_value_finds_no_row),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -117,6 +117,18 @@ fn scans() {
     assert!(Entry::get_by_token(b"a\x07") == Some(entry("a", 7)));
     assert!(Entry::get_by_token(b"a").is_none() && Entry::by_key("b").last().unwrap().at == 3);
 
+    for (id, site, code) in [(1, None, Some("")), (2, Some(0), None), (3, Some(0), Some(""))] {
+        Badge { id, site, code: code.map(String::from), ..Default::default() }.insert();
+        assert!(Badge::get_by_code(site, code).map(|row| row.id) == (id == 3).then_some(3));
+    }
+
+    let scan = Entry::by_score("b");
+    for mut row in scan.clone() {
+        row.score += 10.0;
+        row.save();
+    }
+    assert!(scan.map(|row| row.score).eq([10.5, 10.5, 11.0, 11.0, 11.5]));
+
     let mut scan = Entry::by_key("b");
     let alternate = |n| if n % 2 == 0 { scan.next() } else { scan.next_back() };
     assert!((0..7).filter_map(alternate).map(|row| row.at).eq([-2, 3, -1, 2, 1]));
