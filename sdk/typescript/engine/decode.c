@@ -6,6 +6,7 @@
 
 #define SAFE_INTEGER_MAX ((UINT64_C(1) << 53) - 1)
 #define NS_PER_MS 1000000
+#define PARTIALS_MAX 32
 
 /* NOLINTBEGIN(misc-no-recursion) */
 
@@ -95,16 +96,113 @@ static JSValue decode_value(const struct field *field, const char *from) {
     __builtin_unreachable();
 }
 
-/* Fills every slot, also after an error. */
-static inline bool decode_fields(const struct message *message, const char *from, JSValue *slots) {
-    const struct field *field = message->fields, *end = field + message->field_count;
-    bool decoded = true;
-    for (; field < end; field++, slots++) {
-        bool absent = field->has_offset != NOWHERE && !from[field->has_offset];
-        *slots = absent ? JS_UNDEFINED : decode_value(field, from);
-        decoded &= !JS_IsException(*slots);
+/* ---- objects ---- */
+
+static inline bool is_unset(const struct field *field, const char *from) {
+    return field->has_offset != NOWHERE && !from[field->has_offset];
+}
+
+static bool has_member(const struct message *message, uint32_t oneof, const char *from) {
+    for (uint32_t i = 0; i < message->field_count; i++)
+        if (message->fields[i].oneof == oneof && !is_unset(&message->fields[i], from))
+            return true;
+    return false;
+}
+
+/* An unset field has no property, so that spreading the object does not erase another's value. */
+static inline bool is_omitted(const struct message *message, const struct field *field,
+                              const char *from) {
+    return is_unset(field, from) && !(field->displaced && has_member(message, field->oneof, from));
+}
+
+/* The shapes of recent objects that omit fields. Building one costs more than decoding an object. */
+static struct partial {
+    const struct message *message;
+    const struct JSShape *whole; /* NULL: the entry is free */
+    uint64_t omitted;            /* a bit for each field that can be unset */
+    JSValue sample;
+} partials[PARTIALS_MAX];
+static uint32_t partial_count;
+
+void decode_forget_shapes(void) {
+    for (uint32_t i = 0; i < partial_count && i < PARTIALS_MAX; i++) {
+        JS_FreeValue(ctx, partials[i].sample);
+        memset(&partials[i], 0, sizeof partials[i]);
     }
-    return decoded;
+    partial_count = 0;
+}
+
+static bool add_slot(JSValueConst sample, JSAtom name, int flags) {
+    return JS_DefinePropertyValue(ctx, sample, name, JS_UNDEFINED, flags) >= 0;
+}
+
+static JSValue new_sample(const struct message *message, const char *from, bool is_row) {
+    JSValue sample = JS_NewObject(ctx);
+    bool made = !JS_IsException(sample);
+    for (uint32_t i = 0; made && i < message->field_count; i++)
+        made = is_omitted(message, &message->fields[i], from) ||
+               add_slot(sample, message->fields[i].name, JS_PROP_C_W_E);
+    made = made && (!is_row || add_slot(sample, engine.change, JS_PROP_C_W_E));
+    return made && add_slot(sample, engine.type, 0) ? sample : discard(sample);
+}
+
+/* Returns `whole` if no field is omitted, and NULL after an exception. */
+static struct JSShape *shape_for(const struct message *message, struct JSShape *whole,
+                                 const char *from) {
+    uint64_t omitted = 0;
+    for (uint32_t i = 0, bit = 0; i < message->field_count; i++) {
+        if (message->fields[i].has_offset == NOWHERE)
+            continue;
+        omitted |= (uint64_t)is_omitted(message, &message->fields[i], from) << bit;
+        bit += bit < 63;
+    }
+    if (omitted == 0)
+        return whole;
+    const bool exact = omitted >> 63 == 0; /* the last bit stands for all further fields */
+    for (uint32_t i = 0; exact && i < partial_count && i < PARTIALS_MAX; i++)
+        if (partials[i].whole == whole && partials[i].omitted == omitted &&
+            partials[i].message == message)
+            return qjs_shape_of(partials[i].sample);
+    JSValue sample = new_sample(message, from, whole != message->shape);
+    if (JS_IsException(sample))
+        return NULL;
+    struct partial *entry = &partials[partial_count++ % PARTIALS_MAX];
+    if (entry->whole != NULL)
+        JS_FreeValue(ctx, entry->sample);
+    *entry = (struct partial){message, whole, omitted, sample};
+    return qjs_shape_of(sample);
+}
+
+/* `table` is NULL unless the message is a row. Fills every slot, also after an error. */
+static inline JSValue decode_object(const struct message *message, const struct table *table,
+                                    const char *from) {
+    struct JSShape *whole = table != NULL ? table->shape : message->shape;
+    struct JSShape *shape = message->optional ? shape_for(message, whole, from) : whole;
+    JSValue *slot, object = shape != NULL ? qjs_new_object(ctx, shape, &slot) : JS_EXCEPTION;
+    if (JS_IsException(object))
+        return object;
+    bool decoded = true;
+    for (const struct field *field = message->fields, *end = field + message->field_count;
+         field < end; field++) {
+        if (!is_unset(field, from))
+            decoded &= !JS_IsException(*slot++ = decode_value(field, from));
+        else if (!is_omitted(message, field, from))
+            *slot++ = JS_UNDEFINED;
+    }
+    if (table != NULL)
+        decoded &= !JS_IsException(*slot++ = decode_change(table, from));
+    if (shape != whole)
+        *slot = JS_NewInt32(ctx, (int32_t)(message - layout.messages));
+    return decoded ? object : discard(object);
+}
+
+bool decode_declares(JSValueConst object, JSAtom name) {
+    JSValue type = JS_GetProperty(ctx, object, engine.type);
+    uint32_t position =
+        JS_VALUE_GET_TAG(type) == JS_TAG_INT ? (uint32_t)JS_VALUE_GET_INT(type) : NOWHERE;
+    JS_FreeValue(ctx, type);
+    return position < layout.message_count &&
+           layout_field(&layout.messages[position], name) != NULL;
 }
 
 /* ---- well-known types ---- */
@@ -149,8 +247,7 @@ JSValue decode_message(const struct message *message, const char *from) {
     case FORM_STRUCT: return decode_entries(message->fields, from, true);
     case FORM_VALUE: return decode_json(message, from);
     }
-    JSValue *slots, object = qjs_new_object(ctx, message->shape, &slots);
-    return JS_IsException(object) || decode_fields(message, from, slots) ? object : discard(object);
+    return decode_object(message, NULL, from);
 }
 
 /* NOLINTEND(misc-no-recursion) */
@@ -165,10 +262,5 @@ JSValue decode_change(const struct table *table, const char *row) {
 }
 
 JSValue decode_row(const struct table *table, const char *from) {
-    JSValue *slots, object = qjs_new_object(ctx, table->shape, &slots);
-    if (JS_IsException(object))
-        return object;
-    JSValue change = slots[table->row->field_count] = decode_change(table, from);
-    return decode_fields(table->row, from, slots) && !JS_IsException(change) ? object
-                                                                             : discard(object);
+    return decode_object(table->row, table, from);
 }

@@ -29,6 +29,7 @@ extern struct engine {
     const struct method *method; /* NULL while the image is built */
     /* Symbols: a row's change number; a Date's time when it was read, and the nanoseconds beyond that. */
     JSAtom change, read_ms, extra_ns;
+    JSAtom type;      /* on a decoded object that omits fields: its position in layout.messages */
     JSAtom code;      /* a symbol: the result code of an error that is not `internal` */
     JSAtom from_call; /* a symbol: marks the Failure of an external call or a child call */
     JSValue new_failure, describe; /* see runtime/native.ts */
@@ -88,6 +89,10 @@ static inline void scratch_end(const void *mark) {
 
 JSValue decode_message(const struct message *message, const char *from);
 JSValue decode_row(const struct table *table, const char *from);
+/* Whether the object was decoded from a message that has a field of this name, and omits unset fields. */
+bool decode_declares(JSValueConst object, JSAtom name);
+/* Frees the cached shapes of such objects, so that a waiting call does not save them. */
+void decode_forget_shapes(void);
 JSValue decode_change(const struct table *table, const char *row);
 JSValue decode_bytes(const uint8_t *bytes, uint32_t length_bytes);
 

@@ -94,8 +94,10 @@ static struct JSShape *keep_shape(const struct message *message, uint32_t count,
 static void read_message(JSValueConst from, struct message *ret_message) {
     JSValueConst list = member(from, "fields");
     struct field *fields = new_array(list, sizeof *fields, &ret_message->field_count);
-    for (uint32_t i = 0; i < ret_message->field_count; i++)
+    for (uint32_t i = 0; i < ret_message->field_count; i++) {
         read_field(element(list, i), &fields[i]);
+        ret_message->optional |= fields[i].has_offset != NOWHERE;
+    }
     ret_message->name = text(from, "name");
     ret_message->form = choice(from, "form", FORMS);
     ret_message->bytes = number(from, "bytes", 0);
@@ -105,6 +107,37 @@ static void read_message(JSValueConst from, struct message *ret_message) {
     for (uint32_t count = 0; count <= ret_message->field_count; count++)
         if (count <= 32 || count == ret_message->field_count)
             ret_message->shape = keep_shape(ret_message, count, false);
+}
+
+const struct field *layout_field(const struct message *message, JSAtom name) {
+    for (uint32_t i = 0; i < message->field_count; i++)
+        if (message->fields[i].name == name)
+            return &message->fields[i];
+    return NULL;
+}
+
+/* Whether some message can hold a field with this member's name beside that of another member. */
+static bool coexists(const struct message *message, const struct field *member) {
+    for (uint32_t m = 0; m < layout.message_count; m++) {
+        const struct field *one = layout_field(&layout.messages[m], member->name);
+        for (uint32_t i = 0; one != NULL && i < message->field_count; i++) {
+            const struct field *sibling = &message->fields[i];
+            if (sibling == member || sibling->oneof != member->oneof)
+                continue;
+            const struct field *other = layout_field(&layout.messages[m], sibling->name);
+            if (other != NULL && (one->oneof == 0 || one->oneof != other->oneof))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* In { ...row, ...patch }, the member that the patch sets must displace the row's. But a patch may also use
+ * a oneof to choose one of the row's ordinary fields, and must then leave the others alone. */
+static void mark_displaced(const struct message *message) {
+    struct field *fields = (struct field *)message->fields;
+    for (uint32_t i = 0; i < message->field_count; i++)
+        fields[i].displaced = fields[i].oneof != 0 && !coexists(message, &fields[i]);
 }
 
 /* ---- tables and methods ---- */
@@ -151,9 +184,11 @@ static struct method *read_methods(JSValueConst list, uint32_t *ret_count) {
 void layout_read(JSValueConst description) {
     JSValueConst messages = member(description, "messages"), tables = member(description, "tables");
     uint32_t count;
-    layout.messages = new_array(messages, sizeof(struct message), &count);
-    for (uint32_t i = 0; i < count; i++)
+    layout.messages = new_array(messages, sizeof(struct message), &layout.message_count);
+    for (uint32_t i = 0; i < layout.message_count; i++)
         read_message(element(messages, i), &layout.messages[i]);
+    for (uint32_t i = 0; i < layout.message_count; i++)
+        mark_displaced(&layout.messages[i]);
     layout.tables = new_array(tables, sizeof(struct table), &layout.table_count);
     for (uint32_t i = 0; i < layout.table_count; i++)
         read_table(element(tables, i), &layout.tables[i]);

@@ -43,6 +43,7 @@ struct field {
     uint32_t offset, has_offset, count_offset;
     uint32_t limit, stride;
     uint32_t oneof; /* from 1; 0: none */
+    bool displaced; /* it is decoded as undefined if another member of its oneof is set */
     const struct message *message;
     const struct field *element;
 };
@@ -52,6 +53,7 @@ struct message {
     enum form form;
     uint32_t bytes, field_count;
     bool spans;
+    bool optional; /* some field can be unset */
     const struct field *fields;
     struct JSShape *shape; /* of an object with all fields */
 };
@@ -83,8 +85,11 @@ extern struct layout {
     struct message *messages;
     struct table *tables;
     struct method *methods, *externals;
-    uint32_t table_count, method_count;
+    uint32_t message_count, table_count, method_count;
 } layout;
+
+/* NULL if the message has no field of this name. */
+const struct field *layout_field(const struct message *message, JSAtom name);
 
 /* Fills `layout`. The description comes from the generator, and is trusted. */
 void layout_read(JSValueConst description);

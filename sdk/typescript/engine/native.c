@@ -144,6 +144,7 @@ void engine_open(void) {
     engine.change = define_symbol(native, "change");
     engine.read_ms = define_symbol(native, "readMs");
     engine.extra_ns = define_symbol(native, "extraNs");
+    engine.type = define_symbol(native, "type");
     engine.code = define_symbol(native, "code");
     engine.from_call = define_symbol(native, "fromCall");
     engine_define(native, "define", native_define, 1, 0);

@@ -126,12 +126,72 @@ __attribute__((noinline)) static void check_is_current(int position, const char 
     call_stop(MRN_CODE_ABORTED);
 }
 
-static inline bool may_save(int position, JSValueConst object, char *row) {
+static bool is_default(const struct field *field, const char *from) {
+    const void *at = from + field->offset;
+    switch (field->kind) {
+    case KIND_BOOL:
+    case KIND_INLINE_STRING: return *(const char *)at == 0;
+    case KIND_INT32:
+    case KIND_UINT32:
+    case KIND_FLOAT: return *(const uint32_t *)at == 0;
+    case KIND_INT64:
+    case KIND_UINT64:
+    case KIND_DOUBLE: return *(const uint64_t *)at == 0;
+    case KIND_INLINE_BYTES:
+    case KIND_INLINE_LIST: return *(const uint32_t *)(from + field->count_offset) == 0;
+    case KIND_STRING:
+    case KIND_BYTES:
+    case KIND_LIST:
+    case KIND_MAP: return ((const struct span *)at)->count == 0;
+    case KIND_MESSAGE:
+    case KIND_BOXED: return !from[field->has_offset];
+    }
+    __builtin_unreachable();
+}
+
+/* Throws if a field that cannot be unset has a stored value, and the object sets it to undefined. */
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the struct */
+static bool check_not_erased(const struct message *message, JSValueConst object,
+                             const char *stored) {
+    bool kept = true;
+    for (uint32_t i = 0; kept && i < message->field_count; i++) {
+        const struct field *field = &message->fields[i];
+        if (is_default(field, stored))
+            continue;
+        JSValue value = JS_GetProperty(ctx, object, field->name);
+        kept = !JS_IsException(value);
+        if (field->kind == KIND_MESSAGE && field->message->form == FORM_PLAIN &&
+            JS_IsObject(value)) {
+            kept = check_not_erased(field->message, value, stored + field->offset);
+        } else if (field->has_offset == NOWHERE && JS_IsUndefined(value) &&
+                   JS_HasProperty(ctx, object, field->name) != 0) {
+            const char *name = JS_AtomToCString(ctx, field->name);
+            JS_ThrowTypeError(ctx,
+                              "%s.%s: undefined would erase the stored value; keep it with ??, or "
+                              "reset it with a value such as 0 or \"\"",
+                              message->name, name != NULL ? name : "");
+            JS_FreeCString(ctx, name);
+            kept = false;
+        }
+        JS_FreeValue(ctx, value);
+    }
+    return kept;
+}
+
+__attribute__((noinline)) static bool check_incomplete(int position, JSValueConst object,
+                                                       const char *row) {
+    const struct message *message = layout.tables[position].row;
+    char *stored = STACK_STRUCT(message);
+    return mrn_row_get((uint32_t)position, row, stored) == 0 ||
+           check_not_erased(message, object, stored);
+}
+
+static inline bool may_save(int position, JSValueConst object, char *row, bool complete) {
     if (!encode_change(&layout.tables[position], object, row))
         return check_is_new(position, row);
     if (engine.has_waited)
         check_is_current(position, row);
-    return true;
+    return complete || check_incomplete(position, object, row);
 }
 
 static inline JSValue store(int position, JSValueConst object, char *row, bool insert) {
@@ -141,7 +201,7 @@ static inline JSValue store(int position, JSValueConst object, char *row, bool i
         return JS_EXCEPTION;
     if (insert)
         mrn_row_insert((uint32_t)position, row);
-    else if (may_save(position, object, row))
+    else if (may_save(position, object, row, complete))
         mrn_row_save((uint32_t)position, row);
     else
         return JS_EXCEPTION;

@@ -36,9 +36,22 @@ static bool refuse_gap(const struct cursor *cursor, const struct field *missing)
     return false;
 }
 
+enum role { ROLE_WHERE, ROLE_LOWER, ROLE_UPPER };
+
+/* Whether an undefined field stands for the rows in which it is unset. Otherwise it limits nothing. Those
+ * rows sort first, so an upper bound means them only if it is a row itself. */
+static bool means_unset(JSValueConst object, const struct field *field, enum role role) {
+    if (role != ROLE_WHERE && field->has_offset == NOWHERE)
+        return false;
+    if (role != ROLE_WHERE && JS_HasProperty(ctx, object, engine.change) > 0)
+        return true;
+    return role != ROLE_UPPER &&
+           (JS_HasProperty(ctx, object, field->name) > 0 || decode_declares(object, field->name));
+}
+
 /* Copies the index's fields from number *count on, as far as the object has them, and advances *count. */
-static bool encode_parts(const struct cursor *cursor, JSValueConst object, char *row,
-                         uint32_t *count) {
+static bool encode_parts(const struct cursor *cursor, JSValueConst object, enum role role,
+                         char *row, uint32_t *count) {
     const struct index *index = index_of(cursor);
     const struct field *missing = NULL;
     if (!JS_IsObject(object)) {
@@ -48,16 +61,13 @@ static bool encode_parts(const struct cursor *cursor, JSValueConst object, char 
     }
     for (uint32_t i = *count; i < index->part_count; i++) {
         const struct field *field = index->parts[i];
-        int present = JS_HasProperty(ctx, object, field->name);
-        if (present == 0) {
+        JSValue value = JS_GetProperty(ctx, object, field->name);
+        if (JS_IsUndefined(value) && !means_unset(object, field, role)) {
             missing = missing == NULL && field->has_offset == NOWHERE ? field : missing;
             continue;
         }
-        if (present < 0 || (missing != NULL && !refuse_gap(cursor, missing)))
-            return false;
-        JSValue value = JS_GetProperty(ctx, object, field->name);
-        bool encoded =
-            !JS_IsException(value) && encode_field(cursor->table->row, field, value, row);
+        bool encoded = !JS_IsException(value) && (missing == NULL || refuse_gap(cursor, missing)) &&
+                       encode_field(cursor->table->row, field, value, row);
         JS_FreeValue(ctx, value);
         if (!encoded)
             return false;
@@ -90,29 +100,53 @@ static void begin_beyond(const struct cursor *cursor, uint32_t given, const char
     scratch_end(mark);
 }
 
+/* A bound without fields excludes no rows, unless `where` has left it none to give. */
+static bool can_exclude(const struct cursor *cursor, uint32_t given) {
+    return given > cursor->fixed || given == index_of(cursor)->part_count;
+}
+
 static bool open_cursor(struct cursor *cursor, JSValueConst *argv) {
+    const bool down = cursor->direction == MRN_SCAN_DOWN;
     const struct message *message = cursor->table->row;
     char *start = memset(STACK_STRUCT(message), 0, message->bytes);
-    if (!JS_IsUndefined(argv[WHERE]) && !encode_parts(cursor, argv[WHERE], start, &cursor->fixed))
+    if (!JS_IsUndefined(argv[WHERE]) &&
+        !encode_parts(cursor, argv[WHERE], ROLE_WHERE, start, &cursor->fixed))
         return false;
     uint32_t given = cursor->fixed;
     if (!JS_IsUndefined(argv[END])) {
         char *end = memcpy(STACK_STRUCT(message), start, message->bytes);
-        if (!encode_parts(cursor, argv[END], end, &given))
+        if (!encode_parts(cursor, argv[END], down ? ROLE_LOWER : ROLE_UPPER, end, &given))
             return false;
+        cursor->end_excluded &= can_exclude(cursor, given);
         /* A scan fills the fields that are not given with the values that come first in its direction. */
         cursor->end = (struct scan *)(cursor->scan->position + cursor->words);
         begin(cursor, given, cursor->direction ^ (cursor->end_excluded ? 0 : MRN_SCAN_DOWN), end,
               cursor->end);
         given = cursor->fixed;
     }
-    if (!JS_IsUndefined(argv[START]) && !encode_parts(cursor, argv[START], start, &given))
+    if (!JS_IsUndefined(argv[START]) &&
+        !encode_parts(cursor, argv[START], down ? ROLE_UPPER : ROLE_LOWER, start, &given))
         return false;
-    if (!JS_IsUndefined(argv[START]) && JS_ToBool(ctx, argv[START_EXCLUDED]))
+    if (!JS_IsUndefined(argv[START]) && JS_ToBool(ctx, argv[START_EXCLUDED]) &&
+        can_exclude(cursor, given))
         begin_beyond(cursor, given, start);
     else
         begin(cursor, given, cursor->direction, start, cursor->scan);
     return true;
+}
+
+static size_t cursor_bytes(uint32_t words) {
+    return sizeof(struct cursor) + 2 * (sizeof(struct scan) + words * sizeof(uint64_t));
+}
+
+/* Returns an object that owns the cursor. */
+static JSValue wrap_cursor(struct cursor *cursor) {
+    JSValue object = JS_NewObjectClass(ctx, (int)cursor_class);
+    if (JS_IsException(object))
+        js_free(ctx, cursor);
+    else
+        JS_SetOpaque(object, cursor);
+    return object;
 }
 
 static JSValue native_scan(NATIVE_PARAMETERS) {
@@ -122,8 +156,7 @@ static JSValue native_scan(NATIVE_PARAMETERS) {
     const struct index *index = &table->indexes[index_position];
     if (!call_allows(NEED_CALL, table->name, index->name))
         return JS_EXCEPTION;
-    size_t scan_bytes = sizeof(struct scan) + index->words * sizeof(uint64_t);
-    struct cursor *cursor = js_malloc(ctx, sizeof *cursor + 2 * scan_bytes);
+    struct cursor *cursor = js_malloc(ctx, cursor_bytes(index->words));
     if (cursor == NULL)
         return JS_EXCEPTION;
     *cursor = (struct cursor){.table = table,
@@ -133,13 +166,22 @@ static JSValue native_scan(NATIVE_PARAMETERS) {
                               .direction = JS_ToBool(ctx, argv[REVERSE]) ? MRN_SCAN_DOWN : 0,
                               .end_excluded = JS_ToBool(ctx, argv[END_EXCLUDED]),
                               .scan = (struct scan *)cursor->storage};
-    JSValue object =
-        open_cursor(cursor, argv) ? JS_NewObjectClass(ctx, (int)cursor_class) : JS_EXCEPTION;
-    if (JS_IsException(object))
-        js_free(ctx, cursor);
-    else
-        JS_SetOpaque(object, cursor);
-    return object;
+    if (open_cursor(cursor, argv))
+        return wrap_cursor(cursor);
+    js_free(ctx, cursor);
+    return JS_EXCEPTION;
+}
+
+static JSValue native_copy(NATIVE_PARAMETERS) {
+    const struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    struct cursor *copy = cursor != NULL ? js_malloc(ctx, cursor_bytes(cursor->words)) : NULL;
+    if (copy == NULL)
+        return JS_EXCEPTION;
+    memcpy(copy, cursor, cursor_bytes(cursor->words));
+    copy->scan = (struct scan *)copy->storage;
+    if (copy->end != NULL)
+        copy->end = (struct scan *)(copy->scan->position + copy->words);
+    return wrap_cursor(copy);
 }
 
 static bool is_past_end(const struct cursor *cursor) {
@@ -171,5 +213,6 @@ void scans_define(JSValueConst native) {
     JS_NewClass(engine.runtime, JS_NewClassID(&cursor_class),
                 &(JSClassDef){.class_name = "Cursor", .finalizer = free_cursor});
     engine_define(native, "scan", native_scan, ARGUMENT_COUNT, 0);
+    engine_define(native, "copy", native_copy, 1, 0);
     engine_define(native, "next", native_next, 1, 0);
 }

@@ -346,6 +346,7 @@ static bool collects_apart(uint32_t used_bytes) {
 }
 
 static void shrink_heap(void) {
+    decode_forget_shapes();
     uint32_t used_bytes = heap_scrub();
     if (used_bytes < waits.collect_at_bytes)
         return;

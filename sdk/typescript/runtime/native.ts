@@ -46,6 +46,7 @@ interface Native {
     end: object | undefined,
     endExcluded: boolean,
   ): Cursor;
+  copy(cursor: Cursor): Cursor;
   next(cursor: Cursor): object | undefined;
 
   sleep(delayMs: number): Promise<void>;

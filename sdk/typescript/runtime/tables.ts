@@ -45,7 +45,7 @@ export interface ScanOptions<Position> {
 export interface Scan<Row> extends IterableIterator<Row> {
   /** Returns the remaining rows. */
   toArray(): Row[];
-  /** Returns the next row. */
+  /** Returns the first of the remaining rows, and does not advance the scan. */
   first(): Row | undefined;
   /** Returns a scan of the results of a function, which runs as each row is read. */
   map<Result>(convert: (row: Row, index: number) => Result): Scan<Result>;
@@ -59,15 +59,20 @@ export interface Index<Row, Field extends keyof Row> {
 }
 
 export interface UniqueIndex<Row, Field extends keyof Row, Values extends unknown[]> extends Index<Row, Field> {
-  /** Returns the only row with these values. */
+  /** Returns the only row with these values. No row matches `undefined`. */
   get(...values: Values): Row | undefined;
 }
+
+const SKIP = Symbol("skip");
 
 abstract class BaseScan<Row> implements Scan<Row> {
   abstract next(): IteratorResult<Row, undefined>;
 
+  /** Returns an independent scan of the remaining rows. */
+  abstract copy(): BaseScan<Row>;
+
   first(): Row | undefined {
-    return this.next().value;
+    return this.copy().next().value;
   }
 
   toArray(): Row[] {
@@ -75,20 +80,11 @@ abstract class BaseScan<Row> implements Scan<Row> {
   }
 
   map<Result>(convert: (row: Row, index: number) => Result): Scan<Result> {
-    let index = 0;
-    return new DerivedScan<Result>(() => {
-      const step = this.next();
-      return step.done ? step : { done: false, value: convert(step.value, index++) };
-    });
+    return new DerivedScan(this, convert, 0);
   }
 
   filter(test: (row: Row, index: number) => unknown): Scan<Row> {
-    let index = 0;
-    return new DerivedScan<Row>(() => {
-      let step = this.next();
-      while (!step.done && !test(step.value, index++)) step = this.next();
-      return step;
-    });
+    return new DerivedScan<Row, Row>(this, (row, index) => (test(row, index) ? row : SKIP), 0);
   }
 
   [Symbol.iterator](): this {
@@ -96,13 +92,26 @@ abstract class BaseScan<Row> implements Scan<Row> {
   }
 }
 
-class DerivedScan<Row> extends BaseScan<Row> {
-  constructor(private readonly advance: () => IteratorResult<Row, undefined>) {
+class DerivedScan<Row, Result> extends BaseScan<Result> {
+  constructor(
+    private readonly source: BaseScan<Row>,
+    private readonly convert: (row: Row, index: number) => Result | typeof SKIP,
+    private index: number,
+  ) {
     super();
   }
 
-  next(): IteratorResult<Row, undefined> {
-    return this.advance();
+  copy(): BaseScan<Result> {
+    return new DerivedScan(this.source.copy(), this.convert, this.index);
+  }
+
+  next(): IteratorResult<Result, undefined> {
+    for (;;) {
+      const step = this.source.next();
+      if (step.done) return step;
+      const value = this.convert(step.value, this.index++);
+      if (value !== SKIP) return { done: false, value };
+    }
   }
 }
 
@@ -114,20 +123,28 @@ class RowScan extends BaseScan<object> {
     super();
   }
 
+  copy(): RowScan {
+    return new RowScan(native.copy(this.cursor), this.remaining);
+  }
+
   override first(): object | undefined {
+    return this.remaining >= 1 ? native.next(native.copy(this.cursor)) : undefined;
+  }
+
+  private advance(): object | undefined {
     const row = this.remaining-- >= 1 ? native.next(this.cursor) : undefined;
     if (row === undefined) this.remaining = 0;
     return row;
   }
 
   next(): IteratorResult<object, undefined> {
-    const value = this.first();
+    const value = this.advance();
     return value === undefined ? { done: true, value } : { done: false, value };
   }
 
   override toArray(): object[] {
     const rows: object[] = [];
-    for (let row = this.first(); row !== undefined; row = this.first()) rows[rows.length] = row;
+    for (let row = this.advance(); row !== undefined; row = this.advance()) rows[rows.length] = row;
     return rows;
   }
 }
@@ -147,7 +164,10 @@ function createIndex(table: number, index: number, uniqueFields: string[] | unde
   if (uniqueFields === undefined) return open;
   open.get = (...values: unknown[]) => {
     const where: Record<string, unknown> = {};
-    for (let i = 0; i < uniqueFields.length; i++) where[uniqueFields[i]!] = values[i];
+    for (let i = 0; i < uniqueFields.length; i++) {
+      if (values[i] === undefined) return undefined;
+      where[uniqueFields[i]!] = values[i];
+    }
     return native.next(native.scan(table, index, where, false, undefined, false, undefined, false));
   };
   return open;

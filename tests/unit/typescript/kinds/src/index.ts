@@ -1,5 +1,5 @@
 import { Code, type Everything, everythings, Failure, type Init, type Job, type JsonValue, remote } from "../gen";
-import { type Script, type Signal, signalsTable, sleep } from "../gen";
+import { type Account, type AccountPatch, accounts, type Script, type Signal, signalsTable, sleep } from "../gen";
 import { inspect } from "../gen/maroon/inspect";
 import { environment } from "./environment";
 import { errors, malformedValues } from "./errors";
@@ -33,6 +33,10 @@ export function nextDay(request: Everything): Everything {
 export async function relay(request: Everything): Promise<Everything> {
   await sleep(1);
   return remote.echo(request);
+}
+
+export function patch(changes: AccountPatch): Account {
+  return accounts.save({ ...accounts.getOrDefault(changes.id), ...changes });
 }
 
 export function malformed({ name }: Script): Init<Everything> {

@@ -1,4 +1,4 @@
-import { entries, type Entry, type JsonObject, signalsTable } from "../gen";
+import { accounts, entries, type Entry, type JsonObject, signalsTable } from "../gen";
 
 const label = (entry: Entry) => `${entry.default}${entry.position}`;
 
@@ -36,6 +36,32 @@ export const tables = {
       .toArray(),
     entries.byKey().map(label).first(),
   ],
+  firstThenAll: () =>
+    [entries.byKey({}, { limit: 2 }), entries.byKey({ default: "b" }).filter((_, i) => i % 3 === 1)].map((scan) =>
+      [scan.first()!, scan.first()!, ...scan].map(label).join(),
+    ),
+  openBounds: (reverse: boolean) =>
+    [
+      entries.byDue({}, { reverse, before: { due: undefined } }),
+      entries.byDue({}, { reverse, from: { due: undefined }, to: { due: undefined } }),
+      entries.byDue({}, { reverse, after: {}, before: {} }),
+      entries.byDue({}, { reverse, after: { due: undefined } }),
+      entries.byScore({ default: "a" }, { reverse, after: { score: undefined }, before: { score: undefined } }),
+      entries.byDue({}, { reverse, before: entries.get("b", -2) }),
+    ].map((scan) => scan.toArray().length),
+  unsetToken: () => [
+    accounts.byToken.get(0, undefined)?.id,
+    accounts.byToken.get(0, "")?.id,
+    accounts.byToken({ tenant: 0, token: undefined }).first()?.id,
+  ],
+  erase(field: string) {
+    const account = accounts.get(1)!;
+    accounts.save({ ...account, [field]: undefined, job: { ...account.job, [field]: undefined } });
+  },
+  raiseScores() {
+    for (const entry of entries.byScore({ default: "a" }, { before: { score: 9 } })) entries.save({ ...entry, score: entry.score + 1 });
+    return Array.from(entries.byKey({ default: "a" }), ({ score }) => score);
+  },
   getLongKey: () => signalsTable.get("k".repeat(65)),
   pages() {
     const pages: string[] = [];

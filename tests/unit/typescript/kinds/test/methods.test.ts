@@ -123,11 +123,33 @@ test("other kinds of scans", async (t) => {
   assert.deepEqual(await run("byDue"), [9, ["a2", "b2", "c2"], "c3"]);
   assert.deepEqual([await run("byCode", "c-1"), await run("byCode", "d")], [-1, null]);
   assert.deepEqual(await run("mapAndFilter"), [["a-2", null, "a2"], "a-2"]);
+  assert.deepEqual(await run("firstThenAll"), ["a-2,a-2,a-2,a-1", "b-1,b-1,b-1,b2"]);
+  for (const reverse of [false, true]) assert.deepEqual(await run("openBounds", reverse), [18, 18, 18, 9, 6, 3]);
+  assert.deepEqual(await run("raiseScores"), [2, 1.5, 1, 1.5, 2, 2.5]);
   const pages = (await run("pages")) as string[];
   assert.deepEqual([pages.length, new Set(pages).size], [18, 18]);
   await assert.rejects(run("byKey", { where: { position: 1 } }), internal("entries.byKey: default is missing"));
   await assert.rejects(run("byKey", { options: { from: {}, after: {} } }), internal("either from or after"));
   assert.deepEqual(await run("deleteWhileScanning"), [12, false, true, "a0"]);
+});
+
+test("a patch changes only the fields that it has", async (t) => {
+  const { kinds, run } = await open(t);
+  const kept = { id: 1, token: "t", title: "Tea", job: { value: 7, delayMs: 0, fails: false } };
+  await kinds.patch({ ...kept, nickname: "n", email: "e" });
+  assert.deepEqual(await kinds.patch({ id: 1, cents: 450 }), { ...kept, tenant: 0, cents: 450, nickname: "n", email: "e" });
+  assert.deepEqual(await kinds.patch({ id: 1, nickname: "", phone: "p" }), { ...kept, tenant: 0, cents: 450, nickname: "", phone: "p" });
+  await assert.rejects(run("erase", "title"), internal("Account.title: undefined would erase"));
+  await assert.rejects(run("erase", "value"), internal("Job.value: undefined would erase"));
+  await run("erase", "token");
+  assert.equal((await kinds.patch({ id: 1 })).token, undefined);
+});
+
+test("a unique lookup without a value finds no row", async (t) => {
+  const { kinds, run } = await open(t);
+  await kinds.patch({ id: 1 });
+  await kinds.patch({ id: 2, token: "" });
+  assert.deepEqual(await run("unsetToken"), [null, 2, 1]);
 });
 
 test("the top level, the clock and random numbers", async (t) => {
