@@ -272,6 +272,8 @@ bool http2_start(struct server *server) {
     http2_streams_init(server, all.callbacks);
     nghttp2_option_set_no_auto_window_update(all.options, 1);
     nghttp2_option_set_no_closed_streams(all.options, 1);
+    /* nghttp2 would also count cancellations of served requests; count_reset limits resets instead. */
+    nghttp2_option_set_stream_reset_rate_limit(all.options, UINT64_MAX, 1);
     return true;
 }
 

@@ -46,6 +46,8 @@ struct http2_connection {
     uint32_t stream_count, serving_count, answering_count, streaming_count;
     uint32_t watch_count;   /* among stream_count, but not among the other three */
     uint32_t watch_streams; /* that SETTINGS allows beyond HTTP2_STREAMS_MAX */
+    uint64_t started_count,
+        reset_count; /* requests that reached the routes; RST_STREAM frames received */
     uint64_t pinged_ms;
     int32_t last_started_id; /* the highest that has reached the routes */
     size_t unsent_bytes;     /* of response bodies */
@@ -55,7 +57,7 @@ struct http2_connection {
 
 /* The connection is served in this round or the next. */
 void http2_schedule(struct http2_connection *c);
-/* The client has answered the PING after the first GOAWAY. */
+/* Refuses new streams, and lets the open ones finish. */
 void http2_send_last_goaway(struct http2_connection *c);
 
 /* ---- http2_streams.c ---- */

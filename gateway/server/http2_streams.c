@@ -24,6 +24,9 @@
 #define FEW_STREAMS 2
 #define LIBRARY_STREAM_BYTES 512 /* an estimate of nghttp2's part */
 
+#define FREE_RESETS 1000
+#define RESETS_PER_REQUEST 2 /* its own, and one of a request that was canceled before it started */
+
 enum phase { PHASE_RECEIVING = 0, PHASE_READY, PHASE_SERVING, PHASE_ANSWERING };
 
 struct http2_stream {
@@ -333,6 +336,7 @@ bool http2_streams_start(struct http2_connection *c) {
     while (http2_streams_can_start(c)) {
         struct http2_stream *s = TAILQ_FIRST(&c->ready);
         started = true;
+        c->started_count++;
         c->last_started_id = s->id > c->last_started_id ? s->id : c->last_started_id;
         s->request->crowded =
             connections_move(&c->connection, CONNECTIONS_SERVING) == CONNECTIONS_CROWDED;
@@ -509,9 +513,21 @@ static int on_data(nghttp2_session *session, uint8_t flags, int32_t id, const ui
     return 0;
 }
 
+/* A client may cancel every request that it was served, because the stream limit bounds that work. A
+ * flood of other resets ends the connection, without failing the calls in flight. */
+static void count_reset(struct http2_connection *c) {
+    if (++c->reset_count <= FREE_RESETS + RESETS_PER_REQUEST * c->started_count ||
+        c->goaway == HTTP2_CLOSING)
+        return;
+    connections_count_refusal(CONNECTIONS_PROTOCOL_ERROR);
+    http2_send_last_goaway(c);
+}
+
 static int on_frame(nghttp2_session *session, const nghttp2_frame *frame, void *user) {
     struct http2_connection *c = user;
     c->greeted = true;
+    if (frame->hd.type == NGHTTP2_RST_STREAM)
+        count_reset(c);
     if (frame->hd.type == NGHTTP2_PING && frame->hd.flags & NGHTTP2_FLAG_ACK &&
         c->goaway == HTTP2_NOTIFIED)
         http2_send_last_goaway(c);

@@ -98,12 +98,28 @@ def check_gone_while_waiting(gateway):
 
 
 def check_goaway_of_a_flood(gateway):
-    """After too many resets, nghttp2 sends a GOAWAY by itself. Calls above its last stream id must not execute."""
+    """After too many resets, the gateway sends a GOAWAY. Calls above its last stream id must not execute."""
     with http2.Connection(gateway.address) as connection:
         with paused(gateway.process):
             connection.send(deposit(1, 3) + http2.reset(1) * 1500 + deposit(3, 4) + http2.frame(http2.GOAWAY, payload=bytes(8)))
         last = min([http2.number(found.payload) for found in connection.frames() if found.kind == http2.GOAWAY], default=3)
     assert balance(gateway.address, "4") == ("1" if last >= 3 else "0"), last
+
+
+def check_cancellations(gateway):
+    """A client may cancel any number of served requests. A flood of other resets gets a GOAWAY, and open streams still finish."""
+    with http2.Connection(gateway.address, window=0) as connection:  # so that each response stays open
+        for first in range(1, 6000, 200):
+            connection.send(b"".join(http2.get(stream, "/healthz") for stream in stream_ids(100, first)))
+            for _ in range(100):
+                assert next(found for found in connection.frames() if found.kind in (http2.HEADERS, http2.GOAWAY)).kind == http2.HEADERS
+            connection.send(b"".join(map(http2.reset, stream_ids(100, first))))
+        connection.send(http2.get(6001, "/healthz"))
+        connection.until(http2.HEADERS)
+        connection.send(b"".join(http2.get(stream, "/healthz") + http2.reset(stream) for stream in stream_ids(5000, 6003)))
+        assert http2.number(connection.until(http2.GOAWAY).payload[4:]) == 0
+        connection.send(http2.frame(http2.WINDOW_UPDATE, 0, 6001, struct.pack(">I", 100)))
+        assert connection.body(6001) == b"ok\n"
 
 
 def check_floods(gateway):
@@ -266,6 +282,7 @@ def http2_limits(cluster):
     check_reset_streams_count(node, gateway)
     check_gone_while_waiting(gateway)
     check_goaway_of_a_flood(gateway)
+    check_cancellations(gateway)
     check_floods(gateway)
     check_header_expansion(gateway)
     check_slow_senders(gateway)
