@@ -1,11 +1,11 @@
 #include "gateway/auth/webhook.h"
 
-#include <jansson.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "gateway/transcode/json_tokens.h"
 #include "proto/caller.h"
 
 #define MAC_BYTES crypto_auth_hmacsha256_BYTES
@@ -153,11 +153,10 @@ static bool make_caller(const struct webhook *webhook, const char *name, const c
                         struct mrn_gateway_caller *ret_caller) {
     char id[MRN_CALLER_ID_MAX_BYTES + 1], hex[2 * crypto_hash_sha256_BYTES + 1];
     uint8_t hash[crypto_hash_sha256_BYTES];
-    json_t *document = NULL;
-    if (webhook->scheme == WEBHOOK_STRIPE) {
-        document = json_loadb(body, body_bytes, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
-        event = json_string_value(json_object_get(document, "id"));
-    }
+    struct json_tokens document;
+    bool id_in_body = webhook->scheme == WEBHOOK_STRIPE;
+    if (id_in_body && json_tokens_parse(&document, body, body_bytes))
+        event = token_string(token_member(document.tokens, "id"));
     if (!event || !*event) {
         crypto_hash_sha256(hash, (const uint8_t *)body, body_bytes);
         event = sodium_bin2hex(hex, sizeof hex, hash, sizeof hash);
@@ -165,7 +164,8 @@ static bool make_caller(const struct webhook *webhook, const char *name, const c
     snprintf(id, sizeof id, CALLER_WEBHOOK_PREFIX "%s", name);
     bool good = strlen(event) <= EVENT_MAX_BYTES && !mrn_gateway_caller_init(ret_caller, id) &&
                 !mrn_gateway_caller_add_claim(ret_caller, "event", event);
-    json_decref(document);
+    if (id_in_body)
+        json_tokens_free(&document);
     return good;
 }
 

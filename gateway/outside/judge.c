@@ -1,6 +1,5 @@
 #include "gateway/outside/judge.h"
 
-#include <jansson.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -8,6 +7,7 @@
 #include <time.h>
 
 #include "common/text.h"
+#include "gateway/transcode/json_tokens.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
@@ -71,11 +71,19 @@ static uint64_t retry_after_ms(const struct judge_reply *r) {
 
 /* ---- incomplete responses ---- */
 
+/* Returns the body's root if it is `expected` to be JSON, and is an object or an array. The caller frees `all` in any case. */
+static struct token *parse_body(const struct judge_reply *r, bool expected,
+                                struct json_tokens *all) {
+    if (!json_tokens_parse(all, r->body, expected ? r->body_bytes : 0))
+        return NULL;
+    return all->tokens->kind == TOKEN_OBJECT || all->tokens->kind == TOKEN_ARRAY ? all->tokens
+                                                                                 : NULL;
+}
+
 static bool is_json(const struct judge_reply *r) {
-    json_t *body =
-        json_loadb(r->body, r->body_bytes, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
-    bool valid = body != NULL;
-    json_decref(body);
+    struct json_tokens all;
+    bool valid = parse_body(r, true, &all) != NULL;
+    json_tokens_free(&all);
     return valid;
 }
 
@@ -156,8 +164,8 @@ static bool leaves_outcome_open(uint32_t code) {
 }
 
 /* Returns OK if the body has no Connect code. */
-static uint32_t code_in(const json_t *body) {
-    const char *name = json_string_value(json_object_get(body, "code"));
+static uint32_t code_in(struct token *body) {
+    const char *name = token_string(token_member(body, "code"));
     uint32_t code = name ? MRN_CODE_COUNT - 1 : MRN_CODE_OK;
     while (code && strcmp(mrn_code_text(code), name) != 0)
         code--;
@@ -171,17 +179,17 @@ static void describe_status(const struct judge_reply *r, struct judge_verdict *v
 
 /* Reads {"code": "...", "message": "..."}. */
 static struct error read_connect_error(const struct judge_reply *r, struct judge_verdict *v) {
-    json_t *body = type_is(r->type, "application/json")
-                       ? json_loadb(r->body, r->body_bytes,
-                                    JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL, NULL)
-                       : NULL;
-    const char *message = json_string_value(json_object_get(body, "message"));
+    struct json_tokens all;
+    struct token *body = parse_body(r, type_is(r->type, "application/json"), &all);
+    if (all.duplicate)
+        body = NULL;
+    const char *message = token_string(token_member(body, "message"));
     uint32_t code = code_in(body);
     if (message)
         snprintf(v->message, sizeof v->message, "%s", message);
     else if (!code)
         describe_status(r, v);
-    json_decref(body);
+    json_tokens_free(&all);
     return (struct error){.code = code ? code : code_of_status(r->status),
                           .leaves_outcome_open = leaves_outcome_open(code),
                           .is_refusal =
@@ -204,20 +212,29 @@ static uint32_t code_of_rest_status(long status) {
     }
 }
 
-/* Follows a path such as "errors.0.detail". Returns NULL unless it leads to a nonempty string. */
-static const char *string_at(const json_t *value, const char *path) {
-    while (value && *path) {
-        size_t length = strcspn(path, ".");
-        if (json_is_array(value) && strspn(path, "0123456789") == length)
-            value = json_array_get(value, strtoul(path, NULL, 10));
-        else
-            value = json_object_getn(value, path, length);
-        path += length + (path[length] == '.');
-    }
-    return json_string_length(value) ? json_string_value(value) : NULL;
+static struct token *element_at(struct token *array, unsigned long index) {
+    for (struct token *at = array + 1; at < token_after(array); at = token_after(at))
+        if (!index--)
+            return at;
+    return NULL;
 }
 
-static void read_rest_message(const struct judge_reply *r, const json_t *body, const char *path,
+/* Follows a path such as "errors.0.detail". Returns NULL unless it leads to a nonempty string. */
+static const char *string_at(struct token *value, const char *path) {
+    while (value && *path) {
+        size_t length = strcspn(path, ".");
+        char key[POLICY_PATH_BYTES];
+        snprintf(key, sizeof key, "%.*s", (int)length, path);
+        if (value->kind == TOKEN_ARRAY && strspn(path, "0123456789") == length)
+            value = element_at(value, strtoul(key, NULL, 10));
+        else
+            value = token_member(value, key);
+        path += length + (path[length] == '.');
+    }
+    return value && value->length_bytes ? token_string(value) : NULL;
+}
+
+static void read_rest_message(const struct judge_reply *r, struct token *body, const char *path,
                               struct judge_verdict *v) {
     /* Stripe and Google; RFC 9457; OAuth2; JSON:API; and the plain forms that many others use. */
     static const char *const paths[] = {
@@ -239,16 +256,15 @@ static void read_rest_message(const struct judge_reply *r, const json_t *body, c
 /* A `code` in the body is the service's own, unless the service is a maroon cluster. */
 static struct error read_rest_error(const struct judge_reply *r, const struct policy *policy,
                                     struct judge_verdict *v) {
-    json_t *body = has_json_type(r) ? json_loadb(r->body, r->body_bytes,
-                                                 JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL)
-                                    : NULL;
+    struct json_tokens all;
+    struct token *body = parse_body(r, has_json_type(r), &all);
     uint32_t code = r->outcome ? code_in(body) : MRN_CODE_OK;
     const struct error error = {
         .code = code ? code : code_of_rest_status(r->status),
         .leaves_outcome_open = leaves_outcome_open(code),
         .is_refusal = body && (r->status == 400 || r->status == 402 || r->status == 422)};
     read_rest_message(r, body, policy->error_message, v);
-    json_decref(body);
+    json_tokens_free(&all);
     return error;
 }
 

@@ -1,4 +1,4 @@
-/* The body, the query and the path are merged into one JSON value, which the transcoder then checks and encodes. */
+/* The query and the path become a JSON tree. That is merged into the tokens of the body, which the transcoder then checks and encodes. */
 #include "gateway/rest/fill.h"
 
 #include <stdarg.h>
@@ -37,12 +37,8 @@ __attribute__((format(printf, 2, 3))) static int refuse(const struct fill *fill,
 
 /* ---- slots ---- */
 
-/* Returns the value under either spelling. Null counts as absent. */
 static json_t *slot_get(const struct slot *slot) {
-    json_t *value = json_object_get(slot->object, slot->type->fields[slot->index].json_name);
-    if (!value || json_is_null(value))
-        value = json_object_get(slot->object, slot->type->shape.fields[slot->index].name);
-    return json_is_null(value) ? NULL : value;
+    return json_object_get(slot->object, slot->type->fields[slot->index].json_name);
 }
 
 /* Takes `value`, and returns it; NULL without memory. */
@@ -208,22 +204,21 @@ static char *decode_variable(const struct http_rule_variable *variable,
     return text;
 }
 
-/* Compares two values of a scalar field by what they mean: 5 equals "5", and an enum's name its number. */
-static int compare_scalars(const struct fill *fill, const struct slot *slot, const json_t *a,
-                           const json_t *b, bool *ret_equal) {
-    const ProtobufCFieldDescriptor *field = &slot->type->shape.fields[slot->index];
-    const struct plan_field *planned = &slot->type->fields[slot->index];
+/* Compares a value in the path with another by what they mean: 5 equals "5", and an enum's name its number. */
+static int check_equal(const struct fill *fill, const struct plan_type *type, unsigned index,
+                       const char *name, struct token left, struct token right) {
     struct take take = {.plan = fill->plan, .error = fill->error};
-    char digits[2][JSON_READ_NUMBER_BYTES];
-    const struct token left = token_from_tree(a, digits[0]), right = token_from_tree(b, digits[1]);
-    int error = take_scalar(&take, field, planned, &left);
+    int error = take_scalar(&take, &type->shape.fields[index], &type->fields[index], &left);
     const size_t left_bytes = take.out.bytes;
     if (!error)
-        error = take_scalar(&take, field, planned, &right);
+        error = take_scalar(&take, &type->shape.fields[index], &type->fields[index], &right);
     if (!error && take.out.failed)
         error = MRN_ERR_NO_MEMORY;
-    *ret_equal = !error && take.out.bytes == 2 * left_bytes &&
-                 !memcmp(take.out.text, take.out.text + left_bytes, left_bytes);
+    if (!error && (take.out.bytes != 2 * left_bytes ||
+                   memcmp(take.out.text, take.out.text + left_bytes, left_bytes) != 0))
+        error = refuse(fill,
+                       "field \"%.80s\": the body or the query contradicts the path; leave it out",
+                       name);
     free(take.out.text);
     return error;
 }
@@ -260,13 +255,11 @@ static int add_variable(const struct fill *fill, const struct http_rule_variable
                       variable->name);
     if (!given)
         return slot_set(&slot, value) ? 0 : MRN_ERR_NO_MEMORY;
-    bool equal;
-    error = compare_scalars(fill, &slot, value, given, &equal);
+    char digits[2][JSON_READ_NUMBER_BYTES];
+    error = check_equal(fill, slot.type, slot.index, variable->name,
+                        token_from_tree(value, digits[0]), token_from_tree(given, digits[1]));
     json_decref(value);
-    if (error || equal)
-        return error;
-    return refuse(fill, "field \"%.80s\": the body or the query contradicts the path; leave it out",
-                  variable->name);
+    return error;
 }
 
 /* ---- the body ---- */
@@ -303,30 +296,67 @@ static int encode_raw_body(const struct rest_input *input, uint8_t **ret_bytes,
     return 0;
 }
 
-/* Sets fill->root. */
-static int read_body(struct fill *fill, const struct rest_input *input) {
+/* Reads the body as a whole request. The caller frees `body`, also after an error. */
+static int read_body(const struct fill *fill, const struct rest_input *input,
+                     struct json_tokens *body) {
     const struct http_rule *rule = fill->rule;
+    const struct plan_type *type = fill->plan->types;
     bool ignored = !rule->body && !rule->whole_body &&
                    (rule->verb == HTTP_RULE_GET || input->match->route->webhook);
-    json_t *body = NULL;
-    if (input->body_bytes && !ignored) {
-        body = json_read(input->body, input->body_bytes, fill->error, TRANSCODE_TEXT_BYTES);
-        if (!body)
-            return MRN_ERR_MALFORMED;
+    if (!input->body_bytes || ignored)
+        return json_tokens_read(body, "{}", 2, fill->error, TRANSCODE_TEXT_BYTES);
+    int error =
+        json_tokens_read(body, input->body, input->body_bytes, fill->error, TRANSCODE_TEXT_BYTES);
+    if (error || rule->whole_body)
+        return error;
+    if (rule->body) {
+        const char *key = type->fields[plan_field_index(type, rule->body->id)].json_name;
+        return json_tokens_wrap(body, key) ? 0 : MRN_ERR_NO_MEMORY;
     }
-    fill->root = body && rule->whole_body ? body : json_object();
-    if (body && rule->body) {
-        struct slot slot = {fill->plan->types, plan_field_index(fill->plan->types, rule->body->id),
-                            fill->root};
-        return slot_set(&slot, body) ? 0 : MRN_ERR_NO_MEMORY;
+    if (body->tokens->kind == TOKEN_NULL)
+        body->tokens->kind = TOKEN_OBJECT;
+    if (body->tokens->kind != TOKEN_OBJECT || body->count > 1)
+        return refuse(fill, "this route takes no body; put the fields in the query");
+    return 0;
+}
+
+/* Returns the value under either spelling. Null counts as absent. */
+static struct token *find_given(const struct plan_type *type, unsigned index,
+                                struct token *object) {
+    struct token *value = token_member(object, type->fields[index].json_name);
+    if (!value || value->kind == TOKEN_NULL)
+        value = token_member(object, type->shape.fields[index].name);
+    return value && value->kind != TOKEN_NULL ? value : NULL;
+}
+
+/* Adds the members of `url` to the body's object at `position`, whose field path is `path`. Only the path's variables can be in both. */
+static int merge(const struct fill *fill, const struct plan_type *type, const char *path,
+                 struct token *url, struct json_tokens *body, size_t position) {
+    int error = 0;
+    for (struct token *key = url + 1; key < token_after(url) && !error;
+         key = token_after(key + 1)) {
+        struct token *object = &body->tokens[position];
+        if (object->kind != TOKEN_OBJECT)
+            return refuse(fill, "field \"%.80s\": must be an object",
+                          *path ? path : type->shape.short_name);
+        unsigned index = 0;
+        while (strcmp(type->fields[index].json_name, key->text) != 0)
+            index++;
+        const struct token *given = find_given(type, index, object);
+        const size_t count = body->count;
+        if (given) {
+            char name[PARAMETER_NAME_BYTES];
+            snprintf(name, sizeof name, "%.80s%s%.80s", path, *path ? "." : "",
+                     type->shape.fields[index].name);
+            error = key[1].kind == TOKEN_OBJECT && !type->fields[index].is_map
+                        ? merge(fill, type->fields[index].type, name, key + 1, body,
+                                (size_t)(given - body->tokens))
+                        : check_equal(fill, type, index, name, key[1], *given);
+        } else if (!json_tokens_insert(body, position + object->span, key, 1 + key[1].span))
+            error = MRN_ERR_NO_MEMORY;
+        body->tokens[position].span += (uint32_t)(body->count - count);
     }
-    if (body && !rule->whole_body) {
-        bool empty = json_is_null(body) || (json_is_object(body) && !json_object_size(body));
-        json_decref(body);
-        if (!empty)
-            return refuse(fill, "this route takes no body; put the fields in the query");
-    }
-    return fill->root ? 0 : MRN_ERR_NO_MEMORY;
+    return error;
 }
 
 static int add_url(const struct fill *fill, const struct rest_input *input) {
@@ -347,12 +377,21 @@ int rest_fill(const struct rest_input *input, uint8_t **ret_bytes, size_t *ret_l
     if (rest_takes_raw_body(route))
         return encode_raw_body(input, ret_bytes, ret_length_bytes);
     struct fill fill = {.rule = route->rule, .plan = plan_of(type), .error = ret_error};
-    int error = fill.plan ? read_body(&fill, input) : MRN_ERR_NO_MEMORY;
+    if (!fill.plan || !(fill.root = json_object()))
+        return MRN_ERR_NO_MEMORY;
+    struct json_tokens body, url;
+    int error = read_body(&fill, input, &body);
     if (!error && !route->webhook)
         error = add_url(&fill, input);
+    if (!json_tokens_from_tree(&url, fill.root) && !error)
+        error = MRN_ERR_NO_MEMORY;
     if (!error)
-        error = gateway_transcode_value(type, fill.root, route->webhook != NULL, ret_bytes,
-                                        ret_length_bytes, ret_error);
+        error = merge(&fill, fill.plan->types, "", url.tokens, &body, 0);
+    if (!error)
+        error = take_document(fill.plan, fill.plan->types, body.tokens, route->webhook != NULL,
+                              ret_bytes, ret_length_bytes, ret_error);
+    json_tokens_free(&url);
+    json_tokens_free(&body);
     json_decref(fill.root);
     return error;
 }

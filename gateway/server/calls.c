@@ -180,8 +180,10 @@ static uint8_t *read_body(struct request *r, const ProtobufCMethodDescriptor *m,
     if (!error)
         return bytes;
     r->routes_again = error == MRN_ERR_MALFORMED && server_look(r);
-    if (r->routes_again)
+    if (r->routes_again) {
+        r->malformed = strdup(text);
         return NULL;
+    }
     server_refuse(
         r, error == MRN_ERR_MALFORMED ? MRN_CODE_INVALID_ARGUMENT : MRN_CODE_RESOURCE_EXHAUSTED, 0,
         text);

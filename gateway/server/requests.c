@@ -37,6 +37,7 @@ void server_request_free(struct request *r) {
         watch_free(r->watch);
     catalog_give(r->catalog);
     auth_request_free(r);
+    free(r->malformed);
     free(r->tag);
     free(r->waits_for);
     free(r->arguments);
@@ -45,6 +46,18 @@ void server_request_free(struct request *r) {
     server_body_free(r);
     buffers_release(&r->response_charge);
     free(r);
+}
+
+/* A body is read a second time only if the applications have changed. */
+static bool refuse_malformed(struct request *r) {
+    struct catalog *catalog = catalog_take();
+    bool refused = r->malformed && catalog == r->catalog;
+    catalog_give(catalog);
+    if (refused)
+        server_refuse(r, MRN_CODE_INVALID_ARGUMENT, 0, r->malformed);
+    free(r->malformed);
+    r->malformed = NULL;
+    return refused;
 }
 
 bool server_advance(struct request *r) {
@@ -57,7 +70,7 @@ bool server_advance(struct request *r) {
             return true;
     } else if (r->routes_again) {
         r->routes_again = false;
-        if (server_route(r))
+        if (!refuse_malformed(r) && server_route(r))
             return true;
     } else if (r->watch)
         watch_respond(r);

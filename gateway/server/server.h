@@ -88,11 +88,12 @@ struct request {
     struct catalog *catalog; /* where `output` is */
     const ProtobufCMessageDescriptor *output;
     const struct rest_match
-        *route;                /* NULL unless it came by a REST route; see gateway/rest/rest.h */
-    uint32_t response_field;   /* of that route: the number of its response_body, or 0 */
-    bool get, reads;           /* asked by GET or HEAD; of a node, without the order */
-    char *tag;                 /* ETag of the answer of a GET */
-    uint32_t method_key;       /* of `output` */
+        *route;              /* NULL unless it came by a REST route; see gateway/rest/rest.h */
+    uint32_t response_field; /* of that route: the number of its response_body, or 0 */
+    bool get, reads;         /* asked by GET or HEAD; of a node, without the order */
+    char *tag;               /* ETag of the answer of a GET */
+    uint32_t method_key;     /* of `output` */
+    char *malformed; /* why the body does not fit `catalog`, while a newer one is looked for */
     bool looked, routes_again; /* the services were looked at for it; when it is resumed */
     bool unseen;               /* no node could be asked for them */
     enum request_wait wait;    /* until the loop has seen that it was resumed */

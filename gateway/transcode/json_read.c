@@ -5,30 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gateway/transcode/number.h"
+#define PLAIN_DIGITS_MAX 18 /* any such number fits jansson's integers */
 
-#define PLAIN_DIGITS_MAX 18 /* any such number fits the parser's integers */
-#define ZERO "\\u0000"
-#define ZERO_BYTES 6
-
-/* ---- what the parser would lose ---- */
-
-struct writer {
-    char *to; /* NULL: only counts */
-    size_t bytes;
-};
-
-static void put(struct writer *w, const char *text, size_t bytes) {
-    if (w->to)
-        memcpy(w->to + w->bytes, text, bytes);
-    w->bytes += bytes;
-}
-
-static const char *string_end(const char *at, const char *end) {
-    for (at++; at < end && *at != '"'; at++)
-        at += *at == '\\';
-    return at < end ? at + 1 : end;
-}
+/* ---- from tokens ---- */
 
 static bool is_plain(const char *number, size_t length) {
     bool negative = *number == '-';
@@ -38,126 +17,48 @@ static bool is_plain(const char *number, size_t length) {
     return length - negative <= PLAIN_DIGITS_MAX && !(negative && number[1] == '0');
 }
 
-static bool is_key(const char *after, const char *end) {
-    while (after < end && (*after == ' ' || *after == '\t' || *after == '\r' || *after == '\n'))
-        after++;
-    return after < end && *after == ':';
+static json_t *make_marked(const char *text, size_t length_bytes) {
+    char *marked = calloc(1, length_bytes + 1);
+    if (!marked)
+        return NULL;
+    memcpy(marked + 1, text, length_bytes);
+    json_t *value = json_stringn(marked, length_bytes + 1);
+    free(marked);
+    return value;
 }
 
-/* The parser refuses U+0000 in a key. So U+0000 and U+0001 become U+0001 and the digit 0 or 1. */
-static void put_key(struct writer *w, const char *at, const char *end) {
-    while (at < end) {
-        const char *escape = memchr(at, '\\', (size_t)(end - at));
-        bool low = escape && end - escape >= ZERO_BYTES && !memcmp(escape, ZERO, ZERO_BYTES - 1) &&
-                   (escape[ZERO_BYTES - 1] == '0' || escape[ZERO_BYTES - 1] == '1');
-        const char *stop = low ? escape : escape && end - escape > 2 ? escape + 2 : end;
-        put(w, at, (size_t)(stop - at));
-        at = low ? stop + ZERO_BYTES : stop;
-        if (low) {
-            put(w, "\\u0001", ZERO_BYTES);
-            put(w, at - 1, 1);
+static json_t *make_tree(struct token *value) {
+    switch (value->kind) {
+    case TOKEN_NULL: return json_null();
+    case TOKEN_FALSE: return json_false();
+    case TOKEN_TRUE: return json_true();
+    case TOKEN_STRING: return json_read_make_string(value->text, value->length_bytes);
+    case TOKEN_NUMBER:
+        return is_plain(value->text, value->length_bytes)
+                   ? json_integer(strtoll(value->text, NULL, 10))
+                   : make_marked(value->text, value->length_bytes);
+    case TOKEN_ARRAY:
+    case TOKEN_OBJECT: break;
+    }
+    const bool is_object = value->kind == TOKEN_OBJECT;
+    json_t *tree = is_object ? json_object() : json_array();
+    for (struct token *at = value + 1; at < token_after(value); at = token_after(at + is_object))
+        if (is_object ? json_object_set_new_nocheck(tree, at->text, make_tree(at + 1))
+                      : json_array_append_new(tree, make_tree(at))) {
+            json_decref(tree);
+            return NULL;
         }
-    }
-}
-
-/* Copies the text and marks what would be lost. What is wrong in it is left for the parser. */
-static void mark(const char *at, const char *end, struct writer *w) {
-    while (at < end) {
-        const char *first = at;
-        if (*at == '"') {
-            at = string_end(at, end);
-            if (is_key(at, end)) {
-                put_key(w, first, at);
-                continue;
-            }
-            if (at - first > ZERO_BYTES && !memcmp(first + 1, ZERO, ZERO_BYTES)) {
-                put(w, "\"" ZERO, ZERO_BYTES + 1);
-                first++;
-            }
-        } else if (*at == '-' || (*at >= '0' && *at <= '9')) {
-            while (at < end && *at && strchr("+-.0123456789eE", *at))
-                at++;
-            size_t length = (size_t)(at - first);
-            if (number_length(first, at) == length && !is_plain(first, length)) {
-                put(w, "\"" ZERO, ZERO_BYTES + 1);
-                put(w, first, length);
-                put(w, "\"", 1);
-                continue;
-            }
-        } else
-            at++;
-        put(w, first, (size_t)(at - first));
-    }
-}
-
-/* ---- what is no JSON at all ---- */
-
-static const char *encoding(const uint8_t *text, size_t bytes) {
-    static const struct {
-        const char *name;
-        uint8_t mask[4], bytes[4];
-    } forms[] = {{"UTF-32", {255, 255, 255, 255}, {0xff, 0xfe, 0, 0}},
-                 {"UTF-32", {255, 255, 255, 255}, {0, 0, 0xfe, 0xff}},
-                 {"UTF-16", {255, 255, 0, 0}, {0xff, 0xfe, 0, 0}},
-                 {"UTF-16", {255, 255, 0, 0}, {0xfe, 0xff, 0, 0}},
-                 {"UTF-16", {255, 255, 0, 0}, {'{', 0, 0, 0}},
-                 {"UTF-16", {255, 255, 0, 0}, {0, '{', 0, 0}}};
-    for (size_t f = 0; bytes >= 4 && f < sizeof forms / sizeof forms[0]; f++) {
-        size_t i = 0;
-        while (i < 4 && (text[i] & forms[f].mask[i]) == forms[f].bytes[i])
-            i++;
-        if (i == 4)
-            return forms[f].name;
-    }
-    return NULL;
-}
-
-static bool is_blank(const char *text, size_t bytes) {
-    size_t i = 0;
-    while (i < bytes && (text[i] == ' ' || text[i] == '\t' || text[i] == '\r' || text[i] == '\n'))
-        i++;
-    return i == bytes;
-}
-
-#define FLAGS (JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY)
-
-static void explain(const char *text, size_t bytes, char *ret_error, size_t room_bytes) {
-    json_error_t where = {.line = 0};
-    /* The text as it came: its lines and columns are those the client knows. */
-    json_decref(json_loadb(text, bytes, FLAGS | JSON_DECODE_INT_AS_REAL, &where));
-    snprintf(ret_error, room_bytes, "not JSON: %.160s (line %d, column %d)", where.text, where.line,
-             where.column);
+    return tree;
 }
 
 json_t *json_read(const char *text, size_t bytes, char *ret_error, size_t room_bytes) {
-    if (bytes >= 3 && !memcmp(text, "\xef\xbb\xbf", 3)) { /* a byte-order mark says nothing */
-        text += 3;
-        bytes -= 3;
-    }
-    const char *other = encoding((const uint8_t *)text, bytes);
-    if (other || is_blank(text, bytes)) {
-        snprintf(ret_error, room_bytes,
-                 other ? "the body is %s text; JSON must be in UTF-8"
-                       : "the body is empty, which is no JSON; a message without fields is {}",
-                 other);
-        return NULL;
-    }
-    struct writer w = {NULL, 0};
-    mark(text, text + bytes, &w);
-    char *marked = NULL;
-    if (w.bytes != bytes) {
-        if (!(marked = malloc(w.bytes + 1))) {
-            snprintf(ret_error, room_bytes, "no memory for the body");
-            return NULL;
-        }
-        w = (struct writer){marked, 0};
-        mark(text, text + bytes, &w);
-    }
-    json_t *value = json_loadb(marked ? marked : text, w.bytes, FLAGS, NULL);
-    free(marked);
-    if (!value)
-        explain(text, bytes, ret_error, room_bytes);
-    return value;
+    struct json_tokens all;
+    json_t *tree = NULL;
+    if (!json_tokens_read(&all, text, bytes, ret_error, room_bytes) &&
+        !(tree = make_tree(all.tokens)))
+        snprintf(ret_error, room_bytes, "no memory for the body");
+    json_tokens_free(&all);
+    return tree;
 }
 
 /* ---- the tree ---- */
@@ -195,15 +96,8 @@ json_t *json_read_key(const char *key) {
 }
 
 json_t *json_read_make_string(const char *text, size_t length_bytes) {
-    if (!length_bytes || *text)
-        return json_stringn(text, length_bytes);
-    char *marked = calloc(1, length_bytes + 1);
-    if (!marked)
-        return NULL;
-    memcpy(marked + 1, text, length_bytes);
-    json_t *value = json_stringn(marked, length_bytes + 1);
-    free(marked);
-    return value;
+    return !length_bytes || *text ? json_stringn(text, length_bytes)
+                                  : make_marked(text, length_bytes);
 }
 
 const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYTES]) {
@@ -215,4 +109,53 @@ const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYT
     bool number;
     const char *text = unmarked(value, &bytes, &number);
     return text && strlen(text) == bytes ? text : NULL;
+}
+
+/* ---- to tokens ---- */
+
+struct token token_from_tree(const json_t *value, char digits[JSON_READ_NUMBER_BYTES]) {
+    size_t length_bytes = 0;
+    const char *string = json_read_string(value, &length_bytes);
+    struct token token = {.text = string ? string : json_read_number(value, digits), .span = 1};
+    token.kind = string                  ? TOKEN_STRING
+                 : token.text            ? TOKEN_NUMBER
+                 : json_is_object(value) ? TOKEN_OBJECT
+                 : json_is_array(value)  ? TOKEN_ARRAY
+                 : json_is_true(value)   ? TOKEN_TRUE
+                 : json_is_false(value)  ? TOKEN_FALSE
+                                         : TOKEN_NULL;
+    token.length_bytes = (uint32_t)(token.text && !string ? strlen(token.text) : length_bytes);
+    token.has_nul = string && strlen(string) != length_bytes;
+    return token;
+}
+
+static size_t count_tokens(json_t *value) {
+    size_t count = 1;
+    for (size_t i = 0; i < json_array_size(value); i++)
+        count += count_tokens(json_array_get(value, i));
+    for (void *it = json_object_iter(value); it; it = json_object_iter_next(value, it))
+        count += 1 + count_tokens(json_object_iter_value(it));
+    return count;
+}
+
+static void append_tree(struct json_tokens *all, json_t *value) {
+    const size_t index = all->count++;
+    all->tokens[index] = token_from_tree(value, all->text + index * JSON_READ_NUMBER_BYTES);
+    for (size_t i = 0; i < json_array_size(value); i++)
+        append_tree(all, json_array_get(value, i));
+    for (void *it = json_object_iter(value); it; it = json_object_iter_next(value, it)) {
+        const char *key = json_object_iter_key(it);
+        all->tokens[all->count++] = (struct token){
+            .text = key, .length_bytes = (uint32_t)strlen(key), .span = 1, .kind = TOKEN_STRING};
+        append_tree(all, json_object_iter_value(it));
+    }
+    all->tokens[index].span = (uint32_t)(all->count - index);
+}
+
+bool json_tokens_from_tree(struct json_tokens *ret, json_t *tree) {
+    const size_t count = count_tokens(tree);
+    if (!json_tokens_reserve(ret, count, count * JSON_READ_NUMBER_BYTES))
+        return false;
+    append_tree(ret, tree);
+    return true;
 }

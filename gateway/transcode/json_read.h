@@ -5,6 +5,8 @@
  * handed to it as a string that begins with U+0000, and a client's string that begins so gets
  * another one: no string can pass for a number. Hence strings and numbers of this tree are read by
  * the functions below only.
+ *
+ * A tree can take 80 times the size of its text, so the gateway reads bodies as tokens instead.
  * Threads: any. */
 #ifndef MAROON_TRANSCODE_JSON_READ_H
 #define MAROON_TRANSCODE_JSON_READ_H
@@ -13,6 +15,8 @@
 #include <stddef.h>
 
 #include <jansson.h>
+
+#include "gateway/transcode/json_tokens.h"
 
 /* NULL: no JSON, or no memory; why is in `ret_error` (room_bytes), for the client. */
 json_t *json_read(const char *text, size_t bytes, char *ret_error, size_t room_bytes);
@@ -32,5 +36,11 @@ json_t *json_read_key(const char *key);
 
 /* A string value of the tree with these bytes, which the caller releases. NULL: they are not UTF-8, or there is no memory. */
 json_t *json_read_make_string(const char *text, size_t length_bytes);
+
+/* The tokens point into the tree. False: out of memory. */
+bool json_tokens_from_tree(struct json_tokens *ret, json_t *tree);
+
+/* The token of one value of a tree, without its children. It may point into `digits`. */
+struct token token_from_tree(const json_t *value, char digits[JSON_READ_NUMBER_BYTES]);
 
 #endif

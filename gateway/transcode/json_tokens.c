@@ -1,22 +1,43 @@
 #include "gateway/transcode/json_tokens.h"
 
+#include <sodium.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/auxv.h>
 
 #include "gateway/transcode/json_scan.h"
 #include "gateway/transcode/number.h"
+#include <maroon/error.h>
 
-#define DEPTH_MAX 64
+#define DEPTH_MAX 2048
 #define PADDING_BYTES 16 /* zeros after the text, so that looking ahead needs no bounds check */
 #define PAIRWISE_KEYS_MAX 24
+#define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define SHOWN_KEY_BYTES 40
+
+static const char NO_MEMORY[] = "no memory for the body";
+static const char BAD_STRING[] =
+    "the string is not closed, or has a control character, a bad escape or invalid UTF-8";
+
+/* Keeps the innermost error, which comes first. */
+__attribute__((cold, noinline)) static char *fail(struct json_tokens *all, const char *at,
+                                                  const char *error) {
+    if (!all->error) {
+        all->error = error;
+        all->error_at = at;
+    }
+    return NULL;
+}
 
 static bool init(struct json_tokens *all, size_t text_bytes) {
     all->tokens = all->inline_tokens;
     all->count = 0;
+    all->error = all->duplicate = NULL;
     all->capacity = sizeof all->inline_tokens / sizeof all->inline_tokens[0];
     all->text = text_bytes <= sizeof all->inline_text ? all->inline_text
                 : text_bytes <= UINT32_MAX            ? malloc(text_bytes)
                                                       : NULL;
-    return all->text != NULL;
+    return all->text || fail(all, NULL, NO_MEMORY);
 }
 
 void json_tokens_free(struct json_tokens *tokens) {
@@ -30,7 +51,7 @@ __attribute__((noinline)) static bool grow(struct json_tokens *all, size_t capac
     const bool is_inline = all->tokens == all->inline_tokens;
     struct token *tokens = reallocarray(is_inline ? NULL : all->tokens, capacity, sizeof *tokens);
     if (!tokens)
-        return false;
+        return fail(all, NULL, NO_MEMORY);
     if (is_inline)
         memcpy(tokens, all->inline_tokens, all->count * sizeof *tokens);
     all->tokens = tokens;
@@ -138,30 +159,39 @@ static uint64_t key_bit(const struct token *key) {
     return UINT64_C(1) << (length * 9 + text[0] * 3U + text[length - (length > 0)]) % 64;
 }
 
-static int compare_texts(const void *a, const void *b) {
-    return strcmp(*(const char *const *)a, *(const char *const *)b);
+/* The hash is keyed with the process's random bytes, so a client cannot choose colliding keys. */
+static bool find_duplicate_by_hash(struct json_tokens *all, struct token *object, size_t count) {
+    const uint8_t *seed = (const uint8_t *)getauxval(AT_RANDOM);
+    const size_t size = 2 * count;
+    struct {
+        uint32_t index, hash;
+    } *slots = calloc(size, sizeof *slots);
+    if (!slots)
+        return fail(all, NULL, NO_MEMORY);
+    for (struct token *key = object + 1; key < token_after(object) && !all->duplicate;
+         key = token_after(key + 1)) {
+        uint32_t hash[2];
+        crypto_shorthash((uint8_t *)hash, (const uint8_t *)key->text, key->length_bytes, seed);
+        size_t at = hash[0] % size;
+        for (; slots[at].index; at = at + 1 < size ? at + 1 : 0)
+            if (slots[at].hash == hash[1] && !strcmp(object[slots[at].index].text, key->text))
+                all->duplicate = key->text;
+        slots[at].index = (uint32_t)(key - object);
+        slots[at].hash = hash[1];
+    }
+    free(slots);
+    return true;
 }
 
-static bool keys_are_unique(struct token *object, size_t count) {
-    struct token *key = object + 1;
-    if (count <= PAIRWISE_KEYS_MAX) {
-        for (; key < token_after(object); key = token_after(key + 1))
-            for (struct token *other = object + 1; other < key; other = token_after(other + 1))
-                if (other->length_bytes == key->length_bytes && !strcmp(other->text, key->text))
-                    return false;
-        return true;
-    }
-    const char **keys = calloc(count, sizeof *keys);
-    if (!keys)
-        return false;
-    for (size_t i = 0; i < count; i++, key = token_after(key + 1))
-        keys[i] = key->text;
-    qsort(keys, count, sizeof *keys, compare_texts);
-    bool unique = true;
-    for (size_t i = 1; i < count && unique; i++)
-        unique = strcmp(keys[i - 1], keys[i]) != 0;
-    free(keys);
-    return unique;
+/* Sets all->duplicate if the object repeats a key. Returns false without memory. */
+static bool find_duplicate(struct json_tokens *all, struct token *object, size_t count) {
+    if (count > PAIRWISE_KEYS_MAX)
+        return find_duplicate_by_hash(all, object, count);
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1))
+        for (struct token *other = object + 1; other < key; other = token_after(other + 1))
+            if (other->length_bytes == key->length_bytes && !strcmp(other->text, key->text))
+                all->duplicate = key->text;
+    return true;
 }
 
 /* ---- values ---- */
@@ -170,6 +200,10 @@ static inline char *skip_space(char *at) {
     while (*at <= ' ' && (*at == ' ' || *at == '\n' || *at == '\t' || *at == '\r'))
         at++;
     return at;
+}
+
+static char *fail_value(struct json_tokens *all, const char *at) {
+    return fail(all, at, *at == '"' ? BAD_STRING : "expected a value");
 }
 
 static char *parse_container(struct json_tokens *all, char *at, const char *end, int depth);
@@ -182,7 +216,9 @@ __attribute__((always_inline)) static inline char *parse_value(struct json_token
     switch (*at) {
     case '"': return parse_string(at, end, false, token);
     case '{':
-    case '[': return depth < DEPTH_MAX ? parse_container(all, at, end, depth + 1) : NULL;
+    case '[':
+        return depth < DEPTH_MAX ? parse_container(all, at, end, depth + 1)
+                                 : fail(all, at, "nested too deep");
     case 'n': token->kind = TOKEN_NULL; return !memcmp(at, "null", 4) ? at + 4 : NULL;
     case 't': token->kind = TOKEN_TRUE; return !memcmp(at, "true", 4) ? at + 4 : NULL;
     case 'f': token->kind = TOKEN_FALSE; return !memcmp(at, "false", 5) ? at + 5 : NULL;
@@ -208,87 +244,149 @@ static char *parse_container(struct json_tokens *all, char *at, const char *end,
     for (;; at = skip_space(at)) {
         if (is_object) {
             struct token *key = append(all);
-            at = key && *at == '"' ? parse_string(at, end, true, key) : NULL;
-            if (!at || *(at = skip_space(at)) != ':')
-                return NULL;
+            if (!key || *at != '"')
+                return fail(all, at, "expected a key in double quotes");
+            if (!(at = parse_string(at, end, true, key)))
+                return fail(all, key->text - 1, BAD_STRING);
+            if (*(at = skip_space(at)) != ':')
+                return fail(all, at, "expected ':'");
             at = skip_space(at + 1);
             key_bits |= key_bit(key);
             key_count++;
         }
         char *value_end = parse_value(all, at, end, depth);
         if (!value_end)
-            return NULL;
+            return fail_value(all, at);
         at = skip_space(value_end);
         const char delimiter = *at++;
         *value_end = '\0'; /* terminates a number */
         if (delimiter == closer)
             break;
         if (delimiter != ',')
-            return NULL;
+            return fail(all, at - 1, is_object ? "expected ',' or '}'" : "expected ',' or ']'");
     }
     all->tokens[index].span = (uint32_t)(all->count - index);
     if ((size_t)__builtin_popcountll(key_bits) == key_count)
         return at;
-    return keys_are_unique(&all->tokens[index], key_count) ? at : NULL;
+    return find_duplicate(all, &all->tokens[index], key_count) ? at : NULL;
+}
+
+static char *skip_mark(char *text) {
+    return memcmp(text, BYTE_ORDER_MARK, 3) ? text : text + 3;
 }
 
 bool json_tokens_parse(struct json_tokens *ret, const char *text, size_t length_bytes) {
-    if (!init(ret, length_bytes + PADDING_BYTES) || !length_bytes)
+    if (!init(ret, length_bytes + PADDING_BYTES))
         return false;
-    char *end = mempcpy(ret->text, text, length_bytes);
+    char *end = length_bytes ? mempcpy(ret->text, text, length_bytes) : ret->text;
     memset(end, 0, PADDING_BYTES);
-    char *value_end = parse_value(ret, skip_space(ret->text), end + PADDING_BYTES, 0);
-    if (!value_end || skip_space(value_end) != end)
-        return false;
+    char *start = skip_space(skip_mark(ret->text));
+    char *value_end = parse_value(ret, start, end + PADDING_BYTES, 0);
+    if (!value_end)
+        return fail_value(ret, start);
+    if (skip_space(value_end) != end)
+        return fail(ret, skip_space(value_end), "expected the end of the text");
     *value_end = '\0';
     return true;
 }
 
-/* ---- trees ---- */
+/* ---- errors ---- */
 
-struct token token_from_tree(const json_t *value, char digits[JSON_READ_NUMBER_BYTES]) {
-    size_t length_bytes = 0;
-    const char *string = json_read_string(value, &length_bytes);
-    struct token token = {.text = string ? string : json_read_number(value, digits), .span = 1};
-    token.kind = string                  ? TOKEN_STRING
-                 : token.text            ? TOKEN_NUMBER
-                 : json_is_object(value) ? TOKEN_OBJECT
-                 : json_is_array(value)  ? TOKEN_ARRAY
-                 : json_is_true(value)   ? TOKEN_TRUE
-                 : json_is_false(value)  ? TOKEN_FALSE
-                                         : TOKEN_NULL;
-    token.length_bytes = (uint32_t)(token.text && !string ? strlen(token.text) : length_bytes);
-    token.has_nul = string && strlen(string) != length_bytes;
-    return token;
-}
-
-static size_t count_tokens(json_t *value) {
-    size_t count = 1;
-    for (size_t i = 0; i < json_array_size(value); i++)
-        count += count_tokens(json_array_get(value, i));
-    for (void *it = json_object_iter(value); it; it = json_object_iter_next(value, it))
-        count += 1 + count_tokens(json_object_iter_value(it));
-    return count;
-}
-
-static void append_tree(struct json_tokens *all, json_t *value) {
-    const size_t index = all->count++;
-    all->tokens[index] = token_from_tree(value, all->text + index * JSON_READ_NUMBER_BYTES);
-    for (size_t i = 0; i < json_array_size(value); i++)
-        append_tree(all, json_array_get(value, i));
-    for (void *it = json_object_iter(value); it; it = json_object_iter_next(value, it)) {
-        const char *key = json_object_iter_key(it);
-        all->tokens[all->count++] = (struct token){
-            .text = key, .length_bytes = (uint32_t)strlen(key), .span = 1, .kind = TOKEN_STRING};
-        append_tree(all, json_object_iter_value(it));
+static const char *encoding(const uint8_t *text, size_t bytes) {
+    static const struct {
+        const char *name;
+        uint8_t mask[4], bytes[4];
+    } forms[] = {{"UTF-32", {255, 255, 255, 255}, {0xff, 0xfe, 0, 0}},
+                 {"UTF-32", {255, 255, 255, 255}, {0, 0, 0xfe, 0xff}},
+                 {"UTF-16", {255, 255, 0, 0}, {0xff, 0xfe, 0, 0}},
+                 {"UTF-16", {255, 255, 0, 0}, {0xfe, 0xff, 0, 0}},
+                 {"UTF-16", {255, 255, 0, 0}, {'{', 0, 0, 0}},
+                 {"UTF-16", {255, 255, 0, 0}, {0, '{', 0, 0}}};
+    for (size_t f = 0; bytes >= 4 && f < sizeof forms / sizeof forms[0]; f++) {
+        size_t i = 0;
+        while (i < 4 && (text[i] & forms[f].mask[i]) == forms[f].bytes[i])
+            i++;
+        if (i == 4)
+            return forms[f].name;
     }
-    all->tokens[index].span = (uint32_t)(all->count - index);
+    return NULL;
 }
 
-bool json_tokens_from_tree(struct json_tokens *ret, json_t *tree) {
-    const size_t count = count_tokens(tree);
-    if (!init(ret, count * JSON_READ_NUMBER_BYTES) || (count > ret->capacity && !grow(ret, count)))
+/* Parsing has changed its copy of the text, so lines are counted in the original. Columns count bytes. */
+static void explain_at(const char *text, size_t offset, const char *why, char *ret_error,
+                       size_t error_bytes) {
+    const char *first = memchr(text, '\n', offset),
+               *last = first ? memrchr(text, '\n', offset) : NULL;
+    size_t line = 1;
+    for (const char *at = first; at && at <= last; at++)
+        line += *at == '\n';
+    snprintf(ret_error, error_bytes, "not JSON: %s (line %zu, column %zu)", why, line,
+             last ? (size_t)(text + offset - last) : offset + 1);
+}
+
+__attribute__((cold)) static int explain(const struct json_tokens *all, const char *text,
+                                         size_t length_bytes, char *ret_error, size_t error_bytes) {
+    if (all->error == NO_MEMORY) {
+        snprintf(ret_error, error_bytes, "%s", NO_MEMORY);
+        return MRN_ERR_NO_MEMORY;
+    }
+    const char *other = encoding((const uint8_t *)text, length_bytes);
+    const size_t offset = (size_t)((all->error ? all->error_at : all->duplicate - 1) - all->text);
+    if (other)
+        snprintf(ret_error, error_bytes, "the body is %s text; JSON must be in UTF-8", other);
+    else if (skip_space(skip_mark(all->text)) == all->text + length_bytes)
+        snprintf(ret_error, error_bytes,
+                 "the body is empty, which is no JSON; a message without fields is {}");
+    else if (all->error)
+        explain_at(text, offset, offset == length_bytes ? "the text ends too early" : all->error,
+                   ret_error, error_bytes);
+    else {
+        char why[SHOWN_KEY_BYTES + 32];
+        snprintf(why, sizeof why, "duplicate object key \"%.*s\"", SHOWN_KEY_BYTES, all->duplicate);
+        text_clean_string(why);
+        explain_at(text, offset, why, ret_error, error_bytes);
+    }
+    return MRN_ERR_MALFORMED;
+}
+
+int json_tokens_read(struct json_tokens *ret, const char *text, size_t length_bytes,
+                     char *ret_error, size_t error_bytes) {
+    if (json_tokens_parse(ret, text, length_bytes) && !ret->duplicate)
+        return 0;
+    return explain(ret, text, length_bytes, ret_error, error_bytes);
+}
+
+/* ---- looking up and editing ---- */
+
+struct token *token_member(struct token *object, const char *key) {
+    struct token *value = NULL;
+    const size_t key_bytes = strlen(key);
+    if (!object || object->kind != TOKEN_OBJECT)
+        return NULL;
+    for (struct token *at = object + 1; at < token_after(object); at = token_after(at + 1))
+        if (at->length_bytes == key_bytes && !memcmp(at->text, key, key_bytes))
+            value = at + 1;
+    return value;
+}
+
+bool json_tokens_reserve(struct json_tokens *ret, size_t count, size_t text_bytes) {
+    return init(ret, text_bytes) && (count <= ret->capacity || grow(ret, count));
+}
+
+bool json_tokens_insert(struct json_tokens *all, size_t index, const struct token *tokens,
+                        size_t count) {
+    if (all->count + count > all->capacity && !grow(all, 2 * all->count + count))
         return false;
-    append_tree(ret, tree);
+    memmove(all->tokens + index + count, all->tokens + index,
+            (all->count - index) * sizeof *tokens);
+    memcpy(all->tokens + index, tokens, count * sizeof *tokens);
+    all->count += count;
     return true;
+}
+
+bool json_tokens_wrap(struct json_tokens *all, const char *key) {
+    const struct token head[] = {
+        {.kind = TOKEN_OBJECT, .span = (uint32_t)all->count + 2},
+        {.kind = TOKEN_STRING, .span = 1, .text = key, .length_bytes = (uint32_t)strlen(key)}};
+    return json_tokens_insert(all, 0, head, 2);
 }

@@ -2,13 +2,13 @@
  * token, as do the alternating keys and values of an object. Small documents need no allocation.
  *
  * Threads: one at a time.
- * Ownership: call json_tokens_free after either constructor, even if it failed. Don't copy the struct. */
+ * Ownership: call json_tokens_free after any constructor, even if it failed. Don't copy the struct. */
 #ifndef MAROON_TRANSCODE_JSON_TOKENS_H
 #define MAROON_TRANSCODE_JSON_TOKENS_H
 
+#include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
-
-#include "gateway/transcode/json_read.h"
 
 enum token_kind {
     TOKEN_NULL,
@@ -35,21 +35,40 @@ struct json_tokens {
     struct token *tokens;
     char *text;
     size_t count, capacity;
+    const char *error, *error_at; /* the first syntax error, and its position in `text`; or NULL */
+    const char *duplicate;        /* a repeated key, in `text`; or NULL */
     struct token inline_tokens[160];
     char inline_text[2048];
 };
 
-/* Returns false if the text is not strict JSON, repeats a key or is nested more than 64 deep, or if
- * memory runs out. json_read has the last word on such text, and explains what is wrong with it. */
+/* Returns false if the text is not strict JSON or is nested more than 2,048 deep, or if memory runs
+ * out. Skips a byte order mark. A repeated key only sets `duplicate`. */
 bool json_tokens_parse(struct json_tokens *ret, const char *text, size_t length_bytes);
 
-/* The tokens point into the tree, which follows json_read's conventions. False: out of memory. */
-bool json_tokens_from_tree(struct json_tokens *ret, json_t *tree);
+/* The same, but refuses a repeated key, and explains a refusal for the client. Time and memory are
+ * linear in the length, whether or not the text is valid. Returns 0, MALFORMED or NO_MEMORY. */
+int json_tokens_read(struct json_tokens *ret, const char *text, size_t length_bytes,
+                     char *ret_error, size_t error_bytes);
+
+/* Makes an empty document with this capacity. False: out of memory. */
+bool json_tokens_reserve(struct json_tokens *ret, size_t count, size_t text_bytes);
 
 void json_tokens_free(struct json_tokens *tokens);
 
-/* The token of one value of a tree, without its children. It may point into `digits`. */
-struct token token_from_tree(const json_t *value, char digits[JSON_READ_NUMBER_BYTES]);
+/* Inserts tokens, whose texts must outlive the document. The caller adjusts the spans of the
+ * containers around them. Both functions may move the array, and return false without memory. */
+bool json_tokens_insert(struct json_tokens *all, size_t index, const struct token *tokens,
+                        size_t count);
+/* Makes the document the only member of an object. */
+bool json_tokens_wrap(struct json_tokens *all, const char *key);
+
+/* Returns the value of the last member with this key. NULL if there is none, or if `object` is NULL or not an object. */
+struct token *token_member(struct token *object, const char *key);
+
+/* Returns the text of a string. NULL if `value` is NULL or not a string. */
+static inline const char *token_string(const struct token *value) {
+    return value && value->kind == TOKEN_STRING ? value->text : NULL;
+}
 
 /* The token that follows a value and its children. */
 static inline struct token *token_after(struct token *value) {

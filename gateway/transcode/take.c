@@ -290,3 +290,17 @@ int take_message(struct take *t, const struct plan_type *type, const char *name,
     t->depth -= level;
     return error;
 }
+
+int take_document(const struct plan *plan, const struct plan_type *type, struct token *value,
+                  bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
+    struct take take = {.plan = plan, .error = ret_error, .lenient = lenient};
+    json_write_begin(&take.out);
+    int error = take_message(&take, type, type->shape.short_name, value);
+    if (error || take.out.failed) {
+        free(take.out.text);
+        return error ? error : MRN_ERR_NO_MEMORY;
+    }
+    *ret_bytes = (uint8_t *)take.out.text;
+    *ret_length_bytes = take.out.bytes;
+    return 0;
+}

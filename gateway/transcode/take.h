@@ -9,7 +9,7 @@
 #ifndef MAROON_TRANSCODE_TAKE_H
 #define MAROON_TRANSCODE_TAKE_H
 
-#include "gateway/transcode/json_tokens.h"
+#include "gateway/transcode/json_read.h"
 #include "gateway/transcode/json_write.h"
 #include "gateway/transcode/pb.h"
 #include "gateway/transcode/plan.h"
@@ -22,6 +22,10 @@ struct take {
         lenient; /* what is not known is skipped; no value is quoted: it may be a secret's beginning */
     struct json_write out; /* the encoding; the caller frees out.text, also after an error */
 };
+
+/* Encodes a whole message of `type`. The caller frees *ret_bytes. */
+int take_document(const struct plan *plan, const struct plan_type *type, struct token *value,
+                  bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error);
 
 /* Appends the message's fields. `name` is for refusals. */
 int take_message(struct take *t, const struct plan_type *type, const char *name,

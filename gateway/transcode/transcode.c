@@ -16,45 +16,15 @@ static struct plan_type as_plain_message(const struct plan_type *type) {
     return plain;
 }
 
-static int encode(const struct plan *plan, const struct plan_type *type, struct token *value,
-                  bool lenient, uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
-    struct take take = {.plan = plan, .error = ret_error, .lenient = lenient};
-    json_write_begin(&take.out);
-    int error = take_message(&take, type, type->shape.short_name, value);
-    if (error || take.out.failed) {
-        free(take.out.text);
-        return error ? error : MRN_ERR_NO_MEMORY;
-    }
-    *ret_bytes = (uint8_t *)take.out.text;
-    *ret_length_bytes = take.out.bytes;
-    return 0;
-}
-
 int gateway_transcode_value(const ProtobufCMessageDescriptor *type, json_t *value, bool lenient,
                             uint8_t **ret_bytes, size_t *ret_length_bytes, char *ret_error) {
     const struct plan *plan = plan_of(type);
     struct json_tokens all;
-    int error =
-        json_tokens_from_tree(&all, value) && plan
-            ? encode(plan, plan->types, all.tokens, lenient, ret_bytes, ret_length_bytes, ret_error)
-            : MRN_ERR_NO_MEMORY;
+    int error = json_tokens_from_tree(&all, value) && plan
+                    ? take_document(plan, plan->types, all.tokens, lenient, ret_bytes,
+                                    ret_length_bytes, ret_error)
+                    : MRN_ERR_NO_MEMORY;
     json_tokens_free(&all);
-    return error;
-}
-
-/* For text that the tokenizer refused. json_read explains the error, or accepts an oddity such as a
- * byte-order mark. */
-static int take_irregular_text(const ProtobufCMessageDescriptor *type, const char *json,
-                               size_t json_bytes, bool lenient, uint8_t **ret_bytes,
-                               size_t *ret_length_bytes, char *ret_error) {
-    json_t *value = json_read(json, json_bytes, ret_error, TRANSCODE_TEXT_BYTES);
-    if (!value && lenient)
-        snprintf(ret_error, TRANSCODE_TEXT_BYTES, "it is no JSON");
-    if (!value)
-        return MRN_ERR_MALFORMED;
-    int error =
-        gateway_transcode_value(type, value, lenient, ret_bytes, ret_length_bytes, ret_error);
-    json_decref(value);
     return error;
 }
 
@@ -64,17 +34,20 @@ static int take_text(const ProtobufCMessageDescriptor *type, const char *json, s
     struct json_tokens all;
     if (!plan)
         return MRN_ERR_NO_MEMORY;
-    if (!json_tokens_parse(&all, json, json_bytes)) {
+    int error = json_tokens_read(&all, json, json_bytes, ret_error, TRANSCODE_TEXT_BYTES);
+    if (error) {
+        if (error == MRN_ERR_MALFORMED && lenient)
+            snprintf(ret_error, TRANSCODE_TEXT_BYTES, "it is no JSON");
         json_tokens_free(&all);
-        return take_irregular_text(type, json, json_bytes, lenient, ret_bytes, ret_length_bytes,
-                                   ret_error);
+        return error;
     }
-    int error =
-        encode(plan, plan->types, all.tokens, lenient, ret_bytes, ret_length_bytes, ret_error);
+    error = take_document(plan, plan->types, all.tokens, lenient, ret_bytes, ret_length_bytes,
+                          ret_error);
     if (error && plan->root_is_uint64_value && !lenient) {
         const struct plan_type plain = as_plain_message(plan->types);
         char ignored[TRANSCODE_TEXT_BYTES];
-        error = encode(plan, &plain, all.tokens, false, ret_bytes, ret_length_bytes, ignored);
+        error =
+            take_document(plan, &plain, all.tokens, false, ret_bytes, ret_length_bytes, ignored);
     }
     json_tokens_free(&all);
     return error;

@@ -111,6 +111,7 @@ foreach name, scenario : {
   'large_calls': ['large_calls.py', 600, []],
   'large_calls_released': ['large_calls.py', 900, ['--released']],
   'saga': ['saga.py', 500, []],
+  'refusal_cost': ['refusal_cost.py', 600, []],
   'rest_routes': ['rest_routes.py', 600, []],
   'reader_disk': ['reader_follow.py', 600, ['disk']],
   'reader_memory': ['reader_follow.py', 600, ['memory']],

@@ -223,6 +223,22 @@ static void check_protobuf(const struct plan *plan, const uint8_t *bytes, size_t
     free(expected);
 }
 
+/* jansson is the reference, except that it limits numbers and keys, and skips some zero bytes. */
+static void check_syntax(const char *json, size_t json_bytes, bool accepted) {
+    const size_t mark = json_bytes >= 3 && !memcmp(json, "\xef\xbb\xbf", 3) ? 3 : 0;
+    json_error_t error;
+    json_t *reference = json_loadb(json + mark, json_bytes - mark,
+                                   JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL | JSON_DECODE_ANY |
+                                       JSON_DECODE_INT_AS_REAL,
+                                   &error);
+    if (reference)
+        assert(accepted || memchr(json, 0, json_bytes));
+    else
+        assert(!accepted || json_error_code(&error) == json_error_numeric_overflow ||
+               json_error_code(&error) == json_error_null_byte_in_key);
+    json_decref(reference);
+}
+
 static void check_json(const struct plan *plan, const char *json, size_t json_bytes, bool lenient) {
     char why[TRANSCODE_TEXT_BYTES] = "", tree_why[TRANSCODE_TEXT_BYTES] = "";
     uint8_t *bytes = NULL, *expected = NULL;
@@ -231,6 +247,7 @@ static void check_json(const struct plan *plan, const char *json, size_t json_by
         plan->root, json, json_bytes, &bytes, &length_bytes, why);
     json_t *tree = json_read(json, json_bytes, tree_why, sizeof tree_why);
     assert(tree || error);
+    check_syntax(json, json_bytes, tree != NULL);
     if (tree && !plan->root_is_uint64_value) {
         const int tree_error = gateway_transcode_value(plan->root, tree, lenient, &expected,
                                                        &expected_bytes, tree_why);

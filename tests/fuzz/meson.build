@@ -32,7 +32,8 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
   fuzz_auth = custom_target('fuzz_auth', output: 'fuzz_auth', depends: schema_proto,
     input: [gateway_auth_check_sources, schema_proto[0],
             files('fuzz_auth.c', '../../common/text.c', '../../gateway/ini/ini.c', '../../gateway/outside/secrets.c', '../../proto/caller.c',
-                  '../../proto/wire_blake2b.c', '../../schema/access.c', '../../schema/places.c')],
+                  '../../proto/wire_blake2b.c', '../../schema/access.c', '../../schema/places.c', '../../gateway/transcode/json_tokens.c',
+                  '../../gateway/transcode/number.c')],
     command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
               '@INPUT@', '-lcjose', '-ljansson', '-lprotobuf-c', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
@@ -67,7 +68,7 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
     input: ['fuzz_transcode.c', '../../common/text.c', transcode_sources, shapes_embedded, schema_lib, schema_proto_lib],
     command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
-              '@INPUT@', '-ljansson', '-lprotobuf-c', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
+              '@INPUT@', '-ljansson', '-lprotobuf-c', '-lsodium', '-lm', '-o', '@OUTPUT@'], build_by_default: true)
   test('fuzz_transcode', find_program('env'), depends: fuzz_transcode, suite: ['fuzz', 'long'], timeout: 180,
     args: [fuzz_transcode, '-max_total_time=4', '-max_len=512', '-len_control=0'])
 

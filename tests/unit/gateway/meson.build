@@ -38,14 +38,14 @@ test('gateway_http_text', executable('test_gateway_http_text', 'test_http_text.c
   dependencies: [common_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_auth', executable('test_gateway_auth', 'test_auth.c', gateway_auth_check_sources,
   files('../../../gateway/ini/ini.c', '../../../gateway/outside/secrets.c'), include_directories: root_inc,
-  dependencies: [common_dep, proto_dep, schema_dep, cjose_dep, jansson_dep, sodium_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+  dependencies: [common_dep, proto_dep, schema_dep, cjose_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_transport', executable('test_gateway_transport', 'test_transport.c', '../../../gateway/server/buffers.c',
   '../../../gateway/server/tls_hello.c', include_directories: root_inc, dependencies: [gnutls_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_learn', executable('test_gateway_learn', 'test_learn.c', gateway_learn_sources, include_directories: root_inc,
   dependencies: [common_dep, port_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 foreach name : ['outside_table', 'outside_text']
   test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', gateway_outside_text_sources,
-    include_directories: root_inc, dependencies: [common_dep, jansson_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+    include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
 outside_rest_set = custom_target('outside_rest_set', input: 'outside_rest.proto', output: 'outside_rest.pb',
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '--proto_path=@CURRENT_SOURCE_DIR@',

@@ -90,7 +90,9 @@ static void the_first_error_is_reported(void **state) {
                     {"{\"unknown\":1,", "!not JSON"}, {"{\"second\":1,}", "!not JSON"},
                     {"{\"second\":01}", "!not JSON"}, {"{\"second\" 1}", "!not JSON"},
                     {"{\"second\":1 \"aBC\":1}", "!not JSON"}, {"{\"second\":\"1", "!not JSON"},
-                    {"{}}", "!not JSON"}, {"{\"secon\":1}", "!is unknown"},
+                    {"{}}", "!expected the end of the text (line 1, column 3)"},
+                    {"{\"a\":\"\\n\",\n \"b\":1\n ]", "!expected ',' or '}' (line 3, column 2)"},
+                    {"[1,", "!ends too early"}, {"{\"secon\":1}", "!is unknown"},
                     {"{\"second\":null,\"sec\\u006fnd\":1}", "!duplicate object key"});
 }
 
