@@ -59,6 +59,18 @@ static inline bool csv_text_needs_guard(const char *text, size_t length_bytes) {
            (length_bytes == 5 && strncasecmp(text, "false", 5) == 0);
 }
 
+/* Whether Base64 could also be hexadecimal digits, with 0x or in groups as in a UUID. */
+static inline bool csv_looks_like_hex(const char *text, size_t length_bytes) {
+    size_t digits = 0;
+    for (size_t i = length_bytes > 2 && strncasecmp(text, "0x", 2) == 0 ? 2 : 0; i < length_bytes;
+         i++) {
+        if (text[i] == '\0' || strchr("0123456789abcdefABCDEF-", text[i]) == NULL)
+            return false;
+        digits += text[i] != '-';
+    }
+    return digits > 0;
+}
+
 /* For a number as printf writes it, or NaN, Infinity or -Infinity. */
 static inline bool csv_number_needs_guard(const char *text, size_t length_bytes) {
     size_t digits = 0;

@@ -20,6 +20,7 @@ static const struct format {
     enum sql_format format;
 } FORMATS[] = {{"table", "table", SQL_FORMAT_TABLE},
                {"csv", "csv", SQL_FORMAT_CSV},
+               {"postgres-csv", "postgres-csv", SQL_FORMAT_POSTGRES_CSV},
                {"json", "objects", SQL_FORMAT_OBJECTS},
                {"jsonl", "jsonl", SQL_FORMAT_JSONL}};
 
@@ -176,7 +177,8 @@ int ctl_sql(const struct ctl_options *options) {
     struct command command = {.format = find_format(options)};
     const bool from_store = options->epoch != UINT64_MAX;
     if (!command.format)
-        return ctl_command_misused(options->command, "--format must be table, csv, json or jsonl");
+        return ctl_command_misused(options->command,
+                                   "--format must be table, csv, json, jsonl or postgres-csv");
     if (from_store && options->reader)
         return ctl_command_misused(options->command,
                                    "--epoch reads the object store, so it cannot use --reader");

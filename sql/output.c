@@ -62,7 +62,8 @@ enum cell_kind {
     CELL_NUMBER,
     CELL_QUOTED_NUMBER, /* a string in JSON */
     CELL_BOOL,
-    CELL_TEXT
+    CELL_TEXT,
+    CELL_BYTES /* not empty */
 };
 
 struct cell {
@@ -116,6 +117,15 @@ static struct cell real_cell(struct output *output, enum sql_type type, double v
                         !isfinite(value));
 }
 
+static struct cell bytea_cell(struct output *output, const uint8_t *bytes, size_t length_bytes) {
+    static const char DIGITS[] = "0123456789abcdef";
+    APPEND(&output->scratch, "\\x");
+    for (size_t i = 0; i < length_bytes; i++)
+        json_write_bytes(&output->scratch,
+                         (const char[]){DIGITS[bytes[i] >> 4], DIGITS[bytes[i] & 15]}, 2);
+    return scratch_cell(output, CELL_BYTES, false);
+}
+
 static struct cell read_cell(struct output *output, int index) {
     sqlite3_value *value = sqlite3_column_value(output->statement, index);
     const enum sql_type type = output->columns[index].type;
@@ -140,9 +150,11 @@ static struct cell read_cell(struct output *output, int index) {
         output->scratch.failed |= storage == SQLITE_TEXT || length_bytes > 0;
         return (struct cell){CELL_TEXT, "", 0};
     }
+    if (storage == SQLITE_BLOB && output->query->format == SQL_FORMAT_POSTGRES_CSV)
+        return bytea_cell(output, (const uint8_t *)text, length_bytes);
     if (storage == SQLITE_BLOB) {
         json_write_base64(&output->scratch, text, length_bytes);
-        return scratch_cell(output, CELL_TEXT, true);
+        return scratch_cell(output, CELL_BYTES, true);
     }
     if (type == SQL_UINT64 && sql_uint64_is_large(text, length_bytes, &large))
         return (struct cell){CELL_QUOTED_NUMBER, text + (*text == '0'),
@@ -284,7 +296,7 @@ static bool csv_needs_quotes(struct cell cell) {
         return true;
     for (size_t i = 0; i < cell.length_bytes; i++) {
         const char c = cell.text[i];
-        if (c == ',' || c == ';' || c == '"' || c == '\t' || c == '\r' || c == '\n')
+        if (c == ',' || c == ';' || c == '"' || c == '\t' || c == '\r' || c == '\n' || c == '\\')
             return true;
     }
     return false;
@@ -307,13 +319,20 @@ static void append_csv_text(struct json_write *to, const char *text, size_t leng
     }
 }
 
-static void append_csv_cell(struct json_write *to, struct cell cell) {
+static bool csv_needs_guard(struct cell cell) {
+    if (cell.kind != CELL_TEXT && cell.kind != CELL_BYTES)
+        return csv_number_needs_guard(cell.text, cell.length_bytes);
+    return csv_text_needs_guard(cell.text, cell.length_bytes) ||
+           (cell.kind == CELL_BYTES && csv_looks_like_hex(cell.text, cell.length_bytes));
+}
+
+static void append_csv_cell(struct json_write *to, struct cell cell, bool guards) {
     if (cell.kind == CELL_NULL)
         return;
-    const bool is_text = cell.kind == CELL_TEXT, is_quoted = is_text && csv_needs_quotes(cell);
+    const bool is_quoted = cell.kind == CELL_TEXT && csv_needs_quotes(cell);
     if (is_quoted)
         APPEND(to, "\"");
-    if ((is_text ? csv_text_needs_guard : csv_number_needs_guard)(cell.text, cell.length_bytes))
+    if (guards && csv_needs_guard(cell))
         json_write_bytes(to, &(char){CSV_GUARD}, 1);
     append_csv_text(to, cell.text, cell.length_bytes);
     if (is_quoted)
@@ -331,7 +350,8 @@ static void append_csv_row(struct output *output, cell_source *source) {
     for (int i = 0; i < output->column_count; i++) {
         if (i > 0)
             APPEND(&output->pending, ",");
-        append_csv_cell(&output->pending, source(output, i));
+        append_csv_cell(&output->pending, source(output, i),
+                        output->query->format == SQL_FORMAT_CSV);
         flush_within_row(output);
     }
     APPEND(&output->pending, "\n");
@@ -472,7 +492,8 @@ struct output *output_open(const struct sql_query *query, sqlite3_stmt *statemen
     }
     switch (query->format) {
     case SQL_FORMAT_TABLE: collect_table_row(output, name_cell); break;
-    case SQL_FORMAT_CSV: append_csv_row(output, name_cell); break;
+    case SQL_FORMAT_CSV:
+    case SQL_FORMAT_POSTGRES_CSV: append_csv_row(output, name_cell); break;
     case SQL_FORMAT_OBJECTS: APPEND(&output->pending, "["); break;
     case SQL_FORMAT_JSONL: break;
     case SQL_FORMAT_ENVELOPE: begin_envelope(output); break;
@@ -481,7 +502,8 @@ struct output *output_open(const struct sql_query *query, sqlite3_stmt *statemen
 }
 
 enum sql_status output_row(struct output *output) {
-    if (output->query->format == SQL_FORMAT_CSV) {
+    if (output->query->format == SQL_FORMAT_CSV ||
+        output->query->format == SQL_FORMAT_POSTGRES_CSV) {
         append_csv_row(output, read_cell);
     } else if (output->query->format != SQL_FORMAT_TABLE) {
         append_json_row(output);

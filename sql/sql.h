@@ -24,7 +24,8 @@ struct runtime;
 enum sql_format {
     SQL_FORMAT_TABLE,
     SQL_FORMAT_CSV,
-    SQL_FORMAT_OBJECTS, /* a JSON array with one object per row */
+    SQL_FORMAT_POSTGRES_CSV, /* without apostrophes for spreadsheets; blobs as bytea */
+    SQL_FORMAT_OBJECTS,      /* a JSON array with one object per row */
     SQL_FORMAT_JSONL,
     SQL_FORMAT_ENVELOPE /* a JSON object with the columns, and the rows as arrays */
 };

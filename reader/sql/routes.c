@@ -18,6 +18,7 @@ static const struct format {
                {"objects", "application/json", SQL_FORMAT_OBJECTS},
                {"jsonl", "application/x-ndjson", SQL_FORMAT_JSONL},
                {"csv", "text/csv; charset=utf-8", SQL_FORMAT_CSV},
+               {"postgres-csv", "text/csv; charset=utf-8", SQL_FORMAT_POSTGRES_CSV},
                {"table", "text/plain; charset=utf-8", SQL_FORMAT_TABLE}};
 
 /* ---- the response ---- */
@@ -180,7 +181,7 @@ static const char *read_job(const json_t *body, const struct format *format,
     if (!json_is_string(sql) || strlen(json_string_value(sql)) != json_string_length(sql))
         return "\"sql\" must be a string without U+0000";
     if (format == NULL)
-        return "\"format\" must be json, objects, jsonl, csv or table";
+        return "\"format\" must be json, objects, jsonl, csv, postgres-csv or table";
     if (params != NULL && !json_is_array(params) && !json_is_object(params))
         return "\"params\" must be an array or an object";
     if (max_rows != NULL &&
