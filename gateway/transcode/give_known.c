@@ -64,7 +64,7 @@ static void give_any(struct give *g, struct pb_value message) {
     free(copy);
 }
 
-void give_known(struct give *g, const struct plan_type *type, struct pb_value message) {
+static void give_own_form(struct give *g, const struct plan_type *type, struct pb_value message) {
     switch (type->kind) {
     case PLAN_TIMESTAMP:
     case PLAN_DURATION: give_time(g, type, message); return;
@@ -75,4 +75,18 @@ void give_known(struct give *g, const struct plan_type *type, struct pb_value me
     case PLAN_VALUE: break;
     }
     g->out.failed = true;
+}
+
+void give_known(struct give *g, const struct plan_type *type, struct pb_value message) {
+    const size_t start = g->out.bytes;
+    if (g->out.failed)
+        return;
+    give_own_form(g, type, message);
+    if (!g->out.failed || !plan_has_raw_known(g->plan))
+        return;
+    g->out.failed = false;
+    g->out.bytes = start;
+    json_write_text(&g->out, "{");
+    give_members(g, type, message, true);
+    json_write_text(&g->out, "}");
 }

@@ -61,12 +61,19 @@ struct plan {
 struct plan_owner {
     _Atomic(struct plan *) plans;
     const struct descriptors *declared; /* may be NULL: the types that an Any may hold */
+    /* For stored rows: a time, FieldMask or Any that has no JSON form is an object of its fields. */
+    bool raw_known;
 };
 /* Nobody uses its types any more. */
 void plan_owner_end(struct plan_owner *owner);
 
 /* NULL: no memory. */
 const struct plan *plan_of(const ProtobufCMessageDescriptor *root);
+
+static inline bool plan_has_raw_known(const struct plan *plan) {
+    const struct plan_owner *owner = plan->root->reserved1;
+    return owner && owner->raw_known;
+}
 
 /* The type of this full name among the plan's or those that its owner declares, or NULL. */
 const struct plan_type *plan_find(const struct plan *plan, const char *name);

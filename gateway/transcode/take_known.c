@@ -108,8 +108,23 @@ static int take_any(struct take *t, const struct plan_type *any, const char *nam
     return error;
 }
 
+/* Whether the value is an object that has some of the type's own fields, and nothing else. */
+static bool is_raw(const struct plan_type *type, struct token *value) {
+    if (value->kind != TOKEN_OBJECT || value->span == 1)
+        return false;
+    for (struct token *key = value + 1; key < token_after(value); key = token_after(key + 1))
+        if (plan_field_find(type, key->text) == type->shape.n_fields)
+            return false;
+    return true;
+}
+
 int take_known(struct take *t, const struct plan_type *type, const char *name,
                struct token *value) {
+    if (plan_has_raw_known(t->plan) && is_raw(type, value)) {
+        struct plan_type raw = *type;
+        raw.kind = PLAN_MESSAGE;
+        return take_message(t, &raw, name, value);
+    }
     switch (type->kind) {
     case PLAN_TIMESTAMP:
     case PLAN_DURATION: return take_time(t, type->kind == PLAN_DURATION, name, value);
