@@ -39,11 +39,12 @@
     {                                                                                             \
         "--json", "Print the resulting membership as JSON."                                       \
     }
-#define VOTER_FLAGS                                                                               \
-    {"--quorum", "The new quorum. The default is the smallest majority of the voters. Required "  \
-                 "if the current quorum is larger than a majority."},                             \
-        {"--force", "Accept voters that are badly spread over zones, two voters in memory mode, " \
-                    "and gateways that do not follow the membership."},                           \
+#define VOTER_FLAGS                                                                                \
+    {"--quorum", "The new quorum. The default is the smallest majority of the voters. Required "   \
+                 "if the current quorum is larger than a majority."},                              \
+        {"--force",                                                                                \
+         "Accept voters that are badly spread over zones, a quorum of all voters in memory mode, " \
+         "and gateways that do not follow the membership."},                                       \
         MEMBER_FLAGS
 #define RESUMABLE                                                                                \
     " The command returns when the change is committed. If it is interrupted, run it again: it " \
@@ -228,7 +229,8 @@ const struct ctl_command ctl_commands[] = {
                             "is 10."},
                {"--allow-stale",
                 "Print a warning instead of failing if the reader is not current."},
-               {"--format", "`table` (the default), `csv`, `json` or `jsonl`."},
+               {"--format", "`table` (the default), `csv`, `postgres-csv` (for PostgreSQL's COPY; "
+                            "not safe in a spreadsheet), `json` or `jsonl`."},
                {"--json", "Same as `--format json`."},
                {"--epoch", "Query the state after epoch N, from the object store."},
                {.name = "--cluster-id"},
@@ -238,7 +240,7 @@ const struct ctl_command ctl_commands[] = {
      .run = ctl_sql},
     {.name = "import",
      ARGUMENTS("TABLE [FILE]", 1, 2),
-     .summary = "Load rows from a CSV or JSON lines file",
+     .summary = "Load rows from a CSV, TSV or JSON lines file",
      .description =
          "Validates the whole file, and then writes its rows to TABLE (APPLICATION.Table) through "
          "a gateway, without running the application's code. Without FILE, or with `-`, it reads "
@@ -252,14 +254,17 @@ const struct ctl_command ctl_commands[] = {
                 "row is overwritten, so the file must have every field."},
                {.name = "--reset-missing"},
                {"--check", "Validate the file and compare it with the table, but write nothing."},
-               {"--format",
-                "`csv` or `jsonl`. By default, a file that starts with `{` is `jsonl`."},
+               {"--format", "`csv`, `tsv` (no quotes or escapes), `postgres-csv`, `postgres-text` "
+                            "or `jsonl`. By default, the file decides."},
                {.name = "--gateway"},
                {.name = "--token-file"},
                {.name = "--ca-file"},
                {.name = "--encoding"},
                {.name = "--delimiter"},
                {.name = "--header-line"},
+               {.name = "--columns"},
+               {.name = "--bytes"},
+               {.name = "--enums"},
                {.name = "--decimal"},
                {.name = "--date-order"},
                {.name = "--time-zone"},

@@ -9,7 +9,7 @@
 #include "ctl/ctl.h"
 #include "ctl/ctl_flags.h"
 
-#define CTL_COMMAND_FLAGS_MAX 20
+#define CTL_COMMAND_FLAGS_MAX 24
 #define CTL_COMMAND_EXAMPLES_MAX 3
 
 struct ctl_command_flag {

@@ -8,9 +8,8 @@
 
 #include "ctl/ctl.h"
 #include "ctl/import_reader.h"
-#include "gateway/transcode/json_read.h"
 #include "gateway/transcode/number.h"
-#include "gateway/transcode/transcode.h"
+#include "gateway/transcode/plan.h"
 
 #define WELL_KNOWN "google.protobuf."
 #define VARINT_MAX_BYTES 10
@@ -88,6 +87,10 @@ bool import_field_is_text(const ProtobufCFieldDescriptor *field) {
            (type == PROTOBUF_C_TYPE_STRING || type == PROTOBUF_C_TYPE_BYTES);
 }
 
+bool import_field_is_bytes(const ProtobufCFieldDescriptor *field) {
+    return unwrapped(field)->type == PROTOBUF_C_TYPE_BYTES;
+}
+
 /* ---- values: `text` has no surrounding spaces ---- */
 
 static bool read_unsigned(struct import_cell *cell, const char *text, uint64_t max,
@@ -134,61 +137,20 @@ static bool encode_real(struct import_cell *cell, const char *text,
 
 static bool encode_bool(struct import_cell *cell, const char *text, uint32_t field,
                         struct import_buffer *out) {
-    const bool value = !strcmp(text, "1") || is_word(text, "true", "yes");
-    if (!value && strcmp(text, "0") != 0 && !is_word(text, "false", "no"))
-        return import_cell_refuse(cell, "is not true, false, yes, no, 1 or 0");
+    const bool value = is_word(text, "1", "t") || is_word(text, "true", "yes");
+    if (!value && !is_word(text, "0", "f") && !is_word(text, "false", "no"))
+        return import_cell_refuse(cell, "is not true, false, t, f, yes, no, 1 or 0");
+    cell->is_postgres |= !strcmp(text, "t") || !strcmp(text, "f");
     return add_number(out, field, value);
-}
-
-static const ProtobufCEnumValue *find_enum_value(const ProtobufCEnumDescriptor *type,
-                                                 const char *text) {
-    char prefixed[SCHEMA_NAME_BYTES + IMPORT_NUMBER_BYTES];
-    const ProtobufCEnumValue *found = protobuf_c_enum_descriptor_get_value_by_name(type, text);
-    if (found)
-        return found;
-    const char *dot = strrchr(type->name, '.');
-    snprintf(prefixed, sizeof prefixed, "%s%s", dot ? dot + 1 : type->name, text);
-    for (unsigned i = 0; i < type->n_values; i++) {
-        const ProtobufCEnumValue *value = &type->values[i];
-        if (!import_names_alike(text, strlen(text), value->name) &&
-            !import_names_alike(prefixed, strlen(prefixed), value->name))
-            continue;
-        if (found && found->value != value->value)
-            return NULL;
-        found = value;
-    }
-    return found;
-}
-
-static bool encode_enum(struct import_cell *cell, const char *text,
-                        const ProtobufCFieldDescriptor *field, struct import_buffer *out) {
-    const ProtobufCEnumDescriptor *type = field->descriptor;
-    int64_t number;
-    if (strspn(text, "-0123456789") == strlen(text) &&
-        number_signed(text, INT32_MIN, INT32_MAX, &number))
-        return add_number(out, field->id, (uint64_t)number);
-    const ProtobufCEnumValue *value = find_enum_value(type, text);
-    if (value)
-        return add_number(out, field->id, (uint64_t)(int64_t)value->value);
-    (void)import_cell_refuse(cell, "is not one of");
-    for (unsigned i = 0; i < type->n_values; i++) {
-        const size_t at = strlen(cell->problem);
-        snprintf(cell->problem + at, sizeof cell->problem - at, "%s %s", i ? "," : "",
-                 type->values[i].name);
-    }
-    return false;
 }
 
 static bool encode_time(struct import_cell *cell, const char *text,
                         const ProtobufCFieldDescriptor *field, struct import_buffer *out) {
     struct known_time time = {0};
     const size_t start = out->length_bytes;
-    if (!strcmp(well_known(field), "Timestamp")) {
-        if (!import_time_read(cell, text, &time))
-            return false;
-    } else if (!known_duration_read(text, &time)) {
-        return import_cell_refuse(cell, "is not a duration in seconds, such as 90s or 1.5s");
-    }
+    if (!(strcmp(well_known(field), "Timestamp") ? import_duration_read
+                                                 : import_time_read)(cell, text, &time))
+        return false;
     return add_number(out, 1, (uint64_t)time.seconds) &&
            add_number(out, 2, (uint64_t)(int64_t)time.nanos) && wrap(out, start, field->id);
 }
@@ -223,7 +185,9 @@ static bool encode_scalar(struct import_cell *cell, const char *text,
     case PROTOBUF_C_TYPE_FLOAT:
     case PROTOBUF_C_TYPE_DOUBLE: return encode_real(cell, text, field, out);
     case PROTOBUF_C_TYPE_BOOL: return encode_bool(cell, text, id, out);
-    case PROTOBUF_C_TYPE_ENUM: return encode_enum(cell, text, field, out);
+    case PROTOBUF_C_TYPE_ENUM:
+        return import_enum_read(cell, text, field->descriptor, &i) &&
+               add_number(out, id, (uint64_t)i);
     case PROTOBUF_C_TYPE_MESSAGE: return encode_time(cell, text, field, out);
     case PROTOBUF_C_TYPE_STRING:
     case PROTOBUF_C_TYPE_BYTES: break;
@@ -231,7 +195,7 @@ static bool encode_scalar(struct import_cell *cell, const char *text,
     return false;
 }
 
-/* ---- text, and what the gateway's transcoder reads ---- */
+/* ---- text and bytes ---- */
 
 /* Whether a spreadsheet may have made this of a long number: 1.23457E+17. */
 static bool looks_rounded(const char *text) {
@@ -241,42 +205,32 @@ static bool looks_rounded(const char *text) {
     return text[0] == 'E' && text[1] == '+' && strspn(text + 2, "0123456789") == 2 && !text[4];
 }
 
-static bool encode_string(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                          struct import_buffer *out) {
-    if (!cell->guarded && !cell->rules->exponents && looks_rounded(cell->text))
-        return import_cell_refuse(cell, IMPORT_EXPONENT);
+static bool add_text(struct import_buffer *out, const ProtobufCFieldDescriptor *field,
+                     const void *bytes, size_t length_bytes) {
     if (unwrapped(field) == field)
-        return add_bytes(out, field->id, cell->text, cell->length_bytes);
+        return add_bytes(out, field->id, bytes, length_bytes);
     struct import_buffer inner = {0};
-    (void)add_bytes(&inner, 1, cell->text, cell->length_bytes);
+    (void)add_bytes(&inner, 1, bytes, length_bytes);
     (void)add_bytes(out, field->id, inner.bytes, inner.length_bytes);
     free(inner.bytes);
     return true;
 }
 
-static bool encode_json(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                        struct import_buffer *out) {
-    char error[TRANSCODE_TEXT_BYTES] = "";
-    uint8_t *bytes = NULL;
-    size_t length_bytes = 0;
-    const bool is_string = import_field_is_text(field) ||
-                           (field->label != PROTOBUF_C_LABEL_REPEATED &&
-                            !strcmp(well_known(field), "FieldMask") && *cell->text != '"');
-    json_t *value = is_string ? ctl_must(json_read_make_string(cell->text, cell->length_bytes))
-                              : json_read(cell->text, cell->length_bytes, error, sizeof error);
-    if (!value)
-        return import_cell_refuse(cell, "is not JSON, such as %s: %s",
-                                  field->type == PROTOBUF_C_TYPE_MESSAGE ? "{\"a\": 1}" : "[1, 2]",
-                                  error);
-    json_t *object = ctl_must(json_object());
-    (void)json_object_set_new(object, field->name, value);
-    const bool valid =
-        !gateway_transcode_value(cell->row_type, object, false, &bytes, &length_bytes, error);
-    if (valid)
-        import_buffer_add(out, bytes, length_bytes);
-    json_decref(object);
-    free(bytes);
-    return valid || import_cell_refuse(cell, "is not valid: %s", error);
+static bool encode_string(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                          struct import_buffer *out) {
+    if (!cell->guarded && !cell->rules->exponents && !import_is_exact(cell->rules) &&
+        looks_rounded(cell->text))
+        return import_cell_refuse(cell, IMPORT_EXPONENT);
+    return add_text(out, field, cell->text, cell->length_bytes);
+}
+
+static bool encode_bytes(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                         struct import_buffer *out) {
+    struct import_buffer bytes = {0};
+    const bool valid = import_bytes_read(cell, cell->text, cell->length_bytes, &bytes) &&
+                       add_text(out, field, bytes.bytes, bytes.length_bytes);
+    free(bytes.bytes);
+    return valid;
 }
 
 /* ---- the cell ---- */
@@ -297,19 +251,78 @@ static bool trim(const struct import_cell *cell, char ret_text[IMPORT_NUMBER_BYT
     return true;
 }
 
-bool import_cell_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                        struct import_buffer *out) {
+/* Encodes a single value, or one element of a repeated field. */
+static bool encode_value(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                         struct import_buffer *out) {
     char text[IMPORT_NUMBER_BYTES];
     const ProtobufCFieldDescriptor *inner = unwrapped(field);
     const bool is_time =
         !strcmp(well_known(field), "Timestamp") || !strcmp(well_known(field), "Duration");
-    if (field->label == PROTOBUF_C_LABEL_REPEATED || inner->type == PROTOBUF_C_TYPE_BYTES ||
-        (inner->type == PROTOBUF_C_TYPE_MESSAGE && !is_time))
-        return encode_json(cell, field, out);
+    if (inner->type == PROTOBUF_C_TYPE_MESSAGE && (!is_time || *cell->text == '{'))
+        return import_json_encode(cell, field, field->label == PROTOBUF_C_LABEL_REPEATED, out);
+    if (inner->type == PROTOBUF_C_TYPE_BYTES)
+        return encode_bytes(cell, field, out);
     if (inner->type == PROTOBUF_C_TYPE_STRING)
         return encode_string(cell, field, out);
     if (!trim(cell, text))
         return import_cell_refuse(cell, "is too long for this field, or contains a zero byte");
     const size_t start = out->length_bytes;
     return encode_scalar(cell, text, inner, out) && (inner == field || wrap(out, start, field->id));
+}
+
+/* Copies an element of a PostgreSQL array, and advances to the comma or brace after it. */
+static bool read_element(struct import_cell *cell, const char **from, char *to) {
+    const char *at = *from + strspn(*from, " ");
+    const bool quoted = *at == '"';
+    size_t length = 0;
+    for (at += quoted; !strchr(quoted ? "\"" : "\"{},\\", *at); at++) {
+        at += *at == '\\' && at[1];
+        to[length++] = *at;
+    }
+    while (!quoted && length > 0 && to[length - 1] == ' ')
+        length--;
+    to[length] = '\0';
+    at += quoted && *at;
+    *from = at + strspn(at, " ");
+    if ((**from != ',' && **from != '}') || (!quoted && length == 0))
+        return import_cell_refuse(cell, "is not an array of one dimension, such as [1,2] or {1,2}");
+    return quoted || strcasecmp(to, "NULL") != 0 ||
+           import_cell_refuse(cell, "has a NULL, which a repeated field cannot hold; export the "
+                                    "column through array_remove()");
+}
+
+static bool encode_array(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                         struct import_buffer *out) {
+    char quoted[IMPORT_QUOTED_BYTES], *text = ctl_must(malloc(cell->length_bytes));
+    struct import_rules rules = *cell->rules;
+    rules.format = IMPORT_FORMAT_POSTGRES_CSV;
+    struct import_cell element = {.rules = &rules, .row_type = cell->row_type, .text = text};
+    const char *at = cell->text + (cell->text[1] == '}');
+    bool valid = true;
+    while (valid && *at++ != '}') {
+        valid = read_element(cell, &at, text);
+        element.length_bytes = strlen(text);
+        if (valid && !encode_value(&element, field, out))
+            valid = import_cell_refuse(cell, "is not valid: %s %s",
+                                       import_quote(text, element.length_bytes, quoted),
+                                       element.problem);
+    }
+    free(text);
+    cell->is_postgres = true;
+    return valid && (at == cell->text + cell->length_bytes ||
+                     import_cell_refuse(cell, "has text after the end of the array"));
+}
+
+static bool is_map(const ProtobufCMessageDescriptor *row_type, uint32_t number) {
+    const struct plan *plan = plan_of(row_type);
+    return plan && plan->types[0].fields[plan_field_index(&plan->types[0], number)].is_map;
+}
+
+bool import_cell_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                        struct import_buffer *out) {
+    if (field->label != PROTOBUF_C_LABEL_REPEATED)
+        return encode_value(cell, field, out);
+    return *cell->text == '{' && !is_map(cell->row_type, field->id)
+               ? encode_array(cell, field, out)
+               : import_json_encode(cell, field, false, out);
 }

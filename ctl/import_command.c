@@ -117,6 +117,7 @@ static bool open_table(struct job *job, const struct import_buffer *set) {
     job->schema = schema_open_abi(set->bytes, set->length_bytes, job->about.abi, &error);
     job->descriptors = descriptors_open(set->bytes, set->length_bytes, &job->plans);
     job->plans.declared = job->descriptors;
+    job->plans.raw_known = true;
     if (job->schema && job->descriptors && job->about.table < job->schema->table_count &&
         job->about.max_transaction_bytes >= TRANSACTION_MIN_BYTES) {
         job->table.schema = &job->schema->tables[job->about.table];

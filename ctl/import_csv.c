@@ -1,5 +1,5 @@
-/* The rows of a CSV file. libcsv splits them; it is fed one line at a time, to count the lines. */
-#include <csv.h>
+/* The rows of a CSV or TSV file: which cells are empty, what spreadsheets did to the others, and which
+ * have two readings. */
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,32 +10,37 @@
 #include "ctl/import_reader.h"
 
 #define ERRORS_PER_COLUMN 3 /* that are reported */
-#define PARSER_BLOCK_BYTES 65536
 
 struct raw_cell {
     size_t offset, length_bytes; /* in csv.texts */
     size_t encoded_end;          /* in csv.encoded */
-    bool quoted_empty;
+    bool quoted, is_null;
+};
+
+/* The first cell whose reading depends on the rest of the file. */
+struct doubt {
+    uint64_t line; /* 0: there is none */
+    size_t column;
+    char value[IMPORT_QUOTED_BYTES];
+    bool has_evidence; /* some cell shows how the file is written */
 };
 
 struct csv {
     struct import_reader *reader;
     struct import_header header;
+    enum import_format format; /* also if it was detected */
     /* The current row. */
-    bool in_row, has_text, has_quoted_key, has_extra_text;
+    bool has_text, has_quoted_key, has_extra_text;
     uint64_t line;
-    const char *start;
     struct raw_cell *cells; /* one for each column */
     size_t cell_count;
     struct import_buffer texts, encoded;
     /* The file. */
     uint64_t unguarded, line_breaks, formulas;
-    bool has_decimal_point;
-    struct {
-        uint64_t line;
-        size_t column;
-        char value[IMPORT_QUOTED_BYTES];
-    } grouped; /* the first float such as 1.234 */
+    struct doubt grouped; /* a float such as 1.234; evidence: an unmistakable decimal point */
+    struct doubt
+        postgres;      /* a cell that PostgreSQL means differently; evidence: one of its forms */
+    struct doubt *hex; /* for each column; evidence: unmistakable Base64 */
 };
 
 static char *text_of(const struct csv *csv, size_t column) {
@@ -56,7 +61,63 @@ static bool refuse(struct csv *csv, size_t column, const char *problem) {
     return false;
 }
 
+static void add_doubt(const struct csv *csv, struct doubt *doubt, size_t column, bool is_doubtful,
+                      bool is_evidence) {
+    doubt->has_evidence |= is_evidence;
+    if (!is_doubtful || doubt->line != 0)
+        return;
+    doubt->line = csv->line;
+    doubt->column = column;
+    (void)import_quote(text_of(csv, column), csv->cells[column].length_bytes, doubt->value);
+}
+
 /* ---- a cell ---- */
+
+/* Whether there are backslashes, and COPY's text format could have written each of them. */
+static bool has_escapes(const char *text) {
+    const char *at = strchr(text, '\\');
+    const bool has_backslash = at != NULL;
+    while (at && at[1] && strchr("\\bfnrtv", at[1]))
+        at = strchr(at + 2, '\\');
+    return has_backslash && !at;
+}
+
+/* Without --format: refuses a cell that the possible formats read differently. */
+static bool check_format(struct csv *csv, size_t column) {
+    const struct import_column *about = &csv->header.columns[column];
+    const struct raw_cell *cell = &csv->cells[column];
+    const char *text = text_of(csv, column);
+    const bool is_tsv = csv->format == IMPORT_FORMAT_TSV;
+    if (csv->reader->rules->format != IMPORT_FORMAT_DETECT || csv->header.quoted)
+        return true;
+    if (is_tsv && *text == '"')
+        return refuse(
+            csv, column,
+            "starts with a double quote, which could be text or enclose the cell; pass --format "
+            "csv if cells are quoted, and otherwise --format tsv or --format postgres-text");
+    if (!about->field)
+        return true;
+    if (cell->quoted && cell->is_null && cell->length_bytes > 0 &&
+        import_field_is_text(about->type))
+        return refuse(csv, column,
+                      "matches --null, but is in quotes; pass --format postgres-csv to keep it as "
+                      "text, or --format csv");
+    if (cell->quoted || cell->is_null)
+        return true;
+    if (!strcmp(text, "\\N"))
+        return refuse(
+            csv, column,
+            is_tsv ? "could be text or NULL; pass --format postgres-text or --null '\\N' for NULL, "
+                     "or --format tsv for text"
+                   : "could be text or NULL; pass --null '\\N' for NULL, or --format csv for text");
+    const bool may_escape = is_tsv || csv->header.delimiter == '|' || csv->header.column_count == 1;
+    return !may_escape || !has_escapes(text) ||
+           refuse(csv, column,
+                  is_tsv ? "has backslashes that could be escapes or text; pass --format "
+                           "postgres-text or --format tsv"
+                         : "has backslashes that could be escapes or text; pass --format "
+                           "postgres-text or --format csv");
+}
 
 /* A file whose lines were converted to CRLF has had the line breaks in its cells converted too. */
 static void restore_line_breaks(struct csv *csv, size_t column) {
@@ -78,10 +139,17 @@ static bool check_empty(struct csv *csv, size_t column, bool *ret_empty) {
     const struct raw_cell *cell = &csv->cells[column];
     const char *text = text_of(csv, column);
     const bool is_text = about->field && import_field_is_text(about->type);
-    *ret_empty =
-        (is_text ? cell->length_bytes == 0 : strspn(text, " ") == cell->length_bytes) ||
-        (rules->null && cell->length_bytes == strlen(rules->null) && !strcmp(text, rules->null));
-    if (cell->quoted_empty && is_text) {
+    const bool is_null = cell->is_null && !(cell->quoted && import_is_postgres(rules));
+    const bool is_blank =
+        is_text ? cell->length_bytes == 0 : strspn(text, " ") == cell->length_bytes;
+    /* Where NULL has a marker, an empty cell is empty text. */
+    *ret_empty = is_null || (is_blank && !(is_text && rules->null && import_is_exact(rules)));
+    add_doubt(csv, &csv->postgres, column,
+              is_text && is_blank && !is_null && !cell->quoted &&
+                  about->field->has_offset != SCHEMA_NOWHERE &&
+                  (rules->null || csv->format == IMPORT_FORMAT_TSV),
+              is_null && !strcmp(text, "\\N"));
+    if (cell->quoted && is_blank && is_text) {
         const bool ambiguous = csv->header.quoted && rules->quoted_empty == IMPORT_EMPTY_UNKNOWN;
         if (ambiguous && about->field->has_offset != SCHEMA_NOWHERE)
             return refuse(csv, column,
@@ -121,7 +189,7 @@ static bool encode_cell(struct csv *csv, size_t column) {
     const struct import_rules *rules = csv->reader->rules;
     struct import_cell cell; /* not zeroed: `problem` is large, and this runs for every cell */
     bool empty = true;
-    if (!about->ignored && !check_empty(csv, column, &empty))
+    if (!check_format(csv, column) || (!about->ignored && !check_empty(csv, column, &empty)))
         return false;
     if (empty)
         return true;
@@ -131,7 +199,8 @@ static bool encode_cell(struct csv *csv, size_t column) {
     cell.row_type = csv->reader->table->type;
     cell.text = text_of(csv, column);
     cell.length_bytes = csv->cells[column].length_bytes;
-    cell.may_be_grouped = cell.has_decimal_point = false;
+    cell.may_be_grouped = cell.has_decimal_point = cell.may_be_hex = cell.is_base64 =
+        cell.is_postgres = false;
     if (!text_is_utf8(cell.text, cell.length_bytes))
         return refuse(csv, column, IMPORT_NOT_UTF8);
     const bool is_text = import_field_is_text(about->type);
@@ -144,19 +213,17 @@ static bool encode_cell(struct csv *csv, size_t column) {
                             "--null to leave the field empty");
     csv->formulas += is_text && *cell.text == '=' && !rules->verbatim;
     cell.guarded =
-        *cell.text == CSV_GUARD &&
-        (!is_text || (!rules->verbatim && csv_text_needs_guard(cell.text, cell.length_bytes)));
+        *cell.text == CSV_GUARD && !import_is_exact(rules) &&
+        (!is_text || (import_field_is_bytes(about->type) && rules->bytes != IMPORT_BYTES_ESCAPE) ||
+         (!rules->verbatim && csv_text_needs_guard(cell.text, cell.length_bytes)));
     cell.text += cell.guarded;
     cell.length_bytes -= cell.guarded;
-    csv->unguarded += cell.guarded && is_text;
+    csv->unguarded += cell.guarded && is_text && !import_field_is_bytes(about->type);
     if (!import_cell_encode(&cell, about->type, &csv->encoded))
         return refuse(csv, column, cell.problem);
-    csv->has_decimal_point |= cell.has_decimal_point;
-    if (cell.may_be_grouped && csv->grouped.line == 0) {
-        csv->grouped.line = csv->line;
-        csv->grouped.column = column;
-        (void)import_quote(cell.text, cell.length_bytes, csv->grouped.value);
-    }
+    add_doubt(csv, &csv->grouped, column, cell.may_be_grouped, cell.has_decimal_point);
+    add_doubt(csv, &csv->hex[column], column, cell.may_be_hex, cell.is_base64);
+    add_doubt(csv, &csv->postgres, column, cell.guarded && is_text, cell.is_postgres);
     return check_oneof(csv, column);
 }
 
@@ -196,8 +263,9 @@ static bool has_all_cells(struct csv *csv) {
     if (csv->cell_count < needed || csv->has_extra_text) {
         import_error(csv->reader, csv->line, "the row has %zu cell%s, and the header has %zu%s",
                      csv->cell_count, csv->cell_count == 1 ? "" : "s", needed,
-                     csv->has_extra_text ? "; put a cell that contains the delimiter in quotes"
-                                         : "; add the missing cells, or delete the line");
+                     csv->has_extra_text
+                         ? "; quote or escape a delimiter inside a cell, and check --format"
+                         : "; add the missing cells, or delete the line");
         return false;
     }
     for (size_t i = csv->cell_count; i < csv->header.column_count; i++) {
@@ -212,7 +280,11 @@ static void read_row(struct csv *csv) {
     bool valid = true;
     if (!has_all_cells(csv))
         return;
-    if (repeats_header(csv)) {
+    if (csv->line == 1 && repeats_header(csv)) {
+        import_error(csv->reader, csv->line, "the file has a header; remove --columns");
+        return;
+    }
+    if (!import_is_postgres(csv->reader->rules) && repeats_header(csv)) {
         import_error(csv->reader, csv->line, "the header is repeated; delete this line");
         return;
     }
@@ -227,100 +299,67 @@ static void read_row(struct csv *csv) {
         blame_cell(csv, error);
 }
 
-/* `bytes` is NULL for an empty cell without quotes. */
-static void on_cell(void *bytes, size_t length_bytes, void *user) {
+static void on_cell(void *user, const struct import_text *text) {
     struct csv *csv = user;
-    const size_t column = csv->cell_count++;
-    const bool has_text = bytes && strspn(bytes, " \t") < length_bytes;
+    const size_t column = csv->cell_count++, offset = csv->texts.length_bytes;
+    import_buffer_add(&csv->texts, text->bytes, text->length_bytes);
+    import_buffer_add(&csv->texts, "", 1);
+    /* PostgreSQL writes no blank rows or columns. */
+    const bool has_text = import_is_postgres(csv->reader->rules) ||
+                          strspn((char *)csv->texts.bytes + offset, " \t") < text->length_bytes;
     csv->has_text |= has_text;
     if (column >= csv->header.column_count) {
         csv->has_extra_text |= has_text;
         return;
     }
     csv->cells[column] =
-        (struct raw_cell){csv->texts.length_bytes, length_bytes, 0, bytes && length_bytes == 0};
+        (struct raw_cell){offset, text->length_bytes, 0, text->quoted, text->is_null};
     /* Only quotes can tell a key that is empty or blank from a blank row. */
-    csv->has_quoted_key |= bytes && !csv->has_text && csv->header.columns[column].is_key &&
-                           memchr(csv->start, '"', (size_t)(csv->reader->at - csv->start));
-    import_buffer_add(&csv->texts, bytes ? bytes : "", length_bytes + 1);
+    csv->has_quoted_key |= text->quoted && csv->header.columns[column].is_key;
 }
 
-static void on_row_end(int terminator, void *user) {
+static void on_row_end(void *user, uint64_t first_line) {
     struct csv *csv = user;
-    (void)terminator;
+    csv->line = first_line;
     if (csv->has_text || (csv->has_quoted_key && !csv->header.quoted))
         read_row(csv);
-    csv->in_row = csv->has_text = csv->has_quoted_key = csv->has_extra_text = false;
+    csv->has_text = csv->has_quoted_key = csv->has_extra_text = false;
     csv->cell_count = csv->texts.length_bytes = 0;
 }
 
 /* ---- the file ---- */
 
-static int is_padding(unsigned char c) {
-    return c == ' ';
+static void report_doubt(struct csv *csv, const struct doubt *doubt, const char *before,
+                         const char *after) {
+    if (doubt->line != 0)
+        import_error(csv->reader, doubt->line, "column %zu (%s): %s%s%s", doubt->column + 1,
+                     csv->header.columns[doubt->column].name, before, doubt->value, after);
 }
 
-static int is_never_padding(unsigned char c) {
-    (void)c;
-    return 0;
-}
-
-static void parse_rows(struct csv *csv, struct csv_parser *parser) {
-    struct import_reader *reader = csv->reader;
-    while (reader->at < reader->end) {
-        const char *text = reader->at;
-        if (!csv->in_row) {
-            csv->in_row = true;
-            csv->line = reader->line;
-            csv->start = text;
-        }
-        (void)import_next_line(reader);
-        const size_t length_bytes = (size_t)(reader->at - text);
-        if ((size_t)(reader->at - csv->start) > IMPORT_RECORD_MAX_BYTES) {
-            import_error(reader, csv->line,
-                         "the row is longer than %u MiB; check that its quotes are closed",
-                         IMPORT_RECORD_MAX_BYTES >> 20);
-            return;
-        }
-        if (csv_parse(parser, text, length_bytes, on_cell, on_row_end, csv) != length_bytes) {
-            if (csv_error(parser) != CSV_EPARSE)
-                (void)ctl_must(NULL);
-            import_error(reader, csv->line,
-                         "column %zu: a double quote is out of place; enclose the whole cell in "
-                         "double quotes, and double those inside it",
-                         csv->cell_count + 1);
-            return;
-        }
-    }
-    if (csv_fini(parser, on_cell, on_row_end, csv) != 0)
-        import_error(reader, csv->line, "column %zu: the cell's opening quote is never closed",
-                     csv->cell_count + 1);
-}
-
-/* Where commas do not separate the cells, they may be the decimal separator. */
-static void check_grouping(struct csv *csv) {
-    if (csv->grouped.line != 0 && csv->header.delimiter != ',' && !csv->has_decimal_point)
-        import_error(csv->reader, csv->grouped.line,
-                     "column %zu (%s): in %s, the point could separate decimals or thousands; pass "
-                     "--decimal point or --decimal comma",
-                     csv->grouped.column + 1, csv->header.columns[csv->grouped.column].name,
-                     csv->grouped.value);
+static void check_doubts(struct csv *csv) {
+    /* Where commas do not separate the cells, they may be the decimal separator. */
+    if (csv->header.delimiter != ',' && !csv->grouped.has_evidence)
+        report_doubt(csv, &csv->grouped, "in ",
+                     ", the point could separate decimals or thousands; pass --decimal point or "
+                     "--decimal comma");
+    if (csv->reader->rules->format == IMPORT_FORMAT_DETECT && csv->postgres.has_evidence)
+        report_doubt(csv, &csv->postgres, "",
+                     " has another meaning if PostgreSQL wrote the file, as it seems; pass "
+                     "--format with postgres-csv, postgres-text, csv or tsv");
+    for (size_t i = 0; i < csv->header.column_count; i++)
+        if (!csv->hex[i].has_evidence)
+            report_doubt(csv, &csv->hex[i], "", " " IMPORT_MAY_BE_HEX);
 }
 
 void import_csv_read(struct import_reader *reader) {
     struct csv csv = {.reader = reader};
-    struct csv_parser parser;
     if (import_header_read(reader, &csv.header)) {
         csv.cells = ctl_must(calloc(csv.header.column_count, sizeof *csv.cells));
-        (void)csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL | CSV_APPEND_NULL |
-                                    CSV_EMPTY_IS_NULL);
-        csv_set_delim(&parser, (unsigned char)csv.header.delimiter);
-        csv_set_space_func(
-            &parser, csv.header.padded && !reader->rules->verbatim ? is_padding : is_never_padding);
-        csv_set_blk_size(&parser, PARSER_BLOCK_BYTES);
-        parse_rows(&csv, &parser);
-        csv_free(&parser);
-        check_grouping(&csv);
+        csv.hex = ctl_must(calloc(csv.header.column_count, sizeof *csv.hex));
+        csv.format = import_split_format(reader, &csv.header);
+        import_split_rows(reader, &csv.header,
+                          &(struct import_split){csv.format, on_cell, on_row_end, &csv});
+        check_doubts(&csv);
     }
     if (csv.unguarded > 0 && reader->errors == 0)
         import_note(reader,
@@ -339,6 +378,7 @@ void import_csv_read(struct import_reader *reader) {
                     csv.line_breaks);
     free(csv.header.columns);
     free(csv.cells);
+    free(csv.hex);
     free(csv.texts.bytes);
     free(csv.encoded.bytes);
 }

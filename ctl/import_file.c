@@ -1,4 +1,4 @@
-/* The file as a whole: its encoding, its format, its lines, and messages. JSON lines are read here. */
+/* The file as a whole: its encoding, its format, its lines, and messages. */
 #include <errno.h>
 #include <iconv.h>
 #include <inttypes.h>
@@ -10,9 +10,6 @@
 #include "common/text.h"
 #include "ctl/ctl.h"
 #include "ctl/import_reader.h"
-#include "gateway/transcode/json_read.h"
-#include "gateway/transcode/number.h"
-#include "gateway/transcode/transcode.h"
 
 #define REPORTED_MAX 20
 #define SHOWN_BYTES 60 /* of a value */
@@ -76,6 +73,13 @@ size_t import_next_line(struct import_reader *reader) {
     reader->at = at + (at < reader->end) + (reader->end - at > 1 && at[0] == '\r' && at[1] == '\n');
     reader->line++;
     return (size_t)(at - start);
+}
+
+size_t import_blank_bytes(const char *text, size_t length_bytes) {
+    size_t i = 0;
+    while (i < length_bytes && text[i] != '\0' && strchr(" \t\r\n", text[i]))
+        i++;
+    return i;
 }
 
 /* ---- the encoding ---- */
@@ -144,116 +148,10 @@ static bool refuse_binary(struct import_reader *reader) {
         import_error(reader, 0, "this is a workbook or an archive; save the sheet as CSV");
     else if (starts_with(reader, "\x1f\x8b", 2))
         import_error(reader, 0, "this file is compressed; pipe it through `gunzip`");
+    else if (starts_with(reader, "PGCOPY\n\xff", 8) || starts_with(reader, "PGDMP\1", 6))
+        import_error(reader, 0,
+                     "this is one of PostgreSQL's binary formats; use COPY with FORMAT csv");
     return reader->errors > 0;
-}
-
-/* ---- JSON lines ---- */
-
-static size_t skip_blanks(const char *text, size_t length_bytes) {
-    size_t i = 0;
-    while (i < length_bytes && text[i] != '\0' && strchr(" \t\r\n", text[i]))
-        i++;
-    return i;
-}
-
-/* Returns the member for a field, under either of its names. */
-static const json_t *member_of(json_t *object, const ProtobufCFieldDescriptor *field) {
-    const char *name;
-    json_t *value = json_object_get(object, field->name);
-    if (!value && field->reserved2) /* its json_name */
-        value = json_object_get(object, field->reserved2);
-    if (value)
-        return value;
-    json_object_foreach(object, name, value) {
-        if (import_names_alike(name, strlen(name), field->name))
-            return value;
-    }
-    return NULL;
-}
-
-/* Reports what protobuf's JSON mapping would accept, but is probably a mistake. */
-static bool check_json_keys(struct import_reader *reader, uint64_t line, json_t *object) {
-    const struct schema_table *table = reader->table->schema;
-    for (uint32_t i = 0; i < table->key_count; i++) {
-        char room[JSON_READ_NUMBER_BYTES], quoted[IMPORT_QUOTED_BYTES];
-        const struct schema_field *key = table->key[i];
-        const json_t *value = member_of(
-            object, protobuf_c_message_descriptor_get_field(reader->table->type, key->number));
-        if (!value || json_is_null(value)) {
-            import_error(reader, line, "the key field %s is missing", key->name);
-            return false;
-        }
-        const char *number = json_read_number(value, room);
-        if ((key->kind == SCHEMA_INT64 || key->kind == SCHEMA_UINT64) && number &&
-            !reader->rules->exponents && strpbrk(number, "eE") &&
-            number_length(number, number + strlen(number)) == strlen(number)) {
-            import_error(reader, line, "column %s: %s " IMPORT_EXPONENT, key->name,
-                         import_quote(number, strlen(number), quoted));
-            return false;
-        }
-    }
-    return true;
-}
-
-/* A member of a oneof stands for the others. */
-static bool has_field(const struct import_table *table, json_t *object,
-                      const struct schema_field *field) {
-    const struct schema_message *message = table->schema->message;
-    for (uint32_t i = 0; i < message->field_count; i++) {
-        const struct schema_field *other = &message->fields[i];
-        if ((other == field || (field->choice != 0 && other->choice == field->choice)) &&
-            member_of(object, protobuf_c_message_descriptor_get_field(table->type, other->number)))
-            return true;
-    }
-    return false;
-}
-
-/* Reports only the first line that lacks fields. */
-static void check_json_fields(struct import_reader *reader, uint64_t line, json_t *object) {
-    const struct schema_message *message = reader->table->schema->message;
-    char missing[IMPORT_PROBLEM_BYTES] = "";
-    for (uint32_t i = 0; i < message->field_count; i++)
-        if (!has_field(reader->table, object, &message->fields[i]))
-            import_list_append(missing, message->fields[i].name);
-    reader->lacks_fields = *missing != '\0';
-    if (reader->lacks_fields)
-        import_error(reader, line, "these fields are missing: %s. " IMPORT_RESETS, missing);
-}
-
-static void read_json_row(struct import_reader *reader, uint64_t line, const char *text,
-                          size_t length_bytes) {
-    char error[SCHEMA_ERROR_BYTES] = "";
-    uint8_t *bytes = NULL;
-    size_t encoded_bytes = 0;
-    if (length_bytes > IMPORT_RECORD_MAX_BYTES) {
-        import_error(reader, line, "the line is longer than %u MiB", IMPORT_RECORD_MAX_BYTES >> 20);
-        return;
-    }
-    json_t *object = json_read(text, length_bytes, error, sizeof error);
-    if (!object && !text_is_utf8(text, length_bytes))
-        import_error(reader, line, "the text " IMPORT_NOT_UTF8);
-    else if (!json_is_object(object))
-        import_error(reader, line, "each line must be one JSON object, as `jq -c` writes it%s%s",
-                     object ? "" : ": ", object ? "" : error);
-    else if (gateway_transcode_value(reader->table->type, object, false, &bytes, &encoded_bytes,
-                                     error) ||
-             (check_json_keys(reader, line, object) &&
-              !import_row_add(reader, line, bytes, encoded_bytes, error)))
-        import_error(reader, line, "%s", error);
-    else if (reader->rules->needs_all_fields && !reader->lacks_fields)
-        check_json_fields(reader, line, object);
-    json_decref(object);
-    free(bytes);
-}
-
-static void read_json_lines(struct import_reader *reader) {
-    while (reader->at < reader->end) {
-        const uint64_t line = reader->line;
-        const char *text = reader->at;
-        size_t length_bytes = import_next_line(reader);
-        if (skip_blanks(text, length_bytes) < length_bytes)
-            read_json_row(reader, line, text, length_bytes);
-    }
 }
 
 /* ---- the file ---- */
@@ -262,17 +160,24 @@ static void read_text(struct import_reader *reader) {
     if (reader->end > reader->at && reader->end[-1] == DOS_END_OF_FILE)
         reader->end--;
     reader->text = reader->at;
-    const char *first = reader->at + skip_blanks(reader->at, (size_t)(reader->end - reader->at));
+    if (reader->rules->columns && reader->rules->format != IMPORT_FORMAT_JSONL) {
+        import_csv_read(reader); /* without a header, an empty file has no rows */
+        return;
+    }
+    const char *first =
+        reader->at + import_blank_bytes(reader->at, (size_t)(reader->end - reader->at));
     if (first == reader->end) {
         import_error(reader, 0, "the file is empty");
         return;
     }
-    const char *second = first + 1 + skip_blanks(first + 1, (size_t)(reader->end - first - 1));
+    const char *second =
+        first + 1 + import_blank_bytes(first + 1, (size_t)(reader->end - first - 1));
     const enum import_format format = reader->rules->format;
-    if (format != IMPORT_FORMAT_CSV && *first == '[' && second < reader->end && *second == '{')
+    if ((format == IMPORT_FORMAT_DETECT || format == IMPORT_FORMAT_JSONL) && *first == '[' &&
+        second < reader->end && *second == '{')
         import_error(reader, 0, "this is a JSON array; turn it into JSON lines with `jq -c '.[]'`");
     else if (format == IMPORT_FORMAT_JSONL || (format == IMPORT_FORMAT_DETECT && *first == '{'))
-        read_json_lines(reader);
+        import_json_read(reader);
     else
         import_csv_read(reader);
 }

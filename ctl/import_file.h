@@ -1,4 +1,4 @@
-/* import_file: turns a CSV or JSON lines file into validated rows of one table (docs/reference/csv.md).
+/* import_file: turns a CSV, TSV or JSON lines file into validated rows of one table (docs/reference/csv.md).
  * It checks every value against the schema, and the keys and unique indexes across the file.
  *
  * Threads: one. Memory: about 32 bytes per row and unique key, and a copy of a file that is not UTF-8.
@@ -18,7 +18,21 @@ struct import_table {
     size_t row_max_bytes;                   /* of a row's protobuf encoding */
 };
 
-enum import_format { IMPORT_FORMAT_DETECT, IMPORT_FORMAT_CSV, IMPORT_FORMAT_JSONL };
+enum import_format {
+    IMPORT_FORMAT_DETECT,
+    IMPORT_FORMAT_CSV,
+    IMPORT_FORMAT_JSONL,
+    IMPORT_FORMAT_TSV,
+    IMPORT_FORMAT_POSTGRES_CSV,
+    IMPORT_FORMAT_POSTGRES_TEXT
+};
+enum import_bytes {
+    IMPORT_BYTES_UNKNOWN,
+    IMPORT_BYTES_BASE64,
+    IMPORT_BYTES_HEX,
+    IMPORT_BYTES_ESCAPE
+};
+enum import_enums { IMPORT_ENUMS_UNKNOWN, IMPORT_ENUMS_NAMES, IMPORT_ENUMS_NUMBERS };
 enum import_date_order { IMPORT_DATES_UNKNOWN, IMPORT_DATES_DMY, IMPORT_DATES_MDY };
 enum import_zone { IMPORT_ZONE_UNKNOWN, IMPORT_ZONE_OFFSET, IMPORT_ZONE_LOCAL };
 enum import_empty { IMPORT_EMPTY_UNKNOWN, IMPORT_EMPTY_TEXT, IMPORT_EMPTY_UNSET };
@@ -33,6 +47,9 @@ struct import_rules {
     enum import_zone zone;
     int32_t zone_offset_s;
     enum import_empty quoted_empty;
+    enum import_bytes bytes;
+    enum import_enums enums;
+    const char *columns;  /* names separated by commas, in place of a header; may be NULL */
     const char *null;     /* cells with this text count as empty; may be NULL */
     const char *ignore;   /* names or numbers of columns, separated by commas; may be NULL */
     uint64_t header_line; /* 0: search for it */

@@ -1,6 +1,7 @@
 /* Finds the header of a CSV file and its delimiter: among the first lines, the combination that names
  * the most fields of the table. */
 #include <csv.h>
+#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,8 +40,32 @@ bool import_names_alike(const char *a, size_t a_bytes, const char *b) {
     }
 }
 
-/* Returns NULL unless the name is a field's own, or is like that of exactly one field. */
-static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescriptor *type,
+static bool is_word_byte(char c) {
+    return isalnum((unsigned char)c) || (c & 0x80) != 0;
+}
+
+/* Returns the next byte in lowercase, or -1. A separator is dropped, except between digits. */
+static int next_in_word(const char *text, size_t length_bytes, size_t *at) {
+    if (*at == length_bytes)
+        return -1;
+    const char *c = text + (*at)++;
+    const bool separates = (*c == ' ' || *c == '-' || *c == '_') && c > text &&
+                           *at < length_bytes && is_word_byte(c[-1]) && is_word_byte(c[1]);
+    if (separates && isdigit((unsigned char)c[-1]) && isdigit((unsigned char)c[1]))
+        return '_';
+    *at += separates;
+    return tolower((unsigned char)c[separates]);
+}
+
+bool import_words_alike(const char *a, size_t a_bytes, const char *b) {
+    const size_t b_bytes = strlen(b);
+    for (size_t a_at = 0, b_at = 0; a_at < a_bytes || b_at < b_bytes;)
+        if (next_in_word(a, a_bytes, &a_at) != next_in_word(b, b_bytes, &b_at))
+            return false;
+    return true;
+}
+
+const ProtobufCFieldDescriptor *import_find_field(const ProtobufCMessageDescriptor *type,
                                                   const char *name, size_t name_bytes) {
     const ProtobufCFieldDescriptor *found = NULL;
     unsigned count = 0;
@@ -57,17 +82,29 @@ static const ProtobufCFieldDescriptor *find_field(const ProtobufCMessageDescript
     return count == 1 ? found : NULL;
 }
 
-static bool is_ignored(const char *list, const char *name, size_t name_bytes, size_t number) {
-    char item[CTL_LIST_BYTES], digits[24];
-    snprintf(digits, sizeof digits, "%zu", number);
-    while (list && *list) {
-        const size_t length = strcspn(list, ",");
-        snprintf(item, sizeof item, "%.*s", (int)length, list);
-        if (!strcmp(item, digits) || (name_bytes && import_names_alike(name, name_bytes, item)))
-            return true;
-        list += length + (list[length] == ',');
-    }
-    return false;
+bool import_list_next(const char **list, char ret_item[IMPORT_QUOTED_BYTES]) {
+    if (*list)
+        *list += strspn(*list, ", ");
+    if (!*list || !**list)
+        return false;
+    const size_t length = strcspn(*list, ",");
+    snprintf(ret_item, IMPORT_QUOTED_BYTES, "%.*s", (int)length, *list);
+    *list += length;
+    return true;
+}
+
+/* "price %" does not name the column "price", but "total" names "Total ($)". */
+bool import_item_names(const ProtobufCMessageDescriptor *type, const char *item, const char *name,
+                       size_t name_bytes) {
+    if (name_bytes == 0)
+        return false;
+    const ProtobufCFieldDescriptor *field = import_find_field(type, name, name_bytes);
+    if (!field)
+        return import_names_alike(name, name_bytes, item);
+    return field == import_find_field(type, item, strlen(item)) &&
+           (import_words_alike(name, name_bytes, item) ||
+            import_words_alike(item, strlen(item), field->name) ||
+            (field->reserved2 && !strcmp(item, field->reserved2)));
 }
 
 void import_list_append(char list[IMPORT_PROBLEM_BYTES], const char *name) {
@@ -93,6 +130,7 @@ struct candidate {
     char delimiter;
     size_t score;
     struct import_header *header;
+    bool *used; /* for each item of --ignore-columns */
 };
 
 static void split(struct candidate *candidate, void (*on_cell)(void *, size_t, void *)) {
@@ -111,7 +149,7 @@ static void score_cell(void *bytes, size_t length_bytes, void *user) {
         if (memchr(bytes, *delimiter, length_bytes))
             return;
     candidate->score +=
-        length_bytes > 0 && find_field(candidate->reader->table->type, bytes, length_bytes);
+        length_bytes > 0 && import_find_field(candidate->reader->table->type, bytes, length_bytes);
 }
 
 static void bind_column(const struct schema_table *table, struct import_column *column) {
@@ -129,6 +167,18 @@ static const struct import_column *column_of(const struct import_header *header,
     return NULL;
 }
 
+static bool is_ignored(const struct candidate *candidate, const char *name, size_t name_bytes,
+                       size_t number) {
+    char item[IMPORT_QUOTED_BYTES], digits[24];
+    const struct import_reader *reader = candidate->reader;
+    bool ignored = false, *used = candidate->used;
+    snprintf(digits, sizeof digits, "%zu", number);
+    for (const char *list = reader->rules->ignore; import_list_next(&list, item); used++)
+        if (!strcmp(item, digits) || import_item_names(reader->table->type, item, name, name_bytes))
+            ignored = *used = true;
+    return ignored;
+}
+
 static void add_column(void *bytes, size_t length_bytes, void *user) {
     char list[IMPORT_PROBLEM_BYTES];
     const struct candidate *candidate = user;
@@ -137,9 +187,9 @@ static void add_column(void *bytes, size_t length_bytes, void *user) {
     const size_t number = header->column_count + 1;
     struct import_column *column = &header->columns[header->column_count];
     (void)import_quote(length_bytes ? bytes : "", length_bytes, column->name);
-    column->ignored = is_ignored(reader->rules->ignore, bytes, length_bytes, number);
+    column->ignored = is_ignored(candidate, bytes, length_bytes, number);
     if (length_bytes > 0 && !column->ignored) {
-        column->type = find_field(reader->table->type, bytes, length_bytes);
+        column->type = import_find_field(reader->table->type, bytes, length_bytes);
         const struct import_column *other =
             column->type ? column_of(header, column->type->id) : NULL;
         if (!column->type)
@@ -154,23 +204,32 @@ static void add_column(void *bytes, size_t length_bytes, void *user) {
                          number, column->name, (size_t)(other - header->columns) + 1, number);
         else
             bind_column(reader->table->schema, column);
+        if (column->field && strpbrk(column->name, "+%$#<>"))
+            import_note(reader, "column %zu (%s) is imported as the field %s", number, column->name,
+                        column->field->name);
     }
     header->column_count++;
 }
 
 /* ---- the header ---- */
 
+/* The delimiters to try. The first is that of a file with one column, or without a header. */
+static const char *delimiters_of(enum import_format format) {
+    return import_has_no_quotes(format) ? "\t,;|" : DELIMITERS;
+}
+
 /* Leaves the reader behind the best candidate. Its score is 0 if there is none. */
 static struct candidate find_header(struct import_reader *reader, uint64_t *ret_titles) {
     const char given[2] = {reader->rules->delimiter, '\0'};
     struct candidate best = {.text = reader->at, .line = reader->line};
-    for (uint64_t seen = 0; seen < SEARCHED_LINES && reader->at < reader->end;) {
+    const uint64_t searched = import_is_postgres(reader->rules) ? 1 : SEARCHED_LINES;
+    for (uint64_t seen = 0; seen < searched && reader->at < reader->end;) {
         struct candidate line = {.reader = reader, .text = reader->at, .line = reader->line};
         line.length_bytes = import_next_line(reader);
         if (import_names_alike(line.text, line.length_bytes, "") ||
             (reader->rules->header_line != 0 && line.line != reader->rules->header_line))
             continue;
-        for (const char *delimiter = *given ? given : DELIMITERS;
+        for (const char *delimiter = *given ? given : delimiters_of(reader->rules->format);
              *delimiter && line.length_bytes <= HEADER_MAX_BYTES; delimiter++) {
             line.delimiter = *delimiter;
             line.score = 0;
@@ -259,7 +318,48 @@ static void check_fields(struct import_reader *reader, const struct candidate *f
         import_note(reader, "these fields have no column, and get their defaults: %s", missing);
 }
 
+static bool is_absent_field(const struct candidate *found, const char *name) {
+    const ProtobufCFieldDescriptor *field =
+        import_find_field(found->reader->table->type, name, strlen(name));
+    return field && !column_of(found->header, field->id);
+}
+
+static void bind_columns(struct candidate *found, struct import_header *header) {
+    char item[IMPORT_QUOTED_BYTES];
+    bool used[CTL_LIST_BYTES] = {false};
+    struct import_reader *reader = found->reader;
+    size_t cells = 1;
+    for (size_t i = 0; i < found->length_bytes; i++)
+        cells += found->text[i] == found->delimiter;
+    header->columns = ctl_must(calloc(cells, sizeof *header->columns));
+    found->header = header;
+    found->used = used;
+    split(found, add_column);
+    found->used = NULL;
+    /* A misspelled item would let in the column that it was meant to keep out. */
+    const char *list = reader->rules->ignore;
+    for (size_t i = 0; import_list_next(&list, item); i++)
+        if (!used[i] && !is_absent_field(found, item))
+            import_error(reader, found->line, "there is no column \"%s\"; correct --ignore-columns",
+                         item);
+}
+
+static bool read_columns_flag(struct import_reader *reader, struct import_header *ret_header) {
+    const struct import_rules *rules = reader->rules;
+    struct candidate names = {.reader = reader,
+                              .text = rules->columns,
+                              .length_bytes = strcspn(rules->columns, "\r\n"),
+                              .delimiter = ','};
+    *ret_header = (struct import_header){
+        .delimiter = *(rules->delimiter ? &rules->delimiter : delimiters_of(rules->format))};
+    bind_columns(&names, ret_header);
+    check_fields(reader, &names);
+    return reader->errors == 0;
+}
+
 bool import_header_read(struct import_reader *reader, struct import_header *ret_header) {
+    if (reader->rules->columns)
+        return read_columns_flag(reader, ret_header);
     char list[IMPORT_PROBLEM_BYTES];
     uint64_t titles = 0;
     const char *start = reader->at;
@@ -274,9 +374,9 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
     }
     if (found.score == 0) {
         import_error(reader, 0,
-                     "none of the first %d lines is a header; add a line with the column names, or "
+                     "none of the first lines is a header; name the columns with --columns, or "
                      "check --delimiter and --encoding. The fields are %s",
-                     SEARCHED_LINES, field_names(reader->table, list));
+                     field_names(reader->table, list));
         return false;
     }
     size_t cells = 1, padded = 0;
@@ -286,11 +386,9 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
                   found.text[i + 1] == ' ';
     }
     ret_header->padded = padded > 0 && padded == cells - 1;
-    ret_header->quoted = found.text[0] == '"';
+    ret_header->quoted = !import_is_exact(reader->rules) && found.text[0] == '"';
     ret_header->crlf = reader->at - found.text == (ptrdiff_t)found.length_bytes + 2;
-    ret_header->columns = ctl_must(calloc(cells, sizeof *ret_header->columns));
-    found.header = ret_header;
-    split(&found, add_column);
+    bind_columns(&found, ret_header);
     if (titles > 0)
         check_titles(reader, start, start_line, &found);
     check_fields(reader, &found);

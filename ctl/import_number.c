@@ -99,7 +99,8 @@ bool import_number_read(struct import_cell *cell, const char *text, bool is_inte
         return refuse_number(cell, text);
     *to = '\0';
 
-    const bool may_be_grouped = !given && could_lead_groups && decimals == 3 && !has_exponent;
+    const bool may_be_grouped = !given && !import_is_postgres(cell->rules) && could_lead_groups &&
+                                decimals == 3 && !has_exponent;
     if (is_integer && has_exponent && !cell->rules->exponents)
         return import_cell_refuse(cell, IMPORT_EXPONENT);
     if (is_integer && may_be_grouped)

@@ -31,6 +31,20 @@ struct import_reader {
     uint8_t hash_key[16];
 };
 
+static inline bool import_is_postgres(const struct import_rules *rules) {
+    return rules->format == IMPORT_FORMAT_POSTGRES_CSV ||
+           rules->format == IMPORT_FORMAT_POSTGRES_TEXT;
+}
+
+static inline bool import_has_no_quotes(enum import_format format) {
+    return format == IMPORT_FORMAT_TSV || format == IMPORT_FORMAT_POSTGRES_TEXT;
+}
+
+/* Whether --format names a format that spreadsheets don't write, so that text is taken as it is. */
+static inline bool import_is_exact(const struct import_rules *rules) {
+    return import_is_postgres(rules) || rules->format == IMPORT_FORMAT_TSV;
+}
+
 /* ---- import_file.c ---- */
 
 /* Returns the end of the buffer, behind which there is room for `more_bytes`. */
@@ -47,6 +61,8 @@ const char *import_quote(const char *text, size_t length_bytes, char buffer[IMPO
 
 /* Advances to the next line, and returns the length of this one without its LF, CRLF or CR. */
 size_t import_next_line(struct import_reader *reader);
+/* The number of spaces, tabs and line breaks at the start of the text. */
+size_t import_blank_bytes(const char *text, size_t length_bytes);
 
 #define IMPORT_NOT_UTF8 \
     "is not UTF-8; name the file's encoding with --encoding, such as --encoding windows-1252"
@@ -92,12 +108,46 @@ bool import_header_read(struct import_reader *reader, struct import_header *ret_
 void import_list_append(char list[IMPORT_PROBLEM_BYTES], const char *name);
 /* Compares without case, and without ASCII characters other than letters and digits. */
 bool import_names_alike(const char *a, size_t a_bytes, const char *b);
+/* Stricter: only case, and a space, hyphen or underscore between two words, may differ. */
+bool import_words_alike(const char *a, size_t a_bytes, const char *b);
+/* Returns NULL unless the name is a field's own, or is like that of exactly one field. */
+const ProtobufCFieldDescriptor *import_find_field(const ProtobufCMessageDescriptor *type,
+                                                  const char *name, size_t name_bytes);
+/* Copies the next item of a list with commas, which may be NULL. Returns false at its end. */
+bool import_list_next(const char **list, char ret_item[IMPORT_QUOTED_BYTES]);
+/* Whether an item of --ignore-columns names this column or member. */
+bool import_item_names(const ProtobufCMessageDescriptor *type, const char *item, const char *name,
+                       size_t name_bytes);
+
+/* ---- import_split.c ---- */
+
+/* Valid during the callback. */
+struct import_text {
+    const char *bytes; /* without quotes and escapes */
+    size_t length_bytes;
+    bool quoted;
+    bool is_null; /* the file has the text of --null here, perhaps in quotes */
+};
+
+struct import_split {
+    enum import_format format;
+    void (*cell)(void *user, const struct import_text *text);
+    void (*row_end)(void *user, uint64_t first_line);
+    void *user;
+};
+
+/* The format of the rows after the header: that of --format, or else CSV or TSV. */
+enum import_format import_split_format(const struct import_reader *reader,
+                                       const struct import_header *header);
+/* Reads all remaining rows, or up to an error that it reports. */
+void import_split_rows(struct import_reader *reader, const struct import_header *header,
+                       const struct import_split *split);
 
 /* ---- import_csv.c ---- */
 
 void import_csv_read(struct import_reader *reader);
 
-/* ---- import_cell.c, import_number.c, import_time.c ---- */
+/* ---- import_cell.c, and a file for each kind of value ---- */
 
 /* A cell that is not empty, or is empty text. */
 struct import_cell {
@@ -108,11 +158,14 @@ struct import_cell {
     bool guarded; /* its apostrophe was removed */
     /* Results. */
     bool may_be_grouped, has_decimal_point; /* a float such as 1.234; any other with a point */
-    char problem[IMPORT_PROBLEM_BYTES];     /* continues a sentence that starts with the value */
+    bool may_be_hex, is_base64;         /* Base64 such as "cafe"; Base64 that can be nothing else */
+    bool is_postgres;                   /* it has a form that is typical of PostgreSQL */
+    char problem[IMPORT_PROBLEM_BYTES]; /* continues a sentence that starts with the value */
 };
 
 /* Whether the field holds a string or bytes, for which "" differs from an empty cell. */
 bool import_field_is_text(const ProtobufCFieldDescriptor *field);
+bool import_field_is_bytes(const ProtobufCFieldDescriptor *field);
 /* Appends the field in protobuf's encoding. These functions return false with cell->problem. */
 bool import_cell_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
                         struct import_buffer *out);
@@ -125,7 +178,22 @@ bool import_cell_refuse(struct import_cell *cell, const char *format, ...)
 bool import_number_read(struct import_cell *cell, const char *text, bool is_integer,
                         char ret_number[IMPORT_NUMBER_BYTES]);
 bool import_time_read(struct import_cell *cell, const char *text, struct known_time *ret_time);
-/* Reads all of "Z", "UTC", "+01", "+0100" or "+01:00". */
+bool import_duration_read(struct import_cell *cell, const char *text, struct known_time *ret_time);
+bool import_enum_read(struct import_cell *cell, const char *text,
+                      const ProtobufCEnumDescriptor *type, int64_t *ret_number);
+/* Reads all of "Z", "UTC", "+01", "+0100", "+01:00" or "+00:53:28". */
 bool import_offset_read(const char *text, int32_t *ret_offset_s);
+
+#define IMPORT_MAY_BE_HEX "could be hexadecimal or Base64; pass --bytes hex or --bytes base64"
+/* Appends the bytes that `text` encodes. It ends with a zero. */
+bool import_bytes_read(struct import_cell *cell, const char *text, size_t length_bytes,
+                       struct import_buffer *out);
+
+/* ---- import_json.c ---- */
+
+void import_json_read(struct import_reader *reader);
+/* As import_cell_encode, for JSON. If `is_element`, the cell has one element of a repeated field. */
+bool import_json_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
+                        bool is_element, struct import_buffer *out);
 
 #endif

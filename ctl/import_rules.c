@@ -11,14 +11,20 @@
 
 #define ZONES "/usr/share/zoneinfo/"
 
-/* Sets *ret_choice to 0 if the flag is absent, and otherwise to 1 or 2. */
-static bool choose(const char *flag, const char *value, const char *first, const char *second,
-                   int *ret_choice, char ret_error[IMPORT_MESSAGE_BYTES]) {
-    *ret_choice = !value ? 0 : !strcasecmp(value, first) ? 1 : 2;
-    if (*ret_choice < 2 || !strcasecmp(value, second))
+/* `choices` reads "a, b or c". Sets *ret_choice to the value's position from 1, or to 0 without one. */
+static bool choose(const char *flag, const char *value, const char *choices, int *ret_choice,
+                   char ret_error[IMPORT_MESSAGE_BYTES]) {
+    *ret_choice = 0;
+    if (!value)
         return true;
-    snprintf(ret_error, IMPORT_MESSAGE_BYTES, "%s takes %s or %s, not %.100s", flag, first, second,
-             value);
+    for (const char *at = choices; *at; at += strncmp(at, " or ", 4) ? strspn(at, ", ") : 4) {
+        const size_t length = strcspn(at, ", ");
+        ++*ret_choice;
+        if (strlen(value) == length && !strncasecmp(value, at, length))
+            return true;
+        at += length;
+    }
+    snprintf(ret_error, IMPORT_MESSAGE_BYTES, "%s takes %s, not %.100s", flag, choices, value);
     return false;
 }
 
@@ -45,14 +51,16 @@ static bool read_delimiter(const char *value, char *ret_delimiter) {
 bool import_rules_read(const struct ctl_options *options, struct import_rules *ret_rules,
                        char ret_error[IMPORT_MESSAGE_BYTES]) {
     const struct ctl_import_flags *flags = &options->import;
-    int format, decimal, dates, empty;
+    int format, decimal, dates, empty, bytes, enums;
     const bool is_json =
         options->format && !strcmp(options->format, "json"); /* as `sql` calls it */
-    if (!choose("--format", is_json ? "jsonl" : options->format, "csv", "jsonl", &format,
-                ret_error) ||
-        !choose("--decimal", flags->decimal, "point", "comma", &decimal, ret_error) ||
-        !choose("--date-order", flags->date_order, "dmy", "mdy", &dates, ret_error) ||
-        !choose("--quoted-empty", flags->quoted_empty, "text", "unset", &empty, ret_error))
+    if (!choose("--format", is_json ? "jsonl" : options->format,
+                "csv, jsonl, tsv, postgres-csv or postgres-text", &format, ret_error) ||
+        !choose("--decimal", flags->decimal, "point or comma", &decimal, ret_error) ||
+        !choose("--date-order", flags->date_order, "dmy or mdy", &dates, ret_error) ||
+        !choose("--bytes", flags->bytes, "base64, hex or escape", &bytes, ret_error) ||
+        !choose("--enums", flags->enums, "names or numbers", &enums, ret_error) ||
+        !choose("--quoted-empty", flags->quoted_empty, "text or unset", &empty, ret_error))
         return false;
     *ret_rules =
         (struct import_rules){.format = (enum import_format)format,
@@ -60,12 +68,26 @@ bool import_rules_read(const struct ctl_options *options, struct import_rules *r
                               .decimal = "\0.,"[decimal],
                               .date_order = (enum import_date_order)dates,
                               .quoted_empty = (enum import_empty)empty,
+                              .bytes = (enum import_bytes)bytes,
+                              .enums = (enum import_enums)enums,
+                              .columns = flags->columns,
                               .null = flags->null,
                               .ignore = flags->ignore,
                               .exponents = flags->exponents,
                               .verbatim = flags->verbatim,
                               .needs_all_fields = options->replace && !flags->reset_missing};
-    if (flags->reset_missing && !options->replace)
+    ret_rules->verbatim |= import_is_exact(ret_rules);
+    if (!flags->null && import_is_postgres(ret_rules))
+        ret_rules->null = format == IMPORT_FORMAT_POSTGRES_TEXT ? "\\N" : "";
+    if (flags->columns && (!options->format || flags->header_line))
+        snprintf(ret_error, IMPORT_MESSAGE_BYTES,
+                 "--columns is for a file without a header: it needs --format, and excludes "
+                 "--header-line");
+    else if (options->format && flags->quoted_empty && import_has_no_quotes(ret_rules->format))
+        snprintf(ret_error, IMPORT_MESSAGE_BYTES,
+                 "--quoted-empty does not apply to --format %s, which has no quotes",
+                 options->format);
+    else if (flags->reset_missing && !options->replace)
         snprintf(ret_error, IMPORT_MESSAGE_BYTES, "--reset-missing needs --replace");
     else if (flags->header_line && (!decimal_read(flags->header_line, &ret_rules->header_line) ||
                                     ret_rules->header_line == 0))

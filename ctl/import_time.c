@@ -36,7 +36,7 @@ static void skip_spaces(const char **at) {
 }
 
 bool import_offset_read(const char *text, int32_t *ret_offset_s) {
-    int hours = 0, minutes = 0;
+    int hours = 0, minutes = 0, seconds = 0;
     const bool named = skip(&text, "Z") || skip(&text, "UTC") || skip(&text, "GMT");
     const char sign = *text;
     *ret_offset_s = 0;
@@ -47,8 +47,10 @@ bool import_offset_read(const char *text, int32_t *ret_offset_s) {
         return false;
     if ((skip(&text, ":") || *text) && read_digits(&text, 2, &minutes) != 2)
         return false;
-    *ret_offset_s = (hours * 60 + minutes) * (sign == '-' ? -60 : 60);
-    return !*text && hours < 24 && minutes < 60;
+    if (skip(&text, ":") && read_digits(&text, 2, &seconds) != 2)
+        return false;
+    *ret_offset_s = (hours * 3600 + minutes * 60 + seconds) * (sign == '-' ? -1 : 1);
+    return !*text && hours < 24 && minutes < 60 && seconds < 60;
 }
 
 /* ---- the date ---- */
@@ -72,7 +74,9 @@ static bool read_part(const char **at, struct part *ret_part) {
 }
 
 static bool refuse_form(struct import_cell *cell) {
-    return import_cell_refuse(cell, "is not a valid date and time, such as " EXAMPLE);
+    return import_cell_refuse(
+        cell, "is not a valid date and time, such as " EXAMPLE "%s",
+        import_is_postgres(cell->rules) ? "; export with DateStyle ISO and TimeZone UTC" : "");
 }
 
 static bool read_date(struct import_cell *cell, const char **at, struct fields *ret) {
@@ -170,6 +174,9 @@ bool import_time_read(struct import_cell *cell, const char *text, struct known_t
     int32_t offset_s = cell->rules->zone_offset_s;
     if (known_timestamp_read(text, ret_time))
         return true;
+    if (!strcasecmp(text + (*text == '-'), "infinity") || strstr(text, " BC"))
+        return import_cell_refuse(
+            cell, "is outside the years 1 to 9999; export another time or NULL in its place");
     if (is_serial_date(text))
         return import_cell_refuse(cell, "looks like a spreadsheet's number for a date; format the "
                                         "column as a date, and save the file again");

@@ -1,5 +1,6 @@
 /* Fuzzes the readers of `maroonctl import`. The first byte selects the flags and a header, and the rest
- * is the file. Every row must be valid protobuf, and every message safe on a terminal. */
+ * is the file, whose last byte also selects the format. Every row must be valid protobuf,
+ * and every message safe on a terminal. */
 #include "common/text.h"
 #include "gateway/transcode/transcode.h"
 #include "tests/unit/ctl/import_fixture.h"
@@ -38,6 +39,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     const char *header = HEADERS[data[0] & 7];
     const size_t header_bytes = strlen(header);
     const struct import_rules rules = {
+        .format = (enum import_format)(data[size - 1] % (IMPORT_FORMAT_POSTGRES_TEXT + 1)),
+        .bytes = (enum import_bytes)(data[0] >> 3 & 3),
         .decimal = "\0.,"[data[0] >> 3 & 3],
         .date_order = data[0] & 32 ? IMPORT_DATES_DMY : IMPORT_DATES_UNKNOWN,
         .zone = data[0] & 64 ? IMPORT_ZONE_LOCAL : IMPORT_ZONE_UNKNOWN,

@@ -20,7 +20,7 @@ void *ctl_must(void *memory) {
 }
 
 static inline struct import_table import_fixture_table(uint32_t position) {
-    static struct plan_owner plans;
+    static struct plan_owner plans = {.raw_known = true};
     static struct descriptors *descriptors;
     static struct schema *schema;
     if (!schema) {

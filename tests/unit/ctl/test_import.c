@@ -23,6 +23,7 @@ struct example {
     const char *file;
     const char *wanted; /* JSON lines, or a part of the error */
     struct ctl_import_flags flags;
+    const char *format;
     uint32_t table;
     size_t file_bytes; /* 0: its length as a string */
 };
@@ -42,7 +43,7 @@ static void on_message(void *user, bool is_error, const char *text) {
 
 static void read_example(const struct example *example, struct result *result) {
     char error[IMPORT_MESSAGE_BYTES];
-    const struct ctl_options options = {.import = example->flags};
+    const struct ctl_options options = {.import = example->flags, .format = example->format};
     const struct import_table table = import_fixture_table(example->table);
     struct import_rules rules;
     memset(result, 0, sizeof *result);
@@ -165,8 +166,75 @@ static void cells_have_their_values(void **state) {
     assert_rows(EXAMPLES, COUNT(EXAMPLES));
 }
 
+static void files_of_other_programs(void **state) {
+    static const struct example EXAMPLES[] = {
+        ROWS("id\tname\n1\t\"a\n2\t'007\\n\"\n",
+             "{\"id\":1,\"name\":\"\\\"a\"}\n{\"id\":2,\"name\":\"'007\\\\n\\\"\"}",
+             .format = "tsv"),
+        ROWS("id\tname\n1\t12\" C:\\Users\n", "{\"id\":1,\"name\":\"12\\\" C:\\\\Users\"}", ),
+        ROWS("1\t\\N\t\t\\\\N\\t\\101\\x42\\\n.\n\\.\n",
+             "{\"id\":1,\"note\":\"\",\"name\":\"\\\\N\\tAB\\n.\"}", .format = "postgres-text",
+             .flags.columns = "id,code,note,name"),
+        ROWS("name\n\n \na,b\n", "{\"name\":\"\"}\n{\"name\":\" \"}\n{\"name\":\"a,b\"}",
+             .format = "postgres-text", .table = 1),
+        ROWS("id,name,code,note,card\n1,\"\"\",\",NULL,\"NULL\",\n",
+             "{\"id\":1,\"name\":\"\\\",\",\"note\":\"NULL\",\"card\":\"\"}",
+             .format = "postgres-csv", .flags.null = "NULL"),
+        ROWS("id,data\n1,cafe\n2,AQ==",
+             "{\"id\":1,\"data\":\"cafe\"}\n{\"id\":2,\"data\":\"AQ==\"}", ),
+        CELL("data", "'cafe", "\"cafe\"", ),
+        CELL("data", "0xCA-FE", "\"yv4=\"", .flags.bytes = "hex"),
+        CELL("data", "\\xcafe", "\"yv4=\"", ),
+        CELL("active", "t", "true", ),
+        CELL("status", "On-hold", "2", ),
+        CELL("status", "15", "3", .flags.enums = "names"),
+        CELL("status", "15", "15", .flags.enums = "numbers"),
+        CELL("sizes", "\"{1,-2}\"", "[1,-2]", ),
+        CELL("shelf_life", "-1 days +02:00:00.5", "\"-79199.5s\"", ),
+        CELL("shelf_life", "+0-0 -1 +2:00:00.5", "\"-79199.5s\"", ),
+        CELL("seen", "1890-01-01 00:53:28+00:53:28", "\"1890-01-01T00:00:00Z\"", ),
+        ROWS("{\"id\":1,\"unitPrice\":2,\"x\":3,\"code\":\"-\",\"data\":\"cafe\",\"status\":\"7\","
+             "\"seen\":\"3.4.2026\"}",
+             "{\"id\":1,\"data\":\"yv4=\",\"status\":7,\"seen\":\"2026-04-03T00:00:00Z\"}",
+             .flags = {.ignore = "unit_price,x",
+                       .null = "-",
+                       .bytes = "hex",
+                       .date_order = "dmy",
+                       .time_zone = "UTC"}),
+        ROWS("id,delta,delta %\n1,2,3", "{\"id\":1,\"delta\":2}", .flags.ignore = "delta %"),
+    };
+    (void)state;
+    assert_rows(EXAMPLES, COUNT(EXAMPLES));
+}
+
 static void nothing_is_misread(void **state) {
     static const struct example EXAMPLES[] = {
+        ROWS("id\tname\n1\t\"a\n2\tb\n3\tc\"\n", "--format tsv", ),
+        ROWS("id\tname\n1\t\"Heroes\"\n", "line 2, column 2 (\"name\")", ),
+        ROWS("id\tname\n1\ta\\tb\n", "--format postgres-text", ),
+        ROWS("id\tactive\tcode\n1\tt\t\n", "if PostgreSQL wrote", ),
+        ROWS("id,name,active\n1,'007,f\n", "if PostgreSQL wrote", ),
+        ROWS("id\n1\n\n2\n", "line 3, column 1", .format = "postgres-csv"),
+        ROWS("id\n1\n\\.\n2\n", "more text follows", .format = "postgres-text"),
+        ROWS("id,name\n", "remove --columns", .format = "csv", .flags.columns = "id,name"),
+        BAD_CELL("name", "\\N", "--null", ),
+        BAD_CELL("name", "\"NULL\"", "is in quotes", .flags.null = "NULL"),
+        BAD_CELL("status", "paid+", "is not one of", ),
+        BAD_CELL("status", "-paid", "is not one of", ),
+        BAD_CELL("status", "1-5", "is not one of", ),
+        BAD_CELL("status", "15", "--enums", ),
+        BAD_CELL("data", "cafe\n2,none", "line 2, column 2 (\"data\"): \"cafe\" could be hex", ),
+        BAD_CELL("data", "123e4567-e89b-12d3-a456-426614174000", "--bytes hex", ),
+        BAD_CELL("data", "text", "--bytes", .format = "postgres-csv"),
+        BAD_CELL("sizes", "{NULL}", "array_remove", ),
+        BAD_CELL("sizes", "{{1}}", "one dimension", ),
+        BAD_CELL("shelf_life", "1 mon", "length varies", ),
+        BAD_CELL("shelf_life", "1:30", "is not a duration", ),
+        BAD_CELL("seen", "0044-03-15 00:00:00+00 BC", "outside the years", ),
+        BAD_CELL("active", "1", "no column \"activ\"", .flags.ignore = "activ"),
+        ROWS("{\"id\":1,\"active\":true}", "correct --ignore-columns", .flags.ignore = "2"),
+        ROWS("{\"id\":1,\"data\":\"0123456789abcdef\"}", "--bytes hex", ),
+        ROWS("{\"id\":1}", "--decimal comma does not apply", .flags.decimal = "comma"),
         ROWS("Title\nid;name;unit_price\n1;\"a\nb\";1\n\n2;c;4,5",
              "line 6, column 3 (\"unit_price\"): \"4,5\" has a decimal comma or a thousands "
              "separator; pass --decimal point", ),
@@ -271,6 +339,7 @@ static void limits_hold_and_errors_are_counted(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(files_as_people_save_them), cmocka_unit_test(cells_have_their_values),
-        cmocka_unit_test(nothing_is_misread), cmocka_unit_test(limits_hold_and_errors_are_counted)};
+        cmocka_unit_test(files_of_other_programs), cmocka_unit_test(nothing_is_misread),
+        cmocka_unit_test(limits_hold_and_errors_are_counted)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
