@@ -42,7 +42,7 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
 int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
                     uint32_t caller_bytes, uint32_t service, uint32_t method, const void *request,
                     size_t request_bytes, struct runtime_result *ret_result) {
-    (void)caller, (void)caller_bytes;
+    (void)nonce, (void)caller, (void)caller_bytes;
     return runtime_read(runtime, service, method, request, request_bytes, ret_result);
 }
 
