@@ -17,6 +17,7 @@
 #define HASH_RETRY_SHARE 500        /* as HASH_SHARE, for turns that fail */
 #define HASH_QUIET_TRANSACTIONS 100 /* between two checks */
 #define SETTINGS_INTERVAL_NS 100000000u
+#define UNTAKEN_GRACE_NS UINT64_C(3000000000)
 #define SHORT_CALLS_NS 10000   /* one, or those between two looks */
 #define SHORT_CALLS_TICKS 8192 /* of the time stamp counter: less than that from 1 GHz on */
 #define USUAL_WAITS 64         /* a long one is forgotten within some of these */
@@ -27,6 +28,15 @@ static void store_text(_Atomic uint64_t *words, const char *text, size_t text_by
         memcpy(&letters, text + i * sizeof letters, sizeof letters);
         atomic_store_explicit(&words[i], letters, memory_order_relaxed);
     }
+}
+
+/* A slow service with a backlog also has no gateway, but only between a result and the next claim. */
+static bool stays_untaken(struct execute *x, bool untaken) {
+    if (!untaken)
+        x->untaken_at_ns = 0;
+    else if (!x->untaken_at_ns)
+        x->untaken_at_ns = x->worker->now_ns + UNTAKEN_GRACE_NS;
+    return untaken && x->worker->now_ns >= x->untaken_at_ns;
 }
 
 static void tell_calls(struct stage *s) {
@@ -54,6 +64,8 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.runs_left_out, facts.runs_left_out,
                           memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.rows_expired, facts.rows_expired, memory_order_relaxed);
+    if (!stays_untaken(&s->execute, *calls.untaken != '\0'))
+        memset(calls.untaken, 0, sizeof calls.untaken);
     store_text(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);
     atomic_store_explicit(&s->status->calls.blocked_id, calls.blocked_id, memory_order_relaxed);
     store_text(s->status->calls.blocked, calls.blocked, sizeof calls.blocked);
@@ -85,7 +97,7 @@ void stage_settings_tell(struct stage *s) {
 static void settings_look(struct stage *s) {
     struct execute *x = &s->execute;
     if (x->worker->now_ns < x->settings_at_ns || x->handed_over ||
-        x->settings_seq == runtime_exec_seq(x->runtime))
+        (x->settings_seq == runtime_exec_seq(x->runtime) && !x->untaken_at_ns))
         return;
     stage_settings_tell(s);
 }

@@ -102,6 +102,8 @@ class Provider(http.server.ThreadingHTTPServer):
         if path == "/token":
             self.token_requests.append("Authorization" in request.headers)
             self.token_gate.wait()
+        if "/slow/" in path:
+            time.sleep(0.5)
         if path.startswith("/typo"):
             return 404, "<p>no route"
         with self.lock:
@@ -305,6 +307,17 @@ def forgotten_keys(test):
     assert not test.end(payment).get("code") and provider.requests["forgotten"] == requests
 
 
+def a_slow_service_raises_no_alarm(test):
+    """Calls queue for seconds, and between two of them the gateway has none."""
+    site = test.site
+    site.configure(test.file("at-once = 1"))
+    for call in [site.begin("Audit", {"name": "slow"}) for _ in range(16)]:
+        while site.state(call)["state"] != "executed":
+            assert not client.metrics(site.admin)["maroon_durable_calls_untaken"]
+            time.sleep(0.03)
+    site.configure(test.file())
+
+
 def faults(test):
     provider, site = test.provider, test.site
     provider.fault_rate, provider.lifetime_s = 0.3, 2
@@ -340,7 +353,8 @@ def etcd(test, cluster):
 def outside_rest(cluster):
     test = Test(cluster)
     for part in (one_token_request_at_a_time, text_stays_text, messages_and_masks, a_401_renews_once, token_endpoint_is_down,
-                 a_new_secret_takes_effect, tokens_are_renewed_before_they_expire, forgotten_keys, wrong_urls_are_named, faults):
+                 a_new_secret_takes_effect, tokens_are_renewed_before_they_expire, forgotten_keys, wrong_urls_are_named,
+                 a_slow_service_raises_no_alarm, faults):
         print(part.__name__, flush=True)
         part(test)
         wrong = {name: (cents, test.provider.balance(name)) for name, cents in test.kept.items() if cents != test.provider.balance(name)}
