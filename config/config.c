@@ -53,12 +53,27 @@ static const char *bare(struct config_reader *reader, const struct config_key *k
 }
 
 /* Sets one key; a stronger source read earlier keeps its value, but the weaker is checked too. */
+/* Whether it has ${NAME}, ${env:NAME} or ${file:PATH}. */
+static bool has_variable(const char *value) {
+    static const char name[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_-.:/";
+    for (const char *at = value; (at = strstr(at, "${")) != NULL; at++)
+        if (at[2] != '}' && at[2 + strspn(at + 2, name)] == '}')
+            return true;
+    return false;
+}
+
 int config_reader_set(struct config_reader *reader, int index, const char *name,
                       const char *value) {
     const struct config_key *key = &config_keys[index];
     char allowed[CONFIG_VALUE_TEXT_BYTES], text[CONFIG_VALUE_TEXT_BYTES];
     if (reader->source != CONFIG_SOURCE_FILE)
         value = bare(reader, key, name, value, text);
+    else if (has_variable(value))
+        return config_refuse(reader, MRN_ERR_INVALID,
+                             "%s: %s has a ${...}, which this file does not expand; set the key "
+                             "with its flag or its MAROON_ environment variable",
+                             reader->where, name);
     int error = config_value_set(reader->config, key, value);
     if (error != 0)
         return config_refuse(reader, error, "%s: %s = \"%.80s\" is not allowed%s; allowed: %.200s",

@@ -271,6 +271,8 @@ static void test_what_is_no_config_file_is_named(void **state) {
     assert_mentions(":2)");
     assert_int_equal(load_text("[node]\n"), MRN_ERR_INVALID);
     assert_mentions("no sections");
+    assert_int_equal(load_text("data-dir = ${env:HOME}/data\n"), MRN_ERR_INVALID);
+    assert_mentions("does not expand");
     assert_int_equal(load_text("etcd-password geheim\n"), MRN_ERR_INVALID);
     assert_null(strstr(error_text, "geheim"));
     assert_int_equal(load_text("data-dir = \"/srv\n"), MRN_ERR_INVALID);
