@@ -13,6 +13,7 @@
 #define PADDING_BYTES 16 /* zeros after the text, so that looking ahead needs no bounds check */
 #define PAIRWISE_KEYS_MAX 24
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
+#define DOUBLED_TOKENS_MAX 65536
 #define SHOWN_KEY_BYTES 40
 
 static const char NO_MEMORY[] = "no memory for the body";
@@ -32,6 +33,7 @@ __attribute__((cold, noinline)) static char *fail(struct json_tokens *all, const
 static bool init(struct json_tokens *all, size_t text_bytes) {
     all->tokens = all->inline_tokens;
     all->count = 0;
+    all->text_bytes = text_bytes;
     all->error = all->duplicate = NULL;
     all->capacity = sizeof all->inline_tokens / sizeof all->inline_tokens[0];
     all->text = text_bytes <= sizeof all->inline_text ? all->inline_text
@@ -59,9 +61,21 @@ __attribute__((noinline)) static bool grow(struct json_tokens *all, size_t capac
     return true;
 }
 
+/* A large array grows only once more, because the allocator keeps the smaller ones for a while. Each
+ * further token follows one of these characters, and takes at least two bytes. */
+__attribute__((noinline)) static bool grow_for_text(struct json_tokens *all) {
+    size_t more = 0;
+    if (all->count < DOUBLED_TOKENS_MAX)
+        return grow(all, 2 * all->count);
+    for (const char *at = all->text; at < all->text + all->text_bytes; at++)
+        more += (size_t)((*at == ',') | (*at == ':') | (*at == '[') | (*at == '{'));
+    return grow(all,
+                all->count + DEPTH_MAX + (more < all->text_bytes / 2 ? more : all->text_bytes / 2));
+}
+
 /* The result is valid until the next call. */
 static inline struct token *append(struct json_tokens *all) {
-    if (all->count == all->capacity && !grow(all, 2 * all->capacity))
+    if (all->count == all->capacity && !grow_for_text(all))
         return NULL;
     struct token *token = &all->tokens[all->count++];
     *token = (struct token){.span = 1};

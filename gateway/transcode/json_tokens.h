@@ -34,7 +34,7 @@ struct token {
 struct json_tokens {
     struct token *tokens;
     char *text;
-    size_t count, capacity;
+    size_t count, capacity, text_bytes;
     const char *error, *error_at; /* the first syntax error, and its position in `text`; or NULL */
     const char *duplicate;        /* a repeated key, in `text`; or NULL */
     struct token inline_tokens[160];
