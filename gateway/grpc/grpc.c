@@ -221,6 +221,8 @@ void grpc_start_stream(struct request *r, const struct response_stream *stream, 
     r->response.stream = stream;
     r->response.stream_state = state;
     r->framed = true;
+    if (r->protocol != PROTOCOL_GRPC) /* nginx would hold messages back */
+        server_header(r, "X-Accel-Buffering", "no");
     if (accepts_gzip(r))
         server_header(r, "grpc-encoding", "gzip");
 }

@@ -21,11 +21,11 @@ void events_start(struct request *r, const struct response_stream *stream) {
     else {
         server_respond(r, 200, is_sse(r) ? "text/event-stream" : server_envelope_type(r), NULL, 0);
         r->response.stream = stream;
+        server_header(r, "X-Accel-Buffering", "no"); /* nginx would hold events back */
     }
     if (r->protocol == PROTOCOL_GRPC)
         return;
     server_header(r, "Cache-Control", "no-store");
-    server_header(r, "X-Accel-Buffering", "no"); /* nginx would hold events back */
 }
 
 /* Browsers' atob and most other decoders need the padding. */
