@@ -1,12 +1,12 @@
 #include "sink/feed_client.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "common/clock.h"
 #include "common/http/http_identity.h"
+#include "common/lines.h"
 #include "security/identity.h"
 #include "sink/values.h"
 
@@ -32,20 +32,9 @@ struct transfer {
 };
 
 static bool load_token(const char *path, struct credentials *credentials, char *ret_error) {
-    char token[TOKEN_MAX_BYTES + 3] = "", header[sizeof token + 32];
-    FILE *file = fopen(path, "re");
-    if (file == NULL) {
-        snprintf(ret_error, FEED_ERROR_BYTES, "cannot read the admin-token-file %s: %s", path,
-                 strerror(errno));
-        return false;
-    }
-    bool has_line = fgets(token, sizeof token, file) != NULL;
-    fclose(file);
-    token[strcspn(token, "\r\n")] = '\0';
-    if (!has_line || token[0] == '\0' || strlen(token) > TOKEN_MAX_BYTES) {
-        snprintf(ret_error, FEED_ERROR_BYTES,
-                 "the admin-token-file %s must start with a line of 1 to %d bytes", path,
-                 TOKEN_MAX_BYTES);
+    char token[TOKEN_MAX_BYTES + 1], header[sizeof token + 32], why[LINES_WHY_BYTES];
+    if (lines_load_token(path, token, TOKEN_MAX_BYTES, why) != 0) {
+        snprintf(ret_error, FEED_ERROR_BYTES, "admin-token-file %.300s: %s", path, why);
         return false;
     }
     snprintf(header, sizeof header, "Authorization: Bearer %s", token);

@@ -1,17 +1,18 @@
 #include "sink/options.h"
 
 #include <ctype.h>
-#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/lines.h"
 #include "sink/database.h"
 #include "sink/names.h"
 
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 #define LIST_MAX_BYTES 4096
+#define FILE_MAX_BYTES 65536
 
 enum key {
     KEY_FROM,
@@ -102,42 +103,42 @@ static const char *get(enum key key) {
     return values[key] != NULL ? values[key] : keys[key].fallback;
 }
 
-static char *trim(char *text) {
-    size_t length = strlen(text);
-    while (length > 0 && isspace((unsigned char)text[length - 1]))
-        text[--length] = '\0';
-    return text + strspn(text, " \t");
+/* A mark is part of a connection string that cannot end before it, as in password='a #b' or password = #b. */
+static bool belongs_to_target(const char *value, const char *mark) {
+    struct buffer before = {0};
+    buffer_add(&before, value, (size_t)(mark - value));
+    const char *text = lines_trim((char *)buffer_text(&before));
+    const char *last = text + strlen(text) - (*text != '\0');
+    bool belongs =
+        database_check_target(text) != NULL || *last == '\\' ||
+        (*last == '=' && strstr(text, "://") == NULL && database_check_target(value) == NULL);
+    buffer_free(&before);
+    return belongs;
 }
 
 /* Messages don't quote a line, because it may be part of a connection string. */
 static void read_config(const char *path) {
-    FILE *file = fopen(path, "re");
-    if (file == NULL)
-        refuse("cannot read %s: %s", path, strerror(errno));
+    char text[FILE_MAX_BYTES + 1], *rest = text, error[LINES_WHY_BYTES];
+    if (lines_load(path, text, FILE_MAX_BYTES, error) != 0)
+        refuse("cannot read %s: %s", path, error);
     bool seen[KEY_COUNT] = {0};
-    char line[2 * LIST_MAX_BYTES];
-    for (unsigned number = 1; fgets(line, sizeof line, file) != NULL; number++) {
-        if (strlen(line) == sizeof line - 1)
-            refuse("%s:%u: the line is longer than %zu bytes", path, number, sizeof line - 2);
-        char *name = trim(number == 1 && strncmp(line, "\xef\xbb\xbf", 3) == 0 ? line + 3 : line);
-        if (name[0] == '\0' || name[0] == '#')
-            continue;
-        char *equals = strchr(name, '=');
-        if (equals == NULL)
+    unsigned number = 0;
+    for (char *name; (name = lines_next(&rest, &number)) != NULL;) {
+        char *value = lines_split(name);
+        if (value == NULL)
             refuse("%s:%u: expected `name = value`", path, number);
-        *equals = '\0';
-        enum key key = find_key(name, strlen(trim(name)));
+        enum key key = find_key(name, strlen(name));
         if (key >= KEY_CONFIG)
             refuse("%s:%u: unknown option", path, number);
         if (seen[key])
             refuse("%s:%u: %s is set twice", path, number, keys[key].name);
         seen[key] = true;
+        const char *why = lines_value(value, key == KEY_TO ? belongs_to_target : NULL);
+        if (why != NULL)
+            refuse("%s:%u: %s: %s", path, number, keys[key].name, why);
         if (values[key] == NULL)
-            set(key, trim(equals + 1));
+            set(key, value);
     }
-    if (ferror(file))
-        refuse("cannot read %s: %s", path, strerror(errno));
-    fclose(file);
 }
 
 static uint64_t get_number(enum key key, unsigned long long least, unsigned long long most) {
@@ -167,7 +168,7 @@ static const char *get_list(enum key key) {
     char *list = values[key], *rest = list;
     size_t length = 0;
     for (char *item; (item = strsep(&rest, ",")) != NULL;) {
-        item = trim(item);
+        item = lines_trim(item);
         size_t bytes = strlen(item);
         if (bytes > 0 && length > 0)
             list[length++] = ',';

@@ -1,14 +1,12 @@
 #include "controlplane/admin/admin_access.h"
 
 #include <arpa/inet.h>
-#include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
-#include <unistd.h>
 
+#include "common/lines.h"
 #include "maroon/error.h"
 
 #define HOST_BYTES 256
@@ -67,33 +65,20 @@ static bool is_page(const struct admin_caller *caller) {
 
 int admin_token_read(const char *path, char ret_token[ADMIN_TOKEN_BYTES],
                      char ret_why[ADMIN_ACCESS_BYTES]) {
-    char text[ADMIN_TOKEN_BYTES + 8] = "";
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t length = fd < 0 ? -1 : read(fd, text, sizeof text - 1);
-    int error = errno;
-    if (fd >= 0)
-        close(fd);
-    ret_token[0] = '\0';
-    if (length < 0) {
-        snprintf(ret_why, ADMIN_ACCESS_BYTES, "admin-token-file %.300s: %s", path, strerror(error));
-        return MRN_ERR_IO;
+    char why[LINES_WHY_BYTES];
+    int error = lines_load_token(path, ret_token, ADMIN_TOKEN_BYTES - 1, why);
+    if (error) {
+        snprintf(ret_why, ADMIN_ACCESS_BYTES, "admin-token-file %.300s: %s", path, why);
+        return error;
     }
-    if (strncmp(text, "\xef\xbb\xbf", 3) == 0) /* editors add it */
-        memmove(text, text + 3, (size_t)(length -= 3));
-    while (length > 0 && strchr(" \t\r\n", text[length - 1]))
-        length--;
-    bool plain = true;
-    for (ssize_t i = 0; i < length; i++)
-        plain &= text[i] > ' ' && text[i] < 0x7f;
-    if (!plain || length < ADMIN_TOKEN_LEAST || length >= ADMIN_TOKEN_BYTES) {
+    if (strlen(ret_token) < ADMIN_TOKEN_LEAST || strchr(ret_token, ' ')) {
+        ret_token[0] = '\0';
         snprintf(ret_why, ADMIN_ACCESS_BYTES,
                  "admin-token-file %.300s: one line of %d to %d letters, digits and signs, as of "
                  "`openssl rand -hex 32`",
                  path, ADMIN_TOKEN_LEAST, ADMIN_TOKEN_BYTES - 1);
         return MRN_ERR_INVALID;
     }
-    memcpy(ret_token, text, (size_t)length);
-    ret_token[length] = '\0';
     return 0;
 }
 

@@ -10,7 +10,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "common/io.h"
+#include <maroon/error.h>
+
+#include "common/lines.h"
 
 #define FILE_MAX_BYTES 65536
 #define SECRET_MAX_BYTES 8192
@@ -18,7 +20,6 @@
 #define KEY_SHOWN_MAX_BYTES 32
 #define KEY_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define BLANKS " \t"
-#define BYTE_ORDER_MARK "\xef\xbb\xbf"
 #define NO_BREAK_SPACE "\xc2\xa0"
 
 struct ini_file {
@@ -106,28 +107,16 @@ void ini_files_free(struct ini_files *s) {
 }
 
 static char *read_text(struct ini *ini, const char *path, size_t max_bytes) {
-    char *text = malloc(max_bytes + 2), too_long[48];
-    snprintf(too_long, sizeof too_long, "longer than %zu bytes", max_bytes);
+    char *text = malloc(max_bytes + 1), why[LINES_WHY_BYTES];
     if (!text || strlen(path) >= INI_PATH_BYTES || !watch(ini->files, path)) {
         (void)refuse_file(ini, path, "the path is too long, or there is no memory");
         free(text);
         return NULL;
     }
-    ssize_t got = io_read_file(path, text, max_bytes + 1);
-    int error = errno;
-    bool good = got >= 0;
-    size_t length = good ? (size_t)got : 0;
-    text[length] = '\0';
-    if (!good)
-        (void)refuse_unreadable(ini, path, error);
-    else if (length > max_bytes)
-        good = refuse_file(ini, path, too_long);
-    else if (strlen(text) != length)
-        good = refuse_file(ini, path, "not text; if it is UTF-16, save it as UTF-8");
-    else if (!strncmp(text, BYTE_ORDER_MARK, 3)) /* some editors add it */
-        memmove(text, text + 3, length - 2);
-    if (good)
+    int error = lines_load(path, text, max_bytes, why);
+    if (!error)
         return text;
+    (void)(error == MRN_ERR_IO ? refuse_unreadable(ini, path, errno) : refuse_file(ini, path, why));
     free(text);
     return NULL;
 }
@@ -245,15 +234,6 @@ bool ini_path(struct ini *ini, const char *value, char to[INI_PATH_BYTES]) {
 
 /* ---- lines ---- */
 
-char *ini_trim(char *text) {
-    text += strspn(text, " \t");
-    size_t length = strlen(text);
-    while (length && strchr(BLANKS, text[length - 1]))
-        length--;
-    text[length] = '\0';
-    return text;
-}
-
 /* Whether the '#' or ';' at `at` belongs to a header, as in "X-Channel: #sales" or "Cookie: a=1 ; b=2". */
 static bool continues_header(const char *header, const char *at) {
     const char *colon = strchr(header, ':'), *word = at + 1 + strspn(at + 1, BLANKS);
@@ -263,33 +243,14 @@ static bool continues_header(const char *header, const char *at) {
     return !strchr(BLANKS, at[1]) && colon && at == colon + 1 + strspn(colon + 1, BLANKS);
 }
 
-/* A '#' or ';' after a blank starts a comment, but a value may start with ';'. Returns NULL if there is no comment. */
-static char *find_comment(char *value, bool header) {
-    for (char *at = value; (at = strpbrk(at, "#;")); at++) {
-        bool starts =
-            at == value ? *at == '#' || strchr(BLANKS, at[1]) : strchr(BLANKS, at[-1]) != NULL;
-        if (starts && !(header && continues_header(value, at)))
-            return at;
-    }
-    return NULL;
-}
-
 /* Removes a trailing comment, and quotes around the whole value. */
 static char *plain_value(struct ini *ini, const char *key, char *value) {
-    value = ini_trim(value);
-    ini->quoted = false;
-    char *quote = *value == '"' || *value == '\'' ? strchr(value + 1, *value) : NULL;
-    for (; quote; quote = strchr(quote + 1, *value)) {
-        char next = quote[1 + strspn(quote + 1, BLANKS)];
-        if (!next || next == '#' ||
-            (next == ';' && (strchr(BLANKS, quote[1]) || !strchr(quote + 1, *value)))) {
-            ini->quoted = true;
-            *quote = '\0';
-            return value + 1;
-        }
-    }
+    value = lines_trim(value);
+    ini->quoted = lines_unquote(value, true);
+    if (ini->quoted)
+        return value;
     bool header = !strcmp(key, "header");
-    char *comment = find_comment(value, header);
+    char *comment = lines_comment(value, header ? continues_header : NULL);
     if (comment && header && (*comment == ';' || !strchr(BLANKS, comment[1])) && ini->warning &&
         !*ini->warning)
         snprintf(ini->warning, INI_TEXT_BYTES,
@@ -298,13 +259,13 @@ static char *plain_value(struct ini *ini, const char *key, char *value) {
                  ini->path, ini->line, *comment, *comment);
     if (comment)
         *comment = '\0';
-    return ini_trim(value);
+    return lines_trim(value);
 }
 
-/* Text copied from a web page has no-break spaces, and concatenated files have byte order marks. */
+/* Text copied from a web page has no-break spaces. */
 static char *without_invisibles(char *line) {
     char *to = line;
-    for (const char *from = strncmp(line, BYTE_ORDER_MARK, 3) ? line : line + 3; *from; from++) {
+    for (const char *from = line; *from; from++) {
         bool space = !strncmp(from, NO_BREAK_SPACE, 2);
         *to++ = space ? ' ' : *from;
         from += space;
@@ -324,16 +285,14 @@ static char *section_title(char *line) {
 
 static bool take_line(struct ini *ini, char *line, ini_on_section on_section, ini_on_key on_key,
                       void *user) {
-    line = ini_trim(without_invisibles(line));
-    if (!*line || *line == '#' || *line == ';')
-        return true;
+    line = without_invisibles(line);
     if (*line == '[')
         return on_section(user, section_title(line));
     char *value = strchr(line, '=');
     if (!value) /* The line may be a secret, so the error does not show it. */
         return ini_refuse(ini, "not of the form key = value");
     *value++ = '\0';
-    const char *key = ini_trim(line);
+    const char *key = lines_trim(line);
     return on_key(user, key, plain_value(ini, key, value));
 }
 
@@ -349,13 +308,8 @@ bool ini_read(struct ini *ini, const char *path, ini_on_section on_section, ini_
         return false;
     size_t length = strlen(text);
     bool good = true;
-    for (char *line = text, *next; line && good; line = next) { /* Lines end with LF, CRLF or CR. */
-        char *end = line + strcspn(line, "\r\n");
-        next = *end ? end + 1 + (end[0] == '\r' && end[1] == '\n') : NULL;
-        *end = '\0';
-        ini->line++;
+    for (char *rest = text, *line; good && (line = lines_next(&rest, &ini->line));)
         good = take_line(ini, line, on_section, on_key, user);
-    }
     explicit_bzero(text, length);
     free(text);
     return good;

@@ -71,7 +71,4 @@ bool ini_number(struct ini *ini, const char *key, const char *value, uint32_t le
 /* Copies the path of a file that must exist. */
 bool ini_path(struct ini *ini, const char *value, char to[INI_PATH_BYTES]);
 
-/* Removes blanks at both ends, in place. */
-char *ini_trim(char *text);
-
 #endif

@@ -7,6 +7,7 @@
 
 #include <maroon/code.h>
 
+#include "common/lines.h"
 #define BLANKS " \t"
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 #define KEY_HEADER "Idempotency-Key"
@@ -331,7 +332,7 @@ static bool take_section(void *user, char *title) {
     char *slash = strchr(title, '/');
     if (slash)
         *slash = '\0';
-    const char *name = ini_trim(title);
+    const char *name = lines_trim(title);
     r->method = NULL;
     r->service = services_find(r->services, name);
     if (r->service && !slash)
@@ -340,7 +341,7 @@ static bool take_section(void *user, char *title) {
         return begin_service(r, name);
     if (!r->service)
         return refuse(r, "first the section [%s], then those of its methods", name);
-    return begin_method(r, ini_trim(slash + 1));
+    return begin_method(r, lines_trim(slash + 1));
 }
 
 bool services_has_header(const struct services_entry *service, const char *name) {

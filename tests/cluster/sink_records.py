@@ -313,7 +313,7 @@ def failures(script):
     tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "v", "int32"))]
     script.send([{"op": "snapshot"}, script.define(tables), put("a.T", id=1, v=1)], status=1)
     assert script.tables() == set()
-    (workdir / "token").write_text("open sesame\n")
+    (workdir / "token").write_bytes(b"\xef\xbb\xbf open sesame \r\n")
     script.snapshot(tables, [put("a.T", id=1, v=1)], "--admin-token-file", workdir / "token")
     assert feed.requests[-1] == {"after": "snapshot", "follow": "0", "token": "Bearer open sesame"}
     stored = script.epoch
@@ -354,12 +354,30 @@ def failures(script):
     assert script.rows("a_t") == []
 
 
+def config_syntax(script):
+    postgres, config = script.postgres, script.postgres.cluster.workdir / "sink.conf"
+
+    def start(text):
+        config.write_bytes(f"\ufeff; a comment\rfrom: {script.feed.address}\r\n{text}".encode())
+        script.feed.lines = [{"op": "snapshot"}, script.define([]), script.commit()]
+        return subprocess.run([SINK, "postgres", "--once", "--resync", "--config", config], capture_output=True, text=True, check=False)
+    for password, written in (("a #b ;c", "='a #b ;c' # it's ours"), ("#b", " = #b"), ("a#b=", "=a#b= # base64"), ("a #b", "=a\\ #b")):
+        postgres.run(f"alter role sink password '{password}'")
+        done = start(f"to = {postgres.target} password{written}\nschema = syntax\u00a0# for finance")
+        assert done.returncode == 0 and postgres.epoch("syntax") == script.epoch, (written, done.stderr)
+    postgres.run(f"alter role sink password '{PASSWORD}'")
+    assert start(f'to = "{postgres.target}" ; ours\nschema = "a #b"').returncode == 0 and postgres.tables("a #b")
+    for line in ("tables = a ; b", "schema = 'open"):
+        done = start(f"to = {postgres.target}\n{line}")
+        assert done.returncode == 2 and "sink.conf:4" in done.stderr, done.stderr
+
+
 def run(cluster):
     postgres, feed = Postgres(cluster), Feed()
     postgres.run("create publication downstream for all tables")  # it refuses updates to tables without a replica identity
     for schema, check in {"texts": awkward_values, "names": awkward_names, "types": changed_types, "expiry": expired_rows,
                           "restored": restored_rows, "shared": shared_database, "pooled": behind_pooler,
-                          "huge": huge_epoch, "failures": failures}.items():
+                          "huge": huge_epoch, "failures": failures, "syntax": config_syntax}.items():
         check(Script(postgres, feed, schema))
 
 

@@ -31,7 +31,8 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
 
   fuzz_auth = custom_target('fuzz_auth', output: 'fuzz_auth', depends: schema_proto,
     input: [gateway_auth_check_sources, schema_proto[0],
-            files('fuzz_auth.c', '../../common/text.c', '../../gateway/ini/ini.c', '../../gateway/outside/secrets.c', '../../proto/caller.c',
+            files('fuzz_auth.c', '../../common/lines.c',
+                  '../../common/text.c', '../../gateway/ini/ini.c', '../../gateway/outside/secrets.c', '../../proto/caller.c',
                   '../../proto/wire_blake2b.c', '../../schema/access.c', '../../schema/places.c', '../../gateway/transcode/json_tokens.c',
                   '../../gateway/transcode/number.c')],
     command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
