@@ -1,20 +1,18 @@
 #include "ctl/import_gateway.h"
 
 #include <curl/curl.h>
-#include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/io.h"
+#include "common/lines.h"
 #include "ctl/import_reader.h"
 #include "proto/wire_import.h"
 #include <maroon/code.h>
 
 #define DEFAULT_GATEWAY "127.0.0.1:5000"
 #define GATEWAYS_MAX 16
-#define TOKEN_MAX_BYTES 16384
 #define ANSWER_MAX_BYTES (1u << 20)
 #define CONNECT_TIMEOUT_MS 5000L
 #define REQUEST_TIMEOUT_MS 60000L
@@ -57,22 +55,17 @@ static void add_header(struct import_gateway *gateway, const char *header) {
 
 static bool add_token(struct import_gateway *gateway, const char *path) {
     static const char PREFIX[] = "Authorization: Bearer ";
-    char header[sizeof PREFIX + TOKEN_MAX_BYTES] = "";
+    char header[sizeof PREFIX + LINES_TOKEN_MAX_BYTES],
+        why[LINES_WHY_BYTES] = "it must hold one token or API key";
     char *token = stpcpy(header, PREFIX);
-    ssize_t length = io_read_file(path, token, TOKEN_MAX_BYTES);
-    const int error = errno;
-    bool valid = length < TOKEN_MAX_BYTES;
-    while (length > 0 && token[length - 1] != '\0' && strchr(" \t\r\n", token[length - 1]))
-        token[--length] = '\0';
-    for (ssize_t i = 0; i < length; i++)
-        valid &= token[i] > ' ' && token[i] < 0x7f;
-    if (length > 0 && valid)
+    const bool valid =
+        !lines_load_token(path, token, LINES_TOKEN_MAX_BYTES, why) && !strchr(token, ' ');
+    if (valid)
         add_header(gateway, header);
     else
-        fprintf(stderr, "maroonctl: --token-file %s: %s\n", path,
-                length < 0 ? strerror(error) : "it must hold one token or API key");
+        fprintf(stderr, "maroonctl: --token-file %s: %s\n", path, why);
     sodium_memzero(header, sizeof header);
-    return length > 0 && valid;
+    return valid;
 }
 
 static bool read_targets(struct import_gateway *gateway, const char *list) {
