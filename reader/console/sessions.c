@@ -10,6 +10,7 @@
 #include "controlplane/admin/admin.h"
 #include "reader/nodes_view.h"
 
+#define SIGN_IN_MAX_BYTES 4096 /* a tree of JSON can take 80 times the memory of its text */
 #define SESSIONS_MAX 64
 #define LIFETIME_S (12 * 3600)
 #define SECRET_DIGITS 64
@@ -153,7 +154,7 @@ void console_get_session(struct reader *reader, struct request *request) {
 void console_sign_in(struct reader *reader, struct request *request) {
     size_t body_bytes;
     const char *body = request_body(request, &body_bytes);
-    json_t *json = json_loadb(body, body_bytes, 0, NULL);
+    json_t *json = body_bytes <= SIGN_IN_MAX_BYTES ? json_loadb(body, body_bytes, 0, NULL) : NULL;
     const char *token = json_string_value(json_object_get(json, "token"));
     if (!has_token(reader))
         request_reply_error(request, 409, "this reader has no admin-token-file to sign in with");

@@ -11,6 +11,10 @@
 /* So much is held back, so that a query that fails early gets an error status. */
 #define HELD_BYTES (256 << 10)
 
+#define BODY_DEPTH_MAX 3      /* the body, "params", and a typed value */
+#define PARAMETERS_MAX 250000 /* as in Debian's SQLite */
+#define SPARE_PARAMETERS 4096 /* for the other members, and for the gaps before ?NNN */
+
 static const struct format {
     const char *name, *content_type;
     enum sql_format format;
@@ -125,6 +129,27 @@ static bool is_member(const char *name) {
     return strcmp(name, "sql") == 0 || strcmp(name, "params") == 0;
 }
 
+/* A tree of JSON can take 80 times the memory of its text. So a body is parsed only if it has no more
+ * values than a valid one with as many parameter marks in its statement. */
+static bool has_plausible_shape(const char *text, size_t length_bytes) {
+    size_t depth = 0, values = 0, marks = 0;
+    bool in_string = false;
+    for (size_t i = 0; i < length_bytes && depth <= BODY_DEPTH_MAX; i++) {
+        const char c = text[i];
+        in_string ^= c == '"';
+        if (in_string) {
+            marks += depth == 1 && (c == '?' || c == ':' || c == '@' || c == '$');
+            i += c == '\\';
+        } else {
+            values += c == ',';
+            depth += c == '[' || c == '{';
+            depth -= depth > 0 && (c == ']' || c == '}');
+        }
+    }
+    return depth <= BODY_DEPTH_MAX &&
+           values <= SPARE_PARAMETERS + (marks < PARAMETERS_MAX ? marks : PARAMETERS_MAX);
+}
+
 /* Returns the body as a JSON object, with the query arguments as members; or NULL after a reply. */
 static json_t *read_body(struct request *request) {
     size_t length_bytes;
@@ -132,6 +157,13 @@ static json_t *read_body(struct request *request) {
     const char *text = request_body(request, &length_bytes), *name;
     json_t *body, *value;
     if (text[strspn(text, " \t\r\n")] == '{') {
+        if (!has_plausible_shape(text, length_bytes)) {
+            request_reply_error(
+                request, 400,
+                "the body has more values than the statement has parameters, or nests them; pass a "
+                "list as one JSON string, and read it with json_each(?)");
+            return NULL;
+        }
         body = json_loadb(text, length_bytes, JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES, &error);
         if (body == NULL)
             request_reply_error(request, 400, "the body is not valid JSON: %s", error.text);
