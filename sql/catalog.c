@@ -5,7 +5,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "schema/bytes.h"
 #include "schema/join.h"
+#include "sql/lookup.h"
 #include "sql/row_json.h"
 
 /* ---- tables ---- */
@@ -197,6 +199,32 @@ bool sql_table_prepare(struct sql_table *table) {
     return true;
 }
 
+double sql_column_real(const struct sql_column *column, const uint8_t *row) {
+    double wide;
+    float narrow;
+    if (column->type == SQL_FLOAT) {
+        memcpy(&narrow, row + column->value.offset, sizeof narrow);
+        return (double)narrow;
+    }
+    memcpy(&wide, row + column->value.offset, sizeof wide);
+    return wide;
+}
+
+const uint8_t *sql_column_bytes(const struct sql_table *table, const struct sql_column *column,
+                                const uint8_t *row, struct stored_buffer *blob,
+                                size_t *ret_length_bytes) {
+    const struct schema_field *field = &column->value;
+    const uint8_t *bytes = row + field->offset;
+    *ret_length_bytes = field->max_bytes;
+    if (field->kind == SCHEMA_SPAN)
+        return stored_slot_value(&table->stored, bytes, blob, ret_length_bytes);
+    if (field->kind == SCHEMA_TEXT)
+        *ret_length_bytes = strnlen((const char *)bytes, field->max_bytes);
+    else if (field->length_offset != SCHEMA_NOWHERE)
+        *ret_length_bytes = bytes_length(field, row);
+    return bytes;
+}
+
 /* ---- the virtual tables ---- */
 
 static int declare(sqlite3 *db, const struct sql_table *table) {
@@ -241,6 +269,7 @@ int sql_vtab_connect(sqlite3 *db, void *table, int argc, const char *const *argv
 }
 
 int sql_vtab_disconnect(sqlite3_vtab *vtab) {
+    lookups_free((struct sql_vtab *)vtab);
     sqlite3_free(vtab);
     return SQLITE_OK;
 }

@@ -41,6 +41,7 @@ struct sql_catalog {
     const struct runtime *runtime;
     uint64_t time_us;             /* of the state's epoch */
     uint32_t stored_count, count; /* the system tables follow the stored ones */
+    bool equates_text_and_number; /* the statement may; see comparisons.h */
     struct sql_table tables[STORED_TABLES_MAX + SQL_SYSTEM_TABLES];
 };
 
@@ -59,11 +60,21 @@ static inline const struct sql_column *sql_table_column(const struct sql_table *
             return &table->columns[i];
 }
 
+/* The value of a float or double column. */
+double sql_column_real(const struct sql_column *column, const uint8_t *row);
+
+/* The value of a string or bytes column, in the row or in `blob`. NULL: no memory. */
+const uint8_t *sql_column_bytes(const struct sql_table *table, const struct sql_column *column,
+                                const uint8_t *row, struct stored_buffer *blob,
+                                size_t *ret_length_bytes);
+
 /* ---- the virtual tables ---- */
 
 struct sql_vtab {
     sqlite3_vtab base;
     struct sql_table *table;
+    struct lookup *lookups; /* lookup.h; the array grows only while statements are prepared */
+    unsigned lookup_count;
 };
 
 /* xConnect and xDisconnect of both modules, whose client data is the sql_table. */

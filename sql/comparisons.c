@@ -223,11 +223,11 @@ static int quoted_bytes(const struct token *first, const struct token *end) {
     return length < QUOTED_MAX_BYTES ? (int)length : QUOTED_MAX_BYTES;
 }
 
-static void wrap(struct pass *pass, const struct token *first, enum sql_type kind) {
+static void wrap(struct pass *pass, const struct token *first, const char *function) {
     struct edit *edit = &pass->edits[first - pass->tokens];
     if (edit->function != NULL)
         return;
-    edit->function = sql_types[kind].name;
+    edit->function = function;
     pass->edits[token_after_operand(first) - 1 - pass->tokens].closed_calls++;
     pass->is_edited = true;
 }
@@ -266,10 +266,10 @@ static void convert(struct pass *pass, const struct token *first, struct type ty
     if (end == first || token_is(first, "null true false") || token_is(end - 2, "collate"))
         return;
     if (is_time(type) && operand_type(pass, first).kind != type.kind)
-        wrap(pass, first, type.kind);
+        wrap(pass, first, sql_types[type.kind].name);
     else if (type.kind == SQL_UINT64 && is_string &&
              sql_uint64_parse(value.text, value.length_bytes, &number))
-        wrap(pass, first, type.kind);
+        wrap(pass, first, sql_types[type.kind].name);
     else if (type.kind == SQL_ENUM && is_equality && (is_string || is_number))
         check_enum_literal(pass, type.column, first);
 }
@@ -279,9 +279,56 @@ static bool is_row_value(const struct token *first) {
            token_next_item(first + 1) != NULL;
 }
 
+/* Only a column, a cast or a subquery has an affinity. */
+static bool may_have_affinity(const struct token *first) {
+    const struct token *end = token_after_term(first);
+    return (end == token_after_operand(first) || token_is(end, "collate")) &&
+           (token_is(first, "( cast") || (first->kind == TOKEN_NAME && !token_is(first + 1, "(") &&
+                                          !token_is(first, "null true false")));
+}
+
+/* A numeric affinity makes 1 equal to both '1' and '01', whose rows an index orders separately. The
+ * statement is then planned again. */
+static void check_affinity(struct pass *pass, const struct token *text,
+                           const struct token *number) {
+    const enum sql_type a = operand_type(pass, text).kind, b = operand_type(pass, number).kind;
+    if (may_have_affinity(text) && (a == SQL_STRING || a == SQL_EXPRESSION) &&
+        may_have_affinity(number) &&
+        ((b < SQL_STRING && b != SQL_UINT64) || b == SQL_DURATION || b == SQL_EXPRESSION))
+        pass->catalog->equates_text_and_number = pass->is_edited = true;
+}
+
+static bool is_from_json(struct pass *pass, const struct token *first) {
+    const struct token *end = token_after_operand(first);
+    if (end != token_after_term(first))
+        return token_is(end - 2, "->>");
+    return is_call(first, "json_extract") ||
+           (pass->has_json_table && token_is(end - 1, "value atom") &&
+            operand_type(pass, first).kind == SQL_EXPRESSION);
+}
+
+/* Clients have 64-bit integers as text, which must equal the number within JSON. The member may also be
+ * a string, so both sides are converted. */
+static void check_json_equality(struct pass *pass, const struct token *json,
+                                const struct token *first, bool is_list) {
+    if (!is_from_json(pass, json))
+        return;
+    for (const struct token *at = first; at != NULL; at = is_list ? token_next_item(at) : NULL)
+        if ((at->kind != TOKEN_STRING && at->kind != TOKEN_VALUE) ||
+            token_after_operand(at) != at + 1)
+            return;
+    wrap(pass, json, SQL_UNQUOTE);
+    for (const struct token *at = first; at != NULL; at = is_list ? token_next_item(at) : NULL)
+        wrap(pass, at, SQL_UNQUOTE);
+}
+
 static void compare_values(struct pass *pass, const struct token *a, const struct token *b,
                            bool is_equality) {
     const struct type a_type = operand_type(pass, a), b_type = operand_type(pass, b);
+    if (is_equality) {
+        check_affinity(pass, a, b);
+        check_affinity(pass, b, a);
+    }
     if (is_time(a_type) || b_type.kind == SQL_EXPRESSION)
         convert(pass, b, a_type, is_equality);
     else
@@ -299,6 +346,7 @@ static void compare(struct pass *pass, const struct token *a, const struct token
 
 static void check_list(struct pass *pass, const struct token *left, const struct token *item) {
     if (!token_is(item, "select")) {
+        check_json_equality(pass, left, item, true);
         for (; item != NULL; item = token_next_item(item))
             compare(pass, left, item, true);
         return;
@@ -323,6 +371,10 @@ static void check_comparison(struct pass *pass, const struct token *left) {
             check_list(pass, left, right + 1);
     } else if (!token_is(sign, EQUALITIES) || !token_is(end, "< <= > >=")) {
         compare(pass, left, right, token_is(sign, EQUALITIES));
+        if (token_is(sign, EQUALITIES)) {
+            check_json_equality(pass, left, right, false);
+            check_json_equality(pass, right, left, false);
+        }
     }
     if (token_is(sign, "between") && token_is(end, "and"))
         compare(pass, left, end + 1, false);

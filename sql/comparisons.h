@@ -14,7 +14,8 @@
 
 /* SQLite must have prepared `sql`, so that the catalog knows the queried tables. Sets *ret_sql to the
  * statement to run, which the caller releases with sqlite3_free, or to NULL if `sql` needs no change.
- * Also sets `is_only_output` of the columns. SQL_OVER_LIMIT means no memory, and has no message. */
+ * Also sets `is_only_output` of the columns, and `equates_text_and_number` of the catalog.
+ * SQL_OVER_LIMIT means no memory, and has no message. */
 enum sql_status comparisons_rewrite(struct sql_catalog *catalog, const char *sql, char **ret_sql,
                                     char ret_error[SQL_ERROR_BYTES]);
 

@@ -9,6 +9,7 @@
 #include "common/csv_guard.h"
 #include "common/text.h"
 #include "gateway/transcode/json_write.h"
+#include "sql/json_integers.h"
 #include "sql/types.h"
 
 #define FLUSH_BYTES (64 << 10)
@@ -155,6 +156,10 @@ static struct cell read_cell(struct output *output, int index) {
     if (storage == SQLITE_BLOB) {
         json_write_base64(&output->scratch, text, length_bytes);
         return scratch_cell(output, CELL_BYTES, true);
+    }
+    if (type == SQL_JSON && memchr(text, ' ', length_bytes) != NULL) {
+        json_integers_from_sql(text, length_bytes, &output->scratch);
+        return scratch_cell(output, CELL_TEXT, false);
     }
     if (type == SQL_UINT64 && sql_uint64_is_large(text, length_bytes, &large))
         return (struct cell){CELL_QUOTED_NUMBER, text + (*text == '0'),

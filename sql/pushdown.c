@@ -4,11 +4,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sql/lookup.h"
+
 /* Estimates, in units of one row of a full scan. */
 #define INDEX_ROW_COST 3.0
 #define SORT_ROW_COST 6.0
 #define EQUAL_SELECTIVITY 0.02
 #define BOUND_SELECTIVITY 0.25
+#define LOOKUP_COST_SHARE 0.25 /* of the scan that it replaces: more than a real index */
 #define ROWS_ASSUMED_MIN 100.0
 
 /* Below this, a real number compares with all uint64 values as it would with their integers. */
@@ -200,14 +203,19 @@ static bool compares_text_with_number(sqlite3_index_info *info, int constraint,
     return sqlite3_value_type(value) == SQLITE_INTEGER || sqlite3_value_type(value) == SQLITE_FLOAT;
 }
 
+static bool has_own_collation(sqlite3_index_info *info, int constraint,
+                              const struct sql_column *column) {
+    return sqlite3_stricmp(sqlite3_vtab_collation(info, constraint),
+                           sql_types[column->type].collation) == 0;
+}
+
 int pushdown_constraint(sqlite3_index_info *info, const struct sql_table *table,
                         const struct sql_column *column, enum pushdown_side side) {
     for (int i = 0; i < info->nConstraint; i++) {
         const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
         if (constraint->usable && constraint->iColumn == column - table->columns &&
             is_operator_of(constraint->op, side) && !compares_text_with_number(info, i, column) &&
-            sqlite3_stricmp(sqlite3_vtab_collation(info, i), sql_types[column->type].collation) ==
-                0)
+            has_own_collation(info, i, column))
             return i;
     }
     return -1;
@@ -240,9 +248,11 @@ static const struct sql_column *part_column(const struct sql_table *table,
 static bool provides_order(const struct sql_table *table, const struct schema_index *index,
                            const sqlite3_index_info *info, union pushdown_plan *plan) {
     uint32_t part = plan->equal_count;
-    for (uint32_t k = 0; k < part; k++) /* a long duration fixes no position */
-        if (part_column(table, index, k)->type == SQL_DURATION)
+    for (uint32_t k = 0; k < part; k++) { /* a long duration fixes no position either */
+        const enum sql_type type = part_column(table, index, k)->type;
+        if ((type == SQL_STRING && table->catalog->equates_text_and_number) || type == SQL_DURATION)
             return false;
+    }
     for (int i = 0; i < info->nOrderBy && part < index->part_count; i++) {
         const struct sqlite3_index_orderby *term = &info->aOrderBy[i];
         bool is_fixed = false;
@@ -341,11 +351,52 @@ static char *request_arguments(const struct sql_table *table, union pushdown_pla
     return sqlite3_str_finish(text);
 }
 
+/* Gives the plan a lookup if it leaves an equality with another table to SQLite, or if that table may have
+ * a number for a text column, which gives no bound. A lookup returns its rows in no order. */
+static void add_lookup(struct sql_vtab *vtab, sqlite3_index_info *info, struct candidate *best) {
+    int constraints[LOOKUP_COLUMNS_MAX];
+    int argument_count = best->plan.equal_count + best->plan.has_low + best->plan.has_high;
+    struct lookup_key key = {0};
+    bool narrows = false, has_text = false;
+    for (int i = 0; i < info->nConstraint && key.count < LOOKUP_COLUMNS_MAX; i++) {
+        const struct sqlite3_index_constraint *constraint = &info->aConstraint[i];
+        const bool matches_null = constraint->op == SQLITE_INDEX_CONSTRAINT_IS;
+        const int argument = info->aConstraintUsage[i].argvIndex;
+        sqlite3_value *constant;
+        if (!constraint->usable ||
+            (constraint->op != SQLITE_INDEX_CONSTRAINT_EQ && !matches_null) ||
+            (argument == 0 && (best->plan.by_key || sqlite3_vtab_in(info, i, -1))))
+            continue;
+        const struct sql_column *column = &vtab->table->columns[constraint->iColumn];
+        if (column->type == SQL_JSON || !has_own_collation(info, i, column))
+            continue;
+        if (sqlite3_vtab_rhs_value(info, i, &constant) != SQLITE_OK) {
+            narrows |= argument == 0;
+            has_text |= column->type == SQL_STRING;
+        }
+        key.parts[key.count].column = constraint->iColumn;
+        key.parts[key.count].argument = argument > 0 ? argument - 1 : argument_count++;
+        key.parts[key.count].matches_null = matches_null;
+        constraints[key.count++] = i;
+    }
+    if (best->sorts || (!narrows && !has_text))
+        return;
+    best->plan.lookup = lookup_add(vtab, &key) & LOOKUPS_MAX;
+    for (uint32_t p = 0; p < key.count; p++)
+        info->aConstraintUsage[constraints[p]].argvIndex = key.parts[p].argument + 1;
+    if (narrows) {
+        best->rows *= EQUAL_SELECTIVITY;
+        best->cost *= LOOKUP_COST_SHARE;
+        info->idxStr = sqlite3_mprintf("%z, or a temporary index", info->idxStr);
+    }
+}
+
 int pushdown_best_index(sqlite3_vtab *vtab, sqlite3_index_info *info) {
     const struct sql_table *table = ((struct sql_vtab *)vtab)->table;
-    const struct candidate best = choose(table, info);
-    info->idxNum = best.plan.number;
+    struct candidate best = choose(table, info);
     info->idxStr = request_arguments(table, best.plan, info);
+    add_lookup((struct sql_vtab *)vtab, info, &best);
+    info->idxNum = best.plan.number;
     info->needToFreeIdxStr = 1;
     info->orderByConsumed = best.sorts;
     info->estimatedRows = (int64_t)ceil(best.rows);

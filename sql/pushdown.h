@@ -29,11 +29,13 @@ enum pushdown_result pushdown_bound(const struct sql_column *column, sqlite3_val
 enum pushdown_result pushdown_uint64(sqlite3_value *value, enum pushdown_side side,
                                      uint64_t *ret_bound);
 
-/* xFilter gets the values of the equalities first, then the low bound, then the high bound. */
+/* xFilter gets the values of the equalities first, then the low bound, the high bound, and the rest
+ * of the lookup. */
 union pushdown_plan {
     struct {
         unsigned by_key : 1, by_index : 1, index : 5;
         unsigned equal_count : 10, has_low : 1, has_high : 1, descending : 1;
+        unsigned lookup : 10; /* its number (lookup.h), or 0 */
     };
     int number; /* idxNum */
 };

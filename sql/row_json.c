@@ -12,6 +12,7 @@
 #include "schema/descriptors.h"
 #include "schema/spans.h"
 #include "schema/stored.h"
+#include "sql/json_integers.h"
 
 #define ALL_FIELDS 0 /* in place of a field number */
 
@@ -34,6 +35,7 @@ static void type_open(struct table_type *type, const struct schema *schema,
         type->descriptors =
             descriptors_open(set, schema__file_set__pack(schema->set, set), &type->plans);
     type->plans.declared = type->descriptors;
+    type->plans.raw_known = true;
     free(set);
     for (uint32_t i = 0; type->descriptors != NULL && i < type->descriptors->message_count; i++)
         if (strcmp(type->descriptors->messages[i].name, table->message->name) == 0)
@@ -305,5 +307,16 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
     memcpy((uint8_t *)alone + start, (const uint8_t *)row + start, end - start);
     const struct table_type *type = declaring_type(printer, field);
     char *text = type != NULL ? version_form(printer, type, alone, field->number) : NULL;
-    return text != NULL ? text : stored_form(printer, alone, field->number);
+    if (text == NULL) {
+        type = &printer->stored;
+        text = stored_form(printer, alone, field->number);
+    }
+    if (text == NULL)
+        return NULL;
+    struct json_write out;
+    json_write_begin(&out);
+    json_integers_to_sql(protobuf_c_message_descriptor_get_field(type->message, field->number),
+                         text, &out);
+    free(text);
+    return json_write_end(&out);
 }

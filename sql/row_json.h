@@ -21,7 +21,7 @@ void row_json_close(struct row_json *printer); /* accepts NULL */
 /* `row` is in the stored layout. */
 char *row_json_row(struct row_json *printer, const void *row);
 
-/* The value of one field of the stored message. */
+/* The value of one field of the stored message, in the form of json_integers.h. */
 char *row_json_field(struct row_json *printer, const void *row, const struct schema_field *field);
 
 /* A field of the stored message as the active version declares it, or else the newest stored version

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "schema/bytes.h"
+#include "sql/lookup.h"
 #include "sql/pushdown.h"
 #include "sql/row_json.h"
 
@@ -19,6 +19,8 @@ struct cursor {
     uint64_t position, end; /* of a full scan */
     uint64_t run_left;      /* rows that lie directly behind this one */
     uint32_t stride_bytes;
+    struct lookup *lookup; /* NULL, or it counts the rows of this scan */
+    struct lookup_rows found;
     struct stored_scan scan;
     struct stored_buffer blob;
     uint64_t buffer[STORED_ROW_WORDS];
@@ -40,8 +42,14 @@ static int cursor_close(sqlite3_vtab_cursor *base) {
 }
 
 __attribute__((noinline)) static int next_run(struct cursor *cursor) {
+    if (cursor->found.next != cursor->found.end) {
+        cursor->row = stored_at(&cursor->table->stored, *cursor->found.next++, cursor->buffer);
+        return SQLITE_OK;
+    }
     if (cursor->position == cursor->end) {
         cursor->row = cursor->by_index ? stored_scan_next(&cursor->scan, cursor->buffer) : NULL;
+        if (cursor->lookup != NULL)
+            cursor->lookup->scanned_rows += cursor->row != NULL;
         return SQLITE_OK;
     }
     const struct stored_run run =
@@ -50,6 +58,8 @@ __attribute__((noinline)) static int next_run(struct cursor *cursor) {
     cursor->run_left = run.count - 1;
     cursor->stride_bytes = run.stride_bytes;
     cursor->position += run.count;
+    if (cursor->lookup != NULL)
+        cursor->lookup->scanned_rows += run.count;
     return SQLITE_OK;
 }
 
@@ -120,9 +130,15 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *desc
     (void)description, (void)count;
     cursor->row = NULL;
     cursor->by_index = false;
+    cursor->found = (struct lookup_rows){0};
     cursor->position = cursor->end = cursor->run_left = 0;
     if (plan.by_key && start_by_key(cursor, plan.equal_count, values))
         return SQLITE_OK;
+    cursor->lookup =
+        plan.lookup > 0 ? &((struct sql_vtab *)base->pVtab)->lookups[plan.lookup - 1] : NULL;
+    if (cursor->lookup != NULL &&
+        lookup_find(cursor->lookup, cursor->table, values, &cursor->found))
+        return cursor_next(base);
     if (plan.by_index)
         start_by_index(cursor, plan, values);
     else
@@ -145,16 +161,7 @@ static inline int64_t load_integer(const struct schema_field *field, const uint8
     return field->kind == SCHEMA_UINT32 ? (int64_t)narrow : (int64_t)(int32_t)narrow;
 }
 
-static void result_real(sqlite3_context *context, const struct schema_field *field,
-                        const uint8_t *row) {
-    double value;
-    float narrow;
-    if (field->kind == SCHEMA_FLOAT) {
-        memcpy(&narrow, row + field->offset, sizeof narrow);
-        value = (double)narrow;
-    } else {
-        memcpy(&value, row + field->offset, sizeof value);
-    }
+static void result_real(sqlite3_context *context, double value) {
     if (isnan(value)) /* SQLite would turn it into NULL */
         sqlite3_result_text(context, "NaN", -1, SQLITE_STATIC);
     else
@@ -163,15 +170,9 @@ static void result_real(sqlite3_context *context, const struct schema_field *fie
 
 static void result_bytes(sqlite3_context *context, struct cursor *cursor,
                          const struct sql_column *column) {
-    const struct schema_field *field = &column->value;
-    const uint8_t *bytes = cursor->row + field->offset;
-    size_t length_bytes = field->max_bytes;
-    if (field->kind == SCHEMA_SPAN)
-        bytes = stored_slot_value(&cursor->table->stored, bytes, &cursor->blob, &length_bytes);
-    else if (field->kind == SCHEMA_TEXT)
-        length_bytes = strnlen((const char *)bytes, field->max_bytes);
-    else if (field->length_offset != SCHEMA_NOWHERE)
-        length_bytes = bytes_length(field, cursor->row);
+    size_t length_bytes;
+    const uint8_t *bytes =
+        sql_column_bytes(cursor->table, column, cursor->row, &cursor->blob, &length_bytes);
     if (bytes == NULL)
         sqlite3_result_error_nomem(context);
     else if (column->type == SQL_STRING)
@@ -227,7 +228,7 @@ __attribute__((noinline)) static void result_any(sqlite3_context *context, struc
     case SQL_INT64: sqlite3_result_int64(context, load_integer(&column->value, row)); break;
     case SQL_UINT64: sql_result_uint64(context, (uint64_t)load_integer(&column->value, row)); break;
     case SQL_FLOAT:
-    case SQL_DOUBLE: result_real(context, &column->value, row); break;
+    case SQL_DOUBLE: result_real(context, sql_column_real(column, row)); break;
     case SQL_STRING:
     case SQL_BYTES: result_bytes(context, cursor, column); break;
     case SQL_ENUM: result_enum(context, column, row); break;

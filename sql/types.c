@@ -75,6 +75,24 @@ static void uint64_function(sqlite3_context *context, int count, sqlite3_value *
         sqlite3_result_error(context, "uint64() takes the digits of a number below 2^64", -1);
 }
 
+/* Turns the text that a gateway writes for a 64-bit integer into its SQL form, and keeps other values. */
+static void unquote_function(sqlite3_context *context, int count, sqlite3_value **arguments) {
+    const char *text = sqlite3_value_type(arguments[0]) == SQLITE_TEXT
+                           ? (const char *)sqlite3_value_text(arguments[0])
+                           : NULL;
+    const size_t length_bytes = text != NULL ? (size_t)sqlite3_value_bytes(arguments[0]) : 0;
+    const bool is_negative = length_bytes > 0 && *text == '-';
+    uint64_t value;
+    (void)count;
+    if (text == NULL || !sql_uint64_parse(text + is_negative, length_bytes - is_negative, &value) ||
+        (text[is_negative] == '0' && length_bytes > 1) || (is_negative && value - 1 > INT64_MAX))
+        sqlite3_result_value(context, arguments[0]);
+    else if (is_negative)
+        sqlite3_result_int64(context, (int64_t)-value);
+    else
+        sql_result_uint64(context, value);
+}
+
 /* ---- sum ---- */
 
 struct sum {
@@ -316,6 +334,9 @@ static int compare_timestamps(void *user, int a_length, const void *a, int b_len
 int sql_types_register(sqlite3 *db) {
     const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_INNOCUOUS;
     int code = sqlite3_create_function(db, "uint64", 1, flags, NULL, uint64_function, NULL, NULL);
+    if (code == SQLITE_OK)
+        code =
+            sqlite3_create_function(db, SQL_UNQUOTE, 1, flags, NULL, unquote_function, NULL, NULL);
     if (code == SQLITE_OK)
         code = sqlite3_create_window_function(db, "sum", 1, flags, NULL, sum_step, sum_value,
                                               sum_value, sum_inverse, NULL);

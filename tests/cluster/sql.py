@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import random
+import resource
 import subprocess
 import sys
 import tarfile
@@ -25,6 +26,7 @@ import "google/protobuf/timestamp.proto";
 import "google/protobuf/wrappers.proto";
 enum Color { COLOR_NONE = 0; COLOR_RED = 1; COLOR_BLUE = 2; }
 message Place { string city = 1; google.protobuf.Timestamp seen = 2; }
+message Line { sint64 unit_cents = 1; string code = 2; map<int64, fixed64> by_day = 3; repeated google.protobuf.Int64Value boxes = 4; }
 message Sample {
   option (maroon.table) = {
     key: ["site", "id"]
@@ -54,12 +56,15 @@ message Sample {
   map<string, Color> labels = 15;
   google.protobuf.Int64Value boxed = 16;
   repeated uint32 sizes = 17 [(maroon.max_count) = 3];
+  repeated Line lines = 18;
 }
 message Batch { repeated Sample samples = 1; }
 message Key { uint64 id = 1; }
 %s
+message Link { option (maroon.table) = {key: "id"}; uint64 id = 1; uint64 next = 2; }
 service Lab {
   rpc Put(Batch) returns (Key);
+  rpc Fill(Key) returns (Key);
   rpc Write(Note) returns (Key);
   rpc Parent(Key) returns (Key) { option (maroon.durable) = true; }
   rpc Child(Key) returns (Key) { option (maroon.durable) = true; }
@@ -76,6 +81,11 @@ SOURCE = """
 enum mrn_code lab_put(const struct lab_batch *request, struct lab_key *response) {
     for (uint32_t i = 0; i < request->samples.count; i++)
         lab_sample_insert(&request->samples.items[i]);
+    return MRN_CODE_OK;
+}
+enum mrn_code lab_fill(const struct lab_key *request, struct lab_key *response) {
+    for (uint64_t id = request->id; id < request->id + 1000; id++)
+        lab_link_insert(&(struct lab_link){.id = id, .next = 2 * id});
     return MRN_CODE_OK;
 }
 enum mrn_code lab_write(const struct lab_note *request, struct lab_key *response) {
@@ -106,6 +116,8 @@ VALUES = {"site": ["", "1", "01", "a", "A", "ab", "abcd", "é"], "id": [str(n) f
           "span": [None, "-1.500s", "0s", "2s", "10s", "10.000001s", "100.500s", "315575999999.250s"],
           "maybe": [None, str(-2**63), "0", "17"],
           "text": [None, "", "=1+1", "007", HOSTILE, "long" * 2000], "boxed": [None, "0", "-5"], "sizes": [[], [1, 2, 3]],
+          "lines": [[], [{"unitCents": "90", "code": "007", "byDay": {str(-i): str(n) for i, n in enumerate(UINT64)}, "boxes": []},
+                         {"unitCents": "1200", "code": '": 7,', "byDay": {}, "boxes": [str(-2**63), "5"]}]],
           "places": [[], [{"city": "Oslo", "seen": "2026-03-04T09:30:00Z"}, {"city": ""}]], "labels": [{}, {"k": "COLOR_RED"}]}
 NUMBERS = ["0", "1", "-1", "17", "17.0", "16.5", "-0.0", "0.1", "'17'", "' 1'", "2147483648", "-2147483649", "16777217",
            "9007199254740993", "9223372036854775807", "-9223372036854775808", "9.3e18", "1e999", "-1e999", "'NaN'", "uint64('17')",
@@ -225,6 +237,17 @@ def check_types(lab, rng):
         [[column["name"], column["type"]] for column in table["columns"]]
 
 
+def check_nested(lab):
+    lines = "from (select distinct lines from lab_sample), json_each(lines) l"
+    assert lab.rows(f"select sum(l.value ->> 'unitCents' > 100), max(l.value ->> 'unitCents') {lines}") == [[1, 1200]]
+    assert lab.rows(f"select b.value > 0 {lines}, json_each(l.value, '$.boxes') b") == [[0], [1]]
+    days = f"{lines}, json_each(l.value, '$.byDay') d"
+    assert [int(n) for [n] in lab.rows(f"select d.value {days} where d.value in (select big from lab_sample) order by 1")] == UINT64
+    assert lab.rows(f"select count(*) {days} where d.value in ('17', ?)", params=[str(2**63)]) == [[2]]
+    for condition, count in (("'unitCents' = 90", 1), ("'unitCents' = '90'", 1), ("'code' = '007'", 1), ("'code' = '7'", 0)):
+        assert lab.rows(f"select count(*) {lines} where l.value ->> {condition}") == [[count]], condition
+
+
 def check_times(lab):
     def distinct(column, condition, *params):
         query = f"select distinct {column} from lab_sample s where {condition} order by 1"
@@ -323,6 +346,49 @@ def check_pushdown(lab, rng, count):
         assert len(steps) == 1 and steps[0][3].endswith(plan), steps
 
 
+def check_joins(lab):
+    """Temporary indexes find what scans of a copy find. `is` never uses a real index."""
+    copy = f"with copy as materialized (select {', '.join(LITERALS)}, text, boxed from lab_sample limit 100000) "
+    conditions = [f"b.{name} is a.{name}" for name in (*LITERALS, "text", "boxed")]
+    conditions += ["b.site = a.small", "b.text = a.small + 6", "b.text = cast(a.id as int)", "b.maybe = a.ratio", "b.flag = a.site",
+                   "b.color = a.color and b.id = a.big and b.flag = 1", "b.big > a.big and b.maybe = a.maybe",
+                   "b.site = a.flag and b.id = a.id", "(b.id, b.flag) in (select a.id, 1 union select 1, 0)"]
+    queries = [f"select count(*), total(b.small) from TABLE a left join TABLE b on {condition}" for condition in conditions]
+    queries.append("select (select group_concat(maybe) from (select maybe from TABLE b where b.site = a.small order by maybe limit 999)) "
+                   "from TABLE a where small = 1 limit 1")  # both '1' and '01' match
+    for query in queries:
+        assert lab.rows(query.replace("TABLE", "lab_sample"), wait=False) == lab.rows(copy + query.replace("TABLE", "copy")), query
+
+    # Without an index, each of these compares 10^10 pairs, and exceeds the time limit.
+    for start in range(0, 100000, 1000):
+        lab.call("Fill", {"id": str(start)})
+    for clauses in ("left join lab_link b on b.next = a.id where b.id is null",
+                    "where not exists (select 1 from lab_link b where b.next = a.id)",
+                    "join lab_link b on b.next = a.next join lab_link c on c.next = b.id"):
+        assert lab.rows(f"select count(*) from lab_link a {clauses}") == [[50000]], clauses
+
+
+def check_refusals(lab):
+    """A malformed request fits the memory that a valid one of the same size took."""
+    reader = Reader(lab.cluster, lab.solo, "capped", environment={"MALLOC_ARENA_MAX": "1"})
+
+    def kib(name):
+        return int(pathlib.Path(f"/proc/{reader.process.pid}/status").read_text().split(f"{name}:")[1].split()[0])
+    size = 8000000
+    assert reader.request("/v1/sql", "POST", json.dumps({"sql": "select length(?)", "params": ["x" * size]})).json()["rows"] == [[size]]
+    valid_kib = kib("VmHWM")
+    if not os.environ.get("ASAN_OPTIONS"):
+        resource.prlimit(reader.process.pid, resource.RLIMIT_DATA, [(kib("VmData") + 100000) * 1024] * 2)
+    for item in ("{},", "0,", '"?",', "[" * 1000 + "]" * 1000 + ",", '{"a":' * 1000 + "0" + "}" * 1000 + ","):
+        body = '{"sql":"select ?","params":[' + item * (size // len(item)) + "0]}"
+        answer = reader.request("/v1/sql", "POST", body)
+        assert answer.status == 400 and "more values" in answer.json()["message"], answer
+        assert reader.request("/console/api/sign-in", "POST", body, {"maroon-console": "1"}).status in (400, 409)
+    assert os.environ.get("ASAN_OPTIONS") or kib("VmHWM") < valid_kib + size // 1024, (kib("VmHWM"), valid_kib)
+    reader.process.kill()
+    assert lab.rows(f"select 5 in ({','.join('?' * 32000)})", params=[{"int64": str(n)} for n in range(32000)]) == [[1]]
+
+
 def check_output(lab):
     query = "select distinct text from lab_sample where length(text) < 100 or text is null order by 1"
     exported = lab.ctl("--format", "csv", query)
@@ -370,7 +436,7 @@ def check_guards(lab):
     assert not target.exists()
     lab.refused("select 1; select 2", "one statement")
     lab.refused(" ; ", "empty")
-    lab.refused("select * from lab_samples", "the tables are lab_sample, lab_note, maroon_tables")
+    lab.refused("select * from lab_samples", "the tables are lab_sample, lab_note, lab_link, maroon_tables")
     lab.refused("select * from lab.Sample", "is called lab_sample")
     lab.refused('select "amonut" from lab_note', "lab_note has the columns id, amount, title")
     lab.refused("select 1", '"format" must', format="xml")
@@ -499,9 +565,10 @@ def sql(cluster):
     print(f"SEED={seed}", flush=True)
     lab, rng = Lab(cluster), random.Random(seed)
     check_types(lab, rng)
+    check_nested(lab)
     check_times(lab)
     check_pushdown(lab, rng, count or 120)
-    for check in (check_output, check_guards, check_limits, check_calls, check_versions, check_released):
+    for check in (check_output, check_guards, check_limits, check_calls, check_versions, check_joins, check_refusals, check_released):
         check(lab)
 
 
