@@ -152,6 +152,7 @@ def check_same_bytes(readers, cursor):
         return [line for line in feed.fetch(reader, f"after={cursor}{query}") if int(json.loads(line)["epoch"]) <= epoch]
     whole = lines(readers[0])
     assert whole == lines(readers[1]) and len(whole) > 50
+    assert readers[0].request("/v1/changes?follow=0").headers["x-accel-buffering"] == "no"
     filtered = lines(readers[1], "&tables=notes.Note,other")
     assert [line for line in filtered if b'"table":' in line] == [line for line in whole if b'"table":"notes.Note"' in line]
     assert [table["name"] for table in json.loads(filtered[0])["tables"]] == ["notes.Note"]

@@ -1,6 +1,7 @@
 """maroon-sink between real readers and a real PostgreSQL. Balances always sum to the total while sinks, readers, the leader and PostgreSQL
 are killed; deployments leave the tables as a fresh snapshot would; expired rows are kept; a lost cursor needs --resync.
-sink.py [--nodes 3] [--rounds N]; three nodes need root."""
+sink.py [--nodes 3] [--rounds N] [--upgrade]; three nodes need root.
+--upgrade starts with the reader and sink of ec82abc2 instead."""
 import argparse
 import itertools
 import shutil
@@ -8,7 +9,7 @@ import threading
 
 import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, released, scenario
 from lib.postgres import PASSWORD, Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader, free_address
@@ -65,11 +66,11 @@ TEXT = "'); drop table till_item; --\t\\N\n\\.\n\"é😀\0"
 
 
 class Test:
-    def __init__(self, cluster, nodes):
+    def __init__(self, cluster, nodes, node=c.NODE):
         self.cluster, self.postgres = cluster, Postgres(cluster)
         (cluster.workdir / "token").write_text("the-token-of-this-test-cluster\n")
         if nodes == 1:
-            self.solo = Solo(cluster, local.free_port(), "--admin-token-file", cluster.workdir / "token")
+            self.solo = Solo(cluster, local.free_port(), "--admin-token-file", cluster.workdir / "token", node=node)
             self.gateway = self.solo.address
         else:
             cluster.start(nodes, etcd=1, node_keys={**c.CALM, "durability": "disk", "admin-token-file": cluster.workdir / "token"})
@@ -249,10 +250,41 @@ def wrong_names(test):
     assert "name=later.Order" in postgres.once(readers, *test.flags, "--schema", "typo", "--keep-expired", "later.Order", status=2)
 
 
+def upgrade(cluster):
+    """The new programs take over the old ones' files and tables, and repair the zeros without --resync."""
+    old = released.built("ec82abc2", "ec82abc2-sink", ["-Dtests=false"], ("maroon-node", "maroon-reader", "sink/maroon-sink"))
+    test = Test(cluster, 1, old / "maroon-node")
+    postgres, processes = test.postgres, [*(reader.process for reader in test.readers), test.sinks[0]]
+    current = [process.command[0] for process in processes]
+
+    def replace(programs):
+        for process in processes:
+            process.stop()
+        for process, program in zip(processes, programs):
+            process.command[0] = str(program)
+            process.start()
+    postgres.run("create publication downstream for all tables")
+    replace([old / "maroon-reader"] * 2 + [old / "maroon-sink"])
+    test.deploy(1)
+    test.call("Save", {"id": "1"}, "a")
+    test.catch_up()
+    assert postgres.rows("select always from till_thing") == [{"always": None}]
+    test.sinks[0].stop()
+    test.call("Save", {"id": "2"}, "b")
+    for reader in test.readers:
+        reader.wait_current()
+    replace(current)
+    test.call("Save", {"id": "3"}, "c")
+    test.compare_with_snapshot()
+    assert postgres.rows("select always from till_thing") == [{"always": 0}] * 3
+    postgres.run("delete from till_event_expired")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--nodes", type=int, default=1)
     parser.add_argument("--rounds", type=int, default=1)
+    parser.add_argument("--upgrade", action="store_true")
     arguments = parser.parse_args()
 
     def run(cluster):
@@ -261,7 +293,7 @@ def main():
         deployments(test)
         resync(test)
         wrong_names(test)
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=arguments.nodes > 1)
+    scenario.main(upgrade if arguments.upgrade else run, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=arguments.nodes > 1)
 
 
 if __name__ == "__main__":
