@@ -72,9 +72,10 @@ static void answer_of_state(struct stage *s, const struct read *read) {
         s->execute.reads.record_until_ns =
             s->execute.worker->now_ns + WIRE_WATCH_RECORD_US * UINT64_C(1000);
     int error = (read->tracked ? runtime_read_tracked : runtime_read_as)(
-        s->execute.runtime, read->head.nonce, (const char *)read->bytes + caller_at,
-        read->prefix_bytes - caller_at, read->head.service, read->head.method,
-        read->bytes + read->prefix_bytes, read->length_bytes - read->prefix_bytes, &result);
+        s->execute.runtime, read->tracked ? 0 : read->head.nonce,
+        (const char *)read->bytes + caller_at, read->prefix_bytes - caller_at, read->head.service,
+        read->head.method, read->bytes + read->prefix_bytes,
+        read->length_bytes - read->prefix_bytes, &result);
     if (!error && !read->tracked && result.length_bytes > RESULT_AHEAD_BYTES)
         error = MRN_ERR_TOO_LARGE;
     if (error) {

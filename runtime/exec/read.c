@@ -23,6 +23,17 @@ static const struct method_entry *find_method(struct runtime *runtime, uint32_t 
     return current != NULL ? current : runtime_method_find(runtime, service, method);
 }
 
+static uint64_t call_hash(const struct runtime *runtime, const struct method_entry *method,
+                          const char *caller, uint32_t caller_bytes, const void *request,
+                          size_t request_bytes) {
+    uint64_t hash = method->ids;
+    if (caller_bytes > 0)
+        hash = wire_hash_body(&runtime->digest_key, hash, caller, caller_bytes).low;
+    return request_bytes > 0
+               ? wire_hash_body(&runtime->digest_key, hash, request, request_bytes).low
+               : hash;
+}
+
 int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
                     uint32_t caller_bytes, uint32_t service, uint32_t method, const void *request,
                     size_t request_bytes, struct runtime_result *ret_result) {
@@ -40,7 +51,9 @@ int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
         return MRN_ERR_UNSUPPORTED;
     memcpy(&seed, header->epoch_hash.bytes, sizeof seed);
     if (runtime_has(runtime, FEATURE_INDEPENDENT_RANDOM))
-        seed += nonce;
+        seed += nonce != 0
+                    ? nonce
+                    : call_hash(runtime, found, caller, caller_bytes, request, request_bytes);
     runtime_context_begin(context, found, 0, header->logical_time_us, seed);
     if (caller_bytes > 0)
         runtime_caller_begin(context, caller, caller_bytes);

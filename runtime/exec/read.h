@@ -14,7 +14,8 @@
  * still makes the machine code of an application. CLOSED: the runtime is stopped.
  *
  * Random numbers follow from the epoch and `nonce`, so all attempts of one read give the same response
- * in the same epoch.
+ * in the same epoch. A watch passes 0, which stands for the method, caller and request, so that its
+ * response changes only with the epoch.
  *
  * `caller` is a valid encoded caller (proto/caller.h), which the method's access rule may refuse. AGAIN
  * also if it is not anonymous and this state is below FEATURE_CALLERS. */

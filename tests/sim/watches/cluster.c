@@ -349,7 +349,7 @@ static int read_state(struct runtime *runtime, const struct wire_frame *frame, b
     if (frame->kind == WIRE_READ_AS)
         prefix_bytes = caller_read_prefix(request, length_bytes, &caller, &caller_bytes);
     int error = (tracked ? runtime_read_tracked : runtime_read_as)(
-        runtime, read->nonce, caller, caller_bytes, read->service, read->method,
+        runtime, tracked ? 0 : read->nonce, caller, caller_bytes, read->service, read->method,
         request + prefix_bytes, length_bytes - prefix_bytes, ret_result);
     if (!error && read->service == WIRE_WATCH_SERVICE)
         count_list((const void *)ret_result->bytes);

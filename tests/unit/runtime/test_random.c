@@ -28,10 +28,10 @@ static uint32_t draw(const void *user) {
 
 static void read_with(uint64_t nonce) {
     struct runtime_result result;
-    assert_int_equal((nonce % 2 ? runtime_read_as
-                                : runtime_read_tracked)(documents_feed->runtime, nonce, NULL, 0,
-                                                        wire_name_id(SERVICE, strlen(SERVICE)),
-                                                        wire_name_id("Read", 4), "", 0, &result),
+    assert_int_equal((nonce != 0 ? runtime_read_as
+                                 : runtime_read_tracked)(documents_feed->runtime, nonce, NULL, 0,
+                                                         wire_name_id(SERVICE, strlen(SERVICE)),
+                                                         wire_name_id("Read", 4), "", 0, &result),
                      0);
 }
 
@@ -45,7 +45,7 @@ static void no_number_repeats(void **state) {
         for (int i = 0; i < 8; i++)
             (void)feed_call(documents_feed, SERVICE, i < 4 ? "Write" : "Wait", "", 0);
         assert_int_equal(documents_run(draw, NULL)->code, MRN_CODE_OK);
-        for (uint64_t nonce = 1; nonce <= 5; nonce++)
+        for (uint64_t nonce = 0; nonce <= 5; nonce++)
             read_with(nonce);
     }
     for (uint32_t i = 0; i < count; i++)
