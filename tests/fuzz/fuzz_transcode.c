@@ -233,8 +233,8 @@ static void check_syntax(const char *json, size_t json_bytes, bool accepted) {
                                    &error);
     if (reference)
         assert(accepted || memchr(json, 0, json_bytes));
-    else
-        assert(!accepted || json_error_code(&error) == json_error_numeric_overflow ||
+    else if (accepted)
+        assert(json_error_code(&error) == json_error_numeric_overflow ||
                json_error_code(&error) == json_error_null_byte_in_key);
     json_decref(reference);
 }

@@ -34,7 +34,7 @@ if clang.found() and run_command('sh', '-c', 'ls /usr/lib/llvm-*/lib/clang/*/lib
             files('fuzz_auth.c', '../../common/lines.c',
                   '../../common/text.c', '../../gateway/ini/ini.c', '../../gateway/outside/secrets.c', '../../proto/caller.c',
                   '../../proto/wire_blake2b.c', '../../schema/access.c', '../../schema/places.c', '../../gateway/transcode/json_tokens.c',
-                  '../../gateway/transcode/number.c')],
+                  '../../gateway/transcode/number.c', '../../gateway/transcode/decimal.c')],
     command: [clang, '-g', '-O0', '-D_GNU_SOURCE', '-march=x86-64-v2', '-fsanitize=fuzzer,address,undefined', '-fno-sanitize-recover=undefined',
               '-I', meson.project_source_root(), '-I', meson.project_source_root() / 'include', '-I', meson.project_build_root(),
               '@INPUT@', '-lcjose', '-ljansson', '-lprotobuf-c', '-lsodium', '-o', '@OUTPUT@'], build_by_default: true)
