@@ -65,7 +65,7 @@ void audit_epoch(void) {
         struct probe *probe = &probes[i];
         const uint64_t before = probe->response_hash;
         const bool hit = hits((const void *)changes, (const void *)probe->read_set);
-        const uint64_t after = cluster_fresh_hash(&probe->request);
+        const uint64_t after = cluster_fresh_hash(&probe->request, &(struct mrn_gateway_caller){0});
         world.tallies[TALLY_audited_change] += after != before;
         if (after != before && !hit)
             fail("read set", "epoch %" PRIu64 " changes a read of kind %u, but misses its set", seq,

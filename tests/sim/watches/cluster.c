@@ -349,8 +349,8 @@ static int read_state(struct runtime *runtime, const struct wire_frame *frame, b
     if (frame->kind == WIRE_READ_AS)
         prefix_bytes = caller_read_prefix(request, length_bytes, &caller, &caller_bytes);
     int error = (tracked ? runtime_read_tracked : runtime_read_as)(
-        runtime, tracked ? 0 : read->nonce, caller, caller_bytes, read->service, read->method,
-        request + prefix_bytes, length_bytes - prefix_bytes, ret_result);
+        runtime, 0, caller, caller_bytes, read->service, read->method, request + prefix_bytes,
+        length_bytes - prefix_bytes, ret_result);
     if (!error && read->service == WIRE_WATCH_SERVICE)
         count_list((const void *)ret_result->bytes);
     return error;
@@ -394,10 +394,12 @@ static uint64_t tracked_hash(struct runtime *runtime, const struct request *requ
     return response_hash(result.code, result.bytes, result.length_bytes);
 }
 
-uint64_t cluster_fresh_hash(const struct request *request) {
+uint64_t cluster_fresh_hash(const struct request *request,
+                            const struct mrn_gateway_caller *caller) {
     struct runtime_result result;
-    if (runtime_read_as(world.reference, 0, NULL, 0, request->service, request->method,
-                        request->bytes, request->length_bytes, &result))
+    if (runtime_read_as(world.reference, 0, (const char *)caller->bytes, caller->length_bytes,
+                        request->service, request->method, request->bytes, request->length_bytes,
+                        &result))
         fail("runtime", "it refuses a read");
     return response_hash(result.code, result.bytes, result.length_bytes);
 }

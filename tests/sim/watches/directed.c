@@ -54,7 +54,7 @@ static void unaffected_watches_cause_no_reads(void) {
     EXPECT(world.watches.poll_count - polls >= 45 && world.watches.poll_count - polls <= 55);
     write_one(WRITE_COUNTER, 7);
     world_run(30 * MS);
-    EXPECT(watches[7].response_hash == cluster_fresh_hash(&watches[7].request));
+    EXPECT(watches[7].response_hash == cluster_fresh_hash(&watches[7].request, &watches[7].caller));
     close_all();
 }
 

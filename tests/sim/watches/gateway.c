@@ -183,8 +183,9 @@ void watch_close(struct watch *watch) {
 static bool is_settled(const struct watch *watch) {
     if (watch->open && watch->error)
         fail("answers", "a watch ended with error %d", watch->error);
-    return !watch->open || (watch->answer_count && watch->epoch_seq >= watch->wanted_seq &&
-                            watch->response_hash == cluster_fresh_hash(&watch->request));
+    return !watch->open ||
+           (watch->answer_count && watch->epoch_seq >= watch->wanted_seq &&
+            watch->response_hash == cluster_fresh_hash(&watch->request, &watch->caller));
 }
 
 void watches_settle(const struct watch *watches, uint32_t count) {

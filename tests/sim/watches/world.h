@@ -95,7 +95,7 @@ void cluster_receive(uint8_t node, const struct wire_frame *frame);
 /* Nodes that are current must have equal states and read sets, whether or not they recorded. */
 void cluster_compare(void);
 /* The hash of the response of an ordinary read of the reference. */
-uint64_t cluster_fresh_hash(const struct request *request);
+uint64_t cluster_fresh_hash(const struct request *request, const struct mrn_gateway_caller *caller);
 
 /* ---- gateway.c ---- */
 uint64_t response_hash(uint32_t code, const uint8_t *bytes, uint32_t length_bytes);
