@@ -49,13 +49,14 @@ static bool is_time(const struct build *build, const struct schema_field *field)
 
 /* ABI 2: reports a field that cannot be part of a key, or of an index. */
 static bool check_comparable(struct build *build, const struct build_message *from,
-                             const char *whose, const struct schema_field *field, bool in_key) {
+                             const char *whose, const struct schema_field *field, bool in_key,
+                             uint32_t slot_bound) {
     const char *is = NULL, *advice = NULL;
     if (field->max_count > 0 || field->span == SCHEMA_SPAN_LIST || field->span == SCHEMA_SPAN_MAP) {
         is = "a list or a map";
         advice = "store the elements as rows of another table";
     } else if (field->span == SCHEMA_SPAN_TEXT || field->span == SCHEMA_SPAN_BYTES) {
-        is = "unbounded";
+        is = slot_bound == 0 ? "unbounded" : NULL;
         advice = "add (maroon.max_bytes)";
     } else if (field->kind == SCHEMA_SPAN || field->kind == SCHEMA_MESSAGE) {
         is = in_key                  ? "a message"
@@ -77,14 +78,15 @@ static bool check_comparable(struct build *build, const struct build_message *fr
 
 /* The field of this name, which must be one that compares. `whose`: who asks for it. NULL after an error. */
 static const struct schema_field *find_field(struct build *build, const struct build_message *from,
-                                             const char *whose, const char *name, bool in_key) {
+                                             const char *whose, const char *name, bool in_key,
+                                             uint32_t slot_bound) {
     const struct schema_message *message = from->made;
     for (uint32_t i = 0; i < message->field_count; i++) {
         const struct schema_field *field = &message->fields[i];
         if (strcmp(field->name, name) != 0)
             continue;
         if (build->schema->abi == 2)
-            return check_comparable(build, from, whose, field, in_key) ? field : NULL;
+            return check_comparable(build, from, whose, field, in_key, slot_bound) ? field : NULL;
         bool has = field->has_offset != SCHEMA_NOWHERE; /* of other versions, in a stored schema */
         if (field->max_count > 0 || field->kind == SCHEMA_MESSAGE || field->kind == SCHEMA_BYTES ||
             field->kind >= SCHEMA_FLOAT || (has && !build->stored)) {
@@ -133,7 +135,7 @@ static void build_key(struct build *build, const struct build_message *from,
     table->key = build_keep(build, declared->n_key, sizeof(void *));
     for (size_t i = 0; i < declared->n_key; i++) {
         const struct schema_field *field =
-            find_field(build, from, "its key", declared->key[i], true);
+            find_field(build, from, "its key", declared->key[i], true, 0);
         for (uint32_t k = 0; field != NULL && k < table->key_count; k++)
             if (table->key[k] == field) {
                 build_report(build, &from->place, 0, -1, "name it once",
@@ -172,7 +174,8 @@ static void build_key(struct build *build, const struct build_message *from,
 
 /* ---- indexes ---- */
 
-static void add_part(struct schema_index *index, const struct schema_field *field, bool optional) {
+static void add_part(struct schema_index *index, const struct schema_field *field, bool optional,
+                     uint32_t slot_bound) {
     struct schema_part *part = &index->parts[index->part_count++];
     part->field = field;
     part->offset = field->offset;
@@ -185,6 +188,8 @@ static void add_part(struct schema_index *index, const struct schema_field *fiel
         part->nanos = join_find(field->message, 2);
         part->bytes = INDEX_TIME_BYTES;
     }
+    if (field->kind == SCHEMA_SPAN)
+        part->bytes = slot_bound + INDEX_LENGTH_BYTES;
     part->optional = optional || field->kind == SCHEMA_MESSAGE;
     if (part->optional)
         part->bytes++;
@@ -256,6 +261,17 @@ static bool sorts_by_flag(const struct build *build, const Schema__Index *declar
     return nth < count && flags[nth] != 0;
 }
 
+/* 0 unless field number `nth` of the index is a slot. */
+static uint32_t slot_bound_of(const struct build *build, const Schema__Index *declared,
+                              size_t nth) {
+    size_t length_bytes;
+    uint16_t bound = 0;
+    const uint8_t *bounds = delimited_option(declared, OPTION_SLOT_BOUNDS, &length_bytes);
+    if (build->stored && nth < length_bytes / sizeof bound)
+        memcpy(&bound, bounds + nth * sizeof bound, sizeof bound);
+    return bound;
+}
+
 /* Returns false after an error that leaves the index without a name or fields. */
 static bool build_index(struct build *build, const struct build_message *from,
                         const Schema__Index *declared, const struct schema_table *table,
@@ -271,13 +287,14 @@ static bool build_index(struct build *build, const struct build_message *from,
     index->key_bytes = table->key_bytes;
     index->parts = build_keep(build, declared->n_fields + table->key_count, sizeof index->parts[0]);
     for (size_t i = 0; i < declared->n_fields; i++) {
+        const uint32_t slot_bound = slot_bound_of(build, declared, i);
         const struct schema_field *field =
-            find_field(build, from, declared->name, declared->fields[i], false);
+            find_field(build, from, declared->name, declared->fields[i], false, slot_bound);
         if (field != NULL && find_part(index, field) != NULL)
             build_report(build, &from->place, 0, -1, "name it once",
                          "%s: %s has the field %s twice", from->name, declared->name, field->name);
         else if (field != NULL)
-            add_part(index, field, sorts_by_flag(build, declared, i, field));
+            add_part(index, field, sorts_by_flag(build, declared, i, field), slot_bound);
     }
     if (index->part_count == 0)
         return false;
@@ -285,7 +302,7 @@ static bool build_index(struct build *build, const struct build_message *from,
     index->named_bytes = schema_index_bytes(index, index->part_count);
     for (uint32_t i = 0; i < table->key_count; i++)
         if (find_part(index, table->key[i]) == NULL)
-            add_part(index, table->key[i], false);
+            add_part(index, table->key[i], false, 0);
     uint32_t bytes = schema_index_bytes(index, index->part_count);
     uint32_t max_bytes =
         build->schema->abi == 2 ? SCHEMA_LONG_INDEX_KEY_MAX_BYTES : SCHEMA_INDEX_KEY_MAX_BYTES;

@@ -329,7 +329,7 @@ static void walk_message(const struct walk *w) {
     }
 }
 
-/* Once a field is stored without a bound, no version that indexes it can return. */
+/* Below level 9, once a field is stored without a bound, no version that indexes it can return. */
 static void check_indexed_bounds(struct changes *c, const struct changes_table *t,
                                  const struct schema_table *old) {
     char note[SCHEMA_ERROR_BYTES];
@@ -370,7 +370,8 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t) {
             continue;
         w.old = old->message;
         walk_message(&w);
-        check_indexed_bounds(c, t, old);
+        if (!c->basis->indexes_slots)
+            check_indexed_bounds(c, t, old);
     }
     c->old = NULL;
 }

@@ -20,7 +20,7 @@ static const char *field_note(const struct schema_field *active, const struct sc
     if (!changes_holds(next, active))
         return "calls stop at a row whose value does not fit";
     if (!in_span && active->kind != SCHEMA_SPAN && next->kind == SCHEMA_SPAN)
-        return "rows keep room for the old bound until a prune, and the field cannot be indexed";
+        return "rows keep room for the old bound until a prune";
     bool was_optional = active->has_offset != SCHEMA_NOWHERE;
     if (was_optional == (next->has_offset != SCHEMA_NOWHERE))
         return "";

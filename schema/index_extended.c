@@ -1,9 +1,11 @@
 #include "schema/index_extended.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "schema/bytes.h"
 
+#define MISFIT_LENGTH UINT16_MAX
 #define SIGN_32 (UINT64_C(1) << 31)
 #define SIGN_64 (UINT64_C(1) << 63)
 
@@ -48,8 +50,38 @@ static uint64_t real_order(enum schema_kind kind, uint64_t bits) {
     return (bits & sign) != 0 && magnitude != 0 ? ~bits : magnitude | sign;
 }
 
+uint32_t index_extended_bound(const struct schema_part *part) {
+    return part->field->kind == SCHEMA_SPAN ? part->bytes - part->optional - INDEX_LENGTH_BYTES
+                                            : part->field->max_bytes;
+}
+
+struct blob_source {
+    index_blob_reader *read;
+    const void *blobs;
+};
+
+/* A bounded string ends at its first zero, so a text with one does not fit either. */
+static void put_slot(const struct schema_part *part, struct schema_slot slot,
+                     const struct blob_source *source, uint8_t *to) {
+    const uint32_t bound = index_extended_bound(part);
+    const uint32_t kept_bytes = slot.length_bytes < bound ? slot.length_bytes : bound;
+    if (slot.flags == SCHEMA_SLOT_BLOB) {
+        assert(source != NULL);
+        source->read(source->blobs, slot, kept_bytes, to);
+    } else if (kept_bytes > 0) {
+        memcpy(to,
+               slot.bytes != NULL ? slot.bytes
+                                  : schema_pointer_at(NULL, slot.reference, kept_bytes),
+               kept_bytes);
+    }
+    const bool fits = slot.length_bytes <= bound &&
+                      (part->field->span != SCHEMA_SPAN_TEXT || memchr(to, 0, kept_bytes) == NULL);
+    put_number(to + bound, fits ? kept_bytes : MISFIT_LENGTH, INDEX_LENGTH_BYTES);
+}
+
 /* `to` is all zeros. */
-static void put_part(const struct schema_part *part, const uint8_t *row, uint8_t *to) {
+static void put_part(const struct schema_part *part, const uint8_t *row,
+                     const struct blob_source *source, uint8_t *to) {
     const struct schema_field *field = part->field;
     const uint8_t *value = row + field->offset;
     if (part->optional) {
@@ -77,17 +109,27 @@ static void put_part(const struct schema_part *part, const uint8_t *row, uint8_t
     case SCHEMA_ENUM:
     case SCHEMA_INT64:
     case SCHEMA_UINT64: put_number(to, load(field, row) ^ part->sign, field->value_bytes); break;
-    case SCHEMA_SPAN: break; /* never indexed */
+    case SCHEMA_SPAN: put_slot(part, schema_slot_read(value), source, to); break;
     }
+}
+
+static void make_key(const struct schema_index *index, const void *row, uint32_t count,
+                     uint8_t rest, const struct blob_source *source, uint64_t *ret_key) {
+    uint8_t bytes[SCHEMA_LONG_INDEX_KEY_MAX_BYTES];
+    memset(bytes, 0, index->words * sizeof ret_key[0]);
+    for (uint32_t i = 0; i < count; i++)
+        put_part(&index->parts[i], row, source, bytes + index->parts[i].at_bytes);
+    to_words(index, bytes, count, rest, ret_key);
 }
 
 void index_extended_key(const struct schema_index *index, const void *row, uint32_t count,
                         uint8_t rest, uint64_t *ret_key) {
-    uint8_t bytes[SCHEMA_LONG_INDEX_KEY_MAX_BYTES];
-    memset(bytes, 0, index->words * sizeof ret_key[0]);
-    for (uint32_t i = 0; i < count; i++)
-        put_part(&index->parts[i], row, bytes + index->parts[i].at_bytes);
-    to_words(index, bytes, count, rest, ret_key);
+    make_key(index, row, count, rest, NULL, ret_key);
+}
+
+void index_extended_stored_key(const struct schema_index *index, const void *row, uint32_t count,
+                               index_blob_reader *read, const void *blobs, uint64_t *ret_key) {
+    make_key(index, row, count, 0, &(struct blob_source){read, blobs}, ret_key);
 }
 
 bool index_extended_stays(const struct schema_index *index, const void *before, const void *after) {
@@ -136,6 +178,14 @@ static void convert_part(const struct schema_part *f, const uint8_t *from,
         *to++ = 1;
     if (wide->kind == SCHEMA_MESSAGE) {
         memcpy(to, from, INDEX_TIME_BYTES);
+    } else if (wide->kind == SCHEMA_SPAN) {
+        uint64_t length = narrow->kind == SCHEMA_TEXT
+                              ? strnlen((const char *)from, narrow->max_bytes)
+                              : take_number(from + narrow->max_bytes, INDEX_LENGTH_BYTES);
+        if (length > narrow->max_bytes) /* a module wrote the position */
+            length = narrow->max_bytes;
+        put_slot(t, (struct schema_slot){.length_bytes = (uint32_t)length, .bytes = from}, NULL,
+                 to);
     } else if (wide->max_bytes > 0) {
         memcpy(to, from, narrow->max_bytes);
         if (wide->kind == SCHEMA_BYTES)
@@ -165,6 +215,18 @@ bool index_extended_has_unset(const struct schema_index *index, const uint64_t *
             return true;
     }
     return false;
+}
+
+const struct schema_part *index_extended_misfit(const struct schema_index *index,
+                                                const uint64_t *key) {
+    for (uint32_t i = 0; i < index->named_count; i++) {
+        const struct schema_part *part = &index->parts[i];
+        uint32_t at = part->at_bytes + part->bytes - INDEX_LENGTH_BYTES;
+        if (part->field->kind == SCHEMA_SPAN &&
+            (uint8_t)(key[at / 8] >> (56 - at % 8 * 8)) == MISFIT_LENGTH >> 8)
+            return part;
+    }
+    return NULL;
 }
 
 void index_extended_time(const uint64_t *key, int64_t *ret_seconds, int32_t *ret_nanos) {

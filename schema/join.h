@@ -13,6 +13,7 @@ struct joining {
     const bool *narrowing; /* NULL, or for each table of `next`: it gets that table's widths */
     const struct schema *const *keeping; /* older versions whose indexes stay */
     uint32_t keeping_count;
+    bool indexes_slots;        /* an indexed field may be unbounded in another version */
     const char *crowded_table; /* set before a refusal for too many indexes */
     char *refused_field;       /* schema_stored.refused_field */
     struct join_type *types;

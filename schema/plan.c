@@ -60,7 +60,8 @@ static bool make_stored(struct changes *c, struct schema_error *ret_error) {
     for (uint32_t i = 0; i < c->basis->version_count; i++)
         if (changes_keeps_indexes(c, c->basis->versions[i].schema))
             keeping[count++] = c->basis->versions[i].schema;
-    return schema_stored_next_keeping(c->before, c->next, keeping, count, &c->made, ret_error);
+    return schema_stored_next_keeping(c->before, c->next, keeping, count, c->basis->indexes_slots,
+                                      &c->made, ret_error);
 }
 
 static void check_tables(struct changes *c) {

@@ -63,6 +63,7 @@ struct schema_plan_basis {
     bool keeps_indexes;  /* a version with durable methods keeps its indexes until it is pruned */
     bool charges_caller; /* fields that a call does not know count against none of its limits */
     bool pauses_calls;   /* a value that is too wide pauses a call instead of failing it */
+    bool indexes_slots;  /* an indexed field may be unbounded in other versions */
 };
 
 /* ---- the plan ---- */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/index_extended.h"
 #include "schema/join.h"
 #include "schema/slots.h"
 
@@ -37,7 +38,7 @@ static void check_field_bounded(struct joining *j, const struct schema_field *fi
                           field->max_bytes);
     JOIN_REFUSE_FIELD(j, UNBOUNDED_INDEX, name, field,
                       "is in the key or in an index, and is unbounded in some version: keep "
-                      "(maroon.max_bytes) on it, or index a new field that has a bound");
+                      "(maroon.max_bytes) on it, or raise the cluster to level 9");
 }
 
 /* Refuses if the `other` version has no bound on a field of the key or of an index. */
@@ -73,12 +74,16 @@ static bool is_listed(const struct index_list *list, const struct schema_index *
 }
 
 /* A version can outlive a prune that removed its fields, if it was uploaded again just before. */
-static bool has_fields(const struct schema_table *stored, const struct schema_index *index) {
+static bool has_fields(const struct joining *j, const struct schema_table *stored,
+                       const struct schema_index *index) {
     for (uint32_t i = 0; i < index->named_count; i++) {
         const struct schema_field *wanted = index->parts[i].field;
         const struct schema_field *field = join_find(stored->message, wanted->number);
         enum schema_kind kind;
-        if (field == NULL || field->max_count > 0 || !join_kinds(field->kind, wanted->kind, &kind))
+        if (field == NULL || field->max_count > 0 ||
+            !join_kinds(j->indexes_slots && field->element == NULL ? join_value_kind(field)
+                                                                   : field->kind,
+                        wanted->kind, &kind))
             return false;
         if (index->parts[i].optional && field->has_offset == SCHEMA_NOWHERE)
             return false;
@@ -94,7 +99,7 @@ static bool keep_indexes(const struct joining *j, const struct schema_table *sto
         if (schema_stored_place(j->stored, version, t) != (uint32_t)(stored - j->stored->tables))
             continue;
         for (uint32_t i = 0; i < table->index_count; i++) {
-            if (is_listed(list, &table->indexes[i]) || !has_fields(stored, &table->indexes[i]))
+            if (is_listed(list, &table->indexes[i]) || !has_fields(j, stored, &table->indexes[i]))
                 continue;
             if (list->count == SCHEMA_INDEXES_MAX)
                 return false;
@@ -104,36 +109,59 @@ static bool keep_indexes(const struct joining *j, const struct schema_table *sto
     return true;
 }
 
-/* Adds OPTION_OPTIONAL_PARTS if the index needs it. */
-static void mark_optional_parts(struct joining *j, const struct schema_index *from,
-                                Schema__Index *to) {
-    uint8_t *data = build_keep(&j->build, 2 + (size_t)from->named_count, 1);
-    bool any = false;
-    data[0] = (uint8_t)(from->named_count | 0x80); /* the length, as a varint of two bytes */
-    data[1] = (uint8_t)(from->named_count >> 7);
-    for (uint32_t p = 0; p < from->named_count; p++) {
-        data[2 + p] = from->parts[p].optional;
-        any |= from->parts[p].optional;
-    }
-    if (!any)
+#define INDEX_OPTIONS_MAX 2
+
+/* Adds an option to the index, unless its content is all zeros. */
+static void add_option(struct joining *j, Schema__Index *to, uint32_t number, const void *content,
+                       size_t length_bytes) {
+    uint8_t *data = build_keep(&j->build, 2 + length_bytes, 1);
+    if (memcmp(data, content, length_bytes) == 0)
         return;
-    to->base.n_unknown_fields = 1;
-    to->base.unknown_fields = build_keep(&j->build, 1, sizeof to->base.unknown_fields[0]);
-    to->base.unknown_fields[0] =
-        (ProtobufCMessageUnknownField){OPTION_OPTIONAL_PARTS, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
-                                       2 + (size_t)from->named_count, data};
+    data[0] = (uint8_t)(length_bytes | 0x80); /* a varint of two bytes */
+    data[1] = (uint8_t)(length_bytes >> 7);
+    memcpy(data + 2, content, length_bytes);
+    if (to->base.unknown_fields == NULL)
+        to->base.unknown_fields =
+            build_keep(&j->build, INDEX_OPTIONS_MAX, sizeof to->base.unknown_fields[0]);
+    to->base.unknown_fields[to->base.n_unknown_fields++] = (ProtobufCMessageUnknownField){
+        number, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED, 2 + length_bytes, data};
 }
 
-static Schema__Index *join_index(struct joining *j, const struct schema_index *from,
-                                 const Schema__Message *message) {
+/* Returns how many bytes of the field an index keeps if it is a slot of the joined message, and otherwise
+ * 0. The bound never shrinks, because calls of older versions scan the same index. */
+static uint16_t slot_bound(const struct schema_table *stored, const Schema__Message *joined,
+                           const struct schema_field *field) {
+    uint32_t bound = field->max_bytes;
+    for (uint32_t i = 0; stored != NULL && i < stored->index_count; i++)
+        for (uint32_t p = 0; p < stored->indexes[i].named_count; p++) {
+            const struct schema_part *part = &stored->indexes[i].parts[p];
+            if (part->field->number == field->number && index_extended_bound(part) > bound)
+                bound = index_extended_bound(part);
+        }
+    for (size_t i = 0; i < joined->n_field; i++)
+        if (joined->field[i]->number == (int32_t)field->number &&
+            build_option(joined->field[i]->options, OPTION_SLOT_BYTES,
+                         PROTOBUF_C_WIRE_TYPE_32BIT) != NULL)
+            return (uint16_t)bound;
+    return 0;
+}
+
+static Schema__Index *join_index(struct joining *j, const struct schema_table *stored,
+                                 const struct schema_index *from, const Schema__Message *message) {
+    uint8_t *optional = build_keep(&j->build, from->named_count, sizeof *optional);
+    uint16_t *bounds = build_keep(&j->build, from->named_count, sizeof *bounds);
     Schema__Index *to = build_keep(&j->build, 1, sizeof *to);
     schema__index__init(to);
     to->name = (char *)from->name;
     to->n_fields = from->named_count;
     to->fields = build_keep(&j->build, from->named_count, sizeof(void *));
-    for (uint32_t p = 0; p < from->named_count; p++)
+    for (uint32_t p = 0; p < from->named_count; p++) {
         to->fields[p] = join_field_name(message, from->parts[p].field);
-    mark_optional_parts(j, from, to);
+        optional[p] = from->parts[p].optional;
+        bounds[p] = j->indexes_slots ? slot_bound(stored, message, from->parts[p].field) : 0;
+    }
+    add_option(j, to, OPTION_OPTIONAL_PARTS, optional, from->named_count * sizeof *optional);
+    add_option(j, to, OPTION_SLOT_BOUNDS, bounds, from->named_count * sizeof *bounds);
     return to;
 }
 
@@ -157,7 +185,7 @@ static void join_indexes(struct joining *j, const struct schema_table *stored,
     table->n_index = list.count;
     table->index = build_keep(&j->build, list.count, sizeof(void *));
     for (uint32_t i = 0; i < list.count; i++) {
-        Schema__Index *index = table->index[i] = join_index(j, list.indexes[i], message);
+        Schema__Index *index = table->index[i] = join_index(j, stored, list.indexes[i], message);
         index->has_unique = index->unique = i < own_count && list.indexes[i]->unique;
     }
 }
@@ -188,7 +216,7 @@ static Schema__Message *join_tables(struct joining *j, const struct schema_table
     struct join_pair pair = {stored != NULL && !narrows ? stored->message : NULL,
                              next != NULL ? next->message : NULL, name,
                              stored != NULL ? stored->message : NULL};
-    if (pair.stored != NULL && next != NULL) {
+    if (pair.stored != NULL && next != NULL && !j->indexes_slots) {
         check_bounded(j, stored, next->message, name);
         check_bounded(j, next, stored->message, name);
     }
@@ -354,16 +382,24 @@ bool schema_stored_next(const struct schema *stored, const struct schema *next, 
 
 bool schema_stored_next_keeping(const struct schema *stored, const struct schema *next,
                                 const struct schema *const *keeping, uint32_t keeping_count,
-                                struct schema_stored *ret_stored, struct schema_error *ret_error) {
-    struct joining j = {
-        .stored = stored, .next = next, .keeping = keeping, .keeping_count = keeping_count};
+                                bool indexes_slots, struct schema_stored *ret_stored,
+                                struct schema_error *ret_error) {
+    struct joining j = {.stored = stored,
+                        .next = next,
+                        .keeping = keeping,
+                        .keeping_count = keeping_count,
+                        .indexes_slots = indexes_slots};
     return make_stored(&j, ret_stored, ret_error);
 }
 
 bool schema_stored_prune(const struct schema *stored, const struct schema *next,
                          const bool *narrowing, struct schema_stored *ret_stored,
                          struct schema_error *ret_error) {
-    struct joining j = {.stored = stored, .next = next, .prune = true, .narrowing = narrowing};
+    struct joining j = {.stored = stored,
+                        .next = next,
+                        .prune = true,
+                        .narrowing = narrowing,
+                        .indexes_slots = true};
     return make_stored(&j, ret_stored, ret_error);
 }
 

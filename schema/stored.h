@@ -39,10 +39,12 @@ struct schema_stored {
 bool schema_stored_next(const struct schema *stored, const struct schema *next, bool prune,
                         struct schema_stored *ret_stored, struct schema_error *ret_error);
 
-/* The same without a prune, and the result also has the indexes of the `keeping` versions. */
+/* The same without a prune, and the result also has the indexes of the `keeping` versions. With
+ * `indexes_slots`, an indexed field may be unbounded in other versions: it stays in its slot. */
 bool schema_stored_next_keeping(const struct schema *stored, const struct schema *next,
                                 const struct schema *const *keeping, uint32_t keeping_count,
-                                struct schema_stored *ret_stored, struct schema_error *ret_error);
+                                bool indexes_slots, struct schema_stored *ret_stored,
+                                struct schema_error *ret_error);
 
 /* A prune that also undoes widening: table i of `next` gets its own layout if narrowing[i] is set.
  * The caller has checked that all its rows fit. */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/slots.h"
 #include "sql/lookup.h"
 
 /* Estimates, in units of one row of a full scan. */
@@ -91,6 +92,13 @@ static enum pushdown_result bound_numeric_text(const struct schema_field *field,
 /* A value that is longer than the field is bounded by its prefix, from both sides. */
 static enum pushdown_result put_bytes(const struct schema_field *field, const void *bytes,
                                       size_t length_bytes, enum pushdown_side side, uint8_t *row) {
+    if (schema_is_slot(field)) { /* the index cuts the value itself */
+        schema_slot_write(field, row + field->offset,
+                          (struct schema_slot){.length_bytes = (uint32_t)length_bytes,
+                                               .flags = SCHEMA_SLOT_PENDING,
+                                               .reference = (uintptr_t)bytes});
+        return PUSHDOWN_BOUND;
+    }
     const uint32_t used =
         length_bytes < field->max_bytes ? (uint32_t)length_bytes : field->max_bytes;
     if (side == PUSHDOWN_EQUAL && used < length_bytes)
@@ -142,7 +150,8 @@ static enum pushdown_result bound_text(const struct sql_column *column, sqlite3_
     if (text == NULL)
         return PUSHDOWN_UNBOUNDED;
     if (column->type == SQL_STRING)
-        return put_bytes(field, text, strlen(text), side, row);
+        return put_bytes(field, text, schema_is_slot(field) ? length_bytes : strlen(text), side,
+                         row);
     if (column->type == SQL_ENUM)
         return side == PUSHDOWN_EQUAL ? put_enum(column, text, row) : PUSHDOWN_UNBOUNDED;
     if (column->type == SQL_UINT64)
@@ -262,6 +271,7 @@ static bool provides_order(const struct sql_table *table, const struct schema_in
             continue;
         const struct sql_column *column = part_column(table, index, part);
         if (column == NULL || column->type == SQL_ENUM ||
+            schema_is_slot(column->field) || /* values that were cut are out of order */
             column - table->columns != term->iColumn ||
             (part > plan->equal_count && plan->descending != (term->desc != 0)))
             return false;

@@ -23,6 +23,7 @@ struct staged_version {
     uint32_t code;    /* place + 1; 0: none */
     bool prune;       /* the active version, without the leftovers of older ones */
     uint64_t keeping; /* a bit for each code whose indexes stay */
+    uint32_t level;   /* by whose rules it was staged */
     char refused[RUNTIME_OUTCOME_TEXT_BYTES]; /* why it cannot be activated; "": it can */
     struct schema_stored made;
     struct schema *stored;

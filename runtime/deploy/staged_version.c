@@ -8,10 +8,27 @@
 
 /* ---- indexes ---- */
 
+/* Whether the staged version declares this index, and stored values could exceed its bounds. Indexes
+ * that are only kept for older versions accept any value. */
+static bool must_fit(const struct runtime *runtime, const struct staged_version *staged,
+                     uint32_t table, uint32_t position) {
+    const struct schema *next = runtime->deployment->codes[staged->code - 1];
+    const struct schema_index *index = &staged->stored->tables[table].indexes[position];
+    bool has_slot = false;
+    for (uint32_t p = 0; p < index->named_count; p++)
+        has_slot |= schema_is_slot(index->parts[p].field);
+    for (uint32_t t = 0; has_slot && t < next->table_count; t++)
+        if (schema_stored_place(staged->stored, next, t) == table)
+            return position < next->tables[t].index_count;
+    return false;
+}
+
 /* Whether an existing index can be reused. A unique index can replace a non-unique one with the
- * same keys, but not the reverse. */
-static bool has_index(const struct row_table *table, const struct schema_index *wanted) {
-    for (uint32_t i = 0; i < table->schema->index_count; i++) {
+ * same keys, but not the reverse. `checked`: only an index of the active version will do. */
+static bool has_index(const struct row_table *table, const struct schema_index *wanted,
+                      bool checked) {
+    const struct schema_table *owner = checked ? table->code : table->schema;
+    for (uint32_t i = 0; owner != NULL && i < owner->index_count; i++) {
         const struct schema_index *index = &table->schema->indexes[i];
         if (runtime_index_same(index, wanted) && (index->unique || !wanted->unique))
             return true;
@@ -19,12 +36,13 @@ static bool has_index(const struct row_table *table, const struct schema_index *
     return false;
 }
 
-static int index_begin(struct rows *rows, const struct row_table *table, uint32_t place) {
+static int index_begin(struct rows *rows, const struct row_table *table, uint32_t place,
+                       bool checked) {
     uint32_t number = table->first_index + place;
     const struct schema_index *index = &table->schema->indexes[place];
     runtime_index_declare(rows, number, index, table);
     int error = runtime_btree_open(&rows->btrees[number], index->words);
-    if (error == 0 && index->unique)
+    if (error == 0 && (index->unique || checked))
         error = runtime_btree_open(&rows->doubles[number - ROWS_STAGED], index->words);
     return error;
 }
@@ -45,9 +63,10 @@ static int table_begin(struct runtime *runtime, struct staged_version *staged, u
     from->staged = table;
     int error = 0;
     for (uint32_t i = 0; i < schema->index_count && error == 0; i++) {
-        if (has_index(from, &schema->indexes[i]))
+        const bool checked = must_fit(runtime, staged, place, i);
+        if (has_index(from, &schema->indexes[i], checked))
             continue;
-        error = index_begin(&runtime->rows, table, i);
+        error = index_begin(&runtime->rows, table, i, checked);
         for (uint32_t k = 0; k < table->rows.count; k++)
             staged->left[place].left[k] = runtime_table_count(table->rows.list[k].rows);
     }
@@ -137,7 +156,8 @@ static bool make_stored(const struct runtime *runtime, struct deployed_applicati
     for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
         if (staged->keeping >> i & 1)
             keeping[count++] = runtime->deployment->codes[i];
-    return schema_stored_next_keeping(application->stored, next, keeping, count, &staged->made,
+    return schema_stored_next_keeping(application->stored, next, keeping, count,
+                                      runtime_has(runtime, FEATURE_INDEXED_STRINGS), &staged->made,
                                       ret_error);
 }
 
@@ -163,12 +183,14 @@ int runtime_staged_open(struct runtime *runtime, uint32_t code, bool prune) {
     struct deployed_application *application = &runtime->deployment->applications[place];
     struct staged_version *staged = &application->staged;
     uint64_t keeping = prune ? 0 : versions_keeping(runtime, code);
-    if (staged->code == code + 1 && staged->prune == prune && staged->keeping == keeping)
+    if (staged->code == code + 1 && staged->prune == prune && staged->keeping == keeping &&
+        staged->level == runtime_level(runtime))
         return 0;
     runtime_staged_close(&runtime->rows, application);
     staged->code = code + 1;
     staged->prune = prune;
     staged->keeping = keeping;
+    staged->level = runtime_level(runtime);
     int error = staged_begin(runtime, application, runtime->deployment->codes[code]);
     if (error != 0) /* discard partial work; the next call starts over */
         runtime_staged_close(&runtime->rows, application);
@@ -202,7 +224,7 @@ static void row_index(struct rows *rows, const struct row_table *table, uint64_t
         const struct schema_index *index = &table->schema->indexes[i];
         if (rows->btrees[table->first_index + i].key_words == 0)
             continue;
-        schema_index_key(index, row, index->part_count, 0, key);
+        runtime_index_key(rows, index, row, index->part_count, key);
         runtime_index_change(rows, table->first_index + i, key, true);
     }
 }
@@ -257,7 +279,7 @@ bool runtime_staged_step(struct runtime *runtime, struct deployed_application *a
     return !runtime_staged_complete(staged);
 }
 
-static void describe_duplicate(const struct rows *rows, const struct row_table *table,
+static void describe_violation(const struct rows *rows, const struct row_table *table,
                                uint32_t place, char text[RUNTIME_OUTCOME_TEXT_BYTES]) {
     static const uint64_t LEAST[BTREE_KEY_WORDS_MAX];
     uint32_t number = table->first_index + place;
@@ -265,11 +287,20 @@ static void describe_duplicate(const struct rows *rows, const struct row_table *
     uint64_t row[ROW_WORDS] = {0}, other[ROW_WORDS] = {0};
     char one[156], two[156];
     const uint64_t *second = runtime_btree_above(&rows->doubles[number - ROWS_STAGED], LEAST, true);
-    const uint64_t *first = runtime_btree_below(&rows->btrees[number], second, false);
-    schema_index_row(index, first, row);
+    const struct schema_part *misfit = index_extended_misfit(index, second);
     schema_index_row(index, second, other);
-    schema_key_text(table->schema, row, one, sizeof one);
     schema_key_text(table->schema, other, two, sizeof two);
+    if (misfit != NULL) {
+        snprintf(
+            text, RUNTIME_OUTCOME_TEXT_BYTES,
+            "%.60s.%.60s cannot be indexed: the row with %s has more than %u bytes%s in it; raise "
+            "(maroon.max_bytes) on the field, or change the row",
+            table->schema->message->name, misfit->field->name, two, index_extended_bound(misfit),
+            misfit->field->span == SCHEMA_SPAN_TEXT ? " or U+0000" : "");
+        return;
+    }
+    schema_index_row(index, runtime_btree_below(&rows->btrees[number], second, false), row);
+    schema_key_text(table->schema, row, one, sizeof one);
     snprintf(text, RUNTIME_OUTCOME_TEXT_BYTES,
              "%.60s: %s and %s have the same values, and %.60s is to be unique",
              table->schema->message->name, one, two, index->name);
@@ -287,7 +318,7 @@ bool runtime_staged_allowed(const struct runtime *runtime,
                 &runtime->rows.doubles[table->first_index + k - ROWS_STAGED];
             if (doubles->key_words == 0 || doubles->key_count == 0)
                 continue;
-            describe_duplicate(&runtime->rows, table, k, ret_text);
+            describe_violation(&runtime->rows, table, k, ret_text);
             break;
         }
     }

@@ -67,6 +67,7 @@ void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
     basis->used_bytes = usage->used_bytes;
     basis->settled_bytes = usage->settled_bytes;
     basis->external_calls = usage->external_calls;
+    basis->indexes_slots = level_has(usage->level, FEATURE_INDEXED_STRINGS);
     basis->keeps_indexes = level_has(usage->level, FEATURE_KEPT_INDEXES);
     basis->charges_caller = level_has(usage->level, FEATURE_LARGE_CHANGES);
     basis->pauses_calls = level_has(usage->level, FEATURE_BLOCKED_CALLS);

@@ -276,7 +276,7 @@ static void check_unique(const struct row_table *table, uint32_t place, const vo
     const struct schema_index *index = &table->schema->indexes[place];
     struct btree *btree = &module_rows()->btrees[table->first_index + place];
     uint64_t key[BTREE_KEY_WORDS_MAX];
-    schema_index_key(index, row, index->named_count, 0, key);
+    runtime_index_key(module_rows(), index, row, index->named_count, key);
     const uint64_t *found = runtime_btree_above(btree, key, true);
     if (found == NULL || !schema_index_same(found, key, index->named_bytes) ||
         index_extended_has_unset(index, key))
@@ -301,7 +301,7 @@ static void change_staged_row(const struct row_table *table, const void *row, bo
         const struct schema_index *index = &table->schema->indexes[i];
         if (module_rows()->btrees[table->first_index + i].key_words == 0)
             continue; /* there is one like it */
-        schema_index_key(index, row, index->part_count, 0, key);
+        runtime_index_key(module_rows(), index, row, index->part_count, key);
         runtime_index_change(module_rows(), table->first_index + i, key, in);
         check_memory();
     }
@@ -323,9 +323,9 @@ static void change_indexes(const struct row_table *table, const void *before, co
             schema_index_stays(table->schema, index, before, after))
             continue;
         if (before != NULL)
-            schema_index_key(index, before, index->part_count, 0, old);
+            runtime_index_key(rows, index, before, index->part_count, old);
         if (after != NULL)
-            schema_index_key(index, after, index->part_count, 0, fresh);
+            runtime_index_key(rows, index, after, index->part_count, fresh);
         if (before != NULL && after != NULL &&
             schema_index_same(old, fresh, index->words * (uint32_t)sizeof old[0]))
             continue;
@@ -440,7 +440,12 @@ static void write_row(const struct row_table *table, struct written *w, bool the
                        : runtime_generations_add_row(&table->rows, w->row);
     if (w->place == 0)
         stop_full(table, w->row, !there);
+    bool indexed = false;
     if (table->schema->message->spans) {
+        /* An index may need a blob that is about to be discarded. The order decides which error wins. */
+        indexed = runtime_has(current->runtime, FEATURE_INDEXED_STRINGS);
+        if (indexed)
+            change_indexes(table, there ? w->before : NULL, w->row);
         if (!module_slots_commit(table, w->before, w->row))
             stop_full(table, w->row, false);
         module_scratch_release(w->scratch_mark);
@@ -449,7 +454,8 @@ static void write_row(const struct row_table *table, struct written *w, bool the
     *change_of(table->schema, w->row) = change;
     memcpy(runtime_state_write(rows->state, w->place, rows->value_bytes),
            (const uint8_t *)w->row + table->schema->key_bytes, rows->value_bytes);
-    change_indexes(table, there ? w->before : NULL, w->row);
+    if (!indexed)
+        change_indexes(table, there ? w->before : NULL, w->row);
     memcpy((uint8_t *)ret_row + table->code->message->change_offset, &change, sizeof change);
     wake(table, w->row);
 }
@@ -655,9 +661,9 @@ uint32_t mrn_row_delete(uint32_t table, const void *key) {
     int erased = runtime_generations_erase(&t->rows, copy);
     assert(erased == 1);
     (void)erased;
+    change_indexes(t, before, NULL);
     if (t->schema->message->spans)
         module_slots_discard(t, before);
-    change_indexes(t, before, NULL);
     wake(t, before);
     tell_row(t, key);
     return 1;

@@ -97,7 +97,10 @@ int runtime_indexes_fit(struct runtime *runtime) {
 static int doubles_change(struct rows *rows, uint32_t number, const uint64_t *key, bool in) {
     struct btree *doubles = &rows->doubles[number - ROWS_STAGED], *btree = &rows->btrees[number];
     uint32_t named_bytes = rows->indexes[number].schema->named_bytes;
-    if (index_extended_has_unset(rows->indexes[number].schema, key))
+    if (index_extended_misfit(rows->indexes[number].schema, key) != NULL)
+        return in ? runtime_btree_add(doubles, key) : runtime_btree_remove(doubles, key);
+    if (!rows->indexes[number].schema->unique ||
+        index_extended_has_unset(rows->indexes[number].schema, key))
         return 0;
     const uint64_t *found = runtime_btree_below(btree, key, false);
     if (found == NULL || !schema_index_same(found, key, named_bytes)) {
@@ -169,10 +172,11 @@ struct building {
     _Atomic int error;
 };
 
-static void row_key(const struct row_index *index, uint64_t nth, uint64_t *key) {
+static void row_key(const struct rows *rows, const struct row_index *index, uint64_t nth,
+                    uint64_t *key) {
     uint64_t room[ROW_WORDS];
     const void *row = runtime_generations_row(&index->table->rows, nth, room);
-    schema_index_key(index->schema, row, index->schema->part_count, 0, key);
+    runtime_index_key(rows, index->schema, row, index->schema->part_count, key);
 }
 
 /* Keys that are sorted: from one half of the room to the other. */
@@ -247,7 +251,8 @@ static void keys_sort(struct sorting *s) {
             sort_by(s, bytes[i]);
 }
 
-static int index_build(const struct row_index *index, struct btree *btree) {
+static int index_build(const struct rows *rows, const struct row_index *index,
+                       struct btree *btree) {
     struct sorting s = {.count = runtime_generations_count(&index->table->rows),
                         .words = index->schema->words};
     uint64_t length_bytes = s.count * s.words * sizeof(uint64_t);
@@ -261,7 +266,7 @@ static int index_build(const struct row_index *index, struct btree *btree) {
     s.keys = room.at;
     s.others = s.keys + s.count * s.words;
     for (uint64_t i = 0; i < s.count; i++)
-        row_key(index, i, &s.keys[i * s.words]);
+        row_key(rows, index, i, &s.keys[i * s.words]);
     keys_sort(&s);
     error = runtime_btree_fill(btree, s.keys, s.count);
     runtime_span_close(&room);
@@ -273,7 +278,7 @@ static void indexes_build(void *context) {
     for (uint32_t i; (i = atomic_fetch_add(&b->next, 1)) < ROWS_STAGED;) {
         if (b->rows->indexes[i].schema == NULL || b->rows->btrees[i].key_words > 0)
             continue;
-        int error = index_build(&b->rows->indexes[i], &b->rows->btrees[i]);
+        int error = index_build(b->rows, &b->rows->indexes[i], &b->rows->btrees[i]);
         if (error != 0)
             atomic_store(&b->error, error);
     }
@@ -290,7 +295,8 @@ int runtime_indexes_build(struct runtime *runtime, const struct runtime_crew *cr
     return building.error != 0 ? building.error : runtime_indexes_fit(runtime);
 }
 
-static const char *index_check(const struct row_index *index, struct btree *btree) {
+static const char *index_check(const struct rows *rows, const struct row_index *index,
+                               struct btree *btree) {
     uint64_t key[BTREE_KEY_WORDS_MAX];
     uint32_t count = (uint32_t)runtime_generations_count(&index->table->rows);
     const char *broken = runtime_btree_check(btree);
@@ -299,7 +305,7 @@ static const char *index_check(const struct row_index *index, struct btree *btre
     if (btree->key_count != count)
         return "rows: an index has more or fewer keys than its table has rows";
     for (uint32_t place = 0; place < count; place++) {
-        row_key(index, place, key);
+        row_key(rows, index, place, key);
         const uint64_t *found = runtime_btree_above(btree, key, true);
         if (found == NULL || memcmp(found, key, index->schema->words * sizeof key[0]) != 0)
             return "rows: a row is not in its index";
@@ -312,6 +318,6 @@ const char *runtime_rows_check(const struct runtime *runtime) {
     const char *broken = NULL;
     for (uint32_t i = 0; i < ROWS_STAGED && broken == NULL; i++)
         if (rows->indexes[i].schema != NULL)
-            broken = index_check(&rows->indexes[i], &rows->btrees[i]);
+            broken = index_check(rows, &rows->indexes[i], &rows->btrees[i]);
     return broken;
 }

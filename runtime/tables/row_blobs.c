@@ -161,6 +161,16 @@ void runtime_row_blob_read(const struct row_blobs *blobs, struct row_blob blob,
         memcpy(ret_bytes + chunk.offset, data_of(&chunk), chunk.length_bytes);
 }
 
+void runtime_row_blob_read_start(const void *blobs, struct schema_slot slot, uint32_t length_bytes,
+                                 uint8_t *ret_bytes) {
+    struct chunk chunk = {0};
+    while (next_chunk(blobs, runtime_row_blob_of(slot), &chunk) && chunk.offset < length_bytes) {
+        const uint64_t left_bytes = length_bytes - chunk.offset;
+        memcpy(ret_bytes + chunk.offset, data_of(&chunk),
+               left_bytes < chunk.length_bytes ? left_bytes : chunk.length_bytes);
+    }
+}
+
 bool runtime_row_blob_equals(const struct row_blobs *blobs, struct row_blob blob,
                              const uint8_t *bytes) {
     for (struct chunk chunk = {0}; next_chunk(blobs, blob, &chunk);) {

@@ -53,6 +53,9 @@ uint64_t runtime_row_blob_cost_bytes(uint64_t length_bytes);
 uint64_t runtime_row_blob_write(const struct row_blobs *blobs, const uint8_t *bytes,
                                 uint32_t length_bytes);
 void runtime_row_blob_read(const struct row_blobs *blobs, struct row_blob blob, uint8_t *ret_bytes);
+/* An index_blob_reader (schema/index_extended.h) for a struct row_blobs. */
+void runtime_row_blob_read_start(const void *blobs, struct schema_slot slot, uint32_t length_bytes,
+                                 uint8_t *ret_bytes);
 bool runtime_row_blob_equals(const struct row_blobs *blobs, struct row_blob blob,
                              const uint8_t *bytes);
 void runtime_row_blob_discard(const struct row_blobs *blobs, struct row_blob blob);

@@ -24,6 +24,7 @@
 #include "runtime/tables/prefetch.h"
 #include "runtime/tables/readahead.h"
 #include "runtime/tables/row_blobs.h"
+#include "schema/index_extended.h"
 
 #define ROWS_TABLES_MAX 144
 #define ROWS_STAGED (ROWS_TABLES_MAX * SCHEMA_INDEXES_MAX)
@@ -66,10 +67,11 @@ struct rows {
     struct state *state;
     struct row_application *applications; /* those of the config with a schema */
     uint32_t application_count;
-    struct row_table *tables;    /* theirs */
-    struct row_index *indexes;   /* by number */
-    struct btree *btrees;        /* by number; of key_words 0: not made yet */
-    struct btree *doubles;       /* of number ROWS_STAGED + i: keys whose values another has, too */
+    struct row_table *tables;  /* theirs */
+    struct row_index *indexes; /* by number */
+    struct btree *btrees;      /* by number; of key_words 0: not made yet */
+    struct btree
+        *doubles; /* of number ROWS_STAGED + i: keys whose values another has, or do not fit */
     const struct table *watches; /* rows for which calls wait (runtime/tasks/); NULL: none can */
     struct span dropped; /* what a btree had; it begins with that of the next one, or zeros */
     uint8_t *undo;       /* changes of btrees in this transaction */
@@ -135,6 +137,16 @@ bool runtime_index_same(const struct schema_index *a, const struct schema_index 
 
 /* NULL, or what is broken: every row is in each index, and nothing else. */
 const char *runtime_rows_check(const struct runtime *runtime);
+
+/* As schema_index_key, for a stored row. Its blobs must not have been discarded. */
+static inline void runtime_index_key(const struct rows *rows, const struct schema_index *index,
+                                     const void *row, uint32_t count, uint64_t *ret_key) {
+    if (index->extended)
+        index_extended_stored_key(index, row, count, runtime_row_blob_read_start, &rows->blobs,
+                                  ret_key);
+    else
+        schema_index_key(index, row, count, 0, ret_key);
+}
 
 /* A key goes into the index, or out of it. When the system has no memory for it the state has
  * failed. In a transaction it can be undone. */

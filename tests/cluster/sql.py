@@ -535,6 +535,18 @@ def check_versions(lab):
     assert patient.wait(PATIENCE_S) == 0
 
 
+def check_added_index(lab):
+    """An index on a field that was stored without a bound."""
+    indexed = SECOND.replace('{key: "id"}', '{key: "id" index {name: "by_extra" fields: ["extra"]}}', 1)
+    lab.deploy(indexed.replace("extra = 4", "extra = 4 [(maroon.max_bytes) = 100]"))
+    assert "index by_extra" in str(lab.rows("explain query plan select id from lab_note where extra = 'x'"))
+    for operator in ("=", "<", ">="):
+        for value in ("", "x", "x" * 100, "x" * 101):
+            query = f"select id from lab_note where %s {operator} '{value}' order by id"
+            assert lab.rows(query % "extra") == lab.rows(query % "+extra"), query
+    assert lab.rows(f"select id from lab_note where extra = '{'x' * 100}'") == [["3"]]
+
+
 def check_released(lab):
     def query(release, archive, sql):
         folder = lab.cluster.workdir / release
@@ -568,7 +580,8 @@ def sql(cluster):
     check_nested(lab)
     check_times(lab)
     check_pushdown(lab, rng, count or 120)
-    for check in (check_output, check_guards, check_limits, check_calls, check_versions, check_joins, check_refusals, check_released):
+    for check in (check_output, check_guards, check_limits, check_calls, check_versions, check_added_index,
+                  check_joins, check_refusals, check_released):
         check(lab)
 
 

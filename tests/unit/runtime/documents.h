@@ -10,7 +10,7 @@ enum documents_version {
     DOCUMENTS_BOUNDED,
     DOCUMENTS_OLD,
     DOCUMENTS_NEW,
-    DOCUMENTS_INDEXED,     /* `text` has a bound and an index */
+    DOCUMENTS_INDEXED,     /* `text` and `data` have bounds and indexes; may follow at level 9 */
     DOCUMENTS_LIST_BOUND,  /* `items` has a bound */
     DOCUMENTS_ONEOF_ADDED, /* `score` is in the oneof */
     DOCUMENTS_NUMBER_USED, /* the number of `note` is a number's */

@@ -29,7 +29,8 @@ test('runtime_safe_deployments', executable('test_runtime_safe_deployments', 'te
 # Values without a bound. Each version is [name, the version of documents.proto that it changes, the change].
 documents_sets = []
 foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new', ''],
-    ['indexed', 'new', 's/text = 2;/text = 2 [(maroon.max_bytes) = 20];/; s/fields: ..id/&", "text/'],
+    ['indexed', 'new', 's/text = 2;/text = 2 [(maroon.max_bytes) = 300];/; s/data = 3;/data = 3 [(maroon.max_bytes) = 40];/; ' +
+      's/fields: ..id..}/& index {name: "by_text" fields: ["text"] unique: true} index {name: "by_data" fields: ["data"]}/'],
     ['list_bound', 'new', 's/items = 4/& [(maroon.max_count) = 4]/'],
     ['oneof_added', 'new', '/double score/d; s/uint32 cash = 7;/& double score = 9;/'],
     ['number_used', 'new', 's/bytes note/uint32 note/'], ['zigzag', 'new', 's/int64 count/sint64 count/']]

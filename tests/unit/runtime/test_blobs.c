@@ -231,6 +231,79 @@ static void nodes_refuse_what_stored_values_cannot_follow(void **state) {
     documents_close();
 }
 
+/* Finds the document through the indexes on `text` and `data`. */
+static uint32_t look_up_job(const void *user) {
+    const struct document *document = user;
+    uint64_t like[ROW_WORDS], row[ROW_WORDS], scan[BTREE_KEY_WORDS_MAX + 4];
+    assert_true(mrn_row_get(0, &document->id, like));
+    for (uint32_t i = 0; i < 4; i++) {
+        mrn_scan_begin(0, 1 + i / 2, 1, 1, i % 2 * MRN_SCAN_DOWN, like, scan);
+        assert_true(mrn_scan_next(scan, row));
+        documents_assert_row(row, document);
+        assert_false(mrn_scan_next(scan, row));
+    }
+    return MRN_CODE_OK;
+}
+
+static const struct document FITTING[] = {{.id = 1, .text = {300, 0}, .data = {40, 0}},
+                                          {.id = 2, .text = {300, 1}, .data = {28, 0}},
+                                          {.id = 3, .text = {29, 0}, .data = {29, 0}},
+                                          {.id = 4, .text = {28, 0}},
+                                          {.id = 5, .data = {1, 0}}};
+#define FITTING_COUNT (sizeof FITTING / sizeof FITTING[0])
+
+static void assert_indexed(void) {
+    for (size_t i = 0; i < FITTING_COUNT; i++)
+        assert_int_equal(documents_read(look_up_job, &FITTING[i]), MRN_CODE_OK);
+}
+
+static void index_unbounded_fields(enum documents_version first) {
+    documents_open(first, 16 * MIB);
+    for (size_t i = 0; i < FITTING_COUNT; i++)
+        save(&FITTING[i]);
+    assert_refused(first == DOCUMENTS_NEW ? DOCUMENTS_INDEXED : DOCUMENTS_NEW,
+                   REASON_INDEX_UNBOUNDED, "Document.text");
+    documents_feed->controls[documents_feed->control_count++] = (struct wire_control){
+        WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, level_of(FEATURE_INDEXED_STRINGS)};
+    feed_run(documents_feed);
+    if (first != DOCUMENTS_NEW)
+        deploy(DOCUMENTS_NEW);
+    save(&(struct document){.id = 6, .text = {301, 0}});
+    assert_refused(DOCUMENTS_INDEXED, 0,
+                   "text cannot be indexed: the row with id 6 has more than 300");
+    save(&(struct document){.id = 6, .text = {300, 1}});
+    assert_refused(DOCUMENTS_INDEXED, 0, "id 2 and id 6 have the same values");
+    save(&(struct document){.id = 6, .text = {100, 0}, .data = {MIB, 0}});
+    assert_refused(DOCUMENTS_INDEXED, 0, "data cannot be indexed");
+    save(&(struct document){.id = 6, .text = {100, 0}, .data = {39, 0}});
+    deploy(DOCUMENTS_INDEXED);
+    assert_indexed();
+    save(&(struct document){.id = 6, .text = {200, 0}, .data = {38, 0}});
+    assert_int_equal(documents_run(save_job, &(struct document){.id = 6, .text = {29, 0}})->code,
+                     MRN_CODE_ALREADY_EXISTS);
+
+    documents_start_waiting(); /* it keeps its indexes through a rollback */
+    deploy(DOCUMENTS_NEW);
+    save(&(struct document){.id = 6, .text = {7, 0}, .data = {5000, 0}});
+    documents_restart();
+    assert_int_equal(documents_wake(look_up_job, FITTING)->code, MRN_CODE_OK);
+    assert_refused(DOCUMENTS_INDEXED, 0, "data cannot be indexed");
+    save(&(struct document){.id = 6, .text = {7, 0}, .data = {7, 0}});
+    deploy(DOCUMENTS_INDEXED);
+    assert_int_equal(documents_prune().code, MRN_CODE_OK);
+    assert_indexed();
+    assert_int_equal(documents_run(delete_many_job, &(uint32_t){6})->code, MRN_CODE_OK);
+    (void)idle();
+    assert_int_equal(chunk_count(), 0);
+    documents_close();
+}
+
+static void an_unbounded_field_is_indexed_if_its_values_fit(void **state) {
+    (void)state;
+    index_unbounded_fields(DOCUMENTS_NEW);
+    index_unbounded_fields(DOCUMENTS_INDEXED);
+}
+
 /* Sets `cash` and `card` in the struct that it read, as C code can. */
 static uint32_t set_both_job(const void *id) {
     const struct schema_message *type = module_table(0)->code->message;
@@ -656,6 +729,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(an_unchanged_value_keeps_its_blob),
         cmocka_unit_test(a_prune_narrows_the_slot_of_a_removed_bound),
         cmocka_unit_test(nodes_refuse_what_stored_values_cannot_follow),
+        cmocka_unit_test(an_unbounded_field_is_indexed_if_its_values_fit),
         cmocka_unit_test(a_new_member_of_a_oneof_replaces_the_stored_one),
         cmocka_unit_test(rows_have_one_nan),
         cmocka_unit_test(a_waiting_call_keeps_the_values_that_it_does_not_know),

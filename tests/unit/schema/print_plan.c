@@ -46,7 +46,8 @@ static void activate(const char *path, const char *calls) {
     basis.version_count += version == &basis.versions[basis.version_count];
     version->calls = (uint32_t)strtoul(calls, NULL, 10);
     version->child_calls = *calls == '+';
-    (void)schema_stored_next(stored, version->schema, false, &made, &error);
+    (void)schema_stored_next_keeping(stored, version->schema, NULL, 0, basis.indexes_slots, &made,
+                                     &error);
     schema_close(stored);
     stored = schema_stored_open(must(made.bytes, error.text), made.length_bytes, NULL);
     free(made.bytes);
@@ -62,7 +63,8 @@ int main(int count, char **arguments) {
     if (count < 5 || count % 2 == 0)
         return 2;
     basis.keeps_indexes = basis.charges_caller = basis.pauses_calls =
-        strcmp(arguments[1], "8") == 0;
+        strcmp(arguments[1], "8") >= 0;
+    basis.indexes_slots = strcmp(arguments[1], "9") >= 0;
     basis.external_calls = strtoull(arguments[2], NULL, 10);
     for (int i = 4; i + 1 < count; i += 2)
         activate(arguments[i], arguments[i + 1]);

@@ -318,7 +318,9 @@ class Rules(unittest.TestCase):
         self.check_8(STORED, r"! Order a loses its bound .*rollback .* = 64", indexed, plain, unbounded)
         self.check_8(REFUSED, "unbounded in some version", indexed, plain, unbounded, indexed)
         self.check_8(0, r"\+ b bool", indexed, plain, unbounded, wide(row="string a = 2; bool b = 3;", wait=""))
-        self.check_8(0, "the field cannot be indexed", plain, unbounded)
+        self.check(0, r"\+ index by", unbounded, indexed, levels=(9,))
+        self.check(0, "- index by", indexed, unbounded, levels=(9,))
+        self.check(0, "- index by", unbounded, indexed, unbounded, levels=(9,))
 
     def test_oneofs_and_floats_in_rows(self):
         apart, joined = "uint32 a = 2; uint32 b = 3;", "oneof one { uint32 a = 2; uint32 b = 3; }"
