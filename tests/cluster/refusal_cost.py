@@ -123,7 +123,8 @@ def refusal_cost(cluster):
             lambda body: post("/lists/7", body, {**JSON, "content-encoding": "gzip"}))
     compare(pid, "webhook", TEXTS, deliver)
     compare(pid, "protobuf", MESSAGES, lambda body: post(put, body, {"content-type": "application/proto"}))
-    compare(pid, "gRPC-Web", MESSAGES, lambda body: post(put, len(body).to_bytes(5, "big") + body, {"content-type": "application/grpc-web"}))
+    compare(pid, "gRPC-Web", MESSAGES,
+            lambda body: post(put, len(body).to_bytes(5, "big") + body, {"content-type": "application/grpc-web"}))
     compare(pid, "external", {**{name: (200, body) for name, body in TEXTS.items()}, "error": (400, TEXTS["empty objects"])}, fetch)
     # The limit counts what the allocator has reserved, so resident memory has a tighter bound.
     assert not capped or memory_mib(pid, "VmHWM") - idle_mib < CAP_MIB
