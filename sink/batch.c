@@ -267,9 +267,8 @@ static void add_expired_rows(struct buffer *sql, const char *stage, const char *
 }
 
 /* A restore brings back rows that expired after the backup, and they will expire again. A key may also
- * have expired before, so the time decides which expired rows leave: those that are not due before the
- * row that is back, or the last one if that row has no time yet. A row that the table has as well has
- * not come back. */
+ * have expired before the backup, whose time the feed lacks. So these expired rows leave: those that are
+ * not due before the row that is back, and the last one of a key that the table no longer has. */
 static void add_returned_rows(struct buffer *sql, const char *stage, const char *const *part,
                               const struct batch_snapshot *snapshot) {
     const char *kept = part[TARGET_TIME], *staged = part[STAGED_TIME];
@@ -285,9 +284,9 @@ static void add_returned_rows(struct buffer *sql, const char *stage, const char 
     sql_add(sql, "%s AND (%s", snapshot->is_other_cluster ? "true" : "false", buffer_text(&same));
     if (kept[0] != '\0')
         sql_add(sql,
-                " OR %s IS NULL AND row_number() OVER (PARTITION BY %s ORDER BY %s DESC) = 1"
+                " OR row_number() OVER (PARTITION BY %s ORDER BY %s DESC) = 1"
                 " AND NOT EXISTS (SELECT FROM %s t WHERE %s)",
-                staged, part[STAGED_KEY], kept, part[TARGET], part[SAME_KEY]);
+                part[STAGED_KEY], kept, part[TARGET], part[SAME_KEY]);
     sql_add(sql,
             ") AS leaves FROM %s t JOIN back s ON %s),"
             " gone AS (DELETE FROM %s t USING found f WHERE (t.tableoid, t.ctid) = (f.part, "

@@ -226,13 +226,14 @@ def restored_rows(script):
         return row(key, cents, year), expire("a.T", id=key)
     tables = [table(1, "a.T", field(1, "id", "int32"), field(2, "cents", "int32"), field(3, "until", "timestamp"), expiryField=3)]
     script.snapshot(tables, [], "--keep-expired", "a.T")
-    backup = [row(1, 10, 2010), row(2, 20, 2010), row(3, 30), row(4, 40)]
+    backup = [row(1, 10, 2010), row(2, 20, 2010), row(3, 30), row(4, 40), row(5, 50, 9000)]
     script.changes(*expired(1, 1, 2001), *expired(3, 3, 2001), *expired(4, 4, 2001), *expired(5, 5, 2001), *backup)
-    script.changes(expire("a.T", id=1), *expired(2, 21, 2011), *expired(3, 31, 2011), row(4, 41), row(6, 60, 9000), row(7, 70, 2010))
+    script.changes(expire("a.T", id=1), *expired(2, 21, 2011), *expired(3, 31, 2011), row(4, 41), *expired(5, 51, 2011),
+                   row(6, 60, 9000), row(7, 70, 2010))
     script.cluster = "00000000000000cd"
-    assert "rows_undone" in script.snapshot(tables, [*backup, row(5, 50, 9000)], "--resync")
-    assert script.rows(f"a_t_undone_{script.epoch}", "id, cents") == [[2, 21], [3, 31], [6, 60]]
-    assert "rows_undone" not in script.snapshot(tables, [*backup, row(5, 50, 9000)], "--resync")
+    assert "rows_undone" in script.snapshot(tables, backup, "--resync")
+    assert script.rows(f"a_t_undone_{script.epoch}", "id, cents") == [[2, 21], [3, 31], [5, 51], [6, 60]]
+    assert "rows_undone" not in script.snapshot(tables, backup, "--resync")
     assert script.rows("a_t_expired", "id, cents") == [[1, 1], [3, 3], [4, 4], [5, 5], [7, 70]]
     assert len(script.tables()) == 3
 
