@@ -20,6 +20,7 @@ struct admin_change {
     struct loop_timer timer;
     uint64_t nonce;
     uint64_t final_generation; /* of the change's last record */
+    char zone[WIRE_ZONE_BYTES];
 };
 
 struct refusal {
@@ -185,6 +186,18 @@ static enum wire_members_verdict precheck(const struct admin_setup *setup,
                : WIRE_MEMBERS_INVALID;
 }
 
+/* An earlier removal that etcd stores or reports late would otherwise evict a member or a voter. */
+static void guard_admission(const struct admin_setup *setup, const struct wire_members *now,
+                            const struct wire_members_change *change, struct refusal *refusal) {
+    uint8_t admitted =
+        (uint8_t)((change->members & ~now->members) | (change->voters & ~now->voters));
+    if (admitted && arbiter_listing_is_outdated(setup->arbiter, now))
+        REFUSE(refusal, "busy", admitted,
+               "etcd has not recorded the previous change (generation %" PRIu64
+               ") yet: check that etcd responds, then retry",
+               now->generation);
+}
+
 static void guard_voters(const struct admin_setup *setup, const struct wire_members_change *change,
                          struct refusal *refusal) {
     const struct arbiter_member *registrations = arbiter_members(setup->arbiter);
@@ -258,6 +271,8 @@ enum MHD_Result admin_members_change(struct admin *admin, struct admin_request *
         refuse_embedded(&refusal);
     else
         explain(precheck(&admin->setup, &facts, &message.change), 0, &refusal);
+    if (!refusal.reason)
+        guard_admission(&admin->setup, &facts.members, &message.change, &refusal);
     if (!refusal.reason && joint && !force)
         guard_voters(&admin->setup, &message.change, &refusal);
     if (refusal.reason)
@@ -331,7 +346,21 @@ enum MHD_Result admin_handover(struct admin *admin, struct admin_request *reques
 
 /* ---- POST /v1/leader-zone ---- */
 
+static void zone_written(void *context, const struct etcd_answer *answer);
+
+/* The write names the revision that it replaces, so it cannot undo a later request if it is late. */
+static void write_zone(struct admin_change *change, uint64_t revision) {
+    if (arbiter_prefer_zone(change->admin->setup.arbiter, change->zone, revision, zone_written,
+                            change))
+        finish(change, MHD_HTTP_INTERNAL_SERVER_ERROR, NULL);
+}
+
 static void zone_written(void *context, const struct etcd_answer *answer) {
+    if (!answer->error && !answer->succeeded) {
+        bool exists = answer->response_count && answer->responses[0].kv_count;
+        write_zone(context, exists ? answer->responses[0].kvs[0].mod_revision : 0);
+        return;
+    }
     char text[64 + ETCD_MESSAGE_MAX] = "the preference is stored";
     if (answer->error)
         snprintf(text, sizeof text, "etcd did not confirm the preference; retry: %s",
@@ -367,7 +396,7 @@ enum MHD_Result admin_leader_zone(struct admin *admin, struct admin_request *req
     if (!change)
         return admin_reply(request->connection, MHD_HTTP_OK, "application/json", NULL);
     mrn_log_info("leader_zone_requested", "zone=%s", mrn_log_quote(zone));
-    if (arbiter_prefer_zone(admin->setup.arbiter, zone, zone_written, change))
-        finish(change, MHD_HTTP_INTERNAL_SERVER_ERROR, NULL);
+    snprintf(change->zone, sizeof change->zone, "%s", zone);
+    write_zone(change, 0);
     return admin_reply_later(request);
 }

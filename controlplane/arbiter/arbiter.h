@@ -186,14 +186,19 @@ bool arbiter_has_grown(const struct arbiter *arbiter);
  * registrations of removed nodes. It never lowers the generation. It may fail or be skipped, and
  * costs nothing when etcd is up to date, so call it repeatedly. */
 void arbiter_list_members(struct arbiter *arbiter, const struct wire_members *committed);
+/* Whether etcd has yet to list `members`, or to mark a node that they lack. While it has, a write
+ * that marks a node as removed may be in flight. */
+bool arbiter_listing_is_outdated(const struct arbiter *arbiter, const struct wire_members *members);
 /* Whether this node's own registration is marked as removed. */
 bool arbiter_is_removed(const struct arbiter *arbiter);
 /* Records that in the data directory, which is refused from then on. Blocks for the write. */
 void arbiter_note_removal(const struct arbiter *arbiter);
 /* The zone that should lead, or "". */
 const char *arbiter_leader_zone(const struct arbiter *arbiter);
-/* Sets it. Returns as etcd_transaction does, or MRN_ERR_UNSUPPORTED with the embedded arbiter. */
-int arbiter_prefer_zone(struct arbiter *arbiter, const char *zone, etcd_done done, void *context);
+/* Sets it if its key still has this revision (0: absent); otherwise the response holds the key.
+ * Returns as etcd_transaction does, or MRN_ERR_UNSUPPORTED with the embedded arbiter. */
+int arbiter_prefer_zone(struct arbiter *arbiter, const char *zone, uint64_t revision,
+                        etcd_done done, void *context);
 
 const struct epochs *arbiter_epochs(const struct arbiter *arbiter);
 /* The loop runs again after a pause. Requests that were sent before say nothing about etcd's latency. */

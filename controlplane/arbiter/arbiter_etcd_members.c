@@ -43,13 +43,12 @@ bool arbiter_etcd_leader_zone_seen(struct arbiter_etcd *arbiter, const struct et
 
 /* A node that registered while its removal was in flight has a newer incarnation than the record
  * names. It is recognized by still being listed. */
-static bool needs_mark(const struct arbiter_etcd *arbiter, uint8_t index,
-                       const struct arbiter_member *registration) {
-    const struct wire_members *wanted = &arbiter->listing.wanted;
+static bool needs_mark(const struct arbiter *arbiter, const struct wire_members *wanted,
+                       uint8_t index, const struct arbiter_member *registration) {
     return registration->incarnation && !registration->removed &&
            !wire_nodes_have(wanted->members, index) &&
            (registration->incarnation <= wanted->incarnations[index] ||
-            wire_nodes_have(arbiter_listed(&arbiter->base).members, index));
+            wire_nodes_have(arbiter_listed(arbiter).members, index));
 }
 
 static void listing_written(void *context, const struct etcd_answer *answer) {
@@ -103,7 +102,7 @@ static bool listing_write(struct arbiter_etcd *arbiter, const struct etcd_respon
         compares[txn.compare_count++] =
             (struct etcd_compare){ETCD_MOD, node_keys[i], kv ? kv->mod_revision : 0};
         if ((kv && arbiter_decode_member(kv->value, &registration)) ||
-            !needs_mark(arbiter, i, &registration))
+            !needs_mark(&arbiter->base, wanted, i, &registration))
             continue;
         texts[txn.success_count] =
             kv ? arbiter_encode_removed(kv->value) : mark_forgotten(arbiter, i);
@@ -121,6 +120,18 @@ static bool listing_write(struct arbiter_etcd *arbiter, const struct etcd_respon
     return sent;
 }
 
+/* The watch may lag, and a listing must not be known without the marks before it. */
+static void take_newer_registrations(struct arbiter_etcd *arbiter,
+                                     const struct etcd_response *nodes) {
+    char key[ETCD_KEY_MAX + 1];
+    for (uint8_t i = 0; i < WIRE_NODES_MAX; i++) {
+        arbiter_etcd_key_number(arbiter, "nodes/", i, key);
+        const struct etcd_kv *kv = find_key(nodes, key);
+        if (kv && kv->mod_revision > arbiter->base.members[i].mod_revision)
+            arbiter_etcd_member_seen(arbiter, kv);
+    }
+}
+
 static void listing_was_read(void *context, const struct etcd_answer *answer) {
     struct arbiter_etcd *arbiter = context;
     const struct arbiter_sink *sink = arbiter->base.setup.sink;
@@ -128,17 +139,20 @@ static void listing_was_read(void *context, const struct etcd_answer *answer) {
         listing_written(arbiter, answer);
         return;
     }
-    if (arbiter_etcd_listing_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[0])))
+    if (arbiter_etcd_listing_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[0]))) {
+        take_newer_registrations(arbiter, &answer->responses[1]);
         sink->members(sink->context);
+    }
     arbiter->listing.running =
         arbiter->base.listing.generation <= arbiter->listing.wanted.generation &&
         listing_write(arbiter, &answer->responses[1]);
 }
 
-static bool is_outdated(const struct arbiter_etcd *arbiter) {
-    bool outdated = arbiter->base.listing.generation < arbiter->listing.wanted.generation;
+bool arbiter_listing_is_outdated(const struct arbiter *arbiter,
+                                 const struct wire_members *members) {
+    bool outdated = arbiter->listing.generation < members->generation;
     for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
-        outdated = outdated || needs_mark(arbiter, i, &arbiter->base.members[i]);
+        outdated = outdated || needs_mark(arbiter, members, i, &arbiter->members[i]);
     return outdated;
 }
 
@@ -150,7 +164,7 @@ void arbiter_list_members(struct arbiter *base, const struct wire_members *commi
         return;
     arbiter->listing.wanted = *committed;
     arbiter->listing.leader_revision = base->leader.revision;
-    if (!is_outdated(arbiter))
+    if (!arbiter_listing_is_outdated(base, committed))
         return;
     arbiter_etcd_key(arbiter, "members", key);
     arbiter_etcd_key(arbiter, "nodes/", nodes);
@@ -164,16 +178,24 @@ void arbiter_list_members(struct arbiter *base, const struct wire_members *commi
 
 /* ---- writing `leader-zone` ---- */
 
-int arbiter_prefer_zone(struct arbiter *base, const char *zone, etcd_done done, void *context) {
+/* The key is never deleted, because a late write that expects no key would then succeed. */
+int arbiter_prefer_zone(struct arbiter *base, const char *zone, uint64_t revision, etcd_done done,
+                        void *context) {
     char key[ETCD_KEY_MAX + 1];
     if (!arbiter_etcd_client(base))
         return MRN_ERR_UNSUPPORTED;
     struct arbiter_etcd *arbiter = etcd_arbiter(base);
     char *text = arbiter_encode_zone(zone);
     arbiter_etcd_key(arbiter, "leader-zone", key);
-    struct etcd_operation write = {
-        .kind = zone[0] ? ETCD_OP_PUT : ETCD_OP_DELETE, .key = key, .value = zone[0] ? text : NULL};
-    struct etcd_txn txn = {.success = &write, .success_count = 1};
+    struct etcd_operation write = {.kind = ETCD_OP_PUT, .key = key, .value = text};
+    struct etcd_operation read = {.kind = ETCD_OP_RANGE, .key = key};
+    struct etcd_compare compare = {ETCD_MOD, key, revision};
+    struct etcd_txn txn = {.compares = &compare,
+                           .compare_count = 1,
+                           .success = &write,
+                           .success_count = 1,
+                           .failure = &read,
+                           .failure_count = 1};
     int error = text ? etcd_transaction(arbiter->etcd, &txn, done, context) : MRN_ERR_NO_MEMORY;
     free(text);
     return error;

@@ -88,7 +88,12 @@ def remove_and_reuse(cluster):
     index = max(set(ALL) - {members.view(cluster)["leader"]})
     node, rest = cluster.nodes[index], [other for other in ALL if other != index]
     members.change(cluster, ALL, rest, force=True)
+    wait_listed(cluster)
+    cluster.etcd.members[0].pause()
     members.change(cluster, rest, rest)
+    undo = members.request(cluster, ALL, rest, force=True)
+    assert undo.status == 409 and "etcd has not recorded" in undo.json()["message"], undo
+    cluster.etcd.members[0].resume()
     assert wait_exit(node) == 0
     wait_log(node, "node_removed")
     assert etcd_value(cluster, f"nodes/{index}")["removed"]

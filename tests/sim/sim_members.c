@@ -111,6 +111,17 @@ void sim_members_started(struct sim *sim, struct sim_node *node) {
 
 /* ---- etcd ---- */
 
+static void mark_removed(struct sim *sim, uint8_t index) {
+    struct sim_arbiter_store *store = &sim->arbiter.store;
+    uint64_t incarnation = store->newest[index];
+    if (incarnation > sim->members.marked[index]) {
+        if (wire_nodes_have(sim->members.committed.members, index))
+            sim_fail(sim, "removed node", "etcd marks the member n%u as removed", index);
+        sim->members.marked[index] = incarnation;
+    }
+    store->removed[index] = incarnation;
+}
+
 void sim_members_publish(struct sim *sim, const struct wire_members *record) {
     struct sim_arbiter_store *store = &sim->arbiter.store;
     if (record->generation > store->members.generation) {
@@ -118,7 +129,7 @@ void sim_members_publish(struct sim *sim, const struct wire_members *record) {
         store->revision++;
         for (uint8_t i = 0; i < sim_nodes(sim); i++)
             if (!wire_nodes_have(record->members, i) && store->newest[i] <= record->incarnations[i])
-                store->removed[i] = store->newest[i];
+                mark_removed(sim, i);
     }
     for (uint8_t i = 0; i < sim_nodes(sim); i++) {
         struct sim_node *node = &sim->nodes[i];
@@ -167,15 +178,14 @@ bool sim_members_tolerate(const struct sim *sim, uint8_t lost, uint8_t node) {
 
 /* ---- the operator ---- */
 
-/* A removed process must not become a member again: its index needs an empty directory. */
-static void empty_machines(struct sim *sim, uint8_t added) {
-    for (uint8_t i = 0; i < sim_nodes(sim); i++) {
-        if (!wire_nodes_have(added, i) || !sim->members.removed[i])
-            continue;
-        SIM_COUNT(sim, members_reused);
-        if (!sim->nodes[i].absent && sim->nodes[i].incarnation <= sim->members.removed[i])
-            switch_off(sim, &sim->nodes[i]);
-    }
+/* The control plane adds or promotes no node before it has read the previous change, and all earlier
+ * marks, back from etcd. */
+static bool may_admit(const struct sim *sim, const struct sim_node *node) {
+    for (uint8_t i = 0; i < sim_nodes(sim); i++)
+        if (wire_nodes_have(sim_arbiter_removed(sim), i) &&
+            node->seen.removed[i] < sim->arbiter.store.removed[i])
+            return false;
+    return sim->arbiter.store.members.generation >= sim->members.committed.generation;
 }
 
 void sim_members_request(struct sim *sim, struct sim_node *node,
@@ -185,7 +195,9 @@ void sim_members_request(struct sim *sim, struct sim_node *node,
     if (!node->up || node->paused_until_ns > sim->now_ns ||
         (of_voters && !set_tolerates(change.voters, change.quorum, sim_forgetful_nodes(sim))))
         return;
-    if (m->requested_count == SIM_REQUESTED_MAX && of_voters)
+    uint8_t added = change.members & (uint8_t)~m->committed.members;
+    bool admits = added || (change.voters & ~m->committed.voters);
+    if ((m->requested_count == SIM_REQUESTED_MAX && of_voters) || (admits && !may_admit(sim, node)))
         return;
     struct replica_event event = {.kind = REPLICA_EVENT_MEMBERS, .members = {change, sim->steps}};
     sim_node_step(sim, node, &event);
@@ -201,7 +213,8 @@ void sim_members_request(struct sim *sim, struct sim_node *node,
     }
     if (of_voters)
         m->requested[m->requested_count++] = change;
-    empty_machines(sim, change.members & (uint8_t)~m->committed.members);
+    for (uint8_t i = 0; i < sim_nodes(sim); i++)
+        sim->tally[SIM_TALLY_members_reused] += wire_nodes_have(added, i) && m->removed[i];
     sim_node_push(sim, node, SIM_ITEM_EVENT, NULL,
                   &(struct replica_event){.kind = REPLICA_EVENT_TICK});
 }

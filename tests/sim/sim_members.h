@@ -62,6 +62,7 @@ struct sim_stale_promise {
 struct sim_members {
     struct wire_members committed;
     uint64_t removed[WIRE_NODES_MAX]; /* incarnations up to this one were removed, by the log */
+    uint64_t marked[WIRE_NODES_MAX];  /* the same by etcd, even if a restore has lost the mark */
     /* Accepted changes of voters that may still commit: each expects the committed generation. */
     struct wire_members_change requested[SIM_REQUESTED_MAX];
     uint32_t requested_count;

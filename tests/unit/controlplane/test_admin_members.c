@@ -8,6 +8,7 @@
 #include <cmocka.h>
 
 #include <arpa/inet.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,6 +16,7 @@
 
 #include "common/clock.h"
 #include "controlplane/admin/admin_members.h"
+#include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/membership.h"
 #include "fixture.h"
 
@@ -24,7 +26,7 @@ static struct fixture_etcd server;
 static struct control *control;
 static struct mailbox *mailbox;
 static struct mailbox_facts facts;
-static char dir[64], response[16384];
+static char dir[64], members_key[128], response[16384];
 static int port;
 
 static void start_node(enum control_arbiter arbiter) {
@@ -47,6 +49,8 @@ static void start_node(enum control_arbiter arbiter) {
         .role = MAILBOX_ROLE_LEADER,
         .level = wire_level_newest,
         .members = {.generation = 1, .members = 0x7, .voters = 0x1, .quorum = 1}};
+    facts.members.cluster_id = identity.cluster_id;
+    snprintf(members_key, sizeof members_key, "/maroon/%s/members", config.cluster);
     mailbox_facts_write(mailbox_status(mailbox), &facts);
     assert_int_equal(control_start(control, mailbox), 0);
 }
@@ -59,15 +63,19 @@ static int stop_node(void **state) {
     return 0;
 }
 
-static int send_request(const char *line, const char *body) {
+static int send_to(int to_port, const char *line, const char *body) {
     struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_port = htons((uint16_t)port),
+                                  .sin_port = htons((uint16_t)to_port),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     int fd = socket(AF_INET, SOCK_STREAM, 0);
     assert_int_equal(connect(fd, (struct sockaddr *)&address, sizeof address), 0);
     assert_true(
         dprintf(fd, "%s HTTP/1.0\r\nContent-Length: %zu\r\n\r\n%s", line, strlen(body), body) > 0);
     return fd;
+}
+
+static int send_request(const char *line, const char *body) {
+    return send_to(port, line, body);
 }
 
 static const char *receive(int fd) {
@@ -82,6 +90,24 @@ static const char *receive(int fd) {
 static void expect(int fd, const char *status, const char *text) {
     if (!strstr(receive(fd), status) || !strstr(response, text))
         fail_msg("expected%sand %s in %s", status, text, response);
+}
+
+/* Writes the membership to etcd, as a leader does. A promotion is refused until then. */
+static void list_members(void) {
+    char *text = arbiter_encode_members(&facts.members), key[256], value[1024], body[2048];
+    expect(send_request("POST /v1/members", PROMOTION "}"), " 409 ", "etcd has not recorded");
+    sodium_bin2base64(key, sizeof key, (const uint8_t *)members_key, strlen(members_key),
+                      sodium_base64_VARIANT_ORIGINAL);
+    sodium_bin2base64(value, sizeof value, (const uint8_t *)text, strlen(text),
+                      sodium_base64_VARIANT_ORIGINAL);
+    free(text);
+    snprintf(body, sizeof body, "{\"key\":\"%s\",\"value\":\"%s\"}", key, value);
+    expect(send_to(server.port, "POST /v3/kv/put", body), " 200 ", "revision");
+    uint64_t until_ms = fixture_now_ms() + PATIENCE_MS;
+    while (!strstr(receive(send_request("GET /v1/members", "")), "\"committedGeneration\":\"1\"")) {
+        assert_true(fixture_now_ms() < until_ms);
+        usleep(1000);
+    }
 }
 
 static struct mailbox_down next_change(void) {
@@ -120,6 +146,7 @@ static void test_new_cluster_is_busy_until_level_8(void **state) {
 static void test_an_old_gateway_needs_force(void **state) {
     (void)state;
     start_node(CONTROL_ARBITER_ETCD);
+    list_members();
     struct mailbox_gateway *gateway = &mailbox_status(mailbox)->gateways[5];
     atomic_store(&gateway->address, UINT64_C(0x0a000007) << 16 | 30000);
     atomic_store(&gateway->heard_ns, (clock_now_ms() + PATIENCE_MS) * 1000000);
@@ -144,6 +171,7 @@ static void test_an_old_gateway_needs_force(void **state) {
 static void test_a_stopping_node_releases_a_request(void **state) {
     (void)state;
     start_node(CONTROL_ARBITER_ETCD);
+    list_members();
     int fd = send_request("POST /v1/members", PROMOTION "}");
     (void)next_change();
     control_destroy(control);
@@ -165,9 +193,12 @@ static void test_a_joint_membership(void **state) {
 static void test_alarms_wait_for_their_timers(void **state) {
     (void)state;
     static struct arbiter arbiter;
+    static struct control_config config;
     struct membership membership = {0};
-    struct admin_setup setup = {
-        .arbiter = &arbiter, .membership = &membership, .mailbox = mailbox_create(64)};
+    struct admin_setup setup = {.config = &config,
+                                .arbiter = &arbiter,
+                                .membership = &membership,
+                                .mailbox = mailbox_create(64)};
     json_t *alarms = json_array();
     facts.members = (struct wire_members){.members = 0x7, .voters = 0x1, .next_voters = 0x2};
     membership.joint_since_ms = membership.unstarted_since_ms[2] = clock_now_ms();
