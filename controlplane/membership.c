@@ -52,6 +52,10 @@ uint8_t membership_crowded(const struct arbiter_member registrations[WIRE_NODES_
     return crowded && largest != voters ? largest : 0;
 }
 
+bool membership_is_fragile(const struct control_config *config, uint8_t voters, uint8_t quorum) {
+    return !config->durable && quorum > 1 && quorum == wire_nodes_count(voters);
+}
+
 /* ---- from the arbiter to the dataplane ---- */
 
 /* An address that cannot be parsed stays zero. */

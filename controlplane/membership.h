@@ -54,4 +54,7 @@ const char *membership_text(uint8_t nodes, char ret_text[MEMBERSHIP_TEXT_BYTES])
 uint8_t membership_crowded(const struct arbiter_member registrations[WIRE_NODES_MAX],
                            uint8_t voters, uint8_t quorum);
 
+/* Whether these voters replicate the state, but cannot recover from the restart of one of them. */
+bool membership_is_fragile(const struct control_config *config, uint8_t voters, uint8_t quorum);
+
 #endif

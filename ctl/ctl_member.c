@@ -272,7 +272,10 @@ static void print_result(const struct change *change) {
     print_summary(&change->now);
     if (change->goal.verb != CTL_MEMBER_ADD &&
         change->now.quorum == wire_nodes_count(change->now.voters))
-        printf("warning: commits stop if any voter fails\n");
+        printf("warning: commits stop if any voter fails%s\n",
+               json_is_false(json_object_get(change->discovery.status, "durable"))
+                   ? "; with durability = memory, even a restart stops them permanently"
+                   : "");
 }
 
 static int run(struct change *change) {

@@ -120,6 +120,12 @@ void admin_members_alarms(const struct admin_setup *setup, const struct mailbox_
             "one zone holds too many voters: losing it would stop the cluster; move some of them "
             "to another zone with maroonctl member replace",
             membership_text(crowded, nodes));
+    if (membership_is_fragile(setup->config, members.voters, members.quorum))
+        add(alarms,
+            "one restart would stop the cluster permanently: durability is memory, and the quorum "
+            "is all voters; "
+            "add a voter or lower --quorum with maroonctl member promote",
+            membership_text(members.voters, nodes));
     if (members.generation && admin_gateways_outdated(setup, gateways))
         add(alarms,
             "a gateway does not follow membership changes: its calls fail when the leader is not "

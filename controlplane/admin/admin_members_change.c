@@ -212,10 +212,13 @@ static void guard_voters(const struct admin_setup *setup, const struct wire_memb
                zone[0] ? "zone " : "the voters without a zone", zone,
                wire_nodes_count(crowded) == 1 ? "" : "s", membership_text(crowded, nodes),
                count - wire_nodes_count(crowded), count, change->quorum);
-    else if (count == 2 && !setup->config->durable)
-        REFUSE(refusal, "two_voters", change->voters,
-               "with durability = memory, restarting either of two voters stops the cluster "
-               "permanently: choose one voter or at least three, or use --force");
+    else if (membership_is_fragile(setup->config, change->voters, change->quorum))
+        REFUSE(refusal, count == 2 ? "two_voters" : "quorum_of_all", change->voters,
+               "with durability = memory and a quorum of all %u voters, restarting any of them "
+               "stops the cluster "
+               "permanently: use at least three voters and a quorum below their number, or use "
+               "--force",
+               count);
     else if (admin_gateways_outdated(setup, gateways))
         REFUSE(refusal, "old_gateway", 0,
                "gateways of an older release would fail calls when the leader is not in their "

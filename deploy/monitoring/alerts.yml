@@ -186,6 +186,13 @@ groups:
         annotations:
           summary: A member has not been started
           runbook: docs/reference/alarms.md#membership
+      - alert: MaroonNoRestartTolerated
+        expr: maroon_alarm{alarm="no_restart_tolerated"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Restarting any voter would stop the cluster permanently
+          runbook: docs/reference/alarms.md#membership
       - alert: MaroonZonePlacement
         expr: maroon_alarm{alarm="zone_placement"} == 1
         for: 15m

@@ -50,10 +50,11 @@ def two_nodes(cluster):
     cluster.start(nodes=2, gateways=0, etcd=1, node_keys={"durability": "memory"})
     wait_until(lambda: "no_restart_tolerated" in cluster.nodes[0].log_path.read_text(), 60, "the node logs the warning")
     survivor = cluster.leader()
+    assert any("one restart would stop" in alarm for alarm in cluster.status(survivor)["alarms"])
     cluster.nodes[1 - survivor].kill()
     wait_until(lambda: cluster.status(survivor)["role"] != "leader", 60, "the survivor steps down")
     cluster.nodes[1 - survivor].start()
-    wait_until(lambda: all(cluster.status(i)["role"] == "lost" and cluster.status(i)["alarms"] and
+    wait_until(lambda: all(cluster.status(i)["role"] == "lost" and "quorum lost" in str(cluster.status(i)["alarms"]) and
                            http.request(cluster.admin(i), "/readyz").status == 503 for i in range(2)), 120, "both report it")
 
 

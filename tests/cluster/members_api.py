@@ -85,6 +85,7 @@ def check_guards(cluster):
     assert (cluster.metric(3, "maroon_is_voter"), cluster.metric(3, "maroon_members"), cluster.metric(3, "maroon_voters")) == (0, 5, 3)
     assert "losing zone a (nodes 0,3,4)" in expect_refusal(lambda: members.request(cluster, ALL, ALL), "zones", [0, 3, 4])["message"]
     expect_refusal(lambda: members.request(cluster, ALL, [0, 3]), "two_voters")
+    expect_refusal(lambda: members.request(cluster, ALL, [0, 3, 4], quorum=3), "quorum_of_all")
     expect_refusal(lambda: post(cluster, members.view(cluster)["leader"], "/v1/handover?to=3", ""), "invalid", [3])
     members.change(cluster, ALL, ALL, force=True)
     wait_until(lambda: any(alarm.startswith("one zone holds too many voters") and alarm.endswith("0,3,4")

@@ -77,7 +77,7 @@ def check_growth(cluster):
     assert_members(cluster, range(5), quorum=4)
     assert "nothing to do" in ctl(admin, "member", "promote", 3, 4, *PATIENT)
     assert "add --quorum" in ctl(admin, "member", "demote", 3, 4, status=1)
-    assert "commits stop if any voter fails" in ctl(admin, "member", "promote", 0, "--quorum", 5, "--force", *PATIENT)
+    assert "even a restart stops them permanently" in ctl(admin, "member", "promote", 0, "--quorum", 5, "--force", *PATIENT)
     assert "warning" not in ctl(admin, "member", "promote", 0, "--quorum", 3, *PATIENT)
     assert_members(cluster, range(5))
 
