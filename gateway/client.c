@@ -180,7 +180,8 @@ static void publish(struct mrn_gateway *g) {
     memcpy(f.latency, g->latency, sizeof f.latency);
     port_drops(&g->port, f.rx_dropped);
     const struct net_session_refusal *refusal = net_session_last_refusal(g->port.sessions);
-    if (refusal->drop == WIRE_DROP_CONFIGURATION) {
+    if (refusal->drop == WIRE_DROP_CONFIGURATION &&
+        refusal->own_configuration_id == f.configuration_id) {
         f.refused_configuration_id = refusal->hello.configuration_id;
         f.refused_ipv4 = refusal->address.ipv4;
         f.refused_port = refusal->address.port;
@@ -254,10 +255,10 @@ static uint32_t sleep_until_news(struct mrn_gateway *g, const struct gateway_gue
     return 0;
 }
 
-/* Nobody answers any more: who comes next at these addresses may be a cluster that was restored,
- * which refuses the old configuration id. A node of either is taken then, as at the start; of the
- * range that we held a new cluster says NOT_OWNER. */
-static void look_for_any_cluster(struct mrn_gateway *g, const struct gateway_core_facts *c) {
+/* When no node responds, the cluster may have a successor (proto/wire_lineage.h), which refuses the
+ * old configuration id. Without an id, the session table accepts either of the two. A successor
+ * responds with NOT_OWNER for the range that we held. */
+static void look_for_successor(struct mrn_gateway *g, const struct gateway_core_facts *c) {
     if (c->nodes_heard)
         g->heard_us = g->now_us;
     if (g->now_us - g->heard_us < ALONE_US || !net_session_configuration(g->port.sessions))
@@ -303,7 +304,7 @@ static bool pass(struct mrn_gateway *g) {
                  g->reads.queued_count;
     measure_room(g, &c);
     gateway_limits_tick(g, c.outstanding_parts);
-    look_for_any_cluster(g, &c);
+    look_for_successor(g, &c);
     return work || g->waiting.count != waited;
 }
 

@@ -1,5 +1,5 @@
 sodium_dep = dependency('libsodium')
-proto_lib = static_library('proto', ['wire.c', 'wire_epoch.c', 'wire_members.c', 'wire_hash.c', 'wire_digest.c', 'wire_siphash_many.c', 'wire_level.c', 'wire_settings.c', 'wire_record.c', 'wire_blake2b.c', 'wire_blake2b_four.c', 'wire_blake2b_many.c', 'peer_identity.c', 'caller.c', 'caller_denial.c', 'error.c', 'legacy.c', 'reasons.c'],
+proto_lib = static_library('proto', ['wire.c', 'wire_epoch.c', 'wire_members.c', 'wire_lineage.c', 'wire_hash.c', 'wire_digest.c', 'wire_siphash_many.c', 'wire_level.c', 'wire_settings.c', 'wire_record.c', 'wire_blake2b.c', 'wire_blake2b_four.c', 'wire_blake2b_many.c', 'peer_identity.c', 'caller.c', 'caller_denial.c', 'error.c', 'legacy.c', 'reasons.c'],
   include_directories: root_inc, dependencies: sodium_dep)
 proto_dep = declare_dependency(link_with: proto_lib, include_directories: root_inc, dependencies: sodium_dep)
 

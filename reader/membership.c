@@ -44,9 +44,16 @@ bool membership_parse(const json_t *json, uint64_t cluster_id, struct membership
     return true;
 }
 
+struct wire_lineage membership_parse_lineage(const json_t *json) {
+    struct wire_lineage lineage = {0};
+    bool valid = !arbiter_json_u64(json, "origin", UINT64_MAX, &lineage.origin) &&
+                 !arbiter_json_u64(json, "founding", UINT64_MAX, &lineage.founding);
+    return valid ? lineage : (struct wire_lineage){0};
+}
+
 bool membership_equal(const struct membership *a, const struct membership *b) {
-    return a->cluster_id == b->cluster_id && a->generation == b->generation &&
-           a->members == b->members && a->voters == b->voters &&
+    return a->cluster_id == b->cluster_id && a->lineage.origin == b->lineage.origin &&
+           a->generation == b->generation && a->members == b->members && a->voters == b->voters &&
            !memcmp(a->admin, b->admin, sizeof a->admin);
 }
 
@@ -60,6 +67,8 @@ bool membership_load(const struct config *config, struct membership *ret_members
     bool loaded = configured && !strcmp(configured, config->admin) &&
                   !arbiter_json_u64(json, "clusterId", UINT64_MAX, &cluster_id) &&
                   membership_parse(json, cluster_id, ret_membership);
+    if (loaded)
+        ret_membership->lineage = membership_parse_lineage(json);
     json_decref(json);
     free(text);
     return loaded;
@@ -75,9 +84,12 @@ int membership_save(const struct config *config, const struct membership *member
                 json_array_append_new(members, json_pack("{si ss ss}", "index", i, "role", role,
                                                          "admin", membership->admin[i]));
     }
-    json_t *json = json_pack("{ss so so so}", "configured", config->admin, "clusterId",
-                             arbiter_json_number(membership->cluster_id), "committedGeneration",
-                             arbiter_json_number(membership->generation), "members", members);
+    json_t *json =
+        json_pack("{ss so so so so so}", "configured", config->admin, "clusterId",
+                  arbiter_json_number(membership->cluster_id), "origin",
+                  arbiter_json_number(membership->lineage.origin), "founding",
+                  arbiter_json_number(membership->lineage.founding), "committedGeneration",
+                  arbiter_json_number(membership->generation), "members", members);
     char *text = failed ? NULL : json_dumps(json, JSON_INDENT(1));
     int error = text ? files_replace(config->data_dir, MEMBERS_FILE, text, strlen(text))
                      : MRN_ERR_NO_MEMORY;

@@ -11,9 +11,11 @@
 
 #include "common/identity.h"
 #include "config/config.h"
+#include "proto/wire_lineage.h"
 
 struct membership {
     uint64_t cluster_id;
+    struct wire_lineage lineage;
     uint64_t generation;     /* the committed one */
     uint8_t members, voters; /* masks by index; during a change, the voters of both sets */
     char admin[WIRE_NODES_MAX][CONTROL_ADDRESS_MAX]; /* HOST:PORT; "": unknown */
@@ -21,6 +23,9 @@ struct membership {
 
 /* Returns false if `json` is not a list of members. A malformed address counts as unknown. */
 bool membership_parse(const json_t *json, uint64_t cluster_id, struct membership *ret_membership);
+
+/* The lineage in a response of GET /v1/reader, or in a saved list. */
+struct wire_lineage membership_parse_lineage(const json_t *json);
 
 bool membership_equal(const struct membership *a, const struct membership *b);
 

@@ -164,6 +164,7 @@ static bool parse_state(const json_t *json, struct node_state *ret_state) {
     ret_state->durable = json_is_true(json_object_get(json, "durable"));
     ret_state->level = (uint32_t)number_of(json, "level");
     ret_state->cluster_id = number_of(json, "clusterId");
+    ret_state->lineage = membership_parse_lineage(json);
     ret_state->executed_epoch = number_of(json, "execSeq");
     ret_state->newest_epoch = committed > executing ? committed : executing;
     return true;
@@ -206,6 +207,7 @@ static void take_members(struct probe *probe, const struct http_answer *answer,
     json_int_t index = json_is_integer(self) ? json_integer_value(self) : -1;
     bool is_valid = index >= 0 && index < WIRE_NODES_MAX &&
                     membership_parse(json, view->node[probe->slot].cluster_id, &membership);
+    membership.lineage = view->node[probe->slot].lineage;
     pthread_mutex_lock(&nodes->mutex);
     view->slot[probe->slot].lacks_members = answer->status == 404;
     if (is_valid)
@@ -254,12 +256,24 @@ static void ask_for_members_or_rest(struct probe *probe) {
     ask(probe, ASK_MEMBERS);
 }
 
+static void refuse_unrelated(const struct probe *probe, struct node_state *state) {
+    *state = (struct node_state){
+        .cluster_id = state->cluster_id,
+        .error = "this node belongs to another cluster: remove it from admin, or restart the "
+                 "reader with an empty data-dir to follow that cluster"};
+    if (state->cluster_id != probe->nodes->view.node[probe->slot].cluster_id)
+        mrn_log_warning("node_refused", "reason=configuration from=%s do=%s", probe->address,
+                        mrn_log_quote(state->error));
+}
+
 /* Returns whether the node has revoked names that we have not fetched. */
 static bool take_state(struct probe *probe, const struct http_answer *answer, const json_t *json) {
     struct node_state state = {.streams = probe->question == ASK_READER};
     state.reachable = parse_state(json, &state);
     if (!state.reachable)
         nodes_describe_failure(answer, state.error, sizeof state.error);
+    else if (nodes_view_is_unrelated(&probe->nodes->view, probe->slot, &state))
+        refuse_unrelated(probe, &state);
     publish(probe, &state);
     return state.reachable && probe->nodes->reader->security &&
            (!state.streams || number_of(json, "revokedNames") != probe->revoked_fetched);

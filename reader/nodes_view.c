@@ -129,6 +129,26 @@ static void list_slots(struct nodes_view *view) {
 
 /* ---- the cluster ---- */
 
+/* Whether the known cluster last had a member at the slot's address. */
+static bool had_member(const struct nodes_view *view, uint32_t slot) {
+    const struct membership *membership = &view->membership;
+    int index = view->slot[slot].index;
+    for (int i = 0; i < WIRE_NODES_MAX; i++)
+        if (!strcmp(membership->admin[i], view->slot[slot].address))
+            return true;
+    if (index < 0)
+        return !membership->generation;
+    bool responded_elsewhere = view->slot[view->configured + (uint32_t)index].index >= 0;
+    return (membership->members >> index & 1) && !responded_elsewhere;
+}
+
+bool nodes_view_is_unrelated(const struct nodes_view *view, uint32_t slot,
+                             const struct node_state *node) {
+    const struct membership *known = &view->membership;
+    return known->cluster_id && node->cluster_id != known->cluster_id &&
+           !wire_lineage_succeeds(known->lineage, node->lineage, had_member(view, slot));
+}
+
 /* In a tie, the previous cluster stays. */
 static uint64_t majority_cluster(const struct nodes_view *view) {
     uint64_t best = 0;

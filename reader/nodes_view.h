@@ -22,6 +22,7 @@ struct node_state {
     char error[256]; /* why it is not reachable */
     uint32_t level;
     uint64_t cluster_id;
+    struct wire_lineage lineage;
     uint64_t newest_epoch; /* committed, or being executed */
     uint64_t executed_epoch;
     struct wire_hash result_hash; /* at executed_epoch */
@@ -59,6 +60,11 @@ void nodes_view_update(struct nodes_view *view);
  * Returns whether the view's membership changed. */
 bool nodes_view_take_membership(struct nodes_view *view, uint32_t slot,
                                 const struct membership *membership);
+
+/* Whether a node that responded so in this slot belongs neither to the known cluster nor to a successor.
+ * The caller must then treat it as unreachable. */
+bool nodes_view_is_unrelated(const struct nodes_view *view, uint32_t slot,
+                             const struct node_state *node);
 
 /* Whether the slot holds a listed leader or follower of the view's cluster. It may be a non-voter. */
 bool nodes_view_is_usable(const struct nodes_view *view, uint32_t slot);

@@ -9,6 +9,7 @@
 #include "common/decimal.h"
 #include "common/log.h"
 #include "controlplane/catchup/reader_log.h"
+#include "proto/wire_lineage.h"
 #include "proto/wire_record.h"
 #include "security/revocations.h"
 
@@ -273,7 +274,12 @@ static char *describe_node(const struct admin_setup *setup, uint64_t executing) 
                              setup->config->durable, "level", (int)facts.level, "resultHash", hash,
                              "revokedNames",
                              (int)revocations_count(security_revocations(setup->config->security)));
+    const char *name = setup->config->cluster;
+    struct wire_lineage lineage = wire_lineage_make(&setup->identity->origin_hash, name,
+                                                    strlen(name), setup->identity->node_count);
     admin_number(root, "clusterId", setup->identity->cluster_id);
+    admin_number(root, "origin", lineage.origin);
+    admin_number(root, "founding", lineage.founding);
     admin_number(root, "commitSeq", facts.commit_seq);
     admin_number(root, "execSeq", facts.exec_seq);
     admin_number(root, "executingSeq", executing);

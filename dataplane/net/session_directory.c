@@ -190,9 +190,26 @@ void net_session_set_directory(struct net_sessions *s,
     }
 }
 
+/* A seed is retired if its node was removed or has moved. A DNS name is expected to follow its node. */
+static void note_retired_seeds(struct net_sessions *s) {
+    bool knows_members = false;
+    for (uint32_t i = 0; i < s->node_count; i++)
+        knows_members |= s->addresses[i].incarnation != 0;
+    for (uint32_t i = 0; i < s->node_count; i++) {
+        const struct net_peer *node = &s->peers[i];
+        bool moved = node->name == WIRE_NODES_MAX && !net_session_at_configured(s, node);
+        if (knows_members)
+            s->addresses[i].retired = moved || !s->addresses[i].incarnation;
+        else if (node->session)
+            s->addresses[i].retired &= moved;
+    }
+}
+
 void session_forget_directory(struct net_sessions *s) {
-    if (s->own.configuration_id)
+    if (s->own.configuration_id) {
         s->previous_configuration_id = s->own.configuration_id;
+        note_retired_seeds(s);
+    }
     for (uint32_t i = 0; s->has_directory && i < s->node_count; i++) {
         s->addresses[i].incarnation = 0;
         if (s->own.role == WIRE_ROLE_GATEWAY)
@@ -216,13 +233,22 @@ static struct net_peer *configured_at(struct net_sessions *s, struct net_address
     return NULL;
 }
 
+/* Whether a gateway that has lost its cluster may follow this node's. Any address may have passed to
+ * an unrelated cluster. */
+static bool may_follow(struct net_sessions *s, const struct wire_hello *hello,
+                       struct net_address source) {
+    if (!s->previous_configuration_id || hello->configuration_id == s->previous_configuration_id)
+        return true;
+    const struct net_peer *seed = configured_at(s, source);
+    return seed && wire_lineage_succeeds(s->lineage, wire_lineage_of_hello(hello),
+                                         !addresses_of(s, seed)->retired);
+}
+
 enum wire_drop session_address_allowed(struct net_sessions *s, struct net_peer *node,
                                        const struct wire_hello *hello, struct net_address source,
                                        uint64_t now_us) {
     const struct session_addresses *a = addresses_of(s, node);
-    /* A learned address may have passed to an unrelated cluster. */
-    if (!s->own.configuration_id && s->previous_configuration_id && s->has_directory &&
-        hello->configuration_id != s->previous_configuration_id && !configured_at(s, source))
+    if (!s->own.configuration_id && !may_follow(s, hello, source))
         return WIRE_DROP_CONFIGURATION;
     if (hello->incarnation < a->incarnation && is_usable(a->registered) &&
         !net_address_equal(a->registered, source))

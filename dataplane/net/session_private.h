@@ -5,6 +5,7 @@
 #include <assert.h>
 
 #include "dataplane/net/session.h"
+#include "proto/wire_lineage.h"
 
 #define NONE UINT32_MAX
 /* HELLOs and PONGs asked for by packets, not sent yet; more are dropped: they ask again */
@@ -54,6 +55,7 @@ struct session_addresses {         /* of a node; zero: it has none */
     uint64_t search_at_us; /* when the address that is not in use may get a HELLO */
     uint32_t search_delay_us;
     uint8_t returns_left;
+    bool retired; /* gateway: the previous cluster had no member at this seed */
 };
 
 struct net_sessions {
@@ -76,6 +78,7 @@ struct net_sessions {
     struct net_address own_registered;
     bool has_directory;
     uint64_t previous_configuration_id; /* gateway: the last one that was not 0 */
+    struct wire_lineage lineage;        /* gateway: of its cluster, or of the previous one */
     struct net_session_refusal refusal;
     uint64_t drops[WIRE_DROP_COUNT];
 };

@@ -242,6 +242,9 @@ static enum wire_drop take_hello(struct net_sessions *s, const struct wire_hello
         return refuse(s, reason, source, hello);
     if (id == 0) /* we are a gateway and this is the first node heard */
         s->own.configuration_id = hello->configuration_id;
+    /* During an upgrade, only some nodes report it. */
+    if (s->own.role == WIRE_ROLE_GATEWAY && (id == 0 || !s->lineage.origin))
+        s->lineage = wire_lineage_of_hello(hello);
     peer->stage = hello->stage;
     peer->follows_members = flags & WIRE_HELLO_FOLLOWS_MEMBERS;
     peer->incarnation = hello->incarnation;

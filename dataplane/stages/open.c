@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "dataplane/stages/internal.h"
+#include "proto/wire_lineage.h"
 #include <sodium.h>
 
 #define GATEWAYS_MAX 2048
@@ -82,13 +83,15 @@ static int open_port(struct stage *s, enum wire_stage stage, uint32_t queue, uin
                      struct worker *worker, struct port *port) {
     const struct control_identity *identity = s->setup.identity;
     const struct config *g = s->setup.config;
+    struct wire_lineage lineage = wire_lineage_make(&identity->origin_hash, g->cluster,
+                                                    strlen(g->cluster), identity->node_count);
     struct net_session_config c = {.role = WIRE_ROLE_NODE,
                                    .index = identity->node_index,
                                    .stage = (uint8_t)stage,
                                    .incarnation = identity->incarnation,
                                    .process_token = identity->process_token,
                                    .configuration_id = identity->configuration_id,
-                                   .ranges = {WIRE_RANGE_NONE, WIRE_RANGE_NONE},
+                                   .ranges = {lineage.origin, lineage.founding},
                                    .packet_number = (uint64_t)queue << 60,
                                    .session = session,
                                    .names = s->setup.names,

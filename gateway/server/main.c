@@ -65,12 +65,12 @@ static void net_configure(const struct config *g, struct net_config *c) {
 }
 
 /* A node of another cluster among those that we were told to use: said once for each. While none of
- * ours is heard it may be ours, restored: then the gateway comes over. */
+ * ours is heard it may be a successor, which is decided once the gateway has no configuration id. */
 static void tell_refused(const struct mrn_gateway_facts *f) {
     static uint64_t told[WIRE_NODES_MAX];
     char address[NET_ADDRESS_TEXT_BYTES];
     uint32_t i = 0;
-    if (!f->nodes_heard || f->refused_configuration_id == f->configuration_id)
+    if (!f->nodes_heard && f->configuration_id)
         return;
     while (i < WIRE_NODES_MAX && told[i] && told[i] != f->refused_configuration_id)
         i++;
@@ -80,7 +80,8 @@ static void tell_refused(const struct mrn_gateway_facts *f) {
     mrn_log_warning(
         "node_refused",
         "reason=configuration from=%s theirs=%016" PRIx64 " ours=%016" PRIx64
-        " do=\"node-urls names nodes of two clusters: leave the others out\"",
+        " do=\"this node belongs to another cluster: remove it from node-urls, or restart the "
+        "gateway to serve that cluster\"",
         net_address_format((struct net_address){.ipv4 = f->refused_ipv4, .port = f->refused_port},
                            address),
         f->refused_configuration_id, f->configuration_id);

@@ -249,6 +249,52 @@ static void test_only_a_seed_may_introduce_another_cluster(void **state) {
     assert_connects(gateway, seed);
 }
 
+static void test_a_gateway_follows_only_a_successor(void **state) {
+    enum fate { STAYS, REMOVED, MOVED };
+    static const struct {
+        uint64_t origin, founding; /* the first cluster has 1 and 1 */
+        enum fate seed;
+        bool follows;
+    } cases[] = {
+        {1, 2, STAYS, true},
+        {1, 2, REMOVED, true},
+        {2, 1, STAYS, true},
+        {2, 2, STAYS, false},
+        {2, 1, REMOVED, false},
+        {2, 1, MOVED, false},
+        {WIRE_RANGE_NONE, WIRE_RANGE_NONE, STAYS, true},
+        {WIRE_RANGE_NONE, WIRE_RANGE_NONE, REMOVED, false},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct side *seed = node(0, WIRE_STAGE_INGRESS), *other = node(1, WIRE_STAGE_INGRESS);
+        const struct net_address address = seed->address;
+        struct side *gateway = seeded_gateway(address);
+        seed->config.ranges[0] = seed->config.ranges[1] = 1;
+        side_start(seed);
+        side_start(other);
+        assert_connects(gateway, seed);
+        publish(0);
+        if (cases[i].seed == REMOVED)
+            directory[0].incarnation = 0;
+        if (cases[i].seed == MOVED)
+            restart_at(seed, host(1));
+        publish(0);
+        run(FOUND_US);
+        side_stop(other);
+        seed->config.configuration_id++;
+        seed->config.ranges[0] = cases[i].origin;
+        seed->config.ranges[1] = cases[i].founding;
+        restart_at(seed, address);
+        net_session_set_configuration(gateway->table, 0);
+        run(FOUND_US);
+        assert_int_equal(net_session_configuration(gateway->table) != 0, cases[i].follows);
+        side_start(other);
+        assert_connects(gateway, cases[i].follows ? seed : other);
+        assert_int_equal(world_teardown(state), 0);
+        assert_int_equal(world_setup(state), 0);
+    }
+}
+
 static int setup(void **state) {
     memset(directory, 0, sizeof directory);
     port = 3000;
@@ -268,6 +314,7 @@ int main(void) {
         TEST(test_a_seed_behind_nat_that_starts_late_is_merged),
         TEST(test_members_displace_seven_dead_seeds),
         TEST(test_only_a_seed_may_introduce_another_cluster),
+        TEST(test_a_gateway_follows_only_a_successor),
     };
     mode = SECURITY_OFF;
     int failed = cmocka_run_group_tests_name("off", tests, NULL, NULL);

@@ -125,6 +125,28 @@ static void test_restored_cluster_at_a_removed_address(void **state) {
     assert_listed("n0:1");
 }
 
+static bool is_unrelated(const char *address, uint64_t origin, uint64_t founding) {
+    const struct node_state node = {.cluster_id = CLUSTER + 1, .lineage = {origin, founding}};
+    return nodes_view_is_unrelated(&view, slot_of(address), &node);
+}
+
+static void test_only_a_successor_is_followed(void **state) {
+    (void)state;
+    start("n0:1,nat:1");
+    assert_false(is_unrelated("n0:1", 2, 2));
+    respond("n0:1", 0, "leader", CLUSTER);
+    respond("nat:1", 1, "follower", CLUSTER);
+    assert_true(report("n0:1", 5, 6, 6));
+    view.membership.lineage = (struct wire_lineage){1, 1};
+    assert_false(is_unrelated("n0:1", 1, 2));
+    assert_true(is_unrelated("n0:1", 2, 1) && is_unrelated("n0:1", 0, 0));
+    assert_false(is_unrelated("nat:1", 2, 1) || is_unrelated("n2:1", 2, 1));
+    assert_true(is_unrelated("nat:1", 2, 2) && is_unrelated("n2:1", 2, 2));
+    go_down("nat:1");
+    respond("n1:1", 1, "leader", CLUSTER);
+    assert_true(is_unrelated("nat:1", 2, 1));
+}
+
 static void test_non_voters_cannot_outvote_a_voter(void **state) {
     (void)state;
     struct verifier verifier = {0};
@@ -162,6 +184,7 @@ int main(void) {
         cmocka_unit_test(test_older_release_is_not_listed_twice),
         cmocka_unit_test(test_removed_node_is_not_believed),
         cmocka_unit_test(test_restored_cluster_at_a_removed_address),
+        cmocka_unit_test(test_only_a_successor_is_followed),
         cmocka_unit_test(test_non_voters_cannot_outvote_a_voter),
         cmocka_unit_test(test_address_cannot_change_the_url),
     };

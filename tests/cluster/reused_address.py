@@ -1,0 +1,47 @@
+"""A gateway and a reader wait for their own cluster while an unrelated one has its address. They follow a cluster that was restored under
+another name, and one that was created again."""
+from lib import cluster as c
+from lib import http, scenario
+from lib.process import wait_until
+from lib.reader import READER, Reader
+from lib.rolling import logged
+from lib.solo import Solo
+from local import free_port
+
+
+def run(cluster: c.Cluster) -> None:
+    solo = Solo(cluster, free_port(), "--applications", "bank", secure=False)
+    reader, command = Reader(cluster, solo), solo.node.command
+
+    def replace_node(name: str, directory: str) -> None:
+        solo.node.kill()
+        solo.node.command = [*command, "--cluster", name, "--data-dir", str(cluster.workdir / directory)]
+        solo.node.start()
+
+    def expect_balance(balance: int) -> None:
+        def deposit() -> http.Answer | None:
+            answer = solo.call(c.BANK, "Deposit", {"account": "1", "amount": "1"}, {"idempotency-key": str(balance)})
+            return answer if answer.status == 200 else None
+        assert wait_until(deposit, 120, "the gateway serves", alive=[solo.node]).json() == {"balance": str(balance)}
+        reader.wait_current()
+
+    expect_balance(1)
+    assert reader.process.stop() == 0
+    replace_node("staging", "unrelated")
+    reader.start(wait=False)
+    for process in (solo.gateway, reader.process):
+        wait_until(lambda: logged(process, "node_refused"), 60, f"the {process.name} refuses the node", alive=[solo.node])
+    replace_node("main", "data")
+    expect_balance(2)
+    assert reader.metric("maroon_reader_snapshots_total") == 0
+
+    solo.ctl("restore", "--from-node", solo.admin, "--cluster", "second", "--applications", "bank", "--yes", "restored")
+    replace_node("second", "restored")
+    expect_balance(3)
+    replace_node("second", "empty")
+    expect_balance(1)
+    assert logged(solo.gateway, "node_refused") == logged(reader.process, "node_refused") == 1
+
+
+if __name__ == "__main__":
+    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)
