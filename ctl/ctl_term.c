@@ -21,6 +21,7 @@ static uint64_t greatest_seen(json_t *statuses[CTL_NODES_MAX]) {
         const json_t *peer;
         most = greater(most, ctl_number(statuses[i], "term"));
         most = greater(most, ctl_number(statuses[i], "termFloor"));
+        most = greater(most, ctl_number(statuses[i], "termCeiling"));
         most = greater(most, ctl_number(statuses[i], "incarnation"));
         json_array_foreach(json_object_get(statuses[i], "peers"), place, peer) most =
             greater(most, ctl_number(peer, "incarnation"));
@@ -48,6 +49,9 @@ static int raise(const struct ctl_options *options, json_t *statuses[CTL_NODES_M
         json_t *now[CTL_NODES_MAX];
         ctl_statuses(options, now);
         bool done = now[place] && ctl_number(now[place], "termBase") >= to;
+        /* The other nodes keep their alarms until they have read the new base. */
+        for (int node = 0; node < CTL_NODES_MAX && i < TRIES - 1; node++)
+            done = done && (!now[node] || ctl_number(now[node], "termBase") >= to);
         ctl_statuses_free(now);
         if (done) {
             printf("term_base is %" PRIu64 "\n", to);

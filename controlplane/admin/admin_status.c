@@ -283,6 +283,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "durableCalls", calls_json(page));
     admin_number(root, "termBase", arbiter_health(setup->arbiter)->term_base);
     admin_number(root, "termFloor", arbiter_health(setup->arbiter)->term_floor);
+    admin_number(root, "termCeiling", arbiter_health(setup->arbiter)->term_ceiling);
     admin_number(root, "publications", arbiter_health(setup->arbiter)->publications);
     const struct epochs_entry *newest = epochs_newest(arbiter_epochs(setup->arbiter));
     admin_number(root, "publishedSeq", newest ? newest->seq : 0);

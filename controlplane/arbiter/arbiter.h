@@ -124,6 +124,7 @@ struct arbiter_health {
     uint64_t refused_term;       /* a term that was won and goes back; 0: none */
     uint64_t promised_term;      /* by our replica */
     uint64_t term_floor;         /* a term that is led must be above it */
+    uint64_t term_ceiling;       /* the highest term that the revisions seen so far can have made */
     uint64_t term_base;
     uint64_t db_bytes; /* of etcd's member that we ask; 0: not known */
     uint64_t publications;

@@ -253,6 +253,8 @@ void arbiter_etcd_no_space(struct arbiter_etcd *arbiter, bool no_space);
 /* An answer to a read that was sent when the store was at `sent_at` as far as known. Returns true
  * when the store has gone back: then all that was known of it is forgotten. */
 bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uint64_t revision);
+/* etcd has reached this revision. If a read that is sent later returns less, etcd was restored. */
+void arbiter_etcd_revision_seen(struct arbiter_etcd *arbiter, uint64_t revision);
 /* While we run: our registration is gone, or an older one. The watch shows whether it helped. */
 void arbiter_etcd_register_again(struct arbiter_etcd *arbiter, uint64_t mod_revision);
 /* Says that a term was won and given back because a greater one was promised. */

@@ -167,9 +167,7 @@ void arbiter_etcd_leader_seen(struct arbiter_etcd *arbiter, const struct etcd_kv
     }
     bool first = arbiter->leader_known_at == 0;
     arbiter->leader_known_at = known_at;
-    if (known_at >
-        arbiter->newest_revision) /* a read sent from here on that answers less: restored */
-        arbiter->newest_revision = known_at;
+    arbiter_etcd_revision_seen(arbiter, known_at);
     if (!first && leader.revision == base->leader.revision)
         return;
     base->leader = leader;
@@ -365,9 +363,8 @@ static void cluster_read(void *context, const struct etcd_answer *answer) {
     const struct etcd_response *leader = &answer->responses[0], *nodes = &answer->responses[1],
                                *base = &answer->responses[2];
     arbiter->sync_revision = answer->revision;
-    if (answer->revision > arbiter->newest_revision)
-        arbiter->newest_revision = answer->revision;
     arbiter_etcd_term_base_seen(arbiter, base->kv_count ? &base->kvs[0] : NULL);
+    arbiter_etcd_revision_seen(arbiter, answer->revision);
     arbiter_etcd_leader_seen(arbiter, leader->kv_count ? &leader->kvs[0] : NULL, answer->revision);
     /* The sink is called with the registrations. */
     (void)arbiter_etcd_listing_seen(arbiter, arbiter_etcd_only_kv(&answer->responses[3]));
@@ -433,9 +430,9 @@ static void polled(void *context, const struct etcd_answer *answer) {
     arbiter_etcd_latency(arbiter, answer);
     sink->latency(sink->context, arbiter->base.health.latency_us);
     const struct etcd_response *found = &answer->responses[0], *base = &answer->responses[1];
+    arbiter_etcd_term_base_seen(arbiter, base->kv_count ? &base->kvs[0] : NULL);
     if (arbiter_etcd_store_seen(arbiter, arbiter->poll_sent_at, answer->revision))
         return;
-    arbiter_etcd_term_base_seen(arbiter, base->kv_count ? &base->kvs[0] : NULL);
     arbiter_etcd_fence_seen(arbiter,
                             answer->responses[2].kv_count ? &answer->responses[2].kvs[0] : NULL);
     bool current = revision_of(found) == arbiter->base.leader.revision &&

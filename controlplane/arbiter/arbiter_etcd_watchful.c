@@ -66,9 +66,24 @@ void arbiter_etcd_watchful_stop(struct arbiter_etcd *arbiter) {
 
 /* ---- restored from the past ---- */
 
+void arbiter_etcd_revision_seen(struct arbiter_etcd *arbiter, uint64_t revision) {
+    struct arbiter_health *health = &arbiter->base.health;
+    if (revision < arbiter->newest_revision)
+        return;
+    arbiter->newest_revision = revision;
+    if (arbiter->term_base + revision > health->term_ceiling)
+        health->term_ceiling = arbiter->term_base + revision;
+}
+
+/* The next term comes from a later revision than the newest. */
+static bool next_term_is_too_low(const struct arbiter_etcd *arbiter) {
+    return arbiter->term_base + arbiter->newest_revision < arbiter->base.health.term_floor;
+}
+
+/* A node that started after the restore has refused a term without seeing etcd go back. */
 static void caught_up(struct arbiter_etcd *arbiter) {
     struct arbiter_health *health = &arbiter->base.health;
-    if (!health->went_back || arbiter->term_base + arbiter->newest_revision <= health->term_floor)
+    if ((!health->went_back && !health->refused_term) || next_term_is_too_low(arbiter))
         return;
     mrn_log_info("etcd_caught_up",
                  "term_base=%" PRIu64 " revision=%" PRIu64 " terms_above=%" PRIu64,
@@ -80,24 +95,25 @@ static void caught_up(struct arbiter_etcd *arbiter) {
 bool arbiter_etcd_store_seen(struct arbiter_etcd *arbiter, uint64_t sent_at, uint64_t revision) {
     struct arbiter_health *health = &arbiter->base.health;
     if (revision >= sent_at) {
-        if (revision > arbiter->newest_revision)
-            arbiter->newest_revision = revision;
+        arbiter_etcd_revision_seen(arbiter, revision);
         caught_up(arbiter);
         return false;
     }
-    if (arbiter->term_base + sent_at > health->term_floor) /* a term may have come of any of them */
-        health->term_floor = arbiter->term_base + sent_at;
+    if (health->term_ceiling > health->term_floor)
+        health->term_floor = health->term_ceiling;
     for (int i = 0; i < WIRE_NODES_MAX; i++)
         if (arbiter->base.members[i].incarnation > health->term_floor)
             health->term_floor = arbiter->base.members[i].incarnation;
-    health->went_back = true;
+    arbiter->newest_revision = revision;
+    health->went_back = next_term_is_too_low(arbiter); /* term_base may be raised already */
     health->went_from = sent_at;
     health->went_to = revision;
-    mrn_log_error("etcd_went_back",
-                  "from_revision=%" PRIu64 " to=%" PRIu64 " terms_must_exceed=%" PRIu64
-                  " do=\"etcd was restored from an older snapshot: maroonctl term-base --raise\"",
-                  sent_at, revision, health->term_floor);
-    arbiter->newest_revision = revision;
+    if (health->went_back)
+        mrn_log_error(
+            "etcd_went_back",
+            "from_revision=%" PRIu64 " to=%" PRIu64 " terms_must_exceed=%" PRIu64
+            " do=\"etcd was restored from an older snapshot: maroonctl term-base --raise\"",
+            sent_at, revision, health->term_floor);
     arbiter->next_revision = 0;
     arbiter_etcd_follow_anew(arbiter);
     arbiter_etcd_publish_anew(arbiter);

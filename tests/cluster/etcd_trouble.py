@@ -91,6 +91,7 @@ def went_back(cluster, snapshot):
 
     raised = ctl(cluster, "term-base", "--raise")
     assert raised.returncode == 0, raised.stderr
+    assert not any(cluster.status(i)["etcd"]["wentBack"] for i in range(3))
     wait_no_alarm(cluster)
     wait_until(lambda: min(cluster.status(i)["term"] for i in range(3)) > term, 60, "a new term above all before")
     # The range of the first gateway was granted after that snapshot: etcd does not know it any more, the nodes do.

@@ -468,6 +468,8 @@ static void test_a_win_below_the_promise_is_given_back_with_an_alarm(void **stat
     assert_int_equal(nodes[0].wins, 0);
     assert_true(arbiter_health(nodes[0].arbiter)->refused_term > 0);
     assert_int_equal(nodes[0].leader.node, MAILBOX_NODE_NONE);
+    arbiter_raise_term_base(nodes[0].arbiter, 1u << 30);
+    assert_true(arbiter_await(loop, !arbiter_health(nodes[0].arbiter)->refused_term, PATIENCE_MS));
     arbiter_nodes_close(nodes, 1);
 }
 
