@@ -8,6 +8,7 @@
 #include "common/text.h"
 
 #define YEAR_9999_S INT64_C(253370764800) /* RFC 5280 writes "no expiry" as the end of that year */
+#define NOTICE_MAX_S (INT64_C(30) * 86400)
 #define ALT_NAMES_MAX 64
 #define ALT_NAME_BYTES 256
 #define PURPOSES_MAX 32
@@ -54,6 +55,14 @@ uint64_t certificate_key_id(gnutls_x509_crt_t certificate) {
 int64_t certificate_expires_s(gnutls_x509_crt_t certificate) {
     int64_t expires_s = gnutls_x509_crt_get_expiration_time(certificate);
     return expires_s >= YEAR_9999_S ? IDENTITY_NEVER_EXPIRES : expires_s;
+}
+
+int64_t certificate_recorded_lifetime_s(gnutls_x509_crt_t certificate) {
+    time_t from_s = 0, until_s = 0;
+    unsigned critical;
+    bool found = gnutls_x509_crt_get_private_key_usage_period(certificate, &from_s, &until_s,
+                                                              &critical) >= 0;
+    return found && from_s > 0 && until_s > from_s ? until_s - from_s : 0;
 }
 
 const char *certificate_format_time(int64_t time_s, char ret_text[CERTIFICATE_TIME_BYTES]) {
@@ -262,11 +271,19 @@ static void narrow_validity(struct certificate_path *path, gnutls_x509_crt_t cer
     int64_t expires_s = certificate_expires_s(certificate);
     path->starts_s = starts_s > path->starts_s ? starts_s : path->starts_s;
     path->expires_s = expires_s < path->expires_s ? expires_s : path->expires_s;
+    if (expires_s == IDENTITY_NEVER_EXPIRES)
+        return;
+    /* Automatic issuers usually renew with a third of the lifetime left, which must raise no alarm. */
+    int64_t lifetime_s = certificate_recorded_lifetime_s(certificate);
+    int64_t notice_s = (lifetime_s ? lifetime_s : expires_s - starts_s) / 4;
+    int64_t renew_s = expires_s - (notice_s < NOTICE_MAX_S ? notice_s : NOTICE_MAX_S);
+    path->renew_s = renew_s < path->renew_s ? renew_s : path->renew_s;
 }
 
 void certificate_find_path(struct certificate_list chain, struct certificate_list cas,
                            struct certificate_path *ret_path) {
-    *ret_path = (struct certificate_path){.expires_s = IDENTITY_NEVER_EXPIRES};
+    *ret_path = (struct certificate_path){.expires_s = IDENTITY_NEVER_EXPIRES,
+                                          .renew_s = IDENTITY_NEVER_EXPIRES};
     for (gnutls_x509_crt_t next = chain.items[0]; next && ret_path->count < CERTIFICATE_PATH_MAX;
          next = find_issuer(ret_path, chain)) {
         ret_path->items[ret_path->count++] = next;

@@ -24,6 +24,8 @@ struct certificate_path {
     gnutls_x509_crt_t ca; /* the trusted CA that signed the last item; NULL: none */
     unsigned status;      /* if a trusted CA has the issuer's name: gnutls_certificate_status_t */
     int64_t starts_s, expires_s; /* the time in which the items and the CA are all valid */
+    /* When the first of them has less than 30 days, and less than a quarter of its lifetime, left. */
+    int64_t renew_s;
 };
 
 /* Follows the issuers of chain.items[0] through the rest of `chain`, which may be in any order and hold
@@ -51,6 +53,8 @@ bool certificate_has_key(gnutls_x509_crt_t certificate, gnutls_x509_privkey_t ke
 uint64_t certificate_key_id(gnutls_x509_crt_t certificate);
 
 int64_t certificate_expires_s(gnutls_x509_crt_t certificate); /* or IDENTITY_NEVER_EXPIRES */
+/* The length of its private key usage period (see issuer_lifetime_s); 0 if it has none. */
+int64_t certificate_recorded_lifetime_s(gnutls_x509_crt_t certificate);
 
 /* These return ret_text, which holds no control characters. */
 const char *certificate_subject(gnutls_x509_crt_t certificate,

@@ -209,6 +209,7 @@ static int build_credentials(struct parser *parser) {
     facts->own.ca_id = path.ca ? certificate_key_id(path.ca) : 0;
     facts->own.expires_s = path.expires_s;
     facts->starts_s = path.starts_s;
+    facts->renew_s = path.renew_s;
     facts->has_node_name = certificate_has_node_name(all.items[0], facts->cluster);
     certificate_hosts(all.items[0], facts->hosts);
 

@@ -24,6 +24,7 @@ struct identity_facts {
     uint32_t chain_bytes;  /* of the DER certificates that a handshake sends */
     uint32_t flight_bytes; /* upper bound for a flight with that chain, if it lists no CAs */
     int64_t starts_s;      /* Unix time from which the whole chain is valid */
+    int64_t renew_s;       /* Unix time from which a certificate of the chain is about to expire */
     bool has_node_name;    /* CLUSTER.maroon.internal */
     char hosts[IDENTITY_HOSTS_BYTES]; /* other DNS names and addresses, separated by commas */
     /* NUL-terminated PEM, for libraries that load it themselves. */

@@ -331,15 +331,13 @@ int64_t issuer_lifetime_s(const struct identity *identity) {
     const char *chain = identity_facts(identity)->chain_pem;
     gnutls_datum_t pem = {(unsigned char *)chain, (unsigned)strlen(chain)};
     gnutls_x509_crt_t leaf;
-    time_t from_s = 0, until_s = 0;
-    unsigned critical;
     if (gnutls_x509_crt_init(&leaf) < 0)
         return 0;
-    bool found =
-        gnutls_x509_crt_import(leaf, &pem, GNUTLS_X509_FMT_PEM) >= 0 &&
-        gnutls_x509_crt_get_private_key_usage_period(leaf, &from_s, &until_s, &critical) >= 0;
+    int64_t lifetime_s = gnutls_x509_crt_import(leaf, &pem, GNUTLS_X509_FMT_PEM) >= 0
+                             ? certificate_recorded_lifetime_s(leaf)
+                             : 0;
     gnutls_x509_crt_deinit(leaf);
-    return found && from_s > 0 && until_s > from_s ? until_s - from_s : 0;
+    return lifetime_s;
 }
 
 const char *issuer_cluster(const struct issuer *issuer) {

@@ -22,7 +22,6 @@
 /* A change is loaded once two checks agree, so that a file is not used while it is being written. */
 #define CHECK_INTERVAL_NS 400000000
 #define SECOND_NS 1000000000
-#define DAY_S INT64_C(86400)
 
 struct security {
     struct security_setup setup; /* points to `path` and `cluster` */
@@ -101,7 +100,7 @@ bool security_expiry_warning(const struct identity_facts *facts,
         snprintf(ret_text, IDENTITY_ERROR_BYTES,
                  "certificate \"%s\" or its CA is not valid before %s: check this host's clock",
                  facts->own.name, certificate_format_time(facts->starts_s, when));
-    else if (expires_s < now_s + SECURITY_EXPIRY_WARNING_DAYS * DAY_S)
+    else if (now_s > facts->renew_s)
         snprintf(ret_text, IDENTITY_ERROR_BYTES,
                  "certificate \"%s\" or its CA %s at %s: renew it and replace the identity-file",
                  facts->own.name, now_s > expires_s ? "expired" : "expires",

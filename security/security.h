@@ -8,7 +8,6 @@
 
 #include "security/identity.h"
 
-#define SECURITY_EXPIRY_WARNING_DAYS 30
 #define SECURITY_UNTRUSTED_WARNING                                                      \
     "none of the identity's trusted CAs signed its certificate: add the missing CA or " \
     "intermediate CA"
@@ -74,7 +73,7 @@ enum identity_refusal security_recheck(struct security *security, const struct p
 
 enum security_alarm {
     SECURITY_ALARM_IDENTITY_FILE, /* the file changed and cannot be used */
-    SECURITY_ALARM_EXPIRY,        /* our chain expires within SECURITY_EXPIRY_WARNING_DAYS */
+    SECURITY_ALARM_EXPIRY,        /* our chain is about to expire, or is not valid now */
     SECURITY_ALARM_COUNT
 };
 

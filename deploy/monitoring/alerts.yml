@@ -238,7 +238,7 @@ groups:
         expr: maroon_alarm{alarm="certificate_expires"} == 1
         labels: {severity: warning}
         annotations:
-          summary: The certificate or its CA expires within 30 days, or is not valid now
+          summary: The certificate or its CA is about to expire, or is not valid now
           runbook: docs/reference/alarms.md#security
       - alert: MaroonLinkPlaintext
         expr: maroon_alarm{alarm="link_plaintext"} == 1

@@ -97,7 +97,7 @@ def commands(tree):
 
     ci = json.loads(cert("issue", certs, "ci", "--role", "deploy", "--role", "read", "--days", 20, "--host", "a.example,::1", "--json"))
     assert ci == show(certs / "ci.pem") and ci["ca"] == node["ca"], ci
-    assert (ci["roles"], ci["hosts"]) == (["read", "deploy"], ["a.example", "::1"]) and "renew" in ci["warnings"][0], ci
+    assert (ci["roles"], ci["hosts"]) == (["read", "deploy"], ["a.example", "::1"]) and not ci["warnings"], ci
     before = contents(certs)
     for status, cause, *words in (
             (1, "already exists", "init", certs),
@@ -248,6 +248,7 @@ def company(tree):
         return sign("bad", issuer, extensions, **options) + ca
 
     assert "lacks the DNS name" in cert("show", write("nameless.pem", issued("subjectAltName = URI:maroon://main/node/n")), status=1)
+    assert not show(write("week.pem", issued(NODE, flags=["-days", 7])))["warnings"]
     write("old.pem", issued(NODE, flags=["-days", 0]))
     time.sleep(1.1)  # it is valid in the second of its issue
     assert "expired at" in cert("show", "old.pem", status=1) and not json.loads(cert("show", "old.pem", "--json", status=1))["usable"]

@@ -171,6 +171,26 @@ static bool has_alarm(struct security *security, enum security_alarm alarm, cons
     return security_alarm(security, alarm, error) && strstr(error, part);
 }
 
+static bool warns(const struct issuer_request *request) {
+    struct identity *identity;
+    assert_int_equal(issuer_issue(ours, request, "short.pem", error), 0);
+    assert_int_equal(identity_load("short.pem", &identity, error), 0);
+    bool warning = security_expiry_warning(identity_facts(identity), error);
+    identity_release(identity);
+    return warning;
+}
+
+static void a_short_certificate_warns_in_its_last_quarter(void **state) {
+    (void)state;
+    for (int days = 1; days <= 7; days++) {
+        int64_t end_s = time(NULL) + days * DAY_S;
+        assert_int_equal(warns(REQUEST(NODE, .expires_s = end_s, .lifetime_s = 7 * DAY_S)),
+                         days == 1);
+        assert_int_equal(warns(REQUEST(NODE, .expires_s = end_s, .starts_s = end_s - 7 * DAY_S)),
+                         days == 1);
+    }
+}
+
 static void changes_are_loaded_and_mistakes_raise_alarms(void **state) {
     (void)state;
     struct security *security;
@@ -248,6 +268,7 @@ int main(void) {
         cmocka_unit_test(refusals_name_their_cause),
         cmocka_unit_test(only_a_ca_signs),
         cmocka_unit_test(a_truncated_file_never_loads),
+        cmocka_unit_test(a_short_certificate_warns_in_its_last_quarter),
         cmocka_unit_test(changes_are_loaded_and_mistakes_raise_alarms),
     };
     return cmocka_run_group_tests(tests, set_up, tear_down);
