@@ -133,7 +133,7 @@ int ctl_upgrade(const struct ctl_options *options) {
             ". After the upgrade, releases without this level cannot start: there is no way back\n",
             levels.level + 1);
         print_features(levels.level + 1);
-        print_old_readers(options, levels.level + 1);
+        print_old_readers(options, levels.newest);
         if (options->check)
             return 0;
         if (!step(options, &levels))
