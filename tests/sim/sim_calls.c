@@ -24,7 +24,7 @@
 #define TIME_MAX_US 200000
 #define SPAN_US 2000000      /* for which ends are remembered */
 #define EPOCHS_OF_VERSION 50 /* so many on average */
-#define EPOCHS_OF_LEVEL 60   /* before the step to level 8, on average */
+#define EPOCHS_OF_LEVEL 60   /* before each step from level 7 on, on average */
 
 struct saved { /* part of what a snapshot has */
     struct sim_outside outside;
@@ -329,6 +329,8 @@ static void operate(struct sim_calls *calls, uint64_t chance) {
         calls->counts.resolved +=
             sim_outside_operate(outside, calls->runtime, chance, give_order, calls);
         sim_blobs_operate(calls->runtime, chance, run_order, calls);
+        if (runtime_level(calls->runtime) < wire_level_newest && chance % EPOCHS_OF_LEVEL == 0)
+            run_control(calls, WIRE_CONTROL_LEVEL, runtime_level(calls->runtime) + 1, NULL);
     } else if (chance % EPOCHS_OF_LEVEL == 0) {
         run_control(calls, WIRE_CONTROL_LEVEL, level_of(FEATURE_SYSTEM_TABLES), NULL);
         sim_outside_upgraded(outside);
