@@ -1,7 +1,7 @@
 """A cluster of a released build becomes one of this build while it works: node after node, gateway after gateway. No request fails,
 nothing is lost, all states are equal. One node goes back to the released build with the same directory, and forward again. Then the
 cluster's level is raised, still under load, and a node joins with an empty disk. A release that has durable calls also runs a deployed
-application, whose calls wait throughout.
+application, whose calls wait throughout. One that has identities and child calls is secured, and also runs a load of such calls.
 
     upgrade.py [--release COMMIT] [--durability disk|memory]"""
 import argparse
@@ -10,12 +10,14 @@ import subprocess
 
 from lib import cluster as c
 from lib import http, lockers, released, scenario
+from lib.payroll import Payroll
 from lib.process import wait_passes, wait_until
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--release", default="0744753")
 parser.add_argument("--durability", default="disk")
 arguments = parser.parse_args()
+OLD_LEVEL = released.LEVELS[arguments.release]
 
 
 def check(cluster):
@@ -81,27 +83,33 @@ class Calls:
     """Durable calls that begin under the released build. Two finish after each stage of the upgrade."""
     COUNT = 20
 
-    def __init__(self, cluster, billing):
-        self.cluster, self.billing = cluster, billing
+    def __init__(self, cluster, billing, payroll):
+        self.cluster, self.billing, self.payroll = cluster, billing, payroll
         self.waiting = list(range(1, self.COUNT + 1)) if arguments.release != "0744753" else []
         if not self.waiting:
             return
-        wait_until(lambda: cluster.status(cluster.leader())["level"] == 7, 60, "the release's level")
+        wait_until(lambda: cluster.status(cluster.leader())["level"] == OLD_LEVEL, 60, "the release's level")
         cluster.ctl("app", "deploy", lockers.SAMPLE / "lockers.wasm", "--yes")
         for number in self.waiting:
             assert lockers.call(cluster, "Add", {"id": number, "code": str(number), "balance": 11 * number}).status == 200
             assert lockers.hold(cluster, number, prefer="respond-async").status == 202
         assert lockers.bill(cluster, 1, prefer="respond-async").status == 202
         wait_until(lambda: billing.keys, 60, "the released gateway has sent the external call")
+        if payroll:
+            payroll.start()
 
     def finish_two(self):
         for number in self.waiting[:2]:
             lockers.finish_hold(self.cluster, number)
         del self.waiting[:2]
+        if self.payroll:
+            self.payroll.next_stage()
 
     def finish_all(self):
         while self.waiting:
             self.finish_two()
+        if self.payroll:
+            self.payroll.finish()
         if self.billing.keys:
             self.billing.open.set()
             assert lockers.bill(self.cluster, 1).json() == {"id": "1", "proof": lockers.PROOF}
@@ -111,11 +119,13 @@ class Calls:
 def upgrade(cluster, old_node, old_gateway):
     cluster.node_programs = {index: old_node for index in range(3)}
     cluster.gateway_program = old_gateway
+    cluster.secure = OLD_LEVEL >= 8
     cluster.start_network()
+    payroll = Payroll(cluster) if OLD_LEVEL >= 8 else None
     billing = lockers.Billing(cluster)
     cluster.start_rest(nodes=3, gateways=2, etcd=1, node_keys={"durability": arguments.durability},
                        gateway_keys={"outside-file": billing.file} if arguments.release != "0744753" else {})
-    calls = Calls(cluster, billing)
+    calls = Calls(cluster, billing, payroll)
     loads = Loads(cluster)
     loads.begin(0)
     loads.begin(1)

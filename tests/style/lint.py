@@ -35,7 +35,9 @@ def new_files(source):
         done = subprocess.run(["git", "-c", "safe.directory=*", "-C", source, *words], capture_output=True, text=True)
         return done.stdout.splitlines() if done.returncode == 0 else None
     since = git("diff", "--name-only", "--diff-filter=A", "-M", RELEASED)
-    return None if since is None else sorted({*since, *git("ls-files", "--others", "--exclude-standard")})
+    if since is None:
+        return None
+    return sorted(name for name in {*since, *git("ls-files", "--others", "--exclude-standard")} if not name.startswith("tests/released/"))
 
 
 def cache_directory():

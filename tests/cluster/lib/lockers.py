@@ -15,14 +15,16 @@ class Billing(ThreadingHTTPServer):
     """lockers.v1.Billing. It responds once `open` is set."""
     daemon_threads = True
 
-    def __init__(self, cluster, settings=""):
+    def __init__(self, cluster, settings="", service="lockers.v1.Billing"):
         """settings: more lines for the service's section of the outside-file."""
         super().__init__((cluster.network.hosts["client"], 0), Charge)
         self.open = threading.Event()
         self.keys = set()
+        self.charges = {}  # id: its idempotency keys
         self.file = cluster.workdir / "outside.conf"
-        self.file.write_text(f"[lockers.v1.Billing]\nurl = http://{self.server_address[0]}:{self.server_port}\npause-ms = 10\n"
-                             f"timeout-ms = 600000\n{settings}")
+        with self.file.open("a") as file:
+            file.write(f"[{service}]\nurl = http://{self.server_address[0]}:{self.server_port}\npause-ms = 10\n"
+                       f"timeout-ms = 600000\n{settings}")
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def handle_error(self, request, client_address):
@@ -33,6 +35,7 @@ class Charge(BaseHTTPRequestHandler):
     def do_POST(self):
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         self.server.keys.add(self.headers["Idempotency-Key"])
+        self.server.charges.setdefault(request["id"], set()).add(self.headers["Idempotency-Key"])
         self.server.open.wait()
         body = json.dumps({"id": request["id"], "proof": PROOF}).encode()
         self.send_response(200)

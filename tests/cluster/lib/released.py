@@ -12,6 +12,7 @@ from . import scenario
 from .cluster import ROOT, SECURE
 
 NAMES = ("maroon-node", "maroon-gateway")
+LEVELS = {"0744753": 3, "6cfbd354": 7, "ec82abc2": 8}  # the newest of each release
 
 
 def cache():
@@ -68,7 +69,7 @@ def built(commit, name, *how):
 
 def programs(commit):
     """(node, gateway) of that commit."""
-    if SECURE:
+    if SECURE and LEVELS[commit] < 8:
         scenario.skip(f"SECURE=1: the programs of {commit} cannot use identities")
     place = built(commit, commit, ["-Dtests=false"], NAMES)
     return tuple(place / name for name in NAMES)
