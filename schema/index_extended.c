@@ -76,7 +76,8 @@ static void put_slot(const struct schema_part *part, struct schema_slot slot,
     }
     const bool fits = slot.length_bytes <= bound &&
                       (part->field->span != SCHEMA_SPAN_TEXT || memchr(to, 0, kept_bytes) == NULL);
-    put_number(to + bound, fits ? kept_bytes : MISFIT_LENGTH, INDEX_LENGTH_BYTES);
+    const uint16_t length = __builtin_bswap16(fits ? (uint16_t)kept_bytes : MISFIT_LENGTH);
+    memcpy(to + bound, &length, INDEX_LENGTH_BYTES);
 }
 
 /* `to` is all zeros. */

@@ -55,10 +55,10 @@ static void count_work(struct scan_visits *visits) {
 
 static uint32_t add_record(struct scan_visits *visits, struct scan_record record) {
     count_work(visits);
-    if (visits->count == visits->capacity) {
+    if (visits->records == NULL || visits->count == visits->capacity) {
         visits->capacity = 2 * visits->capacity + 16;
         struct scan_record *larger = module_scratch(visits->capacity * sizeof *larger);
-        if (visits->count > 0)
+        if (visits->records != NULL)
             memcpy(larger, visits->records, visits->count * sizeof *larger);
         visits->records = larger;
     }
