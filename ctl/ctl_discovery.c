@@ -203,6 +203,30 @@ bool ctl_discovery_is_worth_retrying(const struct ctl_discovery *discovery) {
 
 /* ---- following the membership ---- */
 
+bool ctl_discovery_is_one_cluster(const struct ctl_options *options) {
+    const char *first = NULL;
+    uint64_t first_id = 0;
+    for (int i = 0; options->node_count > 1 && i < options->node_count; i++) {
+        char *body = NULL;
+        const long code = ctl_http(options->nodes[i], "GET", "/v1/status", &body);
+        json_t *status = code == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        const uint64_t id = ctl_number(status, "clusterId");
+        json_decref(status);
+        free(body);
+        if (!first_id) {
+            first = options->nodes[i];
+            first_id = id;
+        } else if (id && id != first_id) {
+            fprintf(stderr,
+                    "maroonctl: %s and %s belong to different clusters; list the nodes of only one "
+                    "in --admin\n",
+                    first, options->nodes[i]);
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Visits every node. Returns those that responded; none if the membership has never changed. */
 static uint8_t survey(struct ctl_discovery *discovery) {
     uint8_t responded = 0;

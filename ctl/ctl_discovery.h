@@ -48,6 +48,10 @@ bool ctl_discovery_find_leader(struct ctl_discovery *discovery);
  * credentials are probably wrong, so only an explicit --wait-s makes a command wait for one. */
 bool ctl_discovery_is_worth_retrying(const struct ctl_discovery *discovery);
 
+/* For commands that change a cluster. Returns false, and reports it on stderr, if --admin names nodes of
+ * two clusters, as it may once the address of a removed node is reused. */
+bool ctl_discovery_is_one_cluster(const struct ctl_options *options);
+
 /* For commands that act on a whole cluster. If its membership has ever changed, --admin may be outdated,
  * so this appends the members that it lacks and that respond; with `only_ready`, those that are not
  * catching up. If all members respond, it also drops the addresses that do not. The new addresses are in

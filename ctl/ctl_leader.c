@@ -188,6 +188,8 @@ int ctl_leader_change(const struct ctl_options *options) {
     int status = 1;
     if (problem)
         return ctl_command_misused(options->command, problem);
+    if (!ctl_discovery_is_one_cluster(options))
+        return 1;
     ctl_discovery_open(&discovery, options);
     if (wait_for_leader(&discovery))
         status = options->handover

@@ -345,6 +345,8 @@ int ctl_member_change(const struct ctl_options *options) {
     const char *problem = read_goal(options, &change.goal);
     if (problem)
         return ctl_command_misused(options->command, problem);
+    if (!ctl_discovery_is_one_cluster(options))
+        return 1;
     ctl_discovery_open(&change.discovery, options);
     const int status = run(&change);
     ctl_discovery_close(&change.discovery);

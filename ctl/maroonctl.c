@@ -30,6 +30,15 @@ static bool read_command(struct ctl_options *ret_options, struct config *config)
     return ret_options->command != NULL;
 }
 
+static int run(struct ctl_options *options) {
+    if (options->command->follows != CTL_FOLLOWS_NONE) {
+        if (!ctl_discovery_is_one_cluster(options))
+            return 1;
+        ctl_discovery_follow_members(options, options->command->follows == CTL_FOLLOWS_READY);
+    }
+    return options->command->run(options);
+}
+
 int main(int argc, char **argv) {
     static struct config config;
     static char token[ADMIN_TOKEN_BYTES];
@@ -72,9 +81,7 @@ int main(int argc, char **argv) {
         ctl_progress_enable(true);
     }
     curl_global_init(CURL_GLOBAL_DEFAULT);
-    if (options.command->follows != CTL_FOLLOWS_NONE)
-        ctl_discovery_follow_members(&options, options.command->follows == CTL_FOLLOWS_READY);
-    int status = options.command->run(&options);
+    int status = run(&options);
     ctl_progress_end();
     ctl_http_close();
     curl_global_cleanup();

@@ -1,12 +1,23 @@
 """A gateway and a reader wait for their own cluster while an unrelated one has its address. They follow a cluster that was restored under
-another name, and one that was created again."""
+another name, and one that was created again. maroonctl refuses a list of nodes from two clusters."""
 from lib import cluster as c
 from lib import http, scenario
-from lib.process import wait_until
+from lib.process import Process, wait_until
 from lib.reader import READER, Reader
 from lib.rolling import logged
 from lib.solo import Solo
 from local import free_port
+
+
+def refuses_two_clusters(cluster: c.Cluster, solo: Solo) -> None:
+    port = free_port()
+    admin = f"127.0.0.1:{port + 1}"
+    other = Process("other", [c.absolute(c.NODE), "--port", port, "--admin", admin, "--data-dir", "other"], cluster.workdir)
+    cluster.others.append(other.start())
+    wait_until(lambda: http.request(admin, "/readyz").status == 200, 120, "the other node is ready", alive=[other])
+    for words in (("upgrade",), ("leader", "--handover"), ("member", "add", 1)):
+        done = solo.ctl("--admin", f"{admin},{solo.admin}", *words, check=False)
+        assert done.returncode == 1 and "different clusters" in done.stderr, done
 
 
 def run(cluster: c.Cluster) -> None:
@@ -41,6 +52,7 @@ def run(cluster: c.Cluster) -> None:
     replace_node("second", "empty")
     expect_balance(1)
     assert logged(solo.gateway, "node_refused") == logged(reader.process, "node_refused") == 1
+    refuses_two_clusters(cluster, solo)
 
 
 if __name__ == "__main__":
