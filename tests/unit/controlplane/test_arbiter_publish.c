@@ -431,6 +431,32 @@ static void age_to(const struct fixture_etcd *to, uint64_t revision) {
     etcd_destroy(client);
 }
 
+static void test_a_restore_that_is_noticed_after_the_raise_causes_no_alarm(void **state) {
+    (void)state;
+    static struct arbiter_node node[1];
+    struct fixture_etcd younger;
+    char key[ETCD_KEY_MAX + 1], value[64];
+    uint64_t revision = 0;
+    assert_true(fixture_etcd_start(&younger, NULL));
+    open_cluster(node, 1, proxied);
+    lead(&node[0]);
+    const struct arbiter_health *health = arbiter_health(node[0].arbiter);
+    struct etcd *direct =
+        etcd_create(loop, http, &(struct etcd_config){.endpoints = younger.endpoint});
+    snprintf(key, sizeof key, "/maroon/%s/term_base", node[0].config.cluster);
+    snprintf(value, sizeof value, "{\"termBase\":\"%llu\"}",
+             (unsigned long long)health->term_ceiling + 100);
+    assert_int_equal(etcd_put(direct, key, value, 0, on_put, &revision), 0);
+    assert_true(arbiter_await(loop, revision != 0, PATIENCE_MS));
+    fixture_proxy_to(proxy, younger.port);
+    assert_true(arbiter_await(loop, health->went_from != 0, PATIENCE_MS));
+    assert_false(health->went_back);
+    etcd_destroy(direct);
+    arbiter_nodes_close(node, 1);
+    fixture_proxy_to(proxy, server.port);
+    fixture_etcd_stop(&younger);
+}
+
 /* A backup from between what reads had answered and what the watch told after them. Such an etcd
  * goes not back for who remembers the reads only, and what it says is older than what he knows: it
  * would be old news for ever. */
@@ -507,6 +533,7 @@ int main(void) {
         cmocka_unit_test(test_lost_answers_lose_no_pointer),
         cmocka_unit_test(test_ticks_leave_etcd_flat_and_300_are_kept),
         cmocka_unit_test(test_etcd_that_went_back_is_refused_until_term_base_is_raised),
+        cmocka_unit_test(test_a_restore_that_is_noticed_after_the_raise_causes_no_alarm),
         cmocka_unit_test(test_etcd_that_went_back_to_what_only_the_watch_had_passed_is_noticed),
     };
     return cmocka_run_group_tests_name("arbiter_publish", tests, start, stop);
