@@ -1,5 +1,5 @@
 """What a cluster of ec82abc2 stored opens with every row: its data directories, its dumps, and its reader with a feed cursor. Both before
-and after the step to the newest level, its waiting calls finish, and its TypeScript and Rust applications deploy as files and from source."""
+and after the step to the newest level, its waiting calls finish, and its two applications deploy as files and from source."""
 import hashlib
 import json
 import pathlib
