@@ -428,12 +428,16 @@ static void check_arithmetic(struct pass *pass, const struct token *first) {
 
 /* The FROM of a single SELECT that refers to no result column by its position; otherwise NULL. */
 static const struct token *simple_from(const struct token *tokens) {
-    const struct token *from = NULL;
+    const struct token *from = NULL, *group_end = tokens;
+    bool has_by = false;
     if (!token_is(tokens + 1, "select"))
         return NULL;
     for (const struct token *at = tokens + 2; at->kind != TOKEN_NONE; at++) {
+        if (at > group_end && at->group_tokens > 0)
+            group_end = at + at->group_tokens;
+        has_by |= at > group_end && token_is(at, "by");
         if (token_is(at, "select values natural") ||
-            (from != NULL && at->kind == TOKEN_NUMBER && token_is(at - 1, "by ,")))
+            (has_by && at > group_end && at->kind == TOKEN_NUMBER && token_is(at - 1, "by ,")))
             return NULL;
         if (from == NULL && token_is(at, "from"))
             from = at;

@@ -8,6 +8,7 @@
 
 #include "common/csv_guard.h"
 #include "common/text.h"
+#include "gateway/transcode/json_read.h"
 #include "gateway/transcode/json_write.h"
 #include "sql/json_integers.h"
 #include "sql/types.h"
@@ -228,19 +229,22 @@ static bool is_compact_json(struct cell cell) {
     for (size_t i = 0; i < cell.length_bytes; i++)
         if ((unsigned char)cell.text[i] < ' ')
             return false;
-    json_t *parsed = json_loadb(cell.text, cell.length_bytes,
-                                JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+    char error[1];
+    json_t *parsed = json_read(cell.text, cell.length_bytes, error, sizeof error);
     const bool is_valid = parsed != NULL;
     json_decref(parsed);
     return is_valid;
 }
 
 static void append_json_cell(struct json_write *to, struct cell cell, enum sql_type type) {
+    /* A time that is out of range is an object. */
+    const bool is_json =
+        type == SQL_JSON || ((type == SQL_TIMESTAMP || type == SQL_DURATION) && *cell.text == '{');
     if (cell.kind == CELL_NULL)
         APPEND(to, "null");
     else if (cell.kind == CELL_BOOL)
         json_write_text(to, *cell.text == '1' ? "true" : "false");
-    else if (cell.kind == CELL_NUMBER || (type == SQL_JSON && is_compact_json(cell)))
+    else if (cell.kind == CELL_NUMBER || (is_json && is_compact_json(cell)))
         append_json_text(to, cell.text, cell.length_bytes, false);
     else
         append_json_string(to, cell.text, cell.length_bytes);

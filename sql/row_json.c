@@ -18,6 +18,50 @@
 
 /* ---- types ---- */
 
+/* A version's message type with the integer types of a stored one, whose encoding it can thus read. */
+struct wide_type {
+    struct wide_type *next;
+    const ProtobufCMessageDescriptor *declared, *stored;
+    ProtobufCMessageDescriptor message;
+    ProtobufCFieldDescriptor fields[];
+};
+
+static bool is_number(ProtobufCType type) {
+    return type != PROTOBUF_C_TYPE_STRING && type != PROTOBUF_C_TYPE_BYTES &&
+           type != PROTOBUF_C_TYPE_MESSAGE;
+}
+
+/* Finds the type in the list, or adds it. After NULL, the list is incomplete. */
+/* NOLINTNEXTLINE(misc-no-recursion): once for each pair of types */
+static const ProtobufCMessageDescriptor *widen(struct wide_type **list,
+                                               const ProtobufCMessageDescriptor *declared,
+                                               const ProtobufCMessageDescriptor *stored) {
+    for (const struct wide_type *known = *list; known != NULL; known = known->next)
+        if (known->declared == declared && known->stored == stored)
+            return &known->message;
+    struct wide_type *wide = malloc(sizeof *wide + declared->n_fields * sizeof *wide->fields);
+    if (wide == NULL)
+        return NULL;
+    *wide = (struct wide_type){*list, declared, stored, *declared};
+    wide->message.fields = wide->fields;
+    *list = wide;
+    for (unsigned i = 0; i < declared->n_fields; i++) {
+        ProtobufCFieldDescriptor *to = &wide->fields[i];
+        *to = declared->fields[i];
+        const ProtobufCFieldDescriptor *from =
+            protobuf_c_message_descriptor_get_field(stored, to->id);
+        if (from == NULL ||
+            (to->type == PROTOBUF_C_TYPE_ENUM && from->type == PROTOBUF_C_TYPE_INT32))
+            continue;
+        if (is_number(from->type) && is_number(to->type))
+            to->type = from->type;
+        else if (to->type == PROTOBUF_C_TYPE_MESSAGE && from->type == to->type &&
+                 (to->descriptor = widen(list, to->descriptor, from->descriptor)) == NULL)
+            return NULL;
+    }
+    return &wide->message;
+}
+
 /* A table's message type, made as a gateway makes it. */
 struct table_type {
     const struct schema_table *table;
@@ -147,7 +191,8 @@ struct row_json {
     struct stored_table table;
     struct table_type stored, active;
     struct table_type *earlier[RUNTIME_CODES_MAX]; /* opened when a hidden field needs one */
-    bool hides_fields;
+    struct wide_type *wide; /* made when a value is too wide for its version */
+    bool wide_failed, hides_fields;
     struct stored_buffer buffer;
 };
 
@@ -199,6 +244,10 @@ void row_json_close(struct row_json *printer) {
     }
     type_close(&printer->stored);
     type_close(&printer->active);
+    for (struct wide_type *next; printer->wide != NULL; printer->wide = next) {
+        next = printer->wide->next;
+        free(printer->wide);
+    }
     free(printer->buffer.memory);
     free(printer);
 }
@@ -260,17 +309,18 @@ static char *version_form(struct row_json *printer, const struct table_type *typ
     return transcode(type, number, encoded, length_bytes);
 }
 
-static char *stored_form(struct row_json *printer, const void *row, uint32_t number) {
+static char *stored_form(struct row_json *printer, const struct table_type *type, const void *row,
+                         uint32_t number) {
     size_t length_bytes = 0;
     const uint8_t *encoded = stored_encode(&printer->table, row, &printer->buffer, &length_bytes);
-    return transcode(&printer->stored, number, encoded, length_bytes);
+    return transcode(type, number, encoded, length_bytes);
 }
 
 char *row_json_row(struct row_json *printer, const void *row) {
     char *text = version_form(printer, &printer->active, row, ALL_FIELDS);
     if (text != NULL && !printer->hides_fields)
         return text;
-    char *stored_text = stored_form(printer, row, ALL_FIELDS);
+    char *stored_text = stored_form(printer, &printer->stored, row, ALL_FIELDS);
     if (stored_text == NULL || printer->active.message == NULL)
         return text != NULL ? text : stored_text;
     json_t *from = json_loads(stored_text, JSON_ALLOW_NUL, NULL);
@@ -307,9 +357,17 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
     memcpy((uint8_t *)alone + start, (const uint8_t *)row + start, end - start);
     const struct table_type *type = declaring_type(printer, field);
     char *text = type != NULL ? version_form(printer, type, alone, field->number) : NULL;
+    struct table_type wide = {0};
+    if (text == NULL && type != NULL && type->message != NULL && printer->stored.message != NULL &&
+        !printer->wide_failed) {
+        wide.message = widen(&printer->wide, type->message, printer->stored.message);
+        printer->wide_failed = wide.message == NULL;
+        type = &wide;
+        text = stored_form(printer, type, alone, field->number);
+    }
     if (text == NULL) {
         type = &printer->stored;
-        text = stored_form(printer, alone, field->number);
+        text = stored_form(printer, type, alone, field->number);
     }
     if (text == NULL)
         return NULL;
