@@ -438,6 +438,10 @@ static bool write_message(struct json_write *out, const struct value_type *type,
             good = (!present || item.wire == field->wire) &&
                    write_item(out, field, &item, false, depth);
     }
+    /* A Value's whole number has no fraction, as at a gateway: PostgreSQL cannot cast "3.0" to integer. */
+    if (type->form == FORM_VALUE && count > 0 && !out->failed && out->bytes > 2 &&
+        memcmp(out->text + out->bytes - 2, ".0", 2) == 0)
+        out->bytes -= 2;
     if (type->form == FORM_OBJECT)
         json_write_bytes(out, "}", 1);
     else if (count == 0)
