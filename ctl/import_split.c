@@ -14,6 +14,7 @@ struct splitter {
     const struct import_split *split;
     char delimiter;
     bool padded;
+    size_t column_count;
     /* The current row. */
     const char *row_start, *cell_start; /* row_start is NULL between rows */
     uint64_t line;
@@ -145,8 +146,30 @@ static void on_cell(void *bytes, size_t length_bytes, void *user) {
     splitter->split->cell(splitter->split->user, &text);
 }
 
+/* Whether quotes have joined several lines that each look like a row. */
+static bool joins_rows(const struct splitter *splitter) {
+    struct import_reader row = {.at = splitter->row_start, .end = splitter->reader->at};
+    if (!row.at || splitter->reader->line - splitter->line < 2)
+        return false;
+    while (row.at < row.end) {
+        const char *text = row.at;
+        const size_t length_bytes = import_next_line(&row);
+        if (length_bytes > 0 &&
+            count_byte(text, length_bytes, splitter->delimiter) + 1 != splitter->column_count)
+            return false;
+    }
+    return true;
+}
+
 static void on_row_end(int terminator, void *user) {
+    const struct splitter *splitter = user;
     (void)terminator;
+    /* A file with commas always quotes. */
+    if (splitter->reader->rules->format == IMPORT_FORMAT_DETECT && splitter->delimiter != ',' &&
+        joins_rows(splitter))
+        import_error(splitter->reader, splitter->line,
+                     "double quotes join this line with others that look like rows; pass --format "
+                     "csv if they are one row, or --format tsv if the quotes are text");
     end_row(user);
 }
 
@@ -219,6 +242,7 @@ void import_split_rows(struct import_reader *reader, const struct import_header 
     struct splitter splitter = {.reader = reader,
                                 .split = split,
                                 .delimiter = header->delimiter,
+                                .column_count = header->column_count,
                                 .padded = header->padded && !reader->rules->verbatim};
     struct csv_parser parser;
     (void)csv_init(&parser, CSV_STRICT | CSV_STRICT_FINI | CSV_REPALL_NL);

@@ -210,6 +210,7 @@ static void files_of_other_programs(void **state) {
 static void nothing_is_misread(void **state) {
     static const struct example EXAMPLES[] = {
         ROWS("id\tname\n1\t\"a\n2\tb\n3\tc\"\n", "--format tsv", ),
+        ROWS("id|name\n1|\"a\n2|b\"\n", "line 2: double quotes join", ),
         ROWS("id\tname\n1\t\"Heroes\"\n", "line 2, column 2 (\"name\")", ),
         ROWS("id\tname\n1\ta\\tb\n", "--format postgres-text", ),
         ROWS("id\tactive\tcode\n1\tt\t\n", "if PostgreSQL wrote", ),
