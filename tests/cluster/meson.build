@@ -212,6 +212,7 @@ foreach name, scenario : {
   'rejoin': ['rejoin.py', 300, []],
   'journal_bound': ['journal_bound.py', 240, []],
   'sink': ['sink.py', 600, []],
+  'one_meaning': ['one_meaning.py', 900, ['--seeds', '3', '--steps', '6']],
   'sink_records': ['sink_records.py', 300, []],
   'monitoring': ['monitoring.py', 300, []],
   'filesystems': ['filesystems.py', 120, []],
