@@ -13,6 +13,7 @@
 #include "ctl/ctl_commands.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/import_batches.h"
+#include "ctl/import_ids.h"
 #include "ctl/import_reader.h"
 #include "gateway/transcode/plan.h"
 #include "runtime/tables/row_blobs.h"
@@ -36,7 +37,7 @@ struct job {
     struct import_spool spool;
     uint64_t blob_bytes;
     struct import_buffer value;
-    uint64_t id_line; /* the first with a key that mrn_id could return */
+    struct wire_import_reserve ids;
 };
 
 /* ---- the input ---- */
@@ -178,13 +179,9 @@ static void count_blobs(struct job *job, const struct schema_message *message, c
 
 static void on_row(void *user, const struct import_row *row) {
     struct job *job = user;
-    uint64_t id = 0;
     import_spool_add(&job->spool, row);
     count_blobs(job, job->table.schema->message, row->fields);
-    if (job->table.schema->word_key)
-        memcpy(&id, row->fields, sizeof id);
-    if (id != 0 && job->id_line == 0)
-        job->id_line = row->line;
+    import_ids_add(&job->ids, job->table.schema, row->fields);
     if (job->spool.rows % PROGRESS_ROWS == 0)
         ctl_progress("Validating", row->read_bytes, row->total_bytes, "bytes");
 }
@@ -243,11 +240,12 @@ static void print_totals(FILE *out, const struct import_totals *totals, const ch
             totals->inserted, tense, totals->replaced, tense, totals->unchanged);
 }
 
-/* Rows that the table has already need no room, so a dry run counts the new ones if that matters. */
+/* Rows that the table has already need no room and no ids, so a dry run counts the new ones if that
+ * matters. Gateways have range 0 only if it is pinned. */
 static bool check_first(struct job *job, uint32_t mode, struct import_totals *ret_totals) {
     *ret_totals = (struct import_totals){.inserted = job->spool.rows};
-    const bool compares =
-        job->about.rows > 0 && (job->options->check || !fits(job, job->spool.rows));
+    const bool compares = job->about.rows > 0 && (job->options->check || job->ids.ranges > 1 ||
+                                                  !fits(job, job->spool.rows));
     if ((!compares || import_batches_send(job->gateway, &job->about, mode | WIRE_IMPORT_DRY_RUN,
                                           &job->spool, ret_totals)) &&
         check_room(job, ret_totals->inserted))
@@ -268,6 +266,8 @@ static bool load(struct job *job) {
     struct import_totals totals;
     if (!check_first(job, mode, &totals))
         return false;
+    if (!job->options->check && totals.inserted > 0 && !import_ids_reserve(job->gateway, &job->ids))
+        return false;
     if (!job->options->check &&
         !import_batches_send(job->gateway, &job->about, mode, &job->spool, &totals)) {
         fputs("maroonctl: the import stopped, and can be run again; so far: ", stderr);
@@ -281,11 +281,6 @@ static bool load(struct job *job) {
         fputs("maroonctl: note: with --replace, --check does not compare unique values with those "
               "of the table's other rows\n",
               stderr);
-    if (job->id_line != 0 && totals.inserted > 0 && !job->options->check)
-        fprintf(stderr,
-                "maroonctl: note: if the application takes %s from mrn_id, a later call can get "
-                "an id that this import uses, and then fails to insert its row\n",
-                job->table.schema->key[0]->name);
     if (import_gateway_repeated(job->gateway) && totals.unchanged > 0)
         fputs("maroonctl: note: rows of a batch that was sent twice count as unchanged\n", stderr);
     return true;

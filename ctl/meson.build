@@ -16,7 +16,7 @@ ctl_sources += files('ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_mem
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')
 ctl_import_file_sources = files('import_cell.c', 'import_csv.c', 'import_file.c', 'import_header.c', 'import_number.c', 'import_rows.c',
   'import_bytes.c', 'import_duration.c', 'import_enum.c', 'import_json.c', 'import_rules.c', 'import_split.c', 'import_time.c')
-ctl_sources += ctl_import_file_sources + files('import_batches.c', 'import_command.c', 'import_gateway.c')
+ctl_sources += ctl_import_file_sources + files('import_batches.c', 'import_command.c', 'import_gateway.c', 'import_ids.c')
 # What `app new` and `app example` write.
 ctl_sources += custom_target('app_examples', input: '../examples/index.txt', output: 'app_examples.c', depfile: 'app_examples.d',
   command: [import('python').find_installation('python3'), files('embed_examples.py'), '@INPUT@', '@OUTPUT@', '@DEPFILE@'])

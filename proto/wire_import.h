@@ -7,6 +7,9 @@
  *   Rows      request:  wire_import_rows, then each row as a uint32_t length and its canonical protobuf
  *                       encoding in the active version
  *             response: wire_import_counts
+ *   Reserve   request:  wire_import_reserve
+ *             response: a uint32_t, the number of reserved ranges that are still open. It needs
+ *                       FEATURE_IMPORTED_IDS.
  *
  * Rows may stop early to bound its work; the client sends the rest again. If a row fails, the batch
  * changes nothing, and the message starts with WIRE_IMPORT_ROW_PREFIX, the row's position and ": ".
@@ -20,10 +23,19 @@
 #define WIRE_IMPORT_SERVICE "maroon.Import"
 #define WIRE_IMPORT_DESCRIBE "Describe"
 #define WIRE_IMPORT_ROWS "Rows"
+#define WIRE_IMPORT_RESERVE "Reserve"
 #define WIRE_IMPORT_ROW_PREFIX "row "
 
 #define WIRE_IMPORT_NAME_BYTES 256
 #define WIRE_IMPORT_ROWS_MAX 1000 /* that one transaction handles */
+
+/* A cluster's ids stay far below these bounds. A larger key is a hash or the like, and reserving all ids
+ * up to it would use them up. */
+#define WIRE_IMPORT_RANGES_MAX (UINT32_C(1) << 22)
+#define WIRE_IMPORT_TASK_IDS_MAX (UINT64_C(1) << 44)
+
+/* A flag of a VECTOR to a gateway: its range is reserved, so it should move to another. */
+#define WIRE_VECTOR_RESERVED 0x80
 
 enum wire_import_mode {
     WIRE_IMPORT_INSERT = 0,  /* a different row with the same key is an error */
@@ -54,6 +66,12 @@ struct wire_import_rows {
     struct wire_hash code; /* the version that the rows were validated against */
     uint32_t table;
     uint32_t mode; /* enum wire_import_mode */
+};
+
+/* Takes the lowest ids of both kinds out of use. */
+struct wire_import_reserve {
+    uint32_t ranges;
+    uint64_t task_ids; /* from WIRE_TASK_RANGE_FIRST on */
 };
 
 /* Their sum is the number of leading rows that were handled. */

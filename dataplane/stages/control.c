@@ -254,6 +254,7 @@ static void take_done(struct stage *s, const struct done *done) {
         event.executed.result_hash = done->hash;
         event.executed.keys_held = done->keys_held;
         event.executed.due_us = done->due_us;
+        g->imported_ranges = done->imported_ranges;
         if (done->of_cluster)
             stage_make_room(s);
         stage_step(s, &event);

@@ -4,6 +4,7 @@
 #include "common/epoch_tap.h"
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
+#include "runtime/exec/import.h"
 #include "runtime/reporting.h"
 #include "runtime/tables/row_values.h"
 #include <rte_cycles.h>
@@ -325,6 +326,7 @@ static void finish_epoch(struct stage *s) {
                         .seq = x->unfinished_seq,
                         .of_cluster = x->of_cluster,
                         .keys_held = runtime_idempotency_keys(x->runtime) != 0,
+                        .imported_ranges = runtime_import_ranges(x->runtime),
                         .due_us = runtime_due_us(x->runtime),
                         .hash = runtime_result_hash(x->runtime)};
     x->unfinished_seq = 0;

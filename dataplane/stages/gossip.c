@@ -3,6 +3,7 @@
 
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
+#include "proto/wire_import.h"
 
 /* ---- frames to nodes ---- */
 
@@ -63,6 +64,11 @@ static void put_frame(struct stage *s, uint32_t gateway, enum wire_kind kind, co
     put_answer(s, &answer);
 }
 
+/* Once range numbers wrap around, all old ids are used again, and so are imported ones. */
+static bool is_imported(const struct stage *s, uint64_t range) {
+    return range < s->gossip.imported_ranges && s->gossip.range_floor < WIRE_TASK_RANGE_FIRST;
+}
+
 static void put_progress(struct stage *s, const struct replica_action *a) {
     const struct replica *r = s->gossip.replica;
     uint64_t commit_seq, exec_seq, acknowledged_seq;
@@ -70,6 +76,8 @@ static void put_progress(struct stage *s, const struct replica_action *a) {
     replica_progress(r, &commit_seq, &exec_seq, &acknowledged_seq, &result_hash);
     struct answer answer = {
         .kind = ANSWER_PROGRESS, .frame_flags = a->frame_flags, .gateway = a->gateway};
+    if (is_imported(s, a->range))
+        answer.frame_flags |= WIRE_VECTOR_RESERVED;
     answer.progress.vector = (struct wire_vector){.commit_seq = commit_seq,
                                                   .exec_seq = exec_seq,
                                                   .acknowledged_seq = acknowledged_seq,
@@ -266,8 +274,9 @@ static void ask_range(struct stage *s, const struct ask *a) {
         message.kind = MAILBOX_UP_RANGE_REQUEST;
         message.nonce = a->request.nonce;
         message.owner = a->request.owner;
-        message.range = a->request.range;
-        message.seq = s->gossip.range_floor;
+        message.range = is_imported(s, a->request.range) ? WIRE_RANGE_NONE : a->request.range;
+        message.seq = is_imported(s, s->gossip.range_floor) ? s->gossip.imported_ranges
+                                                            : s->gossip.range_floor;
         if (message.range != WIRE_RANGE_NONE)
             message.seq = pinned_floor(s, message.range);
     } else if (a->kind == ASK_RANGE_CLOSE) {

@@ -197,12 +197,13 @@ enum done_kind { DONE_EPOCH = 1, DONE_SNAPSHOT_BEGUN, DONE_SNAPSHOT, DONE_RESTOR
 struct done {
     uint32_t kind;
     int error;
-    bool local;            /* SNAPSHOT */
-    bool keys_held;        /* EPOCH: the state remembers idempotency keys */
-    bool of_cluster;       /* EPOCH: a step or a setting; the status has what rules now */
-    uint64_t due_us;       /* EPOCH: when the state has something to do by itself */
-    uint64_t seq;          /* of the epoch, the snapshot, the state */
-    struct wire_hash hash; /* EPOCH: result hash. HASH: of the state */
+    bool local;               /* SNAPSHOT */
+    bool keys_held;           /* EPOCH: the state remembers idempotency keys */
+    bool of_cluster;          /* EPOCH: a step or a setting; the status has what rules now */
+    uint32_t imported_ranges; /* EPOCH */
+    uint64_t due_us;          /* EPOCH: when the state has something to do by itself */
+    uint64_t seq;             /* of the epoch, the snapshot, the state */
+    struct wire_hash hash;    /* EPOCH: result hash. HASH: of the state */
 };
 
 struct path {
@@ -282,15 +283,16 @@ struct gossip {
     void *rooms[ROOMS_MAX]; /* more of it, each at least doubling some part */
     uint32_t room_count;
     struct replica_actions *actions;
-    struct storage *storage; /* NULL in memory mode */
-    uint64_t dumped_seq;     /* of the newest dump in the store; 0: none */
-    uint64_t snapshot_mark;  /* what the journal keeps of the one being written */
-    bool snapshot_asked;     /* a local one is under way */
-    bool epoch_filled;       /* mailbox_epoch, and the control plane does not know it yet */
-    uint64_t range_floor;    /* above every range known here */
-    bool ranges_full;        /* none should be granted */
-    uint64_t ranges_full_ns; /* when that was told; 0: never */
-    uint32_t delivery;       /* last one given out */
+    struct storage *storage;  /* NULL in memory mode */
+    uint64_t dumped_seq;      /* of the newest dump in the store; 0: none */
+    uint64_t snapshot_mark;   /* what the journal keeps of the one being written */
+    bool snapshot_asked;      /* a local one is under way */
+    bool epoch_filled;        /* mailbox_epoch, and the control plane does not know it yet */
+    uint32_t imported_ranges; /* runtime_import_ranges */
+    uint64_t range_floor;     /* above every range known here */
+    bool ranges_full;         /* none should be granted */
+    uint64_t ranges_full_ns;  /* when that was told; 0: never */
+    uint32_t delivery;        /* last one given out */
     uint64_t facts_at_ns;
     struct {
         uint64_t generation, led_term;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "dataplane/stages/internal.h"
+#include "runtime/exec/import.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
 
@@ -109,6 +110,7 @@ void stage_tell_restored(struct stage *s) {
     stage_settings_tell(s);
     stage_deployed_changed(s);
     stage_make_room(s);
+    s->gossip.imported_ranges = runtime_import_ranges(s->execute.runtime);
     runtime_ranges(s->execute.runtime, tell_range, s);
     struct replica_event event = {.kind = REPLICA_EVENT_RESTORED};
     event.restored = (struct replica_event_restored){

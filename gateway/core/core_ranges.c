@@ -21,6 +21,9 @@ static void tell_ranges(struct gateway_core *c) {
     const struct segment *s = segment_now(c);
     bool used = s && (s->live || c->low < s->first_number + (s->next_offset - s->first_offset));
     uint64_t ranges[2] = {used ? s->range : WIRE_RANGE_NONE, c->next_range};
+    /* Nodes take bodies only of these two, and the range before may still have some to send. */
+    if (c->segment_count > 1 && segment_at(c, 0)->live && !segment_at(c, 0)->given_up)
+        ranges[1] = segment_at(c, 0)->range;
     c->shell.ranges(c->shell.context, c->config.owner, ranges);
 }
 
@@ -82,6 +85,7 @@ void gateway_ranges_trim(struct gateway_core *c) {
             send_all(c, WIRE_RANGE_CLOSE, &close, sizeof close);
         c->segment_first = (c->segment_first + 1) % SEGMENTS_MAX;
         c->segment_count--;
+        tell_ranges(c);
     }
 }
 
@@ -113,7 +117,8 @@ static bool needs_range(const struct gateway_core *c) {
     const struct segment *s = segment_now(c);
     if (c->next_range != WIRE_RANGE_NONE)
         return false;
-    return !s || !s->live || s->given_up || s->next_offset >= WIRE_RANGE_OFFSETS / 10 * 9;
+    return !s || !s->live || s->given_up || s->reserved ||
+           s->next_offset >= WIRE_RANGE_OFFSETS / 10 * 9;
 }
 
 static void ask_range(struct gateway_core *c, uint64_t now_us) {
@@ -177,8 +182,11 @@ static void close_given_up(struct gateway_core *c, uint64_t now_us) {
 
 void gateway_ranges_tick(struct gateway_core *c, uint64_t now_us) {
     struct segment *s = segment_now(c);
-    if ((!s || !s->live) && next_segment(c))
+    if ((!s || !s->live || (s->reserved && c->segment_count == 1)) && next_segment(c)) {
         gateway_ranges_place(c);
+        if (s && s->reserved) /* an idle gateway gets no result that would close it */
+            gateway_ranges_trim(c);
+    }
     if (needs_range(c))
         ask_range(c, now_us);
     close_given_up(c, now_us);

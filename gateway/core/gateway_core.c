@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/cache.h"
+#include "proto/wire_import.h"
 #include <maroon/error.h>
 
 #define PARTS_AHEAD 2 /* room for a body is fetched so many before it is filled; most are alike */
@@ -381,6 +382,7 @@ static void vector(struct gateway_core *c, uint8_t node, const struct wire_frame
         if (!s)
             continue;
         s->folds |= (frame->flags & WIRE_VECTOR_FOLDS) != 0;
+        s->reserved |= (frame->flags & WIRE_VECTOR_RESERVED) != 0;
         s->received[node] = entries[i].received;
         if (entries[i].received > s->head && wire_nodes_have(voters_and_leader(c), node)) {
             s->head = entries[i].received;

@@ -74,6 +74,7 @@ struct segment { /* numbers first_number .. of one range */
     uint64_t overtaken_us; /* since when a node holds what was sent after `head`, and nobody that */
     struct denial denial;
     bool folds;    /* a node has said that long bodies may be WIRE_BODY_FOLDED */
+    bool reserved; /* by an import: used only until the next range is granted */
     bool given_up; /* nothing is sent of it any more: it ends, and what waits moves on */
     bool live;     /* held: renewed; false once it is sealed */
 };

@@ -10,6 +10,8 @@
 const char *import_method(const char *path) {
     if (!strcmp(path, PREFIX WIRE_IMPORT_ROWS))
         return WIRE_IMPORT_ROWS;
+    if (!strcmp(path, PREFIX WIRE_IMPORT_RESERVE))
+        return WIRE_IMPORT_RESERVE;
     return !strcmp(path, PREFIX WIRE_IMPORT_DESCRIBE) ? WIRE_IMPORT_DESCRIBE : NULL;
 }
 

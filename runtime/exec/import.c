@@ -6,6 +6,7 @@
 
 #include "proto/wire_import.h"
 #include "runtime/exec/module.h"
+#include "runtime/internal.h"
 #include "runtime/tables/row_values.h"
 #include "wasm/wasm.h"
 
@@ -222,6 +223,33 @@ static enum mrn_code write_rows(struct mrn_context *context, const void *bytes,
                                : fail_at_row(context, code, batch.position);
 }
 
+/* ---- Reserve ---- */
+
+uint32_t runtime_import_ranges(const struct runtime *runtime) {
+    return runtime_has(runtime, FEATURE_IMPORTED_IDS) ? region_growth(runtime)->imported_ranges : 0;
+}
+
+static enum mrn_code reserve(struct mrn_context *context, const void *bytes, size_t length_bytes) {
+    struct runtime *runtime = context->runtime;
+    struct wire_import_reserve request;
+    if (length_bytes != sizeof request)
+        return malformed(context);
+    memcpy(&request, bytes, sizeof request);
+    if (request.ranges > WIRE_IMPORT_RANGES_MAX || request.task_ids > WIRE_IMPORT_TASK_IDS_MAX)
+        return malformed(context);
+    if (request.ranges > runtime_import_ranges(runtime))
+        region_growth_change(runtime)->imported_ranges = request.ranges;
+    if (request.task_ids > runtime_catalogue(runtime)->tasks.ids)
+        runtime_catalogue_change(runtime)->tasks.ids = request.task_ids;
+    uint32_t open = 0;
+    for (uint32_t i = 0; i < runtime_table_count(&runtime->ranges); i++) {
+        uint64_t range;
+        memcpy(&range, runtime_table_at(&runtime->ranges, i), sizeof range);
+        open += range < request.ranges;
+    }
+    return mrn_respond_bytes(context, &open, sizeof open);
+}
+
 /* ---- the methods ---- */
 
 static bool has_id(const char *name, uint32_t id) {
@@ -232,13 +260,16 @@ const struct method_entry *runtime_import_method(const struct runtime *runtime, 
                                                  uint32_t method) {
     static const struct schema_method SCHEMAS[] = {
         {.service = WIRE_IMPORT_SERVICE, .name = WIRE_IMPORT_DESCRIBE, .every = ""},
-        {.service = WIRE_IMPORT_SERVICE, .name = WIRE_IMPORT_ROWS, .every = ""}};
+        {.service = WIRE_IMPORT_SERVICE, .name = WIRE_IMPORT_ROWS, .every = ""},
+        {.service = WIRE_IMPORT_SERVICE, .name = WIRE_IMPORT_RESERVE, .every = ""}};
     static const struct method_entry ENTRIES[] = {{.handler = describe, .schema = &SCHEMAS[0]},
-                                                  {.handler = write_rows, .schema = &SCHEMAS[1]}};
+                                                  {.handler = write_rows, .schema = &SCHEMAS[1]},
+                                                  {.handler = reserve, .schema = &SCHEMAS[2]}};
     if (!runtime_has(runtime, FEATURE_IMPORT) || !has_id(WIRE_IMPORT_SERVICE, service))
         return NULL;
     for (size_t i = 0; i < sizeof ENTRIES / sizeof *ENTRIES; i++)
-        if (has_id(SCHEMAS[i].name, method))
+        if (has_id(SCHEMAS[i].name, method) &&
+            (ENTRIES[i].handler != reserve || runtime_has(runtime, FEATURE_IMPORTED_IDS)))
             return &ENTRIES[i];
     return NULL;
 }

@@ -7,11 +7,17 @@
 #ifndef MAROON_RUNTIME_IMPORT_H
 #define MAROON_RUNTIME_IMPORT_H
 
-#include "runtime/internal.h"
+#include <stdint.h>
+
+struct method_entry;
+struct runtime;
 
 /* Returns NULL for any other method, and below FEATURE_IMPORT. The caller must require
  * WIRE_BODY_SYSTEM. The entry has no application. */
 const struct method_entry *runtime_import_method(const struct runtime *runtime, uint32_t service,
                                                  uint32_t method);
+
+/* Gateways must not use the ranges below this number. */
+uint32_t runtime_import_ranges(const struct runtime *runtime);
 
 #endif

@@ -54,7 +54,7 @@ struct expired_ranges {    /* in the state */
 struct growth { /* in the state */
     struct pages_head pages;
     uint32_t lists_page; /* first of the pages with the tables' segment_lists; 0: does not grow */
-    uint32_t reserved;
+    uint32_t imported_ranges;        /* imported rows may have ids of the ranges below it */
     uint64_t settings[SETTINGS_MAX]; /* by number */
     struct ring_pair keys, key_bytes;
     struct expired_ranges expired;

@@ -3,6 +3,7 @@ through `maroonctl sql`, a node that is killed during an import, a full state, a
 imported rows, an external call that outlives its version, and a restore after a removal.
 
     bulk_import.py [--failover]     --failover: kill the leader of three nodes during an import instead (needs root)"""
+import concurrent.futures
 import csv
 import hashlib
 import io
@@ -29,6 +30,10 @@ enum mrn_code stock_await(struct mrn_task *task, const struct stock_key *key, st
     if (!stock_item_get(key->id, &item))
         stock_item_wait(task, &item, MRN_FOREVER);
     response->id = item.id;
+    return MRN_CODE_OK;
+}
+enum mrn_code stock_spawn(const struct stock_nothing *request, struct stock_key *response) {
+    response->id = stock_sweep_begin(request);
     return MRN_CODE_OK;
 }
 enum mrn_code stock_sweep(const struct stock_nothing *request, struct stock_nothing *response) {
@@ -138,10 +143,10 @@ def validation_and_reruns(solo):
     sheet = "Items\r\n\r\nName\tID\tCode\r\n\"two\nlines\"\t50\tx\r\ntea\t51\t\r\n".encode("utf-16")
     load(solo, sheet, "2 would be inserted", "--check")
     waiting = begin_waiting(solo, 51)
-    assert "mrn_id" in load(solo, sheet, "stock.Item: 2 rows: 2 inserted, 0 replaced, 0 unchanged")
+    load(solo, sheet, "stock.Item: 2 rows: 2 inserted, 0 replaced, 0 unchanged")
     assert http.request(solo.address, waiting, headers={"prefer": "wait=60"}, timeout=90).json()["result"] == {"id": "51"}
     assert solo.call(SERVICE, "Get", {"id": 50}).json()["name"] == "two\nlines"
-    assert "mrn_id" not in load(solo, sheet, "0 inserted, 0 replaced, 2 unchanged", "-")
+    load(solo, sheet, "0 inserted, 0 replaced, 2 unchanged", "-")
     load(solo, "id,name\n51,tea\n\n50,rice\n", "line 4: the table has a different row with the key id 50; pass --replace", status=1)
     for flags in (["--check"], []):
         load(solo, "id,code\n52,y\n53,x\n", "line 3: Item id 53 has the same values as id 50, and by_code is unique", *flags, status=1)
@@ -169,14 +174,34 @@ def round_trip(solo, module):
     assert not [cell for cell in cells if cell.lstrip().startswith(tuple("=+@\uff1d")) or (cell[:1] == "-" and not cell[1:2].isdigit())]
     solo.ctl("app", "remove", "stock", "--yes")
     solo.ctl("app", "deploy", module, "--yes")
-    load(solo, exported, f"{len(ROWS) + 3} inserted", "--replace")
+    load(solo, exported, f"{len(ROWS) + 7} inserted", "--replace")
     assert export(solo) == exported
     load(solo, lines, f"0 inserted, 0 replaced, {len(ROWS)} unchanged")
 
 
+def new_ids(solo):
+    """The gateway leaves its pinned range, whose ids the rows have, and does not return to it. A waiting client gets its response."""
+    def next_id():
+        return int(solo.call(SERVICE, "Await", {"id": 51}).headers["maroon-tx-id"])
+    last, background = 5 * 2**30 + 7, 2**64 - 2**50 + 10**6
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiting = pool.submit(solo.call, SERVICE, "Await", {"id": last})
+        wait_until(lambda: "Await" in solo.ctl("task", "list").stdout, 60, "the call waits")
+        rows = f"id\n{next_id() + 1}\n{last}\n{background}\n{2**63}\n"
+        load(solo, rows, "4 inserted")
+        assert waiting.result().json() == {"id": str(last)}
+    assert last < next_id() < 2**40
+    solo.gateway.kill()
+    solo.node.kill()
+    solo.gateway.start()
+    solo.restart()
+    assert last < next_id() < 2**40
+    assert int(solo.call(SERVICE, "Spawn", {}).json()["id"]) > background
+
+
 def crash_and_full_state(solo):
     """The state has room for these rows once, so a rerun must count only the new ones."""
-    before, count = row_count(solo.admin), 60000
+    before, count = len(export(solo, "jsonl").splitlines()), 60000  # row_count may lag
     (solo.workdir / "many.csv").write_text(many_rows(count))
     process = start_import(solo.workdir, solo.address, "stock.Item", "many.csv")
     wait_until(lambda: row_count(solo.admin) > before, 300, "the import has begun", interval=0.005)
@@ -254,6 +279,7 @@ def one_node(cluster):
     solo.ctl("app", "deploy", folder, "--yes")
     access(cluster, solo, port)
     validation_and_reruns(solo)
+    new_ids(solo)
     round_trip(solo, folder / "stock.wasm")
     removal(solo, crash_and_full_state(solo))
     expiry(solo)
@@ -268,7 +294,7 @@ def failover(cluster):
     (folder / "stock.proto").write_text(f'syntax = "proto3";\npackage stock.v1;\nimport "maroon/options.proto";\n{PROTO}')
     (folder / "stock.c").write_text(f'#include "stock.h"\n{SOURCE}')
     (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "stock"))
-    (cluster.workdir / "many.csv").write_text(many_rows(count))
+    (cluster.workdir / "many.csv").write_text(many_rows(count, 9 * 2**30))
     cluster.start(etcd=1, gateways=2, node_keys={**c.CALM, "durability": "disk", "state-bytes": "256M"}, gateway_keys={"http-import": "on"})
     cluster.ctl("app", "deploy", folder, "--yes")
     leader = cluster.leader()
@@ -280,6 +306,7 @@ def failover(cluster):
     assert process.poll() is None
     print(finish(process, f"{count} rows"))
     wait_until(lambda: row_count(survivor) == count, 60, "all rows are there")
+    assert int(http.call(cluster.gateway_addresses[1], SERVICE, "Await", {"id": 9 * 2**30}).headers["maroon-tx-id"]) >= 10 * 2**30
     cluster.nodes[leader].start()
     cluster.wait_equal(300)
     cluster.ctl("app", "remove", "stock", "--yes")

@@ -513,9 +513,10 @@ struct sim_transaction {
 struct sim_gateway {
     uint8_t index;
     bool alive, conflicting, has_range, asking;
-    bool folds;     /* a node has said that bodies may be WIRE_BODY_FOLDED */
-    uint8_t narrow; /* node it sends to, or REPLICA_NODE_NONE: all */
-    uint8_t passer; /* node that passes bodies on, as it said; REPLICA_NODE_NONE: not known */
+    uint64_t other_range; /* that a core gateway names in HELLO */
+    bool folds;           /* a node has said that bodies may be WIRE_BODY_FOLDED */
+    uint8_t narrow;       /* node it sends to, or REPLICA_NODE_NONE: all */
+    uint8_t passer;       /* node that passes bodies on, as it said; REPLICA_NODE_NONE: not known */
     uint32_t life;
     uint64_t owner, range, nonce;
     uint64_t pinned; /* range it wants, or WIRE_RANGE_NONE */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "proto/retired.h"
+#include "proto/wire_import.h"
 
 /* ---- sending ---- */
 
@@ -233,7 +234,11 @@ static void act_progress(struct sim *sim, struct sim_node *node, const struct re
     v.vector.passes_on = (uint8_t)a->outcome;
     v.vector.count = 1;
     v.entry = (struct wire_vector_entry){a->range, a->received, a->committed};
-    to_gateway(sim, node, (uint8_t)a->gateway, WIRE_VECTOR, a->frame_flags, &v, sizeof v);
+    /* As if an import had reserved the range while it was in use. */
+    const bool reserved = level_has(facts.level, FEATURE_IMPORTED_IDS) && a->owner % 5 == 0 &&
+                          a->range < 8 && a->committed > a->owner % 61;
+    to_gateway(sim, node, (uint8_t)a->gateway, WIRE_VECTOR,
+               a->frame_flags | (reserved ? WIRE_VECTOR_RESERVED : 0), &v, sizeof v);
 }
 
 static void act_gateway(struct sim *sim, struct sim_node *node, const struct replica_action *a) {

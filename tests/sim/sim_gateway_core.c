@@ -105,6 +105,7 @@ static void on_ranges(void *context, uint64_t owner, const uint64_t ranges[2]) {
     gateway->owner = owner;
     gateway->has_range = ranges[0] != WIRE_RANGE_NONE;
     gateway->range = ranges[0];
+    gateway->other_range = ranges[1];
     gateway->next = 0;
     gateway->hello_ns = 0;
 }
@@ -168,7 +169,7 @@ static void hello(struct sim *sim, struct sim_gateway *gateway) {
     struct wire_hello hello = {.session = 1000u + gateway->index,
                                .role = WIRE_ROLE_GATEWAY,
                                .incarnation = gateway->owner,
-                               .ranges = {gateway->range, WIRE_RANGE_NONE}};
+                               .ranges = {gateway->range, gateway->other_range}};
     gateway->hello_ns = sim->now_ns + HELLO_NS;
     for (uint8_t i = 0; gateway->has_range && i < sim_nodes(sim); i++)
         sim_gateway_send(sim, gateway, i, WIRE_HELLO, 0, &hello, sizeof hello);

@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "proto/wire_import.h"
 #include "tests/unit/gateway/fixture.h"
 
 #define R UINT64_C(5)
@@ -157,6 +158,21 @@ static void the_next_range_begins_without_folds(void **state) {
     assert_int_equal(world_last(w, WIRE_TX)->body.flags, 0);
 }
 
+static void a_reserved_range_is_used_until_the_next_is_granted(void **state) {
+    struct world *w = *state;
+    world_grant(w, R, 0);
+    w->vector_flags = WIRE_VECTOR_RESERVED;
+    (void)world_vector(w, 0, 1, R, 0, 0, 64);
+    assert_int_equal(world_submit(w, 1, 1), 0);
+    world_grant(w, 60, 0);
+    world_tick(w, 1);
+    assert_true(world_facts(w).range == 60);
+    assert_true(w->ranges[0] == 60 && w->ranges[1] == R); /* its body may need a resend */
+    assert_int_equal(world_count(w, WIRE_RANGE_CLOSE), 0);
+    (void)world_result(w, ID(0), 0);
+    assert_true(world_last(w, WIRE_RANGE_CLOSE)->range == R);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         TEST(a_small_body_goes_to_a_leader_that_passes_it_on),
@@ -165,6 +181,7 @@ int main(void) {
         TEST(another_leader_must_say_so_itself),
         TEST(a_silent_leaders_bodies_go_to_every_node),
         TEST(long_bodies_are_folded_once_a_node_has_said_so),
+        TEST(a_reserved_range_is_used_until_the_next_is_granted),
         TEST(the_next_range_begins_without_folds),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -137,6 +137,18 @@ static void only_the_system_imports(void **state) {
     const struct wire_order_prune removal = {{WIRE_ORDER_REMOVE, 1}, "documents"};
     assert_int_equal(orders_try(documents_feed, &removal, sizeof removal), MRN_ERR_INVALID);
     feed_free(documents_feed);
+
+    documents_feed = orders_feed_of(&config);
+    struct wire_import_reserve ids = {.ranges = WIRE_IMPORT_RANGES_MAX};
+    orders_raise_level(documents_feed, level_of(FEATURE_IMPORTED_IDS) - 1);
+    assert_int_equal(call(WIRE_IMPORT_RESERVE, true, &ids, sizeof ids)->code,
+                     MRN_CODE_UNIMPLEMENTED);
+    orders_raise_level(documents_feed, level_of(FEATURE_IMPORTED_IDS));
+    assert_int_equal(call(WIRE_IMPORT_RESERVE, true, &ids, sizeof ids)->code, MRN_CODE_OK);
+    ids.ranges++;
+    assert_int_equal(call(WIRE_IMPORT_RESERVE, true, &ids, sizeof ids)->code,
+                     MRN_CODE_INVALID_ARGUMENT);
+    feed_free(documents_feed);
 }
 
 static void a_batch_stops_early(void **state) {
