@@ -1,7 +1,7 @@
 """The runtime of a released build and today's execute the same random epochs, in clusters of random sizes. After each epoch results, state
 and the bytes of a snapshot have the same hashes: nodes of both work side by side until the level is raised.
 
-    epochs.py [SEEDS [FIRST]]"""
+    epochs.py [SEEDS [FIRST [RELEASE]]]"""
 import itertools
 import subprocess
 import sys
@@ -9,14 +9,15 @@ import sys
 from lib import cluster as c
 from lib import released, scenario
 
-RELEASE = "0744753"
+RELEASE = sys.argv[3] if len(sys.argv) > 3 else "0744753"
+LEVEL = [] if RELEASE == "0744753" else [str(released.LEVELS[RELEASE])]
 HERE = c.BUILD / "tests/unit/runtime/test_runtime_released"
 SPREAD = 0x9E3779B97F4A7C15  # odd: neighbours get numbers far apart
 
 
 def lines(program, seed):
     number = seed * SPREAD % 2**64
-    return subprocess.run([program, "-", str(number)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120,
+    return subprocess.run([program, "-", str(number), *LEVEL], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120,
                           check=True).stdout.splitlines()
 
 
@@ -33,4 +34,4 @@ def main(seeds=4, first=1):
 
 
 if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))
+    main(*map(int, sys.argv[1:3]))

@@ -82,7 +82,8 @@ def epochs(commit):
     def add(source):
         shutil.copy(test, source / "tests/unit/runtime")
         lines = source / "tests/unit/runtime/meson.build"
-        lines.write_text(lines.read_text().replace("foreach name : [", "foreach name : ['released', ", 1))
+        if commit == "0744753":  # later releases have the target
+            lines.write_text(lines.read_text().replace("foreach name : [", "foreach name : ['released', ", 1))
 
     version = hashlib.blake2b(test.read_bytes(), digest_size=4).hexdigest()
     place = built(commit, f"{commit}-epochs-{version}", [], ["tests/unit/runtime/test_runtime_released"], add)

@@ -7,6 +7,7 @@
  *   test_runtime_released FILE      compares with the file of a release
  *   test_runtime_released           prints what this build makes (a release adds it as a file)
  *   test_runtime_released - SEED    prints it for other epochs and sizes, with each snapshot
+ *   test_runtime_released - SEED 8  the same, but the state goes on to that level
  *   test_runtime_released FILE 4    the same, but the state goes on to a level from 4 to 8; - 4 prints it
  *
  * tests/cluster/epochs.py compiles this file in a release's tree as well: it uses only what is there. */
@@ -280,6 +281,11 @@ static void test_same_as_released(void **state) {
 }
 
 int main(int count, char **words) {
+    if (count == 4) {
+        run(&(struct lines){0}, strtoull(words[2], NULL, 10),
+            (unsigned)strtoul(words[3], NULL, 10));
+        return 0;
+    }
     if (count == 3 && words[2][0] >= '4' && words[2][0] <= '8' && words[2][1] == '\0')
         later_level = (unsigned)(words[2][0] - '0');
     if (count != 2 && (!later_level || strcmp(words[1], "-") == 0)) {
