@@ -133,8 +133,9 @@ class Run:
         else:
             self.solo.ctl("app", "prune", "lab", "--yes")
             self.versions = {number: entry for number, entry in self.versions.items() if number not in others}
-            for row in self.rows.values():
-                self.version.prune(row)
+            if all(map(self.version.fits_layout, self.rows.values())):
+                for row in self.rows.values():
+                    self.version.prune(row)
 
     def write_rows(self):
         """Returns the ids of the new rows."""

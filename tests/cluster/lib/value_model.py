@@ -113,6 +113,14 @@ class Version:
         return all(self.element_fits(field, value) and (not field.max_count or len(message[number]) <= field.max_count)
                    for number, field in self.messages[name].items() if number in message for value in field.elements(message[number]))
 
+    def fits_layout(self, row):
+        """As fits, without the values that are stored as protobuf. A prune narrows a table only if this holds for all rows."""
+        def is_in_row(field):
+            is_bounded = field.max_count and (field.max_bytes or field.type != "string") and field.type != "bytes"
+            return field.label not in ("repeated", "map") or is_bounded
+        return Version({name: {number: field for number, field in fields.items() if is_in_row(field)}
+                        for name, fields in self.messages.items()}, self.colors).fits(row)
+
     def to_json(self, message, name="Row"):
         def element(field, value):
             if field.type in NESTED:
