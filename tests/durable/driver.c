@@ -1,0 +1,165 @@
+/* The real runtime without consensus, driven by runtime.py. usage: driver CACHE MODULE MODULE
+ *
+ * Each input line is "COMMAND NUMBER [SERVICE METHOD [HEX]]". Its output is any number of lines
+ * "ID CODE HEX", and then the time at which the runtime next needs an epoch. The state check runs
+ * after every epoch. */
+#include <inttypes.h>
+#include <sodium.h>
+#include <stdio.h>
+
+#include "runtime/exec/read.h"
+#include "runtime/tasks/tasks.h"
+#include "tests/unit/runtime/orders.h"
+#include "wasm/wasm.h"
+
+#define MESSAGE_BYTES 16384
+
+static struct version versions[2];
+static struct wasm_machine *machines[2];
+static struct feed *feed, *dump;
+
+static void open_version(int number, const char *path, const char *cache) {
+    static uint8_t files[2][1 << 19];
+    char error[WASM_ERROR_BYTES] = "";
+    FILE *in = fopen(path, "rb");
+    assert_non_null(in);
+    size_t file_bytes = fread(files[number], 1, sizeof files[0], in);
+    assert_int_equal(fclose(in), 0);
+    versions[number] = (struct version){.file = files[number],
+                                        .file_bytes = (uint32_t)file_bytes,
+                                        .code = wire_hash_blake2b(files[number], file_bytes)};
+    machines[number] = wasm_open(files[number], file_bytes, cache, error);
+    if (machines[number] == NULL)
+        fail_msg("%s", error);
+}
+
+static void *find(void *user, const struct wire_hash *code) {
+    (void)user;
+    return machines[memcmp(code, &versions[1].code, sizeof *code) == 0];
+}
+
+static void replace(struct feed **old, struct feed *fresh) {
+    if (*old != NULL)
+        feed_free(*old);
+    *old = fresh;
+}
+
+static struct feed *copy_of(struct feed *from) {
+    struct feed *copy = feed_new(&from->runtime->config);
+    orders_copy(from, copy);
+    return copy;
+}
+
+static void deploy(const struct version *version, const struct version *replaces) {
+    assert_int_equal(orders_activate(feed, version, replaces).code, MRN_CODE_OK);
+}
+
+static void create(uint32_t level) {
+    struct runtime_config config = small_config();
+    config.application_count = 0;
+    config.idempotency_span_us = 5000000; /* results are forgotten while related calls run */
+    config.machine = (struct runtime_machine){.find = find,
+                                              .call = wasm_call,
+                                              .save = wasm_save,
+                                              .resume = wasm_resume,
+                                              .spent = wasm_spent};
+    replace(&feed, orders_feed_of(&config));
+    orders_raise_level(feed, level != 0 ? level : wire_level_newest);
+    orders_upload(feed, &versions[0]);
+    orders_upload(feed, &versions[1]);
+    deploy(&versions[0], NULL);
+}
+
+/* Creates a cluster from the dump. `number` is its identity and its key range. */
+static void restore(uint64_t number) {
+    struct wire_hash genesis = wire_hash_blake2b(&number, sizeof number);
+    replace(&feed, copy_of(dump));
+    assert_int_equal(runtime_found(feed->runtime, number, &genesis), 0);
+    feed_open(feed, number, 1);
+    feed->next_id = wire_tx_id(number, 0);
+}
+
+static void print_result(uint64_t id, uint32_t code, const void *bytes, size_t length_bytes) {
+    static char hex[2 * MESSAGE_BYTES + 1];
+    printf("%" PRIu64 " %u %s\n", id, code, sodium_bin2hex(hex, sizeof hex, bytes, length_bytes));
+}
+
+static void print_results(void) {
+    for (const struct kept *r = feed->results; r < feed->results + feed->result_count; r++)
+        print_result(r->id, r->code, r->bytes, r->length_bytes);
+}
+
+/* Reads at once, or adds a transaction to the next epoch. */
+static void call(bool reads, char *words) {
+    static uint8_t bytes[MESSAGE_BYTES];
+    struct runtime_result result = {0};
+    size_t length_bytes;
+    const char *service = strsep(&words, " "), *method = strsep(&words, " ");
+    assert_int_equal(
+        sodium_hex2bin(bytes, sizeof bytes, words, strlen(words), "\n", &length_bytes, NULL), 0);
+    feed->system = !reads && strcmp(service, "maroon.v1.Tasks") == 0;
+    if (reads)
+        assert_int_equal(runtime_read(feed->runtime, wire_name_id(service, strlen(service)),
+                                      wire_name_id(method, strlen(method)), bytes, length_bytes,
+                                      &result),
+                         0);
+    else
+        result.id = feed_call(feed, service, method, bytes, length_bytes);
+    print_result(result.id, result.code, result.bytes, result.length_bytes);
+}
+
+static uint64_t count_system_rows(void) {
+    uint64_t count = 0;
+    for (uint32_t table = TASKS_TABLE_TASK; table <= TASKS_TABLE_CHILD; table++)
+        count += runtime_generations_count(&tasks_table(feed->runtime, table)->rows);
+    return count;
+}
+
+static void obey(const char *command, uint64_t number, char *words) {
+    if (strcmp(command, "epoch") == 0) {
+        feed->time_us = number - 1;
+        feed_run(feed);
+        feed->low_water = (uint32_t)(feed->next_id - wire_tx_id(wire_tx_range(feed->next_id), 0));
+        print_results();
+    } else if (strcmp(command, "deploy") == 0) {
+        deploy(&versions[number - 1], &versions[2 - number]);
+        print_results();
+    } else if (strcmp(command, "raise") == 0) {
+        feed->controls[feed->control_count++] =
+            (struct wire_control){WIRE_CONTROL_LEVEL, WIRE_RANGE_NONE, number};
+    } else if (strcmp(command, "crash") == 0) {
+        replace(&feed, copy_of(feed));
+    } else if (strcmp(command, "dump") == 0) {
+        replace(&dump, copy_of(feed));
+    } else if (strcmp(command, "restore") == 0) {
+        restore(number);
+    } else if (strcmp(command, "rows") == 0) {
+        print_result(count_system_rows(), 0, "", 0);
+    } else {
+        call(strcmp(command, "read") == 0, words);
+    }
+}
+
+int main(int argc, char **argv) {
+    static char line[2 * MESSAGE_BYTES + 256];
+    assert_int_equal(argc, 4);
+    open_version(0, argv[2], argv[1]);
+    open_version(1, argv[3], argv[1]);
+    create(0);
+    while (fgets(line, sizeof line, stdin) != NULL) {
+        char *words = line;
+        const char *command = strsep(&words, " ");
+        uint64_t number = strtoull(strsep(&words, " "), NULL, 10);
+        if (strcmp(command, "create") == 0)
+            create((uint32_t)number);
+        else
+            obey(command, number, words);
+        printf("%" PRIu64 "\n", runtime_due_us(feed->runtime));
+        assert_int_equal(fflush(stdout), 0);
+    }
+    replace(&feed, NULL);
+    replace(&dump, NULL);
+    wasm_close(machines[0]);
+    wasm_close(machines[1]);
+    return 0;
+}

@@ -1,0 +1,12 @@
+plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['plays.h', 'plays_main.c'], depends: protoc_gen_maroon,
+  depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
+durable_model = [executable('driver', 'driver.c', task_schema[0], dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
+foreach version : ['1', '2']
+  durable_model += custom_target('plays_' + version, input: ['plays/plays.c', plays[1]], output: 'plays_' + version + '.wasm',
+    env: {'CFLAGS': '-O2 -DVERSION=' + version + ' -I' + meson.current_build_dir()}, build_by_default: true,
+    command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
+endforeach
+foreach level, seeds : {'newest': '200', '8': '60', 'upgrade': '40'}
+  test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
+    suite: 'sim', timeout: 300, env: cluster_environment, depends: durable_model)
+endforeach

@@ -1,0 +1,50 @@
+"""Runs seeded random programs of durable calls under faults, and checks the documented guarantees. See README.md."""
+import argparse
+import collections
+import pathlib
+import sys
+import tempfile
+
+import guarantees
+from runtime import Runtime
+from world import World
+
+# Level 8 is frozen with these bugs, so it shows that the checks can fail.
+BROKEN_AT_LEVEL_8 = {"compensations_follow_actions", "waits_report_changes", "work_is_done_once", "outcomes_are_true"}
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=pathlib.Path)
+    parser.add_argument("--seeds", type=int, default=100)
+    parser.add_argument("--first", type=int, default=1)
+    parser.add_argument("--level", choices=("newest", "8", "upgrade"), default="newest", help="upgrade: from 8, while calls wait")
+    parser.add_argument("--trace", action="store_true", help="print the history")
+    options = parser.parse_args()
+    folder = options.build / "tests/durable"
+    seen, broken = collections.Counter(), collections.Counter()
+    old = options.level != "newest"
+    with tempfile.TemporaryDirectory() as cache:
+        runtime = Runtime(folder / "driver", cache, folder / "plays_1.wasm", folder / "plays_2.wasm")
+        for seed in range(options.first, options.first + options.seeds):
+            world = World(runtime, seed, 8 if old else 0, upgrades=options.level == "upgrade")
+            try:
+                rows = world.run()
+                found = guarantees.violations(world)
+                for name, message in found.items():
+                    assert old and name in BROKEN_AT_LEVEL_8, f"{name}: {message}"
+                assert rows == 0, f"{rows} rows of durable calls are never deleted"
+            except AssertionError as error:
+                sys.exit(f"{error}\nreplay: python3 {__file__} {options.build} --level {options.level} --first {seed} --seeds 1 --trace")
+            finally:
+                if options.trace:
+                    print(*world.history, sep="\n")
+            seen += world.seen
+            broken.update(found.keys())
+        runtime.close()
+    print(f"{options.seeds} seeds: {dict(seen)}\nseeds with violations: {dict(broken)}")
+    assert options.level != "8" or set(broken) >= BROKEN_AT_LEVEL_8 - {"outcomes_are_true"}, "the model misses a known bug"
+
+
+if __name__ == "__main__":
+    main()
