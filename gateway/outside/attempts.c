@@ -378,7 +378,9 @@ static void on_task(void *context, const struct mrn_gateway_answer *a) {
     }
     const Maroon__V1__TaskLine unknown = MAROON__V1__TASK_LINE__INIT;
     const Maroon__V1__TaskLine *task = facts ? facts->line : too_long ? &unknown : NULL;
-    bool ended = !task || task->stage == MAROON__V1__STAGE__STAGE_ENDED;
+    /* A call that never waited, or whose result was forgotten, has no stage. */
+    bool ended = !task || task->stage == MAROON__V1__STAGE__STAGE_ENDED ||
+                 (facts && task->stage == MAROON__V1__STAGE__STAGE_UNKNOWN);
     messages_release(&call->messages);
     bool exact = messages_find(call->ask, ended ? NULL : task, &call->messages);
     if (facts)
