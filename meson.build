@@ -74,7 +74,7 @@ maroon_node = executable('maroon-node', node_sources, include_directories: root_
 maroon_gateway = executable('maroon-gateway', gateway_server_sources, include_directories: root_inc, install: true,
   dependencies: [allocator_dep, common_dep, config_dep, version_dep, net_config_dep, preflight_dep, gateway_dep, transcode_dep, tasks_proto_dep, http_client_dep, runtime_dep,
                  wslay_dep, md_dep, sodium_dep, nghttp2_dep, gnutls_dep, zlib_dep, cjose_dep], link_args: export_api)
-maroonctl_exe = executable('maroonctl', ctl_sources, include_directories: root_inc, install: true,
+maroonctl_exe = executable('maroonctl', ctl_sources, gateway_outside_rest_sources, include_directories: root_inc, install: true,
   dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, sql_dep, trace_dep, transcode_dep, tasks_proto_dep, sodium_dep, csv_dep, security_dep], link_args: export_api)
 maroon_reader = executable('maroon-reader', reader_sources, include_directories: root_inc, install: true, dependencies: reader_deps,
   link_args: export_api)

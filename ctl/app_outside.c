@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "ctl/ctl.h"
+#include "gateway/outside/rest.h"
 #include "proto/parts.h"
 #include "proto/reasons.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
 #include "runtime/runtime.h"
+#include "schema/descriptors.h"
 
 #define GATEWAY 1
 #define CLAIM_MAX 100
@@ -47,6 +49,8 @@ struct app_outside {
     const struct schema *schema;
     struct app_epochs *epochs;
     struct method *methods;
+    struct descriptors *types; /* for routes; NULL until the first request */
+    struct plan_owner plans;
     app_outside_listener listener;
     void *user;
     uint32_t child_depth; /* of children_wait_for */
@@ -77,6 +81,8 @@ void app_outside_close(struct app_outside *outside) {
         free(method->requests);
         free(method->answer);
     }
+    plan_owner_end(&outside->plans);
+    descriptors_close(outside->types);
     free(outside->methods);
     free(outside);
 }
@@ -282,26 +288,6 @@ static uint8_t *copy_request(struct app_outside *outside, const Maroon__V1__Ask 
     return bytes;
 }
 
-/* Records a request. Returns false if it is known, because it was claimed before. */
-static bool take(struct app_outside *outside, const Maroon__V1__Ask *ask) {
-    struct method *method = find_method(outside, ask);
-    if (!method)
-        return false;
-    for (uint32_t number = method->request_count; number-- > 0;)
-        if (method->requests[number].ask == ask->id)
-            return false;
-    if (method->request_count == method->request_capacity) {
-        method->request_capacity = 2 * method->request_capacity + 16;
-        method->requests = ctl_must(
-            realloc(method->requests, method->request_capacity * sizeof *method->requests));
-    }
-    struct request *request = &method->requests[method->request_count++];
-    *request = (struct request){.ask = ask->id,
-                                .bytes = copy_request(outside, ask),
-                                .length_bytes = ask->request.len + ask->long_request_bytes};
-    return true;
-}
-
 /* The service is still silent: it is asked again after a pause, which doubles. So a wait of months for it takes
  * a few epochs, and not one for each lease. */
 static int give_back(struct app_outside *outside, uint64_t ask) {
@@ -314,42 +300,6 @@ static int give_back(struct app_outside *outside, uint64_t ask) {
                        (void **)&response);
     if (response)
         maroon__v1__answer_response__free_unpacked(response, NULL);
-    return error;
-}
-
-/* All that the application calls. */
-static size_t name_services(const struct app_outside *outside, uint32_t services[CLAIM_MAX]) {
-    const struct schema *schema = outside->schema;
-    size_t count = 0;
-    for (uint32_t i = 0; i < schema->outside_count && count < CLAIM_MAX; i++) {
-        const char *name = schema->outside[i].service;
-        if (i == 0 || strcmp(name, schema->outside[i - 1].service) != 0)
-            services[count++] = wire_name_id(name, strlen(name));
-    }
-    return count;
-}
-
-static int claim(struct app_outside *outside) {
-    uint32_t services[CLAIM_MAX];
-    Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
-    Maroon__V1__ClaimResponse *response;
-    request.gateway = GATEWAY;
-    request.max = CLAIM_MAX;
-    request.long_messages = true;
-    request.services = services;
-    request.n_services = name_services(outside, services);
-    int error = change(outside, "Claim", &request.base, &maroon__v1__claim_response__descriptor,
-                       (void **)&response);
-    for (size_t i = 0; response && i < response->n_asks && !error; i++) {
-        Maroon__V1__Ask *ask =
-            look(outside, "Asked", &response->asks[i]->base, &maroon__v1__ask__descriptor);
-        if (ask && !take(outside, ask))
-            error = give_back(outside, ask->id);
-        if (ask)
-            maroon__v1__ask__free_unpacked(ask, NULL);
-    }
-    if (response)
-        maroon__v1__claim_response__free_unpacked(response, NULL);
     return error;
 }
 
@@ -379,6 +329,94 @@ static int deliver(struct app_outside *outside, uint64_t ask, struct answer *ans
         if (!continues)
             return error;
     }
+}
+
+/* Returns the error that a gateway gives if the method's route cannot carry the request, or NULL. */
+static struct answer *check_route(struct app_outside *outside, const Maroon__V1__Ask *ask,
+                                  const struct request *request) {
+    char why[TRANSCODE_TEXT_BYTES], message[MESSAGE_MAX_BYTES];
+    const struct http_rules *routes;
+    struct rest_request rest;
+    if (!outside->types)
+        outside->plans.declared = outside->types =
+            descriptors_of_schema(outside->schema, &outside->plans);
+    const ProtobufCMethodDescriptor *method =
+        descriptors_method(outside->types, ask->service, ask->method, &routes);
+    if (!method || routes->count == 0 || routes->list->error)
+        return NULL;
+    if (!rest_request_make(routes->list, (struct rest_style){0}, method->input, request->bytes,
+                           request->length_bytes, &rest, why)) {
+        free(rest.target);
+        free(rest.body);
+        return NULL;
+    }
+    snprintf(message, sizeof message, "cannot send %.100s/%.60s: %.300s", ask->service, ask->method,
+             why);
+    return copy_answer(
+        &(struct app_outcome){.code = MRN_CODE_INVALID_ARGUMENT, .message = message});
+}
+
+/* Records a claimed request for the mocks, unless it was claimed before or cannot be sent. */
+static int take(struct app_outside *outside, const Maroon__V1__Ask *ask) {
+    struct method *method = find_method(outside, ask);
+    if (!method)
+        return give_back(outside, ask->id);
+    for (uint32_t number = method->request_count; number-- > 0;)
+        if (method->requests[number].ask == ask->id)
+            return give_back(outside, ask->id);
+    struct request request = {.ask = ask->id,
+                              .bytes = copy_request(outside, ask),
+                              .length_bytes = ask->request.len + ask->long_request_bytes};
+    struct answer *refusal = check_route(outside, ask, &request);
+    if (refusal) {
+        int error = deliver(outside, ask->id, refusal);
+        free(refusal);
+        free(request.bytes);
+        return error;
+    }
+    if (method->request_count == method->request_capacity) {
+        method->request_capacity = 2 * method->request_capacity + 16;
+        method->requests = ctl_must(
+            realloc(method->requests, method->request_capacity * sizeof *method->requests));
+    }
+    method->requests[method->request_count++] = request;
+    return 0;
+}
+
+/* All that the application calls. */
+static size_t name_services(const struct app_outside *outside, uint32_t services[CLAIM_MAX]) {
+    const struct schema *schema = outside->schema;
+    size_t count = 0;
+    for (uint32_t i = 0; i < schema->outside_count && count < CLAIM_MAX; i++) {
+        const char *name = schema->outside[i].service;
+        if (i == 0 || strcmp(name, schema->outside[i - 1].service) != 0)
+            services[count++] = wire_name_id(name, strlen(name));
+    }
+    return count;
+}
+
+static int claim(struct app_outside *outside) {
+    uint32_t services[CLAIM_MAX];
+    Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
+    Maroon__V1__ClaimResponse *response;
+    request.gateway = GATEWAY;
+    request.max = CLAIM_MAX;
+    request.long_messages = true;
+    request.services = services;
+    request.n_services = name_services(outside, services);
+    int error = change(outside, "Claim", &request.base, &maroon__v1__claim_response__descriptor,
+                       (void **)&response);
+    for (size_t i = 0; response && i < response->n_asks && !error; i++) {
+        Maroon__V1__Ask *ask =
+            look(outside, "Asked", &response->asks[i]->base, &maroon__v1__ask__descriptor);
+        if (ask)
+            error = take(outside, ask);
+        if (ask)
+            maroon__v1__ask__free_unpacked(ask, NULL);
+    }
+    if (response)
+        maroon__v1__claim_response__free_unpacked(response, NULL);
+    return error;
 }
 
 static bool is_asked(struct app_outside *outside) {

@@ -6,6 +6,7 @@
 
 #include "schema/descriptor.pb-c.h"
 #include "schema/places.h"
+#include "schema/schema.h"
 #include "schema/watch.h"
 
 #define DEPTH_MAX 32 /* of messages declared in messages */
@@ -361,4 +362,28 @@ void descriptors_close(struct descriptors *d) {
     if (d->set != NULL)
         schema__file_set__free_unpacked(d->set, NULL);
     free(d);
+}
+
+struct descriptors *descriptors_of_schema(const struct schema *schema, void *owner) {
+    uint8_t *set = malloc(schema__file_set__get_packed_size(schema->set));
+    struct descriptors *descriptors =
+        set ? descriptors_open(set, schema__file_set__pack(schema->set, set), owner) : NULL;
+    free(set);
+    return descriptors;
+}
+
+const ProtobufCMethodDescriptor *descriptors_method(const struct descriptors *descriptors,
+                                                    const char *service, const char *name,
+                                                    const struct http_rules **ret_routes) {
+    for (uint32_t i = 0; descriptors && i < descriptors->service_count; i++) {
+        const struct descriptors_service *found = &descriptors->services[i];
+        const ProtobufCMethodDescriptor *method =
+            protobuf_c_service_descriptor_get_method_by_name(found->descriptor, name);
+        if (!method || strcmp(found->descriptor->name, service) != 0)
+            continue;
+        if (ret_routes)
+            *ret_routes = &found->routes[method - found->descriptor->methods];
+        return method;
+    }
+    return NULL;
 }

@@ -44,7 +44,14 @@ struct descriptors {
 /* Of a FileDescriptorSet with all that its files import. NULL: it is none, names a type that it does
  * not have, or there is no memory. */
 struct descriptors *descriptors_open(const void *set, size_t set_bytes, void *owner);
+struct schema;
+struct descriptors *descriptors_of_schema(const struct schema *schema, void *owner);
 void descriptors_close(struct descriptors *descriptors);
+
+/* Returns NULL if there is no such method. `descriptors` and `ret_routes` may be NULL. */
+const ProtobufCMethodDescriptor *descriptors_method(const struct descriptors *descriptors,
+                                                    const char *service, const char *name,
+                                                    const struct http_rules **ret_routes);
 
 struct descriptors_limits {
     uint32_t max_bytes, max_count; /* 0: not declared */
