@@ -18,12 +18,13 @@
 #define ANY CTL_WORDS_MAX
 
 /* What the commands that change many durable calls have in common. */
-#define TASK_CHANGE                                                                      \
+#define TASK_CHANGE(...)                                                                 \
     ARGUMENTS("[ID... | METHOD]", 0, ANY),                                               \
         .flags = {{.name = "--stage"},                                                   \
                   {.name = "--older"},                                                   \
                   {"--all", "Select every call."},                                       \
-                  {.name = "--yes"}},                                                    \
+                  {.name = "--yes"},                                                     \
+                  __VA_ARGS__},                                                          \
         .rejects = "--count --key", .sets = CTL_SET_NODES, .follows = CTL_FOLLOWS_READY, \
         .run = ctl_task_change
 #define SELECTION                                                                          \
@@ -318,30 +319,32 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Cancel durable calls and run their compensations",
      .description = "Makes the calls fail, which runs their compensations." SELECTION,
      .examples = {"task cancel 4711", "task cancel shop.v1.Shop/Checkout --older 3d --yes"},
-     TASK_CHANGE},
+     TASK_CHANGE()},
     {.name = "task retry",
      .summary = "Retry a compensation or an external call now",
      .description =
          "Makes the next attempt immediately, without waiting for the backoff." SELECTION,
      .examples = {"task retry 4711", "task retry --stage undoing"},
-     TASK_CHANGE},
+     TASK_CHANGE()},
     {.name = "task pause",
      .summary = "Pause durable calls",
      .description = "Keeps the calls from running further steps until they are resumed. Pausing "
                     "all calls also stops row expiry." SELECTION,
      .examples = {"task pause shop.v1.Shop"},
-     TASK_CHANGE},
+     TASK_CHANGE()},
     {.name = "task resume",
      .summary = "Resume paused calls",
      .description = "Resumes calls that an operator paused or that a deployment blocked." SELECTION,
-     .examples = {"task resume 4711", "task resume --all --yes"},
-     TASK_CHANGE},
+     .examples = {"task resume 4711", "task resume --all --yes", "task resume 4711 --reconciled"},
+     TASK_CHANGE({"--reconciled",
+                  "After a restore, also send the external calls of the calls that these calls "
+                  "start. They have new keys, so first resolve those that the old cluster made."})},
     {.name = "task move",
      .summary = "Restart durable calls in the active version",
      .description = "Runs the calls' compensations, and then restarts each call from the beginning "
                     "in the active version, with new idempotency keys." SELECTION,
      .examples = {"task move shop.v1.Shop/Checkout"},
-     TASK_CHANGE},
+     TASK_CHANGE()},
     {.name = "task resolve",
      ARGUMENTS("ID", 1, 1),
      .summary = "Enter the outcome of an external call",

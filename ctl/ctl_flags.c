@@ -46,6 +46,7 @@ const struct ctl_flag ctl_flags[] = {
      .text = "Wait until K nodes are ready. The default is all nodes that respond."},
     {OWN("--raise", raise, SWITCH)},
     {OWN("--reader", reader, TEXT), .value = "HOST:PORT"},
+    {OWN("--reconciled", reconciled, SWITCH)},
     {OWN("--refused", refused, TEXT), .value = "CODE"},
     {OWN("--replace", replace, SWITCH)},
     {OWN("--response", response, TEXT), .value = "JSON"},

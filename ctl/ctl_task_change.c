@@ -15,7 +15,6 @@
 #include "gateway/transcode/plan.h"
 #include "gateway/transcode/transcode.h"
 #include "maroon/error.h"
-#include "schema/descriptor.pb-c.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
 
@@ -49,6 +48,33 @@ static bool order_id(const struct ctl_options *options, const char *change, uint
     char query[64];
     snprintf(query, sizeof query, "&id=%" PRIu64, id);
     return order(options, change, query, 0, ret_changed);
+}
+
+struct batch {
+    const struct ctl_options *options;
+    const char *change;
+    uint64_t count;
+};
+
+/* In portions, so that other calls continue meanwhile. */
+static bool change_on_nodes(struct batch *batch, const char *query) {
+    struct changed changed = {0};
+    do {
+        if (!order(batch->options, batch->change, query, changed.after, &changed))
+            return false;
+        batch->count += changed.count;
+        ctl_progress(PROGRESS_LABEL, batch->count, 0, "changed");
+    } while (changed.after);
+    return true;
+}
+
+/* `task resume --reconciled` does this first, so that the resumed calls hold nothing. */
+static bool reconcile(const struct ctl_options *options, const char *query) {
+    struct batch batch = {options, "reconcile", 0};
+    if (!change_on_nodes(&batch, query))
+        return false;
+    printf("reconciled: %" PRIu64 " call%s\n", batch.count, batch.count == 1 ? "" : "s");
+    return true;
 }
 
 /* The call, with its open external calls in "outside"; NULL: reported on stderr. */
@@ -269,6 +295,18 @@ static int change_one(const struct ctl_options *options, const char *change, uin
     return done ? 0 : 1;
 }
 
+/* The call may have ended, and be forgotten, while calls that it started are still held. */
+static int resume_reconciled(const struct ctl_options *options, uint64_t id) {
+    char query[64];
+    snprintf(query, sizeof query, "&id=%" PRIu64, id);
+    if (!reconcile(options, query))
+        return 1;
+    json_t *call = fetch_newest(options, id);
+    bool paused = !strcmp(ctl_said(call, "stage"), "paused");
+    json_decref(call);
+    return paused ? change_one(options, "resume", id) : 0;
+}
+
 static int change_ids(const struct ctl_options *options, const char *change) {
     uint64_t ids[CTL_WORDS_MAX] = {0};
     int status = 0;
@@ -280,29 +318,12 @@ static int change_ids(const struct ctl_options *options, const char *change) {
     if (!strcmp(change, "move") && !can_move_ids(options, ids + 2, options->word_count - 2))
         return 1;
     for (uint32_t i = 2; i < options->word_count; i++)
-        status |= change_one(options, change, ids[i]);
+        status |= options->reconciled ? resume_reconciled(options, ids[i])
+                                      : change_one(options, change, ids[i]);
     return status;
 }
 
 /* ---- by filter ---- */
-
-struct batch {
-    const struct ctl_options *options;
-    const char *change;
-    uint64_t count;
-};
-
-/* In portions, so that other calls continue meanwhile. */
-static bool change_on_nodes(struct batch *batch, const char *query) {
-    struct changed changed = {0};
-    do {
-        if (!order(batch->options, batch->change, query, changed.after, &changed))
-            return false;
-        batch->count += changed.count;
-        ctl_progress(PROGRESS_LABEL, batch->count, 0, "changed");
-    } while (changed.after);
-    return true;
-}
 
 static bool change_listed(void *user, const json_t *page, const json_t *task) {
     struct batch *batch = user;
@@ -358,10 +379,11 @@ static int change_many(const struct ctl_options *options, const char *change, co
         return 1;
     if (!strcmp(change, "move") && !can_move_many(options, method, query))
         return 1;
-    snprintf(question, sizeof question, "%s all durable calls%s%.300s%s?", change,
+    snprintf(question, sizeof question, "%s all durable calls%s%.300s%s%s?", change,
              method ? " of " : "", method ? method : "",
-             options->stage || options->older ? " that match" : "");
-    if (!ctl_agreed(options, question))
+             options->stage || options->older ? " that match" : "",
+             options->reconciled ? ", and send the external calls that the restore held" : "");
+    if (!ctl_agreed(options, question) || (options->reconciled && !reconcile(options, query)))
         return 1;
     ctl_progress(PROGRESS_LABEL, 0, 0, "changed");
     struct ctl_task_walk walk = {
@@ -377,7 +399,8 @@ static int change_many(const struct ctl_options *options, const char *change, co
 
 int ctl_task_change(const struct ctl_options *options) {
     const char *change = options->words[1];
-
+    if (options->reconciled && strcmp(change, "resume") != 0)
+        return ctl_command_misused(options->command, "--reconciled applies only to `task resume`");
     if (options->word_count == 2)
         return options->all || options->stage || options->older
                    ? change_many(options, change, NULL)
@@ -463,28 +486,6 @@ int ctl_task_skip(const struct ctl_options *options) {
 
 /* ---- resolve ---- */
 
-/* Builds the types as a gateway does. Returns NULL if it cannot. */
-static struct descriptors *open_types(const struct schema *schema, struct plan_owner *plans) {
-    uint8_t *set = malloc(schema__file_set__get_packed_size(schema->set));
-    struct descriptors *types =
-        set ? descriptors_open(set, schema__file_set__pack(schema->set, set), plans) : NULL;
-    plans->declared = types;
-    free(set);
-    return types;
-}
-
-static const ProtobufCMessageDescriptor *response_type(const struct descriptors *types,
-                                                       const json_t *external) {
-    for (uint32_t i = 0; types && i < types->service_count; i++) {
-        const ProtobufCServiceDescriptor *service = types->services[i].descriptor;
-        const ProtobufCMethodDescriptor *method =
-            protobuf_c_service_descriptor_get_method_by_name(service, ctl_said(external, "method"));
-        if (method && !strcmp(service->name, ctl_said(external, "service")))
-            return method->output;
-    }
-    return NULL;
-}
-
 /* Converts --response to protobuf, in hexadecimal. The nodes check its bounds. False: reported. */
 static bool encode_response(const struct ctl_options *options, const json_t *call,
                             const json_t *external,
@@ -502,10 +503,13 @@ static bool encode_response(const struct ctl_options *options, const json_t *cal
         return false;
     }
     struct plan_owner plans = {.declared = NULL};
-    struct descriptors *types = open_types(schema, &plans);
-    const ProtobufCMessageDescriptor *type = response_type(types, external);
-    bool done = type && !gateway_transcode_in(type, options->response, strlen(options->response),
-                                              &bytes, &length_bytes, error);
+    struct descriptors *types = descriptors_of_schema(schema, &plans);
+    plans.declared = types;
+    const ProtobufCMethodDescriptor *method = descriptors_method(
+        types, ctl_said(external, "service"), ctl_said(external, "method"), NULL);
+    bool done =
+        method && !gateway_transcode_in(method->output, options->response,
+                                        strlen(options->response), &bytes, &length_bytes, error);
     if (!done)
         fprintf(stderr, "maroonctl: --response is not a response of %s/%s in version %s: %s\n",
                 ctl_said(external, "service"), ctl_said(external, "method"),

@@ -300,8 +300,8 @@ static void write_compensation(const struct trace_frame *frame, const char *stat
 }
 
 static bool write_runtime_event(const struct trace_frame *frame, struct json_write *out) {
-    static const char *const ACTIONS[] = {"none",   "cancel", "retry", "pause",
-                                          "resume", "move",   "skip",  "resolve"};
+    static const char *const ACTIONS[] = {"none", "cancel", "retry",   "pause",    "resume",
+                                          "move", "skip",   "resolve", "reconcile"};
     switch ((enum runtime_event_kind)(frame->state & ~TRACE_EVENT_COMPENSATION)) {
     case RUNTIME_EVENT_WAIT:
         begin_event(out, "wait", frame);

@@ -27,8 +27,8 @@ static_assert(sizeof(struct wire_order_call) + KEY_BYTES + ADMIN_TASKS_RESPONSE_
               "a resolution fits an order");
 
 static const char *const stages[] = {"unknown", "waiting", "undoing", "paused", "ended"};
-static const char *const changes[] = {"",       "cancel", "retry", "pause",
-                                      "resume", "move",   "skip",  "resolve"};
+static const char *const changes[] = {"",     "cancel", "retry",   "pause",    "resume",
+                                      "move", "skip",   "resolve", "reconcile"};
 
 /* Its place in `words`; 0: it is none of them. */
 static uint32_t place_of(const char *word, const char *const *words, size_t count) {
@@ -523,7 +523,7 @@ static const char *read_head(admin_argument argument, void *context,
     ret_request->change =
         (Maroon__V1__Change)(what ? place_of(what, changes, sizeof changes / sizeof *changes) : 0);
     if (!ret_request->change)
-        return "change is none of cancel, retry, pause, resume, move, skip, resolve";
+        return "change is none of cancel, retry, pause, resume, move, skip, resolve, reconcile";
     if (!nonce || !decimal_read(nonce, ret_nonce) || !*ret_nonce)
         return "nonce is missing, or no number above 0";
     if (id && (!decimal_read(id, &ret_request->id) || !ret_request->id))
@@ -545,7 +545,7 @@ static const char *read_change(admin_argument argument, void *context, struct ch
     const char *why = read_head(argument, context, &request, &nonce);
     if (why || !which(argument, context, &list, &why))
         return why;
-    request.which = request.id ? NULL : &list;
+    request.which = request.id && !list.after ? NULL : &list;
     if (request.change == MAROON__V1__CHANGE__CHANGE_RESOLVE) {
         resolution.response.data = response;
         request.resolution = &resolution;
@@ -614,9 +614,12 @@ static void check_selector(struct admin_reads *reads, struct change *change) {
                         NULL});
 }
 
-static const char *resolve_refused(const struct admin_setup *setup, const char *what) {
+static const char *level_refused(const struct admin_setup *setup, const char *what) {
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
+    if (strcmp(what, "reconcile") == 0 && !level_has(facts.level, FEATURE_INHERITED_DOUBT))
+        return "reconciling needs cluster level 9, and below it a restore holds no calls; see "
+               "`maroonctl upgrade --check`";
     if (strcmp(what, "resolve") != 0 || level_has(facts.level, FEATURE_SYSTEM_TABLES))
         return NULL;
     return "resolve needs cluster level 8: once all nodes run this version, `maroonctl upgrade` "
@@ -636,7 +639,7 @@ void admin_tasks_change(const struct admin_setup *setup, struct admin_reads *rea
     if (!why)
         why = admin_orders_refused(setup, &status);
     if (!why)
-        why = resolve_refused(setup, argument(context, "change"));
+        why = level_refused(setup, argument(context, "change"));
     if (!why && change->method[0]) {
         check_selector(reads, change);
         return;

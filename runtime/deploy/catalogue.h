@@ -77,7 +77,8 @@ struct tasks_head {
     uint32_t codes[RUNTIME_CODES_MAX]; /* living calls that go on with this code */
     uint64_t held;                     /* external calls; 0 below level 8 */
     uint64_t callers_since_us; /* service time of the first call with a caller, + 1; 0: none */
-    uint64_t later[2];         /* 0: for levels to come */
+    uint64_t restores;         /* since level 9 */
+    uint64_t resumed_us;       /* logical time of the resume after a restore; UINT64_MAX: not yet */
 };
 
 struct catalogue {

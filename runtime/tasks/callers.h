@@ -8,8 +8,6 @@
 
 #include "runtime/tasks/tasks.h"
 
-#define TASKS_CALLER_SHIFT 48 /* in Task.children: the length of the encoded caller */
-
 static inline uint32_t tasks_caller_bytes(const struct maroon_task *task) {
     return (uint32_t)(task->children >> TASKS_CALLER_SHIFT);
 }

@@ -6,7 +6,9 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 #define CHANGED_MAX 100 /* calls, in one transaction */
@@ -30,6 +32,14 @@ bool tasks_is_compensating(const struct maroon_task *task) {
 void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken) {
     task->woken = woken;
     tasks_turn(task, turn_make(TURN_WOKEN, tasks_queue(runtime)));
+}
+
+/* The wait keeps an event that came before the change. */
+void tasks_wake_paused(struct runtime *runtime, struct maroon_task *task, uint32_t place) {
+    if (tasks_woken(task) && runtime_has(runtime, FEATURE_TIMELY_WAKES))
+        place = tasks_first_change(runtime, task, turn_at(held_of(task).turn), task->woken);
+    tasks_unwatch(task);
+    tasks_wake_up(runtime, task, place);
 }
 
 void tasks_turn(struct maroon_task *task, uint64_t turn) {
@@ -110,14 +120,15 @@ bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task) {
 
 /* A child that its parent waits for must stay in the parent's version. Moving the parent cancels it. */
 static bool may_move(const struct runtime *runtime, const struct maroon_task *task, bool named) {
-    uint64_t parent = tasks_awaiting_parent(runtime, task->id);
-    if (parent != 0 && named)
-        module_stop_reason(REASON_MOVE_CHILD, NULL, "%" PRIu64 "|%" PRIu64, task->id, parent);
-    return parent == 0;
+    struct maroon_child link;
+    bool linked = tasks_child_link(runtime, task->id, &link) && link.state != CHILD_RELEASED;
+    if (linked && named)
+        module_stop_reason(REASON_MOVE_CHILD, NULL, "%" PRIu64 "|%" PRIu64, task->id, link.parent);
+    return !linked;
 }
 
-static bool retry(struct runtime *runtime, struct maroon_task *task) {
-    bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id);
+static bool retry(struct runtime *runtime, struct maroon_task *task, bool named) {
+    bool released = !tasks_is_legacy(runtime) && tasks_holds_release(task->id, named);
     if (task->stage != MAROON_STAGE_UNDOING)
         return tasks_externals_retry(task) || released;
     tasks_wake_up(runtime, task, 0);
@@ -130,9 +141,11 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
     enum maroon_change what = request->change;
     bool ends = task->stage == MAROON_STAGE_UNDOING || task->result != MRN_CODE_OK;
     if (task->stage == MAROON_STAGE_ENDED) /* external calls that it did not wait for may be open */
-        return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) && retry(runtime, task);
+        return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) &&
+               retry(runtime, task, request->id != 0);
     switch (what) {
     case MAROON_CHANGE_NONE:
+    case MAROON_CHANGE_RECONCILE:
     case MAROON_CHANGE_RESOLVE: return false;
     case MAROON_CHANGE_CANCEL:
     case MAROON_CHANGE_MOVE:
@@ -140,7 +153,7 @@ static bool apply(struct runtime *runtime, struct maroon_task *task,
             return false;
         end_with(runtime, task, what == MAROON_CHANGE_MOVE ? TASKS_MOVED : MRN_CODE_CANCELED);
         return true;
-    case MAROON_CHANGE_RETRY: return retry(runtime, task);
+    case MAROON_CHANGE_RETRY: return retry(runtime, task, request->id != 0);
     case MAROON_CHANGE_PAUSE:
         if (task->stage == MAROON_STAGE_PAUSED)
             return false;
@@ -173,15 +186,14 @@ static bool change(struct runtime *runtime, struct maroon_task *task,
 /* All of them, at once: also those that begin later. */
 static bool change_all(struct runtime *runtime, const struct maroon_change_request *request,
                        struct maroon_change_response *response) {
-    const struct maroon_list_request *which = &request->which;
     bool pauses = request->change == MAROON_CHANGE_PAUSE;
-    if ((!pauses && request->change != MAROON_CHANGE_RESUME) ||
-        (request->has_which && (which->after != 0 || which->method[0] != '\0' ||
-                                which->stage != MAROON_STAGE_UNKNOWN || which->older_us != 0)))
+    if ((!pauses && request->change != MAROON_CHANGE_RESUME) || !tasks_selects_all(request))
         return false;
     if (tasks_head(runtime)->paused == pauses)
         return pauses; /* else those that were paused one by one */
     tasks_head_write(runtime)->paused = pauses;
+    if (tasks_head(runtime)->resumed_us == UINT64_MAX)
+        tasks_head_write(runtime)->resumed_us = region(runtime)->logical_time_us;
     response->count = tasks_head(runtime)->living;
     return true;
 }
@@ -210,6 +222,10 @@ enum mrn_code tasks_change(const struct maroon_change_request *request,
                            struct maroon_change_response *response) {
     struct runtime *runtime = module_current->context->runtime;
     struct maroon_task task;
+    if (request->change == MAROON_CHANGE_RECONCILE && tasks_reconciles(runtime)) {
+        tasks_reconcile(request, response);
+        return MRN_CODE_OK;
+    }
     enum maroon_change last = tasks_is_legacy(runtime) ? MAROON_CHANGE_SKIP : MAROON_CHANGE_RESOLVE;
     if (request->change == MAROON_CHANGE_NONE || request->change > last)
         return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,

@@ -2,11 +2,12 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
-    uint64_t caller_pieces;
+    uint64_t caller_pieces, origins;
     uint32_t codes[RUNTIME_CODES_MAX];
 };
 
@@ -24,6 +25,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     uint32_t length_bytes = task->request_bytes + task->saved_bytes;
     sums->pieces += pieces_room(length_bytes) / pieces_room(1);
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
+    sums->origins += tasks_is_unreconciled(task);
     sums->keys += task->key_low != 0 || task->key_high != 0;
     sums->held += task->stage == MAROON_STAGE_PAUSED;
     sums->blocked += task->turn == TURN_BLOCKED;
@@ -140,6 +142,8 @@ const char *tasks_check(const struct runtime *runtime) {
         return "tasks: blocked calls and their reasons do not match";
     if (sums.caller_pieces != count_pieces(runtime, PIECE_CALLER))
         return "tasks: a stored caller has no call";
+    if (sums.origins != count_pieces(runtime, PIECE_ORIGIN))
+        return "tasks: unreconciled calls and their origins do not match";
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
     broken = tasks_children_check(runtime);

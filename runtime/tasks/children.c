@@ -8,6 +8,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/orphans.h"
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -24,7 +25,7 @@ bool tasks_child_link(const struct runtime *runtime, uint64_t id, struct maroon_
 
 uint64_t tasks_awaiting_parent(const struct runtime *runtime, uint64_t id) {
     struct maroon_child link;
-    return tasks_child_link(runtime, id, &link) && link.state != CHILD_RELEASED ? link.parent : 0;
+    return tasks_child_link(runtime, id, &link) && link.state < CHILD_RELEASED ? link.parent : 0;
 }
 
 static bool find_at(uint64_t parent, enum child_state state, uint32_t place,
@@ -51,25 +52,35 @@ static void set_state(struct maroon_child *link, enum child_state state) {
     maroon_child_save(link);
 }
 
-static struct maroon_task read_call(const struct runtime *runtime, uint64_t id) {
-    struct maroon_task task;
-    bool there = tasks_read(runtime, id, &task);
-    assert(there);
-    (void)there;
-    return task;
+/* Returns the state of a link that the parent no longer needs. */
+static enum child_state abandoned(struct maroon_task *parent, bool leaves_work) {
+    parent->children--;
+    if (!leaves_work)
+        return CHILD_RELEASED;
+    parent->children |= TASKS_ADOPTS;
+    return CHILD_ADOPTED;
 }
 
-/* The caller stores the parent. A child that has ended can be forgotten from now on. */
+static bool may_leave_work(const struct runtime *runtime, const struct maroon_task *ended) {
+    return (ended->asks > 0 || (ended->children & TASKS_ADOPTS)) &&
+           runtime_has(runtime, FEATURE_SETTLED_CHILDREN);
+}
+
+/* The caller stores the parent. A child that has ended winds down in its own turn, or else can be
+ * forgotten from now on. */
 static void release(struct runtime *runtime, struct maroon_task *parent,
                     struct maroon_child *link) {
-    assert(link->state != CHILD_RELEASED && tasks_open_children(parent) > 0);
-    if (link->state != CHILD_RUNNING) {
-        struct maroon_task child = read_call(runtime, link->id);
-        child.turn = tasks_forget_turn(runtime, &child);
-        tasks_store(runtime, &child);
+    assert(link->state < CHILD_RELEASED && tasks_open_children(parent) > 0);
+    if (link->state == CHILD_RUNNING) {
+        set_state(link, abandoned(parent, tasks_has_guardian(runtime, parent->id)));
+        return;
     }
-    set_state(link, CHILD_RELEASED);
-    parent->children--;
+    struct maroon_task child = tasks_get(runtime, link->id);
+    bool leaves_work = may_leave_work(runtime, &child);
+    child.turn = leaves_work ? turn_make(TURN_WOKEN, tasks_queue(runtime))
+                             : tasks_forget_turn(runtime, &child);
+    tasks_store(runtime, &child);
+    set_state(link, abandoned(parent, leaves_work));
 }
 
 static void release_all(struct runtime *runtime, struct maroon_task *parent,
@@ -156,7 +167,7 @@ bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code)
     const struct schema_message *response = find_ended(place, &link);
     if (response == NULL)
         return false;
-    struct maroon_task *parent = &module_current->step->task, child = read_call(runtime, link.id);
+    struct maroon_task *parent = &module_current->step->task, child = tasks_get(runtime, link.id);
     uint64_t mark = module_scratch_mark();
     uint8_t *bytes = module_scratch(child.saved_bytes + 1);
     pieces_read(runtime, child.id, PIECE_TASK, 0, bytes, child.saved_bytes);
@@ -182,14 +193,15 @@ void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
     const struct schema_method *method = deferred->method;
     uint32_t code = runtime->context.method->application->code;
     struct maroon_child link = {.parent = parent->id,
-                                .state = succeeded ? CHILD_RELEASED : CHILD_RUNNING,
+                                .state = CHILD_RUNNING,
                                 .place = deferred->place,
                                 .method = deferred->outside_place};
     link.id = tasks_begin(runtime, wire_name_id(method->service, strlen(method->service)),
                           wire_name_id(method->name, strlen(method->name)), code, deferred->bytes,
                           deferred->request_bytes, turn_make(TURN_WOKEN, tasks_queue(runtime)));
+    if (succeeded)
+        link.state = abandoned(parent, tasks_has_guardian(runtime, parent->id));
     maroon_child_insert(&link);
-    parent->children -= succeeded;
 }
 
 void tasks_child_notified(const struct maroon_task *parent, uint32_t place) {
@@ -212,7 +224,7 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) 
     struct maroon_child_scan scan = maroon_child_by_parent(parent->id, CHILD_RUNNING);
     struct maroon_child link;
     while (maroon_child_next(&scan, &link)) {
-        struct maroon_task child = read_call(runtime, link.id);
+        struct maroon_task child = tasks_get(runtime, link.id);
         if (!tasks_cancel_child(runtime, &child))
             continue;
         link.canceled = 1;
@@ -232,12 +244,12 @@ void tasks_child_ended(struct runtime *runtime, struct maroon_task *task) {
                                                 .other = task->id,
                                                 .code = task->result},
                          task->code, task->service, task->method);
-    if (link.state == CHILD_RELEASED)
+    if (link.state >= CHILD_RELEASED)
         return;
     assert(link.state == CHILD_RUNNING);
-    struct maroon_task parent = read_call(runtime, link.parent);
+    struct maroon_task parent = tasks_get(runtime, link.parent);
     if (tasks_is_compensating(&parent)) {
-        release(runtime, &parent, &link);
+        set_state(&link, abandoned(&parent, may_leave_work(runtime, task)));
         if (tasks_open_children(&parent) == 0)
             tasks_wake_up(runtime, &parent, 0);
         else
@@ -266,16 +278,21 @@ void tasks_children_text(const struct runtime *runtime, const struct maroon_task
     struct maroon_child link;
     char name[200];
     uint32_t flags = tasks_is_compensating(task) ? 0 : task->waits_for;
-    if (!find_awaited(task, CHILD_RUNNING, flags, &link))
+    if (!(tasks_open_children(task) > 0 && find_awaited(task, CHILD_RUNNING, flags, &link)) &&
+        !(tasks_is_compensating(task) && tasks_awaited_orphan(task, &link)))
         return;
-    struct maroon_task child = read_call(runtime, link.id);
+    struct maroon_task child = tasks_get(runtime, link.id);
     tasks_method_name(runtime, child.code, child.service, child.method, name);
-    snprintf(text, 160, "child call %" PRIu64 " %.100s%s", child.id, name,
+    snprintf(text, 160, "%schild call %" PRIu64 " %.100s%s",
+             link.state == CHILD_SETTLING ? "external calls of " : "", child.id, name,
              child.stage == MAROON_STAGE_PAUSED ? " (paused)" : "");
 }
 
 void tasks_children_show(const struct runtime *runtime, const struct maroon_task *task,
                          struct maroon_task_facts *facts) {
+    static const enum child_state ORDER[] = {CHILD_RUNNING, CHILD_ENDED,    CHILD_NOTIFIED,
+                                             CHILD_ADOPTED, CHILD_STOPPING, CHILD_SETTLING,
+                                             CHILD_RELEASED};
     const uint32_t room = sizeof facts->children / sizeof facts->children[0];
     struct maroon_child link;
     if (tasks_is_legacy(runtime))
@@ -285,14 +302,15 @@ void tasks_children_show(const struct runtime *runtime, const struct maroon_task
         facts->parent_waits = link.state != CHILD_RELEASED;
     }
     facts->open_children = tasks_open_children(task);
-    for (enum child_state state = CHILD_RUNNING; state <= CHILD_RELEASED; state++) {
-        struct maroon_child_scan scan = maroon_child_by_parent(task->id, state);
+    for (size_t i = 0; i < sizeof ORDER / sizeof ORDER[0]; i++) {
+        struct maroon_child_scan scan = maroon_child_by_parent(task->id, ORDER[i]);
         while (!facts->more_children && maroon_child_next(&scan, &link)) {
             facts->more_children = facts->children_count == room;
             if (facts->more_children)
                 break;
-            struct maroon_task child = read_call(runtime, link.id);
+            struct maroon_task child = tasks_get(runtime, link.id);
             struct maroon_child_line *line = &facts->children[facts->children_count++];
+            facts->open_children += link.state > CHILD_RELEASED && tasks_is_compensating(task);
             line->id = child.id;
             line->stage = (enum maroon_stage)child.stage;
             line->code = child.stage == MAROON_STAGE_ENDED ? child.result : MRN_CODE_OK;

@@ -9,6 +9,8 @@
  * A failing parent cancels its running children, and releases each one when it has ended. Each child
  * cancels its own children in its own step, so no transaction depends on the depth of the tree.
  *
+ * A child that leaves work behind becomes an orphan before it is released (orphans.h).
+ *
  * The outcome is not copied: the child keeps it, and is not forgotten before it is released. A child
  * runs in its parent's version, so both use the same types.
  *
@@ -20,14 +22,19 @@
 
 #define TASKS_CHILDREN_MAX 1000 /* open at once, per call */
 
-enum child_state { CHILD_RUNNING, CHILD_ENDED, CHILD_NOTIFIED, CHILD_RELEASED };
+enum child_state {
+    CHILD_RUNNING,
+    CHILD_ENDED,
+    CHILD_NOTIFIED,
+    CHILD_RELEASED,
+    CHILD_ADOPTED, /* orphans.h */
+    CHILD_STOPPING,
+    CHILD_SETTLING
+};
 
-/* In Task.children: the call has collected a child's error that is stored as a reason. */
-#define TASKS_RELAYS (UINT64_C(1) << 32)
-
-/* Returns the number of children that are not released. */
+/* Returns the number of children whose outcome the call can still collect. */
 static inline uint32_t tasks_open_children(const struct maroon_task *task) {
-    return (uint32_t)task->children;
+    return (uint32_t)task->children & TASKS_OPEN_CHILDREN_MASK;
 }
 
 /* Reads the link of a child call, anywhere. Returns false for any other call. */
@@ -44,7 +51,7 @@ bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code)
 
 /* ---- the parent ---- */
 
-/* `succeeded`: the parent has, so the child starts released. */
+/* `succeeded`: the parent has, so the child starts as an orphan. */
 void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
                        const struct deferred_call *deferred, bool succeeded);
 /* Records that the child at `place`, if there is one, has ended a wait. */

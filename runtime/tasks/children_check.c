@@ -11,18 +11,31 @@ static uint32_t stage_of(const struct runtime *runtime, const struct maroon_task
     return held.stage;
 }
 
+static const char *check_orphan(const struct runtime *runtime, const struct maroon_child *link,
+                                const struct maroon_task *orphan) {
+    struct maroon_task parent;
+    if (!tasks_read(runtime, link->parent, &parent) || !(parent.children & TASKS_ADOPTS) ||
+        (parent.stage == MAROON_STAGE_ENDED && turn_kind(parent.turn) != TURN_WOKEN))
+        return "tasks: an orphan has no guardian";
+    bool idle = orphan->stage == MAROON_STAGE_ENDED && turn_kind(orphan->turn) != TURN_WOKEN;
+    if (idle != (link->state == CHILD_SETTLING) || (idle && orphan->turn != TURN_NEVER))
+        return "tasks: an orphan and its link disagree about its end";
+    return NULL;
+}
+
 static const char *check_link(const struct runtime *runtime, const struct maroon_child *link) {
     struct maroon_task child, parent;
-    if (link->state > CHILD_RELEASED || !tasks_read(runtime, link->id, &child) ||
+    if (link->state > CHILD_SETTLING || !tasks_read(runtime, link->id, &child) ||
         child.stage == TASKS_SCHEDULE)
         return "tasks: a link has no child call";
     bool ended = child.stage == MAROON_STAGE_ENDED;
-    if (link->state == CHILD_RELEASED)
-        return NULL;
+    if (link->state >= CHILD_RELEASED)
+        return link->state == CHILD_RELEASED ? NULL : check_orphan(runtime, link, &child);
     if (!tasks_read(runtime, link->parent, &parent) || parent.stage == MAROON_STAGE_ENDED ||
         parent.stage == TASKS_SCHEDULE || link->place >= parent.places)
         return "tasks: an open child call has no parent";
-    if (ended != (link->state != CHILD_RUNNING) || (ended && child.turn != TURN_NEVER))
+    if (ended != (link->state != CHILD_RUNNING) ||
+        (ended && child.turn != TURN_NEVER && turn_kind(child.turn) != TURN_WOKEN))
         return "tasks: a child call and its link disagree about its end";
     if (child.code != parent.code)
         return "tasks: a child call does not run in its parent's version";
@@ -59,7 +72,7 @@ static const char *check_calls(const struct runtime *runtime, uint64_t open_link
         struct maroon_child link;
         runtime_generations_at(tasks, i, &task);
         counted += tasks_open_children(&task);
-        if (task.stage == MAROON_STAGE_ENDED && task.turn == TURN_NEVER &&
+        if (task.stage == MAROON_STAGE_ENDED && task.turn == TURN_NEVER && task.asks == 0 &&
             (!tasks_child_link(runtime, task.id, &link) || link.state == CHILD_RELEASED))
             return "tasks: a result is kept for a parent that does not need it";
     }
@@ -77,9 +90,9 @@ const char *tasks_children_check(const struct runtime *runtime) {
         struct maroon_child link;
         runtime_generations_at(links, i, &link);
         broken = check_link(runtime, &link);
-        if (link.state != CHILD_RELEASED && parents != NULL)
+        if (link.state < CHILD_RELEASED && parents != NULL)
             parents[open_links] = link.parent;
-        open_links += link.state != CHILD_RELEASED;
+        open_links += link.state < CHILD_RELEASED;
     }
     if (broken == NULL && parents != NULL) /* without memory, only the sum is compared */
         broken = check_counts(runtime, parents, open_links);

@@ -8,7 +8,9 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/orphans.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/external_routes.h"
 
@@ -241,8 +243,13 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
 #define KEY_BYTES sizeof(((struct maroon_ask *)0)->key)
 
 void tasks_external_key(const struct maroon_outside *ask, char ret_key[KEY_BYTES]) {
-    snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu32, ask->cluster, ask->task,
-             ask->place);
+    uint64_t counter = ask->method >> TASKS_KEY_SHIFT;
+    bool counts = counter != 0 && counter != TASKS_KEY_MASK >> TASKS_KEY_SHIFT;
+    int length = snprintf(ret_key, KEY_BYTES, "%016" PRIx64 "-%" PRIu64 "-%" PRIu64,
+                          ask->cluster + (counter != 0 ? tasks_external_method(ask) : 0), ask->task,
+                          counts ? counter - 1 : counter + ask->place);
+    if (ask->undoes > 1)
+        snprintf(ret_key + length, KEY_BYTES - (size_t)length, "-%" PRIu32, ask->undoes);
 }
 
 enum mrn_code tasks_asked(const struct maroon_ask_key *request, struct maroon_ask *response) {
@@ -298,14 +305,20 @@ static const struct schema_method *outside_method(const struct maroon_task *task
     if (!tasks_method(runtime_here(), task, &method))
         return NULL;
     const struct schema *schema = method.application->schema;
-    return ask->method < schema->outside_count ? &schema->outside[ask->method] : NULL;
+    uint32_t place = tasks_external_method(ask);
+    return place < schema->outside_count ? &schema->outside[place] : NULL;
 }
 
 /* A GET is a read, whatever its idempotency_level. */
-static bool is_get(const struct maroon_task *task, const struct maroon_outside *ask) {
+bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask) {
     struct method_entry method;
-    return tasks_method(runtime_here(), task, &method) &&
-           schema_external_route(method.application->schema, ask->method) == SCHEMA_ROUTE_GET;
+    if (!tasks_method(runtime_here(), task, &method))
+        return false;
+    const struct schema *schema = method.application->schema;
+    uint32_t place = tasks_external_method(ask);
+    return place < schema->outside_count &&
+           (schema->outside[place].reads ||
+            schema_external_route(schema, place) == SCHEMA_ROUTE_GET);
 }
 
 /* To read an answer and to write it anew. */
@@ -373,7 +386,7 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
     const struct schema_method *method = outside_method(task, ask);
     char error[SCHEMA_ERROR_BYTES], text[REASON_STORED_BYTES];
     bool fits = answer.code != MRN_CODE_OK || method == NULL || fit(method, &answer, error);
-    if (!fits && !tasks_is_legacy(runtime) && !method->reads && !is_get(task, ask)) {
+    if (!fits && !tasks_is_legacy(runtime) && !tasks_external_reads(task, ask)) {
         hold_misfit(ask, answer, error);
         return;
     }
@@ -400,11 +413,18 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
 }
 
 void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask) {
+    struct runtime *runtime = runtime_here();
     tasks_external_delete(ask);
-    if (--task->asks == 0)
-        tasks_wake_up(runtime_here(), task, 0);
-    else
-        tasks_store(runtime_here(), task);
+    if (task->stage != MAROON_STAGE_ENDED && --task->asks == 0) {
+        tasks_wake_up(runtime, task, 0);
+        return;
+    }
+    if (task->stage == MAROON_STAGE_ENDED) {
+        if (task->turn != TURN_NEVER || !runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
+            return;
+        tasks_wind_down(runtime, task);
+    }
+    tasks_store(runtime, task);
 }
 
 static void settle(struct maroon_outside *ask, struct answer answer) {
@@ -416,12 +436,12 @@ static void settle(struct maroon_outside *ask, struct answer answer) {
     if (ended || ask->undoes || tasks_is_compensating(&task)) /* no method receives this result */
         report_external(runtime_here(), there ? &task : NULL, ask, answer.code, answer.bytes,
                         answer.length_bytes);
-    if (ended)
+    if (!there)
         tasks_external_delete(ask); /* the method did not wait for it */
     else if (ask->undoes)
         tasks_compensation_answered(runtime_here(), &task, ask, answer.code,
                                     (const char *)answer.bytes, answer.length_bytes);
-    else if (tasks_is_compensating(&task))
+    else if (ended || tasks_is_compensating(&task))
         tasks_external_settled(&task, ask);
     else
         keep_answer(&task, ask, answer);
@@ -453,7 +473,8 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
     }
     tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
     if (ask->taken == 0 && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
-        tasks_is_compensating(&task))
+        (tasks_is_compensating(&task) ||
+         (task.stage == MAROON_STAGE_ENDED && task.result != MRN_CODE_OK)))
         tasks_external_settled(&task, ask);
     else
         maroon_outside_save(ask);
@@ -543,6 +564,9 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
     /* That it was not done is known only if nobody else can have done it. */
     bool known = request->outcome == MAROON_OUTCOME_ANSWERED ||
                  (request->outcome == MAROON_OUTCOME_NOT_DONE && is_sole_claim(&ask, request));
+    if (known && ask.undoes && request->outcome == MAROON_OUTCOME_NOT_DONE &&
+        request->code == MRN_CODE_UNAVAILABLE)
+        tasks_compensation_unsent(ask.task);
     if (request->outcome == MAROON_OUTCOME_LEFT)
         leave(&ask, request);
     else if (!known)

@@ -8,8 +8,10 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
-#include "runtime/tasks/children.h"
+#include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/orphans.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 /* Limits per call, because one transaction deletes all of its compensations. */
@@ -57,15 +59,15 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                               uint64_t text) {
     assert(deferred->undoes && deferred->outside == (deferred->names_bytes > 0));
     const struct schema_method *method = deferred->method;
-    struct maroon_on_failure undo = {.task = task->id,
-                                     .number = task->undos++,
-                                     .text = text,
-                                     .service =
-                                         wire_name_id(method->service, strlen(method->service)),
-                                     .method = wire_name_id(method->name, strlen(method->name)),
-                                     .outside_place = deferred->outside_place,
-                                     .names_bytes = deferred->names_bytes,
-                                     .request_bytes = deferred->request_bytes};
+    struct maroon_on_failure undo = {
+        .task = task->id,
+        .number = task->undos++,
+        .text = text,
+        .service = wire_name_id(method->service, strlen(method->service)),
+        .method = wire_name_id(method->name, strlen(method->name)),
+        .outside_place = deferred->outside ? tasks_take_key(task, deferred->outside_place) : 0,
+        .names_bytes = deferred->names_bytes,
+        .request_bytes = deferred->request_bytes};
     task->undo_bytes += undo.names_bytes + undo.request_bytes;
     maroon_on_failure_insert(&undo);
     if (!tasks_observed(module_current->runtime))
@@ -118,7 +120,7 @@ struct compensating {
     struct runtime *runtime;
     struct maroon_task task;
     struct maroon_on_failure undo; /* the newest */
-    bool asked;                    /* an external call is in flight */
+    bool waits;                    /* for external calls or descendants */
     char message[sizeof(((struct maroon_on_failure *)0)->message)];
 };
 
@@ -159,7 +161,10 @@ static void failed(void *user) {
 static void wait_for_answers(void *user) {
     struct compensating *u = user;
     (void)tasks_externals_retry(&u->task);
-    tasks_turn(&u->task, TURN_NEVER);
+    if (tasks_orphans_cancel(u->runtime, &u->task))
+        tasks_wake_up(u->runtime, &u->task, 0);
+    else
+        tasks_turn(&u->task, TURN_NEVER);
 }
 
 /* Stores the compensation as an external call, for a gateway to claim. */
@@ -174,12 +179,14 @@ static void ask(void *user) {
                                  .text = undo->text,
                                  .place = u->task.places++,
                                  .method = undo->outside_place,
-                                 .undoes = 1,
+                                 .undoes = tasks_compensation_attempt(undo),
                                  .names_bytes = undo->names_bytes,
                                  .request_bytes = undo->request_bytes,
                                  .cluster = u->task.cluster};
     maroon_outside_insert(&row);
     tasks_observe_external(u->runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &row);
+    if (tasks_is_unreconciled(&u->task))
+        tasks_hold_unreconciled(&u->task, &row);
     tasks_turn(&u->task, TURN_NEVER);
 }
 
@@ -194,6 +201,15 @@ void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *ta
         done(runtime, task);
     else
         schedule_retry(runtime, task, text);
+}
+
+void tasks_compensation_unsent(uint64_t task) {
+    struct maroon_on_failure undo;
+    (void)maroon_on_failure_get(task, tasks_get(module_current->runtime, task).undos - 1, &undo);
+    if ((undo.outside_place & TASKS_KEY_MASK) == 0)
+        return;
+    undo.unsent++;
+    maroon_on_failure_save(&undo);
 }
 
 static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
@@ -283,11 +299,17 @@ static void run(struct execution *execution, struct compensating *u) {
     tasks_transact_turn(runtime, failed, u);
 }
 
+bool tasks_awaits_descendants(const struct maroon_task *task) {
+    struct maroon_child link;
+    return tasks_open_children(task) > 0 || tasks_awaited_orphan(task, &link);
+}
+
 static void read_newest(void *user) {
     struct compensating *u = user;
     struct maroon_outside_scan scan = maroon_outside_by_task(u->task.id);
     struct maroon_outside ask;
-    u->asked = maroon_outside_next(&scan, &ask);
+    u->waits = (u->task.undos > 0 && maroon_outside_next(&scan, &ask)) ||
+               tasks_awaits_descendants(&u->task);
     if (u->task.undos > 0)
         (void)maroon_on_failure_get(u->task.id, u->task.undos - 1, &u->undo);
 }
@@ -297,7 +319,7 @@ void tasks_compensate(struct execution *execution, const struct maroon_task *tas
     struct compensating u = {.runtime = runtime, .task = *task};
     assert(task->stage == MAROON_STAGE_UNDOING);
     (void)module_system(&runtime->context, read_newest, &u);
-    if (u.asked || tasks_open_children(task) > 0)
+    if (u.waits)
         tasks_transact_turn(runtime, wait_for_answers, &u);
     else if (task->undos == 0)
         tasks_transact_turn(runtime, end, &u);

@@ -12,7 +12,9 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 /* Per call, counting those whose response is unread; below level 8, and from then on. */
@@ -40,7 +42,7 @@ static uint32_t answer_most_bytes(const struct runtime *runtime,
     return capped ? RESERVED_MAX_BYTES : bytes;
 }
 
-void tasks_external_store(const struct runtime *runtime, const struct maroon_task *task,
+void tasks_external_store(const struct runtime *runtime, struct maroon_task *task,
                           const struct deferred_call *deferred, uint64_t text) {
     assert(deferred->outside && !deferred->undoes);
     struct maroon_outside ask = {
@@ -51,13 +53,15 @@ void tasks_external_store(const struct runtime *runtime, const struct maroon_tas
         .begun_us = region(runtime)->logical_time_us,
         .text = text,
         .place = deferred->place,
-        .method = deferred->outside_place,
+        .method = tasks_take_key(task, deferred->outside_place),
         .names_bytes = deferred->names_bytes,
         .request_bytes = deferred->request_bytes,
         .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)),
         .cluster = task->cluster};
     maroon_outside_insert(&ask);
     tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &ask);
+    if (tasks_is_unreconciled(task))
+        tasks_hold_unreconciled(task, &ask);
 }
 
 void tasks_external_delete(const struct maroon_outside *ask) {
@@ -154,8 +158,10 @@ void tasks_externals_text(const struct runtime *runtime, const struct maroon_tas
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
     char names[512] = "";
+    bool all = runtime_has(runtime, FEATURE_SETTLED_CHILDREN) &&
+               (task->stage == MAROON_STAGE_ENDED || tasks_is_compensating(task));
     while (maroon_outside_next(&scan, &ask)) {
-        bool awaited = ask.undoes || tasks_waits_for(task->waits_for, ask.place);
+        bool awaited = all || ask.undoes || tasks_waits_for(task->waits_for, ask.place);
         if (ask.answered || !awaited || ask.names_bytes > sizeof names)
             continue;
         pieces_read(runtime, ask.text, PIECE_ASK, 0, names, ask.names_bytes);
@@ -218,7 +224,7 @@ const struct schema_message *module_task_response(uint32_t place) {
         return of_child;
     const struct row_application *application = enter_answered(place, &ask);
     (void)module_enter(application);
-    return application->schema->outside[ask.method].response;
+    return application->schema->outside[tasks_external_method(&ask)].response;
 }
 
 static uint32_t collect(uint32_t place, void *ret_response) {
@@ -226,7 +232,8 @@ static uint32_t collect(uint32_t place, void *ret_response) {
     char error[SCHEMA_ERROR_BYTES];
     struct mrn_context *context = module_current->context;
     const struct row_application *application = enter_answered(place, &ask);
-    const struct schema_message *response = application->schema->outside[ask.method].response;
+    const struct schema_message *response =
+        application->schema->outside[tasks_external_method(&ask)].response;
     uint8_t *bytes = tasks_has_large_calls(context->runtime)
                          ? module_scratch(ask.answer_bytes + 1)
                          : mrn_alloc(context, ask.answer_bytes + 1);

@@ -9,6 +9,7 @@
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 #define LOOKED_AT_MAX 2000 /* rows, for one page of Holds */
@@ -96,14 +97,14 @@ void tasks_hold(struct maroon_outside *ask, const char *message) {
     tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, ask);
 }
 
-bool tasks_holds_release(uint64_t task) {
+bool tasks_holds_release(uint64_t task, bool named) {
     struct runtime *runtime = runtime_here();
     struct maroon_outside_scan scan = maroon_outside_by_task(task);
     struct maroon_outside ask;
     bool any = false;
     while (maroon_outside_next(&scan, &ask)) {
         struct maroon_delivery delivery;
-        if (!tasks_is_held(runtime, &ask))
+        if (!tasks_is_held(runtime, &ask) || (!named && tasks_awaits_reconciliation(&ask)))
             continue;
         (void)maroon_delivery_get(ask.id, &delivery);
         delivery.held_us = 0;

@@ -81,7 +81,7 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
         watch_text(task, &watch, text, 160);
     else if (task->asks > 0 || tasks_is_compensating(task))
         tasks_externals_text(runtime, task, text);
-    if (*text == '\0' && tasks_open_children(task) > 0)
+    if (*text == '\0')
         tasks_children_text(runtime, task, text);
     if (task->watches > 1)
         snprintf(text + strlen(text), 40, " and %u more", task->watches - 1);
@@ -110,6 +110,8 @@ void tasks_line_of(const struct runtime *runtime, const struct maroon_task *task
     tasks_method_name(runtime, task->code, task->service, task->method, line->method);
     if (task->stage == MAROON_STAGE_ENDED) {
         line->code = task->result;
+        if (task->asks > 0 && runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
+            tasks_externals_text(runtime, task, line->waits_for);
         return;
     }
     char text[200]; /* keys in it may be cut */

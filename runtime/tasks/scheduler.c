@@ -7,7 +7,8 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
-#include "runtime/tasks/children.h"
+#include "runtime/tasks/orphans.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 /* An epoch runs at most this many steps for timers, and as many again for woken calls, including
@@ -169,6 +170,7 @@ static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     struct runtime *runtime = execution->runtime;
     struct runtime_step step;
     tasks_step(execution, id, woken, &step);
+    runtime->deployment->step->origin = 0;
     runtime_caller_end(&runtime->context);
     tasks_set_aside(runtime, id);
     if (runtime->stepped != NULL)
@@ -200,6 +202,10 @@ void tasks_found(struct runtime *runtime) {
     if (tasks_head(runtime)->living > 0 || runtime_generations_count(outside) > 0 ||
         first_of(runtime, TURN_TIME, &turn) || tasks_expiry_us(runtime) != UINT64_MAX)
         runtime_catalogue_change(runtime)->tasks.paused = 1;
+    if (tasks_reconciles(runtime) && tasks_head(runtime)->paused) {
+        runtime_catalogue_change(runtime)->tasks.restores++;
+        runtime_catalogue_change(runtime)->tasks.resumed_us = UINT64_MAX;
+    }
 }
 
 uint64_t runtime_due_us(const struct runtime *runtime) {
@@ -281,6 +287,7 @@ static void forget(void *user) {
         pieces_cut(task.id, PIECE_CALLER, tasks_caller_stored_bytes(&task), 0);
     if (task.key_low != 0 || task.key_high != 0)
         (void)maroon_joined_delete(task.key_low, task.key_high);
+    tasks_origin_delete(&task);
     tasks_child_unlink(module_current->runtime, task.id);
     (void)maroon_task_delete(task.id);
 }
@@ -332,6 +339,11 @@ int tasks_run_due(struct execution *execution) {
     return 0;
 }
 
+static void wind_down(void *user) {
+    tasks_wind_down(module_current->runtime, user);
+    tasks_store(module_current->runtime, user);
+}
+
 int tasks_run_woken(struct execution *execution) {
     struct runtime *runtime = execution->runtime;
     struct turn woken, changed;
@@ -343,7 +355,10 @@ int tasks_run_woken(struct execution *execution) {
         if (is_woken && (!is_changed || woken.at < changed.at)) {
             struct maroon_task task;
             (void)tasks_read(runtime, woken.id, &task);
-            run_step(execution, woken.id, task.woken);
+            if (task.stage == MAROON_STAGE_ENDED)
+                tasks_transact(runtime, wind_down, &task);
+            else
+                run_step(execution, woken.id, task.woken);
         } else {
             run_changed(execution, changed.id);
         }

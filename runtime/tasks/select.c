@@ -47,6 +47,12 @@ bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request 
     return which->method[0] == '\0' || selects_task(runtime, which->method, task);
 }
 
+bool tasks_selects_all(const struct maroon_change_request *request) {
+    const struct maroon_list_request *which = &request->which;
+    return !request->has_which || (which->after == 0 && which->method[0] == '\0' &&
+                                   which->stage == MAROON_STAGE_UNKNOWN && which->older_us == 0);
+}
+
 static void check_method(const char *selector, const struct schema_method *method,
                          struct maroon_list_response *response) {
     char shown[200];

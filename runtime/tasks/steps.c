@@ -9,7 +9,10 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/orphans.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
 
@@ -70,7 +73,8 @@ void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_
                                       .code = method->application->code,
                                       .stage = MAROON_STAGE_WAITING,
                                       .request_bytes = request_bytes,
-                                      .cluster = tasks_cluster(runtime)};
+                                      .cluster = tasks_cluster(runtime),
+                                      .children = tasks_first_key(runtime)};
     tasks_deferred_reset(step);
     step->stored = false;
     step->place = 0;
@@ -237,7 +241,10 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
                                .code = code,
                                .stage = MAROON_STAGE_WAITING,
                                .request_bytes = request_bytes,
-                               .cluster = tasks_cluster(runtime)};
+                               .cluster = tasks_cluster(runtime),
+                               .children = tasks_first_key(runtime)};
+    if (runtime->deployment->step->origin != 0)
+        tasks_origin_store(&task, runtime->deployment->step->origin);
     if (runtime->context.caller_bytes > 0)
         tasks_caller_store(runtime, &task);
     pieces_write(task.id, PIECE_TASK, 0, request, request_bytes);
@@ -277,11 +284,16 @@ uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_ta
                      (keyed ? TURN_KEYED : 0) + tasks_service_us(runtime) + runtime->span_us);
 }
 
+/* A failed call keeps the external calls that may have been sent if a compensation may follow them. */
+static enum task_end failure_of(const struct runtime *runtime, const struct maroon_task *task) {
+    return task->undos > 0 || tasks_has_guardian(runtime, task->id) ? TASK_UNDOES : TASK_FAILS;
+}
+
 void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
     if (task->stage == MAROON_STAGE_UNDOING)
         tasks_head_write(runtime)->undoing--;
     tasks_unwatch(task);
-    tasks_externals_end(task, code == MRN_CODE_OK ? TASK_SUCCEEDS : TASK_FAILS);
+    tasks_externals_end(task, code == MRN_CODE_OK ? TASK_SUCCEEDS : failure_of(runtime, task));
     if (tasks_open_children(task) > 0)
         tasks_children_release(runtime, task);
     if (code == TASKS_MOVED) {
@@ -293,6 +305,8 @@ void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code)
     task->changed_us = region(runtime)->logical_time_us;
     task->turn = tasks_forget_turn(runtime, task);
     tasks_child_ended(runtime, task);
+    if (runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
+        tasks_wind_down(runtime, task);
     count_living(runtime, task, -1);
     tasks_reserve(runtime, task, 0);
     tasks_store(runtime, task);
@@ -340,12 +354,12 @@ static void fail(void *user) {
     keep_answer(e);
     if (tasks_open_children(task) > 0)
         tasks_children_cancel(e->runtime, task);
-    if (task->undos == 0 && tasks_open_children(task) == 0) {
+    if (task->undos == 0 && !tasks_awaits_descendants(task)) {
         tasks_end(e->runtime, task, e->code);
         return;
     }
     tasks_unwatch(task);
-    tasks_externals_end(task, task->undos > 0 ? TASK_UNDOES : TASK_FAILS);
+    tasks_externals_end(task, failure_of(e->runtime, task));
     tasks_head_write(e->runtime)->undoing++;
     task->stage = MAROON_STAGE_UNDOING;
     task->result = e->code;
@@ -488,8 +502,7 @@ struct other {
 
 static void not_now(void *user) {
     const struct other *o = user;
-    tasks_unwatch(o->task);
-    tasks_wake_up(o->runtime, o->task, o->woken);
+    tasks_wake_paused(o->runtime, o->task, o->woken);
 }
 
 /* True: it was done, or is to be. */
@@ -552,6 +565,12 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
         tasks_observe_turn(runtime, &step->task);
     if (tasks_caller_bytes(&step->task) > 0)
         tasks_caller_load(runtime, &step->task);
+    if (step->task.cluster != tasks_cluster(runtime) || tasks_is_unreconciled(&step->task))
+        step->origin = tasks_origin(runtime, &step->task);
+    /* Timers run before woken calls, so a change may still be queued behind a pause or a backlog. */
+    if (step->task.watches > 0 && woken == MRN_WAIT_OVER &&
+        runtime_has(runtime, FEATURE_TIMELY_WAKES))
+        woken = tasks_first_change(runtime, &step->task, UINT64_MAX, MRN_WAIT_OVER);
     if (step_other(execution, &step->task, woken))
         return;
     context->response_bytes = 0;

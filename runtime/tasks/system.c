@@ -65,6 +65,14 @@ bool tasks_read(const struct runtime *runtime, uint64_t id, struct maroon_task *
     return tasks_find(runtime, id, ret_task, &place);
 }
 
+struct maroon_task tasks_get(const struct runtime *runtime, uint64_t id) {
+    struct maroon_task task;
+    bool there = tasks_read(runtime, id, &task);
+    assert(there);
+    (void)there;
+    return task;
+}
+
 static_assert(sizeof(struct maroon_task) == 10 * sizeof(uint64_t) + 18 * sizeof(uint32_t),
               "no holes: rows are stored as they are");
 

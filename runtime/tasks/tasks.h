@@ -32,6 +32,17 @@
 #define TASKS_SCHEDULE \
     100 /* in place of a stage: the row stands for a method that runs by the clock */
 
+/* The bits of Task.children. The layout of a stored call is frozen, so newer levels share this word. */
+#define TASKS_OPEN_CHILDREN_MASK UINT32_C(0xffff) /* children.h */
+#define TASKS_KEY_SHIFT 16                        /* keys.h */
+#define TASKS_KEY_MASK (UINT32_C(0xffff) << TASKS_KEY_SHIFT)
+#define TASKS_RELAYS (UINT64_C(1) << 32)       /* it has collected a child's stored reason */
+#define TASKS_ADOPTS (UINT64_C(1) << 33)       /* it may have orphans (orphans.h) */
+#define TASKS_UNRECONCILED (UINT64_C(1) << 34) /* restored.h */
+#define TASKS_RECONCILED_SHIFT 38
+#define TASKS_RECONCILED_MASK (UINT64_C(0x3ff) << TASKS_RECONCILED_SHIFT)
+#define TASKS_CALLER_SHIFT 48 /* the length of the encoded caller (callers.h) */
+
 struct task_watch {
     struct maroon_watch row; /* as it will be stored */
     const struct row_table *table;
@@ -68,6 +79,7 @@ struct task_step {
     uint32_t ready;        /* what that wait returns if it is over already; else MRN_WAIT_OVER */
     uint32_t quiet_below;  /* no external call at a lower place can end a wait for any event */
     const uint8_t *loaded; /* a large saved call as the step found it; otherwise NULL */
+    uint64_t origin;       /* for the calls that this turn starts (restored.h); 0 between turns */
     uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;
     uint32_t compensation_count, compensation_bytes;
@@ -98,6 +110,8 @@ void tasks_store(struct runtime *runtime, const struct maroon_task *task);
  * row is not in the newest generation. */
 bool tasks_find(const struct runtime *runtime, uint64_t id, struct maroon_task *ret_task,
                 uint64_t *ret_place);
+/* Returns a call that must exist. */
+struct maroon_task tasks_get(const struct runtime *runtime, uint64_t id);
 /* As tasks_store, for who knows that place. */
 void tasks_store_at(struct runtime *runtime, const struct maroon_task *task, uint64_t place);
 
@@ -130,7 +144,8 @@ enum piece_kind {
     PIECE_ASK,     /* the bytes of a deferred call */
     PIECE_ANSWER,  /* of an outside call */
     PIECE_BLOCKED, /* why the runtime paused a call (blocked.h) */
-    PIECE_CALLER   /* callers.h */
+    PIECE_CALLER,  /* callers.h */
+    PIECE_ORIGIN   /* restored.h */
 };
 
 /* `of` is a number that nobody else has with this kind. Stops the call when the state is full. */
@@ -223,6 +238,10 @@ static inline bool tasks_waits_for_any(uint32_t flags) {
 bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Hash of table and key of a row as it lies. */
 uint64_t tasks_row_hash(const struct row_table *table, const void *stored);
+/* Returns the place of the first watched row that changed before this position in the queue, or
+ * `otherwise`. Anywhere. */
+uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_task *task,
+                            uint64_t before, uint32_t otherwise);
 /* Nothing ends its wait any more. */
 void tasks_unwatch(struct maroon_task *task);
 
@@ -257,6 +276,8 @@ void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool 
 
 /* ---- compensations.c: within module_system, except tasks_compensate ---- */
 
+/* Whether a failed call must wait for calls that it has started. */
+bool tasks_awaits_descendants(const struct maroon_task *task);
 /* Runs the next compensation of a failed call, as its own transaction. */
 void tasks_compensate(struct execution *execution, const struct maroon_task *task);
 void tasks_compensation_store(struct maroon_task *task, const struct deferred_call *deferred,
@@ -269,6 +290,8 @@ void tasks_compensations_show(const struct maroon_task *task, struct maroon_task
 void tasks_compensation_answered(struct runtime *runtime, struct maroon_task *task,
                                  const struct maroon_outside *ask, uint32_t code,
                                  const char *message, uint32_t message_bytes);
+/* Its last attempt did not reach the service, so the next one can have the same key. */
+void tasks_compensation_unsent(uint64_t task);
 /* Abandons what a failed call is waiting for: an external call, or the compensation that was
  * tried last. False: the call is not waiting for `step`. */
 bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, uint64_t step);
@@ -281,7 +304,7 @@ uint64_t tasks_pause_us(uint32_t attempts);
 bool tasks_external_ends_wait(struct task_step *step, uint32_t flags, uint32_t *ret_place);
 /* Records that the response at `place`, if there is one, has ended a wait. */
 void tasks_external_notified(const struct maroon_task *task, uint32_t place);
-void tasks_external_store(const struct runtime *runtime, const struct maroon_task *task,
+void tasks_external_store(const struct runtime *runtime, struct maroon_task *task,
                           const struct deferred_call *deferred, uint64_t text);
 void tasks_external_delete(const struct maroon_outside *ask);
 /* Returns the bytes of state to reserve for outstanding responses. */
@@ -323,8 +346,9 @@ void tasks_hold_forget(const struct maroon_outside *ask);
 
 /* Takes the call from its gateway, and saves it as held. */
 void tasks_hold(struct maroon_outside *ask, const char *message);
-/* Releases the holds of a durable call's external calls. False: it has none. */
-bool tasks_holds_release(uint64_t task);
+/* Releases the holds of a durable call's external calls; those that await reconciliation only if the
+ * operator has `named` the call. False: it has none. */
+bool tasks_holds_release(uint64_t task, bool named);
 /* A claim has ended without an answer. `sent`: one of its attempts may have reached the service. */
 void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool sent);
 
@@ -333,10 +357,13 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 /* Writes the call's Idempotency-Key. */
 void tasks_external_key(const struct maroon_outside *ask, char ret_key[65]);
 
+/* Whether the method has no side effects. */
+bool tasks_external_reads(const struct maroon_task *task, const struct maroon_outside *ask);
+
 /* CHANGE_RESOLVE, within module_system. Stops the call if it cannot be done. */
 void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resolution);
 
-/* Of a call that failed: this is no longer under way. Its undo steps begin once nothing is. */
+/* Deletes an external call of a call that has failed or ended. Compensations start after the last. */
 void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask);
 
 /* Time of service at which a gateway can take the next one that none can take now, or should have
@@ -367,6 +394,8 @@ void tasks_describe_owner(const struct runtime *runtime, struct maroon_ask *ask)
 
 bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request *which,
                 const struct maroon_task *task);
+/* Whether the request has no filter, and is the first batch. */
+bool tasks_selects_all(const struct maroon_change_request *request);
 /* Sets response->unknown_method and response->ambiguous. O(methods of all versions). */
 void tasks_selector_check(const struct runtime *runtime, const char *selector,
                           struct maroon_list_response *response);
@@ -384,6 +413,9 @@ bool tasks_woken(const struct maroon_task *task);
 bool tasks_is_compensating(const struct maroon_task *task);
 /* What ends its wait is there: it goes on, or does so once it is resumed. */
 void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken);
+
+/* A watched row of a paused call has changed. */
+void tasks_wake_paused(struct runtime *runtime, struct maroon_task *task, uint32_t place);
 
 /* Cancels a child of a failed call. False: it has failed or was canceled already. */
 bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task);

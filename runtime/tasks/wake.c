@@ -72,6 +72,25 @@ void tasks_wake(struct runtime *runtime, const struct row_table *table, const vo
     (void)module_enter(before);
 }
 
+uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_task *task,
+                            uint64_t before, uint32_t otherwise) {
+    const struct generations *watches = &tasks_table(runtime, TASKS_TABLE_WATCH)->rows;
+    const struct generations *changes = &tasks_table(runtime, TASKS_TABLE_CHANGED)->rows;
+    uint32_t place = otherwise;
+    for (uint32_t i = 0; i < task->watches && runtime_generations_count(changes) > 0; i++) {
+        uint64_t number = task->first_watch + i;
+        struct maroon_watch watch;
+        struct maroon_changed changed;
+        if (runtime_generations_read(watches, &number, &watch) &&
+            runtime_generations_read(changes, &watch.row, &changed) && number < changed.below &&
+            changed.number < before) {
+            before = changed.number;
+            place = watch.place;
+        }
+    }
+    return place;
+}
+
 void tasks_unwatch(struct maroon_task *task) {
     for (uint32_t i = 0; i < task->watches; i++)
         (void)maroon_watch_delete(task->first_watch + i);

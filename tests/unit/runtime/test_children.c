@@ -163,6 +163,34 @@ static void test_success_leaves_children_running(void **state) {
     feed_free(feed);
 }
 
+/* Every call but the root and the leaves returns at once, so the root adopts many batches. */
+static void test_orphans_are_canceled_or_released(void **state) {
+    (void)state;
+    for (int fails = 0; fails < 2; fails++) {
+        struct feed *feed = cluster_feed(STATE_BYTES);
+        orders_raise_level(feed, level_of(FEATURE_SETTLED_CHILDREN));
+        uint64_t id =
+            cluster_start(feed, "Run",
+                          (struct family_plan){.depth = 3,
+                                               .width = 11,
+                                               .join = FAMILY_JOIN_NONE,
+                                               .end = fails ? FAMILY_END_FAIL : FAMILY_END_OK,
+                                               .sleep_us = SECOND,
+                                               .leaf_sleep_us = 10 * SECOND});
+        const uint64_t inner = 11 + 121, leaves = 1331;
+        cluster_settle(feed);
+        assert_census(feed, 1 + leaves, inner, 0);
+        cluster_run(feed, SECOND);
+        while (cluster_look(feed, id)->stage != MAROON_STAGE_ENDED)
+            cluster_run(feed, 0);
+        assert_int_equal(cluster_living(feed), fails ? 0 : leaves);
+        feed = cluster_restart(feed);
+        wait_seconds(feed, 10);
+        assert_census(feed, 0, fails ? inner : 1 + inner + leaves, fails ? 1 + leaves : 0);
+        feed_free(feed);
+    }
+}
+
 static void test_operators(void **state) {
     (void)state;
     struct feed *feed = cluster_feed(STATE_BYTES);
@@ -326,6 +354,7 @@ int main(int argc, char **argv) {
         cmocka_unit_test(test_errors_reach_the_root),
         cmocka_unit_test(test_failure_cancels_descendants),
         cmocka_unit_test(test_success_leaves_children_running),
+        cmocka_unit_test(test_orphans_are_canceled_or_released),
         cmocka_unit_test(test_operators),
         cmocka_unit_test(test_versions),
         cmocka_unit_test(test_a_full_state),

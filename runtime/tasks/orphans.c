@@ -1,0 +1,106 @@
+#include "runtime/tasks/orphans.h"
+
+#include <assert.h>
+
+#include "runtime/tasks/restored.h"
+
+#define BATCH_LINKS 100
+
+static bool guardian_link(const struct runtime *runtime, uint64_t id,
+                          struct maroon_child *ret_link) {
+    return tasks_child_link(runtime, id, ret_link) && ret_link->state != CHILD_RELEASED &&
+           runtime_has(runtime, FEATURE_SETTLED_CHILDREN);
+}
+
+bool tasks_has_guardian(const struct runtime *runtime, uint64_t id) {
+    struct maroon_child link;
+    return guardian_link(runtime, id, &link);
+}
+
+/* Finds an orphan whose state is at most `last`. */
+static bool find_orphan(const struct maroon_task *task, enum child_state last,
+                        struct maroon_child *ret_link) {
+    for (enum child_state state = CHILD_ADOPTED; (task->children & TASKS_ADOPTS) && state <= last;
+         state++) {
+        struct maroon_child_scan scan = maroon_child_by_parent(task->id, state);
+        if (maroon_child_next(&scan, ret_link))
+            return true;
+    }
+    return false;
+}
+
+bool tasks_awaited_orphan(const struct maroon_task *task, struct maroon_child *ret_link) {
+    return find_orphan(task, task->undos > 0 ? CHILD_SETTLING : CHILD_STOPPING, ret_link);
+}
+
+bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_child link;
+    for (uint32_t i = 0; find_orphan(task, CHILD_ADOPTED, &link); i++) {
+        if (i == BATCH_LINKS)
+            return true;
+        struct maroon_task orphan = tasks_get(runtime, link.id);
+        link.canceled |= orphan.stage != MAROON_STAGE_ENDED && tasks_cancel_child(runtime, &orphan);
+        link.state = CHILD_STOPPING;
+        maroon_child_save(&link);
+    }
+    return false;
+}
+
+/* The call's orphans have changed. Wakes it if it has failed, and now has something to do. */
+static void notify(struct runtime *runtime, uint64_t id) {
+    struct maroon_task guardian = tasks_get(runtime, id);
+    struct maroon_child link;
+    guardian.children |= TASKS_ADOPTS;
+    if (tasks_is_compensating(&guardian) &&
+        (!tasks_awaited_orphan(&guardian, &link) || link.state == CHILD_ADOPTED))
+        tasks_wake_up(runtime, &guardian, 0);
+    else
+        tasks_store(runtime, &guardian);
+}
+
+/* `guardian` 0 releases the orphan. */
+static void hand_over(struct runtime *runtime, struct maroon_child *link, uint64_t guardian) {
+    if (guardian != 0) {
+        link->parent = guardian;
+    } else {
+        struct maroon_task orphan = tasks_get(runtime, link->id);
+        link->state = CHILD_RELEASED;
+        if (orphan.stage == MAROON_STAGE_ENDED)
+            tasks_wake_up(runtime, &orphan, 0);
+    }
+    maroon_child_save(link);
+}
+
+/* Task.asks is not updated after the end of a call. */
+static bool has_external_calls(const struct maroon_task *task) {
+    if (task->asks == 0)
+        return false;
+    struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
+    struct maroon_outside ask;
+    return maroon_outside_next(&scan, &ask);
+}
+
+void tasks_wind_down(struct runtime *runtime, struct maroon_task *task) {
+    struct maroon_child link, orphan;
+    assert(task->stage == MAROON_STAGE_ENDED);
+    uint64_t guardian = guardian_link(runtime, task->id, &link) ? link.parent : 0;
+    if (guardian == 0 && task->result != MRN_CODE_OK)
+        tasks_externals_end(task, TASK_FAILS);
+    uint32_t moved = 0;
+    for (; moved < BATCH_LINKS && find_orphan(task, CHILD_SETTLING, &orphan); moved++)
+        hand_over(runtime, &orphan, guardian);
+    bool more = moved == BATCH_LINKS;
+    bool settling = (guardian != 0 || tasks_is_unreconciled(task)) && has_external_calls(task);
+    bool uncollected = guardian != 0 && link.state < CHILD_RELEASED;
+    bool relinks = guardian != 0 && !uncollected && !more;
+    if (relinks) {
+        link.state = settling ? CHILD_SETTLING : CHILD_RELEASED;
+        maroon_child_save(&link);
+    }
+    if (relinks || (guardian != 0 && moved > 0))
+        notify(runtime, guardian);
+    if (more)
+        task->turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
+    else
+        task->turn = settling || uncollected ? TURN_NEVER : tasks_forget_turn(runtime, task);
+}

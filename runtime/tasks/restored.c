@@ -1,0 +1,109 @@
+#include "runtime/tasks/restored.h"
+
+#include <inttypes.h>
+
+#include "runtime/exec/module.h"
+#include "runtime/tasks/observe.h"
+
+#define ORIGIN_SELF UINT64_MAX /* a scheduled run is its own origin */
+#define BATCH_ROWS 1000
+
+/* Task.children records after which restore a call was reconciled, so the next one voids that. */
+static uint64_t reconciled_mark(const struct runtime *runtime) {
+    uint64_t marks = TASKS_RECONCILED_MASK >> TASKS_RECONCILED_SHIFT;
+    return (tasks_head(runtime)->restores % marks + 1) << TASKS_RECONCILED_SHIFT;
+}
+
+uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *task) {
+    uint64_t origin = 0;
+    if (task->stage == TASKS_SCHEDULE)
+        return turn_at(task->turn) < tasks_head(runtime)->resumed_us ? ORIGIN_SELF : 0;
+    if (tasks_is_unreconciled(task))
+        pieces_read(runtime, task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
+    else if (task->cluster != tasks_cluster(runtime) && tasks_reconciles(runtime) &&
+             (task->children & TASKS_RECONCILED_MASK) != reconciled_mark(runtime))
+        origin = task->id;
+    return origin;
+}
+
+void tasks_origin_store(struct maroon_task *task, uint64_t origin) {
+    origin = origin == ORIGIN_SELF ? task->id : origin;
+    pieces_write(task->id, PIECE_ORIGIN, 0, &origin, sizeof origin);
+    task->children |= TASKS_UNRECONCILED;
+}
+
+void tasks_origin_delete(struct maroon_task *task) {
+    if (tasks_is_unreconciled(task))
+        pieces_cut(task->id, PIECE_ORIGIN, sizeof(uint64_t), 0);
+    task->children &= ~TASKS_UNRECONCILED;
+}
+
+void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask) {
+    char stored[REASON_STORED_BYTES];
+    if (tasks_external_reads(task, ask))
+        return;
+    reason_print(stored, REASON_UNRECONCILED, "%" PRIu64,
+                 tasks_origin(module_current->runtime, task));
+    tasks_hold(ask, stored);
+}
+
+bool tasks_awaits_reconciliation(const struct maroon_outside *ask) {
+    return !ask->answered && ask->free_us == UINT64_MAX &&
+           reason_number(ask->message, strlen(ask->message)) == REASON_UNRECONCILED;
+}
+
+/* The operator has found that the held requests were never sent. Returns the rows that it read. */
+static uint32_t reconcile(struct runtime *runtime, struct maroon_task *task) {
+    struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
+    struct maroon_outside ask;
+    uint32_t rows = 0;
+    for (; maroon_outside_next(&scan, &ask); rows++) {
+        if (!tasks_awaits_reconciliation(&ask))
+            continue;
+        tasks_hold_forget(&ask);
+        ask.taken = 0;
+        ask.message[0] = '\0';
+        ask.free_us = tasks_service_us(runtime);
+        maroon_outside_save(&ask);
+    }
+    tasks_origin_delete(task);
+    task->children = (task->children & ~TASKS_RECONCILED_MASK) | reconciled_mark(runtime);
+    tasks_store(runtime, task);
+    tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_OPERATOR,
+                                                  .call = task->id,
+                                                  .number = MAROON_CHANGE_RECONCILE});
+    return rows;
+}
+
+static bool is_selected(const struct runtime *runtime, const struct maroon_change_request *request,
+                        uint64_t id) {
+    struct maroon_list_request which = request->which;
+    struct maroon_task task;
+    which.ended = true;
+    return request->id != 0 ? id == request->id
+                            : tasks_read(runtime, id, &task) && tasks_fits(runtime, &which, &task);
+}
+
+/* A call has a higher id than its origin, so one pass also finds those that start meanwhile. */
+void tasks_reconcile(const struct maroon_change_request *request,
+                     struct maroon_change_response *response) {
+    struct runtime *runtime = module_current->runtime;
+    uint64_t after = request->which.after;
+    struct maroon_task_scan scan = maroon_task_all_from(after != 0 ? after + 1 : request->id);
+    struct maroon_task task;
+    if (request->id == 0 && tasks_selects_all(request))
+        tasks_head_write(runtime)->resumed_us = 0;
+    for (uint32_t rows = 0; maroon_task_next(&scan, &task); rows++) {
+        if (rows >= BATCH_ROWS) {
+            response->after = task.id - 1;
+            return;
+        }
+        bool runs = task.stage != TASKS_SCHEDULE && task.stage != MAROON_STAGE_ENDED;
+        uint64_t origin = runs || tasks_is_unreconciled(&task) ? tasks_origin(runtime, &task) : 0;
+        if (origin != 0 &&
+            (is_selected(runtime, request, task.id) || is_selected(runtime, request, origin))) {
+            rows += reconcile(runtime, &task);
+            response->count++;
+        }
+    }
+}
