@@ -95,6 +95,10 @@ try wasm_differential python3 "$here/unit/wasm/test_differential.py" "$BUILD/tes
 try wasm_differential_abi_2 python3 "$here/unit/wasm/test_differential.py" "$BUILD/tests/unit/wasm/wasm_run" \
     "$BUILD/tests/unit/wasm/tricks.wasm" --abi 2 --seeds 300 --first 100
 try typescript_sdk env SOAK=1 python3 "$here/unit/typescript/test_typescript.py" "$BUILD/maroonctl" Sdk
+try durable_model python3 "$here/durable/model.py" "$BUILD" --first 1000 --seeds 20000
+for language in c rust ts; do
+    try "durable_agreement_$language" python3 "$here/durable/agreement.py" "$language" --first 1000 --programs 500
+done
 try plan_histories "$BUILD/tests/unit/runtime/test_runtime_plan_histories" 1000 1000
 # One hour of publication ticks: etcd stays flat.
 try etcd_flat env MAROON_TICKS=57600 "$BUILD/tests/unit/controlplane/test_controlplane_arbiter_publish"

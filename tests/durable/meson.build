@@ -6,7 +6,11 @@ foreach version : ['1', '2']
     env: {'CFLAGS': '-O2 -DVERSION=' + version + ' -I' + meson.current_build_dir()}, build_by_default: true,
     command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 endforeach
-foreach level, seeds : {'newest': '200', '8': '60', 'upgrade': '40'}
+foreach level, seeds : {'newest': '200', '8': '150', 'upgrade': '40'}
   test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
     suite: 'sim', timeout: 300, env: cluster_environment, depends: durable_model)
+endforeach
+foreach name, words : {'agreement_c': ['c'], 'agreement_rust': ['rust'], 'agreement_ts': ['ts'], 'reconcile': []}
+  test('durable_' + name, python, args: [files(name.split('_')[0] + '.py'), words], suite: ['cluster', 'long'], timeout: 400,
+    env: cluster_environment, priority: -10)
 endforeach

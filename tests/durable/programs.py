@@ -72,7 +72,7 @@ def steady(random, depth=2, cancelable=False):
     def call():
         if depth and random.random() < 0.6:
             return Op(Kind.CHILD, steady(random, depth - 1, cancelable))
-        return Op(Kind.PAY, int(random.random() < 0.3))
+        return Op(Kind.PAY, random.choice((0, 0, 0, 1, 2)))
 
     def cell():
         return random.randrange(CELLS, 1 << 31)  # nobody else uses it

@@ -43,7 +43,7 @@ class Provider:
 
     def process(self, request):
         if request.key not in self.results:
-            refuses = request.method == b"Decline" or request.method == b"Refund" and self.world.random.random() < 0.2
+            refuses = self.world.random.random() < 0.2 if request.method == b"Refund" else request.method != b"Pay"
             self.results[request.key] = FAILED_PRECONDITION if refuses else OK
             self.ledger[request.program, request.op] += [] if refuses else [request.key]
         self.world.record("processed", request.program, request.op, self.results[request.key])

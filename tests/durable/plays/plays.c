@@ -67,7 +67,9 @@ static uint32_t perform(struct run *run, uint32_t op, enum plays_kind kind, uint
         touch(&cell);
         break;
     case PLAYS_KIND_PAY:
-        run->places[op] = a ? provider_decline_ask(task, &effect) : provider_pay_ask(task, &effect);
+        run->places[op] = a == 2   ? provider_misroute_ask(task, &effect)
+                          : a == 1 ? provider_decline_ask(task, &effect)
+                                   : provider_pay_ask(task, &effect);
         break;
     case PLAYS_KIND_CHILD: run->places[op] = plays_run_ask(task, &other); break;
     case PLAYS_KIND_BEGIN: plays_run_later(b_us, &other); break;
