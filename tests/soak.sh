@@ -88,6 +88,7 @@ soak languages languages.py --all-compilers --rounds 3
 soak sql sql.py --plain --queries 10000
 soak module_sizes module_sizes.py --all
 soak sink_three_nodes sink.py --nodes 3 --rounds 10
+soak epochs_ec82abc2 epochs.py 20 1 ec82abc2
 soak sink_upgrade sink.py --upgrade
 soak revocation_released revocation.py --released
 try wasm_differential python3 "$here/unit/wasm/test_differential.py" "$BUILD/tests/unit/wasm/wasm_run" \
