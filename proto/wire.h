@@ -202,6 +202,8 @@ struct wire_body { /* then the body's bytes */
 /* To a gateway: the step to FEATURE_FOLDED_BODIES is executed. */
 #define WIRE_VECTOR_FOLDS 1
 #define WIRE_VECTOR_CALLERS 2 /* the same for FEATURE_CALLERS */
+/* To a gateway: an import has reserved its range, so it should move to another. */
+#define WIRE_VECTOR_RESERVED 0x80
 struct wire_vector {          /* then `count` entries */
     uint64_t commit_seq;
     uint64_t exec_seq;

@@ -34,9 +34,6 @@
 #define WIRE_IMPORT_RANGES_MAX (UINT32_C(1) << 22)
 #define WIRE_IMPORT_TASK_IDS_MAX (UINT64_C(1) << 44)
 
-/* A flag of a VECTOR to a gateway: its range is reserved, so it should move to another. */
-#define WIRE_VECTOR_RESERVED 0x80
-
 enum wire_import_mode {
     WIRE_IMPORT_INSERT = 0,  /* a different row with the same key is an error */
     WIRE_IMPORT_REPLACE = 1, /* it is replaced, except for fields that the active version lacks */

@@ -86,6 +86,7 @@ soak incremental_1gib incremental.py --mib 1024
 soak lost_all_directory lost_all.py --directory
 soak languages languages.py --all-compilers --rounds 3
 soak sql sql.py --plain --queries 10000
+soak one_meaning one_meaning.py --seed 100 --seeds 40 --steps 12
 soak module_sizes module_sizes.py --all
 soak sink_three_nodes sink.py --nodes 3 --rounds 10
 soak epochs_ec82abc2 epochs.py 20 1 ec82abc2

@@ -3,7 +3,6 @@
 
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
-#include "proto/wire_import.h"
 
 /* ---- frames to nodes ---- */
 

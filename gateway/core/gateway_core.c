@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "common/cache.h"
-#include "proto/wire_import.h"
 #include <maroon/error.h>
 
 #define PARTS_AHEAD 2 /* room for a body is fetched so many before it is filled; most are alike */

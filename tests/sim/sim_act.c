@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "proto/retired.h"
-#include "proto/wire_import.h"
 
 /* ---- sending ---- */
 

@@ -6,7 +6,6 @@
 
 #include <cmocka.h>
 
-#include "proto/wire_import.h"
 #include "tests/unit/gateway/fixture.h"
 
 #define R UINT64_C(5)
