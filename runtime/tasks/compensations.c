@@ -208,7 +208,7 @@ void tasks_compensation_unsent(uint64_t task) {
     (void)maroon_on_failure_get(task, tasks_get(module_current->runtime, task).undos - 1, &undo);
     if ((undo.outside_place & TASKS_KEY_MASK) == 0)
         return;
-    undo.unsent++;
+    undo.later++;
     maroon_on_failure_save(&undo);
 }
 

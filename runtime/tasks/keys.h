@@ -36,9 +36,8 @@ static inline uint32_t tasks_take_key(struct maroon_task *task, uint32_t method)
 
 /* Returns Outside.undoes for the next attempt of a compensation. */
 static inline uint32_t tasks_compensation_attempt(const struct maroon_on_failure *undo) {
-    return 1 + ((undo->outside_place & TASKS_KEY_MASK) != 0
-                    ? undo->attempts - (uint32_t)undo->unsent
-                    : 0);
+    return 1 + ((undo->outside_place & TASKS_KEY_MASK) != 0 ? undo->attempts - (uint32_t)undo->later
+                                                            : 0);
 }
 
 #endif
