@@ -1,6 +1,7 @@
 #include "gateway/transcode/number.h"
 
 #include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #ifdef __SSE2__
@@ -186,4 +187,17 @@ bool number_double(const char *text, double *ret) {
 bool number_float(const char *text, float *ret) {
     *ret = (float)read_real(text, true);
     return isfinite(*ret);
+}
+
+bool number_is_rounded(const char *text) {
+    char kept[320];
+    text += *text == '-';
+    size_t digits = strspn(text, "0123456789");
+    if (text[digits] != '\0' || digits > 309) /* longer ones are out of range */
+        return false;
+    while (digits > 1 && text[digits - 1] == '0')
+        digits--;
+    if (snprintf(kept, sizeof kept, "%.*e", (int)digits - 1, strtod(text, NULL)) < 0)
+        return true;
+    return kept[0] != text[0] || strncmp(kept + 2, text + 1, digits - 1) != 0;
 }

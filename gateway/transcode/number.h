@@ -19,4 +19,7 @@ bool number_signed(const char *text, int64_t min, int64_t max, int64_t *ret);
 bool number_double(const char *text, double *ret);
 bool number_float(const char *text, float *ret);
 
+/* Whether `text` is an integer whose digits a double does not keep. */
+bool number_is_rounded(const char *text);
+
 #endif

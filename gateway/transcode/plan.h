@@ -61,7 +61,8 @@ struct plan {
 struct plan_owner {
     _Atomic(struct plan *) plans;
     const struct descriptors *declared; /* may be NULL: the types that an Any may hold */
-    /* For stored rows: a time, FieldMask or Any that has no JSON form is an object of its fields. */
+    /* For stored rows: a time, FieldMask or Any that has no JSON form is an object of its fields,
+     * and a Value does not round integers. */
     bool raw_known;
 };
 /* Nobody uses its types any more. */

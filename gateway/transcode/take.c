@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gateway/transcode/number.h"
 #include "gateway/transcode/transcode.h"
 #include "gateway/transcode/unpack.h"
 #include <maroon/error.h>
@@ -281,7 +282,14 @@ int take_message(struct take *t, const struct plan_type *type, const char *name,
     switch (type->kind) {
     case PLAN_MESSAGE: error = take_object(t, type, name, value); break;
     case PLAN_BARE: error = take_field(t, type, 0, value); break;
-    case PLAN_VALUE: error = take_field(t, type, VALUE_INDEX[value->kind], value); break;
+    case PLAN_VALUE:
+        error = value->kind == TOKEN_NUMBER && plan_has_raw_known(t->plan) &&
+                        number_is_rounded(value->text)
+                    ? take_refuse(t, name,
+                                  "has an integer that a double would round; write it as a string",
+                                  value)
+                    : take_field(t, type, VALUE_INDEX[value->kind], value);
+        break;
     case PLAN_TIMESTAMP:
     case PLAN_DURATION:
     case PLAN_FIELD_MASK:

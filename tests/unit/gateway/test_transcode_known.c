@@ -1,6 +1,7 @@
 /* Messages whose JSON has a form of its own: times, wrappers, structs, masks, Any. */
 #include <stdio.h>
 
+#include "gateway/transcode/plan.h"
 #include "tests/unit/gateway/transcode_cases.h"
 
 #include "tests/unit/gateway/shapes.pb-c.h"
@@ -76,6 +77,17 @@ static void wrappers_are_bare(void **state) {
                     SAME("{\"other\":{\"other\":\"x\"}}")); /* the name alone is not enough */
     TRANSCODE_CASES(&google__protobuf__string_value__descriptor, SAME("\"a\""), {"null", "!string"},
                     {"{}", "!string"});
+}
+
+static void imports_round_no_integer(void **state) {
+    struct plan_owner owner = {.raw_known = true};
+    ProtobufCMessageDescriptor stored = *known;
+    (void)state;
+    stored.reserved1 = &owner;
+    TRANSCODE_CASES(&stored, SAME("{\"anything\":[0,-10,0.1,9007199254740992]}"),
+                    {"{\"anything\":100000000000000000000000}", "{\"anything\":1e+23}"},
+                    {"{\"object\":{\"n\":-9007199254740993}}", "!would round"});
+    plan_owner_end(&owner);
 }
 
 static void structs_hold_any_json(void **state) {
@@ -155,6 +167,7 @@ int main(void) {
         cmocka_unit_test(times),
         cmocka_unit_test(times_out_of_range_are_not_given),
         cmocka_unit_test(wrappers_are_bare),
+        cmocka_unit_test(imports_round_no_integer),
         cmocka_unit_test(structs_hold_any_json),
         cmocka_unit_test(masks_are_names),
         cmocka_unit_test(unknown_fields_of_an_empty_message_are_kept),
