@@ -7,6 +7,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 
 #define REQUEST_MAX_BYTES sizeof(((struct maroon_ask *)0)->request) /* below level 8 */
@@ -92,6 +93,8 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
         memcpy(deferred->bytes, method->service, service_bytes);
         memcpy(deferred->bytes + service_bytes, method->name, before_bytes - service_bytes);
     }
+    if (outside && step->origin != 0)
+        tasks_rekey_after_race(module_current->runtime, step);
     assert(*step->last_deferred == NULL);
     *step->last_deferred = deferred;
     step->last_deferred = &deferred->next;

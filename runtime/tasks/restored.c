@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "runtime/exec/module.h"
+#include "runtime/tasks/children.h"
 #include "runtime/tasks/observe.h"
 
 #define ORIGIN_SELF UINT64_MAX /* a scheduled run is its own origin */
@@ -36,6 +37,28 @@ void tasks_origin_delete(struct maroon_task *task) {
     if (tasks_is_unreconciled(task))
         pieces_cut(task->id, PIECE_ORIGIN, sizeof(uint64_t), 0);
     task->children &= ~TASKS_UNRECONCILED;
+}
+
+/* A timeout is not a competitor, but a concurrent sleep is. After a restore, a wait for one event keeps
+ * the mark, because that is how a method collects the winner of a race. */
+void tasks_note_race(const struct runtime *runtime, struct task_step *step) {
+    struct maroon_task *task = &step->task;
+    bool any = tasks_waits_for_any(step->flags);
+    uint32_t events = step->watch_count + task->asks + tasks_open_children(task) +
+                      ((step->flags & MRN_WAIT_SLEEP) != 0);
+    if (any && events > 1 && tasks_reconciles(runtime))
+        task->children |= TASKS_RACES;
+    else if (any || step->origin == 0)
+        task->children &= ~TASKS_RACES;
+}
+
+void tasks_rekey_after_race(struct runtime *runtime, struct task_step *step) {
+    if (!(step->task.children & TASKS_RACES) || tasks_is_unreconciled(&step->task))
+        return;
+    const struct row_application *before = module_enter(tasks_application(runtime));
+    step->task.cluster = tasks_cluster(runtime);
+    tasks_origin_store(&step->task, step->origin);
+    (void)module_enter(before);
 }
 
 void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask) {

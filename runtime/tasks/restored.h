@@ -6,6 +6,10 @@
  * they start, and a scheduled run that was due before the restored cluster was resumed. Their external
  * writes are held until an operator has compared them with the service's records.
  *
+ * A restored call becomes unreconciled itself, with new keys, if it makes an external call after a
+ * *race*: a wait that several events could end. They may have come in another order in the old cluster,
+ * which would then have used the same key for another request.
+ *
  * An unreconciled call stores its *origin*, the restored call that it descends from, in a piece of the
  * kind PIECE_ORIGIN. Reconciling a call also reconciles all calls of which it is the origin.
  *
@@ -29,6 +33,11 @@ uint64_t tasks_origin(const struct runtime *runtime, const struct maroon_task *t
 /* Marks a new call, whose row is still to be stored. */
 void tasks_origin_store(struct maroon_task *task, uint64_t origin);
 void tasks_origin_delete(struct maroon_task *task);
+
+/* Within the method: records whether the step's wait, which is not a sleep of zero, is a race. */
+void tasks_note_race(const struct runtime *runtime, struct task_step *step);
+/* Within the method, if the step has an origin: it requests an external call or compensation. */
+void tasks_rekey_after_race(struct runtime *runtime, struct task_step *step);
 
 /* Holds a new external call of an unreconciled call, unless it is a read. */
 void tasks_hold_unreconciled(const struct maroon_task *task, struct maroon_outside *ask);

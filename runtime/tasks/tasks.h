@@ -39,6 +39,7 @@
 #define TASKS_RELAYS (UINT64_C(1) << 32)       /* it has collected a child's stored reason */
 #define TASKS_ADOPTS (UINT64_C(1) << 33)       /* it may have orphans (orphans.h) */
 #define TASKS_UNRECONCILED (UINT64_C(1) << 34) /* restored.h */
+#define TASKS_RACES (UINT64_C(1) << 35)
 #define TASKS_RECONCILED_SHIFT 38
 #define TASKS_RECONCILED_MASK (UINT64_C(0x3ff) << TASKS_RECONCILED_SHIFT)
 #define TASKS_CALLER_SHIFT 48 /* the length of the encoded caller (callers.h) */

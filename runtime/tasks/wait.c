@@ -3,6 +3,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
 
@@ -90,6 +91,7 @@ bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {
         *ret_place = MRN_WAIT_OVER;
         return tasks_step_inline(step);
     }
+    tasks_note_race(module_current->runtime, step);
     bool over =
         tasks_external_ends_wait(step, flags, ret_place) ||
         (tasks_open_children(&step->task) > 0 && tasks_child_ends_wait(step, flags, ret_place));

@@ -13,6 +13,9 @@ PAYS = [Op(Kind.PAY), Op(Kind.JOIN, 0, 1), Op(Kind.RETURN)]
 # After two changes of a cell, the call pays (operation 1), and so do its child (6) and a background call (9).
 CHECKOUT = Program([Op(Kind.UNTIL, 0, NEVER_MS), Op(Kind.PAY), Op(Kind.CHILD, PAYS), Op(Kind.BEGIN, PAYS), Op(Kind.JOIN, 2, 1),
                     Op(Kind.RETURN)])
+# This call pays (operation 2) after a race between a cell and a child.
+RACE = Program([Op(Kind.CHILD, [Op(Kind.SLEEP, 0, NEVER_MS), Op(Kind.RETURN)]), Op(Kind.RACE, 0, NEVER_MS), Op(Kind.PAY),
+                Op(Kind.RETURN)])
 
 
 def reconcile(cluster):
@@ -29,15 +32,16 @@ def reconcile(cluster):
         wait_until(lambda: len(live.requests()) >= len(wanted), 120, "the payments arrive")
         assert live.run(count - 1, CHECKOUT).status == 200 and live.requests() == wanted, live.provider.requests
 
-    def held():
-        return wait_until(lambda: len(found := json.loads(live.ctl("task", "held", "--json").stdout)) == 2 and found, 120,
-                          "the payments of the child and the background call are held")
+    def held(count=2):
+        return wait_until(lambda: len(found := json.loads(live.ctl("task", "held", "--json").stdout)) == count and found, 120,
+                          "the payments with new keys are held")
 
     def status():
         return http.request(live.admin, "/v1/status").json()
 
     calls = [live.run(number, CHECKOUT, {"Prefer": "respond-async"}).headers["maroon-tx-id"] for number in range(3)]
-    wait_until(lambda: "not ended: 3" in live.ctl("task", "list").stdout, 120, "the calls wait")
+    live.run(3, RACE, {"Prefer": "respond-async"})
+    wait_until(lambda: "not ended: 5" in live.ctl("task", "list").stdout, 120, "the calls wait")
     seq = int(status()["execSeq"])
     assert http.request(live.admin, "/v1/dump", method="POST").status == 202
     wait_until(lambda: int(status()["dumps"]["lastSeq"]) >= seq, 120, "the dump is written")
@@ -62,6 +66,11 @@ def reconcile(cluster):
         assert f"task resume {calls[0]} --reconciled" in request["message"], request
         live.ctl("task", "resolve", request["task"], "--key", request["key"], "--response", "{}", "--yes")
     paid(1)
+
+    approve(3)
+    raced, = held(1)
+    assert raced["key"].split("-")[0] == request["key"].split("-")[0], "the key must be one of the new cluster"
+    live.ctl("task", "resolve", raced["task"], "--key", raced["key"], "--response", "{}", "--yes")
 
     approve(1)
     held()
