@@ -149,7 +149,7 @@ struct wire_hello {
     uint64_t process_token;    /* random, drawn at the start of the process */
     uint64_t configuration_id; /* gateway: 0 when it does not know yet */
     uint64_t ranges[2];        /* gateway: held now and next; WIRE_RANGE_NONE where not. node:
-                                  WIRE_RANGE_NONE */
+                                  its lineage (wire_lineage.h) */
     char cluster[WIRE_CLUSTER_BYTES]; /* node: its cluster's name as far as it fits, [a-z0-9-], then
                                          0; for people, ids decide. gateway: 0 */
 };
@@ -204,7 +204,7 @@ struct wire_body { /* then the body's bytes */
 #define WIRE_VECTOR_CALLERS 2 /* the same for FEATURE_CALLERS */
 /* To a gateway: an import has reserved its range, so it should move to another. */
 #define WIRE_VECTOR_RESERVED 0x80
-struct wire_vector {          /* then `count` entries */
+struct wire_vector { /* then `count` entries */
     uint64_t commit_seq;
     uint64_t exec_seq;
     uint64_t acknowledged_seq; /* epochs up to here are held and stable at the sender */

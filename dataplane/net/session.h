@@ -74,7 +74,7 @@ struct net_session_config {
     uint64_t process_token;           /* random */
     uint64_t configuration_id;        /* gateway: 0, learned from the first node */
     char cluster[WIRE_CLUSTER_BYTES]; /* node: as wire_hello says */
-    uint64_t ranges[2];               /* gateway: held now and next; else WIRE_RANGE_NONE */
+    uint64_t ranges[2];               /* gateway: held now and next; node: its lineage */
     uint32_t capacity;                /* gateways at once; 0: NET_SESSIONS_DEFAULT_COUNT */
     uint64_t gateway_timeout_us;      /* 0: NET_GATEWAY_TIMEOUT_DEFAULT_US */
     uint64_t packet_number;           /* of the last packet before the first: tables with one
