@@ -245,6 +245,10 @@ def security(tree):
     assert not warned(*three, "--security=off") and not warned(*three, *secured, *exposed)
     lines = warned(*secured, *exposed, "--security=permissive")
     assert list(lines) == ["udp", "admin"] and "permissive" in lines["udp"], lines
+    assert not warned("--identity-file", short)
+    leaf = ["openssl", "x509", "-in", short]  # the copy keeps the recorded lifetime of 29 days, of which 5 are left
+    aged = fake.run([*leaf, "-CA", "certs/ca.pem", "-CAkey", "certs/ca.key", "-days", "5"], cwd=tree.path)
+    short.write_text(short.read_text().replace(fake.run(leaf), aged))
     assert "renew" in warned("--identity-file", short)["identity"]
     node.chmod(0o644)
     assert "chmod" in warned(*secured)["key file"]
