@@ -247,8 +247,9 @@ def security(tree):
     assert list(lines) == ["udp", "admin"] and "permissive" in lines["udp"], lines
     assert not warned("--identity-file", short)
     leaf = ["openssl", "x509", "-in", short]  # the copy keeps the recorded lifetime of 29 days, of which 5 are left
-    aged = fake.run([*leaf, "-CA", "certs/ca.pem", "-CAkey", "certs/ca.key", "-days", "5"], cwd=tree.path)
-    short.write_text(short.read_text().replace(fake.run(leaf), aged))
+    aged = fake.run(["openssl", "x509", "-req", "-copy_extensions", "copy", "-CA", "certs/ca.crt", "-CAkey", "certs/ca.key", "-days", "5"],
+                    cwd=tree.path, input=fake.run([*leaf, "-x509toreq", "-copy_extensions", "copy", "-key", short]))
+    short.write_text(short.read_text().replace(fake.run(leaf), aged[aged.index("-----BEGIN"):]))
     assert "renew" in warned("--identity-file", short)["identity"]
     node.chmod(0o644)
     assert "chmod" in warned(*secured)["key file"]
