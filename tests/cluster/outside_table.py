@@ -217,9 +217,10 @@ class Cell:
 
     def check(self):
         """For every class but `unusable`."""
+        keeps_key = (self.method, self.kind) == ("Compensate", "not started") and self.test.site.nodes_hold  # not in the old release
         if self.kind in ("success", "refused"):
             gets, count = self.gets, len(self.before) + 1
-        elif self.kind == "unknown" or self.before:
+        elif self.kind == "unknown" or self.before or keeps_key:
             gets, count = "done", len(self.script) + 1
         else:
             gets, count = self.gets, ATTEMPTS if self.kind == "not started" else 1

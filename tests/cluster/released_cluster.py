@@ -7,7 +7,7 @@ from released import SAMPLES, check, unpack
 
 
 def released_cluster(cluster):
-    for sample in SAMPLES.glob("*/cluster.tar.xz"):
+    for sample in (path.with_name("cluster.tar.xz") for path in SAMPLES.glob("*/cluster-expected.json")):
         expected = json.loads((sample.parent / "cluster-expected.json").read_text())
         unpack(sample, cluster.workdir)
         for name, place in (("etcd", "e0"), ("n0", "n0"), ("n1", "n1"), ("n2", "n2")):
