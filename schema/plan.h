@@ -3,7 +3,7 @@
  *   basis + next version --schema_plan_open--> changes --schema_plan_print--> text
  *
  * The plan is advice for maroonctl. It is not part of the state, so its rules may become stricter
- * without a new level. docs/how-to/deploy.md lists them.
+ * without a new level. docs/reference/schema-changes.md lists them.
  *
  * Purity, threads, ownership: as schema.h. A plan keeps no pointer into its inputs. */
 #ifndef MAROON_SCHEMA_PLAN_H

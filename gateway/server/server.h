@@ -1,4 +1,4 @@
-/* maroon-gateway: the HTTP server in front of the gateway library. gateway/README.md lists its files.
+/* maroon-gateway: the HTTP server in front of the gateway library.
  *
  * Threads
  *   the library's    runs the protocol, and between its passes the transports; its callback stores an

@@ -13,7 +13,7 @@
  * too. What a step wakes goes on in the same portion, behind all that was woken before. So does a call that
  * only ended a step, when it has had its turn for long enough.
  *
- * runtime/README.md lists the files. The functions that lower layers call are in runtime/upcalls.h.
+ * The functions that lower layers call are in runtime/upcalls.h.
  *
  * Threads, determinism: as the runtime. All is undone with the transaction. Limits and portions are part of the
  * cluster's level: nodes with others would have other states. */

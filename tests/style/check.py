@@ -90,7 +90,7 @@ def check_rooms():
     for room in ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
                  "sink", "hugepages", "preflight", "schema", "wasm", "deploy", "tests"):
         if (ROOT / room).is_dir() and not (ROOT / room / "README.md").exists():
-            yield f"{room}/README.md: missing: say in a few lines what the room does and which file does what"
+            yield f"{room}/README.md: missing: state the folder's purpose and invariants"
 
 
 def check_includes(texts):

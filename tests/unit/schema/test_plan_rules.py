@@ -1,4 +1,4 @@
-"""The plan's verdict for each rule of docs/how-to/deploy.md, and for its close relatives.
+"""The plan's verdict for each rule of docs/reference/schema-changes.md, and for its close relatives.
 
     test_plan_rules.py PRINT_PLAN INCLUDE"""
 import functools
