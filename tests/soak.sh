@@ -101,6 +101,7 @@ try durable_model python3 "$here/durable/model.py" "$BUILD" --first 1000 --seeds
 for language in c rust ts; do
     try "durable_agreement_$language" python3 "$here/durable/agreement.py" "$language" --first 1000 --programs 500
 done
+try analyzer python3 "$here/style/lint.py" "$here/.." "$BUILD" --analyze-all
 try plan_histories "$BUILD/tests/unit/runtime/test_runtime_plan_histories" 1000 1000
 # One hour of publication ticks: etcd stays flat.
 try etcd_flat env MAROON_TICKS=57600 "$BUILD/tests/unit/controlplane/test_controlplane_arbiter_publish"
@@ -110,6 +111,9 @@ try model_channels "$BUILD/tests/model/channels" 3
 try fuzz_auth "$BUILD/tests/fuzz/fuzz_auth" -max_total_time=600 -max_len=9000 -dict="$here/fuzz/fuzz_auth.dict"
 try fuzz_channels "$BUILD/tests/fuzz/fuzz_channels" -max_total_time=600 -max_len=4096
 try fuzz_grpc "$BUILD/tests/fuzz/fuzz_grpc" -max_total_time=600 -max_len=5000 -dict="$here/fuzz/fuzz_grpc.dict"
+try fuzz_http1 "$BUILD/tests/fuzz/fuzz_http1" -max_total_time=600 -max_len=600 -dict="$here/fuzz/fuzz_http1.dict"
+try fuzz_transcode "$BUILD/tests/fuzz/fuzz_transcode" -max_total_time=600 -max_len=512
+try fuzz_import "$BUILD/tests/fuzz/fuzz_import" -max_total_time=600 -max_len=512 -dict="$here/fuzz/fuzz_import.dict"
 try fuzz_packet "$BUILD/tests/fuzz/fuzz_packet" -max_total_time=600 -max_len=9000
 try fuzz_watches "$BUILD/tests/fuzz/fuzz_watches" -max_total_time=300 -max_len=4096
 try fuzz_routes "$BUILD/tests/fuzz/fuzz_routes" -max_total_time=600 -max_len=4096 -dict="$here/fuzz/fuzz_routes.dict"

@@ -46,7 +46,7 @@ sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, 
 
 test('sim_short', sim, suite: 'sim', timeout: 400, args: ['--seeds', '100', '--seed-base', '5001', '--mixed', '--jobs', '1'])
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,
-  args: ['--seeds', '700', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
+  args: ['--seeds', '1250', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.
 test('sim_mutants', find_program('sh'), args: [files('mutants.sh'), 'gap_cuts', 'commit_unnoted'], suite: ['sim', 'long'], timeout: 800,
   depends: sim_mutant, env: {'PROGRAM': sim_mutant.full_path(), 'SEEDS_EACH': '10', 'JOBS': '1'})

@@ -1,7 +1,9 @@
 """Linters over the files that came after RELEASED: clang-tidy for C (.clang-tidy), flake8 for Python (.flake8), mypy for Python outside
 tests. Older files are left as they are; one that moved counts as old. A C file without complaints is looked at again only when
 something that clang-tidy read has changed: for each there is a digest of it in the user's cache (MAROON_CACHE), for all clones.
-lint.py SOURCE BUILD [FILE...]; FILE: these and no others. Exit status 1 when there are complaints, 77 when nothing could be looked at."""
+The path analyzer takes most of the time, so it reads only the files that changed since ANALYZED, or all with --analyze-all.
+lint.py SOURCE BUILD [--analyze-all] [FILE...]; FILE: these and no others. An empty BUILD leaves out C.
+Exit status 1 when there are complaints, 77 when nothing could be looked at."""
 import concurrent.futures
 import contextlib
 import functools
@@ -20,21 +22,24 @@ import llvm
 
 TIDY = llvm.find("clang-tidy")
 RELEASED = "0744753"
+ANALYZED = "ec82abc2"  # advance this to a commit at which --analyze-all passes
 MYPY = ("--strict", "--cache-dir=/dev/null", "--ignore-missing-imports", "--follow-imports=skip",  # older files have no types:
         "--allow-subclassing-any")  # what they hold is of any
 # The analyzer follows a function's paths until it has seen so many states; three times as many (its default, and that of `make tidy`)
 # take three times as long.
 QUICKLY = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=75000")]
+WITHOUT_ANALYZER = ["--checks=-clang-analyzer-*"]
 FORGET_S = 30 * 86400  # a digest that nobody has asked for
 GCC_ONLY = re.compile(r" -(mmem(set|cpy)-strategy=\S*|Wno-maybe-uninitialized)")
 
 
-def new_files(source):
-    """Names of new files, also of those that are not committed; None when git or the released commit is not there."""
+def new_files(source, commit=RELEASED, kinds="A"):
+    """Names of the files that were added since the commit, or changed in the `kinds` of git's --diff-filter, including those that are
+    not committed. None if git or the commit is missing."""
     def git(*words):
         done = subprocess.run(["git", "-c", "safe.directory=*", "-C", source, *words], capture_output=True, text=True)
         return done.stdout.splitlines() if done.returncode == 0 else None
-    since = git("diff", "--name-only", "--diff-filter=A", "-M", RELEASED)
+    since = git("diff", "--name-only", f"--diff-filter={kinds}", "-M", commit)
     if since is None:
         return None
     return sorted(name for name in {*since, *git("ls-files", "--others", "--exclude-standard")} if not name.startswith("tests/released/"))
@@ -57,7 +62,7 @@ class Remembered:
                 if place.stat().st_mtime < time.time() - FORGET_S:
                     place.unlink()
         version = subprocess.run([TIDY, "--version"], capture_output=True, check=True).stdout
-        self.tool = version + (pathlib.Path(source) / ".clang-tidy").read_bytes() + repr(QUICKLY).encode()
+        self.tool = version + (pathlib.Path(source) / ".clang-tidy").read_bytes()
         listed = subprocess.run(["ninja", "-C", build, "-t", "deps"], capture_output=True, text=True).stdout
         self.includes = {}
         for block in listed.split("\n\n"):
@@ -75,7 +80,7 @@ class Remembered:
         """None when it can't be said, as for a file that changed after it was built: it may include others now."""
         try:
             built = (self.build / entry["output"]).stat().st_mtime_ns
-            digest = hashlib.sha256(self.tool + entry["command"].encode())
+            digest = hashlib.sha256(self.tool + repr(entry["options"]).encode() + entry["command"].encode())
             for name in self.includes[entry["output"]]:
                 changed, content = self.read(os.path.join(self.build, name))
                 if changed > built:
@@ -98,20 +103,23 @@ class Remembered:
             (self.directory / digest).touch()
 
 
-def tidy(source, build, names):
+def tidy(source, build, names, analyzed):
     """Complaints of clang-tidy about C files that are built here, one process a core; the largest first."""
     commands = json.loads((pathlib.Path(build) / "compile_commands.json").read_text())
     built = {os.path.realpath(os.path.join(entry["directory"], entry["file"])): entry for entry in commands}
     paths = [path for path in (os.path.realpath(os.path.join(source, name)) for name in names) if path in built]
+    for path in paths:
+        analyzes = analyzed is None or os.path.relpath(path, os.path.realpath(source)) in analyzed
+        built[path]["options"] = QUICKLY if analyzes else WITHOUT_ANALYZER
     remembered = Remembered(source, build)
     paths = sorted((path for path in paths if not remembered.knows(built[path])), key=os.path.getsize, reverse=True)
     print(f"clang-tidy looks at {len(paths)} files", flush=True)
     with tempfile.TemporaryDirectory() as directory:
         (pathlib.Path(directory) / "compile_commands.json").write_text(json.dumps(
-            [{**built[path], "command": GCC_ONLY.sub("", built[path]["command"])} for path in paths]))
+            [{"directory": built[path]["directory"], "file": path, "command": GCC_ONLY.sub("", built[path]["command"])} for path in paths]))
 
         def look(path):
-            done = subprocess.run([TIDY, "-p", directory, "--quiet", "--warnings-as-errors=*", *QUICKLY, path],
+            done = subprocess.run([TIDY, "-p", directory, "--quiet", "--warnings-as-errors=*", *built[path]["options"], path],
                                   capture_output=True, text=True)
             if done.returncode == 0:
                 remembered.add(built[path])
@@ -128,7 +136,8 @@ def run(source, *command):
 
 
 def main():
-    source, build, *names = sys.argv[1:]
+    source, build, *names = [word for word in sys.argv[1:] if word != "--analyze-all"]
+    analyzed = None if "--analyze-all" in sys.argv else new_files(source, ANALYZED, "d")
     names = names or new_files(source)
     if names is None:
         print(f"skipped: git does not know {RELEASED} here (a shallow clone, or no clone)")
@@ -136,8 +145,8 @@ def main():
     names = [name for name in names if (pathlib.Path(source) / name).is_file()]
     python = [name for name in names if name.endswith(".py")]
     typed = [name for name in python if not name.startswith("tests/")]
-    work = [(TIDY or f"clang-tidy-{llvm.VERSION}", [name for name in names if name.endswith(".c")],
-             lambda files: tidy(source, build, files)),
+    work = [(TIDY or f"clang-tidy-{llvm.VERSION}", [name for name in names if name.endswith(".c") and build],
+             lambda files: tidy(source, build, files, analyzed)),
             ("flake8", python, lambda files: run(source, "flake8", *files)),
             ("mypy", typed, lambda files: run(source, "mypy", *MYPY, *files))]
     complaints, missing = [], []
