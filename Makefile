@@ -29,7 +29,7 @@ comma := ,
 export BUILD BUILD_ASAN NODE GATEWAY CTL
 
 .PHONY: help deps deps-test deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
-  run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-check \
+  run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test check test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-check \
   docs format tidy clean
 
 help: ## lists these commands
@@ -107,6 +107,9 @@ test-kubernetes: build ## tests the Helm chart with real pods, in namespaces of 
 
 test: deps-test ## unit tests, a short simulation and real clusters; SUITES=style,unit: only these suites
 	@sh tests/run.sh $(subst $(comma), ,$(SUITES))
+
+check: build-test ## lints what changed, and runs the tests of one folder or subject: ONLY=sink
+	@python3 -B tests/check.py $(BUILD) $(or $(ONLY),$(error name a folder or subject, as in: make check ONLY=sink))
 
 test-long: deps-test ## all other tests that CI runs: linters, sanitizers, fuzzers, upgrades, size sweeps
 	-@$(MAKE) --no-print-directory -k rust typescript # after a failure, the other tests still run
