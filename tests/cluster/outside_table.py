@@ -354,7 +354,7 @@ def without_keys(test):
         site.ctl("task", "retry", broken)
     assert test.outcome(broken) == "done"
     site.wait_held(killed)
-    key = f"{test.keys('dated')[0].split('-')[0]}-{killed}-0"
+    key, = (held["key"] for held in json.loads(site.ctl("task", "held", "--json")) if str(held["task"]) == str(killed))
     site.ctl("task", "resolve", killed, "--key", key, "--response", '{"text":"by hand"}', "--yes")
     assert test.outcome(killed) == "by hand"
     for name, count in (("keyless busy", 2), ("keyless broken", 3), ("keyless killed", 1)):
