@@ -2,7 +2,7 @@ runtime_test_lib = static_library('runtime_test', 'support.c', dependencies: [ru
 runtime_test_dep = declare_dependency(link_with: runtime_test_lib, dependencies: [runtime_dep, cmocka_dep])
 foreach name : ['bank', 'btree', 'execute', 'flat', 'growth', 'level', 'pauses', 'results', 'snapshot', 'table']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: runtime_test_dep,
-    link_args: name == 'growth' ? '-Wl,--wrap=mremap' : []), suite: name == 'growth' ? slow_unit : 'unit', timeout: 120)
+    link_args: name == 'growth' ? '-Wl,--wrap=mremap' : []), suite: name == 'growth' ? slow_unit + ['long'] : 'unit', timeout: 120)
 endforeach
 deployed_test_lib = static_library('deployed_test', 'orders.c', 'versions.c', dependencies: runtime_test_dep)
 foreach name : ['accepted', 'deployed', 'deployed_random', 'histories', 'schema_size']
