@@ -28,7 +28,7 @@ MYPY = ("--strict", "--cache-dir=/dev/null", "--ignore-missing-imports", "--foll
 # The analyzer follows a function's paths until it has seen so many states; three times as many (its default, and that of `make tidy`)
 # take three times as long.
 QUICKLY = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=75000")]
-WITHOUT_ANALYZER = ["--checks=-clang-analyzer-*"]
+WITHOUT_ANALYZER = ["--checks=-clang-analyzer-*", "--extra-arg=-Wno-error"]  # the analyzer turns -Werror off too
 FORGET_S = 30 * 86400  # a digest that nobody has asked for
 GCC_ONLY = re.compile(r" -(mmem(set|cpy)-strategy=\S*|Wno-maybe-uninitialized)")
 
