@@ -168,8 +168,8 @@ bench-check: build-test ## checks the instruction budget
 	@sh perf/check.sh
 
 docs: build-test ## regenerates the configuration, metrics and maroonctl pages in docs/reference
-	@$(BUILD)/config/config-docs > docs/reference/configuration.md
-	@$(BUILD)/config/config-docs metrics > docs/reference/metrics.md
+	@$(BUILD)/lib/config/config-docs > docs/reference/configuration.md
+	@$(BUILD)/lib/config/config-docs metrics > docs/reference/metrics.md
 	@$(BUILD)/maroonctl help --markdown > docs/reference/maroonctl.md
 
 format: ## runs clang-format on all C files

@@ -25,7 +25,9 @@ if get_option('b_pgo') == 'use'
   add_project_arguments(cc.get_supported_arguments('-fprofile-partial-training', '-mstringop-strategy=libcall', '-Wno-missing-profile', '-Wno-coverage-mismatch'), language: 'c')
 endif
 
-root_inc = include_directories('.', 'include')
+# The root follows the other folders, so that generated headers are not found through deploy/build-links.sh's links.
+include_roots = ['lib', 'engine', 'cmd', '.', 'include']
+root_inc = include_directories(include_roots)
 
 # Running maroon takes no test library: without it tests and perf are left out.
 build_tests = get_option('tests')
@@ -34,58 +36,76 @@ if build_tests and not dependency('cmocka', required: false).found()
   build_tests = false
 endif
 
-# Rooms, in the order in which they are built. Each defines <room>_dep, and may include headers of its own and of those named behind
-# it, no others (tests/style).
-foreach room : [
-  ['proto', []],
-  ['common', ['proto']],
-  ['config', ['proto', 'common']],
-  ['security', ['proto', 'common', 'config']],
-  ['common/http', ['common']],
-  ['schema', []],
-  ['wasm', ['proto', 'common', 'schema']],
-  ['applications', ['common', 'schema', 'wasm']],
-  ['dataplane/replica', ['proto', 'common']],
-  ['dataplane/net', ['proto', 'common', 'config', 'security']],
-  ['dataplane/port', ['proto', 'common', 'dataplane/net', 'security']],
-  ['dataplane/journal', ['proto', 'common']],
-  ['runtime', ['proto', 'common', 'schema', 'wasm']],
-  ['dataplane/stages', ['proto', 'common', 'config', 'dataplane/replica', 'dataplane/net', 'dataplane/port', 'dataplane/journal', 'runtime', 'wasm', 'security']],
-  ['hugepages', ['common', 'config', 'dataplane/net', 'dataplane/stages']],
-  ['preflight', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'security']],
-  ['gateway', ['proto', 'common', 'config', 'schema', 'applications', 'dataplane/net', 'dataplane/port', 'runtime', 'preflight', 'hugepages', 'common/http', 'security']],
-  ['controlplane', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'dataplane/stages', 'runtime', 'common/http', 'security']],
-  ['trace', ['proto', 'common', 'schema', 'runtime', 'gateway']],
-  ['sql', ['proto', 'common', 'schema', 'runtime', 'gateway']],
-  ['ctl', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/journal', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql', 'trace']],
-  ['reader', ['proto', 'common', 'config', 'schema', 'wasm', 'applications', 'dataplane/stages', 'runtime', 'gateway', 'controlplane', 'common/http', 'security', 'sql', 'trace']],
-  ['sink', ['common', 'common/http', 'security']],
-  ['node', ['common', 'config', 'applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'preflight', 'controlplane', 'security']],
+# The top-level folders with C code. Each may include headers only from itself and from the rows above its own.
+layers = [
+  ['include'],
+  ['proto'],
+  ['lib'],
+  ['engine'],
+  ['dataplane'],
+  ['hugepages'],
+  ['controlplane', 'gateway'],
+  ['sdk'],
+  ['cmd'],
+  ['examples'],
+  ['perf'],
+  ['tests'],
 ]
-  subdir(room[0])
-  if room[0] == 'schema' # the runtime has tables of its own
-    protoc_gen_maroon = executable('protoc-gen-maroon', plugin_sources, dependencies: schema_dep, install: true)
+
+# Components in build order, each with the folders whose headers it may include. tests/style/check.py enforces both lists.
+components = [
+  ['proto', []],
+  ['lib/common', ['proto']],
+  ['lib/config', ['proto', 'lib/common']],
+  ['lib/security', ['proto', 'lib/common', 'lib/config']],
+  ['lib/common/http', ['lib/common']],
+  ['lib/schema', []],
+  ['lib/transcode', ['proto', 'lib/common', 'lib/schema']],
+  ['sdk/generator', ['lib/schema', 'lib/transcode']],
+  ['engine/wasm', ['proto', 'lib/common', 'lib/schema']],
+  ['engine/applications', ['lib/common', 'lib/schema', 'engine/wasm']],
+  ['engine/runtime', ['proto', 'lib/common', 'lib/schema', 'engine/wasm']],
+  ['engine/capture', ['proto', 'lib/common', 'lib/schema', 'lib/transcode', 'engine/runtime']],
+  ['engine/sql', ['proto', 'lib/common', 'lib/schema', 'lib/transcode', 'engine/runtime']],
+  ['dataplane/replica', ['proto', 'lib/common']],
+  ['dataplane/net', ['proto', 'lib/common', 'lib/config', 'lib/security']],
+  ['dataplane/port', ['proto', 'lib/common', 'lib/security', 'dataplane/net']],
+  ['dataplane/journal', ['proto', 'lib/common']],
+  ['dataplane/stages', ['proto', 'lib/common', 'lib/config', 'lib/security', 'engine/runtime', 'engine/wasm', 'dataplane']],
+  ['hugepages', ['lib/common', 'lib/config', 'dataplane/net', 'dataplane/stages']],
+  ['hugepages/preflight', ['lib/common', 'lib/config', 'lib/security', 'engine/applications', 'dataplane/net', 'dataplane/stages', 'hugepages']],
+  ['gateway', ['proto', 'lib', 'engine/applications', 'engine/runtime', 'dataplane/net', 'dataplane/port', 'hugepages']],
+  ['controlplane', ['proto', 'lib', 'engine/wasm', 'engine/applications', 'engine/runtime', 'dataplane/journal', 'dataplane/stages']],
+  ['cmd/ctl', ['proto', 'lib', 'engine', 'dataplane/journal', 'gateway', 'controlplane']],
+  ['cmd/reader', ['proto', 'lib', 'engine', 'dataplane/stages', 'controlplane']],
+  ['cmd/sink', ['lib/common', 'lib/common/http', 'lib/security', 'lib/transcode']],
+  ['cmd/node', ['lib/common', 'lib/config', 'lib/security', 'engine/applications', 'dataplane/net', 'dataplane/stages', 'hugepages', 'controlplane']],
+]
+foreach component : components
+  subdir(component[0])
+  if component[0] == 'sdk/generator' # the runtime needs it for its system tables
+    protoc_gen_maroon = executable('protoc-gen-maroon', plugin_sources, dependencies: schema_dep, install: true,
+      implicit_include_directories: false)
   endif
 endforeach
 
 # What an application in a shared object calls.
-export_api = ['-Wl,--dynamic-list=' + meson.current_source_dir() / 'applications/api.list', '-Wl,--undefined=mrn_row_get', '-Wl,--undefined=mrn_scan_begin']
-maroon_node = executable('maroon-node', node_sources, include_directories: root_inc, install: true, dependencies: node_deps, link_args: export_api)
-maroon_gateway = executable('maroon-gateway', gateway_server_sources, include_directories: root_inc, install: true,
+export_api = ['-Wl,--dynamic-list=' + meson.current_source_dir() / 'engine/applications/api.list', '-Wl,--undefined=mrn_row_get', '-Wl,--undefined=mrn_scan_begin']
+program = {'include_directories': root_inc, 'implicit_include_directories': false, 'install': true}
+maroon_node = executable('maroon-node', node_sources, kwargs: program, dependencies: node_deps, link_args: export_api)
+maroon_gateway = executable('maroon-gateway', gateway_server_sources, kwargs: program,
   dependencies: [allocator_dep, common_dep, config_dep, version_dep, net_config_dep, preflight_dep, gateway_dep, transcode_dep, tasks_proto_dep, http_client_dep, runtime_dep,
                  wslay_dep, md_dep, sodium_dep, nghttp2_dep, gnutls_dep, zlib_dep, cjose_dep], link_args: export_api)
-maroonctl_exe = executable('maroonctl', ctl_sources, gateway_outside_rest_sources, include_directories: root_inc, install: true,
-  dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, sql_dep, trace_dep, transcode_dep, tasks_proto_dep, sodium_dep, csv_dep, security_dep], link_args: export_api)
-maroon_reader = executable('maroon-reader', reader_sources, include_directories: root_inc, install: true, dependencies: reader_deps,
+maroonctl_exe = executable('maroonctl', ctl_sources, gateway_outside_rest_sources, kwargs: program,
+  dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, sql_dep, capture_dep, transcode_dep, tasks_proto_dep, sodium_dep, csv_dep, security_dep], link_args: export_api)
+maroon_reader = executable('maroon-reader', reader_sources, kwargs: program, dependencies: reader_deps,
   link_args: export_api)
-# Where scripts that were written for earlier builds look for it.
-custom_target('maroonctl-link', output: 'maroonctl-link', build_by_default: true,
-  command: ['sh', '-c', 'mkdir -p controlplane/ctl && ln -sf ../../maroonctl controlplane/ctl/maroonctl && touch maroonctl-link'])
+run_command('sh', files('deploy/build-links.sh'), meson.project_build_root(), check: true)
 
-foreach room : ['deploy', 'perf', 'tests']
-  wanted = build_tests or room == 'deploy' or (room == 'perf' and get_option('instruments'))
-  if fs.exists(room / 'meson.build') and wanted # images are made without the others
-    subdir(room)
+foreach folder : ['deploy', 'perf', 'tests']
+  wanted = build_tests or folder == 'deploy' or (folder == 'perf' and get_option('instruments'))
+  if fs.exists(folder / 'meson.build') and wanted # images are made without the others
+    subdir(folder)
   endif
 endforeach
 

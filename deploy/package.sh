@@ -65,7 +65,7 @@ build() {
     else
         tar -c --exclude='./build*' --exclude=./.maroon . | tar -x -C "$work/maroon"
     fi
-    sh config/commit.sh >"$work/maroon/.commit"
+    sh lib/config/commit.sh >"$work/maroon/.commit"
     profile=
     if wants_typescript; then
         profile=--build-profiles=pkg.maroon.typescript

@@ -5,7 +5,7 @@
 set -eu
 TARGET=wasm32-unknown-unknown
 
-# ctl/app_rust.c searches in the same way.
+# cmd/ctl/app/app_rust.c searches in the same way.
 find_toolchain() (
     IFS=:
     for bin in $PATH ${CARGO_HOME:-${HOME:-}/.cargo}/bin /usr/bin; do

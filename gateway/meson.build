@@ -5,7 +5,6 @@ gateway_lib = static_library('maroon_gateway', 'client.c', 'client_callers.c', '
   dependencies: [gateway_core_dep, port_dep, sodium_dep])
 gateway_dep = declare_dependency(link_with: gateway_lib, include_directories: root_inc,
   dependencies: [gateway_core_dep, port_dep, sodium_dep, dependency('threads')])
-jansson_dep = dependency('jansson', include_type: 'system')
 microhttpd_dep = dependency('libmicrohttpd', include_type: 'system')
 # A request takes twenty small blocks, and glibc's allocator a twentieth of its time for them. Sanitizers bring their own.
 allocator_dep = declare_dependency()
@@ -63,7 +62,6 @@ gateway_outside_sources = gateway_outside_text_sources + gateway_outside_rest_so
 gateway_server_sources += gateway_outside_sources
 subdir('auth')
 subdir('rest')
-subdir('transcode')
 subdir('grpc')
 subdir('watch')
 # libmaroon: the client library for programs outside this tree; only the names of include/maroon leave it.

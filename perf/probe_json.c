@@ -9,10 +9,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gateway/transcode/plan.h"
-#include "gateway/transcode/transcode.h"
 #include "perf/clock.h"
 #include "schema/descriptors.h"
+#include "transcode/plan.h"
+#include "transcode/transcode.h"
 
 static const char REQUEST[] =
     "{\"from\":\"user-0000017@example.com\",\"to\":\"user-0914203@example.com\",\"amount\":\"25\"}";

@@ -25,7 +25,7 @@ def main():
     names = select(build, words)
     if not names:
         sys.exit(f"no test matches {' '.join(words)}; `meson test -C {build} --list` names them")
-    changed = lint.new_files(ROOT, "@{upstream}", "d") or lint.new_files(ROOT, "HEAD", "d") or []
+    changed = lint.changed_files(ROOT, "@{upstream}") or lint.changed_files(ROOT, "HEAD") or []
     files = sorted(set(changed) & set(lint.new_files(ROOT) or []))
     if files and subprocess.call([sys.executable, "-B", lint.__file__, ROOT, os.path.abspath(build), *files]) == 1:
         return 1

@@ -20,7 +20,7 @@ for entry in *; do
     *) cp -R "$entry" "$context/tree" ;;
     esac
 done
-sh config/commit.sh >"$context/tree/.commit"
+sh lib/config/commit.sh >"$context/tree/.commit"
 mkdir -p "$context/tree/deploy"
 for entry in deploy/*; do
     case $entry in

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "gateway/transcode/json_tokens.h"
 #include "proto/caller.h"
+#include "transcode/json_tokens.h"
 
 #define MAC_BYTES crypto_auth_hmacsha256_BYTES
 #define SIGNATURES_MAX 8

@@ -7,8 +7,8 @@
 #define MAROON_OUTSIDE_FORM_H
 
 #include "gateway/outside/rest.h"
-#include "gateway/transcode/json_read.h"
-#include "gateway/transcode/json_write.h"
+#include "transcode/json_read.h"
+#include "transcode/json_write.h"
 
 /* Every pair repeats the names of the messages around it, so a form can be far longer than its message. */
 #define FORM_MAX_BYTES (UINT32_C(16) << 20)

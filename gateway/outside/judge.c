@@ -7,7 +7,7 @@
 #include <time.h>
 
 #include "common/text.h"
-#include "gateway/transcode/json_tokens.h"
+#include "transcode/json_tokens.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "gateway/transcode/transcode.h"
 #include "schema/spans.h"
+#include "transcode/transcode.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 

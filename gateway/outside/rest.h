@@ -10,9 +10,9 @@
 #ifndef MAROON_OUTSIDE_REST_H
 #define MAROON_OUTSIDE_REST_H
 
-#include "gateway/transcode/plan.h"
-#include "gateway/transcode/transcode.h"
 #include "schema/http_rule.h"
+#include "transcode/plan.h"
+#include "transcode/transcode.h"
 
 struct rest_style {
     bool form;       /* the body is a form, and the query nests like one */

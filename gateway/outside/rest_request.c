@@ -9,8 +9,8 @@
 #include <strings.h>
 
 #include "gateway/outside/form.h"
-#include "gateway/transcode/give.h"
-#include "gateway/transcode/unpack.h"
+#include "transcode/give.h"
+#include "transcode/unpack.h"
 #include <maroon/error.h>
 
 struct member {

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "gateway/transcode/take.h"
+#include "transcode/take.h"
 #include <maroon/error.h>
 
 /* NOLINTBEGIN(misc-no-recursion): the parser has bounded the depth */

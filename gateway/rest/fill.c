@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "common/percent.h"
-#include "gateway/transcode/take.h"
+#include "transcode/take.h"
 #include <maroon/error.h>
 
 #define PARAMETER_NAME_BYTES 512

@@ -8,8 +8,8 @@
 
 #include "gateway/rest/table.h"
 #include "gateway/server/head.h"
-#include "gateway/transcode/plan.h"
-#include "gateway/transcode/transcode.h"
+#include "transcode/plan.h"
+#include "transcode/transcode.h"
 
 struct rest_input {
     const struct rest_match *match;

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "gateway/rest/fill.h"
-#include "gateway/transcode/schema.h"
+#include "transcode/schema.h"
 
 #define NAME_BYTES (HTTP_RULE_TEMPLATE_MAX_BYTES + 16)
 #define QUERY_FIELDS_MAX 1000 /* visited for one route; nested messages can multiply */

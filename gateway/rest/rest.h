@@ -9,7 +9,7 @@
 #define MAROON_REST_H
 
 #include "gateway/rest/table.h"
-#include "gateway/transcode/transcode.h"
+#include "transcode/transcode.h"
 
 struct request;
 

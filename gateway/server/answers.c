@@ -9,8 +9,8 @@
 
 #include "common/text.h"
 #include "gateway/client_system.h"
-#include "gateway/transcode/transcode.h"
 #include "proto/wire.h"
+#include "transcode/transcode.h"
 #include <maroon/error.h>
 
 void server_respond(struct request *r, unsigned status, const char *type, void *bytes,

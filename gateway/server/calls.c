@@ -11,9 +11,9 @@
 #include "gateway/rest/rest.h"
 #include "gateway/server/results.h"
 #include "gateway/server/waits.h"
-#include "gateway/transcode/transcode.h"
 #include "gateway/watch/watch.h"
 #include "proto/wire.h"
+#include "transcode/transcode.h"
 #include <maroon/error.h>
 
 #define SERVICE_BYTES 128

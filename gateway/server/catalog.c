@@ -9,10 +9,10 @@
 
 #include "common/log.h"
 #include "gateway/rest/table.h"
-#include "gateway/transcode/plan.h"
 #include "proto/wire.h"
 #include "schema/descriptors.h"
 #include "schema/schema.h"
+#include "transcode/plan.h"
 
 #define RETIRED_MAX 8
 

@@ -29,12 +29,12 @@
 #include "gateway/server/results.h"
 #include "gateway/server/tls.h"
 #include "gateway/server/waits.h"
-#include "gateway/transcode/names.h"
-#include "preflight/preflight.h"
+#include "hugepages/preflight/preflight.h"
 #include "proto/wire.h"
 #include "security/describe.h"
 #include "security/handshaker.h"
 #include "security/security.h"
+#include "transcode/names.h"
 #include <maroon/error.h>
 #include <rte_log.h>
 

@@ -9,7 +9,7 @@
 
 #include "gateway/rest/openapi.h"
 #include "gateway/server/waits.h"
-#include "gateway/transcode/schema.h"
+#include "transcode/schema.h"
 
 #define ERROR_SCHEMA "connect.Error"
 #define STATE_SCHEMA "maroon.TransactionState"

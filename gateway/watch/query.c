@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "gateway/transcode/transcode.h"
+#include "transcode/transcode.h"
 #include <maroon/error.h>
 
 LIST_HEAD(members, query_member);

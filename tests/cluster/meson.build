@@ -19,7 +19,7 @@ executable('cluster-node-mutant', revocation_mutant_sources, objects: maroon_nod
   c_args: '-DMAROON_MUTANTS', include_directories: root_inc, dependencies: node_deps, link_args: export_api, build_by_default: false)
 executable('cluster-ctl-mutant', revocation_mutant_sources, '../../controlplane/restore/restore_revocations.c',
   objects: maroonctl_exe.extract_all_objects(recursive: false), c_args: '-DMAROON_MUTANTS', include_directories: root_inc,
-  dependencies: [version_dep, restore_dep, sql_dep, transcode_dep, trace_dep, csv_dep], link_args: export_api, build_by_default: false)
+  dependencies: [version_dep, restore_dep, sql_dep, transcode_dep, capture_dep, csv_dep], link_args: export_api, build_by_default: false)
 cluster_programs += executable('cluster-caller-client', 'caller_client.c', include_directories: root_inc, link_with: maroon_lib,
   implicit_include_directories: false)
 cluster_programs += executable('cluster-delay-line', 'delay_line.c', include_directories: root_inc, implicit_include_directories: false)

@@ -3,7 +3,7 @@
     revocation.py [--released] [MUTANT]
 
 --released instead rolls back to the released nodes after a revocation, and forward again. MUTANT runs the programs with planted
-bugs (common/mutants.def): the scenario must pass for `none`, and fail for the others."""
+bugs (lib/common/mutants.def): the scenario must pass for `none`, and fail for the others."""
 import argparse
 import base64
 import itertools

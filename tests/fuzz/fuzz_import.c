@@ -2,8 +2,8 @@
  * is the file, whose last byte also selects the format. Every row must be valid protobuf,
  * and every message safe on a terminal. */
 #include "common/text.h"
-#include "gateway/transcode/transcode.h"
 #include "tests/unit/ctl/import_fixture.h"
+#include "transcode/transcode.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -9,11 +9,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "gateway/transcode/number.h"
-#include "gateway/transcode/take.h"
-#include "gateway/transcode/transcode.h"
-#include "gateway/transcode/unpack.h"
 #include "schema/descriptors.h"
+#include "transcode/number.h"
+#include "transcode/take.h"
+#include "transcode/transcode.h"
+#include "transcode/unpack.h"
 
 #define ONE_OF(list) (list)[choose(sizeof(list) / sizeof(list)[0])]
 #define DEPTH_MAX 5

@@ -39,7 +39,7 @@ sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty'], input:
 sim = executable('sim', sim_sources, stretch_sources, sim_commit, include_directories: root_inc, link_with: calls_lib,
   dependencies: [runtime_dep, tasks_proto_dep, replica_dep, replay_plan_dep, gateway_core_dep, proto_dep])
 
-# The same with planted bugs (common/mutant.h), one of which --mutant chooses.
+# The same with planted bugs (lib/common/mutant.h), one of which --mutant chooses.
 sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sources, tasks_sources, blobs_sources, callers_sources, task_schema[0],
   include_directories: [root_inc, runtime_inc], build_by_default: false,
   c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep])

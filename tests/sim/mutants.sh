@@ -1,5 +1,5 @@
 #!/bin/sh
-# Is the simulator any good? Runs sim-mutant for every planted bug of common/mutants.def, until a checker objects,
+# Is the simulator any good? Runs sim-mutant for every planted bug of lib/common/mutants.def, until a checker objects,
 # and prints a line each: caught, by which check, after how many seeds. A seed that fails without the bug as well does not
 # count. Seeds are mixed (sim --mixed). All bugs get a short run first; those that live get longer ones, so that the many
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
@@ -16,10 +16,10 @@ jobs=${JOBS:-2}
 build=${BUILD:-build}
 program=${PROGRAM:-$build/tests/sim/sim-mutant}
 name_of='s/^MUTANT_DEF(\([a-z0-9_]*\),.*/\1/p'
-all=$(sed -n "$name_of" common/mutants.def)
-of_channels=$(sed -n "/^.. encrypted channels/,/^\$/$name_of" common/mutants.def)
+all=$(sed -n "$name_of" lib/common/mutants.def)
+of_channels=$(sed -n "/^.. encrypted channels/,/^\$/$name_of" lib/common/mutants.def)
 [ -n "$all" ] || {
-    echo "mutants: common/mutants.def lists no bugs" >&2
+    echo "mutants: lib/common/mutants.def lists no bugs" >&2
     exit 2
 }
 counts=$(mktemp -d)

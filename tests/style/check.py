@@ -1,19 +1,19 @@
 """Style as a program: what the compiler does not see. Each complaint says what to do instead.
 check.py [ROOT]; exit status 1 when there are complaints, 77 when clang-format is missing and all else is well."""
-import ast
 import pathlib
 import re
 import subprocess
 import sys
 
+import layout
 import llvm
 
 ROOT = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
-ROOMS = ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
-         "reader", "sink", "sql", "trace", "hugepages", "preflight", "schema", "wasm", "include", "examples", "perf", "tests")
+LAYERS = layout.listed(ROOT, "layers")
+COMPONENTS = dict(layout.listed(ROOT, "components"))
 LINES_MAX = 900
 
-# The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See runtime/README.md.
+# The layers of runtime/, lowest first. "" stands for the files directly in runtime/. See engine/runtime/README.md.
 RUNTIME_LAYERS = ("state", "tables", "watch", "deploy", "exec", "tasks", "", "snapshot")
 # Files directly in runtime/ that belong to a lower layer, which limits what they may include and call.
 RUNTIME_LAYER_OF = {"legacy.c": "tables", "legacy.h": "tables", "runtime.h": "state", "deployed.h": "state", "reporting.h": "state",
@@ -51,14 +51,14 @@ RULES = (
     (r"\bs?rand\s*\(", "use a seeded generator of one's own: libc's has one state for the whole process",
      r"^(?!tests/).*\.[ch]$"),
     (r"^\s*default:(?!.*/\*)", "list every value of an enum; over something else, say so in a comment on this line",
-     r"^(proto|common|config|security|applications|dataplane|controlplane|runtime|gateway|ctl|node|preflight|schema|wasm)/.*\.[ch]$"),
+     rf"^({'|'.join(COMPONENTS)})/.*\.[ch]$"),
     (r"\bassert\(!\w+ [&|=<>]", "assert(!(a op b)): the ! binds to the first operand only", r"\.[ch]$"),
     (r"#pragma once", "an include guard MAROON_…_H", r"\.h$"),
 )
 
 
 def files():
-    for room in ROOMS:
+    for room in sum(LAYERS, []):
         for path in sorted((ROOT / room).rglob("*")):
             frozen = path.suffix != ".md" and path.is_relative_to(ROOT / "tests/released")
             if path.is_file() and not path.name.endswith((".pb-c.c", ".pb-c.h")) and not frozen:
@@ -87,24 +87,9 @@ def check_file(path, name, text):
 
 
 def check_rooms():
-    for room in ("proto", "common", "config", "security", "applications", "dataplane", "controlplane", "runtime", "gateway", "ctl", "node",
-                 "sink", "hugepages", "preflight", "schema", "wasm", "deploy", "tests"):
-        if (ROOT / room).is_dir() and not (ROOT / room / "README.md").exists():
-            yield f"{room}/README.md: missing: state the folder's purpose and invariants"
-
-
-def check_includes(texts):
-    """A room includes headers of those rooms only that meson.build names behind it."""
-    listed = re.search(r"^foreach room : (\[.*?^\])", (ROOT / "meson.build").read_text(), re.M | re.S).group(1)
-    uses = dict(ast.literal_eval(listed))
-
-    def room(name):
-        return next((room for room in sorted(uses, key=len, reverse=True) if name.startswith(room + "/")), None)
-    for name, text in texts.items():
-        own = room(name)
-        for included in re.findall(r'^\s*#\s*include "([^"]+)"', text, re.M) if own else ():
-            if room(included) not in (None, own, *uses[own]):
-                yield f"{name}: includes {included}, but meson.build does not let {own} use {room(included)}"
+    for component in (*COMPONENTS, "deploy", "tests"):
+        if not any((folder / "README.md").exists() for folder in {ROOT / component, (ROOT / component).parent} - {ROOT}):
+            yield f"{component}/README.md: missing: state the folder's purpose and invariants"
 
 
 def runtime_layer(name):
@@ -133,10 +118,10 @@ def runtime_upward_calls(sources):
 def check_runtime_layers(texts):
     """A file of runtime/ uses only its own layer and lower ones. Calls are checked as well as includes, because
     runtime/internal.h makes the declarations of several layers visible to all of them."""
-    sources = {name.removeprefix("runtime/"): text for name, text in texts.items() if re.fullmatch(r"runtime/.*\.[ch]", name)}
+    sources = {name.removeprefix("engine/runtime/"): text for name, text in texts.items() if re.fullmatch(r"engine/runtime/.*\.[ch]", name)}
     unknown = {name.rpartition("/")[0] for name in sources} - set(RUNTIME_LAYERS)
     if unknown:
-        yield from (f"runtime/{folder}: not a layer; add it to RUNTIME_LAYERS in tests/style/check.py" for folder in sorted(unknown))
+        yield from (f"engine/runtime/{folder}: not a layer; add it to RUNTIME_LAYERS in tests/style/check.py" for folder in sorted(unknown))
         return
     for name, text in sources.items():
         for header in re.findall(r'^\s*#\s*include "runtime/([^"]+)"', text, re.M):
@@ -144,14 +129,14 @@ def check_runtime_layers(texts):
                 continue
             lowest = RUNTIME_LAYERS.index(RUNTIME_SHARED[header]) if header in RUNTIME_SHARED else runtime_layer(header)
             if lowest > runtime_layer(name) or (name, header) == ("internal.h", "upcalls.h"):
-                yield f"runtime/{name}: includes runtime/{header}, which is in a higher layer; see runtime/README.md"
+                yield f"engine/runtime/{name}: includes runtime/{header}, which is in a higher layer; see engine/runtime/README.md"
     unused = {(name, function) for name, functions in RUNTIME_UPWARD_CALLS.items() for function in functions}
     for name, function, home in runtime_upward_calls(sources):
         if (name, function) not in unused:
-            yield f"runtime/{name}: calls {function} of runtime/{home}, which is in a higher layer; see runtime/README.md"
+            yield f"engine/runtime/{name}: calls {function} of runtime/{home}, which is in a higher layer; see engine/runtime/README.md"
         unused.discard((name, function))
     for name, function in sorted(unused):
-        yield f"runtime/{name}: no longer calls {function}; remove it from RUNTIME_UPWARD_CALLS in tests/style/check.py"
+        yield f"engine/runtime/{name}: no longer calls {function}; remove it from RUNTIME_UPWARD_CALLS in tests/style/check.py"
 
 
 def literals(text, call):
@@ -170,16 +155,16 @@ def check_operations():
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
     alarms += list(literals(sources[ROOT / "controlplane/admin/admin_members.c"], r"add\(alarms,"))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
-    alarms += list(literals((ROOT / "security/summary.c").read_text(), r"add_alarm\(summary,"))
-    alarms += list(literals((ROOT / "security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))
+    alarms += list(literals((ROOT / "lib/security/summary.c").read_text(), r"add_alarm\(summary,"))
+    alarms += list(literals((ROOT / "lib/security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))
     for alarm in alarms:
         if not any(row.strip() in alarm for row in rows):
             yield f"docs/reference/alarms.md: no row for the alarm {alarm!r}"
     for row in rows:
         if not any(row.strip() in alarm for alarm in alarms):
             yield f"docs/reference/alarms.md: nobody raises {row!r}"
-    names = set(re.findall(r"^METRIC(?:_SERIES)?\((\w+)", (ROOT / "common/metrics.def").read_text(), re.M))
-    names |= set(re.findall(r'\{"maroon_(\w+)"', (ROOT / "sql/system_tables.c").read_text()))  # not metrics, but named like them
+    names = set(re.findall(r"^METRIC(?:_SERIES)?\((\w+)", (ROOT / "lib/common/metrics.def").read_text(), re.M))
+    names |= set(re.findall(r'\{"maroon_(\w+)"', (ROOT / "engine/sql/system_tables.c").read_text()))  # not metrics, but named like them
     for path in sorted((ROOT / "docs").rglob("*.md")):
         for metric in re.findall(r"\bmaroon_([a-z_]+[a-z])\b(?!-)", path.read_text()):
             if re.sub(r"_(bucket|sum|count)$", "", metric) not in names and metric not in (*names, "sink"):  # the sink's table
@@ -238,7 +223,7 @@ def main():
         complaints += check_file(path, name, text)
         if path.suffix in (".c", ".h"):
             code.append(path)
-    complaints += list(check_sections(texts)) + list(check_includes(texts)) + list(check_runtime_layers(texts))
+    complaints += list(check_sections(texts)) + list(layout.check_includes(ROOT, texts)) + list(check_runtime_layers(texts))
     formatted = check_format(code)
     complaints += formatted or []
     for complaint in complaints:

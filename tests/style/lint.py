@@ -1,5 +1,5 @@
 """Linters over the files that came after RELEASED: clang-tidy for C (.clang-tidy), flake8 for Python (.flake8), mypy for Python outside
-tests. Older files are left as they are; one that moved counts as old. A C file without complaints is looked at again only when
+tests. exempt.txt lists the older files. A C file without complaints is looked at again only when
 something that clang-tidy read has changed: for each there is a digest of it in the user's cache (MAROON_CACHE), for all clones.
 The path analyzer takes most of the time, so it reads only the files that changed since ANALYZED, or all with --analyze-all.
 lint.py SOURCE BUILD [--analyze-all] [FILE...]; FILE: these and no others. An empty BUILD leaves out C.
@@ -33,16 +33,23 @@ FORGET_S = 30 * 86400  # a digest that nobody has asked for
 GCC_ONLY = re.compile(r" -(mmem(set|cpy)-strategy=\S*|Wno-maybe-uninitialized)")
 
 
-def new_files(source, commit=RELEASED, kinds="A"):
-    """Names of the files that were added since the commit, or changed in the `kinds` of git's --diff-filter, including those that are
-    not committed. None if git or the commit is missing."""
-    def git(*words):
-        done = subprocess.run(["git", "-c", "safe.directory=*", "-C", source, *words], capture_output=True, text=True)
-        return done.stdout.splitlines() if done.returncode == 0 else None
-    since = git("diff", "--name-only", f"--diff-filter={kinds}", "-M", commit)
-    if since is None:
-        return None
-    return sorted(name for name in {*since, *git("ls-files", "--others", "--exclude-standard")} if not name.startswith("tests/released/"))
+def git(source, *words):
+    """The lines that git prints, or None if it fails."""
+    done = subprocess.run(["git", "-c", "safe.directory=*", "-C", source, *words], capture_output=True, text=True)
+    return done.stdout.splitlines() if done.returncode == 0 else None
+
+
+def new_files(source):
+    """The files to lint, committed or not, or None outside a clone."""
+    names = git(source, "ls-files", "--cached", "--others", "--exclude-standard")
+    exempt = set((pathlib.Path(source) / "tests/style/exempt.txt").read_text().splitlines())
+    return names and sorted(name for name in set(names) - exempt if not name.startswith("tests/released/"))
+
+
+def changed_files(source, commit):
+    """The files that differ from a commit, or None if the clone lacks it."""
+    names = git(source, "diff", "--name-only", "--diff-filter=d", commit)
+    return None if names is None else names + git(source, "ls-files", "--others", "--exclude-standard")
 
 
 def cache_directory():
@@ -137,10 +144,10 @@ def run(source, *command):
 
 def main():
     source, build, *names = [word for word in sys.argv[1:] if word != "--analyze-all"]
-    analyzed = None if "--analyze-all" in sys.argv else new_files(source, ANALYZED, "d")
+    analyzed = None if "--analyze-all" in sys.argv else changed_files(source, ANALYZED)
     names = names or new_files(source)
     if names is None:
-        print(f"skipped: git does not know {RELEASED} here (a shallow clone, or no clone)")
+        print("skipped: this is not a git clone")
         return 77
     names = [name for name in names if (pathlib.Path(source) / name).is_file()]
     python = [name for name in names if name.endswith(".py")]

@@ -17,7 +17,7 @@ import lint
 
 SOURCE, BUILD = (pathlib.Path(path).resolve() for path in sys.argv[1:3])
 NPM = SOURCE / "tests/style/npm"
-CONSOLE = "reader/console/web"
+CONSOLE = "cmd/reader/console/web"
 ENVIRONMENT = {**os.environ, "MAROONCTL": str(BUILD / "maroonctl"), "CARGO_INCREMENTAL": "0", "CARGO_TERM_COLOR": "never"}
 CHECK_JS = ("--strict", "--noEmit", "--allowJs", "--checkJs", "--skipLibCheck", "--module", "nodenext", "--target", "es2022",
             "--lib", "es2023,dom", "--types", "node")

@@ -1,6 +1,6 @@
 // @ts-check
 // Builds or tests the TypeScript application in the current directory, whose code is already generated.
-// maroonctl runs it (ctl/app_typescript.c):
+// maroonctl runs it (cmd/ctl/app/app_typescript.c):
 //   node build.mjs build OUTPUT.wasm   checks the types and builds the module
 //   node build.mjs quick OUTPUT.wasm   builds the module without checking the types
 //   node build.mjs test PATTERN        checks the types of the tests, and runs them

@@ -69,7 +69,7 @@ class Cluster:
         self.etcd = None
         self.nodes = []
         self.node_programs = {}  # index: another program than NODE
-        self.compilers = {}  # index: the node's MAROON_COMPILERS, such as "tcc" (wasm/README.md)
+        self.compilers = {}  # index: the node's MAROON_COMPILERS, such as "tcc" (engine/wasm/README.md)
         self.gateway_program = GATEWAY
         self.gateways = []
         self.others = []

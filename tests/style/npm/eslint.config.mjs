@@ -7,7 +7,7 @@ export default [
   js.configs.recommended,
   ...typescript.configs.recommended,
   { files: ["**/*.mjs"], languageOptions: { globals: globals.node } },
-  { files: ["reader/console/web/**/*.js", "tests/console/**/*.mjs"], languageOptions: { globals: globals.browser } },
+  { files: ["cmd/reader/console/web/**/*.js", "tests/console/**/*.mjs"], languageOptions: { globals: globals.browser } },
   { rules: { "@typescript-eslint/no-unused-vars": ["error", { argsIgnorePattern: "^_", varsIgnorePattern: "^[_$]$" }] } },
   // Only `declare var` declares a property of globalThis.
   { files: ["**/*.d.ts"], rules: { "no-var": "off" } },

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "ctl/ctl.h"
-#include "ctl/import_file.h"
-#include "gateway/transcode/plan.h"
+#include "ctl/import/import_file.h"
 #include "schema/descriptors.h"
+#include "transcode/plan.h"
 
 extern const unsigned char import_set[];
 extern const size_t import_set_bytes;

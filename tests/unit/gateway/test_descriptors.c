@@ -8,12 +8,12 @@
 
 #include <cmocka.h>
 
-#include "gateway/transcode/plan.h"
-#include "gateway/transcode/transcode.h"
 #include "known.pb-c.h"
 #include "presence.pb-c.h"
 #include "schema/descriptors.h"
 #include "shapes.pb-c.h"
+#include "transcode/plan.h"
+#include "transcode/transcode.h"
 
 extern const unsigned char shapes_set[];
 extern const size_t shapes_set_bytes;

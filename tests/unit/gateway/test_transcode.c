@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "gateway/transcode/transcode.h"
 #include "tests/unit/gateway/shapes.pb-c.h"
+#include "transcode/transcode.h"
 #include <maroon/error.h>
 
 static const ProtobufCMessageDescriptor *const type = &shapes__v1__shape__descriptor;

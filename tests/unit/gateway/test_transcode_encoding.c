@@ -6,11 +6,11 @@
 
 #include <sodium.h>
 
-#include "gateway/transcode/base64.h"
-#include "gateway/transcode/json_write.h"
-#include "gateway/transcode/number.h"
 #include "tests/unit/gateway/presence.pb-c.h"
 #include "tests/unit/gateway/shapes.pb-c.h"
+#include "transcode/base64.h"
+#include "transcode/json_write.h"
+#include "transcode/number.h"
 
 #define BYTES(literal) (const uint8_t *)(literal), sizeof(literal) - 1
 #define SCALARS (&shapes__v1__scalars__descriptor)

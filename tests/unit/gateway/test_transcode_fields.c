@@ -1,9 +1,9 @@
 /* Fields of every sort as protobuf's JSON has them: maps, presence, text with any character. */
 #include "tests/unit/gateway/transcode_cases.h"
 
-#include "gateway/transcode/names.h"
 #include "tests/unit/gateway/presence.pb-c.h"
 #include "tests/unit/gateway/shapes.pb-c.h"
+#include "transcode/names.h"
 
 #define MAPS(names, numbers, flags, sums)                                                    \
     "{\"byName\":" names ",\"byNumber\":" numbers ",\"byFlag\":" flags ",\"sumsOfAB\":" sums \

@@ -1,8 +1,8 @@
 /* Messages whose JSON has a form of its own: times, wrappers, structs, masks, Any. */
 #include <stdio.h>
 
-#include "gateway/transcode/plan.h"
 #include "tests/unit/gateway/transcode_cases.h"
+#include "transcode/plan.h"
 
 #include "tests/unit/gateway/shapes.pb-c.h"
 

@@ -8,9 +8,9 @@
 
 #include <cmocka.h>
 
-#include "gateway/transcode/schema.h"
 #include "tests/unit/gateway/presence.pb-c.h"
 #include "tests/unit/gateway/shapes.pb-c.h"
+#include "transcode/schema.h"
 
 #define REFERENCE(name) "{\"$ref\":\"" SCHEMA_PREFIX name "\"}"
 #define LONG(sign, format) \

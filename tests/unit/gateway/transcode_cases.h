@@ -12,7 +12,7 @@
 
 #include <cmocka.h>
 
-#include "gateway/transcode/transcode.h"
+#include "transcode/transcode.h"
 #include <maroon/error.h>
 
 struct transcode_case {

@@ -12,5 +12,5 @@ foreach name : ['frames', 'config', 'probe', 'links', 'queues']
     dependencies: [net_dep, proto_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
 test('port_report', executable('test_port_report', 'test_port_report.c', '../../../dataplane/port/port_report.c',
-  '../../../security/report.c', '../../../security/revocations.c',
+  '../../../lib/security/report.c', '../../../lib/security/revocations.c',
   dependencies: [proto_dep, sodium_dep, gnutls_dep, threads_dep, cmocka_dep]), suite: 'unit', timeout: 120)

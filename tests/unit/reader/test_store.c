@@ -21,9 +21,9 @@
 #define LONG_CALL 5 /* logs a line in every epoch */
 #define DESCRIPTION "{\"tables\":[],\"messages\":[]}\0{\"responses\":{},\"messages\":[]}"
 
-static const struct trace_frame SCHEMA = {.kind = TRACE_SCHEMA,
-                                          .payload = (const uint8_t *)DESCRIPTION,
-                                          .payload_bytes = sizeof DESCRIPTION - 1};
+static const struct capture_frame SCHEMA = {.kind = CAPTURE_SCHEMA,
+                                            .payload = (const uint8_t *)DESCRIPTION,
+                                            .payload_bytes = sizeof DESCRIPTION - 1};
 static char directory[64];
 static struct store *store;
 static uint64_t disk_bytes; /* 0: unlimited */
@@ -103,12 +103,12 @@ static int commit(uint64_t first, uint64_t last) {
     int error = 0;
     for (uint64_t epoch = first; epoch <= last && !error; epoch++) {
         for (uint32_t i = 0; i < 3; i++)
-            store_append(store, &(struct trace_frame){.kind = TRACE_LOG,
-                                                      .epoch = epoch,
-                                                      .sequence = i,
-                                                      .call = i == 0 ? LONG_CALL : 1000 + epoch,
-                                                      .payload = LINE,
-                                                      .payload_bytes = sizeof LINE});
+            store_append(store, &(struct capture_frame){.kind = CAPTURE_LOG,
+                                                        .epoch = epoch,
+                                                        .sequence = i,
+                                                        .call = i == 0 ? LONG_CALL : 1000 + epoch,
+                                                        .payload = LINE,
+                                                        .payload_bytes = sizeof LINE});
         error = store_commit(store, epoch, epoch, &SCHEMA);
     }
     return error;

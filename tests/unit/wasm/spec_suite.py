@@ -1,4 +1,4 @@
-"""Runs the official WebAssembly test suite against ABI 2, with each compiler. wasm/README.md says where to get the suite.
+"""Runs the official WebAssembly test suite against ABI 2, with each compiler. engine/wasm/README.md says where to get the suite.
 
     spec_suite.py BUILD SUITE... [--compilers gcc,clang,tcc] [--verbose]
 

@@ -1,0 +1,270 @@
+#include "ctl/app/app_language.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/io.h"
+#include "ctl/ctl.h"
+#include "wasm/wasm.h"
+
+#define LONG_PATH_BYTES (4 * APP_PATH_BYTES)
+
+/* In the order of detection. */
+static const struct app_language *const LANGUAGES[] = {
+    &app_language_rust,
+    &app_language_typescript,
+    &app_language_c,
+};
+#define LANGUAGE_COUNT (sizeof LANGUAGES / sizeof LANGUAGES[0])
+
+/* ---- choosing a language ---- */
+
+const struct app_language *app_language_named(const char *name) {
+    for (size_t i = 0; i < LANGUAGE_COUNT; i++)
+        if (!strcasecmp(name, LANGUAGES[i]->name) || !strcasecmp(name, LANGUAGES[i]->title))
+            return LANGUAGES[i];
+    fprintf(stderr, "maroonctl: unknown language `%s`; use ts, rust or c\n", name);
+    return NULL;
+}
+
+static bool has_file(const char *directory, const char *name) {
+    char path[LONG_PATH_BYTES];
+    snprintf(path, sizeof path, "%s/%s", directory, name);
+    return access(path, F_OK) == 0;
+}
+
+/* A C project may have a package.json for its clients, and any project may have a Makefile. */
+static bool makefile_builds_c(const char *directory) {
+    char target[APP_TARGET_BYTES];
+    glob_t sources;
+    bool has_sources = app_glob(directory, "*.c", &sources);
+    globfree(&sources);
+    app_target(directory, ".so", target);
+    return has_file(directory, "Makefile") && (has_sources || *target);
+}
+
+const struct app_language *app_language_of(const char *directory) {
+    if (makefile_builds_c(directory))
+        return &app_language_c;
+    for (size_t i = 0; i < LANGUAGE_COUNT; i++)
+        if (has_file(directory, LANGUAGES[i]->manifest))
+            return LANGUAGES[i];
+    fprintf(stderr, "maroonctl: %s is not an application directory: %s\n", directory,
+            access(directory, F_OK) ? "it does not exist"
+                                    : "it has no Makefile, package.json or Cargo.toml (`maroonctl "
+                                      "app new NAME` creates one)");
+    return NULL;
+}
+
+/* ---- programs and installed files ---- */
+
+static bool run(const char *directory, char *const arguments[], int output_fd) {
+    fflush(stdout);
+    pid_t pid = fork();
+    if (pid == 0) {
+        if (dup2(output_fd, STDOUT_FILENO) < 0 || chdir(directory)) {
+            dprintf(STDERR_FILENO, "maroonctl: %s: %s\n", directory, strerror(errno));
+            _exit(127);
+        }
+        app_exec(arguments);
+    }
+    int status = -1;
+    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+}
+
+bool app_run_in(const char *directory, char *const arguments[]) {
+    return run(directory, arguments, STDOUT_FILENO);
+}
+
+bool app_build_step(const char *directory, char *const arguments[]) {
+    return run(directory, arguments, STDERR_FILENO);
+}
+
+bool app_require(const char *program, const char *advice) {
+    const char *search = getenv("PATH");
+    char *list = ctl_must(strdup(search ? search : "/usr/bin:/bin")), path[LONG_PATH_BYTES];
+    bool found = false;
+    for (char *next = list, *directory; !found && (directory = strsep(&next, ":"));) {
+        snprintf(path, sizeof path, "%s/%s", *directory ? directory : ".", program);
+        found = access(path, X_OK) == 0;
+    }
+    free(list);
+    if (!found)
+        fprintf(stderr, "maroonctl: cannot find %s; %s\n", program, advice);
+    return found;
+}
+
+static bool find_in(const char *base, const char *folder, const char *name,
+                    char ret_path[APP_PATH_BYTES]) {
+    char path[LONG_PATH_BYTES];
+    snprintf(path, sizeof path, "%s%s/%s", base, folder, name);
+    char *whole = realpath(path, NULL);
+    bool found = whole && (size_t)snprintf(ret_path, APP_PATH_BYTES, "%s", whole) < APP_PATH_BYTES;
+    free(whole);
+    return found;
+}
+
+bool app_support_file(const char *name, const char *advice, char ret_path[APP_PATH_BYTES]) {
+    char own[APP_PATH_BYTES];
+    const char *chosen = getenv("APP_SUPPORT_DIR");
+    app_own_directory(own, sizeof own);
+    bool found = chosen && *chosen ? find_in(chosen, "", name, ret_path)
+                                   : find_in(own, "", name, ret_path) ||
+                                         find_in(own, "/../build", name, ret_path) ||
+                                         find_in(own, "/../share/maroon", name, ret_path) ||
+                                         find_in("", "/usr/share/maroon", name, ret_path);
+    if (!found)
+        fprintf(stderr, "maroonctl: cannot find %s; %s\n", name, advice);
+    return found;
+}
+
+void app_export_module(const char *module) {
+    char *whole = realpath(module, NULL);
+    (void)setenv("APP_MODULE", whole ? whole : module, 1);
+    free(whole);
+}
+
+/* ---- the schema ---- */
+
+static bool imports(const char *path, const char *name) {
+    char *line = NULL, quoted[APP_PATH_BYTES];
+    size_t capacity = 0;
+    bool found = false;
+    FILE *file = fopen(path, "re");
+    while (file && !found && getline(&line, &capacity, file) > 0) {
+        if (strncmp(line + strspn(line, " \t"), "import", strlen("import")) != 0)
+            continue;
+        for (const char *quote = "\"'"; *quote && !found; quote++) {
+            snprintf(quoted, sizeof quoted, "%c%s%c", *quote, name, *quote);
+            found = strstr(line, quoted) != NULL;
+        }
+    }
+    free(line);
+    if (file)
+        (void)fclose(file);
+    return found;
+}
+
+bool app_find_schema(const char *directory, char ret_name[APP_TARGET_BYTES]) {
+    glob_t files;
+    const char *roots[2] = {NULL, NULL};
+    (void)app_glob(directory, "*.proto", &files);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        const char *name = strrchr(files.gl_pathv[i], '/') + 1;
+        bool imported = false;
+        for (size_t other = 0; other < files.gl_pathc && !imported; other++)
+            imported = other != i && imports(files.gl_pathv[other], name);
+        if (!imported)
+            roots[roots[0] != NULL] = name;
+    }
+    bool found = roots[0] && !roots[1] && strlen(roots[0]) < APP_TARGET_BYTES;
+    if (found)
+        snprintf(ret_name, APP_TARGET_BYTES, "%.*s", (int)(strlen(roots[0]) - strlen(".proto")),
+                 roots[0]);
+    else if (roots[1])
+        fprintf(stderr,
+                "maroonctl: %s has two schemas, %s and %s; import one from the other, or move it "
+                "to a subdirectory\n",
+                directory, roots[0], roots[1]);
+    else
+        fprintf(stderr, "maroonctl: %s has no schema; add a file NAME.proto\n", directory);
+    globfree(&files);
+    return found;
+}
+
+/* ---- generated files ---- */
+
+static bool same_content(const char *first_path, const char *second_path) {
+    size_t first_bytes, second_bytes;
+    void *first = io_load_file(first_path, &first_bytes);
+    void *second = io_load_file(second_path, &second_bytes);
+    bool same =
+        first && second && first_bytes == second_bytes && !memcmp(first, second, first_bytes);
+    free(first);
+    free(second);
+    return same;
+}
+
+/* Moves the files that differ from `from` to `to`, and removes `from`. */
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the generated tree */
+static bool merge_tree(const char *from, const char *to) {
+    DIR *entries = opendir(from);
+    bool merged = entries && (!mkdir(to, 0777) || errno == EEXIST);
+    if (!merged)
+        fprintf(stderr, "maroonctl: %s: %s\n", to, strerror(errno));
+    for (const struct dirent *entry; entries && (entry = readdir(entries));) {
+        char source[LONG_PATH_BYTES], target[LONG_PATH_BYTES];
+        struct stat status;
+        if (!strcmp(entry->d_name, ".") || !strcmp(entry->d_name, ".."))
+            continue;
+        snprintf(source, sizeof source, "%s/%s", from, entry->d_name);
+        snprintf(target, sizeof target, "%s/%s", to, entry->d_name);
+        if (!stat(source, &status) && S_ISDIR(status.st_mode)) {
+            merged &= merge_tree(source, target);
+        } else if (!same_content(source, target) && rename(source, target)) {
+            fprintf(stderr, "maroonctl: %s: %s\n", target, strerror(errno));
+            merged = false;
+        }
+        (void)unlink(source);
+    }
+    if (entries)
+        (void)closedir(entries);
+    (void)rmdir(from);
+    return merged;
+}
+
+bool app_generate(const struct app_language *language, const char *directory, const char *name,
+                  const char *output) {
+    /* $APP_PROTOC holds quoted options, as for a Makefile. */
+    static char PROTOC[] = "mkdir -p \"$1\" && eval \"protoc $APP_PROTOC\" "
+                           "'-I. --maroon_opt=lang=\"$0\" --maroon_out=\"$2\" \"$3.proto\"'";
+    char fresh[LONG_PATH_BYTES], target[LONG_PATH_BYTES];
+    if (!app_require("protoc", "run `apt install protobuf-compiler libprotobuf-dev`"))
+        return false;
+    app_export_paths();
+    snprintf(fresh, sizeof fresh, "%s/.generated.XXXXXX", directory);
+    snprintf(target, sizeof target, "%s/%s", directory, output);
+    if (!mkdtemp(fresh)) {
+        fprintf(stderr, "maroonctl: cannot write to %s: %s\n", directory, strerror(errno));
+        return false;
+    }
+    const char *arguments[] = {"sh", "-c", PROTOC, language->name, output, strrchr(fresh, '/') + 1,
+                               name, NULL};
+    bool generated = app_build_step(directory, (char *const *)(uintptr_t)arguments);
+    return merge_tree(fresh, target) && generated;
+}
+
+/* ---- the module ---- */
+
+static bool replace_file(const char *path, const void *bytes, size_t length_bytes) {
+    char fresh[LONG_PATH_BYTES];
+    snprintf(fresh, sizeof fresh, "%s.%d.new", path, (int)getpid());
+    int fd = open(fresh, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    bool written = fd >= 0 && io_write_all(fd, bytes, length_bytes);
+    written = fd >= 0 && !close(fd) && written && !rename(fresh, path);
+    if (!written) {
+        fprintf(stderr, "maroonctl: %s: %s\n", path, strerror(errno));
+        (void)unlink(fresh);
+    }
+    return written;
+}
+
+bool app_install_module(const char *built, const char *directory, const char *name,
+                        char ret_module[APP_PATH_BYTES]) {
+    char error[WASM_ERROR_BYTES] = "the build did not produce it";
+    size_t length_bytes = 0;
+    void *bytes = io_load_file(built, &length_bytes);
+    bool valid = bytes && wasm_check(bytes, length_bytes, error) == WASM_RIGHT;
+    if (!valid)
+        fprintf(stderr, "maroonctl: %s.wasm: %s\n", name, error);
+    snprintf(ret_module, APP_PATH_BYTES, "%.800s/%.200s.wasm", directory, name);
+    bool installed = valid && replace_file(ret_module, bytes, length_bytes);
+    free(bytes);
+    return installed;
+}

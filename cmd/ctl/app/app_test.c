@@ -1,0 +1,188 @@
+/* app test: builds the application as `app build` does, and its tests into a shared object of their
+ * own; loads both, and runs each test in a process of its own, from the same empty state. */
+#include <errno.h>
+#include <fnmatch.h>
+#include <glob.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <dlfcn.h>
+
+#include <maroon/error.h>
+
+#include "applications/applications.h"
+#include "ctl/app/app_cache.h"
+#include "ctl/app/app_checks.h"
+#include "ctl/app/app_logs.h"
+#include "ctl/ctl_app.h"
+
+/* Against the application's object, so that tests may also call its functions that are no methods.
+ * In its directory, so that errors name files as `make` does there. */
+static char COMPILE[] =
+    "cd \"$0\" && eval \"${CC:-cc} -g -Wall -Wextra -Werror=implicit-function-declaration "
+    "-Werror=incompatible-pointer-types -Werror=int-conversion ${APP_CFLAGS:-} -fPIC -shared "
+    "-o \\\"\\$1\\\" *_test.c \\\"\\$2\\\" -lm\"";
+
+static bool has_tests(const char *directory) {
+    glob_t found;
+    bool any = app_glob(directory, "*_test.c", &found);
+    globfree(&found);
+    return any;
+}
+
+/* Compiles the tests and loads them: they add themselves. False with the reason told. */
+static bool load_tests(const char *directory, const char *object) {
+    const char *room = getenv("TMPDIR");
+    char there[APP_PATH_BYTES], from[APP_PATH_BYTES], tests[APP_PATH_BYTES + 16];
+    snprintf(from, sizeof from, "%s", directory);
+    snprintf(there, sizeof there, "%s/maroon-test.XXXXXX", room && *room ? room : "/tmp");
+    if (!mkdtemp(there)) {
+        fprintf(stderr, "maroonctl: %s: %s\n", there, strerror(errno));
+        return false;
+    }
+    snprintf(tests, sizeof tests, "%s/tests.so", there);
+    bool built = app_run((char *[]){"sh", "-c", COMPILE, from, tests, (char *)object, NULL});
+    bool loaded = built && dlopen(tests, RTLD_NOW | RTLD_LOCAL);
+    if (built && !loaded)
+        fprintf(stderr, "maroonctl: cannot load the tests: %s\n", dlerror());
+    (void)unlink(tests);
+    (void)rmdir(there);
+    return loaded;
+}
+
+static bool has_durable(void) {
+    uint32_t count;
+    const struct schema *schema = applications_list(&count)[0]->schema;
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        if (schema->methods[i].durable)
+            return true;
+    return false;
+}
+
+/* In a process of its own. Sets *hid_failure if a background call failed and the log is not shown. */
+static bool passes(const struct mrn_test *test, struct app_calls *calls, bool shows_log,
+                   bool *hid_failure) {
+    fflush(stdout);
+    pid_t pid = fork();
+    if (pid == 0)
+        app_checks_run(test, calls);
+    int status = 0;
+    if (pid < 0 || waitpid(pid, &status, 0) != pid)
+        fprintf(stderr, "maroonctl: cannot start a process for a test: %s\n", strerror(errno));
+    else if (WIFSIGNALED(status))
+        printf("%s:%u: %s\n", test->file, test->line, strsignal(WTERMSIG(status)));
+    else if (WEXITSTATUS(status) == 0)
+        printf("%s:%u: the test called exit()\n", test->file, test->line);
+    bool passed = WIFEXITED(status) && WEXITSTATUS(status) == APP_CHECKS_PASSED;
+    *hid_failure |= app_logs_end_test(shows_log || !passed);
+    return passed;
+}
+
+/* Tests of durable calls run twice: the second time all nodes are killed after each step. */
+static bool run_test(const struct mrn_test *test, struct app_calls *calls,
+                     struct app_calls *crashing, bool shows_log) {
+    bool hid_failure = false;
+    bool first = passes(test, calls, shows_log, &hid_failure);
+    bool second = !first || !crashing || passes(test, crashing, false, &hid_failure);
+    printf("%s  %s%s\n", first && second ? "ok    " : "FAILED", test->name,
+           second ? "" : " (all nodes were killed after each step)");
+    if (hid_failure && !shows_log)
+        printf("        note: a scheduled or background call failed; run this test by name to see "
+               "its log\n");
+    return first && second;
+}
+
+static void say_tests(const char *pattern) {
+    fprintf(stderr, "maroonctl: no test matches %s; the tests are:\n", pattern);
+    for (const struct mrn_test *test = app_checks_first(); test; test = test->next)
+        fprintf(stderr, "  %s\n", test->name);
+}
+
+/* Those whose names match the pattern. */
+static int run_tests(struct app_calls *calls, struct app_calls *crashing, const char *pattern) {
+    uint32_t count = 0, passed = 0;
+    for (const struct mrn_test *test = app_checks_first(); test; test = test->next)
+        if (fnmatch(pattern, test->name, 0) == 0) {
+            count++;
+            passed += run_test(test, calls, crashing, strcmp(pattern, "*") != 0);
+        }
+    if (!app_checks_first())
+        fprintf(stderr, "maroonctl: the *_test.c files contain no MRN_TEST\n");
+    else if (!count)
+        say_tests(pattern);
+    else
+        printf("%u of %u tests passed\n", passed, count);
+    return count && passed == count ? 0 : 1;
+}
+
+/* The module is what nodes run, so tests call it too. A project without a rule for one runs natively
+ * on nodes as well. */
+static bool uses_module(const char *directory, enum app_test_code code) {
+    char target[APP_TARGET_BYTES];
+    app_target(directory, ".wasm", target);
+    if (code == APP_TEST_NATIVE || *target == '\0')
+        return false;
+    if (code == APP_TEST_WASM || app_wasm_compiles())
+        return true;
+    fputs("maroonctl: testing the native build instead; a node may compute other results, because "
+          "long, size_t and pointers have 32 bits there\n",
+          stderr);
+    return false;
+}
+
+/* The application that is called: the object itself, or what a node makes of the other file. */
+static bool choose(const char *directory, const char *object, enum app_test_code code,
+                   char ret_error[APPLICATIONS_ERROR_BYTES]) {
+    char file[APP_PATH_BYTES], room[APP_PATH_BYTES];
+    if (!uses_module(directory, code))
+        return applications_choose(app_listable(directory, object, room), ret_error);
+    snprintf(ret_error, APPLICATIONS_ERROR_BYTES,
+             "%.200s does not build for a node; --native tests its native build alone", directory);
+    return app_build(directory, ".wasm", file) && app_cache_load(file, ret_error);
+}
+
+/* With runtimes of their own. */
+static int open_and_run(const char *pattern) {
+    uint32_t count;
+    const struct mrn_application *application = applications_list(&count)[0];
+    struct app_calls *calls = NULL, *crashing = NULL;
+    int error = app_calls_open(application, &calls), status = 1;
+    if (!error && has_durable())
+        error = app_calls_open(application, &crashing);
+    if (crashing)
+        app_calls_crash(crashing);
+    if (error)
+        fprintf(stderr, "maroonctl: cannot start the runtime: %s\n", mrn_error_text(error));
+    else
+        status = run_tests(calls, crashing, pattern);
+    app_calls_close(calls);
+    app_calls_close(crashing);
+    return status;
+}
+
+int app_test(const char *directory, const char *pattern, enum app_test_code code) {
+    char object[APP_PATH_BYTES], error[APPLICATIONS_ERROR_BYTES];
+    if (!has_tests(directory)) {
+        fprintf(stderr, "maroonctl: %s has no tests; add a *_test.c file that uses maroon/test.h\n",
+                directory);
+        return 1;
+    }
+    if (!app_build(directory, ".so", object))
+        return 1;
+    char *whole = realpath(object, NULL);
+    uint32_t count;
+    int status = 1;
+    if (!whole)
+        fprintf(stderr, "maroonctl: %s: %s\n", object, strerror(errno));
+    else if (!choose(directory, whole, code, error))
+        fprintf(stderr, "maroonctl: %s\n", error);
+    else if (!applications_list(&count)[0]->schema)
+        fprintf(stderr, "maroonctl: %s has no schema, which `app test` needs\n", object);
+    else if (load_tests(directory, whole))
+        status = open_and_run(pattern);
+    free(whole);
+    return status;
+}

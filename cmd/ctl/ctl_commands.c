@@ -1,0 +1,783 @@
+#include "ctl/ctl_commands.h"
+
+#include "ctl/app/app_examples.h"
+#include "ctl/ctl_app.h"
+#include "ctl/ctl_cert.h"
+#include "ctl/ctl_deploy.h"
+#include "ctl/ctl_dump.h"
+#include "ctl/ctl_help.h"
+#include "ctl/ctl_member.h"
+#include "ctl/ctl_revoke.h"
+#include "ctl/ctl_security.h"
+#include "ctl/ctl_sql.h"
+#include "ctl/ctl_task.h"
+#include "ctl/import/import_command.h"
+
+#define ARGUMENTS(synopsis, least, most) \
+    .arguments = (synopsis), .arguments_min = (least), .arguments_max = (most)
+#define ANY CTL_WORDS_MAX
+
+/* What the commands that change many durable calls have in common. */
+#define TASK_CHANGE(...)                                                                 \
+    ARGUMENTS("[ID... | METHOD]", 0, ANY),                                               \
+        .flags = {{.name = "--stage"},                                                   \
+                  {.name = "--older"},                                                   \
+                  {"--all", "Select every call."},                                       \
+                  {.name = "--yes"},                                                     \
+                  __VA_ARGS__},                                                          \
+        .rejects = "--count --key", .sets = CTL_SET_NODES, .follows = CTL_FOLLOWS_READY, \
+        .run = ctl_task_change
+#define SELECTION                                                                          \
+    " Name the calls by ID, or select them by METHOD (a full method name, a service or a " \
+    "package), `--stage`, `--older` or `--all`. A selection needs confirmation."
+
+/* What the commands that change the membership have in common. */
+#define MEMBER_CHANGE .sets = CTL_SET_NODES | CTL_SET_ETCD, .run = ctl_member_change
+#define MEMBER_INDEXES ARGUMENTS("NODE...", 1, ANY), .choices = "0 1 2 3 4 5 6"
+#define MEMBER_FLAGS                                                                              \
+    {"--wait-s", "Give up after this long. The default is 600. With this flag, the command also " \
+                 "waits if no node responds at first."},                                          \
+    {                                                                                             \
+        "--json", "Print the resulting membership as JSON."                                       \
+    }
+#define VOTER_FLAGS                                                                                \
+    {"--quorum", "The new quorum. The default is the smallest majority of the voters. Required "   \
+                 "if the current quorum is larger than a majority."},                              \
+        {"--force",                                                                                \
+         "Accept voters that are badly spread over zones, a quorum of all voters in memory mode, " \
+         "and gateways that do not follow the membership."},                                       \
+        MEMBER_FLAGS
+#define RESUMABLE                                                                                \
+    " The command returns when the change is committed. If it is interrupted, run it again: it " \
+    "does what is left."
+
+const struct ctl_command ctl_commands[] = {
+    {.section = "Develop applications",
+     .name = "app new",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Create an application",
+     .description = "Creates the directory NAME with a schema, a source file, a test and the "
+                    "project files of its language. NAME has up to 32 lowercase letters and "
+                    "digits, and starts with a letter.",
+     .examples = {"app new counter --lang ts", "app new counter"},
+     .flags = {{"--lang", "`ts` (TypeScript), `rust` or `c`. The default is `c`."}},
+     .run = ctl_app_new},
+    {.name = "app example",
+     ARGUMENTS("[NAME]", 0, 1),
+     .summary = "Copy an example application, or list the examples",
+     .description = "Writes the example NAME into a new directory of that name. Without NAME, "
+                    "lists the examples.",
+     .examples = {"app example", "app example shop --lang rust"},
+     .flags = {{"--lang",
+                "`ts` (TypeScript), `rust` or `c`. The default is C if the example exists in C."}},
+     .choices = app_example_names,
+     .run = ctl_app_example},
+    {.name = "app dev",
+     ARGUMENTS("[DIR]", 0, 1),
+     .summary = "Run an application locally and redeploy it on every change",
+     .description =
+         "Builds the application in DIR (default: the current directory), starts a node, a "
+         "gateway and a reader, and deploys the application again whenever a source file changes. "
+         "The reader serves the console on $READER_PORT (default 5100), or on a free port if that "
+         "one is taken. Rows survive "
+         "a redeployment, but are lost when the command stops. The gateway listens on "
+         "$GATEWAY_PORT (default 5000). The node uses the UDP ports $PORT (default 3000), "
+         "$PORT + 10000 and $PORT + 20000, and its admin port is $PORT + 1. The gateway accepts "
+         "unsigned tokens such as `Authorization: Bearer dev:ann:staff`, and reads `auth.conf` and "
+         "`outside.conf` from DIR if they exist. Relative paths in these files start at DIR.",
+     .examples = {"app dev counter"},
+     .takes_paths = true,
+     .run = ctl_app_dev},
+    {.name = "app test",
+     ARGUMENTS("[DIR [TEST]]", 0, 2),
+     .summary = "Run an application's tests",
+     .description = "Builds the application in DIR (default: the current directory) and runs its "
+                    "tests against the WebAssembly module, without a node or a gateway: with `node "
+                    "--test` for TypeScript, with `cargo test` for Rust, and from the `*_test.c` "
+                    "files for C. TEST is a shell pattern that selects tests by name.",
+     .examples = {"app test shop", "app test shop 'cancel*' --native"},
+     .flags = {{"--native", "C only: test the native build, for example to use a debugger."},
+               {"--wasm", "C only: fail instead of testing the native build if clang is missing."}},
+     .takes_paths = true,
+     .raw_streams = true,
+     .run = ctl_app_test},
+    {.name = "app build",
+     ARGUMENTS("[DIR]", 0, 1),
+     .summary = "Build an application's module",
+     .description =
+         "Builds `NAME.wasm` in DIR (default: the current directory), and prints its path. "
+         "A `package.json` selects TypeScript, a `Cargo.toml` Rust, and a `Makefile` C. "
+         "For C, the command also builds the native `NAME.so`.",
+     .examples = {"app build shop"},
+     .takes_paths = true,
+     .run = ctl_app_build},
+    {.name = "app generate",
+     ARGUMENTS("[DIR]", 0, 1),
+     .summary = "Generate code from the schema (used by build.rs)",
+     .description = "Writes the generated code and the SDK of the Rust project in DIR (default: "
+                    "the current directory), without building it.",
+     .examples = {"app generate shop"},
+     .takes_paths = true,
+     .run = ctl_app_generate},
+    {.name = "app wasm",
+     ARGUMENTS("OUTPUT SOURCE...", 2, ANY),
+     .summary = "Compile C files to a module (used by Makefiles)",
+     .description = "Compiles and links the sources with clang and wasm-ld, and checks that a node "
+                    "would accept the result. $CFLAGS replaces the default `-O2 -Wall -Wextra`.",
+     .examples = {"app wasm shop.wasm shop.c shop_main.c"},
+     .takes_paths = true,
+     .run = ctl_app_wasm},
+    {.name = "app sandbox",
+     ARGUMENTS("FILE", 1, 1),
+     .summary = "Run a module for a test library (used by TypeScript and Rust tests)",
+     .description = "Runs the module with simulated time and mocked external services. It reads "
+                    "commands from standard input and writes replies to standard output, one JSON "
+                    "object per line.",
+     .examples = {"app sandbox shop.wasm"},
+     .takes_paths = true,
+     .raw_streams = true,
+     .run = ctl_app_sandbox},
+
+    {.section = "Deploy and inspect applications",
+     .name = "app deploy",
+     ARGUMENTS("[FILE | DIR]", 0, 1),
+     .summary = "Deploy an application to a running cluster",
+     .description = "Uploads a module, or builds the one in DIR (default: the current directory) "
+                    "first. When the nodes have compiled it, the command shows a plan of what "
+                    "changes, asks for confirmation, and activates the new version.",
+     .examples = {"app deploy shop --to 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100",
+                  "app deploy shop/shop.wasm --yes --allow waiting-calls"},
+     .flags = {{.name = "--yes"}, {.name = "--allow"}, {.name = "--quorum"}},
+     .sets = CTL_SET_NODES,
+     .takes_paths = true,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_app_deploy},
+    {.name = "app versions",
+     .summary = "List the deployed versions",
+     .description = "Lists each version with its hash (CODE), its status, and the number of nodes "
+                    "that are ready to run it.",
+     .examples = {"app versions"},
+     .flags = {{.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_versions},
+    {.name = "app activate",
+     ARGUMENTS("NAME CODE", 2, 2),
+     .summary = "Activate another version, for example to roll back",
+     .description = "Activates a version that the cluster already has, with the same plan and "
+                    "confirmation as `app deploy`. CODE is the start of the version's hash, as "
+                    "shown by `app versions`.",
+     .examples = {"app activate shop 3fa9c1"},
+     .flags = {{.name = "--yes"}, {.name = "--allow"}, {.name = "--quorum"}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_app_activate},
+    {.name = "app prune",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Delete inactive versions and the data that only they use",
+     .description = "Permanently deletes the application's inactive versions, and the tables and "
+                    "fields that only they declare. A version that was uploaded or prepared after "
+                    "the last activation is kept. The command asks for confirmation.",
+     .examples = {"app prune shop"},
+     .flags = {{.name = "--yes"}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_app_prune},
+    {.name = "app remove",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Delete an application with all its data",
+     .description = "Permanently deletes the application's versions, tables and schedules, and "
+                    "frees its name. The command shows the row counts and asks for confirmation. "
+                    "The nodes refuse while one of the application's durable calls has not ended. "
+                    "The cluster must be at level 8 or later.",
+     .examples = {"app remove shop"},
+     .flags = {{.name = "--yes"}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_app_remove},
+    {.name = "app logs",
+     ARGUMENTS("[NAME]", 0, 1),
+     .summary = "Show the application log",
+     .description = "Prints the log lines, traps and background failures of one application, or of "
+                    "all. Each node keeps the newest 1 MiB.",
+     .examples = {"app logs shop --count 20 --follow"},
+     .flags = {{"--follow", "Keep printing new lines."},
+               {"--count", "Start with the last N lines."},
+               {"--json", "Print one JSON object per line."}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_app_logs},
+    {.name = "app rows",
+     ARGUMENTS("[NAME [TABLE]]", 0, 2),
+     .summary = "Print the rows of an application's tables",
+     .description =
+         "Downloads the whole state from a node, and prints one line per row: "
+         "the table's name and the row as JSON. The exit status is 1 if there are no rows.",
+     .examples = {"app rows shop Order", "app rows --admin 127.0.0.1:3001"},
+     .flags = {{.name = "--applications"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_app_rows},
+    {.name = "sql",
+     ARGUMENTS("[STATEMENT]", 0, 1),
+     .summary = "Query tables and durable calls",
+     .description = "Runs one read-only statement in SQLite's dialect on a consistent snapshot. "
+                    "Without STATEMENT, it reads standard input. Without `--reader` or `--epoch`, "
+                    "it downloads the whole state from a node. `maroon_tables` lists the tables.",
+     .examples = {"sql 'select name, rows from maroon_tables'",
+                  "sql --reader 127.0.0.1:5100 --format csv 'select * from shop_order'",
+                  "sql --epoch 1200 --store-url dir:/mnt/dumps 'select count(*) from shop_order'"},
+     .flags = {{"--reader", "Run the query on this reader, given as HOST:PORT or as a URL. The "
+                            "query fails if the reader cannot confirm that it is current."},
+               {"--wait-s", "Wait this long for the reader to become current: 1 to 60. The default "
+                            "is 10."},
+               {"--allow-stale",
+                "Print a warning instead of failing if the reader is not current."},
+               {"--format", "`table` (the default), `csv`, `postgres-csv` (for PostgreSQL's COPY; "
+                            "not safe in a spreadsheet), `json` or `jsonl`."},
+               {"--json", "Same as `--format json`."},
+               {"--epoch", "Query the state after epoch N, from the object store."},
+               {.name = "--cluster-id"},
+               {.name = "--applications"}},
+     .rejects = "--to-epoch --from",
+     .sets = CTL_SET_NODES | CTL_SET_STORE,
+     .run = ctl_sql},
+    {.name = "import",
+     ARGUMENTS("TABLE [FILE]", 1, 2),
+     .summary = "Load rows from a CSV, TSV or JSON lines file",
+     .description =
+         "Validates the whole file, and then writes its rows to TABLE (APPLICATION.Table) through "
+         "a gateway, without running the application's code. Without FILE, or with `-`, it reads "
+         "standard input. An import is not atomic, but it skips rows that are already there, so "
+         "it can be run again. The cluster must be at level 8 or later.",
+     .examples =
+         {"import shop.Item items.csv",
+          "import shop.Item all-items.csv --replace --decimal comma --gateway 10.0.0.4:5000"},
+     .flags = {{"--replace",
+                "Overwrite a different row with the same key, instead of failing. The whole "
+                "row is overwritten, so the file must have every field."},
+               {.name = "--reset-missing"},
+               {"--check", "Validate the file and compare it with the table, but write nothing."},
+               {"--format", "`csv`, `tsv` (no quotes or escapes), `postgres-csv`, `postgres-text` "
+                            "or `jsonl`. By default, the file decides."},
+               {.name = "--gateway"},
+               {.name = "--token-file"},
+               {.name = "--ca-file"},
+               {.name = "--encoding"},
+               {.name = "--delimiter"},
+               {.name = "--header-line"},
+               {.name = "--columns"},
+               {.name = "--bytes"},
+               {.name = "--enums"},
+               {.name = "--decimal"},
+               {.name = "--date-order"},
+               {.name = "--time-zone"},
+               {.name = "--exponents"},
+               {.name = "--null"},
+               {.name = "--quoted-empty"},
+               {.name = "--ignore-columns"},
+               {.name = "--verbatim"}},
+     .rejects = "--to",
+     .takes_paths = true,
+     .run = ctl_import},
+
+    {.section = "Manage durable calls",
+     .name = "task list",
+     ARGUMENTS("[METHOD]", 0, 1),
+     .summary = "List durable calls",
+     .description = "Lists the calls that have not ended. METHOD is a full method name, a service "
+                    "or a package. Without a filter, the command also lists the scheduled methods.",
+     .examples = {"task list", "task list shop.v1.Shop/Checkout --stage waiting --older 10m"},
+     .flags = {{.name = "--stage"},
+               {.name = "--older"},
+               {"--all", "Include calls that have ended."},
+               {"--count", "Show at most N calls. The default is 100, or all with `--json`."},
+               {.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_task_list},
+    {.name = "task show",
+     ARGUMENTS("ID", 1, 1),
+     .summary = "Show one durable call",
+     .description = "Shows what the call waits for, its external calls and compensations, and the "
+                    "commands that would affect it.",
+     .examples = {"task show 4711 --history"},
+     .flags = {{"--history", "Also show what each step did. Without `--reader`, this needs "
+                             "`durability = disk`, and starts at the node's last snapshot."},
+               {"--reader", "Get the history from this reader, which keeps it much longer."},
+               {.name = "--json"},
+               {.name = "--applications"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_task_show},
+    {.name = "task held",
+     .summary = "List external calls that wait for an operator",
+     .description =
+         "Lists each held external call with its idempotency key and the reason. Release "
+         "one with `task retry` or `task resolve`.",
+     .examples = {"task held"},
+     .flags = {{"--count", "Show at most N calls. The default is 100, or all with `--json`."},
+               {.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_task_held},
+    {.name = "task cancel",
+     .summary = "Cancel durable calls and run their compensations",
+     .description = "Makes the calls fail, which runs their compensations." SELECTION,
+     .examples = {"task cancel 4711", "task cancel shop.v1.Shop/Checkout --older 3d --yes"},
+     TASK_CHANGE()},
+    {.name = "task retry",
+     .summary = "Retry a compensation or an external call now",
+     .description =
+         "Makes the next attempt immediately, without waiting for the backoff." SELECTION,
+     .examples = {"task retry 4711", "task retry --stage undoing"},
+     TASK_CHANGE()},
+    {.name = "task pause",
+     .summary = "Pause durable calls",
+     .description = "Keeps the calls from running further steps until they are resumed. Pausing "
+                    "all calls also stops row expiry." SELECTION,
+     .examples = {"task pause shop.v1.Shop"},
+     TASK_CHANGE()},
+    {.name = "task resume",
+     .summary = "Resume paused calls",
+     .description = "Resumes calls that an operator paused or that a deployment blocked." SELECTION,
+     .examples = {"task resume 4711", "task resume --all --yes", "task resume 4711 --reconciled"},
+     TASK_CHANGE({"--reconciled",
+                  "After a restore, also send the external calls of the calls that these calls "
+                  "start. They have new keys, so first resolve those that the old cluster made."})},
+    {.name = "task move",
+     .summary = "Restart durable calls in the active version",
+     .description = "Runs the calls' compensations, and then restarts each call from the beginning "
+                    "in the active version, with new idempotency keys." SELECTION,
+     .examples = {"task move shop.v1.Shop/Checkout"},
+     TASK_CHANGE()},
+    {.name = "task resolve",
+     ARGUMENTS("ID", 1, 1),
+     .summary = "Enter the outcome of an external call",
+     .description = "Completes an external call as if the service had responded. It needs `--key` "
+                    "and either `--response` or `--refused`, and asks for confirmation. The "
+                    "cluster must be at level 8 or later.",
+     .examples = {"task resolve 4711 --key KEY --response '{\"receipt\": \"r-17\"}'",
+                  "task resolve 4711 --key KEY --refused failed_precondition"},
+     .flags = {{"--key", "The external call's idempotency key, as shown by `task show`."},
+               {"--response", "The service did the work, and this is its response."},
+               {"--refused", "The service did not do the work, and this is the error code."},
+               {.name = "--yes"}},
+     .rejects = "--stage --older",
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_task_resolve},
+    {.name = "task skip",
+     ARGUMENTS("ID", 1, 1),
+     .summary = "Give up on a compensation that cannot finish",
+     .description = "Skips what a failed call currently waits for: a compensation that keeps "
+                    "failing, or an external call whose outcome is unknown. The command explains "
+                    "the consequences and asks for confirmation.",
+     .examples = {"task skip 4711"},
+     .flags = {{.name = "--yes"}},
+     .rejects = "--count --key --stage --older",
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_task_skip},
+
+    {.section = "Monitor a cluster",
+     .name = "status",
+     .summary = "Show the role, progress and alarms of each node",
+     .description = "Shows each node's role, term, log positions and result hash, followed by the "
+                    "cluster's level, the security mode, alarms, and durable calls that appear to "
+                    "be stuck. If the membership has changed or nodes have zones, it also shows "
+                    "whether each node votes, and its zone. The exit "
+                    "status is 1 if a node does not respond or if the nodes' results differ.",
+     .examples = {"status --admin 10.0.0.1:9100,10.0.0.2:9100,10.0.0.3:9100", "status --json"},
+     .flags = {{.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_status},
+    {.name = "top",
+     .summary = "Show throughput and alarms every second",
+     .description =
+         "Shows each node's epochs and transactions per second, its execution lag and its alarms.",
+     .examples = {"top", "top --count 5 --json"},
+     .flags = {{"--count", "Stop after N updates."},
+               {"--json", "Print the nodes' status as one line of JSON per update."}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_top},
+    {.name = "leader",
+     .summary = "Show the leader, transfer leadership, or set its preferred zone",
+     .description = "Shows the leader, the round-trip times between the nodes, and the follower "
+                    "that would take over first.",
+     .examples = {"leader", "leader --handover --to 2", "leader --prefer-zone a"},
+     .flags = {{"--handover", "Transfer leadership to another node, and wait until it leads."},
+               {"--to=NODE", "With `--handover`, the index of the voter that should lead."},
+               {"--prefer-zone", "Keep the leader in this zone whenever a voter there has kept up "
+                                 "for 10 s. Leadership moves for this at most once a minute."},
+               {"--any-zone", "Clear the preferred zone."},
+               {"--wait-s", "Wait this long for a change to take effect. The default is 5."},
+               {.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_leader},
+    {.name = "epochs",
+     .summary = "List the latest published epochs",
+     .description = "Lists epochs with their term, logical time and hashes, from the first node "
+                    "that responds.",
+     .examples = {"epochs --count 5", "epochs --follow"},
+     .flags = {{"--follow", "Keep printing new epochs."},
+               {"--count", "Show N epochs (default 20). With `--follow`, stop after N updates."},
+               {.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_epochs},
+    {.name = "ranges",
+     .summary = "List the key ranges in use",
+     .description = "Lists each node's key ranges with their owner and the counters of received, "
+                    "committed and executed transactions.",
+     .examples = {"ranges"},
+     .flags = {{.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_ranges},
+    {.name = "security",
+     .summary = "Show which links are encrypted and what is still open",
+     .description =
+         "Shows each node's security mode and identity, and the nodes and gateways that it talks "
+         "to. Peers with the same link, mode and CAs share a row, which shows their earliest "
+         "expiry. Then lists what is still open, the progress of a CA rotation, and the next step. "
+         "Stopped gateways and admin clients are not seen. The exit status is 1 if a node does not "
+         "respond, or if `--check` or `--step` fails.",
+     .examples = {"security --identity-file certs/admin.pem", "security --check",
+                  "security --step trust"},
+     .flags = {{"--check",
+                "Fail if a node cannot be asked, has security off, or has accepted plaintext in "
+                "the last minute that `security = required` would refuse. Lists the senders."},
+               {"--window", "Count plaintext of the last SECONDS instead of 60. A node or gateway "
+                            "counts until it has been silent for at least 5 s."},
+               {"--step", "Fail unless all nodes and connected gateways have the files of this "
+                          "step of `cert rotate`: `trust`, `switch` or `drop`. For `drop`, the "
+                          "caller's identity must also trust only the new CA."},
+               {.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_security},
+
+    {.section = "Administer a cluster",
+     .name = "settings",
+     .summary = "Show cluster settings and their usage",
+     .description = "Shows the settings that all nodes share and how much of each limit is in use, "
+                    "and reports nodes that were started with a different value.",
+     .examples = {"settings"},
+     .flags = {{.name = "--json"}},
+     .sets = CTL_SET_NODES,
+     .run = ctl_settings},
+    {.name = "set",
+     ARGUMENTS("KEY VALUE", 2, 2),
+     .summary = "Change a cluster setting",
+     .description = "Changes a setting on all nodes, if the cluster's level and every node allow "
+                    "the value. VALUE is written as in a configuration file.",
+     .examples = {"set state-bytes 4G"},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_set},
+    {.name = "upgrade",
+     .summary = "Raise the cluster to the newest level that all nodes support",
+     .description = "Enables the features of a new release, once all nodes run it. This cannot be "
+                    "undone: releases that do not support the new level no longer start.",
+     .examples = {"upgrade --check", "upgrade"},
+     .flags = {{"--check", "Report whether the upgrade is possible, and change nothing."}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_upgrade},
+    {.name = "term-base",
+     .summary = "Show the term base, or raise it after restoring etcd",
+     .description = "Terms are derived from etcd's revision, so they would repeat after etcd is "
+                    "restored from an older snapshot. Raising the base prevents that.",
+     .examples = {"term-base --raise"},
+     .flags = {{"--raise",
+                "Raise the base above every term that a node has seen. All nodes must respond."}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_ALL,
+     .run = ctl_term_base},
+    {.name = "verify",
+     ARGUMENTS("DIR", 1, 1),
+     .summary = "Check a node's journal",
+     .description = "Reads the journal in DIR without changing it, and reports any damage.",
+     .examples = {"verify /var/lib/maroon/journal"},
+     .flags = {{.name = "--json"}},
+     .takes_paths = true,
+     .run = ctl_verify},
+    {.name = "key new",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Create an API key",
+     .description = "Prints a random API key, and the section for the gateways' auth-file that "
+                    "holds its hash. A client that sends the key as a bearer token is the caller "
+                    "`key:NAME`. The command contacts no node and stores nothing.",
+     .examples = {"key new billing"},
+     .flags = {{.name = "--json"}},
+     .run = ctl_key_new},
+
+    {.section = "Change the membership",
+     .name = "member list",
+     .summary = "List the members with their role, zone, address and lag",
+     .description =
+         "Shows the membership as the leader sees it, or with a warning as another node does. "
+         "Every `member` command finds the leader from any one node in `--admin`, or from etcd "
+         "with `--etcd-endpoints`.",
+     .examples = {"member list --admin 10.0.0.1:9100",
+                  "member list --etcd-endpoints http://10.0.0.9:2379 --json"},
+     .flags = {{.name = "--json"}},
+     .sets = CTL_SET_NODES | CTL_SET_ETCD,
+     .run = ctl_member_list},
+    {.name = "member add",
+     MEMBER_INDEXES,
+     .summary = "Add nodes as non-voters",
+     .description = "Adds node indexes from 0 to 6. Start each new node before or afterwards, with "
+                    "an empty data directory, `--index`, `--advertise` and the cluster's etcd. The "
+                    "cluster must be at level 8 or later." RESUMABLE,
+     .examples = {"member add 3 4"},
+     .flags = {MEMBER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member promote",
+     MEMBER_INDEXES,
+     .summary = "Make non-voters voters",
+     .description =
+         "Waits until the nodes have caught up, and then promotes all of them in one "
+         "change. To change only the quorum, name a voter and give `--quorum`." RESUMABLE,
+     .examples = {"member promote 3 4", "member promote 3 4 --quorum 4 --wait-s 3600"},
+     .flags = {VOTER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member demote",
+     MEMBER_INDEXES,
+     .summary = "Make voters non-voters",
+     .description = "Demotes the nodes in one change. They keep replicating and serving reads. A "
+                    "demoted leader transfers leadership." RESUMABLE,
+     .examples = {"member demote 3 4"},
+     .flags = {VOTER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member remove",
+     MEMBER_INDEXES,
+     .summary = "Remove nodes from the cluster",
+     .description = "Demotes the nodes that are voters, transfers leadership if necessary, and "
+                    "removes them. A removed node exits and keeps its data, but cannot start on it "
+                    "again." RESUMABLE,
+     .examples = {"member remove 3 4"},
+     .flags = {VOTER_FLAGS},
+     .rejects = "--check --with",
+     MEMBER_CHANGE},
+    {.name = "member replace",
+     ARGUMENTS("OLD", 1, 1),
+     .summary = "Replace a node with one that has another index",
+     .description = "Adds the new node if necessary and waits until it has started and caught up. "
+                    "If OLD is a voter, the two then swap roles in one change. Finally, OLD is "
+                    "removed." RESUMABLE,
+     .examples = {"member replace 1 --with 3"},
+     .flags = {{"--with", "The index of the new node. Required."}, VOTER_FLAGS},
+     .rejects = "--check",
+     .choices = "0 1 2 3 4 5 6",
+     MEMBER_CHANGE},
+
+    {.section = "Manage certificates",
+     .name = "cert init",
+     ARGUMENTS("DIR", 1, 1),
+     .summary = "Create a cluster's CA and first identities",
+     .description = "Writes a new CA (`ca.key` and `ca.crt`) and the identities `node.pem`, "
+                    "`gateway.pem` and `admin.pem` into DIR. They never expire. The command "
+                    "contacts no node and overwrites no file. Keep `ca.key` off the servers.",
+     .examples = {"cert init certs --cluster main"},
+     .flags = {{"--cluster", "The value of the nodes' `cluster` key. The default is `main`."},
+               {.name = "--json"}},
+     .rejects = "--check --days --host --replace --role",
+     .takes_paths = true,
+     .run = ctl_cert_init},
+    {.name = "cert issue",
+     ARGUMENTS("DIR NAME", 2, 2),
+     .summary = "Create an identity",
+     .description = "Writes DIR/NAME.pem with a new key, a certificate from the CA in DIR, and the "
+                    "trusted CAs. A running cluster accepts it at once. NAME has up to 63 "
+                    "lowercase letters, digits, dots, hyphens and underscores.",
+     .examples = {"cert issue certs ci --role read,deploy --days 90",
+                  "cert issue certs r0 --role data --host r0.example.com"},
+     .flags = {{"--role", "`read`, `data`, `operate`, `deploy`, `admin`, `node` or `gateway`, "
+                          "separated by commas. Required."},
+               {"--days", "Expire after N days. By default the certificate never expires."},
+               {"--host", "DNS names or IP addresses under which the holder serves TLS."},
+               {"--replace",
+                "Replace an existing file. Without `--days`, the new certificate lasts as many "
+                "days as the old one. Copies of the old one stay valid."},
+               {.name = "--json"}},
+     .rejects = "--check",
+     .takes_paths = true,
+     .run = ctl_cert_issue},
+    {.name = "cert show",
+     ARGUMENTS("FILE", 1, 1),
+     .summary = "Check and describe an identity",
+     .description = "Shows the name, roles, cluster, expiry and trusted CAs of a PEM file, or of a "
+                    "directory with `tls.key`, `tls.crt` and `ca.crt`. It fails if the identity "
+                    "cannot be loaded, has expired, or is unfit for its role, as a node's "
+                    "certificate without its DNS name is.",
+     .examples = {"cert show certs/node.pem"},
+     .flags = {{.name = "--json"}},
+     .takes_paths = true,
+     .run = ctl_cert_show},
+    {.name = "cert revoke",
+     ARGUMENTS("NAME", 1, 1),
+     .summary = "Permanently refuse all certificates with a name",
+     .description =
+         "Stores the name in the running cluster, which closes its connections. The name "
+         "can never be used again. The command needs the role `admin`. It waits until "
+         "the nodes that it reaches have the name, and lists the others. Admin clients "
+         "do not check revocation, so also rotate the CA if the key was a node's.",
+     .examples = {"cert revoke ci"},
+     .flags = {{"--force",
+                "Revoke even if a node, a connected gateway or the caller has this name."}},
+     .rejects = "--check",
+     .sets = CTL_SET_NODES,
+     .run = ctl_cert_revoke},
+    {.name = "cert revoked",
+     .summary = "List the revoked names",
+     .description = "Prints the names that any of the nodes has revoked, sorted, one on each line. "
+                    "The exit status is 1 if a node cannot be asked.",
+     .examples = {"cert revoked"},
+     .flags = {{.name = "--json"}},
+     .rejects = "--check",
+     .sets = CTL_SET_NODES,
+     .run = ctl_cert_revoked},
+    {.name = "cert rotate",
+     ARGUMENTS("DIR", 1, 1),
+     .summary = "Replace the CA and all keys, in three steps",
+     .description = "Each step rewrites the identities in DIR. Distribute them, and check with "
+                    "`maroonctl security` that every process has them, before the next step. An "
+                    "interrupted step can be run again. Identities that are not in DIR stop "
+                    "working.",
+     .examples = {"cert rotate certs --step trust"},
+     .flags = {{"--step", "`trust` adds a new CA. `switch` issues new keys and certificates with "
+                          "the same names, roles, hosts and expiry. `drop` removes the old CA. "
+                          "Required."},
+               {.name = "--json"}},
+     .rejects = "--check --days --host --role",
+     .takes_paths = true,
+     .run = ctl_cert_rotate},
+
+    {.section = "Back up and restore",
+     .name = "dump now",
+     .summary = "Take a dump and wait until it is stored",
+     .description = "Asks a node for a dump, and waits until the object store holds every epoch "
+                    "that was committed when the command started.",
+     .examples = {"dump now"},
+     .rejects = "--check --to-epoch",
+     .sets = CTL_SET_NODES,
+     .run = ctl_dump_now},
+    {.name = "dump list",
+     .summary = "List the dumps in an object store",
+     .description = "Lists the dumps, oldest first. It does not need a running cluster.",
+     .examples = {"dump list --store-url s3://backups/maroon"},
+     .flags = {{.name = "--json"}},
+     .rejects = "--check --to-epoch",
+     .sets = CTL_SET_STORE,
+     .run = ctl_dump_list},
+    {.name = "dump verify",
+     .summary = "Check every byte of a dump",
+     .description =
+         "Reads the newest dump and its epochs, and checks their hashes. With "
+         "`--etcd-endpoints`, it also checks that a node of the cluster signed the dump.",
+     .examples = {"dump verify --store-url s3://backups/maroon --all"},
+     .flags = {{.name = "--epoch"}, {"--all", "Check every dump."}},
+     .rejects = "--check --to-epoch",
+     .sets = CTL_SET_STORE | CTL_SET_ETCD,
+     .run = ctl_dump_verify},
+    {.name = "dump fetch",
+     ARGUMENTS("FILE", 1, 1),
+     .summary = "Download a dump as a snapshot file",
+     .description = "Downloads and checks the newest dump, and writes its snapshot to FILE. An "
+                    "interrupted download resumes when the command is run again.",
+     .examples = {"dump fetch state.snapshot --store-url s3://backups/maroon"},
+     .flags = {{.name = "--epoch"}},
+     .rejects = "--check --to-epoch",
+     .sets = CTL_SET_STORE | CTL_SET_ETCD,
+     .takes_paths = true,
+     .run = ctl_dump_fetch},
+    {.name = "dump cat",
+     .summary = "Print the transactions of an epoch and the resulting state",
+     .description = "Replays epochs from the object store. It prints their transactions and "
+                    "responses, and all rows as they were after the last one.",
+     .examples = {"dump cat --from 1200 --epoch 1210 --store-url dir:/mnt/dumps"},
+     .flags = {{"--epoch", "The last epoch to print. The default is the newest."},
+               {"--from", "The first epoch to print. The default is the value of `--epoch`."},
+               {.name = "--cluster-id"},
+               {.name = "--json"},
+               {.name = "--applications"}},
+     .rejects = "--check --to-epoch",
+     .sets = CTL_SET_STORE,
+     .run = ctl_dump_cat},
+    {.name = "dump prune",
+     .summary = "Delete old dumps",
+     .description =
+         "Deletes all but the newest dumps, and the objects that no remaining dump "
+         "needs. With `--etcd-endpoints`, it also keeps the dump that etcd records as the latest.",
+     .examples = {"dump prune --keep 7 --store-url s3://backups/maroon"},
+     .flags = {{"--keep", "The number of dumps to keep, at least 1. Required."},
+               {"--grace-s", "Keep unused objects younger than this (default 3600), because a "
+                             "dump in progress may need them."}},
+     .rejects = "--check --to-epoch --epoch",
+     .sets = CTL_SET_STORE | CTL_SET_ETCD,
+     .run = ctl_dump_prune},
+    {.name = "bootstrap",
+     ARGUMENTS("DATA-DIR", 1, 1),
+     .summary = "Fill an empty data directory from the newest dump",
+     .description = "Downloads a dump for a node of an existing cluster, which then fetches only "
+                    "the later epochs from its peers. An interrupted download resumes when the "
+                    "command is run again.",
+     .examples = {"bootstrap /var/lib/maroon --store-url s3://backups/maroon"},
+     .flags = {{.name = "--epoch"}},
+     .rejects = "--check --to-epoch",
+     .sets = CTL_SET_STORE | CTL_SET_ETCD,
+     .takes_paths = true,
+     .run = ctl_dump_bootstrap},
+    {.name = "restore",
+     ARGUMENTS("DATA-DIR...", 1, ANY),
+     .summary = "Create a new cluster from dumps, or from one node",
+     .description =
+         "Writes one data directory for each node of a new cluster, which `--cluster` "
+         "names, and reports which epochs are lost. More than one node needs `--etcd-endpoints`. "
+         "All new nodes are voters, whatever the old membership was. The state comes from "
+         "`--store-url`, `--from-node` or `--from-dir`. The last two ask for confirmation, because "
+         "they do not stop the old cluster.",
+     .examples =
+         {"restore data --store-url dir:/mnt/dumps --to-epoch 1200",
+          "restore n0 n1 n2 --cluster second --store-url s3://backups/maroon "
+          "--etcd-endpoints http://10.0.0.9:2379",
+          "restore n0 n1 n2 --from-node 10.1.0.1:9100 --etcd-endpoints http://10.1.0.9:2379"},
+     .flags = {{"--from-node",
+                "Take all that the running node at this admin address has executed."},
+               {"--from-dir", "Take all that this data directory of a stopped node holds. The "
+                              "directory is not modified."},
+               {.name = "--yes"},
+               {"--to-epoch", "Restore exactly this epoch from dumps. The default is the newest."},
+               {"--quorum", "The quorum of the new cluster. The default is a majority."},
+               {"--replace", "Permanently replace a stopped cluster of the same name in etcd."},
+               {"--force", "Continue if the revoked names cannot be read, or if the journal in "
+                           "`--from-dir` is damaged."},
+               {.name = "--cluster-id"},
+               {.name = "--json"},
+               {.name = "--applications"},
+               {.name = "--segment-bytes"},
+               {.name = "--identity-file"},
+               {.name = "--admin-token-file"}},
+     .rejects = "--check --epoch",
+     .sets = CTL_SET_STORE | CTL_SET_ETCD,
+     .takes_paths = true,
+     .run = ctl_dump_restore},
+
+    {.section = "Help",
+     .name = "help",
+     ARGUMENTS("[COMMAND]", 0, 2),
+     .summary = "Show help for a command",
+     .description = "Shows the same help as `maroonctl COMMAND --help`.",
+     .examples = {"help app deploy"},
+     .flags = {{"--all", "Show the help of every command."},
+               {"--markdown", "Print the complete reference as Markdown."}},
+     .run = ctl_help},
+    {.name = "completion",
+     ARGUMENTS("bash|zsh|fish", 1, 1),
+     .summary = "Print a shell completion script",
+     .description =
+         "Prints a script that completes commands, flags and their values. The package "
+         "installs the one for bash. For zsh, save it as `_maroonctl` in a directory of $fpath.",
+     .examples = {"completion bash > ~/.local/share/bash-completion/completions/maroonctl",
+                  "completion zsh > ~/.zfunc/_maroonctl",
+                  "completion fish > ~/.config/fish/completions/maroonctl.fish"},
+     .choices = "bash zsh fish",
+     .run = ctl_completion},
+    {0},
+};

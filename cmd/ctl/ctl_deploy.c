@@ -1,0 +1,582 @@
+/* deploy, versions, activate, prune. */
+#include "ctl/ctl_deploy.h"
+#include "common/io.h"
+#include "ctl/ctl_task.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "common/text.h"
+#include "controlplane/dump/dump_object.h"
+#include "ctl/app/app_language.h"
+#include "ctl/ctl_app.h"
+#include "ctl/ctl_http.h"
+#include "ctl/ctl_progress.h"
+#include "proto/levels.h"
+#include "proto/wire_orders.h"
+#include "schema/plan.h"
+#include "wasm/wasm.h"
+
+#define PAUSE_US 20000
+#define READY_PAUSE_US 20000
+#define PREPARE_EVERY 50
+#define READY_TRIES 15000 /* five minutes: machine code, rows that move, indexes */
+#define SERVED_TRIES 500  /* ten seconds: an epoch */
+#define PLAN_TRIES 1500
+#define UPLOAD_TRIES 3000
+#define SHORT_DIGITS 12 /* of a hash, for people */
+
+/* ---- upload ---- */
+
+struct file {
+    void *bytes;
+    size_t count;
+    char code[65];
+};
+
+static bool read_file(const char *path, struct file *ret_file) {
+    size_t room = WIRE_CODE_MAX_BYTES + 1;
+    *ret_file = (struct file){.bytes = malloc(room)};
+    ssize_t got = ret_file->bytes ? io_read_file(path, ret_file->bytes, room) : -1;
+    bool good = got > 0 && got <= WIRE_CODE_MAX_BYTES;
+    if (got < 0)
+        fprintf(stderr, "maroonctl: %s: %s\n", path, strerror(errno));
+    else if (!good)
+        fprintf(stderr, "maroonctl: %s: a module must be a readable file of 1 byte to %u MiB%s\n",
+                path, WIRE_CODE_MAX_BYTES >> 20,
+                got > 0 ? "; use fewer libraries, or keep large constant data in tables" : "");
+    if (good) {
+        ret_file->count = (size_t)got;
+        struct wire_hash hash = wire_hash_blake2b(ret_file->bytes, ret_file->count);
+        dump_name_text(&hash, ret_file->code);
+    } else {
+        free(ret_file->bytes);
+    }
+    return good;
+}
+
+static bool is_folder(const char *path) {
+    struct stat facts;
+    return stat(path, &facts) == 0 && S_ISDIR(facts.st_mode);
+}
+
+/* Gives the file to the node that leads, which checks it beside its other work. False: it will never
+ * take it. */
+static bool send_file(const char *node, const struct file *file, bool *ret_taken) {
+    char *body = NULL;
+    long status = ctl_http_send(node, "/v1/applications/upload", file->bytes, file->count, &body);
+    *ret_taken = status == 202;
+    bool again = *ret_taken || status == 0 || status == 503 ||
+                 (status == 409 && !strstr(ctl_message(body), "level"));
+    if (!again)
+        fprintf(stderr, "maroonctl: %s: %s\n", node, ctl_message(body));
+    free(body);
+    return again;
+}
+
+/* -1: it will never be there, 0: not yet, 1: the leader has all of it. */
+static int uploaded(const struct ctl_options *options, const struct ctl_listed *listed,
+                    const struct file *file, bool *sent) {
+    if (listed->leader < 0)
+        return 0;
+    const json_t *node = listed->nodes[listed->leader];
+    const uint32_t level = (uint32_t)ctl_number(node, "level");
+    /* Checked here too, because a node of an earlier release cannot give this advice. */
+    if (!level_has(level, FEATURE_WATCH_STREAMS) &&
+        app_wasm_refuse_streams(file->bytes, file->count))
+        return -1;
+    if (wasm_needs_upgrade(file->bytes, file->count, level)) {
+        fputs("maroonctl: " WASM_UPGRADE_ADVICE "\n", stderr);
+        app_wasm_explain_abi(file->bytes, file->count);
+        return -1;
+    }
+    const json_t *version = ctl_list_code(node, file->code);
+    bool complete = ctl_list_complete(version);
+    ctl_progress("Uploading", complete ? file->count : ctl_number(version, "receivedBytes"),
+                 file->count, "bytes");
+    if (complete)
+        return 1;
+    if (!strcmp(ctl_said(node, "uploads"), file->code)) {
+        *sent = true;
+        return 0;
+    }
+    const char *error = ctl_said(node, "uploadError");
+    if (*sent && error[0] && !strstr(error, "another node leads")) {
+        fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[listed->leader], error);
+        return -1;
+    }
+    return send_file(options->nodes[listed->leader], file, sent) ? 0 : -1;
+}
+
+static bool upload(const struct ctl_options *options, const struct file *file) {
+    bool sent = false;
+    int there = 0;
+    for (int i = 0; i < UPLOAD_TRIES && there == 0; i++) {
+        struct ctl_listed listed;
+        ctl_list(options, &listed);
+        if (!listed.answered) {
+            fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
+                    ctl_http_no_node("no node answers"));
+            there = -1;
+        } else {
+            there = uploaded(options, &listed, file, &sent);
+        }
+        ctl_list_free(&listed);
+        if (there == 0)
+            (void)usleep(PAUSE_US);
+    }
+    if (there == 0)
+        fprintf(stderr,
+                "maroonctl: the upload did not finish in %d s; check that --admin includes the "
+                "leader\n",
+                UPLOAD_TRIES * PAUSE_US / 1000000);
+    return there > 0;
+}
+
+/* ---- until enough nodes have it ready ---- */
+
+static const char *error_of(const struct ctl_listed *listed, const char *code, int *ret_place) {
+    for (*ret_place = 0; *ret_place < listed->count; ++*ret_place) {
+        const char *error = ctl_said(ctl_list_code(listed->nodes[*ret_place], code), "error");
+        if (error[0])
+            return error;
+    }
+    return "";
+}
+
+/* It is activated next: nodes make what it needs. */
+static void prepare(const struct ctl_options *options, const struct ctl_listed *listed,
+                    const char *code, uint64_t nonce) {
+    char path[160], *body = NULL;
+    snprintf(path, sizeof path, "/v1/applications/prepare?code=%s&nonce=%" PRIu64, code, nonce);
+    if (listed->leader >= 0)
+        (void)ctl_http(options->nodes[listed->leader], "POST", path, &body);
+    free(body);
+}
+
+/* All that answer, or as many as --quorum says. */
+static bool wait_ready(const struct ctl_options *options, const char *code) {
+    uint64_t nonce = ctl_nonce();
+    int ready = 0, wanted = 1, place;
+    for (int i = 0; i < READY_TRIES && ready < wanted; i++) {
+        struct ctl_listed listed;
+        ctl_list(options, &listed);
+        wanted = options->quorum == UINT64_MAX ? listed.answered : (int)options->quorum;
+        wanted = wanted ? wanted : 1;
+        ready = 0;
+        for (int n = 0; n < listed.count; n++)
+            ready += json_is_true(json_object_get(ctl_list_code(listed.nodes[n], code), "ready"));
+        ctl_progress("Compiling and preparing", (uint64_t)ready, (uint64_t)wanted, "nodes");
+        const char *error = ready < wanted ? error_of(&listed, code, &place) : "";
+        if (error[0])
+            fprintf(stderr, "maroonctl: %s cannot compile the module: %s\n", options->nodes[place],
+                    error);
+        else if (ready < wanted && i % PREPARE_EVERY == 0) /* a leader may have lost it */
+            prepare(options, &listed, code, nonce);
+        ctl_list_free(&listed);
+        if (error[0])
+            return false;
+        if (ready < wanted)
+            (void)usleep(READY_PAUSE_US);
+    }
+    if (ready < wanted)
+        fprintf(stderr,
+                "maroonctl: only %d of %d nodes are ready after %d s; nothing was changed\n", ready,
+                wanted, (int)(READY_TRIES * (uint64_t)READY_PAUSE_US / 1000000));
+    return ready >= wanted;
+}
+
+/* ---- plan and activation ---- */
+
+/* Nodes of older releases make a plan that lacks the checks behind --allow. */
+static bool is_checked(const json_t *plan) {
+    return json_object_get(plan, "needs") != NULL;
+}
+
+/* A node refreshes its row and call counts periodically, so this waits for a plan that includes epoch
+ * `seq`. Returns NULL on failure, and prints the reason if `reports`. */
+static json_t *ask_plan(const char *node, const char *path, uint64_t seq, bool reports) {
+    for (int i = 0; i < PLAN_TRIES; i++) {
+        char *body = NULL;
+        long status = ctl_http(node, "GET", path, &body);
+        json_t *plan = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        if (!plan && reports)
+            fprintf(stderr, "maroonctl: %s: %s\n", node, ctl_message(body));
+        free(body);
+        if (!is_checked(plan) || ctl_number(plan, "execSeq") >= seq)
+            return plan;
+        json_decref(plan);
+        (void)usleep(READY_PAUSE_US);
+    }
+    if (reports)
+        fprintf(stderr, "maroonctl: %s: no plan for epoch %" PRIu64 " after %d s; try again\n",
+                node, seq, PLAN_TRIES * READY_PAUSE_US / 1000000);
+    return NULL;
+}
+
+/* The leader's plan, or during a rolling upgrade that of a node that makes all checks. Returns NULL
+ * on failure, and prints the reason if `reports`. */
+static json_t *plan_of(const struct ctl_options *options, const char *code, bool reports) {
+    char path[192], flags[SCHEMA_ALLOW_TEXT_BYTES];
+    struct ctl_listed listed;
+    ctl_list(options, &listed);
+    int leader = listed.leader < 0 ? 0 : listed.leader;
+    uint64_t seq = ctl_number(listed.nodes[leader], "execSeq");
+    snprintf(path, sizeof path, "/v1/applications/plan?code=%s&allow=%s", code,
+             schema_allow_text(options->allow, flags));
+    json_t *plan = ask_plan(options->nodes[leader], path, seq, reports);
+    for (int i = 0; i < listed.count && plan && !is_checked(plan); i++) {
+        json_t *other =
+            i != leader && listed.nodes[i] ? ask_plan(options->nodes[i], path, seq, false) : NULL;
+        if (is_checked(other)) {
+            json_decref(plan);
+            plan = other;
+        } else {
+            json_decref(other);
+        }
+    }
+    ctl_list_free(&listed);
+    return plan;
+}
+
+static void print_plan(const json_t *plan, const char *code) {
+    const char *replaces = ctl_said(plan, "replaces"), *name = ctl_text(plan, "name");
+    char line[1024];
+    size_t place;
+    const json_t *said;
+    printf("%s %.*s", name, SHORT_DIGITS, code);
+    if (replaces[0])
+        printf(" over %s %.*s", name, SHORT_DIGITS, replaces);
+    printf("\n");
+    json_array_foreach(json_object_get(plan, "plan"), place, said) {
+        snprintf(line, sizeof line, "%s", json_string_value(said) ? json_string_value(said) : "");
+        printf("%s\n", text_clean_string(line));
+    }
+}
+
+static void print_waiting(const struct ctl_options *options, const json_t *plan) {
+    bool more = false;
+    uint64_t count = is_checked(plan) ? ctl_number(plan, "waitingCalls")
+                                      : ctl_task_count(options, ctl_said(plan, "name"), &more);
+    if (count == 1 && !more)
+        printf("  1 call waits, and will finish in the version that it started in\n");
+    else if (count > 0)
+        printf("  %" PRIu64 "%s calls wait, and will finish in the version that they started in\n",
+               count, more ? " or more" : "");
+}
+
+/* Returns whether the deployment may proceed. Prints why not, or a warning. */
+static bool accept_plan(const json_t *plan) {
+    char needs[SCHEMA_ALLOW_TEXT_BYTES];
+    bool refused = json_is_true(json_object_get(plan, "refused"));
+    snprintf(needs, sizeof needs, "%s", ctl_said(plan, "needs"));
+    text_clean_string(needs);
+    fflush(stdout);
+    if (refused && needs[0] && !json_is_true(json_object_get(plan, "impossible")))
+        fprintf(
+            stderr,
+            "maroonctl: nothing was changed: this deployment needs --allow %s, which --yes does "
+            "not imply\n",
+            needs);
+    else if (refused)
+        fprintf(stderr, "maroonctl: the plan cannot be carried out; nothing was changed\n");
+    else if (needs[0])
+        fprintf(stderr, "maroonctl: warning: accepting changes that need --allow %s\n", needs);
+    else if (!is_checked(plan) && ctl_said(plan, "replaces")[0])
+        fprintf(stderr, "maroonctl: warning: the nodes run an older release, so this plan was not "
+                        "checked for damage to stored values or waiting calls, another package or "
+                        "a full state; upgrade the nodes to get these checks\n");
+    if (!refused && json_is_true(json_object_get(plan, "widensAccess")))
+        fprintf(stderr, "maroonctl: warning: this version admits callers that the active one "
+                        "refuses; see WIDER ACCESS in the plan\n");
+    return !refused;
+}
+
+static void show_plan(const struct ctl_options *options, const json_t *plan, const char *code) {
+    print_plan(plan, code);
+    if (ctl_said(plan, "replaces")[0])
+        print_waiting(options, plan);
+}
+
+/* Returns whether a new plan stops the deployment, and prints it after `heading` if so. A failure to get
+ * the plan stops it only if the plan is `required`. */
+static bool plan_stops(const struct ctl_options *options, const char *code, bool required,
+                       const char *heading) {
+    json_t *plan = plan_of(options, code, required);
+    bool stops = plan ? json_is_true(json_object_get(plan, "refused")) : required;
+    if (plan && stops) {
+        printf("%s", heading);
+        show_plan(options, plan, code);
+        (void)accept_plan(plan);
+    }
+    json_decref(plan);
+    return stops;
+}
+
+/* Calls may have started, or rows may have been added, since the plan was shown. */
+static bool still_accepted(const struct ctl_options *options, const char *code) {
+    return !plan_stops(options, code, true, "the plan has changed in the meantime:\n");
+}
+
+/* How many nodes serve it, of those that answer. */
+static int count_active(const struct ctl_options *options, const char *name, const char *code,
+                        uint64_t *ret_version, int *ret_answered) {
+    struct ctl_listed listed;
+    ctl_list(options, &listed);
+    int active = 0;
+    for (int i = 0; i < listed.count; i++) {
+        const json_t *now = ctl_list_active(listed.nodes[i], name);
+        bool ours = now && !strcmp(ctl_text(now, "code"), code);
+        active += ours;
+        *ret_version = ours ? ctl_number(now, "version") : *ret_version;
+    }
+    *ret_answered = listed.answered;
+    ctl_list_free(&listed);
+    return active;
+}
+
+static int say_active(const struct ctl_options *options, const char *name, const char *code) {
+    uint64_t version = 0;
+    int answered, active = count_active(options, name, code, &version, &answered);
+    for (int i = 0; active < answered && i < SERVED_TRIES; i++) { /* some are an epoch behind */
+        ctl_progress("Activating", (uint64_t)active, (uint64_t)answered, "nodes");
+        (void)usleep(READY_PAUSE_US);
+        active = count_active(options, name, code, &version, &answered);
+    }
+    printf("%s %" PRIu64 " (%.*s) is served by %d of %d nodes\n", name, version, SHORT_DIGITS, code,
+           active, answered);
+    return 0;
+}
+
+static bool order_activation(const struct ctl_options *options, const char *code,
+                             const char *replaces) {
+    char path[320];
+    enum ctl_ordered ordered = CTL_NOT_YET;
+    while (ordered == CTL_NOT_YET) {
+        uint64_t nonce = ctl_nonce();
+        snprintf(path, sizeof path, "/v1/applications/activate?code=%s%s%s&nonce=%" PRIu64, code,
+                 replaces[0] ? "&replaces=" : "", replaces, nonce);
+        ctl_progress("Activating", 0, 0, NULL);
+        ordered = ctl_order(options, path, nonce);
+        if (ordered == CTL_NOT_YET &&
+            (!wait_ready(options, code) || !still_accepted(options, code)))
+            return false;
+    }
+    return ordered == CTL_DONE;
+}
+
+static int activate(const struct ctl_options *options, const char *code) {
+    char name[WIRE_APPLICATION_NAME_BYTES], replaces[65];
+    /* Stop before nodes build indexes. Preparing a version also protects it from the next prune. */
+    if (plan_stops(options, code, false, "") || !wait_ready(options, code))
+        return 1;
+    json_t *plan = plan_of(options, code, true);
+    if (!plan)
+        return 1;
+    snprintf(name, sizeof name, "%s", ctl_text(plan, "name"));
+    snprintf(replaces, sizeof replaces, "%s", ctl_said(plan, "replaces"));
+    bool same = !strcmp(replaces, code);
+    if (!same)
+        show_plan(options, plan, code);
+    bool accepted = same || accept_plan(plan);
+    json_decref(plan);
+    if (same)
+        return say_active(options, name, code);
+    if (!accepted || !ctl_agreed(options, "activate?") ||
+        (!options->yes && !still_accepted(options, code)))
+        return 1;
+    return order_activation(options, code, replaces) ? say_active(options, name, code) : 1;
+}
+
+/* A node below level 8 would accept such a module, and serve its methods to every caller. */
+static bool has_unsafe_rules(const char *path, const struct file *file) {
+    struct schema_error error;
+    struct schema *schema = wasm_schema_open(file->bytes, file->count, &error);
+    bool unsafe = schema && schema->has_rules && wasm_abi(file->bytes, file->count) == 1;
+    if (unsafe)
+        fprintf(stderr,
+                "maroonctl: %s has access rules but uses ABI 1, for which older nodes ignore them; "
+                "build it again with the current protoc-gen-maroon\n",
+                path);
+    schema_close(schema);
+    return unsafe;
+}
+
+static bool deploy_file(const struct ctl_options *options, const char *path) {
+    struct file file;
+    if (!read_file(path, &file))
+        return false;
+    bool there = !has_unsafe_rules(path, &file) && upload(options, &file);
+    free(file.bytes);
+    return there && activate(options, file.code) == 0;
+}
+
+bool ctl_deploy_file(const struct ctl_options *options, const char *path) {
+    struct ctl_options lenient = *options;
+    lenient.allow = SCHEMA_NEEDS_ANY;
+    return deploy_file(&lenient, path);
+}
+
+int ctl_deploy(const struct ctl_options *options, const char *path) {
+    char built[APP_PATH_BYTES];
+    if (is_folder(path)) {
+        const struct app_language *language = app_language_of(path);
+        if (!language || !language->build(path, built))
+            return 1;
+        path = built;
+    }
+    return !deploy_file(options, path);
+}
+
+/* ---- versions ---- */
+
+static void version_row(struct ctl_table *table, const struct ctl_listed *listed,
+                        const json_t *version) {
+    char ready[32], since[32] = "", digits[SHORT_DIGITS + 1];
+    int count = 0;
+    for (int i = 0; i < listed->count; i++)
+        count += json_is_true(
+            json_object_get(ctl_list_code(listed->nodes[i], ctl_text(version, "code")), "ready"));
+    time_t at = (time_t)(ctl_number(version, "changedUs") / 1000000);
+    struct tm parts;
+    if (at && gmtime_r(&at, &parts))
+        (void)strftime(since, sizeof since, "%FT%TZ", &parts);
+    snprintf(ready, sizeof ready, "%d of %d", count, listed->answered);
+    snprintf(digits, sizeof digits, "%s", ctl_text(version, "code"));
+    const char *number = ctl_text(version, "version");
+    ctl_table_row(table, 7, ctl_text(version, "name"), strcmp(number, "0") ? number : "-", digits,
+                  ctl_text(version, "status"), ready, ctl_text(version, "bytes"), since);
+}
+
+int ctl_versions(const struct ctl_options *options) {
+    struct ctl_listed listed;
+    struct ctl_table table = {0};
+    ctl_list(options, &listed);
+    int from = listed.leader;
+    for (int i = 0; from < 0 && i < listed.count; i++)
+        from = listed.nodes[i] ? i : from;
+    if (from < 0) {
+        fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
+                ctl_http_no_node("no node answers"));
+        ctl_list_free(&listed);
+        return 1;
+    }
+    const json_t *applications = json_object_get(listed.nodes[from], "applications"), *version;
+    if (options->json) {
+        (void)json_dumpf(applications, stdout, JSON_INDENT(2));
+        printf("\n");
+    } else {
+        size_t place;
+        ctl_table_row(&table, 7, "APPLICATION", "VERSION", "CODE", "STATUS", "READY", "BYTES",
+                      "SINCE");
+        json_array_foreach(applications, place, version) version_row(&table, &listed, version);
+        ctl_table_print(&table, stdout);
+    }
+    ctl_list_free(&listed);
+    return 0;
+}
+
+/* The one version of this application whose hash begins so; false, said on stderr. */
+static bool find_version(const struct ctl_options *options, const char *name, const char *digits,
+                         char ret_code[65]) {
+    struct ctl_listed listed;
+    int found = 0;
+    size_t place;
+    const json_t *version;
+    ctl_list(options, &listed);
+    const json_t *node = listed.nodes[listed.leader < 0 ? 0 : listed.leader];
+    json_array_foreach(json_object_get(node, "applications"), place, version) {
+        const char *code = ctl_text(version, "code");
+        if (strcmp(ctl_text(version, "name"), name) != 0 ||
+            strncmp(code, digits, strlen(digits)) != 0)
+            continue;
+        snprintf(ret_code, 65, "%s", code);
+        found++;
+    }
+    ctl_list_free(&listed);
+    if (found != 1)
+        fprintf(stderr,
+                "maroonctl: %s version of %s has a hash that starts with %s; see `maroonctl app "
+                "versions`\n",
+                found ? "more than one" : "no", name, digits);
+    return found == 1;
+}
+
+int ctl_activate(const struct ctl_options *options, const char *name, const char *code) {
+    char whole[65];
+    return find_version(options, name, code, whole) ? activate(options, whole) : 1;
+}
+
+static bool has_outcome(const json_t *node, uint64_t nonce) {
+    size_t place;
+    const json_t *order;
+    json_array_foreach(json_object_get(node, "orders"), place, order) {
+        if (ctl_number(order, "nonce") == nonce)
+            return true;
+    }
+    return false;
+}
+
+/* A prune spares versions that were uploaded or prepared after the last activation. */
+static void print_pruned(const struct ctl_options *options, const char *name, uint64_t nonce) {
+    struct ctl_listed listed;
+    const json_t *node = NULL, *version;
+    size_t place, spared = 0;
+    ctl_list(options, &listed);
+    for (int i = 0; i < listed.count && !node; i++)
+        node = has_outcome(listed.nodes[i], nonce) ? listed.nodes[i] : NULL;
+    json_array_foreach(json_object_get(node, "applications"), place, version) {
+        if (strcmp(ctl_said(version, "name"), name) != 0 ||
+            !strcmp(ctl_said(version, "status"), "active"))
+            continue;
+        printf("%s: pruned; %.*s stays, because it was uploaded or prepared after the last "
+               "activation\n",
+               name, SHORT_DIGITS, ctl_text(version, "code"));
+        spared++;
+    }
+    if (spared == 0)
+        printf("%s: only the active version is left\n", name);
+    ctl_list_free(&listed);
+}
+
+int ctl_prune(const struct ctl_options *options, const char *name) {
+    char path[256], question[256];
+    uint64_t nonce = ctl_nonce();
+    snprintf(question, sizeof question,
+             "Permanently delete the inactive versions of %s, and the tables and fields that only "
+             "they declare?",
+             name);
+    if (!ctl_agreed(options, question))
+        return 1;
+    snprintf(path, sizeof path, "/v1/applications/prune?name=%s&nonce=%" PRIu64, name, nonce);
+    if (ctl_order(options, path, nonce) != CTL_DONE)
+        return 1;
+    print_pruned(options, name, nonce);
+    return 0;
+}
+
+bool ctl_prune_above(const struct ctl_options *options, const char *name, uint64_t limit_bytes) {
+    struct ctl_listed listed;
+    const json_t *version;
+    size_t place;
+    uint64_t inactive_bytes = 0, nonce = ctl_nonce();
+    char path[256];
+    ctl_list(options, &listed);
+    json_array_foreach(json_object_get(listed.nodes[0], "applications"), place, version) {
+        if (!strcmp(ctl_said(version, "name"), name) &&
+            strcmp(ctl_said(version, "status"), "active") != 0)
+            inactive_bytes += ctl_number(version, "bytes");
+    }
+    ctl_list_free(&listed);
+    if (inactive_bytes <= limit_bytes)
+        return false;
+    /* A refusal is no error here: while old versions have waiting calls, the prune is postponed. */
+    (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
+    snprintf(path, sizeof path, "/v1/applications/prune?name=%s&nonce=%" PRIu64, name, nonce);
+    return ctl_order(options, path, nonce) == CTL_DONE;
+}

@@ -1,0 +1,384 @@
+/* The rows of a CSV or TSV file: which cells are empty, what spreadsheets did to the others, and which
+ * have two readings. */
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/csv_guard.h"
+#include "common/text.h"
+#include "ctl/ctl.h"
+#include "ctl/import/import_reader.h"
+
+#define ERRORS_PER_COLUMN 3 /* that are reported */
+
+struct raw_cell {
+    size_t offset, length_bytes; /* in csv.texts */
+    size_t encoded_end;          /* in csv.encoded */
+    bool quoted, is_null;
+};
+
+/* The first cell whose reading depends on the rest of the file. */
+struct doubt {
+    uint64_t line; /* 0: there is none */
+    size_t column;
+    char value[IMPORT_QUOTED_BYTES];
+    bool has_evidence; /* some cell shows how the file is written */
+};
+
+struct csv {
+    struct import_reader *reader;
+    struct import_header header;
+    enum import_format format; /* also if it was detected */
+    /* The current row. */
+    bool has_text, has_quoted_key, has_extra_text;
+    uint64_t line;
+    struct raw_cell *cells; /* one for each column */
+    size_t cell_count;
+    struct import_buffer texts, encoded;
+    /* The file. */
+    uint64_t unguarded, line_breaks, formulas;
+    struct doubt grouped; /* a float such as 1.234; evidence: an unmistakable decimal point */
+    struct doubt
+        postgres;      /* a cell that PostgreSQL means differently; evidence: one of its forms */
+    struct doubt *hex; /* for each column; evidence: unmistakable Base64 */
+};
+
+static char *text_of(const struct csv *csv, size_t column) {
+    return (char *)csv->texts.bytes + csv->cells[column].offset;
+}
+
+static bool refuse(struct csv *csv, size_t column, const char *problem) {
+    char value[IMPORT_QUOTED_BYTES];
+    struct import_column *about = &csv->header.columns[column];
+    if (about->errors >= ERRORS_PER_COLUMN) {
+        csv->reader->errors++;
+        return false;
+    }
+    about->errors++;
+    import_error(csv->reader, csv->line, "column %zu (%s): %s %s", column + 1, about->name,
+                 import_quote(text_of(csv, column), csv->cells[column].length_bytes, value),
+                 problem);
+    return false;
+}
+
+static void add_doubt(const struct csv *csv, struct doubt *doubt, size_t column, bool is_doubtful,
+                      bool is_evidence) {
+    doubt->has_evidence |= is_evidence;
+    if (!is_doubtful || doubt->line != 0)
+        return;
+    doubt->line = csv->line;
+    doubt->column = column;
+    (void)import_quote(text_of(csv, column), csv->cells[column].length_bytes, doubt->value);
+}
+
+/* ---- a cell ---- */
+
+/* Whether there are backslashes, and COPY's text format could have written each of them. */
+static bool has_escapes(const char *text) {
+    const char *at = strchr(text, '\\');
+    const bool has_backslash = at != NULL;
+    while (at && at[1] && strchr("\\bfnrtv", at[1]))
+        at = strchr(at + 2, '\\');
+    return has_backslash && !at;
+}
+
+/* Without --format: refuses a cell that the possible formats read differently. */
+static bool check_format(struct csv *csv, size_t column) {
+    const struct import_column *about = &csv->header.columns[column];
+    const struct raw_cell *cell = &csv->cells[column];
+    const char *text = text_of(csv, column);
+    const bool is_tsv = csv->format == IMPORT_FORMAT_TSV;
+    if (csv->reader->rules->format != IMPORT_FORMAT_DETECT || csv->header.quoted)
+        return true;
+    if (is_tsv && *text == '"')
+        return refuse(
+            csv, column,
+            "starts with a double quote, which could be text or enclose the cell; pass --format "
+            "csv if cells are quoted, and otherwise --format tsv or --format postgres-text");
+    if (!about->field)
+        return true;
+    if (cell->quoted && cell->is_null && cell->length_bytes > 0 &&
+        import_field_is_text(about->type))
+        return refuse(csv, column,
+                      "matches --null, but is in quotes; pass --format postgres-csv to keep it as "
+                      "text, or --format csv");
+    if (cell->quoted || cell->is_null)
+        return true;
+    if (!strcmp(text, "\\N"))
+        return refuse(
+            csv, column,
+            is_tsv ? "could be text or NULL; pass --format postgres-text or --null '\\N' for NULL, "
+                     "or --format tsv for text"
+                   : "could be text or NULL; pass --null '\\N' for NULL, or --format csv for text");
+    const bool may_escape = is_tsv || csv->header.delimiter == '|' || csv->header.column_count == 1;
+    return !may_escape || !has_escapes(text) ||
+           refuse(csv, column,
+                  is_tsv ? "has backslashes that could be escapes or text; pass --format "
+                           "postgres-text or --format tsv"
+                         : "has backslashes that could be escapes or text; pass --format "
+                           "postgres-text or --format csv");
+}
+
+/* A file whose lines were converted to CRLF has had the line breaks in its cells converted too. */
+static void restore_line_breaks(struct csv *csv, size_t column) {
+    char *text = text_of(csv, column);
+    size_t *length_bytes = &csv->cells[column].length_bytes, kept = 0;
+    if (!memchr(text, '\r', *length_bytes))
+        return;
+    for (size_t i = 0; i <= *length_bytes; i++)
+        if (text[i] != '\r' || text[i + 1] != '\n')
+            text[kept++] = text[i];
+    csv->line_breaks += *length_bytes - (kept - 1);
+    *length_bytes = kept - 1;
+}
+
+/* Sets *ret_empty if the cell leaves its field alone. */
+static bool check_empty(struct csv *csv, size_t column, bool *ret_empty) {
+    const struct import_column *about = &csv->header.columns[column];
+    const struct import_rules *rules = csv->reader->rules;
+    const struct raw_cell *cell = &csv->cells[column];
+    const char *text = text_of(csv, column);
+    const bool is_text = about->field && import_field_is_text(about->type);
+    const bool is_null = cell->is_null && !(cell->quoted && import_is_postgres(rules));
+    const bool is_blank =
+        is_text ? cell->length_bytes == 0 : strspn(text, " ") == cell->length_bytes;
+    /* Where NULL has a marker, an empty cell is empty text. */
+    *ret_empty = is_null || (is_blank && !(is_text && rules->null && import_is_exact(rules)));
+    add_doubt(csv, &csv->postgres, column,
+              is_text && is_blank && !is_null && !cell->quoted &&
+                  about->field->has_offset != SCHEMA_NOWHERE &&
+                  (rules->null || csv->format == IMPORT_FORMAT_TSV),
+              is_null && !strcmp(text, "\\N"));
+    if (cell->quoted && is_blank && is_text) {
+        const bool ambiguous = csv->header.quoted && rules->quoted_empty == IMPORT_EMPTY_UNKNOWN;
+        if (ambiguous && about->field->has_offset != SCHEMA_NOWHERE)
+            return refuse(csv, column,
+                          "could be empty text or an unset field, because this file quotes every "
+                          "cell; pass --quoted-empty text or --quoted-empty unset");
+        *ret_empty = ambiguous || rules->quoted_empty == IMPORT_EMPTY_UNSET;
+    }
+    if (*ret_empty && about->is_key)
+        return refuse(csv, column, "is empty, but the field is part of the table's key");
+    if (!*ret_empty && !about->field) {
+        char problem[IMPORT_PROBLEM_BYTES];
+        snprintf(problem, sizeof problem,
+                 "is in a column without a name; name the column, or pass --ignore-columns %zu",
+                 column + 1);
+        return refuse(csv, column, problem);
+    }
+    return true;
+}
+
+static bool check_oneof(struct csv *csv, size_t column) {
+    const struct import_column *columns = csv->header.columns;
+    for (size_t i = 0; columns[column].field->choice != 0 && i < column; i++) {
+        if (!columns[i].field || columns[i].field->choice != columns[column].field->choice ||
+            csv->cells[i].encoded_end == (i > 0 ? csv->cells[i - 1].encoded_end : 0))
+            continue;
+        char problem[IMPORT_PROBLEM_BYTES];
+        snprintf(problem, sizeof problem,
+                 "and column %zu (%s) are members of the same oneof; leave one of them empty",
+                 i + 1, columns[i].name);
+        return refuse(csv, column, problem);
+    }
+    return true;
+}
+
+static bool encode_cell(struct csv *csv, size_t column) {
+    const struct import_column *about = &csv->header.columns[column];
+    const struct import_rules *rules = csv->reader->rules;
+    struct import_cell cell; /* not zeroed: `problem` is large, and this runs for every cell */
+    bool empty = true;
+    if (!check_format(csv, column) || (!about->ignored && !check_empty(csv, column, &empty)))
+        return false;
+    if (empty)
+        return true;
+    if (csv->header.crlf && !rules->verbatim)
+        restore_line_breaks(csv, column);
+    cell.rules = rules;
+    cell.row_type = csv->reader->table->type;
+    cell.text = text_of(csv, column);
+    cell.length_bytes = csv->cells[column].length_bytes;
+    cell.may_be_grouped = cell.has_decimal_point = cell.may_be_hex = cell.is_base64 =
+        cell.is_postgres = false;
+    if (!text_is_utf8(cell.text, cell.length_bytes))
+        return refuse(csv, column, IMPORT_NOT_UTF8);
+    const bool is_text = import_field_is_text(about->type);
+    if (!(is_text && rules->verbatim) && csv_is_error_value(cell.text, cell.length_bytes))
+        return refuse(csv, column,
+                      is_text
+                          ? "is a spreadsheet's error value; correct the cell, pass it to --null "
+                            "to leave the field empty, or pass --verbatim to keep it as text"
+                          : "is a spreadsheet's error value; correct the cell, or pass it to "
+                            "--null to leave the field empty");
+    csv->formulas += is_text && *cell.text == '=' && !rules->verbatim;
+    cell.guarded =
+        *cell.text == CSV_GUARD && !import_is_exact(rules) &&
+        (!is_text || (import_field_is_bytes(about->type) && rules->bytes != IMPORT_BYTES_ESCAPE) ||
+         (!rules->verbatim && csv_text_needs_guard(cell.text, cell.length_bytes)));
+    cell.text += cell.guarded;
+    cell.length_bytes -= cell.guarded;
+    csv->unguarded += cell.guarded && is_text && !import_field_is_bytes(about->type);
+    if (!import_cell_encode(&cell, about->type, &csv->encoded))
+        return refuse(csv, column, cell.problem);
+    add_doubt(csv, &csv->grouped, column, cell.may_be_grouped, cell.has_decimal_point);
+    add_doubt(csv, &csv->hex[column], column, cell.may_be_hex, cell.is_base64);
+    add_doubt(csv, &csv->postgres, column, cell.guarded && is_text, cell.is_postgres);
+    return check_oneof(csv, column);
+}
+
+/* ---- a row ---- */
+
+/* The row was not decoded: finds the cell that is the reason. */
+static void blame_cell(struct csv *csv, const char *row_error) {
+    char error[SCHEMA_ERROR_BYTES], problem[IMPORT_PROBLEM_BYTES];
+    for (size_t i = 0, start = 0; i < csv->header.column_count; i++) {
+        const size_t end = csv->cells[i].encoded_end;
+        if (!import_row_decodes(csv->reader, csv->encoded.bytes + start, end - start, error)) {
+            snprintf(problem, sizeof problem, "does not fit: %s", error);
+            (void)refuse(csv, i, problem);
+            return;
+        }
+        start = end;
+    }
+    import_error(csv->reader, csv->line, "%s", row_error);
+}
+
+static bool repeats_header(const struct csv *csv) {
+    size_t named = 0;
+    for (size_t i = 0; i < csv->header.column_count; i++) {
+        const struct schema_field *field = csv->header.columns[i].field;
+        if (field && !import_names_alike(text_of(csv, i), csv->cells[i].length_bytes, field->name))
+            return false;
+        named += field != NULL;
+    }
+    return named > 1;
+}
+
+/* Spreadsheets may write empty columns behind the last named one on some lines only. */
+static bool has_all_cells(struct csv *csv) {
+    size_t needed = csv->header.column_count;
+    while (!csv->header.columns[needed - 1].field && !csv->header.columns[needed - 1].ignored)
+        needed--;
+    if (csv->cell_count < needed || csv->has_extra_text) {
+        import_error(csv->reader, csv->line, "the row has %zu cell%s, and the header has %zu%s",
+                     csv->cell_count, csv->cell_count == 1 ? "" : "s", needed,
+                     csv->has_extra_text
+                         ? "; quote or escape a delimiter inside a cell, and check --format"
+                         : "; add the missing cells, or delete the line");
+        return false;
+    }
+    for (size_t i = csv->cell_count; i < csv->header.column_count; i++) {
+        csv->cells[i] = (struct raw_cell){.offset = csv->texts.length_bytes};
+        import_buffer_add(&csv->texts, "", 1);
+    }
+    return true;
+}
+
+static void read_row(struct csv *csv) {
+    char error[SCHEMA_ERROR_BYTES];
+    bool valid = true;
+    if (!has_all_cells(csv))
+        return;
+    if (csv->line == 1 && repeats_header(csv)) {
+        import_error(csv->reader, csv->line, "the file has a header; remove --columns");
+        return;
+    }
+    if (!import_is_postgres(csv->reader->rules) && repeats_header(csv)) {
+        import_error(csv->reader, csv->line, "the header is repeated; delete this line");
+        return;
+    }
+    csv->encoded.length_bytes = 0;
+    (void)import_buffer_reserve(&csv->encoded, 0);
+    for (size_t i = 0; i < csv->header.column_count; i++) {
+        valid &= encode_cell(csv, i);
+        csv->cells[i].encoded_end = csv->encoded.length_bytes;
+    }
+    if (valid && !import_row_add(csv->reader, csv->line, csv->encoded.bytes,
+                                 csv->encoded.length_bytes, error))
+        blame_cell(csv, error);
+}
+
+static void on_cell(void *user, const struct import_text *text) {
+    struct csv *csv = user;
+    const size_t column = csv->cell_count++, offset = csv->texts.length_bytes;
+    import_buffer_add(&csv->texts, text->bytes, text->length_bytes);
+    import_buffer_add(&csv->texts, "", 1);
+    /* PostgreSQL writes no blank rows or columns. */
+    const bool has_text = import_is_postgres(csv->reader->rules) ||
+                          strspn((char *)csv->texts.bytes + offset, " \t") < text->length_bytes;
+    csv->has_text |= has_text;
+    if (column >= csv->header.column_count) {
+        csv->has_extra_text |= has_text;
+        return;
+    }
+    csv->cells[column] =
+        (struct raw_cell){offset, text->length_bytes, 0, text->quoted, text->is_null};
+    /* Only quotes can tell a key that is empty or blank from a blank row. */
+    csv->has_quoted_key |= text->quoted && csv->header.columns[column].is_key;
+}
+
+static void on_row_end(void *user, uint64_t first_line) {
+    struct csv *csv = user;
+    csv->line = first_line;
+    if (csv->has_text || (csv->has_quoted_key && !csv->header.quoted))
+        read_row(csv);
+    csv->has_text = csv->has_quoted_key = csv->has_extra_text = false;
+    csv->cell_count = csv->texts.length_bytes = 0;
+}
+
+/* ---- the file ---- */
+
+static void report_doubt(struct csv *csv, const struct doubt *doubt, const char *before,
+                         const char *after) {
+    if (doubt->line != 0)
+        import_error(csv->reader, doubt->line, "column %zu (%s): %s%s%s", doubt->column + 1,
+                     csv->header.columns[doubt->column].name, before, doubt->value, after);
+}
+
+static void check_doubts(struct csv *csv) {
+    /* Where commas do not separate the cells, they may be the decimal separator. */
+    if (csv->header.delimiter != ',' && !csv->grouped.has_evidence)
+        report_doubt(csv, &csv->grouped, "in ",
+                     ", the point could separate decimals or thousands; pass --decimal point or "
+                     "--decimal comma");
+    if (csv->reader->rules->format == IMPORT_FORMAT_DETECT && csv->postgres.has_evidence)
+        report_doubt(csv, &csv->postgres, "",
+                     " has another meaning if PostgreSQL wrote the file, as it seems; pass "
+                     "--format with postgres-csv, postgres-text, csv or tsv");
+    for (size_t i = 0; i < csv->header.column_count; i++)
+        if (!csv->hex[i].has_evidence)
+            report_doubt(csv, &csv->hex[i], "", " " IMPORT_MAY_BE_HEX);
+}
+
+void import_csv_read(struct import_reader *reader) {
+    struct csv csv = {.reader = reader};
+    if (import_header_read(reader, &csv.header)) {
+        csv.cells = ctl_must(calloc(csv.header.column_count, sizeof *csv.cells));
+        csv.hex = ctl_must(calloc(csv.header.column_count, sizeof *csv.hex));
+        csv.format = import_split_format(reader, &csv.header);
+        import_split_rows(reader, &csv.header,
+                          &(struct import_split){csv.format, on_cell, on_row_end, &csv});
+        check_doubts(&csv);
+    }
+    if (csv.unguarded > 0 && reader->errors == 0)
+        import_note(reader,
+                    "cells that lose the apostrophe that protects them in a spreadsheet: %" PRIu64
+                    " (--verbatim keeps it)",
+                    csv.unguarded);
+    if (csv.formulas > 0 && reader->errors == 0)
+        import_note(
+            reader,
+            "cells that look like formulas, and are imported as text with their \"=\": %" PRIu64,
+            csv.formulas);
+    if (csv.line_breaks > 0 && reader->errors == 0)
+        import_note(reader,
+                    "line breaks within cells that change from CRLF to LF: %" PRIu64
+                    " (--verbatim keeps them)",
+                    csv.line_breaks);
+    free(csv.header.columns);
+    free(csv.cells);
+    free(csv.hex);
+    free(csv.texts.bytes);
+    free(csv.encoded.bytes);
+}

@@ -1,0 +1,465 @@
+#include "node/node.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "applications/applications.h"
+#include "common/clock.h"
+#include "common/log.h"
+#include "common/parts.h"
+#include "config/version.h"
+#include "controlplane/arbiter/arbiter_store.h"
+#include "controlplane/control.h"
+#include "controlplane/dump/dump_cluster_file.h"
+#include "controlplane/from_config.h"
+#include "dataplane/net/from_config.h"
+#include "dataplane/net/name_log.h"
+#include "dataplane/net/telemetry.h"
+#include "dataplane/stages/stage.h"
+#include "dataplane/stages/telemetry.h"
+#include "hugepages/preflight/preflight.h"
+#include "node/notify.h"
+#include "node/own_address.h"
+#include "node/prober.h"
+#include "security/describe.h"
+#include <maroon/error.h>
+#include <sodium.h>
+
+#define MAILBOX_DEPTH 1024
+#define OWN_NAME_LOOK_MS 100
+#define OWN_NAME_SAY_LOOKS 300
+#define HANDOVER_US 200000 /* how long the others may take to follow another leader */
+
+/* Why a node ends: a byte in the wake pipe. */
+enum end { END_SIGNAL = 's', END_FAILED = 'f', END_DATAPLANE = 'e', END_REMOVED = 'r' };
+
+static volatile bool interrupted;
+static int wake_pipe[2] = {-1, -1};
+
+struct node {
+    struct config *config;
+    const struct net_config *net_config;
+    struct security *security; /* NULL: security is off */
+    struct net_names *names;   /* NULL: all nodes are given by address */
+    struct net *net;
+    struct own_address own_address;
+    struct prober prober;
+    struct mailbox *mailbox;
+    struct control_config control_config;
+    struct control *control;
+    struct control_identity identity;
+    struct stage *stage;
+    pthread_t stage_thread;
+    struct notify notify;
+    enum end end;
+};
+
+static void wake(enum end end) {
+    char byte = (char)end;
+    (void)!write(wake_pipe[1], &byte, 1);
+}
+
+/* ---- signals ---- */
+
+static void on_signal(int number) {
+    (void)number;
+    interrupted = true;
+    wake(END_SIGNAL);
+}
+
+/* The pipe stays: a signal may come until the process ends. */
+static int start_signals(void *context) {
+    (void)context;
+    if (sodium_init() < 0 || pipe2(wake_pipe, O_CLOEXEC | O_NONBLOCK)) {
+        fprintf(stderr, "maroon-node: no random numbers or no pipe\n");
+        return MRN_ERR_IO;
+    }
+    struct sigaction action = {.sa_handler = on_signal};
+    sigaction(SIGINT, &action, NULL);
+    sigaction(SIGTERM, &action, NULL);
+    signal(SIGPIPE, SIG_IGN);
+    return 0;
+}
+
+/* ---- names and addresses ---- */
+
+static int start_names(void *context) {
+    struct node *node = context;
+    int error = net_names_from_config(node->config, name_log, &node->names);
+    if (error)
+        mrn_log_error("names_refused", "why=\"no memory or no thread\"");
+    return error;
+}
+
+static void stop_names(void *context) {
+    net_names_close(((struct node *)context)->names);
+}
+
+/* The others are told our address: a node waits until its own name is known, unless `address` says
+ * it. */
+static int find_own_address(void *context) {
+    struct node *node = context;
+    const struct config *g = node->config;
+    struct config_url *own = &node->config->node[g->index];
+    if (net_names_number(own->ipv4) == WIRE_NODES_MAX)
+        return 0;
+    own->ipv4 = g->address[0] ? g->own_ipv4 : net_names_found(node->names, g->index);
+    for (uint32_t looks = 1; !own->ipv4; looks++) {
+        struct pollfd signalled = {.fd = wake_pipe[0], .events = POLLIN};
+        if (looks % OWN_NAME_SAY_LOOKS == 2)
+            mrn_log_warning("waiting_for_name",
+                            "node=%u name=%s do=\"this is the node's own name: let DNS know it, or "
+                            "set address\"",
+                            g->index, mrn_log_quote(own->host));
+        if (poll(&signalled, 1, OWN_NAME_LOOK_MS) > 0)
+            return MRN_ERR_CLOSED;
+        own->ipv4 = net_names_found(node->names, g->index);
+    }
+    if (!g->address[0])
+        node->own_address = (struct own_address){
+            .names = node->names, .index = g->index, .ipv4 = own->ipv4, .port = own->port};
+    return 0;
+}
+
+/* ---- network ---- */
+
+static int start_net(void *context) {
+    struct node *node = context;
+    char text[NET_TEXT_BYTES];
+    int error = net_start(node->net_config, &node->net, text);
+    if (error) {
+        mrn_log_error("network_refused", "error=%s why=%s", mrn_error_name(error),
+                      mrn_log_quote(text));
+        net_eal_stop();
+        return error;
+    }
+    net_use_names(node->net, node->names);
+    net_use_security(node->net, node->security);
+    prober_open(&node->prober, node->config, node->net, node->names);
+    return 0;
+}
+
+static void stop_net(void *context) {
+    net_stop(((struct node *)context)->net);
+    net_eal_stop();
+}
+
+/* ---- between the planes ---- */
+
+static int refuse_dataplane(int error, const char *why) {
+    mrn_log_error("dataplane_refused", "error=%s why=%s", mrn_error_name(error),
+                  mrn_log_quote(why));
+    return error;
+}
+
+static int start_mailbox(void *context) {
+    struct node *node = context;
+    node->mailbox = mailbox_create(MAILBOX_DEPTH);
+    return node->mailbox ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+static void stop_mailbox(void *context) {
+    mailbox_destroy(((struct node *)context)->mailbox);
+}
+
+/* ---- membership ---- */
+
+static void on_failed(void *context, int error, const char *reason) {
+    (void)context;
+    mrn_log_error("fail_stop", "error=%s reason=%s", mrn_error_name(error), mrn_log_quote(reason));
+    wake(END_FAILED);
+}
+
+static void on_removed(void *context) {
+    (void)context;
+    wake(END_REMOVED);
+}
+
+static bool has_moved(void *context, char ret_address[CONTROL_ADDRESS_MAX]) {
+    return own_address_moved(&((struct node *)context)->own_address, ret_address);
+}
+
+static void configure_setting(struct config *config, enum wire_setting setting, uint64_t value) {
+    switch (setting) {
+    case WIRE_SETTING_state_bytes: config->state_bytes = value; break;
+    case WIRE_SETTING_idempotency_keys: config->idempotency_keys = (uint32_t)value; break;
+    case WIRE_SETTING_idempotency_bytes: config->idempotency_bytes = value; break;
+    case WIRE_SETTING_ranges_max: config->ranges_max = (uint32_t)value; break;
+    case WIRE_SETTING_ranges_retired_max: config->ranges_retired_max = (uint32_t)value; break;
+    case WIRE_SETTING_max_transaction_bytes: config->max_transaction_bytes = (uint32_t)value; break;
+    case WIRE_SETTING_results_kept:
+    case WIRE_SETTING_idempotency_span_s: break; /* they take no memory */
+    }
+}
+
+/* Whether the sizes that this process runs with allow what the cluster would then. */
+static bool sizes_fit(const struct config *config, struct config *next,
+                      char ret_why[CONTROL_WHY_BYTES]) {
+    char text[CONFIG_ERROR_BYTES];
+    if (config_sizes_check(next, text)) {
+        snprintf(ret_why, CONTROL_WHY_BYTES, "%s", text);
+        return false;
+    }
+    if (next->epoch_cap == config->epoch_cap && next->body_slots == config->body_slots)
+        return true;
+    snprintf(ret_why, CONTROL_WHY_BYTES,
+             "max-transaction-bytes = %" PRIu32 " needs epoch-cap = %" PRIu32
+             " and body-slots = %" PRIu32 ": start this node with them first",
+             next->max_transaction_bytes, next->epoch_cap, next->body_slots);
+    return false;
+}
+
+/* A state that became larger is copied by a snapshot: what is told is the most that it may take. */
+static bool setting_fits(void *context, enum wire_setting setting, uint64_t value,
+                         char ret_why[CONTROL_WHY_BYTES]) {
+    static_assert(CONTROL_WHY_BYTES >= PREFLIGHT_WHY_BYTES, "it says no more");
+    static struct config next;
+    next = *((const struct node *)context)->config;
+    configure_setting(&next, setting, value);
+    return sizes_fit(((const struct node *)context)->config, &next, ret_why) &&
+           preflight_memory_fits(&next, &(struct system){""}, ret_why);
+}
+
+static int join_cluster(void *context) {
+    struct node *node = context;
+    struct control_config *c = &node->control_config;
+    control_from_config(node->config, c);
+    c->applications = applications_list(&c->application_count);
+    c->security = node->security;
+    c->admin_plain_metrics = node->config->admin_plain == CONFIG_PLAIN_METRICS;
+    c->failed = on_failed;
+    c->removed = on_removed;
+    c->moved = has_moved;
+    c->setting_fits = setting_fits;
+    c->setting_context = node;
+    c->interrupted = &interrupted;
+    c->probe = &node->prober.control;
+    if (*c->data_dir && mkdir(c->data_dir, 0700) && errno != EEXIST) {
+        mrn_log_error("data_dir", "dir=%s why=%s do=\"create this directory, or change data-dir\"",
+                      mrn_log_quote(c->data_dir), mrn_log_quote(strerror(errno)));
+        return MRN_ERR_IO;
+    }
+    return control_prepare(c, &node->control, &node->identity);
+}
+
+/* Whatever this node was started with, it works with the values of its cluster. */
+static int follow_cluster(void *context) {
+    struct node *node = context;
+    const struct control_limits *limits = control_limits(node->control);
+    char text[CONFIG_ERROR_BYTES], why[PREFLIGHT_WHY_BYTES];
+    node->control_config.durable = control_is_durable(node->control);
+    node->config->durability =
+        node->control_config.durable ? CONFIG_DURABILITY_DISK : CONFIG_DURABILITY_MEMORY;
+    if (memcmp(&node->control_config.limits, limits, sizeof *limits) == 0)
+        return 0;
+    int error = control_limits_to_config(limits, node->config, text);
+    if (error)
+        mrn_log_error("cluster_value_rules", "why=%s", mrn_log_quote(text));
+    else if (preflight_memory_is_short(node->config, &(struct system){""}, why))
+        mrn_log_warning("memory_short", "why=%s", mrn_log_quote(why));
+    return error;
+}
+
+static void leave_cluster(void *context) {
+    control_destroy(((struct node *)context)->control);
+}
+
+/* ---- dataplane ---- */
+
+static void tell_started(const struct node *node) {
+    const struct config *g = node->config;
+    char text[NET_TEXT_BYTES] = "", secured[SECURITY_DESCRIPTION_BYTES];
+    struct wire_members members = control_members(node->control);
+    net_describe(node->net, text, sizeof text);
+    mrn_log_info(
+        "started", "version=%s node=%u of=%u quorum=%u port=%u durability=%s config=%016llx %s %s",
+        config_version(), g->index, wire_nodes_count(members.members), members.quorum,
+        g->node[g->index].port, g->durability == CONFIG_DURABILITY_DISK ? "disk" : "memory",
+        (unsigned long long)g->digest, text, security_describe(node->security, secured));
+    mrn_log_info("storage", "%s", stage_describe(node->stage));
+}
+
+/* Takes the memory, starts from the disk. */
+static int open_dataplane(void *context) {
+    struct node *node = context;
+    char text[NET_TEXT_BYTES] = "";
+    struct stage_setup setup = {.config = node->config,
+                                .identity = &node->identity,
+                                .net = node->net,
+                                .mailbox = node->mailbox,
+                                .names = node->names,
+                                .schema_of = applications_schema_of,
+                                .interrupted = &interrupted};
+    setup.applications = applications_list(&setup.application_count);
+    int error = stage_open(&setup, &node->stage, text);
+    if (error == MRN_ERR_CLOSED)
+        return error;
+    if (error)
+        return refuse_dataplane(error, text);
+    if (node->control_config.durable) /* before it promises anything */
+        error = arbiter_store_sign(&node->control_config);
+    if (error) {
+        snprintf(text, sizeof text, "%.300s cannot be marked as this node's: %s",
+                 node->control_config.data_dir, mrn_error_text(error));
+        stage_close(node->stage);
+        return refuse_dataplane(error, text);
+    }
+    if (node->control_config.durable)
+        dump_cluster_file_save(node->config, &node->identity);
+    tell_started(node);
+    return 0;
+}
+
+/* What was set while the cluster ran lies in the state, and that is there by now. */
+static int look_at_memory(void *context) {
+    const struct node *node = context;
+    const struct mailbox_status *status = mailbox_status(node->mailbox);
+    static struct config rules;
+    char why[CONTROL_WHY_BYTES];
+    rules = *node->config;
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
+        configure_setting(&rules, wire_setting_at(i)->setting,
+                          atomic_load(&status->settings[i].value));
+    bool same = rules.state_bytes == node->config->state_bytes &&
+                rules.idempotency_keys == node->config->idempotency_keys &&
+                rules.idempotency_bytes == node->config->idempotency_bytes;
+    if (!same && !preflight_memory_fits(&rules, &(struct system){""}, why))
+        mrn_log_warning("memory_short", "why=%s", mrn_log_quote(why));
+    if (!sizes_fit(node->config, &rules, why))
+        mrn_log_warning("sizes_short", "why=%s", mrn_log_quote(why));
+    return 0;
+}
+
+static void close_dataplane(void *context) {
+    stage_close(((struct node *)context)->stage);
+}
+
+static int start_telemetry(void *context) {
+    int error = telemetry_start(((struct node *)context)->mailbox);
+    if (error) /* a node without it is a node */
+        mrn_log_warning("telemetry", "error=%s", mrn_error_name(error));
+    return 0;
+}
+
+static void stop_telemetry(void *context) {
+    (void)context;
+    net_telemetry_stop();
+}
+
+/* ---- threads ---- */
+
+static int start_control(void *context) {
+    struct node *node = context;
+    return control_start(node->control, node->mailbox);
+}
+
+static void stop_control(void *context) {
+    control_stop(((struct node *)context)->control);
+}
+
+static void *run_stages(void *context) {
+    (void)stage_run(((struct node *)context)->stage);
+    wake(END_DATAPLANE);
+    return NULL;
+}
+
+static int start_stages(void *context) {
+    struct node *node = context;
+    return pthread_create(&node->stage_thread, NULL, run_stages, node) ? MRN_ERR_NO_MEMORY : 0;
+}
+
+static void stop_stages(void *context) {
+    struct node *node = context;
+    if (node->end == END_SIGNAL) { /* give the leadership away first */
+        struct mailbox_facts facts;
+        mailbox_facts_read(mailbox_status(node->mailbox), &facts);
+        control_announce_stop(node->control);
+        usleep(facts.peers ? HANDOVER_US : 1000);
+    }
+    stage_stop(node->stage);
+    pthread_join(node->stage_thread, NULL);
+}
+
+static int start_notify(void *context) {
+    notify_open(&((struct node *)context)->notify);
+    return 0;
+}
+
+static void stop_notify(void *context) {
+    struct node *node = context;
+    notify_stopping(&node->notify);
+    notify_close(&node->notify);
+}
+
+/* ---- all of it ---- */
+
+static const struct part parts[] = {
+    {"signals", start_signals, NULL},
+    {"names of nodes", start_names, stop_names},
+    {"own address", find_own_address, NULL},
+    {"network", start_net, stop_net},
+    {"mailbox", start_mailbox, stop_mailbox},
+    {"membership", join_cluster, leave_cluster}, /* its own parts: control.c */
+    {"the cluster's settings", follow_cluster, NULL},
+    {"dataplane", open_dataplane, close_dataplane}, /* its own parts: open.c */
+    {"memory for the settings", look_at_memory, NULL},
+    {"telemetry", start_telemetry, stop_telemetry},
+    {"control thread", start_control, stop_control},
+    {"dataplane's threads", start_stages, stop_stages},
+    {"service manager", start_notify, stop_notify},
+};
+
+/* Meanwhile the service manager is told how it goes. */
+static enum end wait_for_end(struct node *node) {
+    struct pollfd woken = {.fd = wake_pipe[0], .events = POLLIN};
+    struct mailbox_facts facts;
+    char why, status[NOTIFY_STATUS_BYTES];
+    for (;;) {
+        mailbox_facts_read(mailbox_status(node->mailbox), &facts);
+        snprintf(status, sizeof status, "%s, node %u, term %llu",
+                 facts.role == MAILBOX_ROLE_STARTING ? "starting"
+                 : facts.role == MAILBOX_ROLE_LEADER ? "leader"
+                                                     : "not the leader",
+                 facts.node_index, (unsigned long long)facts.term);
+        uint32_t wait_ms = notify_beat(&node->notify, clock_read_ns(CLOCK_MONOTONIC),
+                                       stage_pass_ns(node->stage), status);
+        if (poll(&woken, 1, wait_ms == NOTIFY_NEVER ? -1 : (int)wait_ms) > 0 &&
+            read(wake_pipe[0], &why, 1) == 1)
+            return (enum end)why;
+    }
+}
+
+int node_run(struct config *config, const struct net_config *net_config,
+             struct security *security) {
+    static struct node node;
+    node = (struct node){
+        .config = config, .net_config = net_config, .security = security, .end = END_SIGNAL};
+    struct parts all = {.table = parts,
+                        .count = sizeof parts / sizeof parts[0],
+                        .context = &node,
+                        .interrupted = &interrupted};
+    const char *failed;
+    int error = parts_start(&all, &failed);
+    if (error && error != MRN_ERR_CLOSED) {
+        mrn_log_error("not_started", "part=%s error=%s why=%s", mrn_log_quote(failed),
+                      mrn_error_name(error), mrn_log_quote(mrn_error_text(error)));
+        return 1;
+    }
+    if (!error)
+        node.end = wait_for_end(&node);
+    parts_stop(&all);
+    mrn_log_info("stopped", "why=%s",
+                 node.end == END_SIGNAL    ? "signal"
+                 : node.end == END_REMOVED ? "removed"
+                                           : "fail_stop");
+    return node.end == END_SIGNAL || node.end == END_REMOVED ? 0 : 1;
+}

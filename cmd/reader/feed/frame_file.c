@@ -1,0 +1,125 @@
+#include "reader/feed/frame_file.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "maroon/error.h"
+#include "proto/wire_hash.h"
+#include "schema/varint.h"
+
+#define VARINT_MAX_BYTES 10
+#define FIXED_BYTES 3
+#define NUMBER_COUNT 6
+#define CHECKSUM_SEED \
+    0x66656564 /* a new format needs another one; older files are then discarded */
+
+struct prefix {
+    uint32_t length_bytes, checksum;
+};
+
+static uint32_t checksum(const uint8_t *bytes, size_t length_bytes) {
+    uint64_t lanes = wire_hash_packet(CHECKSUM_SEED + length_bytes, bytes, length_bytes);
+    return (uint32_t)(lanes * UINT64_C(0x9e3779b97f4a7c15) >> 32);
+}
+
+static bool reserve(struct frame_buffer *buffer, size_t total_bytes) {
+    if (total_bytes <= buffer->capacity_bytes)
+        return true;
+    uint8_t *bytes = realloc(buffer->bytes, total_bytes + total_bytes / 2);
+    if (!bytes)
+        return false;
+    buffer->bytes = bytes;
+    buffer->capacity_bytes = total_bytes + total_bytes / 2;
+    return true;
+}
+
+size_t frame_encode(struct frame_buffer *buffer, const struct capture_frame *frame) {
+    const uint64_t numbers[NUMBER_COUNT] = {frame->epoch, frame->sequence, frame->time_us,
+                                            frame->call,  frame->other,    frame->number};
+    size_t most_bytes = sizeof(struct prefix) + FIXED_BYTES +
+                        (size_t)NUMBER_COUNT * VARINT_MAX_BYTES + frame->payload_bytes;
+    if (most_bytes > UINT32_MAX || !reserve(buffer, buffer->used_bytes + most_bytes))
+        return 0;
+    uint8_t *start = buffer->bytes + buffer->used_bytes, *body = start + sizeof(struct prefix);
+    uint8_t *at = body;
+    *at++ = (uint8_t)frame->kind;
+    *at++ = frame->state;
+    *at++ = frame->code;
+    for (size_t i = 0; i < NUMBER_COUNT; i++) {
+        uint64_t number = numbers[i];
+        for (; number >= 0x80; number >>= 7)
+            *at++ = (uint8_t)(number | 0x80);
+        *at++ = (uint8_t)number;
+    }
+    if (frame->payload_bytes > 0)
+        at = mempcpy(at, frame->payload, frame->payload_bytes);
+    const struct prefix prefix = {(uint32_t)(at - body), checksum(body, (size_t)(at - body))};
+    memcpy(start, &prefix, sizeof prefix);
+    buffer->used_bytes += (size_t)(at - start);
+    return (size_t)(at - start);
+}
+
+/* Makes the buffer hold this part of the file. */
+static int fetch(struct frame_reader *reader, uint64_t offset_bytes, size_t length_bytes,
+                 const uint8_t **ret_bytes) {
+    struct frame_buffer *buffer = &reader->buffer;
+    if (offset_bytes > reader->end_bytes || length_bytes > reader->end_bytes - offset_bytes)
+        return MRN_ERR_NOT_FOUND;
+    if (offset_bytes < reader->start_bytes ||
+        offset_bytes + length_bytes > reader->start_bytes + buffer->used_bytes) {
+        size_t wanted_bytes =
+            length_bytes > reader->ahead_bytes ? length_bytes : reader->ahead_bytes;
+        if (wanted_bytes > reader->end_bytes - offset_bytes)
+            wanted_bytes = (size_t)(reader->end_bytes - offset_bytes);
+        if (!reserve(buffer, wanted_bytes))
+            return MRN_ERR_NO_MEMORY;
+        reader->start_bytes = offset_bytes;
+        for (buffer->used_bytes = 0; buffer->used_bytes < length_bytes;) {
+            ssize_t got = pread(reader->fd, buffer->bytes + buffer->used_bytes,
+                                wanted_bytes - buffer->used_bytes,
+                                (off_t)(offset_bytes + buffer->used_bytes));
+            if (got == 0 || (got < 0 && errno != EINTR))
+                return got == 0 ? MRN_ERR_CORRUPT : MRN_ERR_IO;
+            buffer->used_bytes += got > 0 ? (size_t)got : 0;
+        }
+    }
+    *ret_bytes = buffer->bytes + (offset_bytes - reader->start_bytes);
+    return 0;
+}
+
+int frame_read(struct frame_reader *reader, uint64_t *offset_bytes,
+               struct capture_frame *ret_frame) {
+    struct prefix prefix;
+    uint64_t numbers[NUMBER_COUNT];
+    const uint8_t *bytes;
+    int error = fetch(reader, *offset_bytes, sizeof prefix, &bytes);
+    if (error)
+        return error;
+    memcpy(&prefix, bytes, sizeof prefix);
+    error = fetch(reader, *offset_bytes, sizeof prefix + prefix.length_bytes, &bytes);
+    if (error)
+        return error;
+    bytes += sizeof prefix;
+    if (prefix.length_bytes < FIXED_BYTES || bytes[0] >= CAPTURE_KIND_COUNT ||
+        prefix.checksum != checksum(bytes, prefix.length_bytes))
+        return MRN_ERR_CORRUPT;
+    struct bytes rest = {bytes + FIXED_BYTES, bytes + prefix.length_bytes};
+    for (size_t i = 0; i < NUMBER_COUNT; i++)
+        if (!varint_take(&rest, &numbers[i]))
+            return MRN_ERR_CORRUPT;
+    *ret_frame = (struct capture_frame){.kind = (enum capture_kind)bytes[0],
+                                        .state = bytes[1],
+                                        .code = bytes[2],
+                                        .epoch = numbers[0],
+                                        .sequence = (uint32_t)numbers[1],
+                                        .time_us = numbers[2],
+                                        .call = numbers[3],
+                                        .other = numbers[4],
+                                        .number = (uint32_t)numbers[5],
+                                        .payload = rest.at,
+                                        .payload_bytes = (size_t)(rest.end - rest.at)};
+    *offset_bytes += sizeof prefix + prefix.length_bytes;
+    return 0;
+}

@@ -1,0 +1,38 @@
+/* search: finds the events of a call, or log lines, in the store, a page at a time.
+ *
+ * Threads: one for each search.
+ * Errors: as store_segment_find, and CORRUPT. Segments that are deleted meanwhile are skipped. */
+#ifndef MAROON_READER_FEED_SEARCH_H
+#define MAROON_READER_FEED_SEARCH_H
+
+#include "reader/feed/store.h"
+#include "transcode/json_write.h"
+
+/* The first frame that a search has not seen yet. It is the same at all readers. */
+struct search_cursor {
+    uint64_t epoch;
+    uint32_t sequence;
+};
+
+struct search {
+    struct store *store;
+    struct store_view view; /* later epochs are ignored */
+    uint64_t call;          /* 0: all calls, which needs `logs_only` */
+    bool logs_only;
+    const char *application, *method; /* of log lines; NULL: any */
+    uint8_t level;                    /* the lowest */
+    uint32_t limit;
+
+    struct search_cursor cursor;
+    uint32_t count; /* of the events in `out` */
+    bool more;
+    struct json_write out; /* the events, with commas between them; the caller frees the text */
+};
+
+/* Appends the matches from the cursor on, and advances the cursor. */
+int search_run(struct search *search);
+
+/* Moves the cursor to the oldest of the newest `limit` matches. */
+int search_seek_newest(struct search *search);
+
+#endif

@@ -1,0 +1,11 @@
+# maroon-reader. It shares two files with the nodes' dataplane; neither needs DPDK.
+reader_sources = files('main.c', 'reader.c', 'nodes.c', 'nodes_view.c', 'membership.c', 'follower.c', 'executor.c', 'checkpoints.c',
+  'backfill.c', 'verifier.c', 'server.c', 'guard.c', 'request.c', 'routes.c', 'status.c',
+  '../../dataplane/stages/machines.c', '../../dataplane/stages/snapshots.c')
+reader_deps = [common_dep, controlplane_dep, config_dep, version_dep, runtime_dep, wasm_dep, security_dep]
+reader_sources += files('sql/child.c', 'sql/routes.c')
+reader_deps += sql_dep
+feed_store_sources = files('feed/frame_file.c', 'feed/search.c', 'feed/store.c', 'feed/store_read.c')
+reader_sources += feed_store_sources + files('feed/changes.c', 'feed/history.c', 'feed/recorder.c', 'feed/snapshot.c')
+reader_deps += capture_dep
+subdir('console')

@@ -1,0 +1,48 @@
+# Durable calls: tables and methods of the application `maroon` are one schema, in two files.
+task_proto = custom_target('task_proto', input: ['../../proto/tasks.proto', 'tasks/tables.proto'], output: 'maroon.proto', capture: true,
+  command: [files('tasks/schema.sh'), '@INPUT@'])
+task_schema = custom_target('task_schema', input: task_proto, output: ['maroon.h', 'maroon_main.c'],
+  depend_files: '../../include/maroon/options.proto',
+  command: [find_program('protoc'), '--plugin=' + protoc_gen_maroon.full_path(), '--maroon_out=@OUTDIR@', '-I@OUTDIR@',
+    '-I' + meson.project_source_root() / 'include', '@INPUT@'], depends: protoc_gen_maroon)
+task_schema_lib = static_library('task_schema', task_schema, c_args: ['-w', '-Dmrn_module=runtime_task_module'], include_directories: root_inc)
+# The same schema as levels 5 to 7 have it, as a descriptor set.
+task_legacy_set = custom_target('task_legacy_set', input: 'tasks/legacy.proto', output: 'legacy.pb',
+  depend_files: '../../include/maroon/options.proto',
+  command: [find_program('protoc'), '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@/tasks',
+    '-I' + meson.project_source_root() / 'include', '@INPUT@'])
+task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task_legacy_set.c', capture: true,
+  command: [wasm_embed_py, 'task_legacy_set', '@INPUT@'])
+
+runtime_lib = static_library('runtime',
+  'derive.c', 'legacy.c', 'level.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
+  'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
+  'deploy/pruned_values.c', 'deploy/remove.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c',
+  'exec/callers.c', 'exec/context.c', 'exec/digests.c', 'exec/execute.c', 'exec/failures.c', 'exec/flat.c', 'exec/methods.c', 'exec/module.c',
+  'exec/import.c', 'exec/lookahead.c', 'exec/read.c', 'exec/report.c', 'exec/row_access.c', 'exec/row_slots.c', 'exec/scan.c',
+  'exec/scan_visits.c', 'exec/spans.c',
+  'snapshot/found.c', 'snapshot/restore.c', 'snapshot/restore_file.c', 'snapshot/snapshot.c',
+  'state/expired_ranges.c', 'state/growth.c', 'state/keys.c', 'state/layout.c', 'state/members.c', 'state/pages.c', 'state/ranges.c', 'state/results.c',
+  'state/rings.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c',
+  'tables/btree.c', 'tables/generations.c', 'tables/indexes.c', 'tables/prefetch.c', 'tables/readahead.c',
+  'tables/row_blobs.c', 'tables/row_values.c', 'tables/rows.c',
+  'tasks/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
+  'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
+  'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
+  'tasks/observe.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c',
+  'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
+  'tasks/wait.c', 'tasks/wake.c',
+  'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
+  task_legacy,
+  task_schema[0], objects: task_schema_lib.extract_all_objects(recursive: false),
+  include_directories: root_inc,
+  dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, wasm_dep, dependency('threads')])
+# With planted bugs (lib/common/mutant.h) they are compiled anew, for the simulator.
+tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
+  'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
+watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
+blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')
+runtime_inc = include_directories('.')
+runtime_dep = declare_dependency(link_with: [applications_lib, runtime_lib], include_directories: root_inc,
+  dependencies: [proto_dep, protobuf_c_dep, schema_dep, applications_proto_dep])

@@ -1,0 +1,187 @@
+#include "transcode/json_write.h"
+
+#include <float.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "transcode/base64.h"
+#include "transcode/decimal.h"
+#include "transcode/json_scan.h"
+
+#define NUMBER_BYTES 32
+
+char *json_write_grow(struct json_write *w, size_t bytes) {
+    const size_t room = w->room + w->room / 2 + bytes + 256;
+    char *text = w->failed ? NULL : realloc(w->text, room);
+    w->failed = !text;
+    if (!text)
+        return NULL;
+    w->text = text;
+    w->room = room;
+    return text + w->bytes;
+}
+
+static void write_escape(struct json_write *w, uint8_t c) {
+    static const char SHORT[128] = {['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
+                                    ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
+    static const char HEX[] = "0123456789ABCDEF";
+    if (c >= 128) /* not UTF-8 */
+        w->failed = true;
+    else if (SHORT[c])
+        json_write_bytes(w, (char[]){'\\', SHORT[c]}, 2);
+    else
+        json_write_bytes(w, (char[]){'\\', 'u', '0', '0', HEX[c >> 4], HEX[c & 15]}, 6);
+}
+
+__attribute__((noinline)) static void write_escaped(struct json_write *w, const char *text,
+                                                    size_t bytes) {
+    for (size_t at = 0; at < bytes && !w->failed; at++) {
+        const size_t literal_bytes = json_scan_literal(text + at, text + bytes);
+        json_write_bytes(w, text + at, literal_bytes);
+        at += literal_bytes;
+        if (at < bytes)
+            write_escape(w, (uint8_t)text[at]);
+    }
+    json_write_text(w, "\"");
+}
+
+void json_write_string(struct json_write *w, const char *text, size_t bytes) {
+    char *to = json_write_reserve(w, bytes + 1 + JSON_SCAN_BLOCK_BYTES);
+    if (!to)
+        return;
+    /* Scan the copy, where a whole block follows even a short string. */
+    *to++ = '"';
+    memset(to + bytes, '"', JSON_SCAN_BLOCK_BYTES);
+    if (bytes)
+        memcpy(to, text, bytes);
+    const size_t literal_bytes = json_scan_literal(to, to + bytes + JSON_SCAN_BLOCK_BYTES);
+    w->bytes += 1 + literal_bytes + (literal_bytes == bytes);
+    if (literal_bytes < bytes)
+        write_escaped(w, text + literal_bytes, bytes - literal_bytes);
+}
+
+void json_write_base64(struct json_write *w, const void *data, size_t bytes) {
+    const size_t length = (bytes + 2) / 3 * 4;
+    char *to = json_write_reserve(w, length + 2);
+    if (!to)
+        return;
+    to[0] = to[length + 1] = '"';
+    transcode_base64_encode(data, bytes, to + 1);
+    w->bytes += length + 2;
+}
+
+/* Writes the digits so that they stop at `end`, and returns their start. */
+static inline char *prepend_digits(char *end, uint64_t number) {
+    static const char PAIRS[] = "00010203040506070809101112131415161718192021222324"
+                                "25262728293031323334353637383940414243444546474849"
+                                "50515253545556575859606162636465666768697071727374"
+                                "75767778798081828384858687888990919293949596979899";
+    for (; number >= 10000; number /= 10000) {
+        const size_t four = number % 10000, high = (uint32_t)four / 100;
+        memcpy(end -= 2, PAIRS + (four - high * 100) * 2, 2);
+        memcpy(end -= 2, PAIRS + high * 2, 2);
+    }
+    for (; number >= 100; number /= 100)
+        memcpy(end -= 2, PAIRS + number % 100 * 2, 2);
+    memcpy(end -= 2, PAIRS + number * 2, 2);
+    return end + (number < 10);
+}
+
+void json_write_integer(struct json_write *w, uint64_t magnitude, bool negative, bool quoted) {
+    char text[2 * NUMBER_BYTES], *end = text + NUMBER_BYTES, *at = prepend_digits(end, magnitude);
+    if (negative)
+        *--at = '-';
+    if (quoted)
+        *--at = *end++ = '"';
+    char *to = json_write_reserve(w, NUMBER_BYTES);
+    if (!to)
+        return;
+    w->bytes += (size_t)(end - at);
+    memcpy(to, at, NUMBER_BYTES); /* a fixed size needs no call */
+}
+
+static bool write_named(struct json_write *w, double value) {
+    if (isfinite(value))
+        return false;
+    json_write_text(w, isnan(value) ? "\"NaN\"" : value > 0 ? "\"Infinity\"" : "\"-Infinity\"");
+    return true;
+}
+
+/* Formats a number of `precision` digits as %g does, but with ".0" after a whole number. */
+static void write_decimal(struct json_write *w, struct decimal number, int precision) {
+    const int exponent = number.exponent + precision - 1;
+    const bool scientific = exponent < -4 || exponent >= precision;
+    const int whole_digits = scientific || exponent < 0 ? 1 : exponent + 1;
+    for (int left = precision; left - 4 >= whole_digits && number.digits % 10000 == 0; left -= 4)
+        number.digits /= 10000;
+    /* Copies of a fixed size need no call, hence the slack in both buffers. */
+    char text[2 * NUMBER_BYTES], *end = text + NUMBER_BYTES,
+                                 *at = prepend_digits(end, number.digits);
+    char *to = json_write_reserve(w, sizeof text);
+    if (!to)
+        return;
+    for (int i = exponent; !scientific && i < 0; i++)
+        *--at = '0';
+    const char *fraction = at + whole_digits;
+    while (end > fraction && end[-1] == '0')
+        end--;
+    if (end == fraction && !scientific)
+        *end++ = '0';
+    memcpy(to, at, NUMBER_BYTES);
+    to[whole_digits] = '.';
+    memcpy(to + whole_digits + 1, fraction, NUMBER_BYTES);
+    w->bytes += (size_t)(end - at) + (end > fraction);
+    if (scientific) {
+        json_write_bytes(w, exponent < 0 ? "e-0" : "e+0", abs(exponent) < 10 ? 3 : 2);
+        json_write_integer(w, (uint64_t)abs(exponent), false, false);
+    }
+}
+
+/* Rounds a positive value to so many digits. Returns whether they read back as the same value. */
+__attribute__((noinline)) static bool round_to_digits(double value, bool single, int precision,
+                                                      struct decimal *ret) {
+    char text[NUMBER_BYTES], *exponent;
+    snprintf(text, sizeof text, "%.*e", precision - 1, value);
+    const double back = single ? (double)strtof(text, NULL) : strtod(text, NULL);
+    text[1] = text[0]; /* over the point */
+    ret->digits = strtoull(text + 1, &exponent, 10);
+    ret->exponent = (int)strtol(exponent + 1, NULL, 10) - (precision - 1);
+    return back == value;
+}
+
+static void write_real(struct json_write *w, double value, bool single) {
+    if (write_named(w, value))
+        return;
+    if (signbit(value))
+        json_write_text(w, "-");
+    if (value == 0) {
+        json_write_text(w, "0.0");
+        return;
+    }
+    struct decimal number;
+    int precision = decimal_from_binary(fabs(value), single, &number);
+    if (!precision)
+        for (precision = single ? FLT_DIG : DBL_DIG;
+             !round_to_digits(fabs(value), single, precision, &number) &&
+             precision < DBL_DECIMAL_DIG;)
+            precision++;
+    write_decimal(w, number, precision);
+}
+
+void json_write_double(struct json_write *w, double value) {
+    write_real(w, value, false);
+}
+
+void json_write_float(struct json_write *w, float value) {
+    write_real(w, (double)value, true);
+}
+
+char *json_write_end(struct json_write *w) {
+    json_write_bytes(w, "", 1);
+    if (!w->failed)
+        return w->text;
+    free(w->text);
+    return NULL;
+}

@@ -1,0 +1,186 @@
+#include "transcode/known.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define SECONDS_MIN INT64_C(-62135596800) /* 0001-01-01 */
+#define SECONDS_MAX INT64_C(253402300799) /* 9999-12-31 */
+#define DURATION_MAX_S INT64_C(315576000000)
+#define NANOS 1000000000
+#define DAY_S 86400
+#define DAYS_IN_400_YEARS 146097
+
+static bool is_digit(char c) {
+    return c >= '0' && c <= '9';
+}
+static bool is_lower(char c) {
+    return c >= 'a' && c <= 'z';
+}
+static bool is_upper(char c) {
+    return c >= 'A' && c <= 'Z';
+}
+
+/* ---- times ---- */
+
+/* So many digits, and the sign behind them unless it is 0. */
+static bool read_part(const char **at, int digits, char sign, int *ret) {
+    for (*ret = 0; digits > 0; digits--, ++*at) {
+        if (!is_digit(**at))
+            return false;
+        *ret = *ret * 10 + (**at - '0');
+    }
+    if (sign && **at != sign)
+        return false;
+    *at += sign != 0;
+    return true;
+}
+
+/* ".5", if it is there. */
+static bool read_nanos(const char **at, int32_t *ret) {
+    *ret = 0;
+    if (**at != '.')
+        return true;
+    int digits = 0;
+    for (++*at; is_digit(**at); ++*at, digits++)
+        if (digits < 9)
+            *ret = *ret * 10 + (**at - '0');
+    for (int i = digits; i < 9; i++)
+        *ret *= 10;
+    return digits > 0 && digits <= 9;
+}
+
+static bool read_offset(const char **at, int *ret_s) {
+    int hours, minutes;
+    char sign = **at;
+    *ret_s = 0;
+    if (sign == 'Z') {
+        ++*at;
+        return true;
+    }
+    if (sign != '+' && sign != '-')
+        return false;
+    ++*at;
+    if (!read_part(at, 2, ':', &hours) || !read_part(at, 2, 0, &minutes) || hours > 23 ||
+        minutes > 59)
+        return false;
+    *ret_s = (hours * 60 + minutes) * (sign == '-' ? -60 : 60);
+    return true;
+}
+
+/* Days from 0001-01-01 to the first of the month; month 13 is the next January.
+ *
+ * This file avoids timegm and gmtime_r. They take a lock in the C library, which another thread may
+ * have held when the reader forked a query. */
+static int days_before(int year, int month) {
+    static const int DAYS[] = {0, 31, 59, 90, 120, 151, 181, 212, 243, 273, 304, 334, 365};
+    const int leap_years = month > 2 ? year : year - 1;
+    return 365 * (year - 1) + leap_years / 4 - leap_years / 100 + leap_years / 400 +
+           DAYS[month - 1];
+}
+
+bool known_timestamp_read(const char *text, struct known_time *ret) {
+    int year, month, day, hour, minute, second, offset_s;
+    if (!read_part(&text, 4, '-', &year) || !read_part(&text, 2, '-', &month) ||
+        !read_part(&text, 2, 'T', &day) || !read_part(&text, 2, ':', &hour) ||
+        !read_part(&text, 2, ':', &minute) || !read_part(&text, 2, 0, &second) ||
+        !read_nanos(&text, &ret->nanos) || !read_offset(&text, &offset_s) || *text)
+        return false;
+    if (year < 1 || month < 1 || month > 12 || day < 1 || hour > 23 || minute > 59 || second > 59)
+        return false;
+    const int days = days_before(year, month) + day - 1;
+    if (days >= days_before(year, month + 1))
+        return false;
+    const int of_day_s = (hour * 60 + minute) * 60 + second;
+    ret->seconds = SECONDS_MIN + (int64_t)days * DAY_S + of_day_s - offset_s;
+    return ret->seconds >= SECONDS_MIN && ret->seconds <= SECONDS_MAX;
+}
+
+bool known_duration_read(const char *text, struct known_time *ret) {
+    bool negative = *text == '-';
+    text += negative;
+    const char *first = text;
+    for (ret->seconds = 0; is_digit(*text) && ret->seconds <= DURATION_MAX_S; text++)
+        ret->seconds = ret->seconds * 10 + (*text - '0');
+    if (text == first || ret->seconds > DURATION_MAX_S || !read_nanos(&text, &ret->nanos) ||
+        strcmp(text, "s"))
+        return false;
+    if (negative) {
+        ret->seconds = -ret->seconds;
+        ret->nanos = -ret->nanos;
+    }
+    return true;
+}
+
+/* "", ".500", ".000500" or ".000000500", and what ends the text. */
+static void write_nanos(int32_t nanos, const char *end, char *text, size_t room) {
+    int digits = 9;
+    if (!nanos) {
+        snprintf(text, room, "%s", end);
+        return;
+    }
+    for (; nanos % 1000 == 0; nanos /= 1000)
+        digits -= 3;
+    snprintf(text, room, ".%0*d%s", digits, (int)nanos, end);
+}
+
+bool known_timestamp_write(struct known_time time, char text[KNOWN_TIME_BYTES]) {
+    if (time.seconds < SECONDS_MIN || time.seconds > SECONDS_MAX || time.nanos < 0 ||
+        time.nanos >= NANOS)
+        return false;
+    const int days = (int)((time.seconds - SECONDS_MIN) / DAY_S);
+    const int of_day_s = (int)((time.seconds - SECONDS_MIN) % DAY_S);
+    int year = 1 + (int)((int64_t)days * 400 / DAYS_IN_400_YEARS), month = 1; /* never too late */
+    while (days >= days_before(year + 1, 1))
+        year++;
+    while (days >= days_before(year, month + 1))
+        month++;
+    int length = snprintf(text, KNOWN_TIME_BYTES, "%04d-%02d-%02dT%02d:%02d:%02d", year, month,
+                          days - days_before(year, month) + 1, of_day_s / 3600, of_day_s / 60 % 60,
+                          of_day_s % 60);
+    if (length < 0 || length >= KNOWN_TIME_BYTES)
+        return false;
+    write_nanos(time.nanos, "Z", text + length, KNOWN_TIME_BYTES - (size_t)length);
+    return true;
+}
+
+bool known_duration_write(struct known_time time, char text[KNOWN_TIME_BYTES]) {
+    if (time.seconds < -DURATION_MAX_S || time.seconds > DURATION_MAX_S || time.nanos <= -NANOS ||
+        time.nanos >= NANOS || (time.seconds > 0 && time.nanos < 0) ||
+        (time.seconds < 0 && time.nanos > 0))
+        return false;
+    bool negative = time.seconds < 0 || time.nanos < 0;
+    int length = snprintf(text, KNOWN_TIME_BYTES, "%s%lld", negative ? "-" : "",
+                          (long long)(negative ? -time.seconds : time.seconds));
+    write_nanos(negative ? -time.nanos : time.nanos, "s", text + length,
+                KNOWN_TIME_BYTES - (size_t)length);
+    return true;
+}
+
+/* ---- field masks ---- */
+
+bool known_path_read(const char *text, size_t bytes, uint8_t *to, size_t *ret_bytes) {
+    uint8_t *first = to;
+    for (size_t i = 0; i < bytes; i++) {
+        if (!is_digit(text[i]) && !is_lower(text[i]) && !is_upper(text[i]) && text[i] != '.')
+            return false;
+        if (is_upper(text[i]))
+            *to++ = '_';
+        *to++ = (uint8_t)(is_upper(text[i]) ? text[i] + 32 : text[i]);
+    }
+    *ret_bytes = (size_t)(to - first);
+    return bytes > 0;
+}
+
+bool known_path_write(const char *path, size_t bytes, char *to, size_t *ret_bytes) {
+    char *first = to;
+    for (size_t i = 0; i < bytes; i++) {
+        bool up = path[i] == '_'; /* only what is read back as it was */
+        i += up;
+        if (i == bytes ||
+            (up ? !is_lower(path[i]) : !is_digit(path[i]) && !is_lower(path[i]) && path[i] != '.'))
+            return false;
+        *to++ = (char)(up ? path[i] - 32 : path[i]);
+    }
+    *ret_bytes = (size_t)(to - first);
+    return bytes > 0;
+}

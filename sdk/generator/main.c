@@ -1,0 +1,313 @@
+/* protoc-gen-maroon: protoc's request on stdin, its answer on stdout. */
+#include <stdlib.h>
+#include <string.h>
+
+#include "schema/build.h"
+#include "schema/watch.h"
+#include "sdk/generator/plugin.h"
+
+#define READ_BYTES 65536
+#define SMALL_SCHEMA_MAX_BYTES 131072  /* WASM_SCHEMA_MAX_BYTES */
+#define LARGE_SCHEMA_MAX_BYTES 1048576 /* WASM_LARGE_SCHEMA_MAX_BYTES */
+#define ABI_OPTION 50702               /* (maroon.abi) */
+#define OPTIONAL_FIELDS 1              /* FEATURE_PROTO3_OPTIONAL */
+
+static uint8_t *read_all(size_t *ret_bytes) {
+    uint8_t *bytes = NULL;
+    size_t count = 0, more;
+    do {
+        uint8_t *grown = realloc(bytes, count + READ_BYTES);
+        if (grown == NULL)
+            abort();
+        bytes = grown;
+        more = fread(bytes + count, 1, READ_BYTES, stdin);
+        count += more;
+    } while (more > 0);
+    *ret_bytes = count;
+    return bytes;
+}
+
+/* What only protoc and we need of options: not for the node. */
+static bool is_ours(const char *file) {
+    return strcmp(file, "google/protobuf/descriptor.proto") == 0 ||
+           strcmp(file, "google/api/annotations.proto") == 0 ||
+           strcmp(file, "google/api/http.proto") == 0 || strcmp(file, "maroon/options.proto") == 0;
+}
+
+/* The files as a descriptor set, without comments and source locations. The caller frees it. */
+static uint8_t *pack_set(const struct plugin_report *report, uint32_t abi, size_t *ret_bytes) {
+    Schema__FileSet set = SCHEMA__FILE_SET__INIT;
+    set.file = report->files;
+    set.n_file = report->file_count;
+    Schema__SourceInfo **comments = plugin_must(calloc(set.n_file + 1, sizeof(void *)));
+    for (size_t i = 0; i < set.n_file; i++) {
+        comments[i] = set.file[i]->source_code_info;
+        set.file[i]->source_code_info = NULL;
+    }
+    *ret_bytes = schema__file_set__get_packed_size(&set);
+    uint8_t *bytes = plugin_must(malloc(*ret_bytes + sizeof SCHEMA_ABI_2_MARK));
+    schema__file_set__pack(&set, bytes);
+    memcpy(bytes + *ret_bytes, SCHEMA_ABI_2_MARK, sizeof SCHEMA_ABI_2_MARK);
+    *ret_bytes += abi == 2 ? SCHEMA_ABI_2_MARK_BYTES : 0;
+    for (size_t i = 0; i < set.n_file; i++)
+        set.file[i]->source_code_info = comments[i];
+    free(comments);
+    return bytes;
+}
+
+/* ---- languages ---- */
+
+static const struct language {
+    const char *parameter; /* --maroon_opt= */
+    bool has_abi_1;
+    void (*write)(struct plugin_output *output);
+} LANGUAGES[] = {
+    {"lang=c", true, plugin_write_c},
+    {"lang=rust", false, plugin_write_rust},
+    {"lang=ts", false, plugin_write_typescript},
+};
+
+static const struct language *find_language(const char *parameter) {
+    if (parameter == NULL || strncmp(parameter, "lang=", 5) != 0)
+        return &LANGUAGES[0];
+    for (size_t i = 0; i < sizeof LANGUAGES / sizeof LANGUAGES[0]; i++)
+        if (strcmp(parameter, LANGUAGES[i].parameter) == 0)
+            return &LANGUAGES[i];
+    return NULL;
+}
+
+void plugin_add_file(struct plugin_output *output, const char *name, char *content) {
+    Schema__PluginAnswer *answer = output->answer;
+    Schema__PluginFile *file = plugin_must(malloc(sizeof *file));
+    schema__plugin_file__init(file);
+    file->name = plugin_must(strdup(name));
+    file->content = content;
+    answer->file = plugin_must(realloc(answer->file, (answer->n_file + 1) * sizeof(void *)));
+    answer->file[answer->n_file++] = file;
+}
+
+static void remove_files(Schema__PluginAnswer *answer) {
+    for (size_t i = 0; i < answer->n_file; i++) {
+        free(answer->file[i]->name);
+        free(answer->file[i]->content);
+        free(answer->file[i]);
+    }
+    free(answer->file);
+    answer->file = NULL;
+    answer->n_file = 0;
+}
+
+/* ---- the schema ---- */
+
+static bool has_watch_option(const Schema__File *file) {
+    for (size_t s = 0; s < file->n_service; s++)
+        for (size_t m = 0; m < file->service[s]->n_method; m++)
+            if (schema_has_watch_option(file->service[s]->method[m]))
+                return true;
+    return false;
+}
+
+/* C stays on ABI 1 for as long as it can, so that it deploys to clusters below level 8. */
+static uint32_t choose_abi(struct plugin_report *report, const struct language *language) {
+    const Schema__File *file = report->files[report->file_count - 1];
+    const ProtobufCMessageUnknownField *option =
+        build_option(file->options, ABI_OPTION, PROTOBUF_C_WIRE_TYPE_VARINT);
+    uint32_t declared = option != NULL ? option->data[0] : 0;
+    if (declared > 2)
+        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
+    if (!language->has_abi_1 || declared >= 2)
+        return 2;
+    if (has_watch_option(file)) {
+        if (declared == 1)
+            plugin_diagnose(
+                report, PLUGIN_ERROR, "",
+                "(maroon.watch) needs ABI 2 and level 8; remove `option (maroon.abi) = "
+                "1`, or remove the stream and watch the method with server-sent events");
+        return 2;
+    }
+    if (plugin_has_rules(report)) {
+        if (declared == 1)
+            plugin_diagnose(report, PLUGIN_ERROR, "",
+                            "(maroon.allow) needs ABI 2, because nodes below level 8 would ignore "
+                            "the rules; remove `option (maroon.abi) = 1`");
+        return 2;
+    }
+    if (declared == 1)
+        return 1;
+    if (plugin_has_table_options(report))
+        return 2;
+    struct schema_error error;
+    size_t set_bytes;
+    uint8_t *set = pack_set(report, 1, &set_bytes);
+    struct schema *schema = schema_open(set, set_bytes, &error);
+    uint32_t abi = schema != NULL ? 1 : 2;
+    schema_close(schema);
+    free(set);
+    if (abi == 1)
+        plugin_warn_ignored_routes(report);
+    return abi;
+}
+
+/* The errors that a file with (maroon.abi) = 1 would also have in ABI 2. */
+struct lasting_errors {
+    struct plugin_report *report;
+    struct schema_error *list;
+    size_t count;
+};
+
+static void add_lasting(void *user, const struct schema_error *error, const char *advice) {
+    struct lasting_errors *errors = user;
+    (void)advice;
+    errors->list = plugin_must(realloc(errors->list, (errors->count + 1) * sizeof *error));
+    errors->list[errors->count++] = *error;
+}
+
+static void report_abi_1_error(void *user, const struct schema_error *error, const char *advice) {
+    const struct lasting_errors *errors = user;
+    char both[2 * SCHEMA_ERROR_BYTES];
+    bool lasts = false;
+    for (const struct schema_error *e = errors->list; e < errors->list + errors->count; e++)
+        lasts |= e->file == error->file && e->path_count == error->path_count &&
+                 memcmp(e->path, error->path, e->path_count * sizeof e->path[0]) == 0;
+    snprintf(both, sizeof both, "%s%sor remove `option (maroon.abi) = 1`",
+             advice != NULL ? advice : "", advice != NULL ? ", " : "");
+    plugin_schema_error(errors->report, error, lasts ? advice : both);
+}
+
+/* Reports every error, and returns as much of the schema as there is, or NULL. */
+static struct schema *check_schema(struct plugin_report *report, uint32_t abi, const uint8_t *set,
+                                   size_t set_bytes) {
+    if (abi == 2)
+        return schema_check(set, set_bytes, &(struct schema_reporter){plugin_schema_error, report});
+    struct lasting_errors errors = {.report = report};
+    size_t other_bytes;
+    uint8_t *other = pack_set(report, 2, &other_bytes);
+    schema_close(schema_check(other, other_bytes, &(struct schema_reporter){add_lasting, &errors}));
+    free(other);
+    struct schema *schema =
+        schema_check(set, set_bytes, &(struct schema_reporter){report_abi_1_error, &errors});
+    free(errors.list);
+    return schema;
+}
+
+/* Returns the schema as nodes will see it; after errors, as much of it as there is, or NULL. The caller
+ * frees the set. */
+static struct schema *open_schema(struct plugin_report *report, uint32_t abi, uint8_t **ret_set,
+                                  size_t *ret_set_bytes) {
+    struct schema_error error;
+    *ret_set = pack_set(report, abi, ret_set_bytes);
+    struct schema *schema = schema_open(*ret_set, *ret_set_bytes, &error);
+    if (schema != NULL && plugin_drop_unreadable(report)) {
+        schema_close(schema);
+        free(*ret_set);
+        *ret_set = pack_set(report, abi, ret_set_bytes);
+        schema = schema_open(*ret_set, *ret_set_bytes, &error);
+    }
+    if (schema != NULL)
+        return schema;
+    size_t reported = report->count;
+    schema = check_schema(report, abi, *ret_set, *ret_set_bytes);
+    if (report->count == reported) /* such as an error in a table that one of Google's files has */
+        plugin_schema_error(report, &error, NULL);
+    return schema;
+}
+
+static void check_size(struct plugin_report *report, uint32_t abi, size_t set_bytes) {
+    if (set_bytes > LARGE_SCHEMA_MAX_BYTES)
+        plugin_diagnose(report, PLUGIN_ERROR, "",
+                        "the schema takes %zu bytes with its imports, more than %d; import fewer "
+                        "files, or split the application",
+                        set_bytes, LARGE_SCHEMA_MAX_BYTES);
+    else if (set_bytes > SMALL_SCHEMA_MAX_BYTES && abi == 1)
+        plugin_diagnose(report, PLUGIN_WARNING, "",
+                        "the schema takes %zu bytes with its imports; a cluster below level 8 "
+                        "accepts only %d (see `maroonctl upgrade`)",
+                        set_bytes, SMALL_SCHEMA_MAX_BYTES);
+}
+
+static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *request) {
+    struct plugin_report report = {
+        .files = plugin_must(calloc(request->n_proto_file + 1, sizeof(void *)))};
+    for (size_t i = 0; i < request->n_proto_file; i++)
+        if (!is_ours(request->proto_file[i]->name))
+            report.files[report.file_count++] = request->proto_file[i];
+    if (request->n_file_to_generate != 1 || report.file_count == 0) {
+        answer->error = plugin_must(
+            strdup("an application is one .proto file, with those that it imports: name one"));
+        free(report.files);
+        return;
+    }
+    const struct language *language = find_language(request->parameter);
+    if (language == NULL) {
+        answer->error = plugin_must(strdup("unknown language: use lang=c, lang=rust or lang=ts"));
+        free(report.files);
+        return;
+    }
+    plugin_translate_schedules(&report, report.files[report.file_count - 1]);
+    size_t set_bytes;
+    uint32_t abi = choose_abi(&report, language);
+    plugin_expand_tables(&report, abi);
+    uint8_t *set;
+    struct schema *schema = open_schema(&report, abi, &set, &set_bytes);
+    check_size(&report, abi, set_bytes);
+    plugin_check_routes(&report, set, set_bytes);
+    if (schema != NULL) {
+        plugin_check_proto2(&report, schema);
+        plugin_check_access(&report, schema);
+        language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
+    }
+    /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */
+    char *diagnostics = plugin_report_finish(&report);
+    if (report.failed) {
+        answer->error = diagnostics;
+        remove_files(answer);
+    } else {
+        if (*diagnostics != '\0')
+            fprintf(stderr, "%s\n", diagnostics + 1);
+        free(diagnostics);
+    }
+    schema_close(schema);
+    free(set);
+    free(report.files);
+}
+
+static const char HELP[] =
+    "protoc-gen-maroon: makes NAME.h and NAME_main.c of the .proto file of an application\n"
+    "\n"
+    "protoc runs it:  protoc --maroon_out=. NAME.proto\n"
+    "\n"
+    "`maroonctl app new` writes an application that uses it.\n";
+
+int main(int argument_count, char **arguments) {
+    size_t request_bytes;
+    if (argument_count > 1) { /* protoc gives none */
+        bool asked = strcmp(arguments[1], "--help") == 0;
+        fputs(HELP, asked ? stdout : stderr);
+        return asked ? 0 : 2;
+    }
+    uint8_t *bytes = read_all(&request_bytes);
+    Schema__PluginRequest *request = schema__plugin_request__unpack(NULL, request_bytes, bytes);
+    Schema__PluginAnswer answer = SCHEMA__PLUGIN_ANSWER__INIT;
+    if (request != NULL)
+        generate(&answer, request);
+    else
+        answer.error = plugin_explain_rejected(bytes, request_bytes);
+    free(bytes);
+    if (request == NULL && answer.error == NULL) {
+        fputs(HELP, stderr);
+        return 1;
+    }
+    schema__plugin_request__free_unpacked(request, NULL);
+    answer.has_supported_features = true;
+    answer.supported_features = OPTIONAL_FIELDS;
+    size_t answer_bytes = schema__plugin_answer__get_packed_size(&answer);
+    uint8_t *packed = malloc(answer_bytes + 1);
+    if (packed == NULL)
+        abort();
+    schema__plugin_answer__pack(&answer, packed);
+    bool written = fwrite(packed, 1, answer_bytes, stdout) == answer_bytes && fflush(stdout) == 0;
+    free(packed);
+    free(answer.error);
+    remove_files(&answer);
+    return written ? 0 : 1;
+}

@@ -1,0 +1,269 @@
+/* Functions of a table: rows by their key, and scans of its indexes. */
+#include "sdk/generator/plugin.h"
+
+#include <string.h>
+
+struct rows {
+    struct plugin_text *text;
+    const struct schema_table *table;
+    uint32_t number;
+    char name[PLUGIN_NAME_BYTES]; /* shop_order */
+};
+
+/* Begins a function `NAME_word`, up to its parameters. */
+static void begin(const struct rows *r, const char *comment, const char *type, const char *word) {
+    char name[PLUGIN_NAME_BYTES], by[PLUGIN_NAME_BYTES];
+    snprintf(name, sizeof name, "%.400s_%.*s", r->name, (int)(410 - strnlen(r->name, 400)), word);
+    snprintf(by, sizeof by, "table %.400s", r->table->message->name);
+    plugin_take(&r->text->functions, name, by);
+    if (*comment != '\0')
+        fprintf(r->text->out, "/* %s */\n", comment);
+    fprintf(r->text->out, "static inline %s%s(", type, name);
+}
+
+/* A field becomes the parameters that match its members in the struct. */
+static void parameter(const struct rows *r, const struct schema_field *field, bool first) {
+    char room[PLUGIN_NAME_BYTES];
+    FILE *out = r->text->out;
+    fputs(first ? "" : ", ", out);
+    if (field->has_offset != SCHEMA_NOWHERE)
+        fprintf(out, "bool has_%s, ", field->name);
+    if (field->kind == SCHEMA_BYTES)
+        fprintf(out, "const void *%s, uint32_t %s_bytes", field->name, field->name);
+    else
+        fprintf(out, "%s%s", plugin_parameter_type(r->text, field, room), field->name);
+}
+
+static void assign(const struct rows *r, const char *to, const struct schema_field *field) {
+    FILE *out = r->text->out;
+    const char *name = field->name;
+    if (field->has_offset != SCHEMA_NOWHERE)
+        fprintf(out, "    %shas_%s = has_%s;\n    if (has_%s)\n    ", to, name, name, name);
+    if (field->kind == SCHEMA_TEXT)
+        fprintf(out, "    mrn_copy(%s%s, %s);\n", to, name, name);
+    else if (field->kind == SCHEMA_BYTES)
+        fprintf(out, "    %s%s_bytes = mrn_copy_key(%s%s, %u, %s, %s_bytes);\n", to, name, to, name,
+                field->max_bytes, name, name);
+    else
+        fprintf(out, "    %s%s = %s;\n", to, name, name);
+}
+
+/* ---- by key ---- */
+
+/* The parameters, and a struct `mrn_key` that begins as a row does. */
+static void key_parameters(const struct rows *r) {
+    for (uint32_t i = 0; i < r->table->key_count; i++)
+        parameter(r, r->table->key[i], i == 0);
+}
+
+static void key_body(const struct rows *r) {
+    FILE *out = r->text->out;
+    fputs("    struct {\n", out);
+    for (uint32_t i = 0; i < r->table->key_count; i++) {
+        const struct schema_field *field = r->table->key[i];
+        char room[PLUGIN_NAME_BYTES];
+        if (field->kind == SCHEMA_TEXT)
+            fprintf(out, "        char %s[%u];\n", field->name, field->value_bytes);
+        else if (field->kind == SCHEMA_BYTES)
+            fprintf(out, "        uint32_t %s_bytes;\n        uint8_t %s[%u];\n", field->name,
+                    field->name, field->value_bytes);
+        else
+            fprintf(out, "        %s%s;\n", plugin_parameter_type(r->text, field, room),
+                    field->name);
+    }
+    fputs("    } mrn_key;\n", out);
+    for (uint32_t i = 0; i < r->table->key_count; i++)
+        assign(r, "mrn_key.", r->table->key[i]);
+}
+
+static void by_key(const struct rows *r) {
+    FILE *out = r->text->out;
+    const char *name = r->name;
+    begin(r, "False when there is none: the row is then zeros and the key.", "bool ", "get");
+    key_parameters(r);
+    fprintf(out, ", struct %s *ret_row) {\n", name);
+    key_body(r);
+    fprintf(out, "    return mrn_row_get(%u, &mrn_key, ret_row) != 0;\n}\n\n", r->number);
+    begin(r,
+          "Stores a row that was read and changed, or a new one. Stops the call when the row is no "
+          "longer as it was read.",
+          "void ", "save");
+    fprintf(out, "struct %s *row) {\n    mrn_row_save(%u, row);\n}\n\n", name, r->number);
+    begin(r, "Stores a new row. Stops the call when there is one of this key.", "void ", "insert");
+    fprintf(out, "struct %s *row) {\n    mrn_row_insert(%u, row);\n}\n\n", name, r->number);
+    begin(r, "False when there was none.", "bool ", "delete");
+    key_parameters(r);
+    fputs(") {\n", out);
+    key_body(r);
+    fprintf(out, "    return mrn_row_delete(%u, &mrn_key) != 0;\n}\n\n", r->number);
+    begin(r, "", "uint64_t ", "count");
+    fprintf(out, "void) {\n    return mrn_row_count(%u);\n}\n\n", r->number);
+}
+
+/* ---- by index ---- */
+
+struct scan {
+    const char *ending, *comment, *flags;
+    int given, fixed; /* parts: those that the index names, less so many, or ALL */
+};
+#define ALL INT32_MAX
+
+/* From which row a scan begins, and which way it goes. */
+static const struct scan SCANS[] = {
+    {"", "Rows in ascending order", "0", -1, -1},
+    {"_down", "Rows in descending order", "MRN_SCAN_DOWN", -1, -1},
+    {"_from", "Ascending, from these values on", "0", 0, -1},
+    {"_down_from", "Descending, from these values on", "MRN_SCAN_DOWN", 0, -1},
+    {"_after", "Ascending, behind this row: the next page", "MRN_SCAN_BEHIND", ALL, -1},
+    {"_before", "Descending, before this row", "MRN_SCAN_DOWN | MRN_SCAN_BEHIND", ALL, -1},
+};
+
+static uint32_t parts_of(const struct schema_index *index, uint32_t named_count, int count) {
+    return count == ALL ? index->part_count : named_count - (uint32_t)-count;
+}
+
+/* Fills `mrn_like` with what was given. */
+static void scan_begin(const struct rows *r, uint32_t number, uint32_t given, uint32_t fixed,
+                       const char *flags) {
+    const struct schema_index *index = &r->table->indexes[number];
+    FILE *out = r->text->out;
+    fprintf(out, "    struct %s_scan mrn_scan;\n", r->name);
+    if (given > 0)
+        fprintf(out, "    struct %s mrn_like;\n", r->name);
+    for (uint32_t i = 0; i < given; i++)
+        assign(r, "mrn_like.", index->parts[i].field);
+    fprintf(out, "    mrn_scan_begin(%u, %u, %u, %u, %s, %s, &mrn_scan);\n", r->number, number,
+            given, fixed, flags, given > 0 ? "&mrn_like" : "NULL");
+}
+
+static void scan_parameters(const struct rows *r, const struct schema_index *index,
+                            uint32_t count) {
+    for (uint32_t i = 0; i < count; i++)
+        parameter(r, index->parts[i].field, i == 0);
+}
+
+/* The functions of SCANS, as if the index named only its first `named_count` parts. */
+static void scan_functions(const struct rows *r, uint32_t number, const char *name,
+                           uint32_t named_count) {
+    const struct schema_index *index = &r->table->indexes[number];
+    FILE *out = r->text->out;
+    char word[PLUGIN_NAME_BYTES], type[PLUGIN_NAME_BYTES + 16];
+    snprintf(type, sizeof type, "struct %s_scan ", r->name);
+    for (size_t i = 0; i < sizeof SCANS / sizeof SCANS[0]; i++) {
+        const struct scan *scan = &SCANS[i];
+        uint32_t given = parts_of(index, named_count, scan->given);
+        uint32_t fixed = parts_of(index, named_count, scan->fixed);
+        snprintf(word, sizeof word, "%.400s%s", name, scan->ending);
+        begin(r, scan->comment, type, word);
+        scan_parameters(r, index, given);
+        fputs(given > 0 ? ") {\n" : "void) {\n", out);
+        scan_begin(r, number, given, fixed, scan->flags);
+        fputs("    return mrn_scan;\n}\n\n", out);
+    }
+}
+
+/* For `ordered`: scans of the whole table, and of the rows that share the first fields of the key. */
+static void by_prefixes(const struct rows *r) {
+    const uint32_t number = (uint32_t)(r->table->by_key - r->table->indexes);
+    scan_functions(r, number, "all", 1);
+    for (uint32_t count = 1; count < r->table->key_count; count++) {
+        char name[PLUGIN_NAME_BYTES];
+        snprintf(name, sizeof name, "with_%.380s", r->table->key[count - 1]->name);
+        scan_functions(r, number, name, count + 1);
+    }
+}
+
+static void by_index(const struct rows *r, uint32_t number) {
+    const struct schema_index *index = &r->table->indexes[number];
+    FILE *out = r->text->out;
+    char word[PLUGIN_NAME_BYTES];
+    scan_functions(r, number, index->name, index->named_count);
+    if (!index->unique)
+        return;
+    snprintf(word, sizeof word, "get_%.400s", index->name);
+    begin(r, "The only row with these values. False when there is none: the row is then zeros.",
+          "bool ", word);
+    scan_parameters(r, index, index->named_count);
+    fprintf(out, ", struct %s *ret_row) {\n", r->name);
+    for (uint32_t i = 0; i < index->named_count; i++)
+        if (index->parts[i].field->has_offset != SCHEMA_NOWHERE)
+            fprintf(out,
+                    "    if (!has_%s) {\n        __builtin_memset(ret_row, 0, sizeof *ret_row);\n"
+                    "        return false;\n    }\n",
+                    index->parts[i].field->name);
+    scan_begin(r, number, index->named_count, index->named_count, "0");
+    fputs("    return mrn_scan_next(&mrn_scan, ret_row) != 0;\n}\n\n", out);
+}
+
+/* An index's name is free text in the .proto file, but becomes part of function names. */
+static bool check_index_name(const struct rows *r, uint32_t number) {
+    const char *table = r->table->message->name, *name = r->table->indexes[number].name;
+    char shown[PLUGIN_NAME_BYTES];
+    if (!plugin_fits_identifier(name)) {
+        snprintf(shown, sizeof shown, "%s", name);
+        for (char *c = shown; *c != '\0'; c++)
+            *c = (unsigned char)*c < ' ' ? '?' : *c;
+        plugin_diagnose(r->text->report, PLUGIN_ERROR, table,
+                        "%s: the index name \"%s\" cannot be part of a C function's name; use "
+                        "letters, digits and underscores, as in \"by_email\"",
+                        table, shown);
+        return false;
+    }
+    for (uint32_t i = 0; i < number; i++)
+        if (strcmp(r->table->indexes[i].name, name) == 0) {
+            plugin_diagnose(r->text->report, PLUGIN_ERROR, table,
+                            "%s: two indexes are named \"%s\"; rename one", table, name);
+            return false;
+        }
+    return true;
+}
+
+static void scans(const struct rows *r) {
+    FILE *out = r->text->out;
+    uint32_t words = 0;
+    for (uint32_t i = 0; i < r->table->index_count; i++)
+        if (r->table->indexes[i].words > words)
+            words = r->table->indexes[i].words;
+    fprintf(out, "struct %s_scan {\n    struct mrn_scan scan;\n    uint64_t position[%u];\n};\n\n",
+            r->name, words);
+    begin(r,
+          "The next row of a scan; false at its end, the row is then zeros. Rows may change "
+          "meanwhile.",
+          "bool ", "next");
+    fprintf(out, "struct %s_scan *scan, struct %s *ret_row) {\n", r->name, r->name);
+    fputs("    return mrn_scan_next(scan, ret_row) != 0;\n}\n\n", out);
+    for (uint32_t i = 0; i < r->table->index_count; i++)
+        if (check_index_name(r, i))
+            by_index(r, i);
+    if (r->table->by_key != NULL)
+        by_prefixes(r);
+}
+
+/* Fields of the key and of indexes become parameters. */
+static void check_parameters(const struct rows *r) {
+    const struct schema_table *table = r->table;
+    for (uint32_t f = 0; f < table->message->field_count; f++) {
+        const struct schema_field *field = &table->message->fields[f];
+        bool is_parameter = field->offset < table->key_bytes;
+        char by[2 * PLUGIN_NAME_BYTES];
+        for (uint32_t i = 0; i < table->index_count; i++)
+            for (uint32_t p = 0; p < table->indexes[i].part_count; p++)
+                is_parameter |= table->indexes[i].parts[p].field == field;
+        if (!is_parameter || !plugin_is_reserved(field->name, PLUGIN_SCOPE_PARAMETERS))
+            continue;
+        snprintf(by, sizeof by, "%s.%s", table->message->name, field->name);
+        plugin_diagnose(r->text->report, PLUGIN_ERROR, by,
+                        "%s would be `%s` in C, which the table's functions use: rename it", by,
+                        field->name);
+    }
+}
+
+void plugin_rows(struct plugin_text *text, uint32_t table) {
+    struct rows r = {.text = text, .table = &text->schema->tables[table], .number = table};
+    plugin_type_name(text->schema, r.table->message->name, r.name);
+    fprintf(text->out, "/* ---- table %s ---- */\n\n", plugin_last(r.table->message->name));
+    check_parameters(&r);
+    by_key(&r);
+    if (r.table->index_count > 0)
+        scans(&r);
+}

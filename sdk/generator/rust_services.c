@@ -1,0 +1,189 @@
+/* Services: the trait that the application implements, the module through which methods and tests call a
+ * service, and the module's entry point. */
+#include <ctype.h>
+#include <string.h>
+
+#include "sdk/generator/rust.h"
+
+/* A match becomes one nested WebAssembly block per arm, and nodes limit the nesting. */
+#define ARMS_MAX 256
+
+struct service {
+    const struct schema_method *methods;
+    uint32_t first, count; /* positions in schema.methods or schema.outside */
+    bool external;
+    const Schema__Service *declared; /* may be NULL */
+};
+
+static const Schema__Service *find_service(struct rust *rust, const char *full_name) {
+    const Schema__FileSet *set = rust->schema->set;
+    for (size_t f = 0; f < set->n_file; f++)
+        for (size_t i = 0; i < set->file[f]->n_service; i++) {
+            const char *package = set->file[f]->package;
+            const char *name = set->file[f]->service[i]->name;
+            if (strcmp(full_name, package ? rust_format(rust, "%s.%s", package, name) : name) == 0)
+                return set->file[f]->service[i];
+        }
+    return NULL;
+}
+
+static void write_method_comment(struct rust *rust, const struct service *service,
+                                 const struct schema_method *method) {
+    for (size_t i = 0; service->declared != NULL && i < service->declared->n_method; i++)
+        if (strcmp(service->declared->method[i]->name, method->name) == 0)
+            rust_write_comment(rust, "    ", service->declared->method[i]);
+}
+
+/* A module must not hide one that the generated code uses. */
+static const char *module_name(struct rust *rust, const char *name) {
+    name = rust_snake(rust, name);
+    bool is_used = strstr(" core flat internal maroon std ", rust_format(rust, " %s ", name));
+    return is_used ? rust_format(rust, "%s_", name) : name;
+}
+
+static void write_trait(struct rust *rust, const struct service *service) {
+    if (service->declared != NULL)
+        rust_write_comment(rust, "", service->declared);
+    rust_print(rust, "pub trait %s {\n", rust_type_name(rust, service->methods->service));
+    for (uint32_t i = 0; i < service->count; i++) {
+        const struct schema_method *method = &service->methods[i];
+        write_method_comment(rust, service, method);
+        rust_print(
+            rust, "    fn %s(%srequest: %s) -> maroon::Result<%s>;\n",
+            rust_snake(rust, method->name), method->durable ? "task: &mut maroon::Task, " : "",
+            rust_message_type(rust, method->request), rust_message_type(rust, method->response));
+    }
+    rust_print(rust, "}\n\n");
+}
+
+/* ---- calling a method ---- */
+
+static const char *constant_name(struct rust *rust, const struct schema_method *method) {
+    char name[SCHEMA_NAME_BYTES];
+    schema_snake(method->name, name);
+    for (char *c = name; *c != '\0'; c++)
+        *c = (char)toupper((unsigned char)*c);
+    return rust_format(rust, "%s", name);
+}
+
+static void write_background_calls(struct rust *rust, const char *constant, const char *request) {
+    rust_print(
+        rust,
+        "\n        /// Starts an independent call when this transaction commits, and returns "
+        "its id.\n"
+        "        pub fn begin(request: &%s) -> u64 {\n"
+        "            internal::begin(%s, std::time::Duration::ZERO, request)\n        }\n\n"
+        "        /// As `begin`, after a delay.\n"
+        "        pub fn later(delay: std::time::Duration, request: &%s) -> u64 {\n"
+        "            internal::begin(%s, delay, request)\n        }\n",
+        request, constant, request, constant);
+}
+
+static void write_calls(struct rust *rust, const struct service *service, uint32_t position) {
+    const struct schema_method *method = &service->methods[position];
+    const char *name = module_name(rust, method->name), *constant = constant_name(rust, method);
+    const char *request = rust_message_type(rust, method->request);
+    const char *response = rust_message_type(rust, method->response);
+    rust_print(rust,
+               "\n    /// Names `%s` in tests.\n    pub const %s: maroon::Method<%s, %s> =\n"
+               "        unsafe { maroon::Method::new(\"%s/%s\", %u, %s) };\n\n",
+               method->name, constant, request, response, method->service, method->name,
+               service->first + position, service->external ? "true" : "false");
+    write_method_comment(rust, service, method);
+    rust_print(
+        rust,
+        "    /// Makes %s call, and waits for its outcome.\n"
+        "    pub fn %s(task: &mut maroon::Task, request: &%s) -> maroon::Result<%s> {\n"
+        "        internal::call(task, %s, request)\n    }\n\n"
+        "    pub mod %s {\n        use super::*;\n\n"
+        "        /// Starts the call without waiting for it.\n"
+        "        pub fn ask(task: &mut maroon::Task, request: &%s) -> maroon::Pending<%s> {\n"
+        "            internal::ask(task, %s, request)\n        }\n",
+        service->external ? "an external" : "a child", name, request, response, constant, name,
+        request, response, constant);
+    if (!service->external && !method->reads)
+        write_background_calls(rust, constant, request);
+    if (service->external || (!method->durable && !method->reads))
+        rust_print(rust,
+                   "\n        /// Registers a compensation, which runs if the durable call fails.\n"
+                   "        pub fn on_failure(task: &mut maroon::Task, request: &%s) {\n"
+                   "            internal::on_failure(task, %s, request);\n        }\n",
+                   request, constant);
+    rust_print(rust, "    }\n");
+}
+
+static void write_module(struct rust *rust, const struct service *service,
+                         struct rust_scope *modules) {
+    const char *full_name = service->methods->service;
+    const char *name = module_name(rust, plugin_last(full_name));
+    struct rust_scope functions = {0};
+    for (size_t i = 0; i < modules->count; i++)
+        if (strcmp(modules->names[i].name, name) == 0) /* from another package */
+            name = rust_snake(rust, full_name);
+    rust_take(rust, modules, name, full_name);
+    rust_print(rust, "/// Calls to `%s`.\npub mod %s {\n    use super::*;\n", full_name, name);
+    for (uint32_t i = 0; i < service->count; i++) {
+        rust_take(rust, &functions, module_name(rust, service->methods[i].name),
+                  rust_format(rust, "%s.%s", full_name, service->methods[i].name));
+        write_calls(rust, service, i);
+    }
+    rust_print(rust, "}\n\n");
+    rust_scope_close(&functions);
+}
+
+/* ---- the entry point ---- */
+
+/* Dispatches one group of methods, and passes later ones on. */
+static void write_dispatch(struct rust *rust, uint32_t group) {
+    static const char SIGNATURE[] = "(method: u32, request: *mut u8, response: *mut u8) -> u32";
+    const struct schema *schema = rust->schema;
+    uint32_t end = (group + 1) * ARMS_MAX;
+    if (group == 0)
+        rust_print(
+            rust,
+            "#[cfg_attr(target_arch = \"wasm32\", no_mangle)]\n"
+            "unsafe extern \"C\" fn call_v2%s {\n    internal::enter(method, &METHOD_NAMES);\n",
+            SIGNATURE);
+    else
+        rust_print(rust, "#[inline(never)]\nunsafe fn call_group_%u%s {\n", group, SIGNATURE);
+    rust_print(rust, "    match method {\n");
+    for (uint32_t i = group * ARMS_MAX; i < end && i < schema->method_count; i++) {
+        const struct schema_method *method = &schema->methods[i];
+        rust_print(rust,
+                   "        %u => internal::serve%s(request, response, <maroon::App as %s>::%s),\n",
+                   i, method->durable ? "_durable" : "", rust_type_name(rust, method->service),
+                   rust_snake(rust, method->name));
+    }
+    if (end < schema->method_count)
+        rust_print(rust, "        _ => call_group_%u(method, request, response),\n", group + 1);
+    else
+        rust_print(rust, "        _ => maroon::Code::Unimplemented as u32,\n");
+    rust_print(rust, "    }\n}\n\n");
+}
+
+static void write_list(struct rust *rust, const struct schema_method *methods, uint32_t count,
+                       bool external, struct rust_scope *modules) {
+    for (uint32_t first = 0, end = 0; first < count; first = end) {
+        while (end < count && strcmp(methods[end].service, methods[first].service) == 0)
+            end++;
+        struct service service = {&methods[first], first, end - first, external,
+                                  find_service(rust, methods[first].service)};
+        if (!external)
+            write_trait(rust, &service);
+        write_module(rust, &service, modules);
+    }
+}
+
+void rust_write_services(struct rust *rust) {
+    const struct schema *schema = rust->schema;
+    struct rust_scope modules = {0};
+    write_list(rust, schema->methods, schema->method_count, false, &modules);
+    write_list(rust, schema->outside, schema->outside_count, true, &modules);
+    rust_scope_close(&modules);
+    rust_print(rust, "static METHOD_NAMES: [&str; %u] = [\n", schema->method_count);
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        rust_print(rust, "    \"%s/%s\",\n", schema->methods[i].service, schema->methods[i].name);
+    rust_print(rust, "];\n\n");
+    for (uint32_t group = 0; group == 0 || group * ARMS_MAX < schema->method_count; group++)
+        write_dispatch(rust, group);
+}

@@ -1,0 +1,220 @@
+/* Functions of durable calls: what methods begin, wait for, ask and have undone. Those of a method or
+ * table that older headers did not have give way where a name is taken. */
+#include "sdk/generator/plugin.h"
+
+#include <string.h>
+
+#define CHILD_NAME_MAX_BYTES 390 /* with a suffix, plugin_take would refuse a longer name */
+
+struct called {
+    char name[PLUGIN_NAME_BYTES - 16]; /* payments_pay */
+    char by[PLUGIN_NAME_BYTES];
+    char request[PLUGIN_NAME_BYTES], response[PLUGIN_NAME_BYTES];
+};
+
+static void describe(struct plugin_text *text, const struct schema_method *method,
+                     struct called *ret_called) {
+    char name[PLUGIN_NAME_BYTES];
+    schema_method_name(method, name);
+    snprintf(ret_called->name, sizeof ret_called->name, "%.490s", name);
+    snprintf(ret_called->by, sizeof ret_called->by, "%.250s.%.250s", method->service, method->name);
+    plugin_type_name(text->schema, method->request->name, ret_called->request);
+    plugin_type_name(text->schema, method->response->name, ret_called->response);
+}
+
+bool plugin_waits(const struct schema *schema) {
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        if (schema->methods[i].durable)
+            return true;
+    return false;
+}
+
+/* Begins `static inline TYPE NAME_word(`. False: the name is something else's. */
+static bool begin(struct plugin_text *text, const char *type, const char *name, const char *word,
+                  const char *by) {
+    char full[PLUGIN_NAME_BYTES];
+    snprintf(full, sizeof full, "%.490s%s", name, word);
+    if (plugin_is_taken(&text->functions, full)) {
+        if (!text->report->failed) /* otherwise it follows from a reported collision */
+            plugin_diagnose(text->report, PLUGIN_WARNING, plugin_subject(by),
+                            "%s gets no function `%s`, because a method or an index has that name; "
+                            "rename one of them if you need it",
+                            by, full);
+        return false;
+    }
+    plugin_take(&text->functions, full, by);
+    fprintf(text->out, "static inline %s%s(", type, full);
+    return true;
+}
+
+/* ---- methods of the application ---- */
+
+static void write_own(struct plugin_text *text, uint32_t place) {
+    const struct schema_method *method = &text->schema->methods[place];
+    FILE *out = text->out;
+    struct called called;
+    if (method->reads)
+        return;
+    describe(text, method, &called);
+    if (begin(text, "uint64_t ", called.name, "_begin", called.by))
+        fprintf(out, "const struct %s *request) {\n    return mrn_task_begin(%u, request, 0);\n}\n",
+                called.request, place);
+    if (begin(text, "uint64_t ", called.name, "_later", called.by))
+        fprintf(out,
+                "uint64_t delay_us, const struct %s *request) {\n"
+                "    return mrn_task_begin(%u, request, MRN_SPAN_US(delay_us));\n}\n",
+                called.request, place);
+    if (plugin_waits(text->schema) && !method->durable &&
+        begin(text, "void ", called.name, "_on_failure", called.by))
+        fprintf(out,
+                "struct mrn_task *task, const struct %s *request) {\n"
+                "    (void)task;\n    mrn_task_on_failure(%u, request);\n}\n",
+                called.request, place);
+    fputc('\n', out);
+}
+
+/* ---- rows ---- */
+
+static void write_table(struct plugin_text *text, uint32_t place) {
+    const struct schema_table *table = &text->schema->tables[place];
+    FILE *out = text->out;
+    char name[PLUGIN_NAME_BYTES], by[PLUGIN_NAME_BYTES];
+    plugin_type_name(text->schema, table->message->name, name);
+    snprintf(by, sizeof by, "table %.400s", table->message->name);
+    if (begin(text, "bool ", name, "_wait", by))
+        fprintf(out,
+                "struct mrn_task *task, struct %s *row, uint64_t limit_us) {\n"
+                "    (void)task;\n"
+                "    uint32_t place = mrn_task_watch(%u, row);\n"
+                "    place = mrn_task_wait(MRN_SPAN_US(limit_us), MRN_WAIT_FOR(place));\n"
+                "    mrn_row_get(%u, row, row);\n"
+                "    return place != MRN_WAIT_OVER;\n}\n",
+                name, place, place);
+    if (begin(text, "uint32_t ", name, "_watch", by))
+        fprintf(out,
+                "struct mrn_task *task, const struct %s *row) {\n"
+                "    (void)task;\n    return mrn_task_watch(%u, row);\n}\n",
+                name, place);
+    fputc('\n', out);
+}
+
+/* ---- services outside ---- */
+
+static void write_outside(struct plugin_text *text, uint32_t place) {
+    FILE *out = text->out;
+    struct called called;
+    describe(text, &text->schema->outside[place], &called);
+    static const char *const WORDS[] = {"", "_ask", "_answer", "_on_failure"};
+    for (size_t i = 0; i < sizeof WORDS / sizeof WORDS[0]; i++) {
+        char full[PLUGIN_NAME_BYTES];
+        snprintf(full, sizeof full, "%s%s", called.name, WORDS[i]);
+        plugin_take(&text->functions, full, called.by);
+    }
+    fprintf(out,
+            "static inline uint32_t %s_ask(struct mrn_task *task, const struct %s *request) {\n"
+            "    (void)task;\n    return mrn_task_ask(%u, request);\n}\n",
+            called.name, called.request, place);
+    fprintf(
+        out,
+        "static inline enum mrn_code %s_answer(struct mrn_task *task, uint32_t place, struct %s "
+        "*ret_response) {\n    (void)task;\n"
+        "    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
+        "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
+        called.name, called.response);
+    fprintf(
+        out,
+        "static inline enum mrn_code %s(struct mrn_task *task, const struct %s *request, struct "
+        "%s *ret_response) {\n"
+        "    return %s_answer(task, %s_ask(task, request), ret_response);\n}\n",
+        called.name, called.request, called.response, called.name, called.name);
+    fprintf(out,
+            "static inline void %s_on_failure(struct mrn_task *task, const struct %s *request) {\n"
+            "    (void)task;\n    mrn_task_on_failure(MRN_OUTSIDE + %u, request);\n}\n\n",
+            called.name, called.request, place);
+}
+
+/* ---- child calls ---- */
+
+/* Like `begin`, without a warning: most applications that have such a name do not use child calls. */
+static bool begin_child(struct plugin_text *text, const char *type, const struct called *called,
+                        const char *word) {
+    char full[PLUGIN_NAME_BYTES];
+    snprintf(full, sizeof full, "%.490s%s", called->name, word);
+    if (strlen(called->name) < CHILD_NAME_MAX_BYTES &&
+        !plugin_is_reserved(full, text->functions.scope) &&
+        !plugin_is_taken(&text->functions, full))
+        return begin(text, type, called->name, word, called->by);
+    fprintf(text->out, "/* %s is left out, because the name is not available. */\n", full);
+    return false;
+}
+
+static void write_child(struct plugin_text *text, uint32_t place) {
+    FILE *out = text->out;
+    struct called called;
+    describe(text, &text->schema->methods[place], &called);
+    if (begin_child(text, "uint32_t ", &called, "_ask"))
+        fprintf(out,
+                "struct mrn_task *task, const struct %s *request) {\n"
+                "    (void)task;\n    return mrn_task_call(%u, request);\n}\n",
+                called.request, place);
+    if (begin_child(text, "enum mrn_code ", &called, "_answer"))
+        fprintf(out,
+                "struct mrn_task *task, uint32_t place, struct %s *ret_response) {\n"
+                "    (void)task;\n    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
+                "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
+                called.response);
+    if (begin_child(text, "enum mrn_code ", &called, "_call"))
+        fprintf(out,
+                "struct mrn_task *task, const struct %s *request, struct %s *ret_response) {\n"
+                "    (void)task;\n    uint32_t place = mrn_task_call(%u, request);\n"
+                "    mrn_task_wait(UINT64_MAX, MRN_WAIT_FOR(place));\n"
+                "    return (enum mrn_code)mrn_task_answer(place, ret_response);\n}\n",
+                called.request, called.response, place);
+    fputc('\n', out);
+}
+
+/* Sources of ABI 1 may already use these names for functions of their own, so they have to opt in. */
+static void write_children(struct plugin_text *text) {
+    bool optional = text->schema->abi == 1;
+    fputs("/* ---- child calls: _call starts one and waits for its result. _ask and _answer do the "
+          "same in two steps,\n * so that several run at once ---- */\n\n",
+          text->out);
+    if (optional)
+        fputs("#ifdef MRN_CHILD_CALLS /* define it before including this file */\n\n", text->out);
+    for (uint32_t i = 0; i < text->schema->method_count; i++)
+        write_child(text, i);
+    if (optional)
+        fputs("#endif\n\n", text->out);
+}
+
+/* ---- all of it ---- */
+
+void plugin_write_waits(struct plugin_text *text) {
+    const struct schema *schema = text->schema;
+    FILE *out = text->out;
+    fputs(
+        "\n/* ---- calls that methods begin: at once when this one is done, or so much later. Each "
+        "returns the\n * call's number. _on_failure: called when the durable call that says so "
+        "fails, newest first ---- */\n\n",
+        out);
+    for (uint32_t i = 0; i < schema->method_count; i++)
+        write_own(text, i);
+    if (!plugin_waits(schema))
+        return;
+    if (schema->table_count > 0)
+        fputs("/* ---- _wait: until the row is not as in this copy any more, which is then as it "
+              "is now; false: the\n * time is over. _watch: mrn_wait_any waits for it, and returns "
+              "this place ---- */\n\n",
+              out);
+    for (uint32_t i = 0; i < schema->table_count; i++)
+        write_table(text, i);
+    if (schema->outside_count > 0)
+        fputs(
+            "/* ---- services outside: asks, and waits for the answer. _ask and _answer: the same "
+            "in two steps,\n * so that several are made at once; mrn_wait_any tells which answer "
+            "comes first ---- */\n\n",
+            out);
+    for (uint32_t i = 0; i < schema->outside_count; i++)
+        write_outside(text, i);
+    write_children(text);
+}
