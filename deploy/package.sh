@@ -172,7 +172,7 @@ with_reader() {
 develop() {
     install "maroon, maroon-dev" "$work"/maroon_*.deb "$work"/maroon-dev_*.deb
     clean_root_enter useradd -m ann
-    with_reader python3 tests/cluster/first_hour.py || fail "the first hour is not as docs/tutorial/first-application.md says"
+    with_reader python3 tests/cluster first_hour || fail "the first hour is not as docs/tutorial/first-application.md says"
     clean_root_enter ls /usr/include/maroon/test.h /usr/share/doc/maroon/reference/c-api.md.gz >/dev/null || fail "what AGENTS.md names is not there"
     clean_root_enter userdel -r ann 2>/dev/null
 }
@@ -197,7 +197,7 @@ develop_in() { # language
     install "maroon-$1" "$work/maroon-$1"_*.deb
     clean_root_enter useradd -m ann
     [ "$1" != typescript ] || fill_npm_cache "$1.md"
-    with_reader python3 tests/cluster/follow_tutorial.py "$1.md" || fail "the packages do not behave as docs/tutorial/$1.md says"
+    with_reader python3 tests/cluster follow_tutorial "$1.md" || fail "the packages do not behave as docs/tutorial/$1.md says"
     clean_root_enter userdel -r ann 2>/dev/null
 }
 

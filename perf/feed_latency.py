@@ -14,7 +14,7 @@ sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
 from lib import cluster as c  # noqa: E402
 from lib.reader import Reader  # noqa: E402
 from lib.solo import Solo  # noqa: E402
-from local import free_port  # noqa: E402
+from lib.local import free_port  # noqa: E402
 
 TARGET_MS = 250
 CONNECTIONS, ACCOUNTS = 200, 100000

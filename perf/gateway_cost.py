@@ -22,7 +22,7 @@ import bench
 import machine
 
 sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-import local  # noqa: E402
+from lib import local  # noqa: E402
 from lib import cluster as c  # noqa: E402
 from lib import released  # noqa: E402
 from lib.process import Process, wait_until  # noqa: E402

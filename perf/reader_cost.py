@@ -11,7 +11,7 @@ sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
 from lib import cluster as c  # noqa: E402
 from lib.reader import Reader  # noqa: E402
 from lib.solo import Solo  # noqa: E402
-from local import free_port  # noqa: E402
+from lib.local import free_port  # noqa: E402
 
 CASES = ("no reader", "reader", "reader with queries")
 TARGET = 1.15

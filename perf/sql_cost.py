@@ -89,7 +89,7 @@ def export(solo: Any, reader: Any, output: str, query: str) -> str:
 
 
 def measure(cluster: Any, rows: int, repeat: int) -> list[str]:
-    import local
+    from lib import local
     from lib.reader import Reader
     from lib.solo import Solo
     solo = Solo(cluster, local.free_port(), "--state-bytes", max(64 << 20, 256 * rows))

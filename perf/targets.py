@@ -501,7 +501,7 @@ def http(options):
 
 def rest(options):
     import cluster
-    import local
+    from lib import local
     from lib.rest import cpu_s, rss_mib
 
     def take(processes):

@@ -26,72 +26,72 @@ FAILED  $name"
     fi
 }
 
-soak() { # name, script and its arguments
+soak() { # name, scenario and its arguments
     name=$1
     shift
-    try "$name" python3 "$here/cluster/$@"
+    try "$name" python3 "$here/cluster" "$@"
 }
 
-soak crash_disk crash.py --durability disk --rounds "$rounds" --seed 101 --p50-ms 500 --max-ms 2000
-soak crash_memory crash.py --durability memory --rounds "$rounds" --seed 102 --p50-ms 500 --max-ms 2000
-soak handover_memory handover.py --count 20 --most-ms 10
-soak handover_disk handover.py --count 20 --most-ms 10 --durability disk
-soak failover failover.py --rounds "$((rounds / 2 + 1))" --quiet-seconds 60 --p50-ms 30 --max-ms 150
-soak etcd_away etcd_away.py --seconds 60 --return-seconds 2 --gap-ms 500 --least-share 0.5
-soak etcd_slow etcd_slow.py --delays 20,50,200 --rounds 5
-soak import_failover bulk_import.py --failover
-soak row_counts row_counts.py --sweep 2000000
+soak crash_disk crash --durability disk --rounds "$rounds" --seed 101 --p50-ms 500 --max-ms 2000
+soak crash_memory crash --durability memory --rounds "$rounds" --seed 102 --p50-ms 500 --max-ms 2000
+soak handover_memory handover --count 20 --most-ms 10
+soak handover_disk handover --count 20 --most-ms 10 --durability disk
+soak failover failover --rounds "$((rounds / 2 + 1))" --quiet-seconds 60 --p50-ms 30 --max-ms 150
+soak etcd_away etcd_away --seconds 60 --return-seconds 2 --gap-ms 500 --least-share 0.5
+soak etcd_slow etcd_slow --delays 20,50,200 --rounds 5
+soak import_failover bulk_import --failover
+soak row_counts row_counts --sweep 2000000
 try expiry_million "$BUILD/tests/unit/runtime/test_runtime_expiry" 1000000
 try blob_histories env BLOBS_SEEDS=300 meson test -C "$BUILD" --timeout-multiplier 10 runtime_blobs
-soak secured_fabrics secured_fabrics.py
+soak secured_fabrics secured_fabrics
 for scenario in receive_queues names loss; do
-    try "secured_$scenario" env SECURE=1 python3 "$here/cluster/$scenario.py"
+    try "secured_$scenario" env SECURE=1 python3 "$here/cluster" "$scenario"
 done
-soak etcd_trouble etcd_trouble.py
-soak drills drills.py --rounds 20 --limits
-soak http_sizes http_sizes.py --all
-soak generated_clients generated_clients.py --types
-soak secure_migration_memory secure_migration.py --gateways 3 --window 60 --default-timing
-soak secure_migration_disk secure_migration.py --durability disk --default-timing
-soak secure_rotation secure_rotation.py --rotations 10
-soak secure_flood secure_flood.py --seconds 150 --senders 16 --all-nodes # longer than a cookie secret lasts
+soak etcd_trouble etcd_trouble
+soak drills drills --rounds 20 --limits
+soak http_sizes http_sizes --all
+soak generated_clients generated_clients --types
+soak secure_migration_memory secure_migration --gateways 3 --window 60 --default-timing
+soak secure_migration_disk secure_migration --durability disk --default-timing
+soak secure_rotation secure_rotation --rotations 10
+soak secure_flood secure_flood --seconds 150 --senders 16 --all-nodes # longer than a cookie secret lasts
 # Ordinary scenarios on secured clusters.
 for scenario in basic failover crash handover loss rejoin bootstrap restore lost_all names paths link two_gateways receive_queues \
     range_restart grow deploy reads; do
-    try "secured_$scenario" env SECURE=1 python3 "$here/cluster/$scenario.py"
+    try "secured_$scenario" env SECURE=1 python3 "$here/cluster" "$scenario"
 done
-try secured_partition env SECURE=1 python3 "$here/cluster/drill.py" partition
-soak idle idle.py --seconds 8 --limits
-soak rejoin_100mb rejoin.py --mib 96 --defaults --seconds 10 --epochs 2000
-soak bootstrap_1gib bootstrap.py --mib 1024 --kills 3 --interval 10
-soak outside_sizes outside_sizes.py --all
-soak outside_table_rest outside_table.py --rest --all
-soak outside_table_rest_released outside_table.py --rest --released
-soak outside_rest outside_rest.py --orders 600
-soak large_calls large_calls.py --all
-soak outside_sizes_released outside_sizes.py --released
-soak saga saga.py --calls 240 --kills 20
-soak bootstrap_directory bootstrap.py --directory
-soak store_faults store_faults.py --seconds 20 --away 20
-soak store_away store_faults.py --only --faults away --seconds 20 --away 600 --control 60 --interval 5 --mib 64
-soak dump_kills dump_kills.py --mib 64 --kills 10
+try secured_partition env SECURE=1 python3 "$here/cluster" drill partition
+soak idle idle --seconds 8 --limits
+soak rejoin_100mb rejoin --mib 96 --defaults --seconds 10 --epochs 2000
+soak bootstrap_1gib bootstrap --mib 1024 --kills 3 --interval 10
+soak outside_sizes outside_sizes --all
+soak outside_table_rest outside_table --rest --all
+soak outside_table_rest_released outside_table --rest --released
+soak outside_rest outside_rest --orders 600
+soak large_calls large_calls --all
+soak outside_sizes_released outside_sizes --released
+soak saga saga --calls 240 --kills 20
+soak bootstrap_directory bootstrap --directory
+soak store_faults store_faults --seconds 20 --away 20
+soak store_away store_faults --only --faults away --seconds 20 --away 600 --control 60 --interval 5 --mib 64
+soak dump_kills dump_kills --mib 64 --kills 10
 # 30 kills at 1 GiB, five a time; the first run fills the state and leaves its dump to the others to begin with.
 state=$(mktemp -d)
 for seed in 1 2 3 4 5 6; do
-    soak "dump_kills_1gib_$seed" dump_kills.py --mib 1024 --kills 5 --interval 5 --seed "$seed" --state "$state"
+    soak "dump_kills_1gib_$seed" dump_kills --mib 1024 --kills 5 --interval 5 --seed "$seed" --state "$state"
 done
-soak lost_all_1gib lost_all.py --mib 1024 --state "$state"
+soak lost_all_1gib lost_all --mib 1024 --state "$state"
 rm -rf "$state"
-soak incremental_1gib incremental.py --mib 1024
-soak lost_all_directory lost_all.py --directory
-soak languages languages.py --all-compilers --rounds 3
-soak sql sql.py --plain --queries 10000
-soak one_meaning one_meaning.py --seed 100 --seeds 40 --steps 12
-soak module_sizes module_sizes.py --all
-soak sink_three_nodes sink.py --nodes 3 --rounds 10
-soak epochs_ec82abc2 epochs.py 20 1 ec82abc2
-soak sink_upgrade sink.py --upgrade
-soak revocation_released revocation.py --released
+soak incremental_1gib incremental --mib 1024
+soak lost_all_directory lost_all --directory
+soak languages languages --all-compilers --rounds 3
+soak sql sql --plain --queries 10000
+soak one_meaning one_meaning --seed 100 --seeds 40 --steps 12
+soak module_sizes module_sizes --all
+soak sink_three_nodes sink --nodes 3 --rounds 10
+soak epochs_ec82abc2 epochs 20 1 ec82abc2
+soak sink_upgrade sink --upgrade
+soak revocation_released revocation --released
 try wasm_differential python3 "$here/unit/wasm/test_differential.py" "$BUILD/tests/unit/wasm/wasm_run" \
     "$BUILD/tests/unit/wasm/tricks.wasm" --seeds 300 --first 100
 try wasm_differential_abi_2 python3 "$here/unit/wasm/test_differential.py" "$BUILD/tests/unit/wasm/wasm_run" \

@@ -468,7 +468,7 @@ static enum MHD_Result show_schema(struct admin *admin, struct admin_request *re
 /* ---- the table ---- */
 
 /* Without security, the token guards every POST, and with `admin-token-for = data` also the routes of
- * the role `data`. tests/cluster/admin_tls.py reads these rows and tries each with every role. */
+ * the role `data`. tests/cluster/security/admin_tls.py reads these rows and tries each with every role. */
 static const struct admin_route routes[] = {
     {ADMIN_GET, "/healthz", ADMIN_ROLE_NONE, healthz},
     {ADMIN_GET, "/readyz", ADMIN_ROLE_NONE, readyz},

@@ -3,7 +3,7 @@ import http.server
 import json
 import threading
 
-import local
+from lib import local
 from lib import cluster as c
 from lib import http as client
 from lib import scenario

@@ -1,6 +1,5 @@
 # The scenarios use tests/cluster/lib.
-console_environment = cluster_environment + {'PYTHONPATH': meson.project_source_root() / 'tests/cluster'}
 foreach name : ['console_access', 'console_browser']
-  test(name, python, args: files(name + '.py'), suite: ['cluster', 'long'], timeout: 900, env: console_environment, priority: -8,
+  test(name, python, args: files(name + '.py'), suite: ['cluster', 'long'], timeout: 900, env: cluster_environment, priority: -8,
     depends: [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon])
 endforeach

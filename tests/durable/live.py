@@ -10,7 +10,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "cluster"))
 
 from lib.solo import Solo  # noqa: E402
-from local import free_port  # noqa: E402
+from lib.local import free_port  # noqa: E402
 
 SOURCES = {"c": ("plays.c", "plays_test.c"), "rust": ("src/lib.rs", "src/tests.rs"), "ts": ("src/index.ts", "test/plays.test.ts")}
 

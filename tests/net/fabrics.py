@@ -14,7 +14,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "cluster"))
 from lib import network, rest, scenario  # noqa: E402
-from local import free_port  # noqa: E402
+from lib.local import free_port  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 ECHO = (ROOT / os.environ.get("BUILD", "build")).resolve() / "tests/net/net-echo"

@@ -5,7 +5,7 @@
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
 # Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, and bugs
-# of revocation to tests/cluster/revocation.py.
+# of revocation to tests/cluster/security/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -76,7 +76,7 @@ run() {
         ran=$((before + 1))
         echo "$ran" >"$counts/$1"
         failed=
-        output=$(BUILD=$(realpath "$build") python3 tests/cluster/revocation.py "$1" 2>&1) || failed=revocation.py
+        output=$(BUILD=$(realpath "$build") python3 tests/cluster revocation "$1" 2>&1) || failed=revocation.py
         message=$(echo "$output" | tail -n 1 | cut -c 1-110)
         return
         ;;

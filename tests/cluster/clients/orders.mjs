@@ -1,6 +1,6 @@
 // The servers around the example `orders`, on one HTTPS port: an OpenID Connect provider, and the example's mock of Stripe with faults.
 //   node orders.mjs MOCK_FILE CERTIFICATE_FILE KEY_FILE PORT GATEWAY_PORT
-// jose signs the tokens, and the stripe package signs the webhooks. ../orders.py drives it through /token, /sign and /control.
+// jose signs the tokens, and the stripe package signs the webhooks. workflows/orders.py drives it through /token, /sign and /control.
 import { readFileSync } from "node:fs";
 import https from "node:https";
 import { text } from "node:stream/consumers";

@@ -1,4 +1,4 @@
-// connect-es and grpc-js against the application tests/cluster/stock. protocols.py runs it, and generates ./gen.
+// connect-es and grpc-js against the application tests/cluster/apps/stock. protocols.py runs it, and generates ./gen.
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";

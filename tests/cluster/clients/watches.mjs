@@ -1,4 +1,4 @@
-// connect-es and grpc-js on the declared streams of tests/cluster/live. watches.py runs it, and generates ./gen.
+// connect-es and grpc-js on the declared streams of tests/cluster/apps/live. watches.py runs it, and generates ./gen.
 import assert from "node:assert/strict";
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import { Code, createClient } from "@connectrpc/connect";

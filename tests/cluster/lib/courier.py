@@ -2,7 +2,7 @@
 import shutil
 import subprocess
 
-import local
+from . import local
 
 from . import cluster as c
 from . import http
@@ -27,7 +27,7 @@ class Site:
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--http-port", port, "--node-urls",
                                            f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
-        shutil.copytree(c.ROOT / "tests/cluster" / application, self.source)
+        shutil.copytree(c.ROOT / "tests/cluster/apps" / application, self.source)
         if edit_proto:
             proto = self.source / f"{application}.proto"
             proto.write_text(edit_proto(proto.read_text()))

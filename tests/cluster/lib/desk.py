@@ -1,4 +1,4 @@
-"""A cluster of one node that runs tests/cluster/desk, and the external service that it calls."""
+"""A cluster of one node that runs tests/cluster/apps/desk, and the external service that it calls."""
 import http.server
 import json
 import shutil
@@ -64,7 +64,7 @@ class Desk:
         services.write_text(f"[desk.v1.Bank]\nurl = http://{cluster.network.hosts['client']}:{self.bank.server.server_address[1]}\n")
         cluster.start_rest(nodes=1, etcd=1, node_keys=node_keys, gateway_keys={"outside-file": services})
         self.folder = cluster.workdir / "desk"
-        shutil.copytree(c.ROOT / "tests/cluster/desk", self.folder)
+        shutil.copytree(c.ROOT / "tests/cluster/apps/desk", self.folder)
         (self.folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "desk"))
         self.deploy()
 

@@ -1,4 +1,4 @@
-"""The application tests/cluster/diary, and what scenarios about logging share."""
+"""The application tests/cluster/apps/diary, and what scenarios about logging share."""
 import shutil
 import subprocess
 
@@ -11,7 +11,7 @@ SERVICE = "diary.v1.Diary"
 def build(workdir, name="diary", quiet=False):
     """Returns the folder with diary.wasm and diary.so. quiet: a version that does not log."""
     folder = workdir / name
-    shutil.copytree(c.ROOT / "tests/cluster/diary", folder)
+    shutil.copytree(c.ROOT / "tests/cluster/apps/diary", folder)
     (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "diary"))
     if quiet:
         (folder / "diary.c").write_text("#define QUIET\n" + (folder / "diary.c").read_text())

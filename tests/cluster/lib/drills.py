@@ -1,5 +1,5 @@
 """What is done to a cluster under load. A function here is a drill on any cluster that runs (deploy/drills/drill.py NAME) and a
-test on one of its own (tests/cluster/drill.py NAME): the same judge looks at both (drill.py).
+test on one of its own (python3 tests/cluster drill NAME): the same judge looks at both (drill.py).
 
 `run` is a drill.Drill: run.stack does things to nodes (stack.py), run.victim() chooses one, run.note() puts a moment into the
 timeline, run.done_at is when it was done, and run.take_over(), run.back() and run.until() wait for what must come of it."""

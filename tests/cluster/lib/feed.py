@@ -1,4 +1,4 @@
-"""A client of the change feed that keeps a copy of the tables, and the application tests/cluster/notes."""
+"""A client of the change feed that keeps a copy of the tables, and the application tests/cluster/apps/notes."""
 import json
 import threading
 from http.client import HTTPException
@@ -15,7 +15,7 @@ def notes_version(cluster, version):
     folder.mkdir(parents=True)
     (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "notes"))
     for name in ("notes.proto", "notes.c"):
-        lines = (c.ROOT / "tests/cluster/notes" / name).read_text().splitlines(keepends=True)
+        lines = (c.ROOT / "tests/cluster/apps/notes" / name).read_text().splitlines(keepends=True)
         (folder / name).write_text("".join(line for line in lines if not line.endswith(f"// v{3 - version}\n")))
     return folder
 

@@ -1,4 +1,4 @@
-"""A steady load of durable calls whose children wait for a row and make external calls (../payroll)."""
+"""A steady load of durable calls whose children wait for a row and make external calls (apps/payroll)."""
 import concurrent.futures
 import itertools
 import threading
@@ -43,7 +43,7 @@ class Payroll:
             self.runs.append(run)
 
     def start(self) -> None:
-        self.cluster.ctl("app", "deploy", self.cluster.copy_application(c.ROOT / "tests/cluster/payroll"), "--yes")
+        self.cluster.ctl("app", "deploy", self.cluster.copy_application(c.ROOT / "tests/cluster/apps/payroll"), "--yes")
         self.load = concurrent.futures.ThreadPoolExecutor(1).submit(self.submit)
         self.next_stage()
 

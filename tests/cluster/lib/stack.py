@@ -53,7 +53,7 @@ def delay(in_namespace, interface, ms):
     if done.returncode != 0:
         raise Trouble(f"this kernel adds no netem queue to {interface} ({done.stderr.strip()}). It is CONFIG_NET_SCH_NETEM, a module "
                       "sch_netem of most distributions (Debian: linux-image; modprobe sch_netem). Without it, "
-                      "tests/cluster/etcd_slow.py delays etcd's answers by a proxy")
+                      "tests/cluster/consensus/etcd_slow.py delays etcd's answers by a proxy")
 
 
 class Compose:

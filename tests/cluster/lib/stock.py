@@ -1,4 +1,4 @@
-"""Deploys the application of tests/cluster/stock, and prepares other people's clients for it."""
+"""Deploys the application of tests/cluster/apps/stock, and prepares other people's clients for it."""
 import shutil
 import subprocess
 
@@ -7,7 +7,7 @@ from . import clients, http
 from .process import Process, wait_until
 
 SERVICE = "stock.v1.Stock"
-SOURCE = c.ROOT / "tests/cluster/stock"
+SOURCE = c.ROOT / "tests/cluster/apps/stock"
 
 
 def deploy(solo):

@@ -226,7 +226,7 @@ static void test_limits_of_the_cluster_rule(void **state) {
 }
 
 /* The fabric as a starting node sees it: who answers there, if anybody. The real one is asked in
- * tests/cluster/ctl.py and tests/unit/net/test_probe.c. */
+ * tests/cluster/operations/ctl.py and tests/unit/net/test_probe.c. */
 struct fabric {
     struct control_probe probe;
     bool alive, own; /* somebody answers there; the address is the asker's */

@@ -10,7 +10,7 @@
  *   test_runtime_released - SEED 8  the same, but the state goes on to that level
  *   test_runtime_released FILE 4    the same, but the state goes on to a level from 4 to 8; - 4 prints it
  *
- * tests/cluster/epochs.py compiles this file in a release's tree as well: it uses only what is there. */
+ * tests/cluster/upgrades/epochs.py compiles this file in a release's tree as well: it uses only what is there. */
 #include <stdio.h>
 #include <stdlib.h>
 

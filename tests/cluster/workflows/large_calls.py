@@ -1,0 +1,191 @@
+"""Each 1 MiB limit of durable calls, at the limit and one byte beyond, with default settings; and an agent loop whose request and saved
+memory grow to 800 KB.
+
+    large_calls.py [--all]      --all: also the sizes around every boundary between parts
+    large_calls.py --released   only that a gateway of the last release leaves long messages alone"""
+import base64
+import http.server
+import json
+import sys
+import threading
+
+from lib import local
+
+from lib import cluster as c
+from lib import http as client
+from lib import released, scenario
+from lib.courier import Site
+from lib.process import Process
+
+RELEASE = "6cfbd354"
+BROOD = "brood.v1.Brood"
+LIMIT = 1 << 20  # of an encoded message
+HEAD = 4  # tag and length of a Parcel's data, at these sizes
+LONGEST = LIMIT - HEAD
+PART = 61440
+NOTED = 2  # the counter
+TURNS, REPLY_BYTES = 200, 4000
+HEADERS = {"Connect-Timeout-Ms": "280000"}
+
+
+def data(length):
+    return (bytes(range(1, 252)) * (length // 251 + 1))[:length]
+
+
+def parcel(length, binary):
+    if binary:
+        return bytes([10, length & 127 | 128, length >> 7 & 127 | 128, length >> 14]) + data(length)
+    return json.dumps({"data": base64.b64encode(data(length)).decode()}).encode()
+
+
+def reply_text(turn):
+    return f"{turn:04}" * (REPLY_BYTES // 4)
+
+
+class Mock(http.server.ThreadingHTTPServer):
+    """Echo returns the request, or `self.response` if that is set. Chat checks the conversation so far."""
+    daemon_threads = True
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.lengths, self.response = [], None
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_POST(self):
+        request = self.rfile.read(int(self.headers["Content-Length"]))
+        self.server.lengths.append(len(request))
+        body = self.server.response or request
+        if self.path.endswith("/Chat"):
+            conversation = json.loads(request)
+            turn = len(conversation.get("messages", []))
+            intact = conversation.get("messages", []) == [reply_text(i) for i in range(turn)] and conversation["temperature"] == 0.25
+            body = json.dumps({"text": reply_text(turn), "scores": {"turn": turn + 0.5 if intact else -1}}).encode()
+        self.send_response(200)
+        self.send_header("Content-Type", self.headers["Content-Type"])
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format, *arguments):
+        pass
+
+
+def call(site, method, message, **headers):
+    return client.call(site.address, BROOD, method, message, timeout=290, headers=HEADERS | headers)
+
+
+def succeeds(site, method, length, **more):
+    answer = call(site, method, {"count": length, **more})
+    assert answer.status == 200 and answer.json()["count"] == length, (method, length, answer)
+
+
+def refused(site, method, length, text, limit=LIMIT, **more):
+    answer = call(site, method, {"count": length, **more})
+    message = answer.json().get("message", "")
+    assert answer.status == 422 and message.startswith(text) and str(limit) in message, (method, length, answer)
+
+
+def request(site):
+    answer = call(site, "Consume", json.loads(parcel(LONGEST, False)))
+    assert answer.status == 200 and answer.json()["count"] == LONGEST, answer
+    assert call(site, "Consume", json.loads(parcel(LONGEST + 1, False))).json()["code"] == "resource_exhausted"
+
+
+def response(site, lengths):
+    """The response arrives on the connection, on a retry with the same key, and by the call's id."""
+    for length in lengths:
+        expected = json.loads(parcel(length, False))
+        for _ in range(2):
+            answer = call(site, "Produce", {"count": length}, **{"Idempotency-Key": f"produce-{length}"})
+            assert answer.status == 200 and answer.json() == expected, length
+        started = site.begin("Produce", {"count": length})
+        assert site.result(started)["result"] == expected, length
+        assert "ago: ok" in site.ctl("task", "show", started)
+    refused(site, "Produce", LONGEST + 1, "the response is too large")
+
+
+def children(site):
+    succeeds(site, "AskChild", LONGEST, more=7)
+    refused(site, "AskChild", LONGEST, "the step starts too much at once", 8 * LIMIT, more=8)
+    refused(site, "AskChild", LONGEST + 1, "the message brood.v1.Parcel is too large")
+    succeeds(site, "HearChild", LONGEST)
+    refused(site, "HearChild", LONGEST + 1, "the child failed: the response is too large")
+
+
+def external(site, mock, lengths):
+    for binary in (False, True):
+        mock.lengths.clear()
+        for length in lengths:
+            succeeds(site, "Relay", length, binary=binary)
+        refused(site, "Relay", LONGEST + 1, "the message brood.v1.Parcel is too large", binary=binary)
+        mock.response = parcel(LONGEST + 1, binary)
+        assert f"{LIMIT + 1} bytes" in site.wait_held(site.begin("Relay", {"count": LONGEST, "binary": binary}))
+        mock.response = None
+        assert len(mock.lengths) == len(lengths) + 1, "each request was sent once"
+
+
+def compensations(site, mock):
+    mock.lengths.clear()
+    assert call(site, "Compensate", {"count": LONGEST}).json()["code"] == "aborted"
+    assert mock.lengths == [LIMIT] and call(site, "Read", {"id": NOTED}).json()["value"] == LONGEST
+    refused(site, "Compensate", LONGEST, "the requests of the call's compensations", 4 * LIMIT, more=3)
+    refused(site, "Compensate", LONGEST + 1, "the message brood.v1.Parcel is too large")
+
+
+def saved_memory(site):
+    succeeds(site, "Hold", LIMIT)
+    refused(site, "Hold", LIMIT * 5 // 4 * 8 // 9 + 1, "the method has", LIMIT * 5 // 4)  # 8 saved bytes take 9
+
+
+def agent(site, mock):
+    mock.lengths.clear()
+    answer = call(site, "Converse", {"count": TURNS})
+    assert answer.status == 200 and answer.json()["count"] == TURNS * REPLY_BYTES, answer
+    assert len(mock.lengths) == TURNS
+
+
+def old_gateway(cluster, mock, services):
+    """It is the only gateway that lists the services."""
+    site = Site(cluster, "", application="brood")
+    port, file = local.free_port(), cluster.workdir / "old.conf"
+    file.write_text(services.replace("encoding = proto\n", ""))
+    old = Process("old", [released.programs(RELEASE)[1], "--http-port", port, "--node-urls",
+                          f"/ip4/127.0.0.1/udp/{site.address.split(':')[1]}", "--outside-file", file], cluster.workdir)
+    cluster.others.append(old.start())
+    site.wait(lambda: client.request(f"127.0.0.1:{port}", "/readyz").status == 200, "the old gateway is ready")
+    produced = site.begin("Produce", {"count": LONGEST})
+    site.result(produced)
+    site.wait(lambda: client.request(f"127.0.0.1:{port}", f"/v1/tx/{produced}").json()["state"] == "waiting", "it is shown as waiting")
+    relayed = site.begin("Relay", {"count": LONGEST})
+    site.wait(lambda: "no gateway may call" in site.ctl("task", "show", relayed), "the old gateway leaves the call alone")
+    assert not mock.lengths
+    site.configure(services)
+    assert site.result(relayed)["result"]["count"] == LONGEST and len(mock.lengths) == 1
+
+
+def large_calls(cluster):
+    mock = Mock()
+    url = f"url = http://127.0.0.1:{mock.server_port}\npause-ms = 10\ntimeout-ms = 300000\n"
+    services = f"[brood.v1.Mirror]\n{url}[brood.v1.Binary]\n{url}encoding = proto\n[brood.v1.Model]\n{url}"
+    if "--released" in sys.argv:
+        old_gateway(cluster, mock, services)
+        return
+    site = Site(cluster, services, application="brood")
+    boundaries = range(PART, LIMIT, PART) if "--all" in sys.argv else (PART, 2 * PART)
+    lengths = [boundary - HEAD + step for boundary in boundaries for step in (0, 1)] + [LONGEST]
+    request(site)
+    response(site, lengths)
+    children(site)
+    external(site, mock, lengths)
+    compensations(site, mock)
+    saved_memory(site)
+    agent(site, mock)
+
+
+if __name__ == "__main__":
+    scenario.main(large_calls, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)

@@ -1,0 +1,323 @@
+"""Durable calls and what they ask of others, through two gateways of which one is killed: a service that is busy, breaks off, says
+nothing and repeats secrets; one key over all attempts; each errand done once; the secret in no stored byte."""
+import http.server
+import json
+import pathlib
+import shutil
+import ssl
+import subprocess
+import threading
+
+from lib import cluster as c
+from lib import http as client
+from lib import scenario
+from lib.process import wait_until
+
+ERRANDS = "errand.v1.Errands"
+SECRET = "hocus-pocus-4711"
+ACCOUNT = "acme-shop"  # inserted into a header like the secret, and part of each response
+MARK = "ordinary-words"  # in an answer, too, and stored
+STUBBORN = 10  # attempts
+
+
+def certificates(folder, address):
+    """An authority, and what it signed for the service and for the gateways: NAME.crt and NAME.key."""
+    folder.mkdir()
+
+    def openssl(*words):
+        subprocess.run(["openssl", *words], cwd=folder, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
+    openssl("req", "-x509", *new_key, "-subj", "/CN=authority", "-days", "2", "-keyout", "authority.key", "-out", "authority.crt")
+    for name in ("shelf", "gateway"):
+        (folder / f"{name}.ext").write_text(f"subjectAltName=IP:{address}\n")
+        openssl("req", *new_key, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.csr")
+        openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "authority.crt", "-CAkey", "authority.key", "-CAcreateserial", "-days", "2",
+                "-extfile", f"{name}.ext", "-out", f"{name}.crt")
+    return folder
+
+
+class Shelf:
+    """errand.v1.Shelf, for clients with a certificate. What it does depends on the wish."""
+
+    def __init__(self, keys):
+        self.requests = []  # (wish, key, who asked), as they came
+        self.never = threading.Event()
+        self.held, self.undo = threading.Event(), threading.Event()  # answers to "hold" and "hold-undo" may go
+        shelf = self
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+            wbufsize = -1
+
+            def do_POST(self):
+                message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+                assert self.path == "/api/errand.v1.Shelf/Get" and self.headers["Authorization"] == f"Bearer {SECRET}"
+                shelf.requests.append((message["name"], self.headers["Idempotency-Key"], self.client_address[0]))
+                shelf.answer(self, message["name"], len(shelf.keys(message["name"])))
+
+            def log_message(self, format, *arguments):
+                pass
+        self.server = http.server.ThreadingHTTPServer(("0.0.0.0", 0), Handler)
+        self.server.daemon_threads = True
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(keys / "shelf.crt", keys / "shelf.key")
+        context.load_verify_locations(keys / "authority.crt")
+        context.verify_mode = ssl.CERT_REQUIRED
+        self.server.socket = context.wrap_socket(self.server.socket, server_side=True, do_handshake_on_connect=False)
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        self.port = self.server.server_address[1]
+
+    def answer(self, request, wish, attempt):
+        if wish == "busy" and attempt < 3:
+            self.send(request, 503, {"code": "unavailable", "message": "later"}, {"Retry-After": "0"})
+        elif wish == "breaks" and attempt < 3:
+            request.close_connection = True
+            if attempt == 2:
+                request.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{")
+        elif wish == "refused":
+            self.send(request, 400, {"code": "failed_precondition", "message": f"{SECRET} has no credit"})
+        elif wish.startswith("fails") and attempt % 3 != 0:  # two times of three
+            request.close_connection = True
+        elif wish == "stubborn" and attempt < STUBBORN:
+            self.send(request, 400, {"code": "failed_precondition", "message": "not yet"})
+        elif wish == "fits":  # outside_table.py has responses that don't
+            self.send(request, 200, {"text": "x" * 200})
+        elif wish.startswith("silent"):
+            self.never.wait()
+        else:
+            if wish.startswith("hold"):
+                (self.held if wish == "hold" else self.undo).wait()
+            self.send(request, 200, {"text": f"{MARK}: {wish} for {ACCOUNT}", "price": "3"})
+
+    @staticmethod
+    def send(request, status, message, headers=None):
+        body = json.dumps(message).encode()
+        request.send_response(status)
+        for name, value in {"Content-Type": "application/json", "Content-Length": len(body), **(headers or {})}.items():
+            request.send_header(name, value)
+        request.end_headers()
+        request.wfile.write(body)
+
+    def keys(self, wish):
+        return [key for name, key, _ in list(self.requests) if name == wish]
+
+
+def fetch(address, name, wish, headers=None):
+    return client.call(address, ERRANDS, "Fetch", {"name": name, "wish": wish}, headers=headers)
+
+
+def each_way(cluster, shelf):
+    """Whatever the service does, the method goes on once, and one key was used."""
+    stars = "*" * len(SECRET)
+    for number, wish in enumerate(("tea", "busy", "breaks")):
+        answer = fetch(cluster.gateway_addresses[number % 2], wish, wish)
+        assert answer.status == 200 and answer.json() == {"name": wish, "item": f"{MARK}: {wish} for {ACCOUNT}", "steps": 1}, answer
+        assert len(set(shelf.keys(wish))) == 1, shelf.requests
+    assert len(shelf.keys("busy")) == len(shelf.keys("breaks")) == 3
+    answer = fetch(cluster.gateway_addresses[0], "refused", "refused")
+    assert answer.status == 400 and answer.json() == {"code": "failed_precondition", "message": f"{stars} has no credit"}, answer
+    assert len(shelf.keys("refused")) == 1
+    answer = fetch(cluster.gateway_addresses[0], "fits", "fits")
+    assert answer.status == 200 and answer.json()["item"] == "x" * 200, answer
+    assert len({key for _, key, _ in shelf.requests}) == 5
+
+
+def undone(cluster, shelf):
+    """A call that failed is undone by an outside call, repeated until it succeeds; then its client hears why it failed."""
+    message = {"name": "regret", "wish": "hold-undo"}
+    sent = client.call(cluster.gateway_addresses[0], ERRANDS, "Regret", message, headers={"Prefer": "respond-async"}).json()
+    wait_until(lambda: shelf.keys("hold-undo"), 60, "the service is asked to undo it")
+    state = client.request(cluster.gateway_addresses[1], f"/v1/tx/{sent['id']}").json()
+    assert state["state"] == "undoing", state
+    shelf.undo.set()
+    ended = client.request(cluster.gateway_addresses[1], f"/v1/tx/{sent['id']}", headers={"Prefer": "wait=60"}, timeout=90).json()
+    assert ended["state"] == "executed" and (ended["code"], ended["message"]) == ("aborted", "on second thoughts"), ended
+    assert len(shelf.keys("hold-undo")) == 1
+
+
+def killed(cluster, shelf):
+    """The gateway that makes the outside call is killed in the midst, and so is who waited for the answer there. The other one makes the
+    call again, and whoever repeats the request there gets the answer. Meanwhile others use the row that the call will write."""
+    headers = {"Idempotency-Key": "the one that is held"}
+    sent = client.call(cluster.gateway_addresses[0], ERRANDS, "Fetch", {"name": "held", "wish": "hold"},
+                       headers={**headers, "Prefer": "respond-async"})
+    assert sent.status == 202, sent
+    wait_until(lambda: shelf.keys("hold"), 60, "the service is asked")
+    first = shelf.requests[-1][2]
+    victim = [address.split(":")[0] for address in cluster.gateway_addresses].index(first)
+    other = cluster.gateway_addresses[1 - victim]
+    state = client.request(other, f"/v1/tx/{sent.json()['id']}").json()
+    assert state["state"] == "waiting" and "Shelf" in state["waitsFor"], state
+    cluster.gateways[victim].kill()
+    other_nap = client.call(other, ERRANDS, "Nap", {"name": "held", "timeUs": "1"})
+    assert other_nap.status == 200 and other_nap.json()["steps"] == 1, other_nap
+    answers = []
+    repeat = threading.Thread(target=lambda: answers.append(fetch(other, "held", "hold", headers)))
+    repeat.start()
+    wait_until(lambda: len(shelf.keys("hold")) == 2, 60, "the other gateway asks, too")
+    shelf.held.set()  # both are answered; one of them is nobody's any more
+    repeat.join()
+    assert answers[0].status == 200 and answers[0].json()["steps"] == 2, answers
+    assert len(set(shelf.keys("hold"))) == 1, shelf.requests
+    assert answers[0].headers["maroon-tx-id"] == sent.json()["id"]
+    ended = client.request(other, f"/v1/tx/{sent.json()['id']}").json()
+    assert ended["state"] == "executed" and ended["result"] == answers[0].json(), ended
+    assert fetch(other, "held", "hold", headers).json() == answers[0].json() and len(shelf.keys("hold")) == 2
+    cluster.gateways[victim].start()
+    wait_until(lambda: client.request(cluster.gateway_addresses[victim], "/readyz", timeout=2).status == 200, 60, "the first one is back",
+               alive=[cluster.gateways[victim]])
+
+
+def leader_killed(cluster):
+    """Clients wait for calls that sleep while the leader is killed: each is answered once its call ends, which happened once."""
+    answers = {}
+
+    def nap(name):
+        message = {"name": name, "timeUs": "1500000"}
+        answers[name] = client.call(cluster.gateway_addresses[int(name) % 2], ERRANDS, "Nap", message)
+    naps = [threading.Thread(target=nap, args=(str(number),)) for number in range(30)]
+    for thread in naps:
+        thread.start()
+    wait_until(lambda: sum(client.metrics(address)["maroon_durable_calls_awaited"] for address in cluster.gateway_addresses) == len(naps),
+               60, "all sleep")
+    leader = cluster.leader()
+    cluster.nodes[leader].kill()
+    for thread in naps:
+        thread.join()
+    wrong = {name: answer for name, answer in answers.items() if answer.status != 200 or answer.json()["steps"] != 1}
+    assert len(answers) == len(naps) and not wrong, wrong
+    cluster.nodes[leader].start()
+    cluster.wait_node_ready(leader)
+
+
+def begun_by_a_call(cluster):
+    """A call that no client sent has an id, too: any gateway tells of it, and lets clients wait for its end."""
+    started = client.call(cluster.gateway_addresses[0], ERRANDS, "Start", {"name": "begun", "timeUs": "2000000"}).json()
+    for address in cluster.gateway_addresses:
+        state = client.request(address, f"/v1/tx/{started['id']}").json()
+        assert state["state"] == "waiting" and state["id"] == started["id"] and state["waitsFor"].startswith("until "), state
+    ended = client.request(cluster.gateway_addresses[1], f"/v1/tx/{started['id']}", headers={"Prefer": "wait=60"}, timeout=90).json()
+    assert ended["state"] == "executed" and ended["result"] == {"name": "begun", "item": "", "steps": 1}, ended
+
+
+def not_listed(cluster, services):
+    """What no gateway has in its file waits, and operators are told on what; what the file says anew holds without a restart."""
+    text = services.read_text()
+    services.write_text("# nothing\n")
+    other = cluster.gateway_addresses[0]
+    wait_until(lambda: all(client.metrics(address)["maroon_outside_services"] == 0 for address in cluster.gateway_addresses), 60,
+               "the gateways have read the file")
+    sent = client.call(other, ERRANDS, "Fetch", {"name": "lost", "wish": "tea"}, headers={"Prefer": "respond-async"}).json()
+    wait_until(lambda: "add it with its url to the outside-file of the gateways: errand.v1.Shelf" in ctl(cluster, "status"), 60, "an alarm")
+    assert "Shelf/Get, which no gateway may call" in ctl(cluster, "task", "list"), ctl(cluster, "task", "list")
+    assert "which no gateway may call: add it with its url" in ctl(cluster, "task", "show", sent["id"])
+    services.write_text(text)
+    ended = client.request(other, f"/v1/tx/{sent['id']}", headers={"Prefer": "wait=60"}, timeout=90).json()
+    assert ended["state"] == "executed" and ended["result"]["name"] == "lost", ended
+    wait_until(lambda: "ALARM" not in ctl(cluster, "status"), 60, "the alarm ends")
+
+
+def given_up(cluster, shelf):
+    """Nobody ever hears what became of an outside call: the operator gives it up, and then the undo step, too."""
+    message = {"name": "regret for ever", "wish": "silent-undo"}
+    sent = client.call(cluster.gateway_addresses[0], ERRANDS, "Regret", message, headers={"Prefer": "respond-async"}).json()
+    wait_until(lambda: shelf.keys("silent-undo"), 60, "the service is asked to undo it")
+    shown = ctl(cluster, "task", "show", sent["id"])
+    assert f"maroonctl task skip {sent['id']}" in shown, shown
+    assert "skipped" in ctl(cluster, "task", "skip", sent["id"], "--yes")
+    ended = client.request(cluster.gateway_addresses[1], f"/v1/tx/{sent['id']}", headers={"Prefer": "wait=60"}, timeout=90).json()
+    assert ended["state"] == "executed" and ended["code"] == "aborted", ended
+    shown = ctl(cluster, "task", "show", sent["id"])
+    assert "skipped     1 by an operator" in shown, shown
+
+
+def retried(cluster, shelf):
+    """An undo step is refused again and again, and the pauses between double to minutes. An operator who says `retry` waits for none."""
+    message = {"name": "regret in vain", "wish": "stubborn"}
+    sent = client.call(cluster.gateway_addresses[0], ERRANDS, "Regret", message, headers={"Prefer": "respond-async"}).json()
+    wait_until(lambda: shelf.keys("stubborn"), 60, "the service is asked to undo it")
+    wait_until(lambda: "nothing to retry" in ctl(cluster, "task", "retry", sent["id"]), 60, "it is undone")
+    ended = client.request(cluster.gateway_addresses[1], f"/v1/tx/{sent['id']}").json()
+    assert ended["state"] == "executed" and ended["code"] == "aborted" and len(shelf.keys("stubborn")) >= STUBBORN, ended
+
+
+def history(cluster):
+    """Of a call whose application the nodes have by their key `applications`: whoever asks needs it, too."""
+    address = cluster.gateway_addresses[0]
+    sent = client.call(address, ERRANDS, "Fetch", {"name": "past", "wish": "tea"}, headers={"Prefer": "respond-async"}).json()
+    client.request(address, f"/v1/tx/{sent['id']}", headers={"Prefer": "wait=60"}, timeout=90)
+    command = [c.absolute(c.CTL), "--admin", cluster.admin(cluster.leader()), "task", "show", sent["id"], "--history"]
+    told = ctl(cluster, *command[3:], "--applications", cluster.workdir / "errand/errand.wasm")
+    for line in ("starts", "waits for errand.v1.Shelf/Get", "calls errand.v1.Shelf/Get", "ends: ok"):
+        assert line in told, told
+    refused = subprocess.run(command, check=False, capture_output=True, text=True)
+    assert refused.returncode == 1 and "give --applications as the nodes have it" in refused.stderr, refused
+
+
+def ctl(cluster, *words):
+    """What it prints, from the node that leads."""
+    return subprocess.run([c.absolute(c.CTL), "--admin", cluster.admin(cluster.leader()), *words], check=True, stdout=subprocess.PIPE,
+                          text=True).stdout
+
+
+def holds(path, words):
+    return path.is_file() and words.encode() in path.read_bytes()
+
+
+def secret_is_nowhere(cluster, own):
+    """In no journal, snapshot, dump, log or metric. What the same answers said besides is there."""
+    leader = cluster.leader()
+    seq = int(cluster.status(leader)["execSeq"])
+    ctl(cluster, "dump", "now")
+    wait_until(lambda: int(cluster.status(leader)["dumps"]["latestSeq"]) >= seq, 60, "the dump is there", alive=cluster.nodes)
+    state = ctl(cluster, "dump", "cat", "--json", "--applications", cluster.workdir / "errand/errand.wasm", "--store-url",
+                f"dir:{cluster.workdir / 'store'}")
+    assert MARK in state and SECRET not in state
+    files = [path for path in pathlib.Path(cluster.workdir).rglob("*") if path != own]
+    assert any(holds(path, MARK) for path in files), "the journals have the answers"
+    found = [path for path in files if holds(path, SECRET)]
+    assert not found, found
+    for address in cluster.gateway_addresses:
+        assert SECRET not in client.request(address, "/metrics").body.decode()
+
+
+def begin(cluster):
+    """Three nodes on disk, two gateways. Returns the service, the file with the secret, and the gateways' file."""
+    work = cluster.workdir / "errand"
+    shutil.copytree(c.ROOT / "tests/cluster/apps/errand", work)
+    subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
+    (cluster.workdir / "store").mkdir()
+    cluster.start_network()
+    address = cluster.network.hosts["client"]
+    tls = certificates(cluster.workdir / "tls", address)
+    shelf = Shelf(tls)
+    secret, services = cluster.workdir / "secret", cluster.workdir / "services"
+    secret.write_text(SECRET + "\n")
+    account = cluster.workdir / "account"
+    account.write_text(ACCOUNT)
+    services.write_text(f"[errand.v1.Shelf]\nurl = https://{address}:{shelf.port}/api\npause-ms = 10\n"
+                        f"header = Authorization: Bearer ${{file:{secret}}}\nheader = X-Account: ${{file:{account}}}\n"
+                        f"ca-file = {tls}/authority.crt\ncertificate-file = {tls}/gateway.crt\nkey-file = {tls}/gateway.key\n")
+    cluster.start_rest(nodes=3, gateways=2, gateway_keys={"outside-file": services},
+                       node_keys={**c.CALM, "applications": work / "errand.wasm", "durability": "disk",
+                                  "store-url": f"dir:{cluster.workdir / 'store'}", "dump-interval-s": 0})
+    return shelf, secret, services
+
+
+def outside(cluster):
+    shelf, secret, services = begin(cluster)
+    each_way(cluster, shelf)
+    undone(cluster, shelf)
+    killed(cluster, shelf)
+    leader_killed(cluster)
+    begun_by_a_call(cluster)
+    not_listed(cluster, services)
+    given_up(cluster, shelf)
+    retried(cluster, shelf)
+    history(cluster)
+    cluster.wait_equal()
+    secret_is_nowhere(cluster, secret)
+
+
+if __name__ == "__main__":
+    scenario.main(outside, programs=(c.NODE, c.GATEWAY, c.CTL))

@@ -1,0 +1,160 @@
+"""External requests and responses of every size that matters, in JSON and protobuf: from empty to just past the limit, around each
+power of two and each packet boundary. Each is sent once and arrives intact. Part of the sweep is repeated against Node's HTTP server.
+
+    outside_sizes.py [--all] [--released]      --all: every size near a packet boundary; --released: a node of the last release"""
+import concurrent.futures
+import http.server
+import json
+import shutil
+import sys
+import threading
+
+from lib import cluster as c
+from lib import http as client
+from lib import released, scenario
+from lib.courier import COURIER, Site
+from lib.process import Process
+
+RELEASE = "6cfbd354"
+LIMIT = 61440  # of the encoded message below level 8. From then on, longer ones travel in parts (large_calls.py)
+PART = 1176  # of a transaction, in one packet
+ENVELOPE = 48  # at most, around a response in Tasks/Answer
+
+
+def encoded(length):
+    """The size of a Parcel with so long a text."""
+    return length and 1 + (length.bit_length() + 6) // 7 + length
+
+
+LONGEST = max(length for length in range(LIMIT) if encoded(length) <= LIMIT)
+
+
+def near_powers():
+    """Of the text, and of the message."""
+    return {2 ** power + step for power in range(16) for step in range(-5, 2) if 2 ** power + step >= 0} | {LONGEST - 1, LONGEST}
+
+
+def near_packets(everywhere):
+    """The envelope's size depends on ids, so a window below each boundary is swept: all of it at the first two and the last."""
+    counts = range(1, LIMIT // PART + 1)
+    return {count * PART - back for count in counts
+            for back in (range(-1, ENVELOPE) if everywhere or count in (1, 2, counts[-1]) else range(count % 12, ENVELOPE, 12))}
+
+
+class Mirror(http.server.ThreadingHTTPServer):
+    """Returns the request, or `self.response` if that is set."""
+    daemon_threads = True
+    request_queue_size = 128
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), Echo)
+        self.keys, self.response = [], None
+        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+
+class Echo(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def do_POST(self):
+        request = self.rfile.read(int(self.headers["Content-Length"]))
+        body = self.server.response or request
+        self.server.keys.append(self.headers["Idempotency-Key"])
+        self.send_response(200)
+        self.send_header("Content-Type", self.headers["Content-Type"])
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    def log_message(self, format, *arguments):
+        pass
+
+
+def services(port):
+    url = f"url = http://127.0.0.1:{port}\npause-ms = 10\ntimeout-ms = 300000\n"
+    return f"[courier.v1.Mirror]\n{url}[courier.v1.Binary]\n{url}encoding = proto\n"
+
+
+def relay(site, **shipment):
+    return client.call(site.address, COURIER, "Relay", shipment, timeout=150, headers={"Connect-Timeout-Ms": "120000"})
+
+
+def sweep(site, lengths, escapes=False):
+    """Returns the number of calls."""
+    def check(case):
+        answer = relay(site, length=case[0], binary=case[1], escapes=escapes)
+        assert answer.status == 200 and answer.json()["length"] == case[0], (case, answer)
+    cases = [(length, binary) for length in sorted(lengths) for binary in (False, True)]
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        return len(list(pool.map(check, cases)))
+
+
+def parcel(length, binary):
+    text = "".join(chr(ord("a") + index % 23) for index in range(length))
+    varint = bytes([length & 127 | 128, length >> 7 & 127 | 128, length >> 14])
+    return b"\x0a" + varint + text.encode() if binary else json.dumps({"text": text}, indent=4).encode()
+
+
+def past_the_limit(site, mirror):
+    """A request that is too long fails unsent. A response that is too long is held, because the work was done."""
+    if site.nodes_hold:
+        sweep(site, {LONGEST + 1})
+        return
+    for binary in (False, True):
+        count = len(mirror.keys)
+        answer = relay(site, length=LONGEST + 1, binary=binary)
+        assert answer.json()["code"] == "resource_exhausted" and str(LIMIT) in answer.json()["message"], answer
+        assert len(mirror.keys) == count
+        mirror.response = parcel(LONGEST, binary)
+        assert relay(site, length=1, binary=binary).json()["length"] == LONGEST
+        mirror.response = parcel(LONGEST + 1, binary)
+        assert f"{LIMIT + 1} bytes" in site.wait_held(site.begin("Relay", {"length": 1, "binary": binary}))
+        assert len(mirror.keys) == count + 2
+    mirror.response = None
+
+
+def with_small_transactions(site, mirror):
+    """Below level 8, max-transaction-bytes lowers both limits. Nodes must never fail a response that the gateway let through."""
+    assert "max-transaction-bytes" in site.wait_held(site.begin("Relay", {"length": 1}))
+    limit = 54100  # nodes can just decode a Parcel
+    site.ctl("set", "max-transaction-bytes", str(limit))
+    site.wait(lambda: f"cluster={limit}" in site.gateway.tail(), "the gateway knows the limit")
+    sweep(site, {1, limit - 104})
+    if site.nodes_hold:
+        sweep(site, {limit - 103, limit + 4096 - 4, LONGEST})
+        return
+    site.wait_held(site.begin("Relay", {"length": limit - 103}))
+    count = len(mirror.keys)
+    for length in (limit + 4096 - 4, LONGEST):
+        answer = relay(site, length=length)
+        assert answer.json()["code"] == "resource_exhausted" and "max-transaction-bytes" in answer.json()["message"], answer
+    assert len(mirror.keys) == count
+
+
+def against_node(cluster, site):
+    if not shutil.which("node"):
+        print("Node is not installed: its HTTP server is left out")
+        return
+    server = Process("mirror", ["node", c.ROOT / "tests/cluster/helpers/mirror.js"], cluster.workdir).start()
+    cluster.others.append(server)
+    site.configure(services(site.wait(lambda: int(server.tail(1)), "Node listens")))
+    sweep(site, near_powers())
+
+
+def outside_sizes(cluster):
+    mirror = Mirror()
+    node = released.programs(RELEASE)[0] if "--released" in sys.argv else c.NODE
+    with_small_transactions(Site(cluster, services(mirror.server_port), node, ("--max-transaction-bytes", 53000)), mirror)
+    mirror.keys.clear()
+    site = Site(cluster, services(mirror.server_port), node)
+    count = sweep(site, near_powers() | near_packets("--all" in sys.argv))
+    count += sweep(site, {1, PART, LONGEST // 2, LONGEST}, escapes=True)
+    assert len(mirror.keys) == len(set(mirror.keys)) == count, "each request was sent once"
+    print(f"{count} calls")
+    past_the_limit(site, mirror)
+    against_node(cluster, site)
+    assert "outside_answer_refused" not in site.gateway.log_path.read_text()
+
+
+if __name__ == "__main__":
+    scenario.main(outside_sizes, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
