@@ -75,6 +75,7 @@ if [ -n "${CCACHE_DIR:-}" ]; then
     mkdir "$root/var/cache/ccache"
     nsenter -t "$clean_root_inner" -m mount --bind "$CCACHE_DIR" "$root/var/cache/ccache"
     environment=(-u LC_ALL LANG="${LANG:-}" "${environment[@]}" CCACHE_DIR=/var/cache/ccache CCACHE_BASEDIR="$home" CCACHE_NOHASHDIR=1)
+    environment+=(WERROR="${WERROR:-false}") # other flags than this machine's would miss the cache
     [ "$user" = root ] || environment+=(CCACHE_READONLY=1 CCACHE_TEMPDIR="$home/.ccache") # the cache is another user's
 fi
 as_user() { clean_root_enter setpriv --reuid="$user" --regid="$user" --init-groups env "${environment[@]}" "$@"; }
