@@ -50,7 +50,7 @@ rust: ## installs the toolchain for applications in Rust, unless there is one
 	@sh deploy/rust.sh
 
 $(BUILD)/build.ninja:
-	@meson setup $(BUILD)
+	@meson setup $(BUILD) $(if $(filter true,$(WERROR)),-Dwerror=true)
 
 build: deps $(BUILD)/build.ninja ## builds all programs
 	@ninja -C $(BUILD) --quiet
@@ -105,7 +105,7 @@ test-kubernetes: build ## tests the Helm chart with real pods, in namespaces of 
 	@sh deploy/install-deps.sh kubernetes
 	@exec bash tests/kubernetes/run.sh
 
-test: deps-test ## unit tests, a short simulation and real clusters; SUITES=style,unit: only these suites
+test: deps-test ## unit tests, a short simulation and real clusters; SUITES=style,unit: only these suites or tests
 	@sh tests/run.sh $(subst $(comma), ,$(SUITES))
 
 check: build-test ## lints what changed, and runs the tests of one folder or subject: ONLY=sink
@@ -115,7 +115,7 @@ test-long: deps-test ## all other tests that CI runs: linters, sanitizers, fuzze
 	-@$(MAKE) --no-print-directory -k rust typescript # after a failure, the other tests still run
 	-@sh deploy/install-deps.sh browser
 	-@sh deploy/install-deps.sh servers
-	@sh tests/run.sh --long
+	@sh tests/run.sh --long $(subst $(comma), ,$(SUITES))
 
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie
 	@bash tests/deploy/fresh_root.sh $(FRESH) test $(if $(SUITES),SUITES=$(SUITES))

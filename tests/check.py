@@ -7,6 +7,8 @@ import re
 import subprocess
 import sys
 
+import runner
+
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path.append(str(ROOT / "tests/style"))
 
@@ -29,7 +31,7 @@ def main():
     files = sorted(set(changed) & set(lint.new_files(ROOT) or []))
     if files and subprocess.call([sys.executable, "-B", lint.__file__, ROOT, os.path.abspath(build), *files]) == 1:
         return 1
-    return subprocess.call(["meson", "test", "-C", build, "--print-errorlogs", "--timeout-multiplier", "4", *sorted(names | {"style"})])
+    return runner.main([build, *sorted(names | {"style"})])
 
 
 if __name__ == "__main__":

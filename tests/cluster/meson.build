@@ -29,9 +29,9 @@ cluster_programs += shared_module('cluster-many-cpus', 'helpers/many_cpus.c', na
 python = find_program('python3')
 cluster_environment = {'BUILD': meson.project_build_root(), 'PYTHONDONTWRITEBYTECODE': '1', 'PYTHONPATH': meson.current_source_dir()}
 alone = ['hugepages'] # the pool is the machine's: other nodes would take pages out of it
-# Greater ones begin first: the longest, so that no core waits for one at the end. All others: -10.
-priorities = {'hugepages': -15, 'store_faults': -6, 'dump_kills': -7, 'incremental': -7, 'epochs': -7, 'drills': -8, 'level': -8, 'grow': -8,
-  'deploy': -8, 'two_gateways': -8, 'waits': -8, 'rejoin': -8, 'ctl': -8}
+# These run under ASan and UBSan instead of in the release build.
+sanitized = ['protocols', 'http2_limits', 'watches', 'auth', 'sql', 'feed_disk', 'sink', 'reader_port', 'row_counts_sanitized']
+product_programs = [maroon_node, maroon_gateway, maroon_reader, maroonctl_exe, protoc_gen_maroon, get_variable('maroon_sink', [])]
 # These run in `make test`; all others run in `make test-long`.
 short = ['harness', 'local', 'demo', 'loopback', 'basic', 'gateway_http', 'http1_framing', 'failover', 'crash_disk', 'exactly_once', 'restore', 'ctl',
   'first_hour', 'first_workflow', 'checkout', 'transfer', 'released_lockers', 'reader_memory', 'feed_history']
@@ -216,11 +216,9 @@ foreach name, scenario : {
   'sink_records': ['reader/sink_records.py', 300, []],
   'monitoring': ['operations/monitoring.py', 300, []],
   'filesystems': ['storage/filesystems.py', 120, []],
+  'row_counts_sanitized': ['applications/row_counts.py', 400, ['1', '150000']],
 }
-  test(name, python, args: [files(scenario[0]), scenario[2]], suite: name in short ? 'cluster' : ['cluster', 'long'],
-    is_parallel: name not in alone, timeout: scenario[1], env: cluster_environment, depends: cluster_programs, priority: priorities.get(name, -10))
+  suites = name in short ? ['cluster'] : ['cluster', 'long']
+  test(name, python, args: [files(scenario[0]), scenario[2]], suite: name in sanitized ? ['cluster', 'asan'] : suites,
+    is_parallel: name not in alone, timeout: scenario[1], env: cluster_environment, depends: [product_programs, cluster_programs])
 endforeach
-if get_option('b_sanitize') != 'none'
-  test('row_counts_sanitized', python, args: [files('applications/row_counts.py'), '1', '150000'], suite: 'asan', timeout: 400, env: cluster_environment,
-    depends: [maroon_node, maroon_gateway, maroonctl_exe, protoc_gen_maroon])
-endif

@@ -12,5 +12,5 @@ foreach level, seeds : {'newest': '200', '8': '150', 'upgrade': '40'}
 endforeach
 foreach name, words : {'agreement_c': ['c'], 'agreement_rust': ['rust'], 'agreement_ts': ['ts'], 'reconcile': []}
   test('durable_' + name, python, args: [files(name.split('_')[0] + '.py'), words], suite: ['cluster', 'long'], timeout: 400,
-    env: cluster_environment, priority: -10)
+    env: cluster_environment)
 endforeach

@@ -1,4 +1,4 @@
 foreach name, cases : {'rust_sdk': 'Sdk', 'rust_examples': 'Examples', 'rust_project': 'Project', 'rust_generator': 'Generator'}
-  test(name, find_program('python3'), suite: 'long', timeout: 900, depends: protoc_gen_maroon,
+  test(name, find_program('python3'), suite: ['sdk', 'long'], timeout: 900, depends: protoc_gen_maroon,
     args: [files('test_rust.py'), maroonctl_exe, cases], env: {'PYTHONDONTWRITEBYTECODE': '1'})
 endforeach
