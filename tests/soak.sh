@@ -108,14 +108,14 @@ try etcd_flat env MAROON_TICKS=57600 "$BUILD/tests/unit/controlplane/test_contro
 try sim_channels "$BUILD/tests/sim/sim-channels" --seeds 10000 --all-faults
 try sim_watches "$BUILD/tests/sim/watches/sim-watches" --seeds 3000 --all-faults
 try model_channels "$BUILD/tests/model/channels" 3
-try fuzz_auth "$BUILD/tests/fuzz/fuzz_auth" -max_total_time=600 -max_len=9000 -dict="$here/fuzz/fuzz_auth.dict"
-try fuzz_channels "$BUILD/tests/fuzz/fuzz_channels" -max_total_time=600 -max_len=4096
-try fuzz_grpc "$BUILD/tests/fuzz/fuzz_grpc" -max_total_time=600 -max_len=5000 -dict="$here/fuzz/fuzz_grpc.dict"
-try fuzz_http1 "$BUILD/tests/fuzz/fuzz_http1" -max_total_time=600 -max_len=600 -dict="$here/fuzz/fuzz_http1.dict"
-try fuzz_transcode "$BUILD/tests/fuzz/fuzz_transcode" -max_total_time=600 -max_len=512
-try fuzz_import "$BUILD/tests/fuzz/fuzz_import" -max_total_time=600 -max_len=512 -dict="$here/fuzz/fuzz_import.dict"
-try fuzz_packet "$BUILD/tests/fuzz/fuzz_packet" -max_total_time=600 -max_len=9000
-try fuzz_watches "$BUILD/tests/fuzz/fuzz_watches" -max_total_time=300 -max_len=4096
-try fuzz_routes "$BUILD/tests/fuzz/fuzz_routes" -max_total_time=600 -max_len=4096 -dict="$here/fuzz/fuzz_routes.dict"
+try fuzz_auth sh "$here/fuzz/run.sh" "$BUILD" auth -max_total_time=600 -max_len=9000
+try fuzz_channels sh "$here/fuzz/run.sh" "$BUILD" channels -max_total_time=600 -max_len=4096
+try fuzz_grpc sh "$here/fuzz/run.sh" "$BUILD" grpc -max_total_time=600 -max_len=5000
+try fuzz_http1 sh "$here/fuzz/run.sh" "$BUILD" http1 -max_total_time=600 -max_len=600
+try fuzz_transcode sh "$here/fuzz/run.sh" "$BUILD" transcode -max_total_time=600 -max_len=512
+try fuzz_import sh "$here/fuzz/run.sh" "$BUILD" import -max_total_time=600 -max_len=512
+try fuzz_packet sh "$here/fuzz/run.sh" "$BUILD" packet -max_total_time=600 -max_len=9000
+try fuzz_watches sh "$here/fuzz/run.sh" "$BUILD" watches -max_total_time=300 -max_len=4096
+try fuzz_routes sh "$here/fuzz/run.sh" "$BUILD" routes -max_total_time=600 -max_len=4096
 echo "$summary"
 exit $status
