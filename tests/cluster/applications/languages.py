@@ -11,12 +11,10 @@ import subprocess
 import threading
 import time
 
-from workflows.checkout import CENTS, Payments, check_out, state, wait_ended
 from lib import cluster as c
 from lib import http, scenario, typescript
 from lib.process import wait_until
-from applications.shop import SHOP, call, orders
-from workflows.waits import kill_all
+from lib.shop import CENTS, SHOP, check_out, orders, start_with_payments, state, wait_ended
 
 parser = argparse.ArgumentParser(description=__doc__)
 parser.add_argument("--all-compilers", action="store_true", help="compile the TypeScript engine with gcc and clang too")
@@ -103,22 +101,12 @@ class Client(threading.Thread):
         assert not self.is_alive() and not self.failure, (self.arguments, self.failure)
 
 
-def start(cluster):
-    cluster.start_network()
-    payments = Payments()
-    payments.handle_error = lambda *_: None  # the gateway gives up on attempts that wait too long
-    services = cluster.workdir / "services"
-    services.write_text(f"[shop.v1.Payments]\nurl = http://{cluster.network.hosts['client']}:{payments.server_port}\npause-ms = 10\n")
-    cluster.start_rest(nodes=3, gateways=1, etcd=1, gateway_keys={"outside-file": services}, node_keys={**c.CALM, "durability": "disk"})
-    return payments
-
-
 def kill_leader(cluster):
     leader = cluster.leader()
     cluster.nodes[leader].kill()
     cluster.leader()
     cluster.nodes[leader].start()
-    cluster.wait_node_ready(leader, 120)
+    cluster.wait_executed(leader)
 
 
 def refuses_key(module):
@@ -133,11 +121,11 @@ def languages(cluster):
     tallies = {f"tally{language}": build(cluster, language, "new", f"tally{language}") for language in LANGUAGES}
     refuses_key(shops["rust"])
     choose_compilers(cluster, shops["ts"])
-    payments = start(cluster)
+    payments = start_with_payments(cluster)
     for module in (*tallies.values(), shops["c"]):
         cluster.ctl("app", "deploy", module, "--yes")
-    call(cluster, "Stock", {"sku": "tea", "stock": STOCK, "cents": CENTS})
-    ann, bob = (call(cluster, "Register", {"email": f"{name}@example.org"})["id"] for name in ("ann", "bob"))
+    cluster.call(SHOP, "Stock", {"sku": "tea", "stock": STOCK, "cents": CENTS})
+    ann, bob = (cluster.call(SHOP, "Register", {"email": f"{name}@example.org"})["id"] for name in ("ann", "bob"))
     adders = [Client(cluster, f"{name}.v1.{name.capitalize()}", "Add", {"name": "a", "value": 1}) for name in tallies]
     buyer = Client(cluster, SHOP, "Buy", {"customer": bob, "sku": "tea", "count": 1})
 
@@ -145,7 +133,7 @@ def languages(cluster):
     for language in (*LANGUAGES * OPTIONS.rounds, "c"):
         print(cluster.ctl("app", "deploy", shops[language], "--yes"), flush=True)
         assert [order["id"] for order in orders(cluster, ann)] == list(stages), f"{language} reads the rows of the other versions"
-        assert call(cluster, "Register", {"email": "ann@example.org"}, status=409)["code"] == "already_exists"
+        assert cluster.call(SHOP, "Register", {"email": "ann@example.org"}, status=409)["code"] == "already_exists"
         stages[check_out(cluster, ann, 1)] = "STAGE_PAID"
         stages[check_out(cluster, ann, 2)] = "STAGE_CANCELLED"  # the card is refused
         shown = cluster.ctl("--admin", cluster.admin(cluster.leader()), "task", "show", list(stages)[-1], "--json", admin=False)
@@ -155,7 +143,7 @@ def languages(cluster):
             client.advance(cluster)
 
     wait_until(lambda: all(payments.keys("Pay", order) for order in stages), 120, "all checkouts pay", alive=cluster.nodes)
-    kill_all(cluster)
+    cluster.restart()
     wait_until(lambda: all(state(cluster, order).get("state") == "waiting" for order in stages), 120, "all checkouts still wait")
     payments.open.set()
     for order, stage in stages.items():
@@ -176,4 +164,4 @@ def languages(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(languages, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(languages)

@@ -10,6 +10,7 @@ The thread that starts the cluster moves into the namespace of a client host on 
 Cluster(secure=True), or SECURE=1 in the environment, gives nodes and gateways identities (identities.py). Requests to admin ports
 through http.py, and every maroonctl that inherits the environment, then use the admin identity."""
 import atexit
+import contextlib
 import json
 import os
 import pathlib
@@ -20,18 +21,16 @@ import sys
 import tempfile
 import time
 
-from . import http
+from . import apps, http, maroonctl
 from .cpu_groups import CpuGroups
 from .etcd import Etcd
 from .identities import Identities
 from .network import Network, enter
+from .paths import BUILD, CTL, ROOT, absolute
 from .process import Process, wait_until
 
-ROOT = pathlib.Path(__file__).resolve().parents[3]
-BUILD = (ROOT / os.environ.get("BUILD", "build")).resolve()
 NODE = pathlib.Path(os.environ.get("NODE", BUILD / "maroon-node"))
 GATEWAY = pathlib.Path(os.environ.get("GATEWAY", BUILD / "maroon-gateway"))
-CTL = pathlib.Path(os.environ.get("CTL", BUILD / "maroonctl"))
 LOAD = BUILD / "tests/cluster/cluster-load"
 DIVERGING = BUILD / "tests/cluster/cluster-node-diverging"
 BLASTER = BUILD / "tests/cluster/cluster-blaster"
@@ -51,14 +50,12 @@ BANK = "bank.v1.Bank"
 ECHO = "echo.v1.Echo"
 
 
-def absolute(path):
-    return path if path.is_absolute() else (ROOT / path).resolve()
-
-
 class Cluster:
-    def __init__(self, cpu_groups=False, secure=SECURE):
+    def __init__(self, cpu_groups=False, secure=SECURE, production=False):
         """cpu_groups: every program in a scheduling group of its own, as in containers (cpu_groups.py).
-        secure: may also be set as an attribute, before the first node starts."""
+        secure: may also be set as an attribute, before the first node starts.
+        production: nodes default to disk and `udp` instead of memory and `af_packet`, and share machine code (apps.py)."""
+        self.production = production
         self.secure = secure
         self.identities = None
         self.identity_files = {}  # host, such as "n0": another file than the shared node.pem or gateway.pem
@@ -167,6 +164,9 @@ class Cluster:
     def _group(self, name):
         return self.groups.make(name) if self.groups else None
 
+    def _fabric(self, address):
+        return {"fabric": "udp"} if self.production else {"fabric": "af_packet", "interface": "eth0", "address": f"{address}/24"}
+
     def _node(self, index, keys):
         name = f"n{index}"
         address = self.node_addresses[index]
@@ -174,11 +174,9 @@ class Cluster:
             "cluster": "test",
             "index": index,
             "nodes": ",".join(f"/ip4/{a}/udp/{PORT}" for a in self.node_addresses),
-            "fabric": "af_packet",
-            "interface": "eth0",
-            "address": f"{address}/24",
+            **self._fabric(address),
             "etcd-endpoints": self.etcd.endpoints,
-            "durability": "memory",
+            "durability": "disk" if self.production else "memory",
             "data-dir": self.workdir / f"{name}.data",
             "admin": f"{address}:{ADMIN_PORT}",
             **keys,
@@ -188,6 +186,8 @@ class Cluster:
             self.use_admin_identity(self.admin(index))
         program = self.node_programs.get(index, NODE)
         compilers = {"MAROON_COMPILERS": self.compilers[index]} if index in self.compilers else {}
+        if self.production and program == NODE and not compilers:
+            apps.share_code(values["data-dir"])
         return Process(name, [absolute(program)] + flags(values), self.workdir, self.network.namespace(name),
                        environment={**self._environment(name), **compilers}, cpu_group=self._group(name))
 
@@ -197,9 +197,7 @@ class Cluster:
         name = f"g{index}"
         address = self.network.add_host(name, 40 + index)
         values = {
-            "fabric": "af_packet",
-            "interface": "eth0",
-            "address": f"{address}/24",
+            **self._fabric(address),
             "node-urls": ",".join(f"/ip4/{a}/udp/{PORT}" for a in self.node_addresses),
             "http-address": "0.0.0.0",
             "http-port": HTTP_PORT,
@@ -260,6 +258,9 @@ class Cluster:
     def admin(self, index):
         return f"{self.node_addresses[index]}:{ADMIN_PORT}"
 
+    def admin_addresses(self):
+        return [self.admin(index) for index in range(len(self.nodes))]
+
     def status(self, index):
         answer = http.request(self.admin(index), "/v1/status")
         if answer.status != 200:
@@ -278,6 +279,21 @@ class Cluster:
     def wait_node_ready(self, index, seconds=60):
         wait_until(lambda: http.request(self.admin(index), "/readyz", timeout=2).status == 200, seconds,
                    f"n{index} is ready", alive=[self.nodes[index]])
+
+    def wait_executed(self, index, seconds=120):
+        """Waits until the node is ready and has executed everything committed. Use it after a restart."""
+        wait_executed(self.nodes[index], self.admin(index), self.admin_addresses(), seconds)
+
+    def restart(self, *indexes, meanwhile=lambda: None):
+        """Kills these nodes, or all, and starts them again. Calls meanwhile() while they recover."""
+        indexes = indexes or range(len(self.nodes))
+        for index in indexes:
+            self.nodes[index].kill()
+        for index in indexes:
+            self.nodes[index].start()
+        meanwhile()
+        for index in indexes:
+            self.wait_executed(index)
 
     def wait_level(self, index, level, seconds=120):
         """A restarted node is ready before it has executed its last epochs, so it may first report a lower level."""
@@ -316,16 +332,32 @@ class Cluster:
 
     def ctl(self, *words, admin=True):
         """Runs maroonctl against all nodes, and returns its output. It must succeed."""
-        nodes = ["--admin", ",".join(self.admin(index) for index in range(len(self.nodes)))] if admin else []
-        done = subprocess.run([absolute(CTL), *nodes, *map(str, words)], capture_output=True, text=True, timeout=900)
-        assert done.returncode == 0, done
-        return done.stdout
+        return maroonctl.run(*words, admin=admin and self.admin_addresses()).stdout
+
+    def try_ctl(self, *words):
+        """Like ctl, but it may fail. Returns the finished process."""
+        return maroonctl.run(*words, admin=self.admin_addresses(), status=None)
+
+    def deploy(self, application, *flags):
+        """Deploys the folder NAME or the module NAME.wasm, and waits until each gateway lists NAME. Returns maroonctl's output."""
+        output = maroonctl.deploy(application, *flags, admin=self.admin_addresses())
+        for address in self.gateway_addresses:
+            wait_listed(address, application.stem)
+        return output
+
+    def call(self, service, method, message, status=200, gateway=0, **options):
+        """Makes one attempt, which must get this status. Returns the decoded response."""
+        return http.call(self.gateway_addresses[gateway], service, method, message, **options).expect(status).json()
+
+    def build_application(self, source):
+        """Copies an application into the working directory, and returns its module."""
+        return apps.build(self.copy_application(source))
 
     def copy_application(self, source):
         """Copies an application's folder into the working directory. One without a Makefile gets that of `app new`."""
-        folder = shutil.copytree(source, self.workdir / source.name)
+        folder = shutil.copytree(ROOT / source, self.workdir / source.name)
         if not (folder / "Makefile").exists():
-            (folder / "Makefile").write_text((ROOT / "examples/counter/Makefile").read_text().replace("counter", source.name))
+            (folder / "Makefile").write_text(apps.makefile(source.name))
         return folder
 
     def bank(self, method, message, gateway=0, **options):
@@ -371,6 +403,30 @@ class Load:
         if self.popen.poll() is None:
             self.popen.kill()
             self.popen.wait()
+
+
+def wait_listed(gateway, application):
+    wait_until(lambda: any(service.get("application") == application for service in http.request(gateway, "/v1/services").json()["services"]),
+               120, f"{gateway} lists {application}")
+
+
+def wait_executed(node, admin, admins, seconds):
+    """Waits until the process `node`, at `admin`, is ready and has executed everything that the nodes at `admins` have committed.
+
+    A node is ready before it has executed its journal, and a new leader's commitSeq may still be too low. So the target is the end of
+    the leader's log. It is read again in each term, because the next leader may discard epochs that were not committed."""
+    targets = {}
+
+    def executed():
+        own = http.request(admin, "/v1/status").json()
+        for address in admins:
+            if own["term"] not in targets:
+                with contextlib.suppress(OSError, KeyError):
+                    status = http.request(address, "/v1/status").json()
+                    if (status["role"], status["term"]) == ("leader", own["term"]):
+                        targets[own["term"]] = max(int(status["lastSeq"]), int(status.get("executingSeq", 0)))
+        return own["term"] in targets and int(own["execSeq"]) >= targets[own["term"]] and http.request(admin, "/readyz").status == 200
+    wait_until(executed, seconds, f"{node.name} has executed everything committed", alive=[node])
 
 
 def flags(values):

@@ -4,6 +4,8 @@ import http.client
 import json
 import socket
 
+from .process import wait_until
+
 Tls = collections.namedtuple("Tls", "context name")  # an ssl.SSLContext, and the name that the server's certificate must have
 SECURED = {}  # address: a function that returns the Tls for requests to it
 
@@ -16,6 +18,10 @@ class Answer:
 
     def json(self):
         return json.loads(self.body)
+
+    def expect(self, *statuses):
+        assert self.status in statuses, (statuses, self.status, self.body[:2000])
+        return self
 
     def __repr__(self):
         return f"Answer({self.status}, {self.body[:200]!r})"
@@ -71,6 +77,26 @@ def call(address, service, method, message, timeout=60, headers=None):
     """A unary Connect call with JSON."""
     return request(address, f"/{service}/{method}", "POST", json.dumps(message),
                    {"content-type": "application/json", **(headers or {})}, timeout)
+
+
+def was_sent(answer):
+    """False while the gateway has not learned the service or found a node. Any such request can be retried."""
+    return "maroon-tx-id" in answer.headers or answer.status not in (404, 503)
+
+
+def has_result(answer):
+    """Also false if the outcome is unknown, so the request must be idempotent or have a key."""
+    return answer.status not in (404, 501, 503, 504)
+
+
+def call_until(done, address, service, method, message, headers=None, seconds=300, alive=()):
+    """Retries a call until done(answer), and returns that answer."""
+    def attempt():
+        answer = call(address, service, method, message, seconds, headers)
+        if not done(answer):
+            raise ValueError(answer)  # wait_until shows the last one
+        return answer
+    return wait_until(attempt, seconds, f"{method} is answered", alive=alive)
 
 
 def metrics(address):

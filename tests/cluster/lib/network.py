@@ -92,15 +92,11 @@ class Network:
         name = self.namespace(host)
         port = f"p-{host}"
         self._namespace(name)
-        self._switch("ip", "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", name)
-        self._switch("ip", "link", "set", port, "master", "br0", "up")
         address = f"{SUBNET}.{number}"
-        run("ip", "-n", name, "addr", "add", f"{address}/24", "dev", "eth0")
         mtu = self.mtus.get(host, self.mtu)
-        if mtu != USUAL_MTU:
-            self._switch("ip", "link", "set", port, "mtu", mtu)
-            run("ip", "-n", name, "link", "set", "eth0", "mtu", mtu)
-        run("ip", "-n", name, "link", "set", "eth0", "up")
+        run("ip", "-n", self.switch, "link", "add", port, "mtu", mtu, "master", "br0", "up",
+            "type", "veth", "peer", "name", "eth0", "mtu", mtu, "netns", name)
+        run("ip", "-n", name, "-batch", "-", input=f"addr add {address}/24 dev eth0\nlink set eth0 up\n")
         # Kernel-sent UDP would carry unfinished checksums over a veth.
         run("ip", "netns", "exec", name, "ethtool", "-K", "eth0", "tx", "off")
         self.hosts[host] = address

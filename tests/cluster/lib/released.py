@@ -2,13 +2,12 @@
 user's cache, as deploy/clean-root.sh has it)."""
 import fcntl
 import hashlib
-import os
 import pathlib
 import shutil
 import subprocess
 import tempfile
 
-from . import scenario
+from . import paths, scenario
 from .cluster import ROOT, SECURE
 
 NAMES = ("maroon-node", "maroon-gateway")
@@ -16,8 +15,7 @@ LEVELS = {"0744753": 3, "6cfbd354": 7, "ec82abc2": 8}  # the newest of each rele
 
 
 def cache():
-    home = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path(os.environ.get("HOME", "/root"), ".cache"))
-    return pathlib.Path(os.environ.get("MAROON_CACHE") or home / "maroon") / "released"
+    return paths.cache() / "released"
 
 
 def git(*words, **options):

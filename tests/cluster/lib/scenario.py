@@ -27,9 +27,9 @@ def need_programs(*paths):
         sys.exit("not built: " + ", ".join(missing))
 
 
-def main(scenario, programs=(cluster.NODE, cluster.GATEWAY), root=True):
+def main(scenario, programs=(cluster.NODE, cluster.GATEWAY), root=True, **settings):
     """Runs scenario(cluster) with a new Cluster, and checks that nothing of it is left. root=False: it works for other users, too, and
-    needs no network but the loopback."""
+    needs no network but the loopback. `settings` go to Cluster."""
     if root:
         need_root()
     else:
@@ -39,10 +39,15 @@ def main(scenario, programs=(cluster.NODE, cluster.GATEWAY), root=True):
         print(f"removing a leftover of a dead test: {name}", flush=True)
         network.remove_namespace(name)
     began = time.monotonic()
-    with cluster.Cluster() as running:
+    with cluster.Cluster(**settings) as running:
         scenario(running)
         workdir = running.workdir
     assert os.environ.get("MRN_KEEP") or not workdir.exists(), f"{workdir} is left"
     mine = [path.name for path in network.NETNS.glob(f"{network.PREFIX}-{os.getpid()}-*")]
     assert not mine, f"namespaces left: {mine}"
     print(f"ok, {time.monotonic() - began:.1f} s")
+
+
+def application(scenario, programs=(), root=True, secure=True):
+    """Like main, with production settings: disk, `udp` and identities. `programs` are needed beside the node, gateway and maroonctl."""
+    main(scenario, (cluster.NODE, cluster.GATEWAY, cluster.CTL, *programs), root, secure=secure, production=True)

@@ -1,8 +1,7 @@
 """One node on disk and one gateway on the loopback, for scenarios that deploy generated applications."""
-import subprocess
-
 from . import cluster as c
-from . import http
+from . import apps, http, maroonctl
+from .local import free_port
 from .process import Process, wait_until
 
 
@@ -13,13 +12,17 @@ def with_identity(flags, path):
 class Solo:
     def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=(), secure=None):
         """Uses `port` as local.free_port() describes it. secure: as for Cluster, whose setting is the default."""
-        self.workdir = cluster.workdir
+        self.cluster, self.workdir = cluster, cluster.workdir
+        self.connect_flags = ["--node-urls", f"/ip4/127.0.0.1/udp/{port}"]  # for further gateways
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         if cluster.secure if secure is None else secure:
             identities = cluster.make_identities("main")
             cluster.use_admin_identity(self.admin)
             node_flags = with_identity(node_flags, identities.node)
             gateway_flags = with_identity(gateway_flags, identities.gateway)
+            self.connect_flags += ["--identity-file", identities.gateway]
+        if cluster.production and node == c.NODE:
+            apps.share_code(self.workdir / "data")
         self.node = Process("node", [c.absolute(node), "--applications", "echo", "--port", port, "--durability", "disk", "--admin",
                                      self.admin, "--data-dir", self.workdir / "data", *node_flags], self.workdir)
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--key-range", "1", "--http-port", port, "--node-urls",
@@ -34,13 +37,23 @@ class Solo:
     def restart(self):
         self.node.kill()
         self.node.start()
+        c.wait_executed(self.node, self.admin, [self.admin], 300)
         self.wait_ready()
 
+    def add_gateway(self, name, *flags):
+        """Starts another gateway, and returns its address once it is ready."""
+        port = free_port()
+        command = [c.absolute(c.GATEWAY), "--key-range", len(self.cluster.others), "--http-port", port, *self.connect_flags, *flags]
+        gateway = Process(name, command, self.workdir).start()
+        self.cluster.others.append(gateway)
+        wait_until(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, 300, f"{name} is ready", alive=[gateway])
+        return f"127.0.0.1:{port}"
+
     def ctl(self, *words, check=True):
-        done = subprocess.run([c.absolute(c.CTL), "--admin", self.admin, *map(str, words)], capture_output=True, text=True,
-                              cwd=self.workdir, stdin=subprocess.DEVNULL, timeout=600, check=False)
-        assert not check or done.returncode == 0, done
-        return done
+        return maroonctl.run(*words, admin=self.admin, status=0 if check else None, cwd=self.workdir)
+
+    def deploy(self, application, *flags):
+        return maroonctl.deploy(application, *flags, admin=self.admin, cwd=self.workdir)
 
     def write(self, name, proto, source):
         """Writes the application `name`, whose package is NAME.v1, and returns its folder."""
@@ -54,10 +67,7 @@ class Solo:
 
     def call(self, service, method, message, headers=None):
         """Retries while the gateway has not learned the service or found the node; such a request was not sent."""
-        def answered():
-            answer = http.call(self.address, service, method, message, 300, headers)
-            return ("maroon-tx-id" in answer.headers or answer.status not in (404, 503)) and answer
-        return wait_until(answered, 300, f"{method} is answered", alive=[self.node])
+        return http.call_until(http.was_sent, self.address, service, method, message, headers, alive=[self.node])
 
     def alarms(self):
         return http.request(self.admin, "/v1/status").json()["alarms"]

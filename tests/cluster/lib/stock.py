@@ -11,10 +11,7 @@ SOURCE = c.ROOT / "tests/cluster/apps/stock"
 
 
 def deploy(solo):
-    folder = solo.write("stock", "", "")
-    shutil.copytree(SOURCE, folder, dirs_exist_ok=True)
-    solo.ctl("app", "build", "stock")
-    solo.ctl("app", "deploy", "stock/stock.wasm", "--yes")
+    solo.deploy(solo.cluster.build_application(SOURCE))
     assert solo.call(SERVICE, "Look", {}).status == 200
 
 
@@ -32,8 +29,8 @@ def generate(scripts):
 def add_gateway(cluster, solo, number, *flags):
     """Starts another gateway for the node, with the key range `number`. Returns it and its port."""
     first = int(solo.address.split(":")[1])
-    gateway = Process(f"gateway{number}", [c.absolute(c.GATEWAY), "--key-range", number, "--http-port", first + number, "--node-urls",
-                                           f"/ip4/127.0.0.1/udp/{first}", *flags], cluster.workdir)
+    gateway = Process(f"gateway{number}", [c.absolute(c.GATEWAY), "--key-range", number, "--http-port", first + number,
+                                           *solo.connect_flags, *flags], cluster.workdir)
     cluster.others.append(gateway.start())
     return gateway, first + number
 
