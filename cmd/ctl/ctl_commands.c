@@ -187,8 +187,7 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Delete an application with all its data",
      .description = "Permanently deletes the application's versions, tables and schedules, and "
                     "frees its name. The command shows the row counts and asks for confirmation. "
-                    "The nodes refuse while one of the application's durable calls has not ended. "
-                    "The cluster must be at level 8 or later.",
+                    "The nodes refuse while one of the application's durable calls has not ended.",
      .examples = {"app remove shop"},
      .flags = {{.name = "--yes"}},
      .sets = CTL_SET_NODES,
@@ -246,7 +245,7 @@ const struct ctl_command ctl_commands[] = {
          "Validates the whole file, and then writes its rows to TABLE (APPLICATION.Table) through "
          "a gateway, without running the application's code. Without FILE, or with `-`, it reads "
          "standard input. An import is not atomic, but it skips rows that are already there, so "
-         "it can be run again. The cluster must be at level 8 or later.",
+         "it can be run again.",
      .examples =
          {"import shop.Item items.csv",
           "import shop.Item all-items.csv --replace --decimal comma --gateway 10.0.0.4:5000"},
@@ -349,8 +348,7 @@ const struct ctl_command ctl_commands[] = {
      ARGUMENTS("ID", 1, 1),
      .summary = "Enter the outcome of an external call",
      .description = "Completes an external call as if the service had responded. It needs `--key` "
-                    "and either `--response` or `--refused`, and asks for confirmation. The "
-                    "cluster must be at level 8 or later.",
+                    "and either `--response` or `--refused`, and asks for confirmation.",
      .examples = {"task resolve 4711 --key KEY --response '{\"receipt\": \"r-17\"}'",
                   "task resolve 4711 --key KEY --refused failed_precondition"},
      .flags = {{"--key", "The external call's idempotency key, as shown by `task show`."},
@@ -519,9 +517,9 @@ const struct ctl_command ctl_commands[] = {
     {.name = "member add",
      MEMBER_INDEXES,
      .summary = "Add nodes as non-voters",
-     .description = "Adds node indexes from 0 to 6. Start each new node before or afterwards, with "
-                    "an empty data directory, `--index`, `--advertise` and the cluster's etcd. The "
-                    "cluster must be at level 8 or later." RESUMABLE,
+     .description =
+         "Adds node indexes from 0 to 6. Start each new node before or afterwards, with "
+         "an empty data directory, `--index`, `--advertise` and the cluster's etcd." RESUMABLE,
      .examples = {"member add 3 4"},
      .flags = {MEMBER_FLAGS},
      .rejects = "--check --with",
