@@ -28,6 +28,7 @@ PROBE, NET = BUILD / "perf/maroon-perf-probe", BUILD / "perf/maroon-perf-net"
 OUT = HERE / "out"
 PROBE_SECONDS = 120
 missing = []  # what was asked for and not measured: then the exit status is 1
+sys.path.append(str(ROOT / "tests/cluster"))  # a module that has imported this one can import the scenario library, `lib`
 
 
 def probe_options(options):
@@ -136,6 +137,23 @@ def save(profile, rows, extra=None):
     result = {"profile": profile, "machine": machine.describe(), "repeat": rows.repeat, "runs": rows.results,
               **(extra or {})}
     (OUT / f"{profile}.json").write_text(json.dumps(result, indent=1) + "\n")
+
+
+def build_options():
+    return {option["name"]: option["value"] for option in json.loads((BUILD / "meson-info/intro-buildoptions.json").read_text())}
+
+
+def markdown(head, rows):
+    return "".join(f"| {' | '.join(cells)} |\n" for cells in [head, ["---"] * len(head), *rows])
+
+
+def report(profile, text):
+    """Prints a profile's Markdown, followed by the build and the machine, and writes it to PROFILE.md."""
+    host = machine.describe()
+    text += f"\n{BUILD.name} at commit {host['commit']}; {host['cores']} cores of {host['cpu']}; Linux {host['kernel']}.\n"
+    print(f"\n{text}", end="")
+    OUT.mkdir(parents=True, exist_ok=True)
+    (OUT / f"{profile}.md").write_text(text)
 
 
 def curves(rows, names):

@@ -33,8 +33,9 @@ class Bench(Guests, c.Cluster):
     """A cluster with hosts for clients and echo servers. `build`: its programs; `fabric`: af_packet, af_xdp, or a point-to-point
     one (memif, vhost), whose links are sockets in the work directory: net namespaces then carry only etcd and admin HTTP."""
 
-    def __init__(self, build=None, fabric="af_packet", etcd_members=3):
+    def __init__(self, build=None, fabric="af_packet", etcd_members=3, mtu=MTU):
         super().__init__()
+        self.mtu = mtu
         self.build = build or bench.BUILD
         self.fabric, self.etcd_members = fabric, etcd_members
         self.marks = None
@@ -48,7 +49,7 @@ class Bench(Guests, c.Cluster):
 
     def start_network(self):
         super().start_network()
-        self.network.mtu = MTU
+        self.network.mtu = self.mtu
         if self.fabric == "af_xdp":
             self.interface = "eth1"
             run("ip", "-n", self.network.switch, "link", "add", "br1", "up", "type", "bridge", "forward_delay", "0")
@@ -74,7 +75,7 @@ class Bench(Guests, c.Cluster):
                 peers.append(f"10.99.0.{peer + 1}={self.workdir}/{what}-{low}-{high}.sock{':server' if own == low else ''}")
         fabric = "virtio_user" if self.fabric == "vhost" else self.fabric
         return {"fabric": fabric, "links": ",".join(peers), "address": f"10.99.0.{own + 1}/24",
-                **({"mtu-bytes": MTU} if fabric == "memif" else {})}
+                **({"mtu-bytes": self.mtu} if fabric == "memif" else {})}
 
     def _node(self, index, keys):
         keys = {"publish-tick-us": 1000000, **keys}  # etcd shares the cores

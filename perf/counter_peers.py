@@ -29,7 +29,7 @@ def check_sum(found: int, answered: int) -> None:
 def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
     with Site(secure) as site:
         site.start_maroon()
-        site.deploy(apps.build("examples/counter", site.workdir, ".wasm"), SERVICE)
+        site.deploy_optimized(apps.build("examples/counter", site.workdir, ".wasm"), SERVICE)
         add = functools.partial(site.http_load, site.gateway, path=f"/{SERVICE}/Add", expect=KEY, keys=QUICK_KEYS if quick else KEYS)
         answered = 0
         for load in list(LOADS) * repeat:

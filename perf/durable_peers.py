@@ -2,7 +2,9 @@
 
 Maroon runs three nodes on disk. Restate is one server with its default durability, and DBOS uses one PostgreSQL server. All call
 the same mock. Each function starts its system once and yields (load, result) for every round. It fails unless every response has
-the sum of three receipts, and the mock has received three calls for each."""
+the sum of three receipts, and the mock has received three calls for each.
+
+Both peers use their TypeScript SDKs, with default settings and telemetry off. The short warm-up of a quick run understates them."""
 import functools
 import json
 import pathlib
@@ -14,7 +16,7 @@ import apps
 import bench
 import peer_systems
 from site_setup import Failed, Result, Site
-from lib import http
+from lib import clients, http
 from lib.process import wait_until
 
 HERE = pathlib.Path(__file__).resolve().parent / "durable"
@@ -23,29 +25,14 @@ CALLS = 3
 BODY, EXPECTED = '{"name":"order-#######"}', '{"name":"order-#######","total":300}'
 ONE = "one connection"
 SATURATED = {"64 connections": 64, "256 connections": 256}
-PORT, MOCK_PORT = 5000, 5901
+PORT = 5000
 INGRESS, ADMIN = 8080, 9070  # of Restate
 QUIET = {"DO_NOT_TRACK": "1", "RESTATE_DISABLE_TELEMETRY": "true", "RESTATE_LOG_FILTER": "warn", "RESTATE_LOGGING": "WARN"}
 
 
-class Mock:
-    """The external service: the HTTP library with a constant response."""
-
-    def __init__(self, site: Site) -> None:
-        self.address = f"{site.network.add_host('mock', 100)}:{MOCK_PORT}"
-        self.url = f"{'https' if site.tls else 'http'}://{self.address}"
-        tls = [f"--certificate={site.tls[0]}", f"--key={site.tls[1]}"] if site.tls else []
-        server = site.start_server("mock", "mock", [bench.PROBE, "http-floor", f"--port={MOCK_PORT}", "--seconds=86400", *tls])
-        site.trust(self.address)
-        wait_until(lambda: self.calls() == 0, 60, "the mock responds", alive=[server])
-
-    def calls(self) -> int:
-        return int(http.request(self.address, "/calls").body)
-
-
 def packages() -> pathlib.Path:
-    """Restate's server and the two SDKs, from npm."""
-    place: pathlib.Path = bench.BUILD / "durable-peers"
+    """Restate's server and the two SDKs, from npm. All builds share one installation."""
+    place: pathlib.Path = clients.cache() / "durable-peers"
     if subprocess.run(["sh", bench.ROOT / "tests/store/install.sh", place, HERE]).returncode != 0:
         raise peer_systems.NotInstalled("npm cannot install Restate and DBOS")
     for script in HERE.glob("*.mjs"):
@@ -53,17 +40,17 @@ def packages() -> pathlib.Path:
     return place
 
 
-def start_service(site: Site, script: pathlib.Path, mock: Mock, **environment: str) -> str:
+def start_service(site: Site, script: pathlib.Path, mock: str, **environment: str) -> str:
     """Returns the address of the new host `service`."""
     address: str = site.network.add_host("service", 101)
     if site.tls:
         environment |= {"CERTIFICATE": site.ca, "KEY": str(site.tls[1]), "NODE_EXTRA_CA_CERTS": site.ca}
     site.start_server("service", "service", ["node", script],
-                      {**QUIET, "NODE_ENV": "production", "PORT": str(PORT), "PROVIDER": mock.url, **environment})
+                      {**QUIET, "NODE_ENV": "production", "PORT": str(PORT), "PROVIDER": site.url(mock), **environment})
     return address
 
 
-def measure(site: Site, mock: Mock, address: str, path: str, seconds: float, quick: bool, repeat: int) -> Iterator[tuple[str, Result]]:
+def measure(site: Site, mock: str, address: str, path: str, seconds: float, quick: bool, repeat: int) -> Iterator[tuple[str, Result]]:
     run = functools.partial(site.http_load, address, path=path, body=BODY, expect=EXPECTED, keys=10 ** BODY.count("#"))
     saturated = list(SATURATED.items())[:1 if quick else None]
     answered = run(flight=32, warm_up=0, seconds=1 if quick else 8)["answered"]  # for connection pools and the JIT compiler
@@ -72,16 +59,16 @@ def measure(site: Site, mock: Mock, address: str, path: str, seconds: float, qui
         answered += result["answered"]
         # A slow system finishes its workflows in waves, so a count over a few seconds is off by up to a wave. Little's law is not.
         yield load, {**result, "counted_per_s": result["per_s"], "per_s": flight * 1e9 / result["latency"]["mean"]}
-    if mock.calls() != CALLS * answered:
-        raise Failed(f"the mock received {mock.calls()} calls for {answered} workflows, expected {CALLS} for each")
+    calls = int(http.request(mock, "/calls").body)
+    if calls != CALLS * answered:
+        raise Failed(f"the mock received {calls} calls for {answered} workflows, expected {CALLS} for each")
 
 
 def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
     with Site(secure) as site:
-        mock, services = Mock(site), site.workdir / "outside.conf"
-        services.write_text(f"[workflow.v1.Provider]\nurl = {mock.url}\n" + (f"ca-file = {site.ca}\n" if secure else ""))
-        site.start_maroon(gateway_keys={"outside-file": services})
-        site.deploy(apps.build("perf/durable/workflow", site.workdir, ".wasm"), SERVICE)
+        mock = site.start_mock("mock")
+        site.start_maroon(gateway_keys={"outside-file": site.outside_file("workflow.v1.Provider", mock)})
+        site.deploy_optimized(apps.build("perf/durable/workflow", site.workdir, ".wasm"), SERVICE)
         yield from measure(site, mock, site.gateway, f"/{SERVICE}/Run", seconds, quick, repeat)
 
 
@@ -89,7 +76,7 @@ def restate(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Itera
     """Restate's ingress has no TLS, so a secure run encrypts only its calls to the service and to the mock."""
     place = packages()
     with Site(secure) as site:
-        mock = Mock(site)
+        mock = site.start_mock("mock")
         address = start_service(site, place / "restate.mjs", mock)
         site.start_server("restate", "service", [place / "node_modules/.bin/restate-server", "--base-dir", site.workdir / "restate"],
                           {**QUIET, **({"SSL_CERT_FILE": site.ca} if secure else {})})
@@ -103,7 +90,7 @@ def restate(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Itera
 def dbos(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
     place = packages()
     with Site(secure) as site:
-        mock, database = Mock(site), peer_systems.Postgres(site, standbys=0, tls=site.tls)
+        mock, database = site.start_mock("mock"), peer_systems.Postgres(site, standbys=0, tls=site.tls)
         url = (f"postgresql://{peer_systems.POSTGRES_USER}@{database.address}:{peer_systems.POSTGRES_PORT}/workflow"
                f"?sslmode={'no-verify' if secure else 'disable'}")
         address = f"{start_service(site, place / 'dbos.mjs', mock, DATABASE=url)}:{PORT}"

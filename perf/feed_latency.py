@@ -3,18 +3,15 @@ import argparse
 import multiprocessing
 import re
 import socket
-import sys
 import time
 from typing import Any
 
 import bench
 from reader_cost import cpu_ns
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import cluster as c  # noqa: E402
-from lib.reader import Reader  # noqa: E402
-from lib.solo import Solo  # noqa: E402
-from lib.local import free_port  # noqa: E402
+from lib import cluster as c
+from lib.reader import Reader
+from lib.solo import Solo
+from lib.local import free_port
 
 TARGET_MS = 250
 CONNECTIONS, ACCOUNTS = 200, 100000
@@ -106,7 +103,5 @@ def feed(options: argparse.Namespace) -> None:
                       f"| {count / seconds:,.0f} | {found[len(found) // 2]:.1f} ms | {p99:.1f} ms | {found[-1]:.1f} ms | "
                       f"{TARGET_MS} ms: {verdict} | {spent_ns / count / 1000:.1f} us | {stored_bytes / count:.0f} bytes |", "",
                       f"One node on disk, one gateway and one reader; {count:,} calls that each change two rows. The time starts at "
-                      "the epoch's logical time, so it includes the commit.", ""])
-    print(f"\n{text}", end="")
-    bench.OUT.mkdir(parents=True, exist_ok=True)
-    (bench.OUT / "feed.md").write_text(text)
+                      "the epoch's logical time, so it includes the commit."])
+    bench.report("feed", text)

@@ -1,7 +1,10 @@
 """Profile `gateway`: the CPU time that a gateway process spends on one bank transfer, for each protocol, compared with a release.
 
 h2load calls one node through one gateway on the loopback. Each measurement starts a new gateway, and subtracts the cost of a short run
-from that of a long one, which removes the handshakes. A call that moves no money fails the profile. README.md has the method."""
+from that of a long one, which removes the handshakes. A call that moves no money fails the profile.
+
+All three programs share one core. A gateway polls while it waits, so with --own-core its CPU time also includes the time by which the
+node and the client are slower. Medians vary between runs by several percent."""
 import argparse
 import base64
 import dataclasses
@@ -10,22 +13,15 @@ import json
 import os
 import pathlib
 import shutil
-import ssl
 import statistics
 import subprocess
-import sys
 import time
-import urllib.request
 from typing import Any
 
 import bench
-import machine
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import local  # noqa: E402
-from lib import cluster as c  # noqa: E402
-from lib import released  # noqa: E402
-from lib.process import Process, wait_until  # noqa: E402
+from lib import http, local, released
+from lib.process import Process, wait_until
+from site_setup import Failed, Site, cpu_ns
 
 RELEASE = "6cfbd354"
 COPIED_OPTIONS = ("optimization", "debug", "b_ndebug", "b_lto")  # the release is built with this build's values
@@ -57,13 +53,9 @@ SETUPS = (BASELINE,
           Setup("gRPC over TLS, cached JWT", 1.1, tls=True, grpc=True, jwt=True))
 
 
-class Failed(Exception):
-    """The run has no valid figures."""
-
-
 def released_gateway() -> pathlib.Path:
     """Builds the release's gateway with the compiler options of this build, once for each set of options."""
-    options = {option["name"]: option["value"] for option in json.loads((bench.BUILD / "meson-info/intro-buildoptions.json").read_text())}
+    options = bench.build_options()
     for name, value in REQUIRED_OPTIONS.items():
         if options[name] not in (value, []):
             raise Failed(f"{bench.BUILD} has {name}={options[name]}, so it cannot be compared with {RELEASE}; use a default build")
@@ -94,58 +86,48 @@ def create_issuer(directory: pathlib.Path) -> str:
     return f"{signed}.{base64url(openssl(directory, 'dgst', '-sha256', '-sign', 'issuer.key', data=signed.encode()))}"
 
 
-def cpu_seconds(pid: int) -> float:
-    """User and system time of all threads. The clock's id is what clock_getcpuclockid(3) returns on Linux."""
-    return time.clock_gettime(~pid << 3 | 2)
+class Transfers:
+    """The workload: one node, and a new gateway for each measurement."""
 
-
-class Site:
-    """The node, and the files that the gateways and the client need."""
-
-    def __init__(self, cluster: c.Cluster, old_gateway: pathlib.Path, own_core: bool) -> None:
-        self.cluster, self.old_gateway = cluster, old_gateway
-        self.directory: pathlib.Path = cluster.workdir
+    def __init__(self, site: Site, old_gateway: pathlib.Path, own_core: bool) -> None:
+        self.site, self.old_gateway = site, old_gateway
+        self.directory: pathlib.Path = site.workdir
         cores = sorted(os.sched_getaffinity(0))
         self.core, self.gateway_core = cores[-1], cores[0] if own_core else cores[-1]
         self.port: int = local.free_port()
         self.key_range = 0
-        openssl(self.directory, "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2",
-                "-subj", "/CN=gateway", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", "gateway.key", "-out", "gateway.crt")
+        self.address = f"127.0.0.1:{self.port}"
         self.token = create_issuer(self.directory)
-        context = ssl.create_default_context(cafile=self.directory / "gateway.crt")
-        self.opener = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context))
         self.start("node", self.core, bench.BUILD / "maroon-node", "--applications", "bank", "--port", self.port,
                    "--admin", f"127.0.0.1:{self.port + 1}", "--data-dir", self.directory / "data")
 
     def start(self, name: str, core: int, *command: object) -> Process:
-        process = Process(name, ["taskset", "--cpu-list", core, *command], self.directory)
-        process.own_session = False  # a poller yields only to processes of its own session
-        self.cluster.others.append(process.start())
-        return process
-
-    def url(self, setup: Setup, path: str) -> str:
-        return f"{'https' if setup.tls else 'http'}://127.0.0.1:{self.port}{path}"
+        return self.site.start_server(name, None, ["taskset", "--cpu-list", core, *command])
 
     def credentials(self, setup: Setup) -> dict[str, str]:
         return {"authorization": f"Bearer {self.token}"} if setup.jwt else {}
 
-    def request(self, setup: Setup, path: str, message: object = None) -> str:
-        body = None if message is None else json.dumps(message).encode()
-        request = urllib.request.Request(self.url(setup, path), body, {"content-type": "application/json", **self.credentials(setup)})
-        with self.opener.open(request, timeout=60) as response:
-            return str(response.read().decode())
+    def call(self, setup: Setup, method: str, **message: str) -> Any:
+        answer = http.call(self.address, "bank.v1.Bank", method, message, headers=self.credentials(setup))
+        if answer.status != 200:
+            raise Failed(f"{setup.title}: {method} failed: {answer}")
+        return answer.json()
 
     def received(self, setup: Setup) -> int:
-        return int(json.loads(self.request(setup, "/bank.v1.Bank/Balance", {"account": "2"}))["balance"])
+        return int(self.call(setup, "Balance", account="2")["balance"])
 
     def start_gateway(self, setup: Setup) -> Process:
         self.key_range += 1
         program = self.old_gateway if setup.released else bench.BUILD / "maroon-gateway"
-        flags = ["--http-certificate-file", "gateway.crt", "--http-key-file", "gateway.key"] if setup.tls else []
-        flags += ["--auth-file", "auth.conf"] if setup.jwt else []
+        flags = ["--auth-file", "auth.conf"] if setup.jwt else []
+        http.SECURED.clear()
+        if setup.tls:
+            assert self.site.tls
+            flags += [f"--http-certificate-file={self.site.tls[0]}", f"--http-key-file={self.site.tls[1]}"]
+            self.site.trust(self.address)
         gateway = self.start(f"gateway{self.key_range}", self.gateway_core, program, "--key-range", self.key_range,
                              "--http-port", self.port, "--node-urls", f"/ip4/127.0.0.1/udp/{self.port}", *flags)
-        wait_until(lambda: self.request(setup, "/readyz") is not None, 120, "the gateway is ready", alive=[gateway])
+        wait_until(lambda: http.request(self.address, "/readyz").status == 200, 120, "the gateway is ready", alive=[gateway])
         return gateway
 
     def run(self, setup: Setup, gateway: Process, calls: int) -> tuple[float, float]:
@@ -155,11 +137,12 @@ class Site:
         shape = [f"--clients={IN_FLIGHT // STREAMS}", f"--max-concurrent-streams={STREAMS}", "--npn-list=h2"] if setup.grpc \
             else [f"--clients={IN_FLIGHT}", "--h1"]
         command = ["taskset", "--cpu-list", str(self.core), "h2load", *shape, "--data=body", f"--requests={calls}",
-                   *(f"--header={name}: {value}" for name, value in (headers | self.credentials(setup)).items()), self.url(setup, TRANSFER)]
+                   *(f"--header={name}: {value}" for name, value in (headers | self.credentials(setup)).items()),
+                   self.site.url(self.address) + TRANSFER]
         opening = self.received(setup)
-        began_cpu_s, began_s = cpu_seconds(gateway.pid), time.monotonic()
+        began_cpu_ns, began_s = cpu_ns(gateway.pid), time.monotonic()
         done = subprocess.run(command, cwd=self.directory, capture_output=True, text=True, timeout=600)
-        took = cpu_seconds(gateway.pid) - began_cpu_s, time.monotonic() - began_s
+        took = (cpu_ns(gateway.pid) - began_cpu_ns) / 1e9, time.monotonic() - began_s
 
         # h2load counts HTTP 200 as a success, even with a gRPC error, so the balance decides.
         moved, report = self.received(setup) - opening, done.stdout + done.stderr
@@ -169,7 +152,7 @@ class Site:
 
     def measure(self, setup: Setup, calls: int) -> dict[str, Any]:
         gateway = self.start_gateway(setup)
-        self.request(setup, "/bank.v1.Bank/Deposit", {"account": "1", "amount": str(3 * SHORT_RUN_CALLS + calls)})
+        self.call(setup, "Deposit", account="1", amount=str(3 * SHORT_RUN_CALLS + calls))
         self.run(setup, gateway, SHORT_RUN_CALLS)  # warm-up
         short_cpu_s, short_s = self.run(setup, gateway, SHORT_RUN_CALLS)
         long_cpu_s, long_s = self.run(setup, gateway, SHORT_RUN_CALLS + calls)
@@ -202,18 +185,15 @@ def gateway(options: argparse.Namespace) -> None:
         if not shutil.which("h2load"):
             raise Failed("h2load is missing; install the package nghttp2-client")
         old_gateway = released_gateway()
-        with c.Cluster() as cluster:
-            site = Site(cluster, old_gateway, options.own_core)
+        with Site(secure=True, bridged=False) as site:
+            transfers = Transfers(site, old_gateway, options.own_core)
             for setup in SETUPS:
-                rows.add(setup.title, functools.partial(site.measure, setup, calls))
+                rows.add(setup.title, functools.partial(transfers.measure, setup, calls))
             rows.measure()
     except Failed as error:
         bench.not_measured("gateway", str(error))
         return
-    host = machine.describe()
     placement = "the gateway on its own core" if options.own_core else "gateway, node and client on one core"
-    text = (f"{markdown(rows)}\n{IN_FLIGHT} calls in flight; {placement}; medians of {options.repeat} rounds of {calls:,} calls; "
-            f"{bench.BUILD.name} at commit {host['commit']}; {host['cpu']}; Linux {host['kernel']}.\n")
-    print(f"\n{text}", end="")
+    bench.report("gateway", f"{markdown(rows)}\n{IN_FLIGHT} calls in flight; {placement}; medians of {options.repeat} rounds of "
+                            f"{calls:,} calls.")
     bench.save("gateway", rows, {"calls": calls, "own_core": options.own_core})
-    (bench.OUT / "gateway.md").write_text(text)

@@ -25,12 +25,10 @@ import bench
 import check_rust
 import machine
 from cluster import Bench
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import cluster as c  # noqa: E402
-from lib import http  # noqa: E402
-from lib.process import Process, wait_until  # noqa: E402
-from lib.local import free_port  # noqa: E402
+from lib import cluster as c
+from lib import http
+from lib.process import Process, wait_until
+from lib.local import free_port
 
 CTL = bench.BUILD / "maroonctl"
 ACCOUNTS = {"C": "accounts", "Rust": "accounts_rust", "TypeScript": "accounts_ts"}

@@ -3,6 +3,7 @@ import os
 import pathlib
 import platform
 import subprocess
+import tempfile
 
 
 def _first(path, key):
@@ -26,6 +27,12 @@ def commit():
     """Of this tree, wherever it is called from."""
     done = subprocess.run(["git", "-C", pathlib.Path(__file__).resolve().parent, "describe", "--always", "--dirty"],
                           capture_output=True, text=True)
+    return done.stdout.strip() or "unknown"
+
+
+def file_system():
+    """The type of the file system on which servers keep their data."""
+    done = subprocess.run(["findmnt", "-fno", "FSTYPE", "-T", tempfile.gettempdir()], capture_output=True, text=True)
     return done.stdout.strip() or "unknown"
 
 

@@ -1,4 +1,6 @@
-"""Profile `members`: how long a membership change pauses commits, and what a distant non-voter costs and how far it lags."""
+"""Profile `members`: how long a membership change pauses commits, and what a distant non-voter costs and how far it lags.
+
+Every link has the usual MTU, like that of the distant node. Needs root."""
 import argparse
 import json
 import signal
@@ -10,7 +12,8 @@ import typing
 import bench
 from cluster import Bench
 from lib import members
-from lib.cluster import CALM, Cluster
+from lib.cluster import CALM
+from lib.network import USUAL_MTU
 from lib.process import wait_until
 
 PAUSE_RATE = 2000
@@ -26,13 +29,6 @@ class Run(typing.NamedTuple):
     lag_ms: float  # the greatest
 
 
-class Site(Bench):
-    """Every link has the usual MTU, like that of the distant node."""
-
-    def start_network(self) -> None:
-        Cluster.start_network(self)
-
-
 def start_client(cluster: Bench, host: tuple[str, str], **options: int) -> subprocess.Popen[str]:
     return subprocess.Popen(cluster.client_command(host, **options), stdout=subprocess.PIPE, text=True)
 
@@ -45,7 +41,7 @@ def result_of(client: subprocess.Popen[str]) -> dict[str, typing.Any]:
 def pauses_ms(rounds: int) -> dict[str, list[float]]:
     """The longest time without a response around each change. The client reports gaps from 2 ms."""
     everyone, windows = [0, 1, 2, 3, 4], []
-    with Site(etcd_members=1) as cluster:
+    with Bench(etcd_members=1, mtu=USUAL_MTU) as cluster:
         cluster.start_network()
         host = cluster.host()
         cluster.start_rest(nodes=5, gateways=0, etcd=1)
@@ -86,7 +82,7 @@ def pauses_ms(rounds: int) -> dict[str, list[float]]:
 
 def with_non_voter(round_trip_ms: int | None, durability: str, rate: int, seconds: int) -> Run:
     """Offers `rate` transactions per second. round_trip_ms None: there is no non-voter."""
-    with Site(etcd_members=1) as cluster:
+    with Bench(etcd_members=1, mtu=USUAL_MTU) as cluster:
         cluster.start_network()
         host = cluster.host()
         cluster.start_rest(nodes=3, gateways=0, etcd=1, node_keys={**CALM, "durability": durability})
@@ -130,7 +126,5 @@ def members_profile(options: argparse.Namespace) -> None:
             lines.append(f"| {durability} | {name} | {statistics.median(run[name].per_s for run in runs):,.0f} | "
                          f"{statistics.median(run[name].p50_us for run in runs):.0f} us | {to_none:.2f} | {to_local:.2f} | "
                          f"{max(run[name].lag_ms for run in runs):.0f} ms |")
-    text = "\n".join(lines) + f"\n\nThree voters; medians of {rounds} rounds of {seconds} s.\n"
-    print(f"\n{text}", end="")
-    bench.OUT.mkdir(parents=True, exist_ok=True)
-    (bench.OUT / "members.md").write_text(text)
+    text = "\n".join(lines) + f"\n\nThree voters; medians of {rounds} rounds of {seconds} s."
+    bench.report("members", text)

@@ -2,16 +2,13 @@
 import argparse
 import pathlib
 import statistics
-import sys
 import threading
 
 import bench
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import cluster as c  # noqa: E402
-from lib.reader import Reader  # noqa: E402
-from lib.solo import Solo  # noqa: E402
-from lib.local import free_port  # noqa: E402
+from lib import cluster as c
+from lib.reader import Reader
+from lib.solo import Solo
+from lib.local import free_port
 
 CASES = ("no reader", "reader", "reader with queries")
 TARGET = 1.15
@@ -64,7 +61,5 @@ def reader_profile(options: argparse.Namespace) -> None:
             verdict = "" if case == CASES[0] else f"{TARGET}: {'met' if ratio <= TARGET else 'missed'}"
             total, control = (statistics.median(run[case][column] for run in runs) for column in (0, 1))
             lines.append(f"| {durability} | {case} | {total:.2f} us | {control:.2f} us | {ratio:.2f} | {verdict} |")
-    text = "\n".join(lines) + f"\n\nOne node, one gateway and 64 HTTP connections; medians of {rounds} rounds of {count:,} transfers.\n"
-    print(f"\n{text}", end="")
-    bench.OUT.mkdir(parents=True, exist_ok=True)
-    (bench.OUT / "reader.md").write_text(text)
+    text = "\n".join(lines) + f"\n\nOne node, one gateway and 64 HTTP connections; medians of {rounds} rounds of {count:,} transfers."
+    bench.report("reader", text)

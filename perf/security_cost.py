@@ -1,4 +1,7 @@
-"""Profile `security`: what encrypted packets cost, compared with plaintext in the same round. README.md has the method."""
+"""Profile `security`: what encrypted packets cost, compared with plaintext in the same round.
+
+Three nodes and a gateway run on one thread, over rings and in memory, so that no kernel or disk time hides the cipher. Handshakes use
+real certificates, and finish before the measurement starts."""
 import argparse
 import dataclasses
 import functools
@@ -10,7 +13,6 @@ from typing import Any
 from unittest import mock
 
 import bench
-import machine
 
 PLAINTEXT = "plaintext"
 LIBRARIES = ("intel-ipsec-mb", "libsodium")
@@ -79,9 +81,6 @@ def security(options: argparse.Namespace) -> None:
         rows.measure()
     if any(len(rows.results.get(name, [])) < options.repeat for name in rows.plans):
         return  # bench.probe has reported why
-    host = machine.describe()
-    text = (f"{markdown(rows)}\nThree nodes and a gateway on one thread over rings, in memory; medians of {options.repeat} rounds; "
-            f"{bench.BUILD.name} at commit {host['commit']}; {host['cpu']}; Linux {host['kernel']}.\n")
-    print(f"\n{text}", end="")
+    bench.report("security", f"{markdown(rows)}\nThree nodes and a gateway on one thread over rings, in memory; "
+                             f"medians of {options.repeat} rounds.")
     bench.save("security", rows)
-    (bench.OUT / "security.md").write_text(text)

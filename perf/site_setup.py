@@ -1,25 +1,24 @@
-"""The setup that all comparisons with peers share: hosts on one bridge, and maroon with its default settings. Needs root.
+"""The setup of the application benchmarks: hosts on one bridge, and maroon with its default settings. The bridge needs root.
 
     with Site(secure) as site:      # the network; a peer needs no more than this
         site.start_maroon()         # three etcd members, three nodes on disk and a gateway
-        site.deploy(apps.build("examples/counter", site.workdir, ".wasm"), "counter.v1.Counter")
+        site.deploy_optimized(apps.build("examples/counter", site.workdir, ".wasm"), "counter.v1.Counter")
         site.http_load(site.gateway, path="/counter.v1.Counter/Add", body="{}", flight=16, seconds=1)
 
-A secure site gives the nodes and the gateway identities, and the gateway serves HTTPS. lib.http and site.ctl then use TLS."""
+A secure site gives the nodes and the gateway identities, and the gateway serves HTTPS. lib.http and site.ctl then use TLS.
+Benchmarks of the engine alone, over DPDK fabrics, use cluster.Bench instead."""
 import ctypes
 import pathlib
 import subprocess
-import sys
 import time
 from typing import Any
 
 import bench
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import cluster, http, network, tls  # noqa: E402
-from lib.process import Process, wait_until  # noqa: E402
+from lib import cluster, http, network, tls
+from lib.process import Process, wait_until
 
 Result = dict[str, Any]  # the output of a probe
+MOCK_PORT = 5901
 TEST_FLAGS = ("--fabric=", "--interface=", "--address=", "--durability=")  # where the test library departs from the defaults
 HOSTS_MAX = 110  # the certificate names the addresses below this one
 
@@ -52,8 +51,11 @@ def compiling(nodes: list[Process]) -> bool:
 
 
 class Site(cluster.Cluster):
-    def __init__(self, secure: bool) -> None:
+    def __init__(self, secure: bool = False, bridged: bool = True) -> None:
+        """A site that is not `bridged` has only the loopback interface, and its caller starts the servers."""
         super().__init__(secure=secure)
+        self.bridged = bridged
+        self.mock_count = 0
         self.tls: tuple[pathlib.Path, pathlib.Path] | None = None  # a certificate for every host, and its key
         self.ca = ""  # the file that clients trust, if the site is secure
         self.gateway = ""  # HOST:PORT
@@ -61,12 +63,13 @@ class Site(cluster.Cluster):
 
     def __enter__(self) -> "Site":
         super().__enter__()
-        self.start_network()
-        network.run("ip", "netns", "exec", self.network.switch, "nft", "delete", "table", "bridge", "maroon")  # for fault injection
+        if self.bridged:
+            self.start_network()
+            network.run("ip", "netns", "exec", self.network.switch, "nft", "delete", "table", "bridge", "maroon")  # for fault injection
         if self.secure:
             self.tls = self.workdir / "site.crt", self.workdir / "site.key"
             self.ca = str(self.tls[0])
-            names = ",".join(f"IP:{network.SUBNET}.{number}" for number in range(1, HOSTS_MAX))
+            names = "IP:127.0.0.1," + ",".join(f"IP:{network.SUBNET}.{number}" for number in range(1, HOSTS_MAX))
             subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
                             "-subj", "/CN=site", "-addext", f"subjectAltName={names}", "-addext", "basicConstraints=critical,CA:FALSE",
                             "-out", self.ca, "-keyout", self.tls[1]], check=True, capture_output=True)
@@ -82,12 +85,31 @@ class Site(cluster.Cluster):
         node.own_session = False
         return node
 
-    def start_server(self, name: str, host: str, command: list[Any], environment: dict[str, str] | None = None) -> Process:
+    def start_server(self, name: str, host: str | None, command: list[Any], environment: dict[str, str] | None = None) -> Process:
         """All servers share the caller's session, so the kernel's autogroups favor none of them."""
-        server = Process(name, command, self.workdir, self.network.namespace(host), environment=environment)
+        server = Process(name, command, self.workdir, host and self.network.namespace(host), environment=environment)
         server.own_session = False
         self.others.append(server.start())
         return server
+
+    def start_mock(self, name: str) -> str:
+        """Starts the HTTP library with a constant response on a new host, and returns HOST:PORT. GET /calls counts its calls."""
+        self.mock_count += 1
+        address = f"{self.network.add_host(name, HOSTS_MAX - self.mock_count)}:{MOCK_PORT}"
+        files = [f"--certificate={self.tls[0]}", f"--key={self.tls[1]}"] if self.tls else []
+        server = self.start_server(name, name, [bench.PROBE, "http-floor", f"--port={MOCK_PORT}", "--seconds=86400", *files])
+        self.trust(address)
+        wait_until(lambda: http.request(address, "/calls").status == 200, 60, f"{name} responds", alive=[server])
+        return address
+
+    def url(self, address: str) -> str:
+        return f"{'https' if address in http.SECURED else 'http'}://{address}"
+
+    def outside_file(self, service: str, address: str) -> pathlib.Path:
+        """Writes the gateway's configuration for an external service at HOST:PORT."""
+        path: pathlib.Path = self.workdir / "outside.conf"
+        path.write_text(f"[{service}]\nurl = {self.url(address)}\n" + (f"ca-file = {self.ca}\n" if self.ca else ""))
+        return path
 
     def trust(self, address: str) -> None:
         """On a secure site, makes lib.http use HTTPS for HOST:PORT."""
@@ -113,7 +135,7 @@ class Site(cluster.Cluster):
         self.trust(self.gateway)
         wait_until(lambda: http.request(self.gateway, "/readyz").status == 200, 60, "the gateway is ready", alive=self.gateways)
 
-    def deploy(self, module: pathlib.Path, service: str) -> None:
+    def deploy_optimized(self, module: pathlib.Path, service: str) -> None:
         """Returns when the gateway serves `service` and every node runs optimized code."""
         self.ctl("app", "deploy", module, "--yes")
         wait_until(lambda: service.encode() in http.request(self.gateway, "/v1/services").body, 120, f"the gateway lists {service}")

@@ -1,18 +1,14 @@
-"""Profile `sql`: the time of queries over a million rows on a reader, and the memory of exports. README.md has the method."""
+"""Profile `sql`: the time of queries over a million rows on a reader, and the memory of exports."""
 import argparse
 import os
 import pathlib
 import statistics
 import subprocess
-import sys
 import time
 from typing import Any
 
 import bench
-import machine
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import cluster as c  # noqa: E402
+from lib import cluster as c
 
 SUM_TARGET_S = 0.2
 PROTO = """message Account {
@@ -116,11 +112,6 @@ def sql(options: argparse.Namespace) -> None:
     rows = options.accounts or (20000 if options.quick else 1000000)
     with c.Cluster() as cluster:
         lines = measure(cluster, rows, options.repeat)
-    host = machine.describe()
     text = "\n".join(["| query | result |", "| --- | --- |", *lines, "",
-                      f"`maroonctl sql --reader` over {rows:,} rows, from start to exit; medians of {options.repeat} runs; "
-                      f"{bench.BUILD.name} at commit {host['commit']}; {host['cpu']}; Linux {host['kernel']}.", ""])
-    print(f"\n{text}", end="")
-    out = options.out
-    out.mkdir(parents=True, exist_ok=True)
-    (out / "sql.md").write_text(text)
+                      f"`maroonctl sql --reader` over {rows:,} rows, from start to exit; medians of {options.repeat} runs."])
+    bench.report("sql", text)

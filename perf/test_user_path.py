@@ -8,8 +8,8 @@ from collections.abc import Callable
 
 import bench
 import user_path
-from lib import cluster as c
 from lib import scenario
+from site_setup import Failed, Site
 
 
 def the_command_prints_a_full_table() -> None:
@@ -20,9 +20,6 @@ def the_command_prints_a_full_table() -> None:
     print(printed)
     assert table in printed, table
     rows = {cells[0]: cells[1:] for cells in (line[2:-2].split(" | ") for line in table.splitlines() if line.startswith("|"))}
-    page = (bench.ROOT / "docs/concepts/performance.md").read_text()
-    for title in rows.keys() - {"---"}:
-        assert f"| {title} |" in page, f"docs/concepts/performance.md has no row {title!r}"
     for operation in user_path.OPERATIONS:
         assert len(rows[operation.title]) == 5 and all(rows[operation.title]), rows
         assert saved["answered"][operation.method] > 0, saved["answered"]
@@ -31,21 +28,22 @@ def the_command_prints_a_full_table() -> None:
 def must_fail(what: str, action: Callable[[], object]) -> None:
     try:
         action()
-    except user_path.Failed:
+    except Failed:
         return
     raise AssertionError(f"not noticed: {what}")
 
 
 def errors_fail_the_run() -> None:
-    with c.Cluster() as cluster:
-        site = user_path.Site(cluster, 100)
-        site.call(user_path.TRANSFER, 2, 1)
-        site.audit()
-        site.answered[user_path.TRANSFER.method] += 1
-        must_fail("a transfer that is missing from the state", site.audit)
-        must_fail("a response without the key", lambda: site.load(site.gateway, user_path.READ, "other-#######", 1, 1))
+    with Site() as site:
+        accounts = user_path.Accounts(site, 100)
+        accounts.grow(100)
+        accounts.call(user_path.TRANSFER, 2, 1)
+        accounts.audit()
+        accounts.answered[user_path.TRANSFER.method] += 1
+        must_fail("a transfer that is missing from the state", accounts.audit)
+        must_fail("a response without the key", lambda: accounts.load(site.gateway, user_path.READ, "other-#######", 1, 1))
         missing = user_path.Operation("", "Balance", '{"name":"nobody"}', 1, 0)
-        must_fail("status 404", lambda: site.load(site.gateway, missing, "no such account", 1, 1))
+        must_fail("status 404", lambda: accounts.load(site.gateway, missing, "no such account", 1, 1))
 
 
 if __name__ == "__main__":

@@ -5,7 +5,6 @@ import sys
 import tempfile
 
 import bench
-import user_path  # noqa: F401  (it puts the scenarios' library on the path)
 from lib import scenario
 
 

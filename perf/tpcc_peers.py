@@ -28,7 +28,7 @@ import apps
 import bench
 import peer_systems
 from site_setup import Failed, Result, Site
-from lib.process import wait_until  # site_setup has put the test library on the path
+from lib.process import wait_until
 
 DRIVER = bench.BUILD / "perf/perf-tpcc"
 SOURCES = bench.ROOT / "perf/tpcc"
@@ -147,7 +147,7 @@ class Maroon(Database):
             site.start_maroon({"state-bytes": STATE_BYTES_BASE + STATE_BYTES_PER_WAREHOUSE * scale.warehouses}, {"http-import": "on"})
         for node in site.nodes:
             shutil.copytree(built.result().parent / "maroon/code", site.workdir / f"{node.name}.data/code", dirs_exist_ok=True)
-        site.deploy(built.result(), "tpcc.v1.Tpcc")
+        site.deploy_optimized(built.result(), "tpcc.v1.Tpcc")
         in_parallel(self.load, files.result())
         site.wait_equal(120)
         for node in site.nodes:

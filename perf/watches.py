@@ -1,4 +1,7 @@
-"""Profile `watches`: how soon a change reaches its watcher, and how many reads unaffected watches cause. README.md has the method."""
+"""Profile `watches`: how soon a change reaches its watcher, and how many reads unaffected watches cause.
+
+Each watch reads its own account of perf/accounts, as server-sent events. The profile first counts the watches' reads while other
+accounts change at full speed, and then changes watched accounts at a fixed rate. A latency includes the commit. Needs root."""
 import argparse
 import collections
 import json
@@ -11,13 +14,9 @@ import sys
 import time
 
 import bench
-import machine
-import user_path
-from user_path import SERVICE, Failed
-
-sys.path.insert(0, str(bench.ROOT / "tests/cluster"))
-from lib import cluster as c  # noqa: E402
-from lib import http  # noqa: E402
+from lib import http
+from site_setup import Failed, Site
+from user_path import SERVICE, TRANSFER, Accounts
 
 WRITTEN_ACCOUNTS = 20000  # that no watch reads; the watched accounts follow them
 CHANGES_PER_S = 500
@@ -112,13 +111,12 @@ def measure_latency(address: str, watchers: list[Watcher], seconds: float) -> li
     return sorted(latencies)
 
 
-def measure_unaffected(site: user_path.Site, seconds: float) -> tuple[float, float]:
+def measure_unaffected(accounts: Accounts, seconds: float) -> tuple[float, float]:
     """Returns the writes per second, and the reads of watches per second meanwhile."""
     def reads() -> float:
-        return float(http.metrics(site.gateway)["maroon_watch_reads_total"])
-    site.accounts = WRITTEN_ACCOUNTS
+        return float(http.metrics(accounts.site.gateway)["maroon_watch_reads_total"])
     before = reads()
-    writes_per_s = site.call(user_path.TRANSFER, WRITERS, seconds)["per_s"]
+    writes_per_s = accounts.call(TRANSFER, WRITERS, seconds, keys=WRITTEN_ACCOUNTS)["per_s"]
     time.sleep(0.2)  # the last changes are still on their way
     return writes_per_s, (reads() - before) / seconds
 
@@ -133,23 +131,20 @@ def watches(options: argparse.Namespace) -> None:
         sys.exit(f"{count} watches need more open files than the limit of {hard}; raise it with `ulimit -n`")
     resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     try:
-        with c.Cluster() as cluster:
-            site = user_path.Site(cluster, WRITTEN_ACCOUNTS + count)
+        with Site() as site:
+            accounts = Accounts(site, WRITTEN_ACCOUNTS + count)
+            accounts.grow(WRITTEN_ACCOUNTS + count)
             watchers = open_watchers(site.gateway, count)
-            writes_per_s, reads_per_s = measure_unaffected(site, seconds)
+            writes_per_s, reads_per_s = measure_unaffected(accounts, seconds)
             latencies = measure_latency(site.gateway, watchers, seconds)
     except Failed as error:
         bench.not_measured("watches", str(error))
         return
     p50_ms, p99_ms = (1000 * latencies[int(len(latencies) * share)] for share in (0.5, 0.99))
-    host = machine.describe()
     text = ("| measure | result | target |\n| --- | --- | --- |\n"
             f"| write to watcher, {count:,} watches, {CHANGES_PER_S} changes/s | p50 {p50_ms:.0f} ms, p99 {p99_ms:.0f} ms | "
             f"p99 {P99_TARGET_MS} ms: {'met' if p99_ms <= P99_TARGET_MS else 'missed'} |\n"
             f"| reads of {count:,} unaffected watches at {writes_per_s:,.0f} writes/s | {reads_per_s:.1f}/s | "
             f"{READS_TARGET_PER_S}/s: {'met' if reads_per_s <= READS_TARGET_PER_S else 'missed'} |\n\n"
-            f"Three nodes on disk, {seconds} s each; {bench.BUILD.name} at commit {host['commit']}; {host['cores']} cores of "
-            f"{host['cpu']}; Linux {host['kernel']}.\n")
-    print(f"\n{text}", end="")
-    bench.OUT.mkdir(parents=True, exist_ok=True)
-    (bench.OUT / "watches.md").write_text(text)
+            f"Three nodes on disk, {seconds} s each.")
+    bench.report("watches", text)
