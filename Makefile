@@ -29,7 +29,7 @@ comma := ,
 export BUILD BUILD_ASAN NODE GATEWAY CTL
 
 .PHONY: help deps deps-test deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
-  run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test check test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-check \
+  run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test check test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-page bench-check \
   docs format tidy clean
 
 help: ## lists these commands
@@ -163,6 +163,10 @@ bench-peers: $(if $(quick),deps-test $(BUILD)/build.ninja,trained) ## compares w
 	@sh deploy/install-deps.sh peers
 	@$(if $(quick),ninja -C $(BUILD) bench-programs)
 	@env -u NODE -u GATEWAY -u CTL $(if $(quick),$(BUILD),$(TRAINED))/maroon-perf peers $(ARGS)
+
+bench-page: trained ## measures and rewrites the figures of the performance page and the README (root)
+	@sh deploy/install-deps.sh peers
+	@env -u NODE -u GATEWAY -u CTL $(TRAINED)/maroon-perf page $(ARGS)
 
 bench-check: build-test ## checks the instruction budget
 	@sh perf/check.sh

@@ -1,7 +1,24 @@
 """maroon-perf: the profiles. Each prints a table and writes perf/out/PROFILE.json and PROFILE*.svg.
 
-    bench.py [--repeat N] [--quick] [user] [languages] [gateway] [security] [reader] [feed] [watches] [sql] [import]
-             [epoch] [throughput] [failover] [scale] [floor] [compose] [targets] [peers]
+  user        an application's writes, reads and durable calls over HTTP, beside their floors
+  peers       applications, or with --rows engine the engine alone, beside other systems
+  page        the figures of docs/concepts/performance.md and README.md, which it rewrites
+  targets     the engine's targets and misses; see --list-targets
+  languages   one application in C, Rust and TypeScript; needs `make rust typescript`
+  gateway     the gateway's CPU time per call for each protocol, beside a release; needs h2load and a build without PGO
+  security    encrypted packets, beside plaintext
+  reader      a node's CPU time while a reader follows it
+  feed        the time from commit to a client of the change feed
+  watches     the time from a write to its watcher, and the reads of unaffected watches
+  sql         queries and exports over a million rows
+  import      `maroonctl import` of a million rows
+  floor       the machine without maroon: rings, UDP, disk syncs and memcpy
+  epoch       latency with one transaction in flight, by fabric and by hop
+  throughput  closed and open loops up to saturation
+  failover    the time without responses when the leader is killed, paused or transfers leadership
+  members     the pause of a change of voters, and the lag and cost of a distant non-voter
+  scale       instructions per transaction as gateways, key ranges, nodes, backlog and history grow
+  compose     the stack that `make run-compose` started
 
 The default is user (only as root), floor, epoch and throughput.
 
@@ -9,6 +26,7 @@ Every figure is the median of N runs (spread: least and greatest), beside a floo
 profile alternate, so that a neighbour who comes and goes spoils a row, not a column. CPU time a transaction (the measuring
 thread's own clock) does not count time in which somebody else had the core; wall-clock latency does."""
 import argparse
+import importlib
 import json
 import os
 import pathlib
@@ -20,6 +38,7 @@ import tempfile
 
 import machine
 import plot
+import target_rows
 
 HERE = pathlib.Path(__file__).resolve().parent
 ROOT = HERE.parent
@@ -367,82 +386,20 @@ def scale(options):
                 "floor: four packets": [(1, 4 * packet), (10000, 4 * packet)]}, True, False)
 
 
-def failover(options):
-    import cluster
-    cluster.failover(options)
-
-
-def compose(options):
-    import compose as running_stack
-    running_stack.compose(options)
-
-
-def targets(options):
-    import targets as table_of_targets
-    table_of_targets.targets(options)
-
-
-def peers(options):
-    import peers as other_systems
-    other_systems.peers(options)
-
-
-def user(options):
-    import user_path
-    user_path.user(options)
-
-
-def languages(options):
-    import languages as profile
-    profile.languages(options)
-
-
-def gateway(options):
-    import gateway_cost
-    gateway_cost.gateway(options)
-
-
-def security(options):
-    import security_cost
-    security_cost.security(options)
-
-
-def watches(options):
-    import watches as profile
-    profile.watches(options)
-
-
-def feed(options):
-    import feed_latency
-    feed_latency.feed(options)
-
-
-def reader(options):
-    import reader_cost
-    reader_cost.reader_profile(options)
-
-
-def members(options):
-    import member_changes
-    member_changes.members_profile(options)
-
-
-def sql(options):
-    import sql_cost
-    sql_cost.sql(options)
-
-
-def bulk_load(options):
-    import bulk_load as profile
-    profile.bulk_load(options)
+def imported(module, function):
+    """A profile in another module, which imports this one."""
+    return lambda options: getattr(importlib.import_module(module), function)(options)
 
 
 def main():
     global OUT
-    profiles = {"user": user, "floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale, "failover": failover,
-                "compose": compose, "targets": targets, "peers": peers, "languages": languages, "gateway": gateway,
-                "security": security, "reader": reader, "feed": feed, "watches": watches, "sql": sql, "import": bulk_load,
-                "members": members}
+    profiles = {"floor": floor, "epoch": epoch, "throughput": throughput, "scale": scale,
+                **{name: imported(name, name) for name in ("compose", "targets", "peers", "page", "languages", "watches")},
+                "user": imported("user_path", "user"), "failover": imported("cluster", "failover"),
+                "gateway": imported("gateway_cost", "gateway"), "security": imported("security_cost", "security"),
+                "reader": imported("reader_cost", "reader_profile"), "feed": imported("feed_latency", "feed"),
+                "sql": imported("sql_cost", "sql"), "import": imported("bulk_load", "bulk_load"),
+                "members": imported("member_changes", "members_profile")}
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("profiles", nargs="*", default=[])
     parser.add_argument("--repeat", type=int, help="rounds (default 3; for peers with --quick, 1)")
@@ -454,18 +411,25 @@ def main():
                         help="profile compose: the gateway's published port")
     parser.add_argument("--parts", help="profile compose: only these of http,epoch,throughput,failover; "
                                         "profile languages: of instructions,throughput,waiting,edit")
-    parser.add_argument("--rows", help="profile targets: only these groups, e.g. L1,B2; "
+    parser.add_argument("--rows", help="profile targets: names or codes of rows, e.g. idle-cpu,L3; "
                                        "peers: of counter,tpcc,workflow,scaling,json,wasm,engine, or part of an engine row's name, e.g. orders")
     parser.add_argument("--security", choices=("off", "on", "both"), default="both", help="profile peers: which variants to run")
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
-    parser.add_argument("--seconds", type=int, help="duration of each measurement: profile peers (default 3, with --quick 1), "
+    parser.add_argument("--seconds", type=int, help="duration of each measurement: profiles peers and page (default 3, with --quick 1), "
                                                     "profile user (default 4, with --quick 0.3)")
     parser.add_argument("--calls", type=int, help="profile gateway: calls in each measurement (default 200000, with --quick 10000)")
     parser.add_argument("--own-core", action="store_true", help="profile gateway: run the gateway on a core of its own")
     parser.add_argument("--accounts", type=int, help="profiles user and sql: rows in the table (default 1000000, fewer with --quick)")
     parser.add_argument("--connections", type=int, help="profile user: connections for throughput (default 256, with --quick 8)")
     parser.add_argument("--out", type=pathlib.Path, default=OUT, help="directory for the results (default perf/out)")
+    parser.add_argument("--shrink", type=int, choices=(1, 2, 5, 10), default=1,
+                        help="profile page: divides TPC-C's items, customers and orders, which shortens the load")
+    parser.add_argument("--resume", action="store_true", help="profile page: run only the steps that the last run did not finish")
+    parser.add_argument("--list-targets", action="store_true", help="describe the rows of the profile targets, and measure nothing")
     options = parser.parse_args()
+    if options.list_targets:
+        print(*map(target_rows.describe, target_rows.ROWS), sep="\n")
+        return 0
     OUT = options.out
     options.repeat = options.repeat or (1 if options.quick and options.profiles == ["peers"] else 3)
     unknown = [name for name in options.profiles if name not in profiles]

@@ -24,18 +24,18 @@ KEPT_SHARE = 0.002  # functions listed in the budget
 MEASURED = "perf_inproc_measured"
 WARM_UP = 2000
 
-# name: (transactions, options of the probe). What each stands for is said in perf/README.md.
+# name: (transactions, options of the probe). All but json run three nodes and the client in one process.
 WORKLOADS = {
-    "one_in_flight": (1500, {"flight": 1, "virtual-step-ns": 700}),
+    "one_in_flight": (1500, {"flight": 1, "virtual-step-ns": 700}),  # the fixed cost of a loop pass
     "loaded": (10000, {"flight": 256, "virtual-step-ns": 20000}),
-    "loaded_1024_bytes": (4000, {"app": "echo", "size": 1024, "flight": 128, "virtual-step-ns": 20000}),
-    "16_gateways": (6000, {"app": "echo", "gateways": 16, "flight": 256, "virtual-step-ns": 20000}),
-    "orders": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000}),
-    "orders_watched": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000, "changes-every": 200}),
-    "wasm": (2000, {"app": "accounts", "flight": 256, "virtual-step-ns": 20000}),
+    "loaded_1024_bytes": (4000, {"app": "echo", "size": 1024, "flight": 128, "virtual-step-ns": 20000}),  # the cost per byte
+    "16_gateways": (6000, {"app": "echo", "gateways": 16, "flight": 256, "virtual-step-ns": 20000}),  # many key ranges in one epoch
+    "orders": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000}),  # rows and indexes, as native code
+    "orders_watched": (6000, {"app": "orderbook", "flight": 256, "virtual-step-ns": 20000, "changes-every": 200}),  # with watches
+    "wasm": (2000, {"app": "accounts", "flight": 256, "virtual-step-ns": 20000}),  # transfers between rows with string keys
     "tpcc": (500, {"app": "tpcc", "flight": 128, "virtual-step-ns": 20000, "warm-up": 300}),
-    "durable_calls": (1000, {"app": "steps", "flight": 64, "virtual-step-ns": 20000}),
-    "json": (500, {}),
+    "durable_calls": (1000, {"app": "steps", "flight": 64, "virtual-step-ns": 20000}),  # each waits twice for a timer
+    "json": (500, {}),  # the gateway's conversion of one request and one response
 }
 MODULES = {"accounts": "perf/accounts", "steps": "perf/durable/steps", "tpcc": "examples/tpcc"}  # applications that run as WebAssembly
 ROOT = BUDGET.parent.parent

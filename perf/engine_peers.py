@@ -2,7 +2,11 @@
 
 One system runs at a time, with nothing of the others beside it: each is started, measured and ended, and so on in turns for
 --repeat rounds. Every figure is the median of the rounds. Of several ways to load a system the best one counts. What was measured
-is printed, and written to perf/out/engine.json, engine.md and two plots."""
+is printed, and written to perf/out/engine.json, engine.md and two plots. A round takes about five minutes.
+
+Each system has three members and waits for two. A transfer is MULTI, two commands, EXEC and WAIT 1 in one packet in Redis, and one
+prepared statement in PostgreSQL; etcd gets a put. For throughput, maroon (store/) and Redis store a value and return OK. Orders come
+from random buyers and sellers in 8 books at 20 prices, and about half of them trade immediately."""
 import argparse
 import contextlib
 import dataclasses

@@ -23,11 +23,12 @@ def _text(path):
         return "unknown"
 
 
-def commit():
-    """Of this tree, wherever it is called from."""
-    done = subprocess.run(["git", "-C", pathlib.Path(__file__).resolve().parent, "describe", "--always", "--dirty"],
-                          capture_output=True, text=True)
-    return done.stdout.strip() or "unknown"
+def commit(ignoring=()):
+    """The commit of this tree, with "-dirty" if a file that is not in `ignoring` has changed."""
+    def git(*words):
+        return subprocess.run(["git", "-C", pathlib.Path(__file__).resolve().parents[1], *words], capture_output=True, text=True).stdout
+    changed = set(git("diff", "--name-only", "HEAD").splitlines()) - set(ignoring)
+    return (git("describe", "--always").strip() or "unknown") + ("-dirty" if changed else "")
 
 
 def file_system():

@@ -1,7 +1,10 @@
 """Profile `peers`: applications on maroon with default settings, beside Redis, PostgreSQL, Restate and DBOS.
 
 One system runs at a time, and a row is printed as soon as its systems have run. A figure is the median of --repeat rounds.
-Writes peers.md, peers.json and peers.svg. README.md describes the workloads."""
+Writes peers.md, peers.json and peers.svg. The module of each workload describes it.
+
+With security, maroon has identities and HTTPS, and only its etcd stays in plaintext. Redis and PostgreSQL use TLS for clients and
+replication, DBOS for clients and its database, and the mock serves HTTPS."""
 import argparse
 import concurrent.futures
 import contextlib
@@ -104,10 +107,14 @@ def progress(text: str) -> Iterator[None]:
         done.set()
 
 
+def duration(options: argparse.Namespace) -> int:
+    return int(options.seconds or (1 if options.quick else 3))
+
+
 def run_system(name: str, system: System, secure: bool, options: argparse.Namespace) -> list[tuple[str, Result]]:
     """A system that fails, even in its final check, contributes no figures."""
     try:
-        return list(system(options.seconds or (1 if options.quick else 3), secure, options.quick, options.repeat))
+        return list(system(duration(options), secure, options.quick, options.repeat))
     except (Failed, peer_systems.NotInstalled, AssertionError, OSError, RuntimeError, subprocess.SubprocessError) as error:
         bench.not_measured(name, f"{type(error).__name__}: {error}")
         return []
@@ -117,6 +124,10 @@ def figure(runs: bench.Rows, variant: str, of: Side | None, measure: peers_repor
     """The best of the medians of a side's loads."""
     medians: list[float | None] = [runs.median(f"{variant}, {of.system}, {load}", measure.path) for load in of.loads] if of else []
     return (max if measure is RATE else min)(filter(None, medians), default=None)
+
+
+def row(runs: bench.Rows, variant: str, security: str, target: Target) -> Row:
+    return Row(target, security, *(figure(runs, variant, of, target.measure) for of in (target.ours, target.other)))
 
 
 def compare(names: list[str], options: argparse.Namespace) -> None:
@@ -132,7 +143,7 @@ def compare(names: list[str], options: argparse.Namespace) -> None:
                 runs.results.setdefault(f"{variant}, {system}, {load}", []).append(result)
         for target in GROUPS[name].targets:
             if (target.other or target.ours).system == system:  # maroon runs first
-                rows.append(Row(target, security, *(figure(runs, variant, of, target.measure) for of in (target.ours, target.other))))
+                rows.append(row(runs, variant, security, target))
                 print(peers_report.line(rows[-1].cells()), flush=True)
     host = machine.describe()
     setup = (f"{'Quick run with smaller tables; ' if options.quick else ''}{bench.BUILD.name} at commit {host['commit']}; "

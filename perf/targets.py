@@ -1,8 +1,8 @@
-"""Profile `targets`: every row of the table in docs/internals/benchmarks.md, each beside its floor of the same call.
+"""Profile `targets`: the rows of target_rows.py, each beside its target and its floor of the same run, and the reasons for misses.
 
-A row is measured by the group that names it; --rows L1,B2 measures only those groups, and the others keep what an earlier
-call wrote to perf/out/targets.json, with the commit that was measured then. The table there is printed, and written as
-Markdown to perf/out/targets.md. What could not be measured is said, and makes the exit status 1."""
+Rows are measured in groups. --rows idle-cpu,L3 measures only the groups that have those rows, and the others keep what an earlier
+run wrote to perf/out/targets.json, with the commit that was measured then. The table is printed, and written as Markdown to
+perf/out/targets.md. A group that could not be measured is reported, and makes the exit status 1."""
 import json
 import os
 import pathlib
@@ -18,6 +18,7 @@ import bench
 import check
 import machine
 import plot
+import target_rows
 
 repeated = 3  # --repeat
 SHED_AFTER_MS = 50  # the gateway's `shed-after-ms`; a backlog that is not shed then takes 200 ms at most
@@ -34,13 +35,18 @@ class Row:
         self.ratio, self.reach, self.note = ratio, reach, note
 
     @property
+    def key(self):
+        """Its name in target_rows.py."""
+        return self.name.split()[0]
+
+    @property
     def met(self):
         return None if self.reach is None else self.reach <= 1
 
     def cells(self, since=""):
         """since: the commit that was measured, where that is not this one."""
         unknown = "not measured" if self.target else "no target"
-        met = {True: "met", False: "short", None: unknown}[self.met] + (f", at {since}" if since else "")
+        met = {True: "met", False: "missed", None: unknown}[self.met] + (f", at {since}" if since else "")
         return [self.name, self.target, self.value, self.floor, "" if self.ratio is None else f"{self.ratio:.2f}", met]
 
 
@@ -119,12 +125,12 @@ def inproc(options):
     loaded = median(half, "latency.p99") / 1000
     cpu, copy = median(full, "cpu_ns_per_tx"), median(memcpy, "cpu_ns_per_tx")
     return [
-        Row("L1 p50", "<= 3 us", spread(values(alone, "latency.p50")), f"4 hops {floor:.2f} us", p50 / floor, p50 / 3),
-        Row("L1 p99.9", "<= 30 us", spread(values(alone, "latency.p999")), f"4 hops {floor:.2f} us", p999 / floor, p999 / 30),
-        Row("L5 rings p99", "<= 10 x unloaded p50", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.2f} us",
+        Row("ring-latency p50", "<= 3 us", spread(values(alone, "latency.p50")), f"4 hops {floor:.2f} us", p50 / floor, p50 / 3),
+        Row("ring-latency p99.9", "<= 30 us", spread(values(alone, "latency.p999")), f"4 hops {floor:.2f} us", p999 / floor, p999 / 30),
+        Row("loaded-latency rings p99", "<= 10 x unloaded p50", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.2f} us",
             loaded / p50, loaded / (10 * p50), f"at {rate / 1000:.0f} k/s, half of saturation; {stalls(half)}; {away(hiccups)}"),
-        recovery("L6 rings", shed, stalled, busy),
-        Row("B1", ">= 1.0 M/s", spread(values(full, "per_s", 1e6), "M/s"), f"memcpy {copy:.0f} ns", cpu / copy,
+        recovery("stall-recovery rings", shed, stalled, busy),
+        Row("ring-throughput", ">= 1.0 M/s", spread(values(full, "per_s", 1e6), "M/s"), f"memcpy {copy:.0f} ns", cpu / copy,
             1e6 / median(full, "per_s"), f"256 in flight; {cpu:.0f} ns of CPU a transaction"),
     ], {"alone": alone, "hops": hops, "full": full, "half": half, "hiccups": hiccups, "shed": shed, "stalled": stalled}
 
@@ -159,17 +165,17 @@ def instructions(options):
     with tempfile.TemporaryDirectory(prefix="maroon-perf-") as workdir:
         total, _ = check.count(str(bench.PROBE), "loaded", workdir)
         transactions = check.WORKLOADS["loaded"][0]
-        path = pathlib.Path(workdir) / "loaded.callgrind"
+        path = next(pathlib.Path(workdir).glob("*/loaded.callgrind"))
         node, replica = (inclusive(path, name) / transactions / 3 for name in ("node_pass", "replica_step"))
     timed = runs(lambda: bench.probe(bench.PROBE, "inproc", flight=256, parts=4096, warm_up=100000, count=1000000, timed=1))
     cpu, nodes_ns = median(timed, "cpu_ns_per_tx"), median(timed, "nodes_ns_per_tx")
     node_ns, replica_ns = nodes_ns / 3, nodes_ns / 3 * replica / node
     note = "in memory fabric"
     return [
-        Row("B2 node", "<= 250 ns", f"{node_ns:.0f} ns, {node:.0f} instructions", f"with the gateway {cpu:.0f} ns, {total:.0f}", None,
+        Row("transaction-cpu node", "<= 250 ns", f"{node_ns:.0f} ns, {node:.0f} instructions", f"with the gateway {cpu:.0f} ns, {total:.0f}", None,
             node_ns / 250, note),
-        Row("B2 three nodes", "<= 500 ns", spread(values(timed, "nodes_ns_per_tx", 1), "ns"), "", None, nodes_ns / 500, note),
-        Row("B2 replica", "<= 80 ns", f"{replica_ns:.0f} ns, {replica:.0f} instructions", "", None, replica_ns / 80,
+        Row("transaction-cpu three nodes", "<= 500 ns", spread(values(timed, "nodes_ns_per_tx", 1), "ns"), "", None, nodes_ns / 500, note),
+        Row("transaction-cpu replica", "<= 80 ns", f"{replica_ns:.0f} ns, {replica:.0f} instructions", "", None, replica_ns / 80,
             "time by its share of a node's instructions"),
     ], {"instructions": {"all": total, "node": node, "replica": replica}, "timed": timed}
 
@@ -189,8 +195,8 @@ def modules(options):
     more, longer = counted["module"] / counted["built-in"], cpu["module"] / cpu["built-in"]
     note = "one thread for all three nodes and the gateway, 256 in flight"
     return [
-        Row("A3 instructions", "<= 1.15 x built-in", f"{counted['module']:.0f}", f"{counted['built-in']:.0f}", more, more / 1.15, note),
-        Row("A3 CPU", "<= 1.15 x built-in", f"{cpu['module']:.0f} ns", f"{cpu['built-in']:.0f} ns", longer, longer / 1.15, note),
+        Row("wasm-cost instructions", "<= 1.15 x built-in", f"{counted['module']:.0f}", f"{counted['built-in']:.0f}", more, more / 1.15, note),
+        Row("wasm-cost CPU", "<= 1.15 x built-in", f"{cpu['module']:.0f} ns", f"{cpu['built-in']:.0f} ns", longer, longer / 1.15, note),
     ], {"instructions": counted, **found}
 
 
@@ -209,7 +215,7 @@ def orders(options):
                     "applications": apps.build("examples/orderbook", running.workdir)})
                 running.leader()
                 results += runs(lambda: running.client(host, app="orderbook", flight=512, warm_up=10000, seconds=2 if options.quick else 5), 1)
-    return [Row(f"A1 {fabric}", ">= 300 k/s", spread(values(results, "per_s"), "k/s"), "", None, 3e5 / median(results, "per_s"),
+    return [Row(f"order-book {fabric}", ">= 300 k/s", spread(values(results, "per_s"), "k/s"), "", None, 3e5 / median(results, "per_s"),
                 f"three nodes and a client, 512 in flight; p99 {median(results, 'latency.p99') / 1e6:.1f} ms")
             for fabric, results in found.items()], found
 
@@ -246,7 +252,7 @@ def module_processes(options):
     def row(durability):
         module, built_in = (found[durability, name] for name in ("module", "built-in"))
         longer = median(module, "all_ns_per_tx") / median(built_in, "all_ns_per_tx")
-        return Row(f"A3 processes, {durability}", "<= 1.15 x built-in", spread(values(module, "all_ns_per_tx", 1), "ns"),
+        return Row(f"wasm-cost processes, {durability}", "<= 1.15 x built-in", spread(values(module, "all_ns_per_tx", 1), "ns"),
                    spread(values(built_in, "all_ns_per_tx", 1), "ns"), longer, longer / 1.15,
                    f"CPU of three nodes and a client, 1024 in flight; {median(module, 'per_s') / 1000:.0f} and "
                    f"{median(built_in, 'per_s') / 1000:.0f} k/s")
@@ -265,10 +271,10 @@ def flat(options):
     ranges = [(n, bench.instructions(6000, flight=256, app="echo", ranges=n, **ranges_max)) for n in (1, 100, 10000)]
     gateways = [(n, bench.instructions(6000, gateways=n, flight=256, app="echo")) for n in (1, 4, 16, 64)]
     nodes = [(n, bench.instructions(4000, nodes=n, flight=256, app="echo") / n) for n in (3, 5)]
-    result = [Row(f"G1 {name}", "within +10 %", f"{growth(points):+.1f} %", text(points), 1 + growth(points) / 100,
+    result = [Row(f"flat-cost {name}", "within +10 %", f"{growth(points):+.1f} %", text(points), 1 + growth(points) / 100,
                   growth(points) / 10, f"instructions; fitted {bench.slope(points) * 100:+.2f} % for each doubling")
               for name, points in (("open ranges", ranges), ("gateways", gateways))]
-    result.append(Row("G2 nodes 3 -> 5, per node", "within +25 %", f"{growth(nodes):+.1f} %", text(nodes),
+    result.append(Row("node-scaling nodes 3 -> 5, per node", "within +25 %", f"{growth(nodes):+.1f} %", text(nodes),
                       1 + growth(nodes) / 100, growth(nodes) / 25, "instructions"))
     return result, {"ranges": ranges, "gateways": gateways, "nodes": nodes}
 
@@ -278,11 +284,11 @@ def history(options):
     bench.PROBE_SECONDS = max(bench.PROBE_SECONDS, count // 250000)
     run = bench.probe(bench.NET, "inproc", flight=256, parts=4096, warm_up=100000, count=count, windows=20)
     if not run:
-        return [Row("G1 history", "within +10 %", "-")], {}
+        return [Row("flat-cost history", "within +10 %", "-")], {}
     parts = run["windows"]
     first, last = statistics.median(parts[:3]), statistics.median(parts[-3:])
     points = [((i + 1) * count / len(parts), part) for i, part in enumerate(parts)]
-    return [Row("G1 history", "within +10 %", f"{(last / first - 1) * 100:+.1f} %", f"first {first:.0f} ns, last {last:.0f} ns",
+    return [Row("flat-cost history", "within +10 %", f"{(last / first - 1) * 100:+.1f} %", f"first {first:.0f} ns, last {last:.0f} ns",
                 last / first, (last / first - 1) / 0.1,
                 f"0 to {count:.0e} transactions; fitted {bench.slope(points) * 100:+.2f} % for each doubling")], {"run": run}
 
@@ -319,14 +325,14 @@ def veth(options):
     blocking = median(udp, "latency.p50") / 1000
     shown = f"2 round trips {floor:.1f} us"
     return [
-        Row("L3 p50", "<= 2 x floor", spread(values(alone, "latency.p50")), shown, p50 / floor, p50 / (2 * floor),
+        Row("network-latency p50", "<= 2 x floor", spread(values(alone, "latency.p50")), shown, p50 / floor, p50 / (2 * floor),
             f"one etcd transaction {etcd:.0f} us ({etcd / p50:.0f} x); kernel UDP echo {blocking:.1f} us"),
-        Row("L3 p99", "<= 4 x floor", spread(values(alone, "latency.p99")), shown, p99 / floor, p99 / (4 * floor)),
-        Row("L5 af_packet p99", "<= 2 ms", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.1f} us",
+        Row("network-latency p99", "<= 4 x floor", spread(values(alone, "latency.p99")), shown, p99 / floor, p99 / (4 * floor)),
+        Row("loaded-latency af_packet p99", "<= 2 ms", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.1f} us",
             loaded / p50, loaded / 2000, f"at {rate / 1000:.0f} k/s, half of {2 * rate / 1000:.0f} k/s; at nice {NICE} "
             f"{spread(values(favoured, 'latency.p99'))}; frames lost at the client's port: {max(run['port_full'] for run in half)}; "
             f"client's {stalls(half)}; {away(hiccups)}"),
-        recovery("L6 af_packet", shed, stalled, busy),
+        recovery("stall-recovery af_packet", shed, stalled, busy),
     ], {"shed": shed, "stalled": stalled, "favoured": favoured, "hiccups": hiccups, "trips": trips, "alone": alone, "full": full, "half": half, "etcd": peer, "udp": udp}
 
 
@@ -347,7 +353,7 @@ def disk(options):
     trip, sync, p50 = (2 * median(trips, "latency.p50") / 1000, median(syncs, "latency.p50") / 1000,
                        median(alone, "latency.p50") / 1000)
     three = median(together, "latency.p50") / 1000
-    return [Row("L4 p50", "<= 1.3 x floor", spread(values(alone, "latency.p50")),
+    return [Row("disk-latency p50", "<= 1.3 x floor", spread(values(alone, "latency.p50")),
                 f"2 round trips {trip:.1f} us + sync {sync:.1f} us", p50 / (trip + sync), p50 / (1.3 * (trip + sync)),
                 f"three syncs at once, as the nodes' on this one device: {three:.1f} us each, ratio {p50 / (trip + three):.2f}")], \
         {"trips": trips, "alone": alone, "syncs": syncs, "together": together}
@@ -369,7 +375,7 @@ def other_fabrics(options):
     assert done.returncode == 0 and said, done.stdout[-300:]
     results = {"af_xdp": xdp, "pci": json.loads(said[1])}
     notes = {"af_xdp": "transfers in memory", "pci": "echo on disk, in an emulated machine"}
-    rows = [Row(f"L7 {name} p50", "", spread(values([result], "latency.p50")), note=notes[name]) for name, result in results.items()]
+    rows = [Row(f"other-fabrics {name} p50", "", spread(values([result], "latency.p50")), note=notes[name]) for name, result in results.items()]
     return rows, results
 
 
@@ -385,10 +391,10 @@ def point(options):
             running.leader()
             alone = runs(lambda: running.client(host, flight=1, count=20000, seconds=8))
         if not trips or not alone:
-            rows.append(Row(f"L2 {fabric}", "<= 3 x floor", "-"))
+            rows.append(Row(f"local-latency {fabric}", "<= 3 x floor", "-"))
             continue
         floor, p50 = 2 * median(trips, "latency.p50") / 1000, median(alone, "latency.p50") / 1000
-        rows.append(Row(f"L2 {fabric} p50", "<= 3 x floor", spread(values(alone, "latency.p50")), f"2 round trips {floor:.2f} us",
+        rows.append(Row(f"local-latency {fabric} p50", "<= 3 x floor", spread(values(alone, "latency.p50")), f"2 round trips {floor:.2f} us",
                         p50 / floor, p50 / (3 * floor)))
         results[fabric] = {"trips": trips, "alone": alone}
     return rows, results
@@ -405,11 +411,11 @@ def failover(options):
     assert killed[0] > 0, f"no take-over is that fast: the client did not see one: {killed}"
     median_ms = statistics.median(killed)
     return [
-        Row("F1 killed p50", "<= 30 ms", spread(killed, "ms"), f"etcd transaction {etcd:.0f} us", median_ms * 1000 / etcd,
+        Row("failover killed p50", "<= 30 ms", spread(killed, "ms"), f"etcd transaction {etcd:.0f} us", median_ms * 1000 / etcd,
             median_ms / 30, f"{len(killed)} rounds; gaps under 2 ms count as 0"),
-        Row("F1 killed max", "<= 150 ms", f"{killed[-1]:.0f} ms", f"etcd transaction {etcd:.0f} us", killed[-1] * 1000 / etcd,
+        Row("failover killed max", "<= 150 ms", f"{killed[-1]:.0f} ms", f"etcd transaction {etcd:.0f} us", killed[-1] * 1000 / etcd,
             killed[-1] / 150),
-        Row("F2 hand-over", "<= 10 ms", spread(handed, "ms"), f"etcd transaction {etcd:.0f} us", handed[-1] * 1000 / etcd,
+        Row("leader-transfer", "<= 10 ms", spread(handed, "ms"), f"etcd transaction {etcd:.0f} us", handed[-1] * 1000 / etcd,
             handed[-1] / 10, f"by the worst of the rounds; gaps under 2 ms count as 0; where nothing is done {spread(nothing, 'ms')}"),
     ], measured
 
@@ -429,9 +435,9 @@ def journals(options):
     floor = re.search(r"floor: sequential.*?(\d+) MB/s", done.stdout).group(1)
     cluster_rate = median(end_to_end, "per_s") or 0
     return [
-        Row("B3 bandwidth", ">= 70 %", f"{share:.0f} %", f"sequential direct write {floor} MB/s", share / 100, 70 / share,
+        Row("journal-throughput bandwidth", ">= 70 %", f"{share:.0f} %", f"sequential direct write {floor} MB/s", share / 100, 70 / share,
             found["1024"]),
-        Row("B3 64 B", ">= 300 k/s", f"{rate / 1000:.0f} k/s each", f"sequential direct write {floor} MB/s", small / 100,
+        Row("journal-throughput 64 B", ">= 300 k/s", f"{rate / 1000:.0f} k/s each", f"sequential direct write {floor} MB/s", small / 100,
             300000 / max(1, min(rate, cluster_rate)),
             f"three nodes and a gateway on one thread, disk: {cluster_rate / 1000:.0f} k/s"),
     ], {"text": done.stdout, "cluster": end_to_end}
@@ -486,15 +492,15 @@ def http(options):
     whole = [all(turn) for turn in zip(*rows.values())]
     rows = {name: [run for run, counts in zip(found, whole) if counts] for name, found in rows.items()}
     if not all(rows.get(f"{name} {flight}") for name in ("floor", "epoll", "gateway") for flight in (1, 64)):
-        return [Row("B4", ">= 80 %", "-")], rows
+        return [Row("http-overhead", ">= 80 %", "-")], rows
     floor = max((rows[f"{name} 64"] for name in ("floor", "epoll")), key=lambda found: median(found, "per_s"))
     rate = median(floor, "per_s")
     share = statistics.median(own["per_s"] / library["per_s"] for own, library in zip(rows["gateway 64"], floor))
     added = (median(rows["gateway 1"], "latency.p50") - median(rows["floor 1"], "latency.p50")) / 1000
     return [
-        Row("B4 rate", ">= 80 % of the library's", spread(values(rows["gateway 64"], "per_s"), "k/s"), f"{rate / 1000:.1f} k/s",
+        Row("http-overhead rate", ">= 80 % of the library's", spread(values(rows["gateway 64"], "per_s"), "k/s"), f"{rate / 1000:.1f} k/s",
             share, 0.8 / share, "the ratio is the median of those of the turns; 64 connections; one node, kernel sockets, memory"),
-        Row("B4 latency", "adds <= 60 us", f"{added:.0f} us", f"library {median(rows['floor 1'], 'latency.p50') / 1000:.0f} us", None, added / 60,
+        Row("http-overhead latency", "adds <= 60 us", f"{added:.0f} us", f"library {median(rows['floor 1'], 'latency.p50') / 1000:.0f} us", None, added / 60,
             "with the transaction itself"),
     ], rows
 
@@ -521,9 +527,9 @@ def rest(options):
         three = take(running.nodes)
     rss, members = max(found[2] for found in single + three), [found[1] for found in three]
     return [
-        Row("M1 memory", "<= 200 MiB", f"{rss:.0f} MiB", "", None, rss / 200),
-        Row("M1 single node", "<= 1 % of a core", f"{single[0][1]:.1f} %", "", None, single[0][1]),
-        Row("M1 member of three", "<= 4 % of a core", spread(members, "%"), "", None, max(members) / 4, "the leader is the most"),
+        Row("idle-memory", "<= 200 MiB", f"{rss:.0f} MiB", "", None, rss / 200),
+        Row("idle-cpu single node", "<= 1 % of a core", f"{single[0][1]:.1f} %", "", None, single[0][1]),
+        Row("idle-cpu member of three", "<= 4 % of a core", spread(members, "%"), "", None, max(members) / 4, "the leader is the most"),
     ], {"single": single, "three": three}
 
 
@@ -538,16 +544,16 @@ def memory(options):
     growth = bench.probe(bench.PROBE, "growth", bytes=(64 if options.quick else 256) << 20, rounds=1)
     pauses = growth["longest_epoch_ns"] / 1e6, growth["longest_hash_ns"] / 1e6
     return [
-        Row("M2 at rest", "<= 256 B", f"{active:.0f} B", "", None, active / 256,
+        Row("range-memory at rest", "<= 256 B", f"{active:.0f} B", "", None, active / 256,
             f"replica {ranges['replica_bytes'] - chunk:.0f} B, state {ranges['runtime_bytes']:.1f} B; beside them {chunk} B of shared "
             f"chunks, and {ranges['shadow_bytes']:.1f} B of address space that a snapshot's copies may fill"),
-        Row("M2 retired", "<= 16 B", f"{max(retired, ranges['runtime_retired_bytes']):.1f} B", "", None,
+        Row("range-memory retired", "<= 16 B", f"{max(retired, ranges['runtime_retired_bytes']):.1f} B", "", None,
             max(retired, ranges["runtime_retired_bytes"]) / 16,
             f"{ranges['runtime_retired_bytes']:.1f} B in the state, {retired:.1f} B in the replica; beside the state as much address space for a "
             f"snapshot's copies"),
-        Row("S1", "<= 5 ms", spread(stop, "ms"), f"memcpy of it {copy:.1f} ms", statistics.median(stop) / copy,
+        Row("snapshot-pause", "<= 5 ms", spread(stop, "ms"), f"memcpy of it {copy:.1f} ms", statistics.median(stop) / copy,
             statistics.median(stop) / 5, "64 MiB; the longest of begin and steps of 16 pages"),
-        Row("S3", "<= 5 ms", f"{max(pauses):.1f} ms", "", None, max(pauses) / 5,
+        Row("growth-pause", "<= 5 ms", f"{max(pauses):.1f} ms", "", None, max(pauses) / 5,
             f"from 1 MiB to {growth['bytes'] >> 20} MiB; the longest epoch {pauses[0]:.1f} ms, pass of hashes {pauses[1]:.1f} ms"),
     ], {"ranges": ranges, "snapshot": steps, "growth": growth}
 
@@ -562,23 +568,46 @@ def start_from_dump(options):
         fetch, everything = dumps.seconds(found["start"], "fetch_ns"), dumps.seconds(found["start"], "all_ns")
         size, objects = found["make"]["page_bytes"], found["start"][0]["object_bytes"]
         took = spread([run["all_ns"] / 1e9 for run in found["start"]], "s")
-        rows.append(Row(f"S2 {kind}", ">= 70 % of floor", f"{floor / everything:.0%}: {took}, {size / everything / 1e6:.0f} MB/s of pages",
+        rows.append(Row(f"restore-rate {kind}", ">= 70 % of floor", f"{floor / everything:.0%}: {took}, {size / everything / 1e6:.0f} MB/s of pages",
                         f"GETs, hash, unpacking {floor:.2f} s", floor / everything, 0.7 * everything / floor,
                         f"{size / 1e6:.0f} MB of pages in {objects / 1e6:.0f} MB; fetched, checked, on disk {fetch:.2f} s ({floor / fetch:.0%}), "
                         f"then in the runtime {everything - fetch:.2f} s; GETs alone {plain:.2f} s ({plain / fetch:.0%} of that rate)"))
     return rows, results
 
 
-GROUPS = {
-    "L1": (inproc, ("L1", "L5 rings", "L6 rings", "B1")), "B2": (instructions, ("B2",)), "L2": (point, ("L2",)),
-    "L3": (veth, ("L3", "L5 af_packet", "L6 af_packet")), "L4": (disk, ("L4",)), "B3": (journals, ("B3",)), "B4": (http, ("B4",)),
-    "L7": (other_fabrics, ("L7",)),
-    "F": (failover, ("F1", "F2")), "G": (flat, ("G1 open", "G1 gate", "G2")), "history": (history, ("G1 history",)),
-    "M1": (rest, ("M1",)), "M2": (memory, ("M2", "S1", "S3")), "A1": (orders, ("A1",)), "S2": (start_from_dump, ("S2",)),
-    "A3": (modules, ("A3 instructions", "A3 CPU")), "A3 processes": (module_processes, ("A3 processes",)),
+GROUPS = {  # by their keys in targets.json: the function, and the rows that it measures
+    "L1": (inproc, ("ring-latency", "loaded-latency", "stall-recovery", "ring-throughput")),
+    "B2": (instructions, ("transaction-cpu",)),
+    "L2": (point, ("local-latency",)),
+    "L3": (veth, ("network-latency", "loaded-latency", "stall-recovery")),
+    "L4": (disk, ("disk-latency",)),
+    "B3": (journals, ("journal-throughput",)),
+    "B4": (http, ("http-overhead",)),
+    "L7": (other_fabrics, ("other-fabrics",)),
+    "F": (failover, ("failover", "leader-transfer")),
+    "G": (flat, ("flat-cost", "node-scaling")),
+    "history": (history, ("flat-cost",)),
+    "M1": (rest, ("idle-memory", "idle-cpu")),
+    "M2": (memory, ("range-memory", "snapshot-pause", "growth-pause")),
+    "A1": (orders, ("order-book",)),
+    "S2": (start_from_dump, ("restore-rate",)),
+    "A3": (modules, ("wasm-cost",)),
+    "A3 processes": (module_processes, ("wasm-cost",)),
 }
 NEEDS_ROOT = ("L2", "L3", "L4", "L7", "F", "M1", "A1", "A3 processes")
-ORDER = ["L1", "L2", "L3", "L4", "L5", "L6", "L7", "B1", "B2", "B3", "B4", "F1", "F2", "G1", "G2", "M1", "M2", "S1", "S2", "S3", "A1", "A3"]
+
+
+def select(words):
+    """The groups that --rows selects. A word is the name or the code of a row, or the key of a group."""
+    groups = []
+    for word in words.split(",") if words else GROUPS:
+        names = [name for name, entry in target_rows.ROWS.items() if word in (name, entry.code)]
+        found = [word] if word in GROUPS else [key for key, (_, rows) in GROUPS.items() if set(names) & set(rows)]
+        if not found:
+            sys.exit(f"--rows: another command measures {target_rows.describe(names[0])}" if names else
+                     f"--rows: there is no row {word!r}; `maroon-perf --list-targets` lists the rows")
+        groups += found
+    return list(dict.fromkeys(groups))
 
 
 def markdown(rows):
@@ -592,7 +621,7 @@ def rows_of(groups, commit):
     """[(Row, commit where it is another than this one)], in the table's order."""
     rows = [(Row(**row), "" if group["machine"]["commit"] == commit else group["machine"]["commit"])
             for group in groups.values() for row in group["rows"]]
-    return sorted(rows, key=lambda pair: ORDER.index(pair[0].name.split()[0]))
+    return [(row, since) for name in target_rows.ROWS for row, since in rows if row.key == name]
 
 
 def targets(options):
@@ -600,18 +629,15 @@ def targets(options):
     repeated = options.repeat
     path = bench.OUT / "targets.json"
     fresh = {}
-    wanted = options.rows.split(",") if options.rows else list(GROUPS)
-    unknown = [name for name in wanted if name not in GROUPS]
-    if unknown:
-        sys.exit(f"--rows: {unknown[0]} is none of {', '.join(GROUPS)}")
-    for name in wanted:
+    for name in select(options.rows):
+        title = ", ".join(GROUPS[name][1])
         if name in NEEDS_ROOT and not options.cluster:
-            bench.not_measured(name, "needs root and processes in namespaces")
+            bench.not_measured(title, "needs root and processes in namespaces")
             continue
         try:
             rows, results = GROUPS[name][0](options)
         except (AssertionError, OSError, subprocess.SubprocessError, TypeError, KeyError, AttributeError) as error:
-            bench.not_measured(name, f"{type(error).__name__}: {error}")
+            bench.not_measured(title, f"{type(error).__name__}: {error}")
             continue
         fresh[name] = {"machine": machine.describe(), "rows": [vars(row) for row in rows], "results": results}
     bench.OUT.mkdir(exist_ok=True)
@@ -619,6 +645,8 @@ def targets(options):
     path.write_text(json.dumps(kept, indent=1) + "\n")
     rows = rows_of(kept, machine.commit())
     bench.table("Targets", ["", "target", "measured", "floor", "ratio", ""], [row.cells(since) for row, since in rows])
+    for name in dict.fromkeys(row.key for row, _ in rows if row.met is False):
+        print(f"\nMissed: {target_rows.describe(name)}")
     (bench.OUT / "targets.md").write_text(markdown(rows))
     plot.bars(bench.OUT / "targets.svg", "Targets: what was measured, as a share of what is allowed", "1: the target; less is better",
               [(row.name, max(row.reach, 0.01)) for row, _ in rows if row.reach is not None])

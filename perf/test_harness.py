@@ -5,6 +5,7 @@ import contextlib
 import io
 import json
 import pathlib
+import re
 import shutil
 import socket
 import subprocess
@@ -20,8 +21,10 @@ import bench  # noqa: E402
 import check  # noqa: E402
 import engine_peers  # noqa: E402
 import machine  # noqa: E402
+import page  # noqa: E402
 import peers  # noqa: E402
 import plot  # noqa: E402
+import target_rows  # noqa: E402
 import targets  # noqa: E402
 from lib import http, tls  # noqa: E402
 from lib.process import wait_until  # noqa: E402
@@ -89,14 +92,14 @@ class Guard(unittest.TestCase):
             check.WORKLOADS = {"short": (300, {"flight": 64, "virtual-step-ns": 20000})}
             check.backlog = lambda probe: []  # bench-check runs it
             try:
+                first, second = (check.count(PROBE, "short", directory) for _ in range(2))
+                self.assertEqual(first[1], second[1], "two runs of one build count the same to the instruction")
+                self.enterContext(mock.patch.object(check, "count", return_value=first))  # so further runs would add nothing
                 with contextlib.redirect_stdout(io.StringIO()) as out:
                     self.assertEqual(check.main([PROBE]), 1)
                 self.assertIn("short: has no budget", out.getvalue())
                 with contextlib.redirect_stdout(io.StringIO()):
                     self.assertEqual(check.main([PROBE, "--update"]), 0)
-                first, second = ({name: round(cost * 300) for name, cost in check.count(PROBE, "short", directory)[1].items()}
-                                 for _ in range(2))
-                self.assertEqual(first, second, "two runs of one build count the same to the instruction")
                 budget = json.loads(check.BUDGET.read_text())
                 known = budget["workloads"]["short"]
                 culprit = max(known["functions"], key=known["functions"].get)
@@ -129,35 +132,51 @@ class Table(unittest.TestCase):
         return out.getvalue(), err.getvalue()
 
     def test_met_is_by_what_was_measured_not_by_what_is_shown(self):
-        self.assertTrue(targets.Row("M1", "<= 3", "3.00", reach=1.0).met)
-        self.assertEqual(targets.Row("M1", "<= 3", "3.00", reach=3.0000001 / 3).cells()[-1], "short")
-        self.assertEqual(targets.Row("M1", "<= 3", "-").cells()[-1], "not measured")
+        self.assertTrue(targets.Row("idle-cpu", "<= 3", "3.00", reach=1.0).met)
+        self.assertEqual(targets.Row("idle-cpu", "<= 3", "3.00", reach=3.0000001 / 3).cells()[-1], "missed")
+        self.assertEqual(targets.Row("idle-cpu", "<= 3", "-").cells()[-1], "not measured")
 
     def test_a_group_that_fails_is_said_and_counts(self):
         def fails(options):
             raise AssertionError("no leader")
-        out, err = self.measure("S2", S2=(fails, ("S2",)))
-        self.assertIn("S2: AssertionError: no leader", err)
-        self.assertEqual(bench.missing, ["S2"])
+        out, err = self.measure("S2", S2=(fails, ("restore-rate",)))
+        self.assertIn("restore-rate: AssertionError: no leader", err)
+        self.assertEqual(bench.missing, ["restore-rate"])
 
     def test_a_row_of_an_earlier_commit_says_so(self):
-        first = targets.Row("S1", "<= 5 ms", "1 ms", reach=0.2)
-        second = targets.Row("S2 random", ">= 70 %", "80 %", reach=0.9)
-        self.measure("S2", S2=(lambda options: ([second], {}), ("S2",)))
+        first = targets.Row("snapshot-pause", "<= 5 ms", "1 ms", reach=0.2)
+        second = targets.Row("restore-rate random", ">= 70 %", "80 %", reach=0.9)
+        self.measure("S2", S2=(lambda options: ([second], {}), ("restore-rate",)))
         path = bench.OUT / "targets.json"
         kept = json.loads(path.read_text())
         kept["S2"]["machine"]["commit"] = "0ddba11"
         path.write_text(json.dumps(kept))
-        out, _ = self.measure("M2", M2=(lambda options: ([first], {}), ("M2",)))
+        out, _ = self.measure("M2", M2=(lambda options: ([first], {}), ("snapshot-pause",)))
         shown = {line.split("|")[1].strip(): line for line in (bench.OUT / "targets.md").read_text().splitlines()}
-        self.assertIn("| met, at 0ddba11 |", shown["S2 random"])
-        self.assertIn("| met |", shown["S1"])
+        self.assertIn("| met, at 0ddba11 |", shown["restore-rate random"])
+        self.assertIn("| met |", shown["snapshot-pause"])
         self.assertIn("met, at 0ddba11", out)
         self.assertIn("targets.svg", [path.name for path in bench.OUT.iterdir()])
 
+    def test_rows_are_selected_by_name_or_code(self):
+        self.assertEqual(targets.select("idle-cpu,M1,F2,loaded-latency,A3"), ["M1", "F", "L1", "L3", "A3"])
+        self.assertRaisesRegex(SystemExit, "bench_rows", targets.select, "A2")
+        self.assertRaisesRegex(SystemExit, "no row 'idle'", targets.select, "idle")
+
+    def test_every_row_is_described_and_measured(self):
+        described = {name for name, entry in target_rows.ROWS.items() if not entry.command}
+        self.assertEqual({name for _, names in targets.GROUPS.values() for name in names}, described)
+        self.assertEqual(set(re.findall(r'(?:Row|recovery)\(f?"([\w-]+)', pathlib.Path(targets.__file__).read_text())), described)
+
+    def test_a_miss_is_printed_with_its_reason(self):
+        rows = [targets.Row("idle-cpu single node", "<= 1", "2", reach=2), targets.Row("idle-memory", "<= 2", "1", reach=0.5)]
+        out, _ = self.measure("idle-cpu", M1=(lambda options: (rows, {}), ("idle-cpu",)))
+        self.assertEqual(re.findall("Missed: (.*)", out), ["idle-cpu (M1)"])
+        self.assertIn("heartbeat-interval-us", out)
+
     def test_repeat_is_heard(self):
         counted = []
-        self.measure("S2", S2=(lambda options: (targets.runs(lambda: counted.append(1)), {}), ("S2",)))
+        self.measure("S2", S2=(lambda options: (targets.runs(lambda: counted.append(1)), {}), ("restore-rate",)))
         self.assertEqual(len(counted), 2)
 
     def test_a_probe_that_ends_badly_is_missing(self):
@@ -317,6 +336,62 @@ class Peers(unittest.TestCase):
         self.assertEqual(peers.select("network, orders"), (["engine"], "network, orders"))
         self.assertEqual(peers.select("steps")[0], ["workflow"])
         self.assertRaises(SystemExit, peers.select, "countre")
+
+
+class Page(unittest.TestCase):
+    """The profile `page` on a copy of the manual, with systems that return fixed results."""
+    LOADS = {page.ALONE, page.WRITES, "killed", "node", *(load for name in page.APPLICATIONS for target in peers.GROUPS[name].targets
+                                                          for load in target.ours.loads + target.other.loads)}
+
+    def setUp(self):
+        root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (root / "docs/concepts").mkdir(parents=True)
+        for name in page.PAGES:
+            shutil.copy(bench.ROOT / name, root / name)
+        self.steps = {name: self.system(7777 if "maroon" in name else 1111) for name in page.steps(1)}
+        self.enterContext(mock.patch.multiple(bench, ROOT=root, OUT=root / "out", missing=[]))
+        self.enterContext(mock.patch.object(page, "steps", lambda shrink: self.steps))
+        self.enterContext(contextlib.redirect_stderr(io.StringIO()))
+        self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+    def system(self, figure):
+        return lambda *_: [(load, {**dict.fromkeys(("per_s", "cpu_ns", "ms", "percent", "mib"), figure), **alone(figure)})
+                           for load in self.LOADS]
+
+    def pages(self):
+        return [(bench.ROOT / name).read_text() for name in page.PAGES]
+
+    def measure(self, **options):
+        page.page(types.SimpleNamespace(**{**dict(cluster=True, repeat=3, seconds=2, shrink=5, quick=False, resume=False), **options}))
+        return self.pages()
+
+    def test_both_pages_get_the_figures_and_keep_their_prose(self):
+        before, after = self.pages(), self.measure()
+        self.assertEqual(*([page.BLOCK.sub("", text) for text in texts] for texts in (before, after)))
+        for text in ("| 7,777/s | DBOS 1,111/s | 7.00 |", "3 × 2 s", "1/5 of"):
+            self.assertIn(text, after[0])
+        self.assertNotIn("Not measured", after[0])
+        self.assertIn("7,777 µs in memory", after[1])
+        self.assertLessEqual(len(after[0].split()), 1200)
+
+    def test_the_readme_quotes_the_page(self):
+        for texts in (self.pages(), self.measure()):
+            on_page, in_readme = (set(re.findall(r"\d[\d,.]*(?:/s| µs)", text)) for text in texts)
+            self.assertTrue(in_readme)
+            self.assertEqual(in_readme - on_page, set())
+
+    def test_an_interrupted_run_shows_only_its_own_figures_and_resumes(self):
+        whole = self.measure()
+        with mock.patch.dict(self.steps, {"workflow, DBOS": lambda *_: sys.exit(143)}):
+            self.assertRaises(SystemExit, self.measure)
+        self.assertIn("**Not measured:** workflow, DBOS;", self.pages()[0])
+        self.assertNotIn("DBOS 1,111", "".join(self.pages()))
+        self.assertRaisesRegex(SystemExit, "seconds 2, not 1", self.measure, resume=True, seconds=1)
+        self.steps["counter, maroon"] = self.system(1)  # it has finished, and must not run again
+        self.assertEqual(self.measure(resume=True), whole)
+
+    def test_a_quick_run_leaves_the_manual_alone(self):
+        self.assertEqual(self.pages(), self.measure(quick=True))
 
 
 class HttpProbe(unittest.TestCase):

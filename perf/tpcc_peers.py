@@ -208,9 +208,9 @@ class Postgres(Database):
         return [ticks * 10**9 // os.sysconf("SC_CLK_TCK")]
 
 
-def checked_rows(system: type[Database], seconds: float, secure: bool, quick: bool) -> Iterator[tuple[str, Result]]:
+def checked_rows(system: type[Database], seconds: float, secure: bool, quick: bool, scale: Scale = FULL) -> Iterator[tuple[str, Result]]:
     with Site(secure) as site:
-        database = system(site, QUICK if quick else FULL)
+        database = system(site, QUICK if quick else scale)
         if not quick:
             os.sync()  # keeps the writeback of the load out of the measurement
         rows = [database.measure(transport, seconds) for transport in system.ROWS]

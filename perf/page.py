@@ -1,0 +1,223 @@
+"""Profile `page`: measures every figure of docs/concepts/performance.md and README.md, and rewrites their marked blocks. Needs root.
+
+The results and the pages are written after each step, so an interrupted run leaves pages that show only its own figures and name the
+missing steps. --resume then runs those steps. With --quick, the pages go to the output directory and the manual stays as it is."""
+import argparse
+import functools
+import json
+import pathlib
+import re
+import statistics
+import sys
+import time
+from typing import Any
+
+import apps
+import bench
+import cluster
+import counter_peers
+import durable_peers
+import engine_peers
+import machine
+import peer_systems
+import peers
+import peers_report
+import tpcc_peers
+from lib.rest import rss_mib
+from peers import Runs, side
+from peers_report import RATE, Measure, Row, Target
+from site_setup import Failed, Site, checked
+
+PAGES = ("docs/concepts/performance.md", "README.md")
+CHART = "docs/images/peers.svg"
+BLOCK = re.compile(r"(<!-- figures:(\w+) -->\n).*?(<!-- /figures -->)", re.DOTALL)
+APPLICATIONS = ("counter", "tpcc", "workflow")
+DURABILITIES = {"memory": "In memory", "disk": "On disk"}
+SECURED = "secured counter"
+ALONE, POLLING, WRITES = "one in flight", "one in flight, polling", "writes"
+P50, P99 = (Measure(f"{name} latency", f"latency.{name}", 1e-3, "{:,.0f} µs") for name in ("p50", "p99"))
+HEAD = ["workload", "maroon", "compared with", "ratio"]
+
+Setup = dict[str, Any]  # the conditions of a run
+
+
+def engine(durability: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    with engine_peers.start(engine_peers.NETWORK) as running:
+        running.start_network()
+        client = functools.partial(running.client, running.host(), seconds=seconds)
+        engine_peers.start_nodes(running, durability=durability, applications=f"bank,{apps.build('perf/store', running.workdir)}")
+        for _ in range(repeat):
+            yield ALONE, checked(client(flight=1, warm_up=500))
+        for _ in range(repeat):
+            yield WRITES, checked(client(app="store", size=64, flight=1024, warm_up=10000))
+
+
+def redis(durability: str, seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    with engine_peers.start(engine_peers.NETWORK) as running:
+        running.start_network()
+        client = functools.partial(peer_systems.Redis(running, durability).measure, seconds=seconds, warm_up=500)
+        for load in [ALONE, POLLING] * repeat:
+            yield load, checked(client(spin=int(load == POLLING)))
+        for _ in range(repeat):
+            yield WRITES, checked(client(size=64, batch=16, connections=64))
+
+
+def failover(seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    with cluster.Bench() as running:
+        running.start(nodes=3, gateways=0)
+        for gap_ns in cluster.gaps_around(running, running.host(), repeat, ["leader killed"])["leader killed"]:
+            if not gap_ns:
+                raise Failed("the client saw no pause when the leader was killed")
+            yield "killed", {"ms": gap_ns / 1e6}
+
+
+def idle(seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
+    with Site() as site:
+        site.start_maroon()
+        time.sleep(2)  # keeps the work of starting out of the measurement
+        before_ns = site.nodes_cpu_ns()
+        time.sleep(seconds * repeat)
+        for node, start_ns, end_ns in zip(site.nodes, before_ns, site.nodes_cpu_ns()):
+            yield "node", {"percent": (end_ns - start_ns) / (seconds * repeat) / 1e7, "mib": rss_mib(node.pid)}
+
+
+def steps(shrink: int) -> dict[str, peers.System]:
+    """Returns the steps by "VARIANT, SYSTEM". Those that the README needs come first."""
+    def tpcc(system: type[tpcc_peers.Database]) -> peers.System:
+        return peers.in_one_round(functools.partial(tpcc_peers.checked_rows, system, scale=tpcc_peers.Scale(shrink=shrink)))
+
+    return {
+        **{f"{durability}, {name}": functools.partial(run, durability)
+           for durability in DURABILITIES for name, run in (("maroon", engine), ("Redis", redis))},
+        "counter, maroon": counter_peers.maroon, "counter, Redis": counter_peers.redis,
+        "tpcc, maroon": tpcc(tpcc_peers.Maroon), "tpcc, PostgreSQL": tpcc(tpcc_peers.Postgres),
+        "workflow, maroon": peers.in_one_round(durable_peers.maroon), "workflow, Restate": peers.in_one_round(durable_peers.restate),
+        "workflow, DBOS": peers.in_one_round(durable_peers.dbos),
+        "failover, maroon": failover, "idle, maroon": idle,
+        f"{SECURED}, maroon": counter_peers.maroon, f"{SECURED}, Redis": counter_peers.redis,
+    }
+
+
+def describe_build() -> str:
+    options = bench.build_options()
+    extras = {"link-time optimization": options["b_lto"], "sanitizers": options["b_sanitize"] not in ("none", []),
+              "timing marks": options["perf_marks"]}
+    return ", ".join([f"{options['buildtype']} (`-O{options['optimization']}`)",
+                      f"{'with' if options['b_pgo'] == 'use' else 'without'} the packages' profile-guided optimization",
+                      *(f"with {name}" for name, used in extras.items() if used)])
+
+
+def describe_setup(options: argparse.Namespace) -> Setup:
+    host = machine.describe()
+    return {"machine": f"{host['cores']} cores of {host['cpu']}, {int(host['memory'].split()[0]) / 2**20:.0f} GiB, "
+                       f"Linux {host['kernel'].split('-')[0]}, data on {machine.file_system()}",
+            "commit": machine.commit(ignoring=(*PAGES, CHART)), "build": describe_build(), "quick": options.quick,
+            "seconds": peers.duration(options), "repeat": options.repeat,
+            "shrink": tpcc_peers.QUICK.shrink if options.quick else options.shrink}
+
+
+def pending(setup: Setup, runs: bench.Rows) -> list[str]:
+    return [step for step in steps(setup["shrink"]) if not any(name.startswith(f"{step}, ") for name in runs.results)]
+
+
+def setup_block(setup: Setup, runs: bench.Rows) -> str:
+    seconds, repeat, shrink = setup["seconds"], setup["repeat"], setup["shrink"]
+    facts = {"Machine": setup["machine"], "Build": f"commit `{setup['commit']}`, {setup['build']}",
+             "Rounds": f"medians of {repeat} × {seconds} s. TPC-C, workflows and idle nodes have one round of {repeat * seconds} s, "
+                       f"and workflows on one connection {repeat * seconds / 2:g} s",
+             "TPC-C size": f"{tpcc_peers.FULL.warehouses} warehouses"
+                           + (f", with 1/{shrink} of the specified items, customers and orders" if shrink > 1 else ""),
+             "Command": f"`maroon-perf page --seconds {seconds} --repeat {repeat} --shrink {shrink}{' --quick' * setup['quick']}`",
+             "Not measured": "; ".join(pending(setup, runs))}
+    return "".join(f"- **{name}:** {text}.\n" for name, text in facts.items() if text)
+
+
+def compared(runs: bench.Rows, variant: str, targets: list[Target]) -> list[Row]:
+    """Returns the rows for which both systems have a figure."""
+    rows = [peers.row(runs, variant, "on" if variant == SECURED else "off", target) for target in targets]
+    return [row for row in rows if row.ratio]
+
+
+def application_rows(runs: bench.Rows) -> list[Row]:
+    plain = [row for name in APPLICATIONS for row in compared(runs, name, peers.GROUPS[name].targets)]
+    return plain + compared(runs, SECURED, peers.GROUPS["counter"].targets)
+
+
+def engine_rows(runs: bench.Rows) -> list[Row]:
+    measures = (("one transfer in flight", P50, [ALONE, POLLING]), ("one transfer in flight", P99, [ALONE, POLLING]),
+                ("writes of 64 B", RATE, [WRITES]))
+    return [row for durability, title in DURABILITIES.items() for row in compared(runs, durability, [
+        Target(f"{title}, {what}", measure, side("maroon", *loads), side("Redis", *loads), 1) for what, measure, loads in measures])]
+
+
+def comparison_block(rows: list[Row]) -> str:
+    return str(bench.markdown(HEAD, [[row.target.title + (", encrypted" if row.security == "on" else ""),
+                                      row.target.measure.text(row.ours), row.peer_text, f"{row.ratio:.2f}"] for row in rows]))
+
+
+def operations_block(runs: bench.Rows) -> str:
+    rows = []
+    for title, name, key, unit in (("Time without responses after the leader is killed", "failover, maroon, killed", "ms", "ms"),
+                                   ("CPU of an idle node", "idle, maroon, node", "percent", "% of a core"),
+                                   ("Memory of an idle node", "idle, maroon, node", "mib", "MiB")):
+        if values := [result[key] for result in runs.results.get(name, [])]:
+            rows.append([title, *(f"{value:,.1f} {unit}" for value in (statistics.median(values), max(values)))])
+    return str(bench.markdown(["measure", "median", "maximum"], rows))
+
+
+def headline_block(setup: Setup, runs: bench.Rows) -> str:
+    titles = {"tpcc": f"TPC-C ({'scaled down, ' * (setup['shrink'] > 1)}not audited): C client; HTTP",
+              "counter": "Counter with JSON: HTTP/1.1; HTTP/2", "workflow": "Workflow with three external calls"}
+    table = []
+    for name, title in titles.items():
+        if rows := [row for row in compared(runs, name, peers.GROUPS[name].targets) if row.target.measure is RATE]:
+            table.append([title, "; ".join({row.target.ours: RATE.text(row.ours) for row in rows}.values()),
+                          "; ".join(dict.fromkeys(row.peer_text for row in rows))])
+    memory, disk = (P50.text(runs.median(f"{durability}, maroon, {ALONE}", P50.path)) for durability in DURABILITIES)
+    return (f"{bench.markdown(HEAD[:3], table)}\n"
+            f"Median epoch latency, from submitting one transaction to its result, is {memory} in memory and {disk} on disk.\n")
+
+
+def write_pages(setup: Setup, runs: bench.Rows, root: pathlib.Path) -> None:
+    applications = application_rows(runs)
+    blocks = {"setup": setup_block(setup, runs), "applications": comparison_block(applications),
+              "engine": comparison_block(engine_rows(runs)), "operations": operations_block(runs), "headline": headline_block(setup, runs)}
+    files = {name: BLOCK.sub(lambda found: f"{found[1]}\n{blocks.pop(found[2])}\n{found[3]}", (bench.ROOT / name).read_text())
+             for name in PAGES}
+    if blocks:
+        sys.exit(f"neither {' nor '.join(PAGES)} has a block for {', '.join(blocks)}; restore its <!-- figures:NAME --> markers")
+    files[CHART] = peers_report.chart(applications, "All servers and clients share one machine.")
+    for name, text in files.items():
+        (root / name).parent.mkdir(parents=True, exist_ok=True)
+        (root / name).write_text(text)
+
+
+def saved_results(setup: Setup) -> Any:
+    path = bench.OUT / "page.json"
+    if not path.exists():
+        sys.exit(f"--resume: {path} does not exist; run without --resume")
+    saved = json.loads(path.read_text())
+    for key, value in setup.items():
+        if saved["setup"][key] != value:
+            sys.exit(f"--resume: {path} was measured with {key} {saved['setup'][key]}, not {value}; run without --resume")
+    return saved["runs"]
+
+
+def page(options: argparse.Namespace) -> None:
+    if not options.cluster:
+        bench.not_measured("page", "this profile needs root, and cannot run with --no-cluster")
+        return
+    setup, runs, started = describe_setup(options), bench.Rows(options.repeat), time.monotonic()
+    root = bench.OUT if options.quick else bench.ROOT
+    if options.resume:
+        runs.results = saved_results(setup)
+        write_pages(setup, runs, root)
+    for step in pending(setup, runs):
+        with peers.progress(f"[{time.monotonic() - started:.0f} s] {step}"):
+            results = peers.run_system(step, steps(setup["shrink"])[step], step.startswith(SECURED), options)
+        for load, result in results:
+            runs.results.setdefault(f"{step}, {load}", []).append(result)
+        if results:
+            bench.save("page", runs, {"setup": setup})
+            write_pages(setup, runs, root)
+    print("", comparison_block(application_rows(runs) + engine_rows(runs)), operations_block(runs), setup_block(setup, runs), sep="\n")
