@@ -1,5 +1,4 @@
 """One node and one gateway on the loopback interface, with an application of tests/cluster/ deployed: courier by default."""
-import shutil
 import subprocess
 
 from . import local
@@ -27,7 +26,7 @@ class Site:
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--http-port", port, "--node-urls",
                                            f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
-        shutil.copytree(c.ROOT / "tests/cluster/apps" / application, self.source)
+        cluster.copy_application(c.ROOT / "tests/cluster/apps" / application).rename(self.source)
         if edit_proto:
             proto = self.source / f"{application}.proto"
             proto.write_text(edit_proto(proto.read_text()))

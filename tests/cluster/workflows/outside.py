@@ -3,7 +3,6 @@ nothing and repeats secrets; one key over all attempts; each errand done once; t
 import http.server
 import json
 import pathlib
-import shutil
 import ssl
 import subprocess
 import threading
@@ -283,8 +282,7 @@ def secret_is_nowhere(cluster, own):
 
 def begin(cluster):
     """Three nodes on disk, two gateways. Returns the service, the file with the secret, and the gateways' file."""
-    work = cluster.workdir / "errand"
-    shutil.copytree(c.ROOT / "tests/cluster/apps/errand", work)
+    work = cluster.copy_application(c.ROOT / "tests/cluster/apps/errand")
     subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
     (cluster.workdir / "store").mkdir()
     cluster.start_network()
