@@ -4,7 +4,7 @@ config_lib = static_library('config',
   include_directories: root_inc, implicit_include_directories: false, dependencies: common_dep)
 config_dep = declare_dependency(link_with: config_lib, include_directories: root_inc, dependencies: common_dep)
 
-commit_h = vcs_tag(command: ['sh', files('commit.sh')], input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
+commit_h = vcs_tag(command: ['sh', meson.current_source_dir() / 'commit.sh'], input: 'commit.h.in', output: 'commit.h', fallback: 'unknown')
 version_dep = declare_dependency(link_with: static_library('version', 'config_version.c', commit_h, dependencies: config_dep,
   implicit_include_directories: false))
 
