@@ -1,5 +1,6 @@
 #include "reader/executor.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -167,6 +168,7 @@ int executor_load(struct executor *executor, const char *path, uint64_t cluster_
     struct reader *reader = executor->reader;
     struct runtime *runtime = NULL;
     struct runtime_snapshot_info info = {0};
+    assert(!reader->runtime); /* queries never see one state turn into another */
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     int error = read_state(executor, fd, &runtime, &info, ret_error);
     if (fd >= 0)

@@ -1,5 +1,6 @@
 #include "reader/follower.h"
 
+#include <assert.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -274,7 +275,7 @@ static void load_snapshot(struct follower *f, uint32_t node) {
     reader_set_phase(f->reader, READER_LOADING, "the reader is loading a snapshot from %s",
                      address);
     int error = MRN_ERR_UNAVAILABLE;
-    if (download_snapshot(f, node) && cluster_id == f->view.cluster_id)
+    if (download_snapshot(f, node) && cluster_id == f->view.cluster_id && !f->stopped_cluster_id)
         error = executor_load(f->executor, f->download_path, cluster_id, false, f->message);
     else
         snprintf(f->message, sizeof f->message, "%s did not send a snapshot: %s", address,
@@ -506,6 +507,7 @@ static void *run(void *context) {
     struct follower *f = context;
     pthread_setname_np(pthread_self(), "follower");
     while (!reader_is_stopping(f->reader)) {
+        assert(!f->stopped_cluster_id || !f->reader->runtime); /* a stopped reader serves nothing */
         bool rests = f->stopped_cluster_id || clock_now_ms() < f->idle_until_ms;
         int node = choose_node(f);
         if (!rests && !f->reader->runtime)

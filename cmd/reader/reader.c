@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -124,6 +125,7 @@ void reader_lock_state(struct reader *reader) {
 
 void reader_unlock(struct reader *reader) {
     pthread_mutex_lock(&reader->mutex);
+    assert(reader->turn < reader->next_ticket); /* the lock is held */
     reader->turn++;
     pthread_cond_broadcast(&reader->turn_changed);
     pthread_mutex_unlock(&reader->mutex);
@@ -136,6 +138,9 @@ struct runtime *reader_lock(struct reader *reader, struct reader_position *ret_p
         reader_unlock(reader);
         return NULL;
     }
+    /* A query sees at least the epoch that clients have been told about. */
+    assert(reader->runtime && reader->executed.cluster_id == ret_position->cluster_id);
+    assert(reader->executed.epoch >= ret_position->epoch);
     *ret_position = reader->executed;
     return reader->runtime;
 }

@@ -1,5 +1,6 @@
 #include "reader/server.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <gnutls/abstract.h>
 #include <netdb.h>
@@ -69,6 +70,7 @@ static bool take_body(struct request *request, const char *bytes, size_t count) 
 
 static void handle(struct request *request) {
     struct server *server = request->server;
+    assert(request->route); /* only guard_admit sets it */
     if (request->body_too_large) {
         reply_too_large(request);
         return;

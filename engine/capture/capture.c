@@ -1,5 +1,6 @@
 #include "capture/capture.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -104,6 +105,7 @@ static void emit(struct capture *capture, struct capture_frame frame) {
     frame.epoch = capture->epoch;
     frame.time_us = capture->time_us;
     frame.sequence = capture->sequence++;
+    assert(capture->change_count <= capture->sequence); /* every numbered change is emitted */
     if (!capture->failed)
         capture->callback(capture->user, &frame);
 }
@@ -233,6 +235,7 @@ static bool is_first_write(const struct capture *capture, size_t index) {
     size_t mask = capture->slots.used_bytes / sizeof *slots - 1;
     uint64_t hash = wire_hash_packet(one->table->lasting_id, key, one->table->key_bytes);
     size_t at = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> 32) & mask;
+    assert(index < mask); /* a slot stays empty, so the probe ends */
     for (; slots[at] != 0; at = (at + 1) & mask) {
         const struct written *other = &all[slots[at] - 1];
         if (other->table == one->table &&
@@ -302,6 +305,7 @@ static void emit_pending(struct capture *capture, const struct vector *list, uin
     const struct pending *all = (const void *)list->bytes;
     for (size_t i = 0; i < list->used_bytes / sizeof *all && !capture->failed; i++) {
         struct capture_frame frame = all[i].frame;
+        assert(all[i].payload_at + frame.payload_bytes <= capture->payloads.used_bytes);
         frame.payload = capture->payloads.bytes + all[i].payload_at;
         if (frame.kind == CAPTURE_CREATED && own && call != 0) {
             frame.kind = CAPTURE_STARTED;
@@ -425,6 +429,8 @@ static void on_log(void *user, const struct app_log_line *line) {
 static void on_undone(void *user) {
     struct capture *capture = user;
     capture->written.used_bytes = capture->keys.used_bytes = 0;
+    /* A rollback must not bring back events that were already emitted. */
+    assert(capture->kept_event_bytes <= capture->events.used_bytes);
     capture->events.used_bytes = capture->kept_event_bytes;
 }
 

@@ -1,5 +1,6 @@
 #include "sql/lookup.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <math.h>
 #include <stdlib.h>
@@ -154,6 +155,7 @@ static void build(struct lookup *lookup, const struct sql_table *table, uint64_t
             starts[b + 1] += starts[b];
         for (uint64_t i = count; i-- > 0;)
             lookup->positions[--starts[buckets[i]]] = (uint32_t)i;
+        assert(starts[0] == 0 && starts[count] == count); /* the buckets cover every row */
     } else {
         sqlite3_free(starts);
     }

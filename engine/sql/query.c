@@ -1,4 +1,5 @@
 /* Opens a read-only database of virtual tables, runs one statement, and explains its errors. */
+#include <assert.h>
 #include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -237,6 +238,7 @@ static enum sql_status write_rows(struct session *session, struct output *output
     const uint64_t max_rows = session->query->max_rows > 0 ? session->query->max_rows : UINT64_MAX;
     enum sql_status status = SQL_OK;
     int code = SQLITE_ROW;
+    assert(sqlite3_stmt_readonly(session->statement)); /* even after the rewrite */
     for (uint64_t count = 0; status == SQL_OK; count++) {
         code = sqlite3_step(session->statement);
         if (code != SQLITE_ROW || count == max_rows)
@@ -276,7 +278,8 @@ enum sql_status sql_run(const struct sql_query *query, char ret_error[SQL_ERROR_
         session.catalog != NULL ? run(&session) : over_memory_limit(&session);
     (void)sqlite3_finalize(session.statement);
     (void)sqlite3_finalize(session.original);
-    (void)sqlite3_close(session.db);
+    const int closed = sqlite3_close(session.db);
+    assert(closed == SQLITE_OK); /* no statement or cursor outlives the catalog */
     sql_catalog_close(session.catalog);
     return status;
 }

@@ -1,4 +1,5 @@
 /* The virtual table of an application's rows, which are read in place. */
+#include <assert.h>
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -54,6 +55,7 @@ __attribute__((noinline)) static int next_run(struct cursor *cursor) {
     }
     const struct stored_run run =
         stored_run_at(&cursor->table->stored, cursor->position, cursor->buffer);
+    assert(run.count > 0 && run.count <= cursor->end - cursor->position); /* each row once */
     cursor->row = run.first;
     cursor->run_left = run.count - 1;
     cursor->stride_bytes = run.stride_bytes;
@@ -127,7 +129,8 @@ static int cursor_filter(sqlite3_vtab_cursor *base, int number, const char *desc
                          sqlite3_value **values) {
     struct cursor *cursor = (struct cursor *)base;
     const union pushdown_plan plan = {.number = number};
-    (void)description, (void)count;
+    (void)description;
+    assert(count >= plan.equal_count + plan.has_low + plan.has_high); /* as the plan requested */
     cursor->row = NULL;
     cursor->by_index = false;
     cursor->found = (struct lookup_rows){0};

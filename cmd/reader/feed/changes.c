@@ -1,4 +1,5 @@
 /* GET /v1/changes (docs/reference/change-feed.md). */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -120,6 +121,7 @@ static int load_schema(struct stream *s, const struct capture_frame *frame) {
 }
 
 static int write_change(struct stream *s, const struct capture_frame *frame) {
+    assert(s->schema_sent); /* a row never precedes its schema */
     size_t before_bytes = s->out.bytes;
     if (!decoder_write_change(s->decoder, frame, s->snapshot != NULL, &s->out)) {
         s->out.bytes = before_bytes;
@@ -233,7 +235,8 @@ static void produce_changes(struct stream *s) {
     if (result == 1 && !behind) {
         if (!s->schema_sent)
             write_schema(s, NULL);
-        s->cursor = last_epoch; /* the epochs since the last frame were empty */
+        assert(last_epoch >= s->cursor); /* a cursor never moves back */
+        s->cursor = last_epoch;          /* the epochs since the last frame were empty */
         if (last_epoch == view.epoch)
             s->time_us = view.time_us;
         s->ended = s->cursor >= s->until_epoch;

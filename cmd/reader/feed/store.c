@@ -1,4 +1,5 @@
 /* The store's writer: recovery, appending, and deleting the oldest segments. */
+#include <assert.h>
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -70,6 +71,7 @@ static uint64_t used_bytes(const struct store *store) {
 }
 
 static void drop_oldest(struct store *store) {
+    assert(store->file_count > 1); /* the segment that is being written stays */
     uint64_t after_epoch = store->files[0].after_epoch;
     pthread_mutex_lock(&store->mutex);
     memmove(store->files, store->files + 1, --store->file_count * sizeof *store->files);
@@ -232,6 +234,7 @@ static void append_schema(struct store *store, struct capture_frame schema) {
 
 /* Starts a segment after the last committed epoch. */
 static void begin_segment(struct store *store, const struct capture_frame *schema) {
+    assert(!store->epoch_has_frames && store->buffer.used_bytes == 0); /* no epoch is split */
     const struct capture_frame head = {.kind = CAPTURE_SEGMENT,
                                        .epoch = store->epoch,
                                        .time_us = store->time_us,
@@ -284,12 +287,14 @@ static void write_index(struct store *store) {
 }
 
 void store_append(struct store *store, const struct capture_frame *frame) {
+    assert(frame->epoch == store->epoch + 1); /* a committed epoch never changes */
     store->epoch_has_frames = true;
     append(store, frame);
 }
 
 int store_commit(struct store *store, uint64_t epoch, uint64_t time_us,
                  const struct capture_frame *schema) {
+    assert(epoch == store->epoch + 1); /* the feed has no gaps */
     store->epoch = epoch;
     store->time_us = time_us;
     if (!store->epoch_has_frames || store->error)
@@ -313,6 +318,7 @@ int store_publish(struct store *store) {
     flush(store);
     if (store->error)
         return result(store);
+    assert(!store->epoch_has_frames); /* clients see only whole epochs */
     pthread_mutex_lock(&store->mutex);
     store->view.epoch = store->epoch;
     store->view.time_us = store->time_us;

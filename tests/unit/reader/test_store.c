@@ -174,7 +174,8 @@ static void a_restart_cuts_back_to_any_epoch(void **state) {
 static void empty_epochs_are_remembered_by_a_sync(void **state) {
     (void)state;
     publish(1, 5);
-    assert_int_equal(store_commit(store, 50, 50, &SCHEMA), 0);
+    for (uint64_t epoch = view().epoch + 1; epoch <= 50; epoch++)
+        assert_int_equal(store_commit(store, epoch, epoch, &SCHEMA), 0);
     assert_int_equal(store_sync(store), 0);
     reopen(CLUSTER, 40);
     reopen(CLUSTER, 40);
