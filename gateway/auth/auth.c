@@ -1,5 +1,6 @@
 #include "gateway/auth/auth.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -189,11 +190,13 @@ void auth_request_free(struct request *r) {
 }
 
 static void set_identity(struct request *r, struct auth_identity *identity) {
+    assert(!r->auth.identity && !r->auth.failure); /* a request has one verdict */
     r->auth.identity = identity;
     r->caller = &identity->caller;
 }
 
 static void set_failure(struct request *r, const struct verdict *verdict) {
+    assert(verdict->kind != VERDICT_OK && !r->auth.identity); /* a refusal grants nothing */
     r->auth.failure = malloc(sizeof *verdict);
     r->auth.no_memory = !r->auth.failure;
     if (r->auth.failure)
@@ -202,6 +205,7 @@ static void set_failure(struct request *r, const struct verdict *verdict) {
 
 /* Gives the request a copy of `found`. Returns NULL if there is no memory. */
 static struct auth_identity *admit(struct request *r, const struct auth_identity *found) {
+    assert(found->caller.length_bytes > 0); /* only a verified credential yields a caller */
     struct auth_identity *identity = malloc(sizeof *identity);
     r->auth.no_memory = !identity;
     if (!identity)
@@ -242,6 +246,8 @@ static bool check_token(struct request *r, const char *token, size_t length,
                                              NULL, 0, setup.token_salt, NULL);
     struct auth_identity *identity = cache_find(hash, snapshot->generation, now_s);
     if (identity) {
+        /* The cache outlasts neither the token nor the keys that verified it. */
+        assert(now_s < identity->expires_s && identity->generation == snapshot->generation);
         set_identity(r, identity);
         return false;
     }
@@ -589,7 +595,8 @@ bool auth_renew(struct request *r, struct verdict *ret_verdict) {
     take_snapshot();
     r->auth.identity = NULL;
     r->auth.refresh = REFRESH_DONE; /* so that it does not wait */
-    (void)check_token(r, token, length, ret_verdict);
+    bool waits = check_token(r, token, length, ret_verdict);
+    assert(!waits);
     const struct auth_identity *renewed = r->auth.identity;
     if (!renewed) {
         set_identity(r, old);

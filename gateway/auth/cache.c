@@ -1,5 +1,6 @@
 #include "gateway/auth/cache.h"
 
+#include <assert.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +14,7 @@ static struct auth_identity **set_of(const uint8_t token_hash[CACHE_HASH_BYTES])
 }
 
 void auth_identity_release(struct auth_identity *identity) {
+    assert(!identity || identity->holders > 0);
     if (identity && !--identity->holders)
         free(identity);
 }

@@ -1,6 +1,7 @@
 /* One external call: fetches it from the nodes, and makes attempts as the outcome table directs. */
 #include "gateway/outside/internal.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,6 +41,7 @@ void outside_call_end(struct outside_call *call) {
     if (call->next)
         call->next->previous = call->previous;
     o->call_count--;
+    assert((o->call_count == 0) == (o->calls == NULL));
     if (call->ask)
         maroon__v1__ask__free_unpacked(call->ask, NULL);
     messages_release(&call->messages);
@@ -256,6 +258,9 @@ static bool take_token(struct outside_call *call, const struct services_entry *s
 
 static void send_request(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request) {
+    assert(!outside_leases_expired(call->of)); /* a call is sent only under a claim */
+    assert(!call->http && !call->decided); /* one attempt at a time, and none after the report */
+    assert(judge_before(&call->state, &call->policy) == JUDGE_SEND); /* sending is safe */
     if (outside_request_send(call, service, request, on_reply)) {
         turn_away(call, MRN_CODE_INTERNAL, "the URL is invalid or too long");
         return;

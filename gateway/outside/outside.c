@@ -1,6 +1,7 @@
 /* Which outside calls this gateway has: looks for those that wait, claims some, keeps their leases. */
 #include "gateway/outside/internal.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -131,7 +132,7 @@ static void take_claim(struct outside *o, const Maroon__V1__ClaimResponse *respo
         if (call && !call->decided) /* an answer that is on its way is told to be late */
             outside_call_end(call);
     }
-    for (size_t i = 0; i < response->n_asks; i++)
+    for (size_t i = 0; i < response->n_asks && o->call_count < OUTSIDE_CALLS_MAX; i++)
         if (!find_call(o, response->asks[i]->id))
             outside_call_begin(o, response->asks[i]->id);
     o->pause_ms = response->n_asks                  ? 0
@@ -170,6 +171,8 @@ static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
 /* Claims some that wait, if `more`, and renews the leases of those that it has. False: there is no room
  * for more. */
 static bool claim(struct outside *o, bool more) {
+    assert(!o->asks); /* `asked_ns` dates the lease, so claims must not overlap */
+    assert(o->call_count <= OUTSIDE_CALLS_MAX); /* one request renews every lease */
     uint32_t wanted[SERVICES_MAX], room;
     size_t wanted_count = list_wanted(o, wanted, &room);
     if (more && (!room || !wanted_count))

@@ -1,6 +1,7 @@
 /* Tasks/Answer: tells the nodes how an external call ended at this gateway. */
 #include "gateway/outside/internal.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -172,6 +173,9 @@ static void select_part(struct outside_call *call, uint32_t part_bytes,
 static struct nodes_question *submit(struct outside_call *call) {
     struct outside_report *report = &call->report;
     Maroon__V1__AnswerRequest request = MAROON__V1__ANSWER_REQUEST__INIT;
+    /* The nodes take these two outcomes as proof that this claim had no effect. */
+    assert(!call->may_be_done || (report->outcome != MAROON__V1__OUTCOME__OUTCOME_NOT_DONE &&
+                                  report->outcome != MAROON__V1__OUTCOME__OUTCOME_LEFT));
     request.ask = call->id;
     request.gateway = call->of->number;
     request.outcome = report->outcome;
@@ -193,6 +197,7 @@ static struct nodes_question *submit(struct outside_call *call) {
 
 static void send_report(void *context) {
     struct outside_call *call = context;
+    assert(!call->http && !call->question); /* no attempt or earlier report is in flight */
     call->decided = true;
     if (call->response_bytes > limits_of(call).response_bytes) {
         on_refused(call, "max-transaction-bytes was lowered");

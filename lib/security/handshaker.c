@@ -1,5 +1,6 @@
 #include "security/handshaker.h"
 
+#include <assert.h>
 #include <poll.h>
 #include <pthread.h>
 #include <sched.h>
@@ -140,7 +141,8 @@ static void serve(struct handshaker_link *link, const struct handshake_request *
     else if (event.kind == HANDSHAKE_DONE)
         *credit_ns +=
             (int64_t)((earlier_ns + used_ns) * (100 - HANDSHAKER_SUCCESS_CHARGE_PERCENT) / 100);
-    (void)queue_put(&link->events, &event); /* next_link saw room */
+    bool queued = queue_put(&link->events, &event);
+    assert(queued); /* next_link saw room */
     explicit_bzero(&event, sizeof event);
 }
 
@@ -264,8 +266,10 @@ int handshaker_start(void) {
 
 void handshaker_stop(void) {
     pthread_mutex_lock(&engine.life);
+    assert(engine.users > 0);
     if (--engine.users == 0) {
         pthread_mutex_lock(&engine.mutex);
+        assert(!engine.links); /* each link counts as a user */
         engine.stopping = true;
         pthread_mutex_unlock(&engine.mutex);
         sleeper_wake(&engine.sleeper);

@@ -1,5 +1,6 @@
 #include "security/handshaker_tls.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -127,6 +128,7 @@ static void put_little_endian(uint8_t *bytes, uint32_t value) {
 }
 
 static bool export_keys(const struct handshaker_tls *tls, struct handshake_event *event) {
+    assert(tls->verified); /* only an authenticated peer shares our packet keys */
     uint8_t context[9] = {tls->stage}, keys[2 * PACKET_KEY_BYTES];
     put_little_endian(context + 1, tls->server ? tls->peer_key : tls->own_key);
     put_little_endian(context + 5, tls->server ? tls->own_key : tls->peer_key);
@@ -199,6 +201,7 @@ void handshaker_tls_step(struct handshaker_tls *tls, const struct handshake_requ
     tls->why = ret_why;
     const char *problem = advance(tls, first);
     ret_event->peer = tls->peer;
+    assert((problem != NULL) == (ret_event->kind == HANDSHAKE_FAILED));
     if (!problem)
         return;
     ret_event->flight_bytes = 0;

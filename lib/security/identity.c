@@ -1,5 +1,6 @@
 #include "security/identity.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <sodium.h>
 #include <stdatomic.h>
@@ -282,7 +283,8 @@ int identity_load(const char *path, struct identity **ret_identity,
 }
 
 struct identity *identity_retain(struct identity *identity) {
-    atomic_fetch_add(&identity->references, 1);
+    uint32_t before = atomic_fetch_add(&identity->references, 1);
+    assert(before > 0); /* a reload must not free an identity that is being retained */
     return identity;
 }
 

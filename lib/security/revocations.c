@@ -1,5 +1,6 @@
 #include "security/revocations.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <sodium.h>
 #include <stdatomic.h>
@@ -66,6 +67,7 @@ int revocations_add(struct revocations *revocations, const char *name) {
         atomic_store_explicit(&revocations->slots[slot], (uint16_t)(count + 1),
                               memory_order_release);
         atomic_store_explicit(&revocations->count, count + 1, memory_order_release);
+        assert(revocations_contain(revocations, name)); /* it takes effect at once */
     }
     pthread_mutex_unlock(&revocations->writing);
     return error;
@@ -82,9 +84,11 @@ uint32_t revocations_count(const struct revocations *revocations) {
 }
 
 const char *revocations_name(const struct revocations *revocations, uint32_t index) {
+    assert(index < revocations_count(revocations)); /* later entries may be half written */
     return revocations->names[index];
 }
 
 uint64_t revocations_digest(const struct revocations *revocations, uint32_t count) {
+    assert(count <= revocations_count(revocations));
     return count != 0 ? revocations->digests[count] : 0;
 }
