@@ -35,15 +35,16 @@ void control_log_difference(const struct mailbox_up *message) {
 }
 
 void control_log_ranges_full(const struct mailbox_up *message) {
-    mrn_log_warning("ranges_full",
-                    "in_use=%u sealed=%" PRIu64
-                    " why=\"new gateways get no range; those that have one go on\" do=\"%s\"",
-                    message->end, message->seq,
-                    message->error == MRN_ERR_NO_SPACE
-                        ? "ranges-retired-max ended and stay: start gateways with the key-range of "
-                          "one that has ended, or maroonctl set ranges-retired-max to more"
-                        : "ranges-max are in use: end gateways that are not needed, or maroonctl "
-                          "set ranges-max to more");
+    mrn_log_warning(
+        "ranges_full",
+        "in_use=%u sealed=%" PRIu64
+        " why=\"new gateways cannot get a key range; running gateways are not affected\" do=\"%s\"",
+        message->end, message->seq,
+        message->error == MRN_ERR_NO_SPACE
+            ? "too many ranges are retired: reuse the key-range of a stopped gateway, or raise the "
+              "limit with maroonctl set ranges-retired-max"
+            : "all ranges are in use: stop unneeded gateways, or raise the limit with maroonctl "
+              "set ranges-max");
 }
 
 static const char *refusal_advice(const struct control_config *config,
@@ -137,7 +138,7 @@ void control_log_path(const struct mailbox_up *message) {
     else if (message->seq >= WIRE_IP_SENT_BYTES)
         mrn_log_info("path_shorter",
                      "peer=%u packet_bytes=%" PRIu64 " interface_bytes=%" PRIu32
-                     " note=\"the path takes less than our interface; all that is sent fits\"",
+                     " note=\"the path MTU is below the interface's; packets are sized to fit\"",
                      message->peer, message->seq, message->end);
     else
         mrn_log_warning("path_too_narrow",

@@ -117,8 +117,8 @@ static int find_own_address(void *context) {
         struct pollfd signalled = {.fd = wake_pipe[0], .events = POLLIN};
         if (looks % OWN_NAME_SAY_LOOKS == 2)
             mrn_log_warning("waiting_for_name",
-                            "node=%u name=%s do=\"this is the node's own name: let DNS know it, or "
-                            "set address\"",
+                            "node=%u name=%s do=\"this node's own name does not resolve: add it to "
+                            "DNS, or set address\"",
                             g->index, mrn_log_quote(own->host));
         if (poll(&signalled, 1, OWN_NAME_LOOK_MS) > 0)
             return MRN_ERR_CLOSED;

@@ -54,8 +54,7 @@ static void tell(struct admin_callers *callers) {
         return;
     mrn_log_warning("admin_connections_full",
                     "most=%d closed=%" PRIu64
-                    " do=\"find out who opens so many to the admin port and "
-                    "leaves them idle\"",
+                    " do=\"find the client that leaves these admin connections idle\"",
                     ADMIN_CALLERS_MAX, count - callers->told_closed);
     callers->told_ms = now_ms;
     callers->told_closed = count;

@@ -128,17 +128,15 @@ static void replace_wait(struct arbiter_etcd *arbiter) {
         mrn_log_warning(
             "store_missing",
             "dir=%s node=%u had_incarnation=%" PRIu64
-            " do=\"this node had a store, and its data-dir is empty: see that its volume is "
-            "mounted, then start it again. If the disk is gone for good, wait: it takes part anew "
-            "once the others have a leader. If too many disks are gone for that: maroonctl "
-            "restore\"",
+            " do=\"this node had data, but its data-dir is empty: check that its volume is "
+            "mounted, then restart it. If the disk is lost, wait: the node rejoins once the others "
+            "have a leader. If too many disks are lost to elect one, use maroonctl restore\"",
             mrn_log_quote(config->data_dir), config->node_index,
             had->incarnation ? had->incarnation
                              : arbiter->base.genesis.incarnations[config->node_index]);
     if (!stat(config->data_dir, &facts) && (facts.st_ino ^ facts.st_dev) != arbiter->directory_id) {
         mrn_log_error("volume_mounted",
-                      "dir=%s do=\"start the node again: it uses what is there "
-                      "now\"",
+                      "dir=%s do=\"restart the node so that it uses the mounted volume\"",
                       mrn_log_quote(config->data_dir));
         arbiter_etcd_enter_end(arbiter, MRN_ERR_NOT_FOUND);
         return;
@@ -226,11 +224,11 @@ static void holder_probed(struct arbiter_etcd *arbiter, bool alive) {
         return;
     }
     if (same_store(arbiter, other))
-        mrn_log_error("store_in_use",
-                      "dir=%s node=%u held_by=%s do=\"the node there runs with this store, so this "
-                      "is a copy of it: give this machine an index of its own and an empty "
-                      "data-dir, or stop that node first\"",
-                      mrn_log_quote(config->data_dir), config->node_index, other->address);
+        mrn_log_error(
+            "store_in_use",
+            "dir=%s node=%u held_by=%s do=\"this data-dir is a copy of a running node's: give this "
+            "machine an index of its own and an empty data-dir, or stop that node first\"",
+            mrn_log_quote(config->data_dir), config->node_index, other->address);
     else
         mrn_log_error("index_taken",
                       "node=%u held_by=%s process=%016" PRIx64 " ours=%016" PRIx64
@@ -277,8 +275,8 @@ bool arbiter_etcd_store_fits(struct arbiter_etcd *arbiter) {
     if (cluster_id)
         mrn_log_error("store_of_other_cluster",
                       "dir=%s store=%" PRIx64 " cluster=%s cluster_id=%" PRIx64
-                      " do=\"see that data-dir, cluster and etcd-endpoints belong together; or use "
-                      "another data-dir and keep this one\"",
+                      " do=\"check that data-dir, cluster and etcd-endpoints refer to the same "
+                      "cluster; or use another data-dir and keep this one\"",
                       mrn_log_quote(config->data_dir), store->journal_cluster, config->cluster,
                       cluster_id);
     else
@@ -311,8 +309,8 @@ static bool peers_are_here(struct arbiter_etcd *arbiter) {
     }
     mrn_log_error("cluster_forgotten",
                   "cluster=%s runs_at=%s do=\"the node there runs in a cluster that this etcd does "
-                  "not know: etcd has lost it, or etcd-endpoints leads to another etcd. Stop no "
-                  "node that runs, and see docs/how-to/runbooks.md: etcd came back empty\"",
+                  "not know: etcd has lost it, or etcd-endpoints leads to another etcd. Do not "
+                  "stop any running node; see docs/how-to/runbooks.md: etcd came back empty\"",
                   arbiter->base.setup.config->cluster, from);
     return refuse(arbiter, MRN_ERR_MISMATCH);
 }
@@ -323,13 +321,13 @@ bool arbiter_etcd_may_found(struct arbiter_etcd *arbiter) {
         const struct arbiter_member *member = &arbiter->base.members[i];
         if (!member->cluster_id)
             continue;
-        mrn_log_error(
-            "cluster_forgotten",
-            "cluster=%s cluster_id=%" PRIx64 " named_by=node_%u address=%s "
-            "do=\"etcd has lost this cluster, or its address leads to another etcd. Stop no "
-            "node that runs, and see docs/how-to/runbooks.md: etcd came back empty\"",
-            arbiter->base.setup.config->cluster, member->cluster_id, i,
-            mrn_log_quote(member->address));
+        mrn_log_error("cluster_forgotten",
+                      "cluster=%s cluster_id=%" PRIx64
+                      " named_by=node_%u address=%s do=\"etcd has lost this cluster, or its "
+                      "address leads to another etcd. Do not stop any running node; see "
+                      "docs/how-to/runbooks.md: etcd came back empty\"",
+                      arbiter->base.setup.config->cluster, member->cluster_id, i,
+                      mrn_log_quote(member->address));
         return refuse(arbiter, MRN_ERR_MISMATCH);
     }
     return peers_are_here(arbiter);
@@ -343,9 +341,8 @@ static bool store_of_other(const struct arbiter_etcd *arbiter) {
         if (i == config->node_index || !same_store(arbiter, member))
             continue;
         mrn_log_error("store_of_other_node",
-                      "dir=%s store=node_%u ours=node_%u cluster=%s address=%s do=\"give each node "
-                      "the directory that is its own; one that has none starts with an empty "
-                      "one\"",
+                      "dir=%s store=node_%u ours=node_%u cluster=%s address=%s do=\"start each "
+                      "node with its own data-dir, or with an empty one\"",
                       mrn_log_quote(config->data_dir), i, config->node_index, config->cluster,
                       mrn_log_quote(member->address));
         return true;
@@ -360,11 +357,11 @@ static void say_replaced(const struct arbiter_etcd *arbiter, const struct arbite
         "dir=%s incarnation=%" PRIu64 " registered=%" PRIu64 " by=%s do=\"%s%snodes/%u%s\"",
         mrn_log_quote(config->data_dir), arbiter->base.incarnation, found->incarnation,
         found->address,
-        "node and cluster went on with a newer store. Keep this directory; start with another, "
-        "empty one: the state comes from the peers. Only if no node got ready since that store "
-        "was registered (all started without their volumes), these data are the newest: stop all "
+        "this node has since run with a newer data-dir. Keep this directory, and start with an "
+        "empty one: the state comes from the peers. This data is the newest only if no node has "
+        "become ready since then (all started without their volumes). In that case, stop all "
         "nodes, etcdctl del ",
-        arbiter->prefix, config->node_index, ", for each node that says this, and start them");
+        arbiter->prefix, config->node_index, ", for each node that logs this, and start them");
 }
 
 bool arbiter_etcd_enter_index(struct arbiter_etcd *arbiter) {

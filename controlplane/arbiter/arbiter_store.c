@@ -130,8 +130,8 @@ static int look_at_number(const char *data_dir, struct arbiter_store *store) {
     int error = arbiter_store_load(data_dir, &store->incarnation, &store->token);
     if (error && error != MRN_ERR_NOT_FOUND) {
         mrn_log_error("incarnation_unreadable",
-                      "file=%s/incarnation error=%s do=\"put this file back from a copy of the "
-                      "directory; the journal beside it is of no use without its number\"",
+                      "file=%s/incarnation error=%s do=\"restore this file from a copy of the "
+                      "directory; the journal cannot be used without it\"",
                       mrn_log_quote(data_dir), mrn_error_name(error));
         return error;
     }
@@ -171,9 +171,8 @@ static int check_owner(const struct control_config *config, const struct arbiter
     if (owner->node == config->node_index)
         return 0;
     mrn_log_error("store_of_other_node",
-                  "dir=%s store=node_%u ours=node_%u cluster=%s address=%s do=\"give each node the "
-                  "directory that is its own (data-dir, index, nodes); one that has none starts "
-                  "with an empty one\"",
+                  "dir=%s store=node_%u ours=node_%u cluster=%s address=%s do=\"start each node "
+                  "with its own data-dir, or with an empty one; check data-dir, index and nodes\"",
                   mrn_log_quote(config->data_dir), owner->node, config->node_index, owner->cluster,
                   mrn_log_quote(owner->address));
     return MRN_ERR_MISMATCH;
@@ -192,11 +191,11 @@ static int check_applications(const struct control_config *config,
 }
 
 static int refuse_journal(const struct control_config *config, const char *why) {
-    mrn_log_error("journal_of_other_store",
-                  "dir=%s/journal why=\"%s\" do=\"see that the right volumes are mounted; or start "
-                  "with another, empty data-dir and keep this one: the state comes from the "
-                  "peers\"",
-                  mrn_log_quote(config->data_dir), why);
+    mrn_log_error(
+        "journal_of_other_store",
+        "dir=%s/journal why=\"%s\" do=\"check that the right volumes are mounted; or start with "
+        "another, empty data-dir and keep this one: the state comes from the peers\"",
+        mrn_log_quote(config->data_dir), why);
     return MRN_ERR_MISMATCH;
 }
 
@@ -250,7 +249,7 @@ static int check_single_store(const struct control_config *config,
     if (store->has_journal || !store->owner.single || !store->owner.journal)
         return 0;
     mrn_log_error("journal_missing",
-                  "dir=%s/journal do=\"this node had a journal here: see that its volume is "
+                  "dir=%s/journal do=\"this node had a journal here: check that its volume is "
                   "mounted, or restore the directory; a new node begins in an empty data-dir\"",
                   mrn_log_quote(config->data_dir));
     return MRN_ERR_NOT_FOUND;

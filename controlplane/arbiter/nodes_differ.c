@@ -42,8 +42,8 @@ void nodes_differ_look(struct nodes_differ *state, const struct control_config *
         if (member->nodes[0] ? config_nodes_differ(config->nodes, member->nodes, &d)
                              : address_differs(config->nodes, i, member->address, &d))
             mrn_log_warning("nodes_differ",
-                            "peer=node-%u entry=%u ours=%s theirs=%s do=\"give all nodes the same "
-                            "nodes in the same order: they know each other by it\"",
+                            "peer=node-%u entry=%u ours=%s theirs=%s do=\"set `nodes` to the same "
+                            "list, in the same order, on every node\"",
                             i, d.entry, mrn_log_quote(d.ours), mrn_log_quote(d.theirs));
     }
 }

@@ -16,8 +16,8 @@ void name_log(void *context, const struct net_names_news *news) {
     if (news->why)
         mrn_log_warning(
             "name_unknown",
-            "node=%u name=%s why=%s last_known=%s do=\"nothing while that node is down: "
-            "the name is asked again every few seconds; else correct it, or DNS\"",
+            "node=%u name=%s why=%s last_known=%s do=\"correct the name or its DNS record, unless "
+            "that node is down; the lookup is retried every few seconds\"",
             news->number, mrn_log_quote(news->host), mrn_log_quote(news->why),
             host_format(news->was, was));
     else

@@ -413,9 +413,10 @@ static void look_at_file(void *context) {
         *told = '\0';
     } else if (strcmp(text, told) != 0) {
         memcpy(told, text, sizeof told);
-        mrn_log_warning("outside_file_refused",
-                        "why=%s do=\"correct it; until then the last good one counts\"",
-                        mrn_log_quote(text));
+        mrn_log_warning(
+            "outside_file_refused",
+            "why=%s do=\"correct the file; until then the gateway uses the last valid version\"",
+            mrn_log_quote(text));
     }
 }
 

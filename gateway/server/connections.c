@@ -56,8 +56,8 @@ static uint32_t fitting(uint32_t max) {
                         ? (uint32_t)limit.rlim_cur - CONNECTIONS_RESERVE - OTHER_DESCRIPTORS
                         : 1;
     mrn_log_warning("few_descriptors",
-                    "http_connections_max=%u used=%u do=\"let this process open more files "
-                    "(ulimit -n, LimitNOFILE), or lower the key\"",
+                    "http_connections_max=%u used=%u do=\"let this process open more files (ulimit "
+                    "-n, LimitNOFILE), or lower http-connections-max\"",
                     max, fits);
     return fits;
 }

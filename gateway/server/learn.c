@@ -211,7 +211,9 @@ static void use(struct list *list) {
                      catalog->service_count);
         catalog_use(catalog);
     } else
-        mrn_log_warning("services_refused", "why=%s do=\"those before are served on\"",
+        mrn_log_warning("services_refused",
+                        "why=%s do=\"the gateway still serves the previous schema; fix the cause "
+                        "and deploy again\"",
                         mrn_log_quote(text));
     list_free(current); /* also when it cannot be used: it is not asked for again */
     current = list;

@@ -7,8 +7,8 @@
  *   test_runtime_released FILE      compares with the file of a release
  *   test_runtime_released           prints what this build makes (a release adds it as a file)
  *   test_runtime_released - SEED    prints it for other epochs and sizes, with each snapshot
- *   test_runtime_released - SEED 8  the same, but the state goes on to that level
- *   test_runtime_released FILE 4    the same, but the state goes on to a level from 4 to 8; - 4 prints it
+ *   test_runtime_released - SEED 8  the same, but the state continues to that level
+ *   test_runtime_released FILE 4    the same, but the state continues to a level from 4 to 8; - 4 prints it
  *
  * tests/cluster/upgrades/epochs.py compiles this file in a release's tree as well: it uses only what is there. */
 #include <stdio.h>
@@ -200,7 +200,7 @@ static uint64_t seal_value(unsigned epoch, uint32_t end) {
 }
 #endif
 
-/* `later`: the level to which the state goes on; 0: it stays at the first. */
+/* `later`: the level to which the state continues; 0: it stays at the first. */
 static void run(struct lines *lines, uint64_t seed, unsigned later) {
     struct stream s = {seed};
     struct feed *feed = start(&s, seed != SEED);
