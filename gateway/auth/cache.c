@@ -14,7 +14,7 @@ static struct auth_identity **set_of(const uint8_t token_hash[CACHE_HASH_BYTES])
 }
 
 void auth_identity_release(struct auth_identity *identity) {
-    assert(!identity || identity->holders > 0);
+    assert(identity == NULL || identity->holders > 0);
     if (identity && !--identity->holders)
         free(identity);
 }
