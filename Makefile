@@ -179,10 +179,8 @@ docs: build-test ## regenerates the configuration, metrics and maroonctl pages i
 format: ## runs clang-format on all C files
 	@git ls-files '*.c' '*.h' ':!tests/released' | xargs clang-format -i
 
-tidy: build-test ## runs clang-tidy on all C files
-	@mkdir -p $(BUILD)/tidy
-	@sed -E 's/ -(mmem(set|cpy)-strategy=[^ ]*|Wno-maybe-uninitialized)//g' $(BUILD)/compile_commands.json >$(BUILD)/tidy/compile_commands.json
-	@git ls-files '*.c' ':!tests/released' | grep -v fuzz | xargs clang-tidy -p $(BUILD)/tidy --quiet
+tidy: deps-test typescript $(BUILD)/build.ninja ## lints C, Python and shell; ARGS=--analyze-all runs the path analyzer on every file
+	@python3 -B tests/style/lint.py . $(BUILD) $(ARGS)
 
 clean: ## removes the build directories
 	@rm -rf $(BUILD) $(BUILD_ASAN)
