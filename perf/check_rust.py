@@ -12,6 +12,7 @@ import subprocess
 import sys
 import tempfile
 
+import apps
 import check
 
 RATIO_MAX = 1.5
@@ -39,8 +40,7 @@ def measure(probe: str, module: pathlib.Path) -> tuple[float, float]:
 
 
 def build(maroonctl: pathlib.Path, source: str, directory: str) -> pathlib.Path:
-    project = pathlib.Path(directory) / source
-    shutil.copytree(check.ROOT / "perf" / source, project, ignore=shutil.ignore_patterns("target"))
+    project = apps.copy(f"perf/{source}", pathlib.Path(directory))
     subprocess.run([maroonctl, "app", "build", project], check=True, stdout=subprocess.DEVNULL)
     return project / "accounts.wasm"
 

@@ -23,7 +23,6 @@ def copy_source(directory: pathlib.Path) -> pathlib.Path:
     source = pathlib.Path(shutil.copytree(bench.ROOT / "perf/accounts", directory / "source/accounts"))
     for name, pattern in (("accounts.proto", r"  rpc Pay\(.*?\n"), ("accounts.c", r"enum mrn_code accounts_pay\(.*?\n}\n")):
         (source / name).write_text(re.sub(pattern, "", (source / name).read_text(), flags=re.DOTALL))
-    (source / "Makefile").write_text("CFLAGS = -O2\n" + (source / "Makefile").read_text())
     return source
 
 
