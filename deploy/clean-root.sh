@@ -28,6 +28,7 @@ clean_root_own_suite() (
 
 # One archive holds all releases of Debian.
 clean_root_mirror() {
+    # shellcheck disable=SC2016 # apt's own variables
     apt-get indextargets --format '$(REPO_URI) $(RELEASE)' 'Identifier: Packages' 2>/dev/null |
         awk -v suite="$(clean_root_own_suite)" '$2 == suite { print $1; exit }'
 }
@@ -85,6 +86,7 @@ clean_root_open() {
 
 # As its own file system, not by chroot: what makes namespaces there (ip netns, unshare) needs a root that is a mount.
 clean_root_enter() {
+    # shellcheck disable=SC2016 # the inner shell expands them
     nsenter -t "$clean_root_inner" -m -p ${clean_root_net:+"--net=$clean_root_net"} unshare --mount --propagation private sh -ec '
         mount --rbind "$0" "$0"
         cd "$0"

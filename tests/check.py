@@ -12,7 +12,7 @@ import runner
 ROOT = pathlib.Path(__file__).resolve().parents[1]
 sys.path.append(str(ROOT / "tests/style"))
 
-import lint  # noqa: E402
+import repository  # noqa: E402
 
 
 def select(build, words):
@@ -27,9 +27,9 @@ def main():
     names = select(build, words)
     if not names:
         sys.exit(f"no test matches {' '.join(words)}; `meson test -C {build} --list` names them")
-    changed = lint.changed_files(ROOT, "@{upstream}") or lint.changed_files(ROOT, "HEAD") or []
-    files = sorted(set(changed) & set(lint.new_files(ROOT) or []))
-    if files and subprocess.call([sys.executable, "-B", lint.__file__, ROOT, os.path.abspath(build), *files]) == 1:
+    changed = repository.changed_files(ROOT, "@{upstream}") or repository.changed_files(ROOT, "HEAD") or []
+    files = sorted(set(changed) & set(repository.new_files(ROOT) or []))
+    if files and subprocess.call([sys.executable, "-B", ROOT / "tests/style/lint.py", ROOT, os.path.abspath(build), *files]) == 1:
         return 1
     return runner.main([build, *sorted(names | {"style"})])
 

@@ -1,15 +1,18 @@
 #!/bin/sh
 # Builds the TypeScript engine and copies the build tool next to it.
 #   build.sh OUT_DIR
+#   build.sh --flags    prints the compiler flags for the linter, one per line
 # QuickJS is compiled once for each combination of its version, the compiler and the flags, into the
 # cache that all checkouts share. Later runs compile only engine/, or nothing if OUT_DIR is up to date.
+# shellcheck disable=SC2086,SC2089,SC2090 # lists of flags are split into words, and their quotes are for C
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)
 out=${1:?usage: build.sh OUT_DIR}
 cache=${MAROON_CACHE:-${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/maroon}/quickjs
 clang=${WASM_CC:-clang}
-mkdir -p "$out" "$cache"
+mkdir -p "$cache/include"
+: >>"$cache/include/setjmp.h" # QuickJS includes it without using it, and wasi-libc has none
 
 exec 9>"$cache/lock"
 flock 9
@@ -18,12 +21,17 @@ version=$(cat "$source/VERSION")
 
 target="--target=wasm32-wasi --sysroot=/usr"
 flags="$target -O2 -fwrapv -DNDEBUG -D_GNU_SOURCE -mcpu=mvp -mbulk-memory -msign-ext -mmutable-globals -mnontrapping-fptoint"
-quickjs_flags="-w -DEMSCRIPTEN -DCONFIG_VERSION=\"$version\""
+quickjs_flags="-DEMSCRIPTEN -DCONFIG_VERSION=\"$version\""
+if [ "$out" = --flags ]; then
+    printf '%s\n' $flags $quickjs_flags -isystem "$source" -isystem "$cache/include"
+    exit
+fi
+mkdir -p "$out"
 
 digest() { sha256sum | cut -c 1-16; }
 objects=$cache/$version-$({
     "$clang" --version
-    echo "$flags $quickjs_flags"
+    echo "$flags -w $quickjs_flags"
     cat "$source"/*.[ch] "$here"/engine/interpreter.[ch]
 } | digest)
 
@@ -31,10 +39,9 @@ if [ ! -d "$objects" ]; then
     echo "make typescript: compiling QuickJS $version, which takes about a minute" >&2
     work=$objects.partial
     rm -rf "$work"
-    mkdir -p "$work/include"
-    : >"$work/include/setjmp.h" # QuickJS includes it without using it, and wasi-libc has none
+    mkdir "$work"
     for file in "$here/engine/interpreter.c" "$source/cutils.c" "$source/dtoa.c" "$source/libregexp.c" "$source/libunicode.c"; do
-        "$clang" $flags $quickjs_flags -I"$work/include" -I"$source" -ffile-prefix-map="$source"=quickjs \
+        "$clang" $flags -w $quickjs_flags -I"$cache/include" -I"$source" -ffile-prefix-map="$source"=quickjs \
             -c "$file" -o "$work/$(basename "$file" .c).o"
     done
     mv "$work" "$objects"
@@ -51,9 +58,13 @@ install_file "$source/LICENSE" LICENSE.quickjs
 stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/caller.h "$here"/../../include/maroon/module.h; } | digest)
 [ -f "$out/engine.wasm" ] && [ "$(cat "$out/engine.stamp" 2>/dev/null)" = "$stamp" ] && exit 0
 
+set --
+for file in "$here"/engine/*.c; do
+    case $file in */interpreter.c | */arena.c) ;; *) set -- "$@" "$file" ;; esac
+done
 # arena.c comes last, so that the JavaScript heap lies above all other data and an image ends with it.
 "$clang" $flags -std=gnu11 -Wall -Wextra -Werror -isystem "$source" -I"$here/../../include" -nostdlib \
-    $(ls "$here"/engine/*.c | grep -v -e '/interpreter\.c$' -e '/arena\.c$') "$objects"/*.o \
+    "$@" "$objects"/*.o \
     -lc "$("$clang" $target -print-libgcc-file-name)" "$here/engine/arena.c" \
     -Wl,--no-entry,--stack-first,-z,stack-size=1048576,--initial-memory=67108864,--max-memory=67108864 \
     -Wl,--export=__heap_base,--export=__stack_pointer,--strip-all -o "$out/engine.wasm.$$"

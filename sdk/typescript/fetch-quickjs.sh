@@ -19,6 +19,7 @@ download() {
     *ubuntu*) origin=Ubuntu suite=resolute component=universe keyring=ubuntu-archive-keyring ;;
     *) origin=Debian suite=trixie component=main keyring=debian-archive-keyring ;;
     esac
+    # shellcheck disable=SC2016 # apt's own variables
     mirror=$(apt-get indextargets --format '$(RELEASE) $(REPO_URI)' "Origin: $origin" |
         awk '$1 !~ /-security$/ { print $2; exit }')
     [ -n "$mirror" ] || fail "apt knows no $origin mirror (run apt-get update)"
@@ -41,7 +42,7 @@ download() {
 
 source=${QUICKJS_SOURCE:-$cache/source}
 [ -n "${QUICKJS_SOURCE:-}" ] || [ -d "$source" ] || download
-[ -f "$source/quickjs.c" ] && [ -f "$source/VERSION" ] || fail "$source does not hold the QuickJS sources"
+{ [ -f "$source/quickjs.c" ] && [ -f "$source/VERSION" ]; } || fail "$source does not hold the QuickJS sources"
 version=$(cat "$source/VERSION")
 [ "$(printf '%s\n' "$oldest" "$version" | sort | head -n 1)" = "$oldest" ] ||
     fail "$source holds QuickJS $version, which is too old"

@@ -15,6 +15,7 @@ if [ "${1:-}" != --inside ]; then
     command -v debootstrap >/dev/null || skip "debootstrap is not installed"
     work=$(mktemp -d "${TMPDIR:-/tmp}/maroon-fresh.XXXXXX")
     inside=
+    # shellcheck disable=SC2317 # the trap calls it
     end() {
         trap - EXIT
         trap '' INT TERM HUP # make and timeout send theirs twice

@@ -48,7 +48,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
         .exponents = data[0] & 128};
     struct import_table table = import_fixture_table(0);
     char *file = ctl_must(malloc(header_bytes + size));
-    memcpy(file + 1, header, header_bytes); /* the text ends with the allocation */
+    /* NOLINTNEXTLINE(bugprone-not-null-terminated-result): the text ends with the allocation */
+    memcpy(file + 1, header, header_bytes);
     memcpy(file + 1 + header_bytes, data + 1, size - 1);
     (void)import_file_read(&table, &rules, file + 1, header_bytes + size - 1,
                            &(struct import_sink){on_row, on_message, &table});

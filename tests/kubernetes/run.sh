@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 cache=${MAROON_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/maroon}/kubernetes
 maroonctl=${CTL:-build/maroonctl}
 # Debian 12 has containerd 1.6, which later versions of Kubernetes do not support.
-packages=(kubernetes-{server,node,client}=1.34 kubernetes-helm coredns)
+packages=(kubernetes-{server,node,client}"=1.34" kubernetes-helm coredns)
 
 fail() {
     echo "test-kubernetes: $*" >&2

@@ -1,7 +1,7 @@
 #!/bin/sh
 # make test-pci: one emulated machine after the other. Status 0: none failed; what was skipped is said at the end.
 cd "$(dirname "$0")" || exit 1
-failed= skipped=
+failed='' skipped=''
 try() {
     echo "== $*"
     python3 "$@"

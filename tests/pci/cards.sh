@@ -2,14 +2,18 @@
 # In the machine: card 0 is the gateway's, the next ones are the nodes', the last one is free. Prepared as docs/how-to/bare-metal.md says it, with
 # the same tools; then deposits, and a node that is killed and comes back on the free card.
 # At the end the measuring client of perf/ has the gateway's card.
+# shellcheck disable=SC2154 # /etc/cards and eval assign variables
 . /guest.sh
 boot
+# shellcheck source=/dev/null
 . /etc/cards # count, excused, options, far, spread, card, nodes
+# shellcheck disable=SC2013 # a list of words
 for module in $(cat /etc/modules); do modprobe "$module" || end "no module $module"; done
 
 maroon-node --preflight --config /etc/node1.conf >/tmp/preflight.log && end "preflight takes a card that DPDK cannot use"
 grep -q "^fail  port .*maroon-nic bind" /tmp/preflight.log || end "preflight does not say how to bind a card"
 for device in /sys/bus/pci/devices/*; do
+    # shellcheck disable=SC2086 # a list of options
     case $(cat "$device/class") in 0x0200*) maroon-nic bind "${device##*/}" $options || end "bind failed" ;; esac
 done
 maroon-nic list

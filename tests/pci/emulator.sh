@@ -5,7 +5,7 @@ set -e
 ! qemu-system-x86_64 -device igb,help 2>/dev/null | grep -q options || exit 0
 directory=${MAROON_CACHE:-$HOME/.cache/maroon}/qemu
 [ ! -e "$directory/complete" ] || exit 0
-# shellcheck disable=SC2016 # apt's own variables
+# shellcheck disable=SC2016,SC2046 # apt's own variables, which yield two words
 set -- $(apt-get indextargets --format '$(REPO_URI) $(CODENAME)' 'Created-By: Packages' 2>/dev/null | head -n 1)
 [ $# = 2 ] || { echo "emulator: no apt here that knows a mirror" >&2; exit 1; }
 rm -rf "$directory"
@@ -24,5 +24,5 @@ apt-get update -qq
 apt-get download -qq qemu-system-x86 qemu-system-common qemu-system-data
 for package in *.deb; do dpkg-deb -x "$package" .; done
 rm -rf -- *.deb list conf lists cache
-[ -z "$(ldd usr/bin/qemu-system-x86_64 | grep 'not found')" ] || { echo "emulator: a library is missing" >&2; exit 1; }
+! ldd usr/bin/qemu-system-x86_64 | grep -q 'not found' || { echo "emulator: a library is missing" >&2; exit 1; }
 touch complete

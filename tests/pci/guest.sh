@@ -1,3 +1,4 @@
+# shellcheck shell=dash
 # What the scripts in the emulated machine share. Their end is the machine's.
 export PATH=/usr/sbin:/usr/bin
 

@@ -69,7 +69,7 @@ for path in /sys/bus/pci/devices/0000:00:0[67].0/virtio*/net/*; do
     ip link set "${path##*/}" up
     eval "port$((count += 1))=${path##*/}"
 done
-serve af_xdp "$port1" "$port2" "CAP_NET_RAW CAP_NET_ADMIN CAP_BPF CAP_SYS_ADMIN"
+serve af_xdp "${port1?}" "${port2?}" "CAP_NET_RAW CAP_NET_ADMIN CAP_BPF CAP_SYS_ADMIN"
 deposit 200
 say "af_xdp answers"
 systemctl restart maroon-node || failed maroon-node
@@ -78,5 +78,6 @@ systemctl stop maroon-gateway maroon-node maroon-hugepages "maroon-nic@0000:00:0
 [ "$(state)" != "$before" ] || end "the second card was not bound"
 maroon-nic unbind 0000:00:05.0 || end "unbind failed"
 [ "$(state)" = "$before" ] || end "not given back: $(state), before: $before"
+# shellcheck disable=SC2086 # joins the lines
 say "cards and pages are given back:" $before
 end passed

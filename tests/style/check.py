@@ -7,6 +7,7 @@ import sys
 
 import layout
 import llvm
+import repository
 
 ROOT = pathlib.Path(sys.argv[1] if len(sys.argv) > 1 else ".").resolve()
 LAYERS = layout.listed(ROOT, "layers")
@@ -90,6 +91,12 @@ def check_rooms():
     for component in (*COMPONENTS, "deploy", "tests"):
         if not any((folder / "README.md").exists() for folder in {ROOT / component, (ROOT / component).parent} - {ROOT}):
             yield f"{component}/README.md: missing: state the folder's purpose and invariants"
+
+
+def check_exempt():
+    for name in sorted(repository.exempt_files(ROOT)):
+        if not (ROOT / name).is_file():
+            yield f"{repository.EXEMPT}: {name} does not exist; list the file's new name, or remove the line"
 
 
 def runtime_layer(name):
@@ -212,7 +219,7 @@ def check_format(paths):
 
 
 def main():
-    complaints = list(check_rooms()) + list(check_operations()) + list(check_links())
+    complaints = list(check_rooms()) + list(check_exempt()) + list(check_operations()) + list(check_links())
     code, texts = [], {path.name: path.read_text() for path in (ROOT / "docs").rglob("*.md")}
     for path in files():
         if path.suffix not in (".c", ".h", ".def", ".py", ".sh", ".md") and path.name != "meson.build":

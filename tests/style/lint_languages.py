@@ -2,7 +2,7 @@
 
 ESLint and rustfmt read the repository's files, and tsc --strict the console and the builder of TypeScript applications. The code that
 maroon generates, which includes the SDK, is checked in the shop example: by tsc --strict and ESLint, and by clippy and rustfmt. A check
-that passed is repeated only when its files or its tool have changed (see lint.py for the cache).
+that passed is repeated only when its files or its tool have changed. BUILD must be configured, but need not be built.
 The exit status is 1 if there are complaints, and 77 if a toolchain is missing."""
 import hashlib
 import os
@@ -13,7 +13,7 @@ import sys
 import tempfile
 from fnmatch import fnmatch
 
-import lint
+import repository
 
 SOURCE, BUILD = (pathlib.Path(path).resolve() for path in sys.argv[1:3])
 NPM = SOURCE / "tests/style/npm"
@@ -31,7 +31,7 @@ def run(directory, *command):
 
 def copy_sources(work, *patterns):
     """Copies the repository's files that match, and returns their relative paths."""
-    names = [name for name in lint.new_files(SOURCE) if (SOURCE / name).is_file() and any(fnmatch(name, glob) for glob in patterns)]
+    names = [name for name in repository.new_files(SOURCE) if any(fnmatch(name, glob) for glob in patterns)]
     for name in names:
         (work / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(SOURCE / name, work / name)
@@ -48,10 +48,9 @@ def cached(work, tool, check):
     digest = hashlib.sha256(tool + pathlib.Path(__file__).read_bytes())
     for path in sorted(path for path in work.rglob("*") if path.is_file()):
         digest.update(f"{path.relative_to(work)}\0".encode() + hashlib.sha256(path.read_bytes()).digest())
-    passed = lint.cache_directory() / "lint" / digest.hexdigest()
+    passed = repository.passed_checks() / digest.hexdigest()
     complaints = [] if passed.exists() else check()
     if complaints == []:
-        passed.parent.mkdir(parents=True, exist_ok=True)
         passed.touch()
     return complaints
 
@@ -63,7 +62,7 @@ def typescript(work):
     shutil.copy(NPM / "eslint.config.mjs", work)
 
     def check():
-        packages = lint.cache_directory() / "lint-npm"
+        packages = repository.cache_directory() / "lint-npm"
         install = ["sh", SOURCE / "tests/store/install.sh", packages, NPM]
         if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}).returncode != 0:
             return None
@@ -96,9 +95,10 @@ def rust(work):
 
 
 def main():
-    if lint.new_files(SOURCE) is None:
-        print(f"skipped: git does not know {lint.RELEASED} here (a shallow clone, or no clone)")
+    if repository.new_files(SOURCE) is None:
+        print("skipped: this is not a git clone")
         return 77
+    repository.ninja(BUILD, "maroonctl", "protoc-gen-maroon")
     statuses = []
     for language in (typescript, rust):
         with tempfile.TemporaryDirectory(prefix="maroon-lint-") as work:

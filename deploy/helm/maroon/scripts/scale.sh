@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2046,SC2086 # lists of members are split into words
 # Makes nodes 0 to REPLICAS - 1 the cluster's voters, in two steps. Either can be repeated.
 #   resize    before Helm changes the StatefulSet: removes the other members, and adds the missing ones as non-voters
 #   promote   afterwards: promotes the new nodes when they have caught up
