@@ -15,6 +15,15 @@
 #include <maroon/error.h>
 #include <sodium.h>
 
+/* Callgrind need not instrument the setup and the warm-up. Without its header, it counts the same
+ * instructions more slowly. */
+#if __has_include(<valgrind/callgrind.h>)
+#    include <valgrind/callgrind.h>
+#else
+#    define CALLGRIND_STOP_INSTRUMENTATION
+#    define CALLGRIND_START_INSTRUMENTATION
+#endif
+
 #define READY_NS UINT64_C(10000000000)
 
 struct run {
@@ -242,6 +251,7 @@ int probe_inproc(void) {
     if (run.step_ns)
         become_deterministic();
     run.gateway_count = config.gateway_count;
+    CALLGRIND_STOP_INSTRUMENTATION;
     run.cluster = perf_cluster_open(&config, error);
     if (!run.cluster)
         probe_die("%s", error);
@@ -264,6 +274,7 @@ int probe_inproc(void) {
     run.load.recovery.stall_ns = stall_ns;
     while (run.load.answered < run.load.config.warm_up)
         pass(&run);
+    CALLGRIND_START_INSTRUMENTATION;
     struct perf_cluster_facts before, after;
     perf_cluster_facts(run.cluster, 0, &before);
     uint64_t cpu_ns = run.window_cpu_ns = perf_clock_cpu_ns();
