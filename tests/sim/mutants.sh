@@ -31,8 +31,7 @@ kind_of() {
     case $1 in
     recovery_any_leader | recovery_too_few | recovery_stale_answers) echo 3000000000 ;;
     shell_fence_blind) echo 9000000300 ;;
-    peer_owner_ignored) echo 2000000000 ;;
-    owner_granted_again) echo 2000002400 ;;
+    peer_owner_ignored | owner_granted_again) echo 2000000000 ;;
     bodies_gone_waited_for) echo 6000000000 ;;
     commit_unnoted) echo 7000000000 ;;
     claimant_unasked) echo 8000000000 ;;

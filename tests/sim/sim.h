@@ -128,6 +128,7 @@ struct sim_config {
     bool calls;               /* durable ones: sim_calls.h */
     bool whole;               /* every transaction fills an epoch */
     bool contested;           /* all gateways want one range */
+    bool grants_lost;         /* gateways miss their grants for many lease periods */
     uint32_t check_every;     /* steps between runs of replica_check */
     uint64_t snapshot_epochs; /* between snapshots of a node; 0: none */
     uint64_t snapshot_ns;     /* to write one */

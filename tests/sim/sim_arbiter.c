@@ -317,6 +317,7 @@ static void grant(struct sim *sim, struct sim_request *request) {
         r->sealed = false;
         r->pinned = request->range != WIRE_RANGE_NONE;
         r->start = r->end;
+        sim->tally[SIM_TALLY_granted_again] += r->asker == request->owner;
         r->asker = request->owner;
         r->nonce = request->nonce;
         r->owner = request->owner;

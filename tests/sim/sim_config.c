@@ -176,6 +176,11 @@ static void draw_churn(struct sim_config *config, uint64_t seed) {
     config->fault_gap_ns = sim_random_between(random, 8, 40) * SIM_MS;
     config->fault_ns = sim_random_between(random, 500, 1500) * SIM_MS;
     config->transaction_gap_ns = sim_random_between(random, 300, 3000) * 1000;
+    if (sim_random_chance(random, 100000)) { /* gateways live to get the same range repeatedly */
+        config->grants_lost = config->contested = true;
+        config->fault_gap_ns *= 20;
+        config->fault_ns += SIM_SECOND;
+    }
 }
 
 /* All of them listed, the quorum a majority. */

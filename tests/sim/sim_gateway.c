@@ -194,13 +194,20 @@ static void ask_range(struct sim *sim, struct sim_gateway *gateway) {
     sim_gateway_send(sim, gateway, node, WIRE_RANGE_REQUEST, 0, &request, sizeof request);
 }
 
+/* The lease of a lost grant expires while the gateway still repeats its request. The arbiter then
+ * grants the range to other gateways, and to the same request again. */
+static bool grant_lost(const struct sim *sim) {
+    return sim->config.grants_lost && sim_faulty(sim, SIM_FAULT_GATEWAY) &&
+           sim->now_ns < sim->config.fault_ns / 4 * 3;
+}
+
 static void granted(struct sim *sim, struct sim_gateway *gateway,
                     const struct wire_range_grant *g) {
     if (!gateway->asking || g->nonce != gateway->nonce || g->owner != gateway->owner)
         return;
     if (g->outcome == WIRE_RANGE_TAKEN && sim->healed)
         gateway->pinned = WIRE_RANGE_NONE;
-    if (g->outcome != WIRE_RANGE_GRANTED)
+    if (g->outcome != WIRE_RANGE_GRANTED || grant_lost(sim))
         return;
     gateway->asking = false;
     gateway->has_range = true;
