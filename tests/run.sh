@@ -27,7 +27,7 @@ if [ "${1:-}" = --long ]; then
     configure "$asan" -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 -Ddebug=false -Dc_args=-g1 -Dwerror=false
     [ -e "$asan/s3rver" ] || ln -sfn "$(realpath "$build/s3rver")" "$asan/s3rver"
 fi
-# The S3 server comes over the network while we compile. Tests wait for it, or say that there is none.
+# Installs the S3 server first: compilers could starve npm until its time limit. Tests that need it are skipped if this fails.
 rm -f "$build/s3rver/failed"
-sh tests/store/install.sh "$build/s3rver" >"$build/s3rver.log" 2>&1 &
+STORE_INSTALL_S=${STORE_INSTALL_S:-300} sh tests/store/install.sh "$build/s3rver" || true
 exec python3 -B tests/runner.py "$build" "$@"

@@ -8,6 +8,7 @@
 set -eu
 here=${2:-$(cd "$(dirname "$0")" && pwd)}
 directory=$1
+limit_s=${STORE_INSTALL_S:-75}
 command -v node >/dev/null && command -v npm >/dev/null || { echo "store: no node or npm here" >&2; exit 77; }
 mkdir -p "$directory"
 exec 9>"$directory/lock"
@@ -15,14 +16,18 @@ flock 9
 cmp -s "$here/package-lock.json" "$directory/installed" && exit 0
 if [ -z "$(find "$directory" -maxdepth 1 -name failed -mmin -60)" ]; then
     cp "$here/package.json" "$here/package-lock.json" "$directory/"
-    if timeout -k 5 "${STORE_INSTALL_S:-75}" npm ci --prefix "$directory" --ignore-scripts --no-audit --no-fund --loglevel=error \
+    if timeout -k 5 "$limit_s" npm ci --prefix "$directory" --ignore-scripts --no-audit --no-fund --loglevel=error \
         --fetch-retries=1 --fetch-retry-mintimeout=1000 --fetch-retry-maxtimeout=1000 >"$directory/log" 2>&1 9>&-; then
         cp "$here/package-lock.json" "$directory/installed"
         rm -f "$directory/failed"
         exit 0
+    else
+        case $? in
+        124 | 137) echo "timed out after $limit_s s" ;;
+        *) grep -m 1 ' code ' "$directory/log" || echo "see $directory/log" ;;
+        esac >"$directory/failed"
     fi
-    touch "$directory/failed"
 fi
 tail -n 5 "$directory/log" >&2
-echo "store: npm could not install ${2:+what }${2:-s3rver}${2:+ names}; remove $directory/failed to retry" >&2
+echo "store: npm could not install ${2:+what }${2:-s3rver}${2:+ names} ($(cat "$directory/failed")); remove $directory/failed to retry" >&2
 exit 77
