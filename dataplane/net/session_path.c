@@ -12,8 +12,9 @@
  *
  * Packets that are longer than every link takes need a peer of version 4. Their probes come back in
  * full length, so a gateway learns of both ways and tells nodes, which ask no gateway: they go
- * before the others and have the answer for themselves. Such packets are filled while each probe is
- * answered, and not from the first one on that is lost. */
+ * before the others and have the answer for themselves. Such packets are suspended as soon as a
+ * shorter probe is answered instead, or after TRIES rounds without a response: a pause of the peer
+ * says nothing about the path. */
 #include "dataplane/net/session_private.h"
 
 #include <string.h>
@@ -126,9 +127,9 @@ static void round_begin(struct net_sessions *s, const struct net_peer *peer,
 /* Nobody has answered any. Returns whether to ask again now. */
 static bool round_lost(struct net_peer *peer, struct session_path *path, uint64_t now_us) {
     path->nonce = 0;
-    long_lost(peer);
     if (++path->tries < TRIES)
         return true;
+    long_lost(peer);
     look_end(path, now_us, AGAIN_US); /* it hears nothing at all */
     return false;
 }

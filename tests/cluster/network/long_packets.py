@@ -10,6 +10,8 @@ LONG = ("n0", "n1", "g0")
 USUAL = {"n2": "its link takes 1,500 bytes", "n3": "released", "g1": "released"}
 BODY = 4096
 REQUESTS = 20
+# The leader sends the responses, and by default a pause of 10 ms deposes it. The released node knows only these names of the keys.
+STABLE_LEADER = {"slice-floor-us": 3000000, "slice-max-us": 6000000}
 
 
 def echo(cluster, gateway, size=BODY):
@@ -20,30 +22,25 @@ def echo(cluster, gateway, size=BODY):
 
 
 def lead(cluster, index):
-    """Leadership is handed on until this node has it."""
+    """Transfers leadership until this node has it, one transfer at a time."""
     def led():
         leader = cluster.leader()
-        if leader != index:
-            http.request(cluster.admin(leader), "/v1/handover", "POST")
+        if leader != index and http.request(cluster.admin(leader), "/v1/handover", "POST").status < 300:
+            wait_until(lambda: cluster.leader() != leader, 60, f"n{leader} transfers leadership")
         return leader == index
-    wait_until(led, 60, f"n{index} leads")
+    wait_until(led, 120, f"n{index} leads")
 
 
 def one_packet(cluster):
-    """On a busy machine a late probe suspends long packets, or the leader changes; the requests are then repeated."""
     ways = ("g0_n0", "g0_n1", "n0_g0")
+    lead(cluster, 0)
+    echo(cluster, 0, 1)  # the gateway finds the leader
     for way in ways:
         cluster.network.watch(way, *way.split("_"), BODY, 2 * BODY - 1)  # probes are longer
-
-    def all_were_long():
-        lead(cluster, 0)
-        before = [cluster.network.counted(way) for way in ways]
-        for _ in range(REQUESTS):
-            echo(cluster, 0)
-        counted = {way: cluster.network.counted(way) - earlier for way, earlier in zip(ways, before)}
-        print(f"packets with the whole of {REQUESTS} bodies: {counted}", flush=True)
-        return min(counted.values()) >= REQUESTS
-    wait_until(all_were_long, 120, "each request and response is one packet")
+    for _ in range(REQUESTS):
+        echo(cluster, 0)
+    counted = {way: cluster.network.counted(way) for way in ways}
+    assert min(counted.values()) >= REQUESTS, f"packets with a whole body, for {REQUESTS} requests: {counted}"
 
 
 def long_packets(cluster, old_node, old_gateway):
@@ -51,7 +48,7 @@ def long_packets(cluster, old_node, old_gateway):
     network = cluster.network
     network.mtus = dict.fromkeys((*LONG, "n3", "g1"), 9000)
     cluster.node_programs = {3: old_node}
-    cluster.start_rest(nodes=4, gateways=1, etcd=1)
+    cluster.start_rest(nodes=4, gateways=1, etcd=1, node_keys=STABLE_LEADER)
     cluster.gateway_program = old_gateway
     cluster.add_gateway()
     for host in USUAL:

@@ -230,6 +230,25 @@ static void a_path_may_take_less_than_both_links(void **state) {
     }
 }
 
+static void a_pause_does_not_suspend_long_packets(void **state) {
+    (void)state;
+    struct pair p = pair(WIRE_ROLE_GATEWAY, JUMBO_BYTES, JUMBO_BYTES);
+    run(&p, 2000000);
+    p.path_bytes = 0;
+    run(&p, 2000000);
+    assert_true(p.b.peer->packet_bytes > 8000);
+    p.path_bytes = 1472; /* the pause was a change of route */
+    run(&p, 600000);
+    assert_int_equal(p.b.peer->packet_bytes, USUAL_BYTES);
+    p.path_bytes = UINT32_MAX;
+    run(&p, 15000000);
+    assert_true(p.b.peer->packet_bytes > 8000);
+    p.path_bytes = 0; /* a long outage, during which probes become rare */
+    run(&p, 8000000);
+    assert_int_equal(p.b.peer->packet_bytes, USUAL_BYTES);
+    gone(&p);
+}
+
 /* Packets that no frame fits into would end the node that makes them. */
 static void no_gateway_makes_packets_too_short(void **state) {
     (void)state;
@@ -254,6 +273,7 @@ int main(void) {
         cmocka_unit_test(a_cluster_leaves_older_nodes_behind),
         cmocka_unit_test(the_smaller_link_decides),
         cmocka_unit_test(a_path_may_take_less_than_both_links),
+        cmocka_unit_test(a_pause_does_not_suspend_long_packets),
         cmocka_unit_test(no_gateway_makes_packets_too_short),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
