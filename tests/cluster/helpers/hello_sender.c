@@ -4,6 +4,7 @@
  *
  * With "ignore" it never returns a cookie. With "return" it does, so that the node's TLS thread signs
  * a flight; it then answers with an invalid flight, which frees the node's slot for the next handshake.
+ * It prints "served" once every port has sent it a flight ("return") or a cookie ("ignore").
  * It stops at the end of its standard input, and prints its counts as one line of JSON. */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -26,6 +27,7 @@
 struct target {
     int socket;
     uint8_t stage;
+    bool served;
     struct wire_handshake keys[KEYS]; /* client_key modulo KEYS is the index */
 };
 
@@ -94,6 +96,15 @@ static void send_hello(const struct target *target, uint64_t turn) {
     }
 }
 
+static void note_served(struct target *target) {
+    static uint32_t ports;
+    if (!target->served && ++ports == WIRE_STAGE_COUNT) {
+        puts("served");
+        fflush(stdout);
+    }
+    target->served = true;
+}
+
 static void receive(struct target *target, bool returns_cookies) {
     static const uint8_t invalid_record[5 + 32] = {23, 3, 3, 0, 32};
     uint8_t packet[WIRE_PACKET_MAX_BYTES];
@@ -115,8 +126,11 @@ static void receive(struct target *target, bool returns_cookies) {
             cookies++;
             if (returns_cookies)
                 memcpy(key->cookie, step.cookie, sizeof key->cookie);
+            else
+                note_served(target);
         } else if (step.step == WIRE_STEP_SERVER_FLIGHT && step.piece == 0) {
             flights++;
+            note_served(target);
             struct wire_handshake reply = *key;
             reply.step = WIRE_STEP_CLIENT_FLIGHT;
             reply.server_key = step.server_key;

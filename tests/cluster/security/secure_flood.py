@@ -1,10 +1,12 @@
 """10,000 ClientHellos per second arrive at the three ports of the leader, from hosts in the test's own network. Half of the senders return
 cookies, which keeps the TLS thread busy, and half do not. No call fails, no election happens, and a new gateway still joins.
+The flood lasts until every port has served every sender and the followers have received a fixed number of frames.
 Commit latency is printed, not asserted.
 
     secure_flood.py [--seconds N] [--senders N] [--all-nodes]"""
 import argparse
 import json
+import select
 import subprocess
 import time
 
@@ -15,6 +17,7 @@ from lib.process import wait_until
 SENDER = c.BUILD / "tests/cluster/cluster-hello-sender"
 PER_SECOND = 10000  # at each target
 LOG_LINES_PER_SECOND_MAX = 20
+LEADER_FRAMES = 1000
 
 
 def measure(cluster, first_account):
@@ -36,10 +39,21 @@ def start_senders(cluster, count, targets):
     return senders
 
 
+def wait_for_leader_frames(cluster, leader):
+    """A flood that silenced the leader could otherwise end before the long election timeout."""
+    def frames():
+        return [cluster.metric(index, "maroon_leader_gap_seconds_count") for index in range(3) if index != leader]
+    before = frames()
+    wait_until(lambda: all(now - then >= LEADER_FRAMES for then, now in zip(before, frames())), 60, "both followers hear the leader", 0.2)
+
+
 def stop_senders(senders):
+    for _, sender in senders:
+        assert select.select([sender.stdout], [], [], 60)[0] and sender.stdout.readline() == b"served\n", f"a port starves {sender.args}"
     results = [(returns, json.loads(sender.communicate(timeout=60)[0])) for returns, sender in senders]
-    flights = {kind: sum(result["flights"] for returns, result in results if returns == kind) for kind in (True, False)}
-    assert flights[True] and not flights[False], f"only a sender that returns cookies gets a TLS flight: {results}"
+    for returns, result in results:
+        assert result["cookies"] > 0, result
+        assert (result["flights"] > 0) == returns, f"only a sender that returns cookies gets a TLS flight: {returns}, {result}"
     seconds = max(result["seconds"] for _, result in results)
     keys = ("sent", "with_cookie", "cookies", "flights")
     print("per second:", {key: round(sum(result[key] for _, result in results) / seconds) for key in keys})
@@ -65,6 +79,7 @@ def flood(cluster, arguments):
     cluster.add_gateway(keys={"identity-file": cluster.identities.issue("late", "gateway")})
     wait_until(lambda: b'"late"' in c.http.request(cluster.admin(leader), "/v1/security").body, 60, "the leader has a channel to it", 0.2)
     clients.start(1)
+    wait_for_leader_frames(cluster, leader)
     c.sleep_until(end)
     seconds = stop_senders(senders)
 
