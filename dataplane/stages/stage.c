@@ -28,7 +28,7 @@
 #define SLEEP_MAX_US (PASS_INTERVAL_NS / 1000)
 /* At rest, where a packet or a message wakes it. Timers that it does not name as its next deadline
  * may be late by so much then. */
-#define SLEEP_REST_US 4000
+#define SLEEP_REST_US 8000
 /* A sync that takes longer may wait for a worker of the kernel, and that one for us. */
 #define SYNC_SPIN_NS UINT64_C(300000)
 /* A single node that leads: nobody waits for its timers. Before it leads, so long a sleep would be

@@ -133,20 +133,29 @@ cpu) # share of one core that the containers of nodes and gateways take together
             sed -n 's/^usage_usec //p' "/sys/fs/cgroup$(sed -n 's/^0:://p' "/proc/$1/cgroup")/cpu.stat"
         fi
     }
+    wakeups() { # of all threads of a process
+        cat "/proc/$1"/task/*/status 2>/dev/null | awk '/^voluntary_ctxt_switches/ { sum += $2 } END { printf "%.0f", sum }'
+    }
     sum() {
         for service in node-0 node-1 node-2 gateway-0 gateway-1; do
             pid=$($DOCKER inspect --format '{{.State.Pid}}' "$($DOCKER ps -q --filter "label=com.docker.compose.project=$COMPOSE_PROJECT_NAME" \
                 --filter "label=com.docker.compose.service=$service")")
-            echo "$service $(date +%s%N | cut -c1-16) $(spent_us "$pid")"
+            echo "$service $(date +%s%N | cut -c1-16) $(spent_us "$pid") $(wakeups "$pid")"
         done
     }
     before=$(sum)
     sleep "$seconds"
     after=$(sum)
     printf '%s\n%s\n' "$before" "$after" | awk '
-        $1 in spent { cpu = ($3 - spent[$1]) / ($2 - at[$1]) * 100; total += cpu; printf "%-10s %5.1f %% of a core\n", $1, cpu; next }
-        { at[$1] = $2; spent[$1] = $3 }
-        END { printf "%-10s %5.1f %% of a core\n", "together", total }'
+        function show(name, cpu, rate) { printf "%-10s %5.1f %% of a core %6.0f wakeups/s\n", name, cpu, rate }
+        $1 in spent {
+            cpu = ($3 - spent[$1]) / ($2 - at[$1]) * 100
+            rate = ($4 - woken[$1]) / ($2 - at[$1]) * 1e6
+            total_cpu += cpu; total_rate += rate
+            show($1, cpu, rate)
+        }
+        { at[$1] = $2; spent[$1] = $3; woken[$1] = $4 }
+        END { show("together", total_cpu, total_rate) }'
     ;;
 '') echo "usage: $0 up|down|clean|logs|status|ctl ARGS...|identities|token|cpu [SECONDS]|OTHER..." >&2; exit 2 ;;
 *) compose "$@" ;;

@@ -130,8 +130,11 @@ $compose exec -T node-2 maroonctl dump verify
 step "at rest"
 rest=$(${DRILL_BY:-} $compose cpu 15) # /dev/stderr opened again would cut off a file that all of this goes to
 echo "$rest"
-# A process that polls takes a whole core. The cost of sleeping depends on the machine, and is benchmark M1.
-echo "$rest" | awk '/^together/ { exit !($2 < 50) }' || { echo "nodes and gateways take more than half a core at rest"; exit 1; }
+# The cost of a wakeup depends on the machine, but their number follows from our timers and heartbeats: about 1,200 per second.
+# Shared-memory fabrics also wake up to look for packets. A process that runs for 2 ms per wakeup has a thread that never sleeps.
+echo "$rest" | awk -v fabric="${FABRIC:-af_packet}" '
+    $2 * 10 > 2 * $7 { print $1 " polls while idle"; exit 1 }
+    /^together/ && fabric == "af_packet" && $7 > 2000 { print "idle nodes and gateways wake up more than 2,000 times per second"; exit 1 }'
 
 step "the leader is paused"
 ${DRILL_BY:-} deploy/drills/pause-leader.sh --on compose --rounds "${ROUNDS:-1}"
