@@ -56,8 +56,8 @@ soak secure_migration_disk secure_migration --durability disk --default-timing
 soak secure_rotation secure_rotation --rotations 10
 soak secure_flood secure_flood --seconds 150 --senders 16 --all-nodes # longer than a cookie secret lasts
 # Ordinary scenarios on secured clusters.
-for scenario in basic failover crash handover loss rejoin bootstrap restore lost_all names paths link two_gateways receive_queues \
-    range_restart grow deploy reads; do
+for scenario in basic handover loss rejoin bootstrap restore lost_all names paths link two_gateways receive_queues \
+    range_restart grow reads; do
     try "secured_$scenario" env SECURE=1 python3 "$here/cluster" "$scenario"
 done
 try secured_partition env SECURE=1 python3 "$here/cluster" drill partition

@@ -1,12 +1,8 @@
 """The console's sign-in and proxy, without a browser: with no token, with a token, and on a secured cluster."""
-import http.server
 import json
-import threading
 
-from lib import local
 from lib import cluster as c
-from lib import http as client
-from lib import scenario
+from lib import http, local, mock, scenario
 from lib.identities import write_private
 from lib.reader import READER, Reader
 from lib.solo import Solo
@@ -16,22 +12,10 @@ NODE, GATEWAY = "/console/api/nodes/0", "/console/api/gateway"
 SESSIONS_MAX = 64
 
 
-class Mirror(http.server.BaseHTTPRequestHandler):
+def reflect(request):
     """Stands in for a gateway. It returns the request that it got, and claims that this is HTML."""
-
-    def do_GET(self):
-        sent = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
-        body = json.dumps({"path": self.path, "body": sent, **{name.lower(): value for name, value in self.headers.items()}}).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "text/html")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_POST = do_GET
-
-    def log_message(self, *_):
-        pass
+    headers = {name.lower(): value for name, value in request.headers.items()}
+    request.reply(200, {"path": request.path, "body": request.body.decode(), **headers}, {"Content-Type": "text/html"})
 
 
 class User:
@@ -39,7 +23,7 @@ class User:
         self.address, self.tls, self.headers = reader.address, tls, {}
 
     def ask(self, path, body=None, **headers):
-        return client.request(self.address, path, "GET" if body is None else "POST", body, {**self.headers, **headers}, 120, self.tls)
+        return http.request(self.address, path, "GET" if body is None else "POST", body, {**self.headers, **headers}, 120, self.tls)
 
     def sign_in(self, token=TOKEN):
         answer = self.ask("/console/api/sign-in", json.dumps({"token": token}))
@@ -87,8 +71,7 @@ def check_open(cluster):
 
 
 def check_token(cluster, token_file):
-    mirror = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Mirror)
-    threading.Thread(target=mirror.serve_forever, daemon=True).start()
+    mirror = mock.Server(reflect)
     solo = Solo(cluster, local.free_port(), "--admin-token-file", token_file, "--admin-token-for", "data", secure=False)
     reader = Reader(cluster, solo, "token", {"gateway": f"http://127.0.0.1:{mirror.server_port}/"})
     user = User(reader)

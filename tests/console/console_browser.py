@@ -1,6 +1,5 @@
 """The console in Chromium, on three nodes that run a variant of examples/shop. tour.mjs uses every screen, and asks this script to change
 the cluster in between. With SHOTS=DIRECTORY, it also saves screenshots of every screen in both themes, under load."""
-import http.server
 import json
 import os
 import pathlib
@@ -12,9 +11,8 @@ import tempfile
 import threading
 import time
 
-from lib import clients, members, scenario
 from lib import cluster as c
-from lib import http as client
+from lib import clients, http, members, mock, scenario
 from lib.identities import write_private
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -41,26 +39,15 @@ C_EDITS = {
 }
 
 
-class Payments(http.server.BaseHTTPRequestHandler):
+def pay(request):
     """Refuses the payment of REFUSED teas, and never responds to its refund."""
-    protocol_version = "HTTP/1.1"
-
-    def do_POST(self):
-        charge = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        refused = int(charge["cents"]) == REFUSED * ITEMS["assam-tea"]
-        if refused and self.path.endswith("/Refund"):
-            threading.Event().wait()
-        time.sleep(0.2)
-        reply = {"code": "failed_precondition", "message": "card refused"} if refused else {"reference": f"rcpt-{charge['order']}"}
-        body = json.dumps(reply).encode()
-        self.send_response(400 if refused else 200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
+    charge = request.json()
+    refused = int(charge["cents"]) == REFUSED * ITEMS["assam-tea"]
+    if refused and request.path.endswith("/Refund"):
+        threading.Event().wait()
+    time.sleep(0.2)
+    reply = {"code": "failed_precondition", "message": "card refused"} if refused else {"reference": f"rcpt-{charge['order']}"}
+    request.reply(400 if refused else 200, reply)
 
 
 def edit(path, edits):
@@ -85,12 +72,9 @@ class Stage:
         self.token_file = write_private(cluster.workdir / "token", TOKEN + "\n")
         self.shop = cluster.copy_application(c.ROOT / "examples/shop")
         cluster.start_network()
-        payments = http.server.ThreadingHTTPServer((cluster.network.hosts["client"], 0), Payments)
-        payments.daemon_threads = True
-        threading.Thread(target=payments.serve_forever, daemon=True).start()
+        payments = mock.Server(pay, cluster.network.hosts["client"])
         services = cluster.workdir / "services"
-        url = f"http://{cluster.network.hosts['client']}:{payments.server_port}"
-        services.write_text(f"[shop.v1.Payments]\nurl = {url}\ntimeout-ms = 600000\n")
+        services.write_text(f"[shop.v1.Payments]\nurl = {payments.url}\ntimeout-ms = 600000\n")
         cluster.compilers = dict.fromkeys(range(4), "tcc") if shutil.which("tcc") else {}
         self.node_keys = {**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data", "zone": "east"}
         cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services}, node_keys=self.node_keys)
@@ -100,10 +84,7 @@ class Stage:
         return self.cluster.ctl("--admin-token-file", self.token_file, *words)
 
     def call(self, method, message, headers=None):
-        def sent():
-            answer = client.call(self.cluster.gateway_addresses[0], SHOP, method, message, 120, headers)
-            return ("maroon-tx-id" in answer.headers or answer.status not in (404, 503)) and answer
-        return wait_until(sent, 120, f"{method} is sent").json()
+        return http.call_until(http.was_sent, self.cluster.gateway_addresses[0], SHOP, method, message, headers).json()
 
     def deploy(self):
         edit(self.shop / "shop.c", C_EDITS)

@@ -1,15 +1,14 @@
 """An application outside the tree: made by `maroonctl app new`, served by `app dev`, changed, and loaded by a node and a gateway of
 its own, from what `meson install` installs."""
 import os
-import shutil
 import re
+import shutil
 import signal
 import subprocess
 import threading
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, scenario
 from lib.process import Process, wait_until
 
 SERVICE = "tally.v1.Tally"

@@ -5,9 +5,8 @@ import os
 import signal
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, local, scenario
 from lib.process import Process, wait_until
 
 CTL = c.absolute(c.BUILD) / "maroonctl"
@@ -73,7 +72,7 @@ class Project:
     def __init__(self, cluster):
         self.root, self.port = cluster.workdir / "my [work], it's", local.free_port()
         self.address = f"127.0.0.1:{self.port}"
-        makefile = (c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "probe")
+        makefile = apps.makefile("probe")
         makefile = makefile.replace("= probe.c", "= probe.c $(wildcard src/*.c)").replace("-O2", "-O1 -I ../common")
         makefile = makefile.replace("-I. ", "-I. --proto_path=../schemas ").replace("\tprotoc", "\techo >byproduct.h\n\tprotoc")
         for name, text in {"probe/Makefile": makefile, "probe/probe.proto": PROTO, "probe/probe.c": SOURCE,
@@ -91,9 +90,7 @@ class Project:
         (self.root / name).write_text(text)
 
     def call(self, method, request):
-        answer = http.call(self.address, SERVICE, method, request)
-        assert answer.status == 200, answer
-        return answer
+        return http.call(self.address, SERVICE, method, request).expect(200)
 
     def serves(self, wanted, what):
         wait_until(lambda: http.call(self.address, SERVICE, "Sum", {}).json() == wanted, 120, what, interval=0.2, alive=[self.dev])

@@ -4,9 +4,8 @@ import json
 import signal
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, scenario
 from lib.process import Process, wait_until
 
 # Keeps a constant of `size` bytes in the module.

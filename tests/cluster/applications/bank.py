@@ -2,11 +2,9 @@
 import json
 import random
 import shutil
-import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, maroonctl, scenario
 from lib.process import Process, wait_until
 
 SERVICE = "bank.v1.Bank"
@@ -51,7 +49,7 @@ def calls():
 def bank(cluster):
     work = cluster.workdir / "example"
     shutil.copytree(c.ROOT / "examples/bank", work)
-    subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
+    maroonctl.run("app", "build", work)
     addresses = [start(cluster, "built-in", "bank"), start(cluster, "ported", str(work / "bank.so"))]
     seen = set()
     for method, body in calls():

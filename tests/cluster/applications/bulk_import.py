@@ -13,9 +13,8 @@ import shutil
 import subprocess
 import sys
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, local, maroonctl, scenario
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -159,10 +158,7 @@ def validation_and_reruns(solo):
 
 
 def export(solo, form="csv"):
-    done = subprocess.run([c.absolute(c.CTL), "sql", "--admin", solo.admin, "--format", form, "select * from stock_item order by id"],
-                          capture_output=True, timeout=600, check=False)
-    assert done.returncode == 0, done
-    return done.stdout
+    return maroonctl.run("sql", "--format", form, "select * from stock_item order by id", admin=solo.admin, text=False).stdout
 
 
 def round_trip(solo, module):
@@ -173,7 +169,7 @@ def round_trip(solo, module):
     cells = [cell for row in csv.reader(io.StringIO(exported.decode().replace("\0", ""), newline="")) for cell in row]
     assert not [cell for cell in cells if cell.lstrip().startswith(tuple("=+@\uff1d")) or (cell[:1] == "-" and not cell[1:2].isdigit())]
     solo.ctl("app", "remove", "stock", "--yes")
-    solo.ctl("app", "deploy", module, "--yes")
+    solo.deploy(module)
     load(solo, exported, f"{len(ROWS) + 7} inserted", "--replace")
     assert export(solo) == exported
     load(solo, lines, f"0 inserted, 0 replaced, {len(ROWS)} unchanged")
@@ -226,7 +222,7 @@ def removal(solo, rows):
     assert SERVICE.encode() not in http.request(solo.address, "/v1/services").body
     assert "no deployed application" in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
     solo.restart()
-    assert "stock 1 " in solo.ctl("app", "deploy", solo.write("stock", OTHER_PROTO, OTHER_SOURCE), "--yes").stdout
+    assert "stock 1 " in solo.deploy(solo.write("stock", OTHER_PROTO, OTHER_SOURCE))
     load(solo, "id,count\ntea,3\n", "1 inserted")
     assert solo.call("stock.v1.Other", "Get", {"id": "tea"}).json()["count"] == 3
 
@@ -243,11 +239,11 @@ def open_external_call(solo):
     caller = solo.call("stock.v1.Other", "Notify", {}).headers["maroon-tx-id"]
     refusal = f"maroonctl task resolve {caller}"
     assert refusal in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
-    solo.ctl("app", "deploy", solo.write("stock", OTHER_PROTO, OTHER_SOURCE.replace("count = 1", "count = 2")), "--yes")
+    solo.deploy(solo.write("stock", OTHER_PROTO, OTHER_SOURCE.replace("count = 1", "count = 2")))
     solo.ctl("app", "prune", "stock", "--yes")
     assert refusal in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
     without_mail = solo.write("stock", OTHER_PROTO.split("service Mail")[0], OTHER_SOURCE.replace("(void)mail_send_ask(task, item);", ""))
-    solo.ctl("app", "deploy", without_mail, "--yes")
+    solo.deploy(without_mail)
     assert refusal in solo.ctl("app", "remove", "stock", "--yes", check=False).stderr
     key = re.search(r"[Kk]ey +(\S+)", shown := solo.ctl("task", "show", caller).stdout)
     assert key, shown
@@ -261,13 +257,15 @@ def restore_after_removal(solo, store):
     solo.node.kill()
     solo.gateway.kill()
     shutil.rmtree(solo.workdir / "data")
-    subprocess.run([c.absolute(c.CTL), "restore", "--store-url", store, "--cluster", "second", "--applications", "echo",
-                    solo.workdir / "data"], check=True, stdout=subprocess.DEVNULL, timeout=600)
-    solo.node.command += ["--cluster", "second"]
+    maroonctl.run("restore", "--store-url", store, "--cluster", "second", "--applications", "echo", solo.workdir / "data")
+    identities = solo.cluster._identities_for("second")
+    solo.cluster.use_admin_identity(solo.admin)
+    solo.node.command += ["--cluster", "second", "--identity-file", str(identities.node)]
+    solo.gateway.command += ["--identity-file", str(identities.gateway)]
     solo.node.start()
     solo.gateway.start()
     solo.wait_ready()
-    assert "stock 1 " in solo.ctl("app", "deploy", solo.workdir / "stock/stock.wasm", "--yes").stdout
+    assert "stock 1 " in solo.deploy(solo.workdir / "stock/stock.wasm")
     load(solo, "id\ntea\n", "1 inserted")
 
 
@@ -276,7 +274,7 @@ def one_node(cluster):
     store.mkdir()
     solo = Solo(cluster, port, "--state-bytes", "32M", "--store-url", f"dir:{store}", gateway_flags=("--http-import", "on"))
     folder = solo.write("stock", PROTO, SOURCE)
-    solo.ctl("app", "deploy", folder, "--yes")
+    solo.deploy(folder)
     access(cluster, solo, port)
     validation_and_reruns(solo)
     new_ids(solo)
@@ -293,9 +291,9 @@ def failover(cluster):
     folder.mkdir()
     (folder / "stock.proto").write_text(f'syntax = "proto3";\npackage stock.v1;\nimport "maroon/options.proto";\n{PROTO}')
     (folder / "stock.c").write_text(f'#include "stock.h"\n{SOURCE}')
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "stock"))
+    (folder / "Makefile").write_text(apps.makefile("stock"))
     (cluster.workdir / "many.csv").write_text(many_rows(count, 9 * 2**30))
-    cluster.start(etcd=1, gateways=2, node_keys={**c.CALM, "durability": "disk", "state-bytes": "256M"}, gateway_keys={"http-import": "on"})
+    cluster.start(etcd=1, gateways=2, node_keys={**c.CALM, "state-bytes": "256M"}, gateway_keys={"http-import": "on"})
     cluster.ctl("app", "deploy", folder, "--yes")
     leader = cluster.leader()
     survivor = cluster.admin((leader + 1) % 3)
@@ -314,4 +312,4 @@ def failover(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(failover if "--failover" in sys.argv else one_node, (c.NODE, c.GATEWAY, c.CTL), root="--failover" in sys.argv)
+    scenario.application(failover if "--failover" in sys.argv else one_node, root="--failover" in sys.argv)

@@ -11,7 +11,7 @@ import subprocess
 import threading
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, maroonctl, scenario
 from lib.process import wait_until
 
 parser = argparse.ArgumentParser()
@@ -82,9 +82,7 @@ class Caller(threading.Thread):
 
 
 def add(cluster, name, value):
-    answer = http.call(cluster.gateway_addresses[0], COUNTER, "Add", {"name": name, "value": str(value)})
-    assert answer.status == 200, answer
-    return answer.json()
+    return http.call(cluster.gateway_addresses[0], COUNTER, "Add", {"name": name, "value": str(value)}).expect(200).json()
 
 
 def changes(cluster, author):
@@ -121,7 +119,7 @@ def leader_dies(cluster, author):
                        ("counter_number_save(response);", "if (request->value == 12345)\n"
                                                           "        response->value += (uint64_t)large[response->value % sizeof large];\n"
                                                           "    counter_number_save(response);")])
-    subprocess.run([c.absolute(c.CTL), "app", "build", author.folder], check=True, stdout=subprocess.DEVNULL)
+    maroonctl.run("app", "build", author.folder)
     with subprocess.Popen(author.command("deploy", str(author.folder), "--yes"), text=True, stdout=subprocess.PIPE) as command:
         leader = cluster.leader()
 
@@ -134,19 +132,17 @@ def leader_dies(cluster, author):
     print(output, flush=True)
     assert command.returncode == 0 and "is served by 2 of 2 nodes" in output, output
     cluster.nodes[leader].start()
-    cluster.wait_node_ready(leader)
+    cluster.wait_executed(leader)
 
 
 def joins(cluster, author):
     """One node starts again, another one has lost its disk: both get the code and run it."""
     victims = [index for index in range(3) if index != cluster.leader()]
-    cluster.nodes[victims[0]].kill()
-    cluster.nodes[victims[0]].start()
-    cluster.wait_node_ready(victims[0])
+    cluster.restart(victims[0])
     cluster.nodes[victims[1]].kill()
     shutil.rmtree(pathlib.Path(cluster.workdir, f"n{victims[1]}.data"))
     cluster.nodes[victims[1]].start()
-    cluster.wait_node_ready(victims[1])
+    cluster.wait_executed(victims[1])
     active = author.active()
 
     def ready():
@@ -156,7 +152,7 @@ def joins(cluster, author):
 
 
 def deploy(cluster):
-    cluster.start(nodes=3, gateways=1, etcd=1, node_keys={"durability": "disk", **c.CALM})
+    cluster.start(nodes=3, gateways=1, etcd=1, node_keys=c.CALM)
     load = cluster.start_load(0, count=0, seconds=3600, timeout=3600, connections=8)
     author = Author(cluster)
     author.deploy()
@@ -182,4 +178,4 @@ def deploy(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(deploy, programs=(c.NODE, c.GATEWAY, c.CTL, c.LOAD))
+    scenario.application(deploy, programs=[c.LOAD])

@@ -32,7 +32,7 @@ class Passes:
         self.cluster = cluster
         self.calls = 0
         (cluster.workdir / "store").mkdir()
-        self.keys = {**c.CALM, "durability": "disk", "idle-epoch-ms": 0, "dump-interval-s": 0, "cluster": "first",
+        self.keys = {**c.CALM, "idle-epoch-ms": 0, "dump-interval-s": 0, "cluster": "first",
                      "store-url": f"dir:{cluster.workdir / 'store'}"}
         folder = cluster.copy_application(c.ROOT / "tests/cluster/apps/passes")
         cluster.ctl("app", "test", folder, admin=False)
@@ -43,13 +43,7 @@ class Passes:
         """Retries under one key until the call has a result."""
         self.calls += 1
         headers["idempotency-key"] = key or f"call-{self.calls}"
-
-        def final():
-            answer = http.call(self.cluster.gateway_addresses[0], SERVICE, method, message, PATIENCE_S, headers)
-            return answer if answer.status not in (404, 501, 503, 504) else None
-        answer = wait_until(final, PATIENCE_S, f"{method} ends")
-        assert answer.status == status, (method, answer)
-        return answer.json()
+        return http.call_until(http.has_result, self.cluster.gateway_addresses[0], SERVICE, method, message, headers).expect(status).json()
 
     def numbers(self, scan="ALL", start=None):
         return self.call("List", {"scan": scan, "from": start or {}}).get("numbers", [])
@@ -97,7 +91,7 @@ class Passes:
         for index in range(3):
             self.cluster.nodes[index] = self.cluster._node(index, self.keys).start()
         for index in range(3):
-            self.cluster.wait_node_ready(index, PATIENCE_S)
+            self.cluster.wait_executed(index, PATIENCE_S)
 
     def restore(self):
         """The row is due in the dump, because expiry is paused while it is taken."""
@@ -137,4 +131,4 @@ def expiry(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(expiry, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(expiry)

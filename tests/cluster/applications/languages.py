@@ -12,7 +12,7 @@ import threading
 import time
 
 from lib import cluster as c
-from lib import http, scenario, typescript
+from lib import http, maroonctl, scenario, typescript
 from lib.process import wait_until
 from lib.shop import CENTS, SHOP, check_out, orders, start_with_payments, state, wait_ended
 
@@ -36,7 +36,7 @@ def build(cluster, language, command, name):
     """Returns the module of a new project or an example."""
     folder = cluster.workdir / language
     folder.mkdir(exist_ok=True)
-    subprocess.run([c.absolute(c.CTL), "app", command, name, "--lang", language], cwd=folder, check=True, stdout=subprocess.DEVNULL)
+    maroonctl.run("app", command, name, "--lang", language, cwd=folder)
     return cluster.ctl("app", "build", folder / name, admin=False).strip()
 
 

@@ -7,9 +7,8 @@ import pathlib
 import socket
 import time
 
-from consensus import clock
 from lib import cluster as c
-from lib import diary, http, scenario
+from lib import diary, http, maroonctl, scenario, wall_clock
 from lib.process import Process, wait_until
 
 TOKEN = "a-token-for-the-logs"
@@ -30,7 +29,7 @@ class Session:
         self.ahead_s = FIRST_AHEAD_S
 
     def maroonctl(self, *words, **options):
-        return diary.maroonctl(self.admins, *self.token, *words, **options)
+        return maroonctl.run(*self.token, *words, admin=self.admins, **options)
 
     def saw(self, answer):
         self.epoch = max(self.epoch, int(answer.headers["maroon-epoch"]))
@@ -75,9 +74,9 @@ class Session:
     def next_day(self):
         """Logical time catches up with the wall clocks when the leader changes. A handover fails during an election."""
         self.ahead_s += DAY_S
-        clock.set_clocks(self.cluster, self.ahead_s)
+        wall_clock.set_clocks(self.cluster, self.ahead_s)
         wait_until(lambda: self.maroonctl("leader", "--handover", status=None).returncode == 0, 120, "another node leads")
-        clock.wait_ahead(self.cluster, self.ahead_s, "it is the next day")
+        wall_clock.wait_ahead(self.cluster, self.ahead_s, "it is the next day")
 
 
 def fields_and_levels(s):
@@ -113,7 +112,7 @@ def reads(s):
     line = wait_until(served_by_one_node, 60, "exactly one node serves a read")
     assert line["read"] and "call" not in line
     for first in range(3):
-        printed = diary.maroonctl(s.admins[first:] + s.admins[:first], *s.token, "app", "logs").stdout
+        printed = maroonctl.run(*s.token, "app", "logs", admin=s.admins[first:] + s.admins[:first]).stdout
         assert 1 <= printed.count(f" read: {line['text']}\n") <= len(logged(line["text"])), printed
         assert printed.count(": hello\n") == 1, printed
     s.new_lines()
@@ -207,7 +206,7 @@ def schedule(s):
     assert s.cluster.nodes[2].stop() == 0
     logged, traps_logged = len(s.node_log(2, "kind=scheduled")), len(s.node_log(2, "kind=trap"))
     s.cluster.nodes[2].start()
-    s.cluster.wait_node_ready(2, 300)
+    s.cluster.wait_executed(2, 300)
     s.cluster.wait_equal(300)
     wait_until(lambda: failures(2) >= 1, 60, "the restarted node knows that the schedule fails")
     if s.page(2)["lines"]:  # otherwise it started from a snapshot
@@ -243,7 +242,7 @@ def access(s):
     for query in "after=x", "after=-1", "after=" + "9" * 30, "reads=yes":
         assert http.request(s.admins[0], "/v1/logs?" + query, headers=AUTHORIZED).status == 400, query
     assert s.page(0, f"after={2 ** 63}")["lines"] == []
-    refused = diary.maroonctl(s.admins, "app", "logs", "--follow", status=1)
+    refused = maroonctl.run("app", "logs", "--follow", admin=s.admins, status=1)
     assert refused.stdout == "" and "token" in refused.stderr, refused
     s.maroonctl("app", "logs", "a&b", status=2)
 
@@ -288,7 +287,7 @@ def follow(s):
     s.write(b"follow 3")
     printed("follow 3")
     s.cluster.nodes[0].start()
-    s.cluster.wait_node_ready(0, 300)
+    s.cluster.wait_executed(0, 300)
     s.write(b"follow 4")
     printed("follow 4")
     output = follower.log_path.read_text()
@@ -299,10 +298,10 @@ def follow(s):
 def run(cluster):
     folder = diary.build(cluster.workdir)
     (cluster.workdir / "token").write_text(TOKEN + "\n")
-    clock.shift_clocks(cluster)
-    clock.set_clocks(cluster, FIRST_AHEAD_S)
+    wall_clock.shift_clocks(cluster)
+    wall_clock.set_clocks(cluster, FIRST_AHEAD_S)
     cluster.start(nodes=3, gateways=1, etcd=1, node_keys={
-        "durability": "disk", "admin-token-file": cluster.workdir / "token", "admin-token-for": "data", **c.CALM})
+        "admin-token-file": cluster.workdir / "token", "admin-token-for": "data", **c.CALM})
     s = Session(cluster)
     s.maroonctl("app", "deploy", folder / "diary.wasm", "--yes")
     wait_until(lambda: http.call(s.gateway, diary.SERVICE, "Write", {}).status == 200, 60, "the gateway serves the diary")
@@ -312,4 +311,4 @@ def run(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL, clock.LIBRARY))
+    scenario.application(run, programs=[wall_clock.LIBRARY], secure=False)  # it tests the admin token

@@ -1,10 +1,7 @@
 """Log lines where an author looks for them: in `app test`, in `app dev`, and from a shared object on a node. snprintf in WebAssembly
 is compared with the C library's."""
-import subprocess
-
-from lib import local
 from lib import cluster as c
-from lib import diary, http, scenario
+from lib import apps, diary, http, local, maroonctl, scenario
 from lib.process import Process, wait_until
 
 PROTO = """syntax = "proto3";
@@ -66,17 +63,13 @@ MRN_TEST(fails) {
 """
 
 
-def maroonctl(*words):
-    return subprocess.run([c.absolute(c.CTL), *words], capture_output=True, text=True, timeout=600, check=False)
-
-
 def app_test(folder):
     for flags in [], ["--wasm"]:
-        done = maroonctl("app", "test", folder, *flags)
+        done = maroonctl.run("app", "test", folder, *flags, status=None)
         assert done.returncode == 1 and "2 of 3 tests passed" in done.stdout and "FAILED  fails" in done.stdout, done
         assert "dividing by 5\\x1b[0m\n" in done.stdout and "dividing by 0" in done.stdout and "by 4" not in done.stdout, done
     assert "trap in " in done.stdout, done
-    done = maroonctl("app", "test", folder, "passes")
+    done = maroonctl.run("app", "test", folder, "passes", status=None)
     assert done.returncode == 0 and "dividing by 4" in done.stdout, done
 
 
@@ -103,23 +96,23 @@ def shared_object(cluster, folder):
     cluster.others += [node.start(), gateway.start()]
     wait_until(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, 60, "it is ready", alive=[node, gateway])
     assert divide(f"127.0.0.1:{port}", 9).status == 200
-    assert "warning probe.v1.Probe/Divide" in diary.maroonctl([admin], "app", "logs", "probe").stdout
+    assert "warning probe.v1.Probe/Divide" in maroonctl.run("app", "logs", "probe", admin=admin).stdout
     assert diary.calls(admin, "probe.v1.Probe/Divide", "ok") == 1
 
 
 def no_printf(folder):
     (folder / "probe.c").write_text(SOURCE.replace("mrn_log(MRN_LOG_WARNING, ", "printf("))
-    done = maroonctl("app", "build", folder)
+    done = maroonctl.run("app", "build", folder, status=None)
     assert done.returncode == 1 and "use mrn_log" in done.stderr, done
 
 
 def run(cluster):
     folder = cluster.workdir / "probe"
     folder.mkdir()
-    makefile = (c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "probe")
+    makefile = apps.makefile("probe")
     for name, text in {"Makefile": makefile, "probe.proto": PROTO, "probe.c": SOURCE, "probe_test.c": TESTS}.items():
         (folder / name).write_text(text)
-    built = maroonctl("app", "build", folder)
+    built = maroonctl.run("app", "build", folder, status=None)
     assert built.returncode == 0 and built.stderr == "", built
     app_test(folder)
     app_dev(cluster, folder)

@@ -1,7 +1,7 @@
 """Logging needs level 8. Until the step, a module that logs is refused with advice, one that does not log is deployed as before, and
 traps, background failures and counters are already reported. After the step, the same file is accepted."""
 from lib import cluster as c
-from lib import diary, http, released, scenario
+from lib import diary, http, maroonctl, released, scenario
 from lib.process import wait_until
 
 ADVICE = "maroonctl upgrade"
@@ -15,16 +15,16 @@ def run(cluster):
     cluster.start(nodes=1, gateways=1, etcd=1, node_keys={"durability": "disk", **c.CALM})
     admin, gateway, node = cluster.admin(0), cluster.gateway_addresses[0], cluster.nodes[0]
 
-    assert ADVICE in diary.maroonctl([admin], "app", "deploy", logging, "--yes", status=1).stderr
-    diary.maroonctl([admin], "app", "deploy", quiet, "--yes")  # the released node accepts what today's headers build
-    assert "upgrade maroon-node" in diary.maroonctl([admin], "app", "logs", status=1).stderr
+    assert ADVICE in maroonctl.run("app", "deploy", logging, "--yes", admin=admin, status=1).stderr
+    maroonctl.run("app", "deploy", quiet, "--yes", admin=admin)  # the released node accepts what today's headers build
+    assert "upgrade maroon-node" in maroonctl.run("app", "logs", admin=admin, status=1).stderr
 
     assert node.stop() == 0
     node.command[0] = str(c.absolute(c.NODE))
     node.start()
-    cluster.wait_node_ready(0, 300)
+    cluster.wait_executed(0, 300)
     cluster.wait_level(0, 7)
-    assert ADVICE in diary.maroonctl([admin], "app", "deploy", logging, "--yes", status=1).stderr
+    assert ADVICE in maroonctl.run("app", "deploy", logging, "--yes", admin=admin, status=1).stderr
     answer = http.request(admin, "/v1/applications/upload", "POST", logging.read_bytes())
     assert answer.status == 409 and ADVICE in answer.json()["message"], answer
 
@@ -32,15 +32,15 @@ def run(cluster):
     assert diary.call(gateway, "Divide", {"value": "0"}, code="internal").json()["message"].startswith("the method divides by zero")
     diary.call(gateway, "Start", {"value": "0"})
     wait_until(lambda: "audit 000 found" in node.tail(), 60, "the node logs the background failure")
-    printed = diary.maroonctl([admin], "app", "logs").stdout
+    printed = maroonctl.run("app", "logs", admin=admin).stdout
     assert "trap in share_of: internal: the method divides by zero" in printed and "background call failed" in printed, printed
     assert diary.calls(admin, "Divide", "internal") == 1
     assert wait_until(lambda: diary.calls(admin, "Audit", "failed_precondition"), 60, "the background call is counted") == 1
 
-    diary.maroonctl([admin], "upgrade")
-    diary.maroonctl([admin], "app", "deploy", logging, "--yes")
+    maroonctl.run("upgrade", admin=admin)
+    maroonctl.run("app", "deploy", logging, "--yes", admin=admin)
     diary.call(gateway, "Write", {"text": "aGVsbG8=", "count": 1})
-    assert diary.maroonctl([admin], "app", "logs").stdout.endswith(": hello\n")
+    assert maroonctl.run("app", "logs", admin=admin).stdout.endswith(": hello\n")
 
 
 if __name__ == "__main__":

@@ -69,7 +69,7 @@ def large_module(cluster, gcc, module):
     cluster.nodes[0].stop()
     wait_until(lambda: not is_running(first), 120, "gcc ends with its node")
     cluster.nodes[0].start()
-    cluster.wait_node_ready(0, 300)
+    cluster.wait_executed(0, 300)
     wait_until(lambda: len(gcc.runs()) == 2, 120, "gcc starts again")
     wait_until(lambda: call(cluster, "Version") == 2, 120, "the cluster has a leader")
     gcc.gate.touch()
@@ -102,10 +102,10 @@ def run(cluster):
     cluster.ctl("app", "build", folder, admin=False)
     gcc = GatedGcc(cluster)
     cluster.compilers = {1: "clang", 2: "tcc"}
-    cluster.start(etcd=1, node_keys={"durability": "disk", **c.CALM})
+    cluster.start(etcd=1, node_keys=c.CALM)
     large_module(cluster, gcc, folder / "long_calls.wasm")
     long_calls(cluster)
     many_rows(cluster)
 
 
-scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL))
+scenario.application(run)

@@ -7,10 +7,9 @@ import os
 import random
 import re
 import shutil
-import subprocess
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, maroonctl, scenario
 from lib.process import wait_until
 
 parser = argparse.ArgumentParser()
@@ -44,11 +43,7 @@ def limited(cluster, name, program, stack_limit, compiler=None):
 
 
 def ctl(cluster, *words, status=0):
-    nodes = ",".join(cluster.admin(index) for index in range(3))
-    done = subprocess.run([cluster.workdir / "ctl.bin/ctl", "--admin", nodes, *words], capture_output=True, text=True, timeout=900,
-                          check=False)
-    assert done.returncode == status, done
-    return done.stdout + done.stderr
+    return maroonctl.output(*words, admin=cluster.admin_addresses(), status=status, program=cluster.workdir / "ctl.bin/ctl")
 
 
 def deploy(cluster, path):
@@ -153,7 +148,7 @@ def saved_calls(cluster, depth_limit):
     for node in cluster.nodes:
         node.start()
     for index in range(3):
-        cluster.wait_node_ready(index, 300)
+        cluster.wait_executed(index, 300)
     wait_until(lambda: http.request(cluster.gateway_addresses[0], "/readyz").status == 200, 120, "the gateway hears a leader")
     assert result(cluster, "Open", 0) == 0
     for method, value, call_id in waiting.calls:
@@ -209,7 +204,7 @@ def files(cluster, module):
         ctl(cluster, "app", "prune", "sizes", "--yes")
     cluster.nodes[0].kill()
     cluster.nodes[0].start()
-    cluster.wait_node_ready(0, 300)
+    cluster.wait_executed(0, 300)
 
 
 def run(cluster):
@@ -219,9 +214,9 @@ def run(cluster):
     limited(cluster, "ctl", c.CTL, "64")
     folder = cluster.workdir / "sizes"
     shutil.copytree(c.ROOT / "tests/cluster/apps/module_sizes", folder)
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "sizes"))
-    subprocess.run([c.absolute(c.CTL), "app", "build", folder], check=True, stdout=subprocess.DEVNULL)
-    cluster.start(etcd=1, node_keys={"durability": "disk", **c.CALM})
+    (folder / "Makefile").write_text(apps.makefile("sizes"))
+    maroonctl.run("app", "build", folder)
+    cluster.start(etcd=1, node_keys=c.CALM)
     deploy(cluster, folder / "sizes.wasm")
     wait_until(lambda: call(cluster, "Descend", 0).status == 200, 120, "the gateway knows the service")
     for index, (compiler, _) in enumerate(NODES):
@@ -236,4 +231,4 @@ def run(cluster):
     cluster.wait_equal(300)
 
 
-scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL))
+scenario.application(run)

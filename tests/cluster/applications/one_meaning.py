@@ -8,12 +8,9 @@ import json
 import os
 import random
 import re
-import subprocess
 
-from lib import local
-from lib import cluster as c
-from lib import feed, http, scenario
 from lib import value_model as model
+from lib import feed, http, local, maroonctl, scenario
 from lib.postgres import Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -89,9 +86,7 @@ class Run:
                 if self.tiers[number] not in without_tiers and (not fitting or self.version.fits(row))]
 
     def ctl(self, *words, data=b""):
-        done = subprocess.run([c.absolute(c.CTL), *words], input=data, capture_output=True, timeout=600, check=False)
-        assert done.returncode == 0, (words, done.stderr.decode())
-        return done.stdout
+        return maroonctl.run(*words, input=data, text=False).stdout
 
     def load(self, data, wanted, *flags):
         output = self.ctl("import", "lab.Row", "--gateway", self.solo.address, *flags, data=data).decode()
@@ -116,7 +111,7 @@ class Run:
     def deploy(self, number):
         version = self.generator.next_version(self.version) if self.version else self.generator.first_version()
         folder = self.solo.write("lab", version.proto() + SERVICE.replace("NUMBER", str(number)), SOURCE.replace("NUMBER", str(number)))
-        output = self.solo.ctl("app", "deploy", folder, "--yes", "--allow", "stored-values").stdout
+        output = self.solo.deploy(folder, "--allow", "stored-values")
         self.versions[number] = (re.search(r"\((\w+)\) is served", output)[1], version)
         self.serve(number)
 
@@ -199,7 +194,7 @@ class Run:
                 for row in self.postgres.rows(f"select {columns} from {table} {where(ids)}")]
 
     def check_sink(self):
-        self.postgres.once([self.reader.address], "--schema", self.schema)
+        self.postgres.once([self.reader.address], "--schema", self.schema, "--identity-file", self.reader.identities.path("reader"))
         table, ids = f"{self.schema}.lab_row", self.ids(model.NOT_POSTGRES, model.NOT_GATEWAY)
         assert self.postgres.run(f"select id from {table} order by id").split() == list(map(str, self.rows))
         self.compare("sink", self.read_postgres(table, ids), ids)
@@ -267,7 +262,7 @@ def main():
         for seed in range(arguments.seed, arguments.seed + arguments.seeds):
             print(f"to replay: python3 tests/cluster one_meaning --seed {seed} --steps {arguments.steps}", flush=True)
             Run(seed, solo, reader, postgres).run(arguments.steps)
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL, READER), root=False)
+    scenario.application(run, programs=[READER], root=False)
 
 
 if __name__ == "__main__":

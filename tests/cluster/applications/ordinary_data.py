@@ -8,9 +8,9 @@ import shutil
 import subprocess
 import sys
 
-from lib import local
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import http, local, released, scenario
+from lib.cases import SharedCluster
 from lib.process import Process
 from lib.solo import Solo
 
@@ -77,83 +77,8 @@ def post_proto(solo, service, method, body):
     return http.request(solo.address, f"/{service}/{method}", "POST", body, {"content-type": "application/proto"}, 300)
 
 
-def check_round_trips(solo, folder):
-    for fields, text in CASES:
-        product, encoded = {**EMPTY, **fields}, protoc(folder, "encode", f"id: 1 {text}".encode())
-        expected = protoc(folder, "decode", encoded)
-        assert ok(solo.call(ECHO, "Echo", product)).json() == product, product
-        ok(solo.call(CATALOG, "PutProduct", product))
-        stored = protoc(folder, "decode", ok(post_proto(solo, CATALOG, "GetProduct", b"\x08\x01")).body)
-        assert stored == expected, (stored.decode(), expected.decode())
-        ok(post_proto(solo, CATALOG, "PutProduct", encoded))
-        stored = ok(solo.call(CATALOG, "GetProduct", {"id": 1})).json()
-        assert stored == product, (stored, product)
-    for value in (None, 1.5, "text", [{"a": []}]):
-        assert ok(solo.call(ECHO, "EchoValue", value)).json() == value
-
-
 def nested(depth):
     return {"name": "", "children": [], **({"parent": nested(depth - 1)} if depth > 1 else {})}
-
-
-def check_refusals(solo):
-    deepest = {**EMPTY, "category": nested(31)}
-    ok(solo.call(CATALOG, "PutProduct", deepest))
-    assert ok(solo.call(CATALOG, "GetProduct", {"id": 1})).json() == deepest
-    for fields, reason in (({"category": nested(32)}, "nested too deep"), ({"formula": "", "factor": 1}, "oneof"),
-                           ({"sku": "123456789"}, "sku"), ({"sku": "a\0"}, "sku"), ({"maps": {"byInt32": {"1\0": 1}}}, "whole numbers"),
-                           ({"known": {"details": [{"@type": URL + "other.Type"}]}}, "declares or imports")):
-        answer = solo.call(ECHO, "Echo", fields)
-        assert answer.status == 400 and reason in answer.json()["message"], (fields, answer)
-
-
-def check_helpers(solo):
-    ok(solo.call(CATALOG, "PutProduct", {"id": 1, "weight": 2.675, "variants": [{"name": "s", "tags": ["red", "new"]}, {"tags": ["red"]}]}))
-    summary = ok(solo.call(CATALOG, "Summarize", {})).json()
-    assert summary["tags"] == {"new": 1, "red": 2} and summary["lines"] == ["1/s: 2.67 kg", "1/: 2.67 kg"], summary
-    for x, y, rounded in ((2.5, 1.0, 3), (-7.5, 2.0, -8), (0.49999999999999994, 0.1, 0), (1e308, 5e-324, 1e308), (3.0, -1e300, 3)):
-        results = ok(solo.call("market.MathService", "Calculate", {"x": x, "y": y})).json()
-        assert results["values"] == {"sqrt": math.sqrt(abs(x)), "floor": math.floor(x), "ceil": math.ceil(x), "rint": round(x),
-                                     "round": rounded, "fraction": math.modf(x)[0], "fmod": math.fmod(x, y), "fmin": min(x, y),
-                                     "fmax": max(x, y)}, (x, y, results)
-        assert results["text"] == f"{x:f} 7 {x:.17g} {y:10.2e}", results
-
-
-def check_large_values(solo):
-    size = MIB - 200  # the whole transaction may take 1 MiB
-    products = [{**EMPTY, "id": 2, "description": "\0é\n".ljust(size - 1, "x")},
-                {**EMPTY, "id": 3, "picture": base64.b64encode(bytes(range(256)) * (size // 256)).decode()},
-                {**EMPTY, "id": 4, "samples": [i / 4 for i in range(size // 8)]},
-                {**EMPTY, "id": 5, "maps": {**NO_MAPS, "byFixed64": {str(i * 7919 % 20011): "v" for i in range(20000)}}}]
-    for product in products:
-        ok(solo.call(CATALOG, "PutProduct", product))
-    assert solo.call(CATALOG, "PutProduct", {"id": 6, "description": "x" * MIB}).status == 413
-    solo.restart()
-    for product in products:
-        assert ok(solo.call(CATALOG, "GetProduct", {"id": product["id"]})).json() == product, product["id"]
-    measured = ok(solo.call(CATALOG, "Measure", {"id": 2})).json()
-    assert measured["descriptionBytes"] == str(3 * size) and measured["lines"] == ["kept"], measured
-
-
-def check_openapi(solo):
-    document = ok(http.request(solo.address, "/v1/openapi.json", timeout=300)).json()
-    schemas = document["components"]["schemas"]
-    product, maps, known = (schemas[f"market.{name}"]["properties"] for name in ("Product", "Maps", "Known"))
-    assert product["description"] == {"type": "string"} and product["sku"]["x-max-bytes"] == 8, product
-    assert product["samples"] == {"type": "array", "items": {"type": "number", "format": "double"}}, product
-    assert schemas["market.Product"]["dependentSchemas"] == {"fixed": {"properties": {"formula": False, "factor": False}},
-                                                             "formula": {"properties": {"factor": False}}}
-    assert maps["byString"] == {"type": "object", "additionalProperties": {"$ref": "#/components/schemas/market.Maps"}}, maps
-    assert maps["byBool"]["propertyNames"] == {"pattern": "^(true|false)$"}, maps
-    assert known["object"] == {"type": "object", "additionalProperties": {}} and known["text"] == {"type": "string"}, known
-    references = {part.split('"')[0] for part in json.dumps(document).split("#/components/schemas/")[1:]}
-    assert references <= set(schemas) and f"/{ECHO}/EchoValue" in document["paths"], references - set(schemas)
-
-
-def check_test_library(solo):
-    shown = solo.ctl("app", "test", "market", check=False).stdout
-    for part in ("0.25 is 0.25, expected 0.5", "(3 and 1 bytes, which first differ at offset 1)", "2 of 4 tests passed"):
-        assert part in shown, shown
 
 
 def write_market(solo):
@@ -161,16 +86,88 @@ def write_market(solo):
     return shutil.copytree(c.ROOT / "tests/cluster/apps/market", solo.workdir / "market", dirs_exist_ok=True)
 
 
-def run(cluster):
-    solo = Solo(cluster, local.free_port())
-    folder = write_market(solo)
-    solo.ctl("app", "deploy", "market", "--yes")
-    check_round_trips(solo, folder)
-    check_refusals(solo)
-    check_helpers(solo)
-    check_large_values(solo)
-    check_openapi(solo)
-    check_test_library(solo)
+class Data(SharedCluster):
+    @classmethod
+    def start(cls):
+        cls.solo = Solo(cls.cluster, local.free_port())
+        cls.folder = write_market(cls.solo)
+        cls.solo.deploy(cls.folder)
+
+    def test_round_trips(self):
+        solo, folder = self.solo, self.folder
+        for fields, text in CASES:
+            product, encoded = {**EMPTY, **fields}, protoc(folder, "encode", f"id: 1 {text}".encode())
+            expected = protoc(folder, "decode", encoded)
+            assert ok(solo.call(ECHO, "Echo", product)).json() == product, product
+            ok(solo.call(CATALOG, "PutProduct", product))
+            stored = protoc(folder, "decode", ok(post_proto(solo, CATALOG, "GetProduct", b"\x08\x01")).body)
+            assert stored == expected, (stored.decode(), expected.decode())
+            ok(post_proto(solo, CATALOG, "PutProduct", encoded))
+            stored = ok(solo.call(CATALOG, "GetProduct", {"id": 1})).json()
+            assert stored == product, (stored, product)
+        for value in (None, 1.5, "text", [{"a": []}]):
+            assert ok(solo.call(ECHO, "EchoValue", value)).json() == value
+
+    def test_refusals(self):
+        solo = self.solo
+        deepest = {**EMPTY, "category": nested(31)}
+        ok(solo.call(CATALOG, "PutProduct", deepest))
+        assert ok(solo.call(CATALOG, "GetProduct", {"id": 1})).json() == deepest
+        for fields, reason in (({"category": nested(32)}, "nested too deep"), ({"formula": "", "factor": 1}, "oneof"),
+                               ({"sku": "123456789"}, "sku"), ({"sku": "a\0"}, "sku"), ({"maps": {"byInt32": {"1\0": 1}}}, "whole numbers"),
+                               ({"known": {"details": [{"@type": URL + "other.Type"}]}}, "declares or imports")):
+            answer = solo.call(ECHO, "Echo", fields)
+            assert answer.status == 400 and reason in answer.json()["message"], (fields, answer)
+
+    def test_helpers(self):
+        solo = self.solo
+        ok(solo.call(CATALOG, "PutProduct",
+                     {"id": 1, "weight": 2.675, "variants": [{"name": "s", "tags": ["red", "new"]}, {"tags": ["red"]}]}))
+        summary = ok(solo.call(CATALOG, "Summarize", {})).json()
+        assert summary["tags"] == {"new": 1, "red": 2} and summary["lines"] == ["1/s: 2.67 kg", "1/: 2.67 kg"], summary
+        for x, y, rounded in ((2.5, 1.0, 3), (-7.5, 2.0, -8), (0.49999999999999994, 0.1, 0), (1e308, 5e-324, 1e308), (3.0, -1e300, 3)):
+            results = ok(solo.call("market.MathService", "Calculate", {"x": x, "y": y})).json()
+            assert results["values"] == {"sqrt": math.sqrt(abs(x)), "floor": math.floor(x), "ceil": math.ceil(x), "rint": round(x),
+                                         "round": rounded, "fraction": math.modf(x)[0], "fmod": math.fmod(x, y), "fmin": min(x, y),
+                                         "fmax": max(x, y)}, (x, y, results)
+            assert results["text"] == f"{x:f} 7 {x:.17g} {y:10.2e}", results
+
+    def test_large_values(self):
+        solo = self.solo
+        size = MIB - 200  # the whole transaction may take 1 MiB
+        products = [{**EMPTY, "id": 2, "description": "\0é\n".ljust(size - 1, "x")},
+                    {**EMPTY, "id": 3, "picture": base64.b64encode(bytes(range(256)) * (size // 256)).decode()},
+                    {**EMPTY, "id": 4, "samples": [i / 4 for i in range(size // 8)]},
+                    {**EMPTY, "id": 5, "maps": {**NO_MAPS, "byFixed64": {str(i * 7919 % 20011): "v" for i in range(20000)}}}]
+        for product in products:
+            ok(solo.call(CATALOG, "PutProduct", product))
+        assert solo.call(CATALOG, "PutProduct", {"id": 6, "description": "x" * MIB}).status == 413
+        solo.restart()
+        for product in products:
+            assert ok(solo.call(CATALOG, "GetProduct", {"id": product["id"]})).json() == product, product["id"]
+        measured = ok(solo.call(CATALOG, "Measure", {"id": 2})).json()
+        assert measured["descriptionBytes"] == str(3 * size) and measured["lines"] == ["kept"], measured
+
+    def test_openapi(self):
+        solo = self.solo
+        document = ok(http.request(solo.address, "/v1/openapi.json", timeout=300)).json()
+        schemas = document["components"]["schemas"]
+        product, maps, known = (schemas[f"market.{name}"]["properties"] for name in ("Product", "Maps", "Known"))
+        assert product["description"] == {"type": "string"} and product["sku"]["x-max-bytes"] == 8, product
+        assert product["samples"] == {"type": "array", "items": {"type": "number", "format": "double"}}, product
+        assert schemas["market.Product"]["dependentSchemas"] == {"fixed": {"properties": {"formula": False, "factor": False}},
+                                                                 "formula": {"properties": {"factor": False}}}
+        assert maps["byString"] == {"type": "object", "additionalProperties": {"$ref": "#/components/schemas/market.Maps"}}, maps
+        assert maps["byBool"]["propertyNames"] == {"pattern": "^(true|false)$"}, maps
+        assert known["object"] == {"type": "object", "additionalProperties": {}} and known["text"] == {"type": "string"}, known
+        references = {part.split('"')[0] for part in json.dumps(document).split("#/components/schemas/")[1:]}
+        assert references <= set(schemas) and f"/{ECHO}/EchoValue" in document["paths"], references - set(schemas)
+
+    def test_app_test(self):
+        solo = self.solo
+        shown = solo.ctl("app", "test", "market", check=False).stdout
+        for part in ("0.25 is 0.25, expected 0.5", "(3 and 1 bytes, which first differ at offset 1)", "2 of 4 tests passed"):
+            assert part in shown, shown
 
 
 def run_released(cluster):
@@ -182,7 +179,7 @@ def run_released(cluster):
     solo.node.command[0] = str(c.absolute(c.NODE))
     solo.restart()
     solo.ctl("upgrade")
-    solo.ctl("app", "deploy", "market", "--yes")
+    solo.deploy("market")
     solo.ctl("app", "new", "tally")
     solo.ctl("app", "deploy", "tally", "--yes")  # the old gateway has to learn this one together with the other
 
@@ -198,4 +195,7 @@ def run_released(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(run_released if "--released" in sys.argv else run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    if "--released" in sys.argv:
+        scenario.application(run_released, root=False, secure=False)
+    else:
+        Data.main(root=False)

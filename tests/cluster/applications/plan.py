@@ -7,9 +7,8 @@ import pty
 import re
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import apps, http, local, maroonctl, released, scenario
 from lib.process import Process, wait_until
 
 EVERYTHING = ("--allow", "package,stored-values,waiting-calls")
@@ -56,7 +55,7 @@ FIRST = {"package": "acme.shop.v1", "stages": "OPEN = 0; PAID = 1;", "index": 'i
 
 def write(folder, parts):
     folder.mkdir(parents=True, exist_ok=True)
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "shop"))
+    (folder / "Makefile").write_text(apps.makefile("shop"))
     (folder / "shop.c").write_text(SOURCE.format(read=SCAN if parts["index"] else "shop_order_get(request->id, &order);"))
     (folder / "shop.proto").write_text(PROTO.format(**parts))
 
@@ -92,8 +91,7 @@ class Shop:
     def ctl(self, status, *words):
         """Returns the output. A command that fails must leave the active version alone."""
         before = self.active()
-        done = subprocess.run(self.command(*words), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-                              timeout=600, check=False)
+        done = maroonctl.run(*words, admin=self.admin, status=None, stderr=subprocess.STDOUT)
         print(f"$ {' '.join(map(str, words))}\n{done.stdout}", flush=True)
         assert done.returncode == status, done
         assert status == 0 or self.active() == before
@@ -116,11 +114,7 @@ class Shop:
     def call(self, method, message, headers=None):
         """Retries with the same key until the gateway knows the service and reaches the node."""
         headers = {"Idempotency-Key": f"call {next(self.numbers)}", **(headers or {})}
-
-        def answered():
-            answer = http.call(self.address, self.parts["package"] + ".Shop", method, message, 300, headers)
-            return answer.status not in (404, 501, 503, 504) and answer
-        return wait_until(answered, 300, f"{method} is answered", alive=[self.node])
+        return http.call_until(http.has_result, self.address, self.parts["package"] + ".Shop", method, message, headers, alive=[self.node])
 
     def pay(self, number, count=0):
         """Returns whether the order was paid before."""

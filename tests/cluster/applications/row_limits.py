@@ -1,8 +1,6 @@
 """Sweeps the limits of rows and calls in ABI 1 through a node and a gateway: row, key and index sizes around each power of two and up to
 the limit, 16 indexes, and changes, work and memory per call. Rows are compared with a model before and after a crash."""
-from lib import local
-from lib import cluster as c
-from lib import scenario
+from lib import local, scenario
 from lib.solo import Solo
 
 SERVICE = "sizes.v1.Sizes"
@@ -251,7 +249,7 @@ def run(cluster):
     tables += [Table(size - 8, indexes=1) for size in around_powers(9, INDEX_BYTES)]
     tables += [Table(INDEX_BYTES - KEY_BYTES + 1, key=KEY_BYTES - 1, indexes=1), Table(TEXT_BYTES, key=KEY_BYTES - 1),
                Table(INDEX_BYTES - 16, indexes=INDEXES), Table(TEXT_BYTES)]
-    solo.ctl("app", "deploy", write(solo, tables), "--yes")
+    solo.deploy(write(solo, tables))
     change(solo, tables, 0)
     response_limit(solo, len(tables) - 1)
     compare(solo, tables)
@@ -262,4 +260,4 @@ def run(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(run, root=False)

@@ -5,7 +5,7 @@ import json
 from lib import cluster as c
 from lib import http, scenario
 from lib.process import wait_until
-from applications.row_counts import PATIENCE_S, Sweep
+from lib.sweep import PATIENCE_S, Sweep
 
 MIB = 1 << 20
 SOURCE = c.ROOT / "tests/cluster/apps/pages"
@@ -35,12 +35,6 @@ class Pages(Sweep):
         (self.folder / "pages.proto").write_text(proto)
         (self.folder / "pages.c").write_text(code)
         self.cluster.ctl("app", "deploy", self.folder, "--yes")
-
-    def answer(self, method, message):
-        def final():
-            answer = self.request(method, message)
-            return answer if answer.status not in (503, 504) else None
-        return wait_until(final, PATIENCE_S, f"{method} ends", alive=self.cluster.nodes)
 
     def get(self, number):
         return self.call("Get", {"id": number}, f"get-{next(self.gates)}")
@@ -113,4 +107,4 @@ def value_sizes(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(value_sizes, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(value_sizes)

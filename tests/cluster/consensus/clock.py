@@ -1,29 +1,11 @@
 """Wall clocks that jump by days, forwards and backwards, while nodes run and while they are down: an idempotency key is as old as
 its use, and logical time follows the wall clocks forwards, never back."""
-import os
-import struct
-import time
-
-from lib import cluster as c
 from lib import http, scenario
 from lib.process import wait_until
+from lib.wall_clock import LIBRARY, logical_ahead, set_clocks, shift_clocks, wait_ahead
 
-LIBRARY = c.BUILD / "tests/cluster/cluster-wall-clock.so"
 DAYS = 3 * 86400
 KEYS = {"durability": "disk", "segment-bytes": 1 << 20, "idle-epoch-ms": 200}
-
-
-def set_clocks(cluster, seconds):
-    """So far ahead of this machine's are all clocks of the cluster."""
-    with open(cluster.workdir / "clock", "r+b" if (cluster.workdir / "clock").exists() else "wb") as file:
-        os.pwrite(file.fileno(), struct.pack("<q", seconds), 0)
-
-
-def shift_clocks(cluster):
-    plain = cluster._environment
-    cluster._environment = lambda name: {**plain(name), "LD_PRELOAD": str(LIBRARY),
-                                         "WALL_CLOCK_FILE": str(cluster.workdir / "clock")}
-    set_clocks(cluster, 0)
 
 
 def restart(cluster):
@@ -35,15 +17,6 @@ def restart(cluster):
     for index in range(len(cluster.nodes)):
         cluster.wait_node_ready(index)
     wait_until(lambda: http.request(cluster.gateway_addresses[0], "/readyz", timeout=2).status == 200, 60, "a leader is heard")
-
-
-def logical_ahead(cluster):
-    """Seconds by which logical time is ahead of this machine's clock."""
-    return int(cluster.status(0)["logicalTimeUs"]) / 1e6 - time.time()
-
-
-def wait_ahead(cluster, seconds, what):
-    wait_until(lambda: abs(logical_ahead(cluster) - seconds) < 600, 60, what)
 
 
 def jumps(cluster, nodes):

@@ -151,7 +151,7 @@ def main(arguments):
         print(f"{sum(r['ok'] + r['refused'] for r in results)} transfers answered as they had to be, "
               f"{sum(len(r['balances']) for r in results)} balances; all nodes at epoch {seq}, state {state_hash[:16]}; longest time "
               f"without an answer {max(r['longest_gap_ms'] for r in results):.0f} ms", flush=True)
-    scenario.main(crash, programs=(c.NODE, c.GATEWAY, c.LOAD))
+    scenario.main(crash, programs=(c.NODE, c.GATEWAY, c.LOAD), secure=c.SECURE or arguments.durability == "disk")
 
 
 if __name__ == "__main__":

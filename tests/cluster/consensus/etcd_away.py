@@ -27,13 +27,6 @@ arguments = parser.parse_args()
 LEASE_S = 600
 
 
-def ctl(cluster, *words, check=True):
-    admins = ",".join(cluster.admin(index) for index in range(len(cluster.nodes)))
-    done = subprocess.run([str(c.absolute(c.CTL)), *words, "--admin", admins], capture_output=True, text=True, timeout=120)
-    assert not check or done.returncode == 0, f"{words}: {done.returncode}: {done.stdout}{done.stderr}"
-    return done.stdout
-
-
 def check_limit(found, limit):
     assert limit is None or found <= limit, f"{found}, at most {limit} is allowed"
 
@@ -63,7 +56,7 @@ def check_epochs(cluster):
     assert len(seqs) >= 4 and seqs == sorted(set(seqs)), seqs
     wait_until(lambda: all(int(cluster.status(i)["publishedSeq"]) == cluster.status(i)["execSeq"] for i in range(3)), 60,
                "the last epoch is published")
-    last, status = json.loads(ctl(cluster, "epochs", "--json"))["epochs"][-1], cluster.status(0)
+    last, status = json.loads(cluster.ctl("epochs", "--json"))["epochs"][-1], cluster.status(0)
     assert last["resultHash"] == status["resultHash"] and last["hash"] == status["commitHash"], (last, status)
     assert cluster.metric(cluster.leader(), "maroon_publications_total") > 3
 
@@ -148,14 +141,14 @@ def away_and_leader_killed(cluster):
 def hand_over(cluster):
     """Leadership moves at a command, which says where to. How long that takes: handover.py."""
     leader = cluster.leader()
-    said = ctl(cluster, "leader", "--handover")
+    said = cluster.ctl("leader", "--handover")
     assert f"moved from node {leader} " in said and f"to node {cluster.leader()} " in said, said
     assert cluster.leader() != leader, "another leads"
     wait_passes(lambda: check_leader_shown(cluster), 60, "all nodes know who leads")
 
 
 def check_leader_shown(cluster):
-    shown = ctl(cluster, "leader")
+    shown = cluster.ctl("leader")
     assert re.search(rf"^leader: node {cluster.leader()}, term \d+$", shown, re.M), shown
     # NODE RING ROLE TERM KEY-REVISION ... TIMEOUT DELAY: the next behind the leader waits one timeout, each behind it a turn more.
     rows = [line.split() for line in shown.splitlines() if re.match(r"^\d ", line)]
@@ -194,7 +187,7 @@ def away(cluster):
     away_and_leader_killed(cluster)
     cluster.wait_equal()
     wait_until(lambda: not any(cluster.status(i)["alarms"] for i in range(3)), 60, "no alarm is left")
-    assert "EPOCHS/S" in ctl(cluster, "top", "--count", "1")
+    assert "EPOCHS/S" in cluster.ctl("top", "--count", "1")
 
 
 if __name__ == "__main__":

@@ -1,27 +1,12 @@
 """etcd's database runs full and is freed; etcd is restored from an older snapshot, and term_base is raised."""
-import os
 import shutil
-import subprocess
 
 from lib import cluster as c
 from lib import scenario
-from lib.etcd import CLIENT_PORT, PEER_PORT
+from lib.etcd_faults import etcdctl, restore
 from lib.process import wait_until
 
 QUOTA_BYTES = 8 << 20
-
-
-def etcdctl(cluster, *words, check=True):
-    endpoint = f"http://{cluster.etcd.addresses[0]}:{CLIENT_PORT}"
-    done = subprocess.run(["etcdctl", "--endpoints", endpoint, *[str(word) for word in words]], capture_output=True, text=True,
-                          timeout=60, env={**os.environ, "ETCDCTL_API": "3"})
-    assert not check or done.returncode == 0, f"etcdctl {words[0]}: {done.stderr}"
-    return done
-
-
-def ctl(cluster, *words):
-    admins = ",".join(cluster.admin(index) for index in range(len(cluster.nodes)))
-    return subprocess.run([str(c.absolute(c.CTL)), *words, "--admin", admins], capture_output=True, text=True, timeout=120)
 
 
 def wait_alarm(cluster, text):
@@ -45,7 +30,7 @@ def full(cluster):
     wait_alarm(cluster, "etcd is full")
     assert all(cluster.metric(i, "maroon_etcd_full") == 1 for i in range(3))
     assert "etcd_full" in cluster.nodes[0].log_path.read_text()
-    assert "ALARM" in ctl(cluster, "status").stdout
+    assert "ALARM" in cluster.try_ctl("status").stdout
     published = cluster.status(0)["publishedSeq"]
     result = cluster.load(seconds=2, connections=8)
     assert result["ok"] > 0 and cluster.status(0)["term"] == before, "commits go on"
@@ -62,21 +47,6 @@ def full(cluster):
     print("etcd was full and is free again: commits went on, publications resumed", flush=True)
 
 
-def restore(cluster, snapshot):
-    """The documented way: docs/how-to/runbooks.md."""
-    member = cluster.etcd.members[0]
-    member.kill()
-    data = cluster.workdir / "e0.data"
-    shutil.rmtree(data)
-    subprocess.run(["etcdctl", "snapshot", "restore", str(snapshot), "--data-dir", str(data), "--name", "e0",
-                    "--initial-cluster", f"e0=http://{cluster.etcd.addresses[0]}:{PEER_PORT}",
-                    "--initial-cluster-token", cluster.network.base,
-                    "--initial-advertise-peer-urls", f"http://{cluster.etcd.addresses[0]}:{PEER_PORT}"],
-                   check=True, capture_output=True, env={**os.environ, "ETCDCTL_API": "3"})
-    member.start()
-    cluster.etcd.wait_healthy()
-
-
 def went_back(cluster, snapshot):
     term, leader = cluster.status(0)["term"], cluster.leader()
     load = cluster.start_load(seconds=6, connections=8)
@@ -89,7 +59,7 @@ def went_back(cluster, snapshot):
     assert cluster.leader() == leader and cluster.status(leader)["term"] == term, "it goes on under its own"
     load.wait()
 
-    raised = ctl(cluster, "term-base", "--raise")
+    raised = cluster.try_ctl("term-base", "--raise")
     assert raised.returncode == 0, raised.stderr
     assert not any(cluster.status(i)["etcd"]["wentBack"] for i in range(3))
     wait_no_alarm(cluster)
@@ -118,7 +88,7 @@ def trouble(cluster):
     cluster.add_gateway()
     cluster.load(seconds=2, connections=8)
     leader = cluster.leader()
-    assert ctl(cluster, "leader", "--handover").returncode == 0
+    assert cluster.try_ctl("leader", "--handover").returncode == 0
     wait_until(lambda: cluster.leader() != leader, 60, "another leads: not the one in the snapshot")
     full(cluster)
     went_back(cluster, snapshot)

@@ -122,7 +122,7 @@ def main(arguments):
         assert len(found) == arguments.rounds, f"only {len(found)} of {arguments.rounds} take-overs could be measured"
         print(takeover.spread(found), flush=True)
         takeover.check_limits(found, arguments.p50_ms, arguments.max_ms)
-    scenario.main(failover, programs=(c.NODE, c.GATEWAY, c.LOAD))
+    scenario.main(failover, programs=(c.NODE, c.GATEWAY, c.LOAD), secure=True)
 
 
 if __name__ == "__main__":

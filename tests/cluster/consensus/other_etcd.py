@@ -2,27 +2,7 @@
 that etcd does not know. Nothing is founded over the data, and with the old address all goes on."""
 from lib import cluster as c
 from lib import http, scenario
-from lib.etcd import Etcd
-
-
-def refused(cluster, index, endpoints):
-    node = cluster.nodes[index]
-    old = list(node.command)
-    node.command = [f"--etcd-endpoints={endpoints}" if str(word).startswith("--etcd-endpoints=") else word for word in old]
-    assert node.command != old
-    assert node.stop() == 0, f"{node.name} ends"
-    node.start()
-    assert node.popen.wait(60) == 1, node.tail()
-    said = node.tail(3)
-    assert "error cluster_forgotten" in said and "runs_at=10." in said and "etcd came back empty" in said, said
-    node.command = old
-
-
-def empty_etcd(cluster):
-    fresh = Etcd(cluster.network, cluster.workdir, 1, first_number=30, prefix="f")
-    cluster.others += fresh.members
-    fresh.start()
-    return fresh
+from lib.etcd_faults import empty_etcd, refused
 
 
 def restarts(cluster):

@@ -1,8 +1,6 @@
 """Calls without side effects are answered by one node, and clients always see their own writes: through two gateways, while nodes are
 killed and started again. The gateways are told of no application: they learn the shop from the nodes."""
 import json
-import shutil
-import subprocess
 import threading
 import urllib.parse
 
@@ -101,10 +99,8 @@ def check_headers(cluster, client):
 
 
 def reads(cluster):
-    work = cluster.workdir / "shop"
-    shutil.copytree(c.ROOT / "examples/shop", work)
-    subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
-    cluster.start(nodes=3, gateways=2, node_keys={**c.CALM, "applications": work / "shop.wasm", "durability": "disk"})
+    module = cluster.build_application(c.ROOT / "examples/shop")
+    cluster.start(nodes=3, gateways=2, node_keys={**c.CALM, "applications": module, "durability": "disk"})
     for address in cluster.gateway_addresses:
         (service,) = http.request(address, "/v1/services").json()["services"]
         assert service["name"] == SHOP and service["application"] == "shop", service

@@ -1,41 +1,27 @@
 """Chromium with connect-web calls a gateway from another origin, by gRPC-Web and Connect, over HTTP/2 and TLS. A page of an origin that
 is not allowed executes nothing."""
-import json
 import queue
 import shutil
 import ssl
 import subprocess
 import tempfile
-import threading
 import urllib.request
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from lib import local
-from lib import cluster as c
-from lib import clients, scenario, stock
+from lib import clients, local, mock, scenario, stock
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
 
 def serve_page(script, seen):
-    class Page(BaseHTTPRequestHandler):
-        def do_GET(self):
-            is_script = self.path == "/page.js"
-            self.send_response(200)
-            self.send_header("Content-Type", "text/javascript" if is_script else "text/html")
-            self.end_headers()
-            self.wfile.write(script if is_script else b'<!doctype html><script src="/page.js"></script>')
-
-        def do_POST(self):
-            seen.put(json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
-            self.send_response(204)
-            self.end_headers()
-
-        def log_message(self, *_):
-            pass
-    server = ThreadingHTTPServer(("127.0.0.1", 0), Page)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    return server.server_port
+    def respond(request):
+        if request.command == "POST":
+            seen.put(request.json())
+            request.reply(204)
+        elif request.path == "/page.js":
+            request.reply(200, script, {"Content-Type": "text/javascript"})
+        else:
+            request.reply(200, '<!doctype html><script src="/page.js"></script>')
+    return mock.Server(respond).server_port
 
 
 def run(cluster, scripts):
@@ -78,4 +64,4 @@ if __name__ == "__main__":
         scenario.skip("needs chromium (deploy/install-deps.sh browser)")
     with tempfile.TemporaryDirectory(ignore_cleanup_errors=True) as parent:
         directory = clients.prepare(parent)
-        scenario.main(lambda cluster: run(cluster, directory), programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+        scenario.application(lambda cluster: run(cluster, directory), root=False)

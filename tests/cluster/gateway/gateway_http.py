@@ -5,10 +5,9 @@ import socket
 import threading
 import time
 
-from lib import local
-from gateway.http_clients import another
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, scenario
+from lib.gateways import another
 from lib.process import Process, wait_until
 from lib.websocket import WebSocket
 

@@ -7,11 +7,9 @@ import select
 import socket
 import struct
 
-from gateway import http_sizes
-from gateway.http_clients import DEPOSIT, another, balance
-from gateway.http_limits import connect
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, payloads, scenario
+from lib.gateways import DEPOSIT, another, balance, connect
 from lib.process import wait_until
 
 MOST = 8
@@ -141,7 +139,7 @@ def check_admin_port(node, admin):
 
 
 def gone_clients(cluster):
-    first, admin = http_sizes.start(cluster)
+    first, admin = payloads.start(cluster)
     node = cluster.others[0]
     path = str(node.workdir / "http.sock")
     gateway, address = another(cluster, first, 2, f"--http-connections-max={MOST}", f"--http-socket={path}")

@@ -5,9 +5,8 @@ import json
 import socket
 import threading
 
-from lib import local
 from lib import cluster as c
-from lib import scenario
+from lib import local, scenario
 
 START = b"POST /bank.v1.Bank/Deposit HTTP/1.1\r\nHost: x\r\nContent-Type: application/json\r\n"
 BODY = b'{"account":"1","amount":"1"}'

@@ -8,17 +8,15 @@ import struct
 import subprocess
 import urllib.parse
 
-from gateway import http_sizes
-from gateway.http_clients import DEPOSIT, another, balance
-from lib import clients
 from lib import cluster as c
-from lib import http, http2, scenario
+from lib import clients, gateways, http, http2, payloads, scenario
+from lib.gateways import DEPOSIT, another, balance
 from lib.process import wait_until
 
 CONNECTIONS = 8
 BUFFER_MIB = 1
 STREAMS = 256
-LARGE = http_sizes.SIZES + "Make?encoding=json&message=" + urllib.parse.quote('{"length":262000}')  # 350 KB of JSON
+LARGE = payloads.SIZES + "Make?encoding=json&message=" + urllib.parse.quote('{"length":262000}')  # 350 KB of JSON
 LARGE_COUNT = 24  # more than the socket buffers hold
 
 
@@ -194,7 +192,7 @@ def check_slow_readers(gateway):
 
 def check_slow_senders(gateway):
     """Stalled uploads give way, and bodies at the documented limits work although they exceed http-buffer-bytes."""
-    headers = http2.head("POST", http_sizes.ECHO, ("content-type", "application/json"))
+    headers = http2.head("POST", payloads.ECHO, ("content-type", "application/json"))
     with http2.Connection(gateway.address) as connection:
         for stream in stream_ids(STREAMS):
             connection.send(http2.frame(http2.HEADERS, http2.END_HEADERS, stream, headers))
@@ -203,8 +201,8 @@ def check_slow_senders(gateway):
         connection.until(http2.PING)
         assert 0 < gateway.metric("http_buffer_bytes") <= BUFFER_MIB << 20
         assert http.call(gateway.address, c.BANK, "Total", {}).status == 200
-        body = http_sizes.as_json(http_sizes.DATA[:http_sizes.LIMIT_BYTES - 4]).ljust(16 << 20)
-        wait_until(lambda: http_sizes.post(gateway.address, http_sizes.ECHO, body, http_sizes.JSON).status == 200, 120, "there is room", 1)
+        body = payloads.as_json(payloads.DATA[:payloads.LIMIT_BYTES - 4]).ljust(16 << 20)
+        wait_until(lambda: payloads.post(gateway.address, payloads.ECHO, body, gateways.JSON).status == 200, 120, "there is room", 1)
         connection.send(http2.frame(http2.DATA, http2.END_STREAM, 1))
         assert b"http-buffer-bytes" in connection.body(1)
     gateway.wait("http_buffer_bytes", lambda used: used == 0)
@@ -275,7 +273,7 @@ def check_stop_under_retries(cluster, node, base, gateway):
 
 
 def http2_limits(cluster):
-    base, _ = http_sizes.start(cluster)
+    base, _ = payloads.start(cluster)
     node = cluster.others[0]
     gateway = Gateway(cluster, base, 2, f"--http-buffer-bytes={BUFFER_MIB}M")
     few = Gateway(cluster, base, 3, f"--http-connections-max={CONNECTIONS}")

@@ -3,41 +3,14 @@ one gateway, without privileges."""
 import json
 import os
 import re
-import socket
 import stat
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
-from lib.process import Process, wait_until
+from lib import http, local, scenario
+from lib.gateways import DEPOSIT, JSON, another, balance, raw
+from lib.process import wait_until
 
-JSON = {"content-type": "application/json"}
-DEPOSIT = "/bank.v1.Bank/Deposit"
 PAGE = "https://app.example"
-
-
-def balance(address, account):
-    return http.call(address, c.BANK, "Balance", {"account": account}).json()["balance"]
-
-
-def raw(address, text, body=b""):
-    """The whole answer to bytes that no HTTP library would send. The last of them end the connection."""
-    host, port = address.split(":")
-    with socket.create_connection((host, int(port)), timeout=60) as connection:
-        connection.sendall(text.replace("\n", "\r\n").encode() + b"\r\n" + body)
-        answer = b""
-        while piece := connection.recv(65536):
-            answer += piece
-    return answer.decode()
-
-
-def another(cluster, address, step, *arguments):
-    """A further gateway of the same node, `step` ports away. Not started."""
-    first = cluster.others[1]
-    gateway = Process(f"gateway{step}", [first.workdir / c.GATEWAY.name, *arguments], first.workdir, user=first.user,
-                      environment={**first.environment, "KEY_RANGE": "none", "GATEWAY_PORT": str(int(address.split(":")[1]) + step)})
-    cluster.others.append(gateway)
-    return gateway, f"127.0.0.1:{int(address.split(':')[1]) + step}"
 
 
 def check_foreign_pages(address):

@@ -7,20 +7,14 @@ import struct
 import threading
 import time
 
-from lib import local
-from gateway.http_clients import DEPOSIT, JSON, another, balance
 from lib import cluster as c
 from lib import http as h
-from lib import scenario
+from lib import local, scenario
+from lib.gateways import DEPOSIT, JSON, another, balance, connect
 from lib.process import wait_until
 from lib.websocket import WebSocket
 
 MOST = 16
-
-
-def connect(address):
-    host, port = address.split(":")
-    return socket.create_connection((host, int(port)), timeout=60)
 
 
 def check_idle_and_slow(gateway, address):

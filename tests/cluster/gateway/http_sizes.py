@@ -5,53 +5,23 @@ import base64
 import contextlib
 import json
 import os
-import random
-import shutil
 import socket
 import subprocess
 import urllib.parse
 import uuid
 
-from lib import local
-from gateway.http_clients import JSON, raw
 from lib import cluster as c
 from lib import http, scenario
+from lib.gateways import JSON, raw
+from lib.payloads import DATA, ECHO, LIMIT_BYTES, SIZES, as_json, as_proto, post, start, varint
 from lib.process import wait_until
 
-SIZES = "/sizes.v1.Sizes/"
-ECHO = "/echo.v1.Echo/Echo"
 PROTO = {"content-type": "application/proto"}
-LIMIT_BYTES = 1 << 20  # max-transaction-bytes
 BLOB_BYTES = 262000  # max_bytes in sizes.proto
 READ_BYTES = 1184  # of a request that one node answers
 READ_ANSWER_BYTES = 65536
 PART_BYTES = 61440  # a longer response of a durable call is read in parts
-DATA = random.Random(1).randbytes(LIMIT_BYTES + 8)
 PATTERN = bytes(range(251)) * (BLOB_BYTES // 251 + 1)
-
-
-def start(cluster):
-    """One node and one gateway, with sizes.wasm deployed. Returns the addresses of the gateway and of the node's admin port."""
-    folder = cluster.workdir / "sizes"
-    shutil.copytree(c.ROOT / "tests/cluster/apps/sizes", folder)
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "sizes"))
-    address = local.start(cluster, ["--idempotency-bytes=1G"])
-    admin = f"127.0.0.1:{int(address.split(':')[1]) + 1}"
-    subprocess.run([c.absolute(c.CTL), "app", "deploy", folder, "--yes", "--admin", admin], check=True, stdout=subprocess.DEVNULL)
-    wait_until(lambda: SIZES.encode() in http.request(address, "/v1/services").body, 60, "the gateway knows the service")
-    return address, admin
-
-
-def varint(number):
-    return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + varint(number >> 7)
-
-
-def as_proto(payload):
-    return b"\n" + varint(len(payload)) + payload if payload else b""
-
-
-def as_json(payload):
-    return json.dumps({"payload": base64.b64encode(payload).decode()}).encode()
 
 
 def holds(message, payload):
@@ -66,10 +36,6 @@ def lengths(most, every):
     for parts in (2, 3) if every else ():
         found |= set(range(1130 * parts, 1220 * parts))
     return sorted(length for length in found if 0 <= length <= most)
-
-
-def post(address, path, body, headers):
-    return http.request(address, path, "POST", body, headers, timeout=120)
 
 
 def status_of(address, path, headers):

@@ -11,10 +11,9 @@ import subprocess
 import time
 import urllib.parse
 
-from gateway import http_sizes
-from gateway.http_clients import DEPOSIT, another
 from lib import cluster as c
-from lib import http, http2, scenario, tls
+from lib import http, http2, payloads, scenario, tls
+from lib.gateways import DEPOSIT, another
 from lib.process import wait_until
 from lib.websocket import WebSocket
 
@@ -60,7 +59,7 @@ def check_calls(curl, account):
     assert curl(DEPOSIT).headers["allow"] == "POST"
     assert curl("/v1/monitor").status == 426
 
-    read = http_sizes.SIZES + "Make?encoding=json&x&message=" + urllib.parse.quote_plus('{"length": 9}')
+    read = payloads.SIZES + "Make?encoding=json&x&message=" + urllib.parse.quote_plus('{"length": 9}')
     get, head = (curl(read, "-H", "Host: localhost", *flags) for flags in ((), ("-I",)))
     assert get.status == head.status == 200 and not head.body and int(head.headers["content-length"]) == len(get.body), (get, head)
     assert curl(read, "-H", "Host: localhost", "-H", f"If-None-Match: {head.headers['etag']}").status == 304
@@ -73,16 +72,16 @@ def check_calls(curl, account):
 
 
 def check_sizes(curl):
-    most = http_sizes.as_proto(http_sizes.DATA[:http_sizes.LIMIT_BYTES - 4])
+    most = payloads.as_proto(payloads.DATA[:payloads.LIMIT_BYTES - 4])
     asks = ("-H", "Expect: 100-continue", "--expect100-timeout", "100")
-    answer = curl(http_sizes.ECHO, *PROTO, *asks, body=most)
+    answer = curl(payloads.ECHO, *PROTO, *asks, body=most)
     assert answer.body == most and answer.interim[:1] == [100], answer
     for flags in (asks, ("-H", "Expect:")):
-        answer = curl(http_sizes.ECHO, *PROTO, *flags, body=most * 2)
+        answer = curl(payloads.ECHO, *PROTO, *flags, body=most * 2)
         assert answer.status == 413 and not answer.interim, answer
     assert curl("/healthz", "-H", "x-filler: " + "x" * 9900).status == 200
     for length in (11000, 23500):
-        assert curl(http_sizes.ECHO, *JSON, "-H", "x-filler: " + "x" * length, body=b"{}").status == 431
+        assert curl(payloads.ECHO, *JSON, "-H", "x-filler: " + "x" * length, body=b"{}").status == 431
     assert curl("/" + "x" * 11000).status == 431
     assert curl("/healthz", *(word for number in range(180) for word in ("-H", f"x-{number}: 1"))).status == 431
 
@@ -93,8 +92,8 @@ def check_multiplexing(workdir, base, account):
     body.write_text(json.dumps({"account": account, "amount": 1}))
     output = subprocess.check_output(["h2load", "-n2000", "-c2", "-m256", *JSON, "-d", body, base + DEPOSIT], text=True, timeout=300)
     assert "2000 2xx" in output, output
-    body.write_bytes(http_sizes.as_proto(http_sizes.DATA[:600000]))
-    output = subprocess.check_output(["h2load", "-n12", "-m12", "-w15", *PROTO, "-d", body, base + http_sizes.ECHO], text=True, timeout=300)
+    body.write_bytes(payloads.as_proto(payloads.DATA[:600000]))
+    output = subprocess.check_output(["h2load", "-n12", "-m12", "-w15", *PROTO, "-d", body, base + payloads.ECHO], text=True, timeout=300)
     assert "12 2xx" in output and f"({12 * body.stat().st_size}) data" in output, output
     output = subprocess.check_output(["nghttp", "-v", "--continuation", base + "/healthz"], stderr=subprocess.DEVNULL, timeout=120)
     assert b":status: 431" in output, output[-500:]
@@ -242,7 +241,7 @@ def check_reload(gateway, address, local, served, first, second):
 
 
 def http_versions(cluster):
-    base, _ = http_sizes.start(cluster)
+    base, _ = payloads.start(cluster)
     node, workdir = cluster.others[0], cluster.workdir
     first, second = tls.make_certificate(workdir, "first"), tls.make_certificate(workdir, "second", 90, ("rsa:2048",))
     served = [shutil.copyfile(path, node.workdir / path.name) for path in first]

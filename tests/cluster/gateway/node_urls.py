@@ -1,9 +1,7 @@
 """A gateway finds a leader that its node-urls omit. One that cannot reach the leader says so in its log, in /readyz and in its timeouts,
 and recovers when another node leads."""
-import subprocess
-
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, maroonctl, scenario
 from lib.process import wait_passes, wait_until
 
 # Only the handover may change the leader, however long the scheduler keeps it waiting.
@@ -29,7 +27,7 @@ def node_urls(cluster):
     wait_until(lambda: "leader_not_heard" in gateway.tail(), 60, "the log names the cause", alive=[gateway])
     wait_passes(not_ready, 60, "/readyz names the cause")  # it does not while the gateway hears no node at all
     wait_passes(times_out, 60, "a timeout names the cause")
-    subprocess.run([c.absolute(c.CTL), "leader", "--handover", "--admin", ",".join(map(cluster.admin, range(3)))], timeout=60, check=True)
+    maroonctl.run("leader", "--handover", "--admin", ",".join(map(cluster.admin, range(3))))
     wait_until(lambda: "leader_heard" in gateway.tail(), 60, "the gateway hears the new leader")
     assert cluster.bank("Deposit", deposit).status == 200
 

@@ -2,16 +2,12 @@
 responses of external services. The gateway runs under a memory cap."""
 import gzip
 import hmac
-import http.server
 import pathlib
 import resource
-import threading
 import time
 
-from lib import local
 from lib import cluster as c
-from lib import http as client
-from lib import scenario
+from lib import http, local, mock, scenario
 from lib.solo import Solo
 
 COUNT = 300000
@@ -57,19 +53,6 @@ FIELDS = b"\x0a\0" * COUNT
 MESSAGES = {"valid": FIELDS, "truncated": FIELDS + b"\x0a\x05", "mistyped": FIELDS + b"\x08\x01", "not UTF-8": FIELDS + b"\x12\x01\xff"}
 
 
-class Service(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        status, body = self.server.response
-        self.send_response(status)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *arguments):
-        pass
-
-
 def cpu_ms(pid):
     return time.clock_gettime(~pid << 3 | 2) * 1000  # the clock that clock_getcpuclockid returns
 
@@ -92,13 +75,12 @@ def compare(pid, route, bodies, send):
 
 
 def refusal_cost(cluster):
-    service = http.server.HTTPServer(("127.0.0.1", 0), Service)
-    threading.Thread(target=service.serve_forever, daemon=True).start()
+    service = mock.Server(lambda request: request.reply(*service.response), keep_alive=False)
     auth, outside = cluster.workdir / "auth.conf", cluster.workdir / "outside.conf"
     auth.write_text(f"[webhook pay]\nscheme = stripe\nsecret = {SECRET}\n")
     outside.write_text(f"[load.v1.Api]\nurl = http://127.0.0.1:{service.server_port}\nprotocol = rest\nattempts = 1\n")
     solo = Solo(cluster, local.free_port(), gateway_flags=("--auth-file", auth, "--outside-file", outside))
-    solo.ctl("app", "deploy", solo.write("load", PROTO, SOURCE), "--yes")
+    solo.deploy(solo.write("load", PROTO, SOURCE))
     assert solo.call("load.v1.Load", "Put", {}).status == 200
     pid, put = solo.gateway.pid, "/load.v1.Load/Put"
     capped = b"__asan_init" not in pathlib.Path(c.absolute(c.GATEWAY)).read_bytes()  # AddressSanitizer keeps what was freed
@@ -107,7 +89,7 @@ def refusal_cost(cluster):
         resource.prlimit(pid, resource.RLIMIT_DATA, (memory_mib(pid, "VmData") + 2 * CAP_MIB << 20,) * 2)
 
     def post(path, body, headers):
-        return client.request(solo.address, path, "POST", body, headers, 300)
+        return http.request(solo.address, path, "POST", body, headers, 300)
 
     def deliver(body):
         now = int(time.time())

@@ -9,10 +9,10 @@ import subprocess
 import tempfile
 import time
 
-from lib import local
-from lib import clients, http, scenario
-from lib import cluster as c
-from lib.process import Process, wait_until
+from lib import clients, http, local
+from lib.cases import SharedCluster
+from lib.identities import write_private
+from lib.process import wait_until
 from lib.solo import Solo
 
 PAGE = "https://app.example"
@@ -147,110 +147,6 @@ def send(address, status, verb, path, body=None, headers=None):
     return answer
 
 
-def check_verbs(at):
-    book = {"id": "7", "title": "Emma", "loans": 0}
-    assert send(at, 200, "PUT", "/books/7", {"title": "Emma"}).json() == book
-    assert send(at, 200, "GET", "/books/7", headers={"maroon-read": "latest"}).json() == book
-    assert send(at, 200, "GET", "/books/7/title").json() == "Emma"
-    assert http.call(at, "shelf.v1.Shelf", "Get", {"id": 7}).json() == book
-    changed = send(at, 200, "PATCH", "/books/8?keepLoans=true", {"title": "Kim"}, {"content-type": "application/merge-patch+json"})
-    assert changed.json() == {"id": "8", "title": "Kim", "loans": 99}, changed
-    assert send(at, 200, "GET", "/v1/shelves/a?years=2&years=1").json() == [2, 1]
-    assert send(at, 200, "GET", "/files/a+b/%C3%A9%2F").json()["path"] == "a+b/é%2F"
-    assert send(at, 200, "GET", "/files/" + "x/" * 3999 + "yy").json()["path"] == "x/" * 3999 + "yy"
-    send(at, 200, "PUT", "/books/9", gzip.compress(b"{}"), {**JSON, "content-encoding": "gzip"})
-    send(at, 200, "DELETE", "/books/9")
-    assert send(at, 404, "GET", "/books/9", headers={"maroon-read": "latest"}).json()["code"] == "not_found"
-
-
-def check_refusals(at):
-    assert "contradicts" in send(at, 400, "PUT", "/books/7", {"id": 8}).json()["message"]
-    assert "nope" in send(at, 400, "GET", "/books/7?nope=1").json()["message"]
-    send(at, 400, "PUT", "/books/7", {"title": "x" * 65})
-    assert send(at, 405, "POST", "/books/7").headers["allow"] == "GET, HEAD, PUT, DELETE, PATCH"
-    for path in ("/books", "/books/7/8", "/" + "x" * 300):
-        assert "no such path" in send(at, 404, "GET", path).json()["message"]
-    assert "no such path" in send(at, 404, "POST", "/books/7:lned").json()["message"]
-    for headers in ({}, {"content-type": "text/plain"}, {"content-type": "text/plain; a=+json"}):
-        send(at, 415, "POST", "/books/7:lend", headers=headers)
-    framed = send(at, 200, "POST", "/books/7:lend", bytes(5), {"content-type": "application/grpc-web", "authorization": "Bearer x"})
-    assert "maroon-tx-id" not in framed.headers, "gRPC never takes a route"
-    send(at, 403, "DELETE", "/books/7", headers={**JSON, "origin": "https://other.example"})
-    assert "rebinding" in send(at, 403, "GET", "/books/7", headers={"host": "rebound.example"}).json()["message"]
-    assert send(at, 200, "GET", "/books/7", headers={"maroon-read": "latest"}).json() == {"id": "7", "title": "Emma", "loans": 0}
-
-
-def check_headers(at):
-    got, head = send(at, 200, "GET", "/books/7"), send(at, 200, "HEAD", "/books/7")
-    assert not head.body and head.headers["etag"] == got.headers["etag"] and "maroon-tx-id" not in got.headers, (head, got.headers)
-    send(at, 304, "GET", "/books/7", headers={"if-none-match": got.headers["etag"]})
-    for _ in range(2):
-        assert send(at, 200, "POST", "/books/7:lend", headers={**JSON, "idempotency-key": "once"}).json()["loans"] == 1
-    send(at, 400, "POST", "/books/8:lend", headers={**JSON, "idempotency-key": "once"})
-    location = send(at, 202, "POST", "/books/7:lend", headers={**JSON, "prefer": "respond-async"}).headers["location"]
-    result = wait_until(lambda: send(at, 200, "GET", location, headers={"prefer": "wait=10"}).json().get("result"), 300, "it is lent")
-    assert result["loans"] == 2, result
-    send(at, 200, "GET", "/books/7", headers={"if-none-match": got.headers["etag"], "maroon-read": "latest"})
-    allowed = send(at, 204, "OPTIONS", "/books/7", headers={"origin": PAGE, "access-control-request-method": "DELETE"}).headers
-    assert allowed["access-control-allow-methods"] == "GET, HEAD, PUT, DELETE, PATCH" and allowed["access-control-allow-origin"] == PAGE
-    send(at, 403, "OPTIONS", "/books/7", headers={"origin": "https://other.example", "access-control-request-method": "DELETE"})
-
-
-def check_next_version(solo):
-    """The gateway asks the node before it answers 404 or 405, so the new routes work at once."""
-    proto = SHELF.replace('put: "/books/{id}" body: "*"', 'put: "/books/{id}" body: "*" additional_bindings {post: "/books" body: "*"}')
-    plan = solo.ctl("app", "deploy", solo.write("shelf", proto.replace("/title", "/name"), SHELF_SOURCE), "--yes").stdout
-    send(solo.address, 200, "POST", "/books", {"id": 1})
-    send(solo.address, 404, "GET", "/books/7/title")
-    for line in (r"  Shelf.Put +\+ POST /books", r"! Shelf.Get +- GET /books/\{id\}/title ", r"  Shelf.Get +\+ GET /books/\{id\}/name"):
-        assert re.search("^" + line, plan, re.M), plan
-    assert "PUT" not in plan, plan
-
-
-def check_clash(solo, gateway):
-    done = solo.ctl("app", "deploy", solo.write("rival", RIVAL, RIVAL_SOURCE), "--yes", check=False)
-    assert done.returncode and "Shelf.Put of the application shelf has this route" in done.stdout, done
-    send(solo.address, 200, "PUT", "/books/1", {})
-
-    # Two deployments at the same time can both pass their plans. The admin API, which checks no plan, has the same effect.
-    code = hashlib.blake2b((solo.workdir / "rival/rival.wasm").read_bytes(), digest_size=32).hexdigest()
-
-    def activated():
-        for order in ("prepare", "activate"):
-            http.request(solo.admin, f"/v1/applications/{order}?code={code}&nonce={time.time_ns()}", "POST", timeout=300)
-        return "rival.v1.Rival" in http.request(solo.address, "/v1/services", timeout=300).body.decode()
-    wait_until(activated, 300, "rival is active")
-    assert "neither is served" in send(solo.address, 404, "PUT", "/books/1", {}).json()["message"]
-    send(solo.address, 200, "GET", "/books/1")
-    assert "put" not in send(solo.address, 200, "GET", "/v1/openapi.json").json()["paths"]["/books/{id}"]
-    wait_until(lambda: all(re.search(f"route_clash.*{name}/Put", gateway.tail(1000)) for name in ("Shelf", "Rival")), 60, "it is logged")
-
-
-def check_documents(at):
-    services = send(at, 200, "GET", "/v1/services", headers=STAFF).json()["services"]
-    methods = {f"{service['name']}.{method['name']}": method for service in services for method in service["methods"]}
-    assert methods["shelf.v1.Shelf.Change"]["routes"] == [
-        {"verb": "PATCH", "path": "/books/{book.id}", "body": "book", "responseBody": "book"}]
-    assert methods["hooks.v1.Hooks.Pay"]["allow"] == ["webhook:pay"] and "path" not in methods["hooks.v1.Hooks.Pay"]
-
-    document = send(at, 200, "GET", "/v1/openapi.json", headers=STAFF).json()
-    paths, schemas = document["paths"], document["components"]["schemas"]
-    assert all(name in schemas for name in re.findall(r'"#/components/schemas/([^"]*)"', json.dumps(document)))
-    operations = [(path, operation) for path, item in paths.items() for operation in item.values()]
-    assert len({operation["operationId"] for _, operation in operations}) == len(operations)
-    for path, operation in operations:
-        assert re.findall("{(.*?)}", path) == [p["name"] for p in operation["parameters"] if p["in"] == "path"], (path, operation)
-    assert set(paths["/books/{id}"]) == {"get", "put", "patch", "delete"} and "/hooks.v1.Hooks/Pay" not in paths
-    patch = paths["/books/{id}"]["patch"]
-    assert [(p["name"], p["schema"]) for p in patch["parameters"] if p["in"] == "query"] == [("keepLoans", {"type": "boolean"})]
-    assert patch["requestBody"]["content"] == patch["responses"]["200"]["content"] == {
-        "application/json": {"schema": {"$ref": "#/components/schemas/shelf.v1.Book"}}}
-    assert [p["name"] for p in paths["/v1/shelves/{path-2}"]["get"]["parameters"]] == ["path-2", "years"]
-    assert document["components"]["securitySchemes"]["bearer"]["scheme"] == "bearer" and "details" in schemas["connect.Error"]["properties"]
-    assert paths["/events/{event}"]["delete"]["security"] == patch["security"] == [{"bearer": []}]
-    assert paths["/events/{event}"]["get"]["security"] == [{}, {"bearer": []}] and "security" not in paths["/mail"]["post"]
-
-
 def sign(scripts, deliveries):
     """Returns the body and the headers of each delivery, by its name."""
     complete = [{"secret": SECRETS[delivery["scheme"]], "time": int(time.time()), **delivery} for delivery in deliveries.values()]
@@ -281,82 +177,178 @@ def make_deliveries(scripts):
     })
 
 
-def check_webhooks(at, plain, signed):
-    def deliver(status, path, name, **headers):
-        return send(at, status, "POST", path, signed[name][0], {**signed[name][1], **{k.replace("_", "-"): v for k, v in headers.items()}})
+class Routes(SharedCluster):
+    @classmethod
+    def start(cls, scripts):
+        solo = cls.solo = Solo(cls.cluster, local.free_port(), gateway_flags=("--http-allowed-origins", PAGE))
+        solo.deploy(solo.write("shelf", SHELF, SHELF_SOURCE))
+        send(solo.address, 200, "PUT", "/books/7", {"title": "Emma"})
+        solo.deploy(solo.write("hooks", HOOKS, HOOKS_SOURCE))
+        cls.scripts, cls.plain = scripts, solo.address
+        cls.guarded = solo.add_gateway("guarded", "--auth-file", write_private(solo.workdir / "auth.conf", AUTH))
 
-    receipt = deliver(200, "/hooks/pay?ref=unsigned&nope", "paid", idempotency_key="k").json()
-    assert receipt == {"caller": "webhook:pay", "seen": {"event": "evt_1", "deliveries": 1}, "event": {
-        "data": {"object": {"amount": "2000", "status": "succeeded", "note": ""}}, "ref": "", "fail": False}}, receipt
-    unsigned = [{"idempotency_key": "k"}, {"idempotency_key": "k" * 65}, {"prefer": "respond-async"}, {"authorization": "Bearer wrong"},
-                STAFF, {"connect_timeout_ms": "0"}, {"content_encoding": "gzip"}]
-    for count, headers in enumerate(unsigned, 2):  # a replay reaches the method, with the same event id
-        receipt = deliver(200, "/hooks/pay", "paid", **headers).json()
-        assert receipt["caller"] == "webhook:pay" and receipt["seen"] == {"event": "evt_1", "deliveries": count}, (headers, receipt)
-    seen = deliver(200, "/hooks/pay", "retried").json()["seen"]
-    assert seen["event"] == "evt_1", seen
+    def test_verbs(self):
+        at = self.plain
+        book = {"id": "7", "title": "Emma", "loans": 0}
+        assert send(at, 200, "PUT", "/books/7", {"title": "Emma"}).json() == book
+        assert send(at, 200, "GET", "/books/7", headers={"maroon-read": "latest"}).json() == book
+        assert send(at, 200, "GET", "/books/7/title").json() == "Emma"
+        assert http.call(at, "shelf.v1.Shelf", "Get", {"id": 7}).json() == book
+        changed = send(at, 200, "PATCH", "/books/8?keepLoans=true", {"title": "Kim"}, {"content-type": "application/merge-patch+json"})
+        assert changed.json() == {"id": "8", "title": "Kim", "loans": 99}, changed
+        assert send(at, 200, "GET", "/v1/shelves/a?years=2&years=1").json() == [2, 1]
+        assert send(at, 200, "GET", "/files/a+b/%C3%A9%2F").json()["path"] == "a+b/é%2F"
+        assert send(at, 200, "GET", "/files/" + "x/" * 3999 + "yy").json()["path"] == "x/" * 3999 + "yy"
+        send(at, 200, "PUT", "/books/9", gzip.compress(b"{}"), {**JSON, "content-encoding": "gzip"})
+        send(at, 200, "DELETE", "/books/9")
+        assert send(at, 404, "GET", "/books/9", headers={"maroon-read": "latest"}).json()["code"] == "not_found"
 
-    body, headers = signed["paid"]
-    for name in ("old", "other secret", "push"):
-        deliver(401, "/hooks/pay", name)
-    send(at, 401, "POST", "/hooks/pay", body + b" ", headers)
-    send(at, 401, "POST", "/hooks/pay", body, {**JSON, **STAFF})
-    send(at, 404, "POST", "/hooks.v1.Hooks/Pay", "{}", {**headers, **STAFF})
-    assert "maroon-tx-id" not in send(at, 200, "POST", "/hooks.v1.Hooks/Pay", bytes(5), {"content-type": "application/grpc-web"}).headers
-    for address, path, name in ((at, "/lost", "lost"), (plain, "/hooks/pay", "pay")):
-        answer = http.request(address, path, "POST", body, headers, 300)
-        assert answer.status >= 400 and f"[webhook {name}]" in answer.json()["message"] and "maroon-tx-id" not in answer.headers, answer
-    assert send(at, 200, "GET", "/events/evt_1", headers={"maroon-read": "latest"}).json() == seen
-    deliver(503, "/hooks/pay", "failing")
-    deliver(400, "/hooks/pay", "wrong type")
+    def test_refusals(self):
+        at = self.plain
+        assert "contradicts" in send(at, 400, "PUT", "/books/7", {"id": 8}).json()["message"]
+        assert "nope" in send(at, 400, "GET", "/books/7?nope=1").json()["message"]
+        send(at, 400, "PUT", "/books/7", {"title": "x" * 65})
+        assert send(at, 405, "POST", "/books/7").headers["allow"] == "GET, HEAD, PUT, DELETE, PATCH"
+        for path in ("/books", "/books/7/8", "/" + "x" * 300):
+            assert "no such path" in send(at, 404, "GET", path).json()["message"]
+        assert "no such path" in send(at, 404, "POST", "/books/7:lned").json()["message"]
+        for headers in ({}, {"content-type": "text/plain"}, {"content-type": "text/plain; a=+json"}):
+            send(at, 415, "POST", "/books/7:lend", headers=headers)
+        framed = send(at, 200, "POST", "/books/7:lend", bytes(5), {"content-type": "application/grpc-web", "authorization": "Bearer x"})
+        assert "maroon-tx-id" not in framed.headers, "gRPC never takes a route"
+        send(at, 403, "DELETE", "/books/7", headers={**JSON, "origin": "https://other.example"})
+        assert "rebinding" in send(at, 403, "GET", "/books/7", headers={"host": "rebound.example"}).json()["message"]
+        assert send(at, 200, "GET", "/books/7", headers={"maroon-read": "latest"}).json() == {"id": "7", "title": "Emma", "loans": 0}
 
-    assert len(signed["push"][0]) > 2 << 20, "longer than a transaction"
-    for count in (1, 2):
-        receipt = deliver(200, "/hooks/git", "push", x_github_delivery=str(count)).json()
-        assert receipt["seen"] == {"event": hashlib.sha256(signed["push"][0]).hexdigest(), "deliveries": count}, receipt
-        assert receipt["event"]["ref"] == "refs/heads/main" and receipt["event"]["data"]["object"]["status"] == "unknown", receipt
-    body, headers = signed["form"]
-    send(at, 415, "POST", "/hooks/git", body, {**headers, "content-type": "application/x-www-form-urlencoded"})
+    def test_headers(self):
+        at = self.plain
+        got, head = send(at, 200, "GET", "/books/7"), send(at, 200, "HEAD", "/books/7")
+        assert not head.body and head.headers["etag"] == got.headers["etag"] and "maroon-tx-id" not in got.headers, (head, got.headers)
+        send(at, 304, "GET", "/books/7", headers={"if-none-match": got.headers["etag"]})
+        for _ in range(2):
+            assert send(at, 200, "POST", "/books/7:lend", headers={**JSON, "idempotency-key": "once"}).json()["loans"] == 1
+        send(at, 400, "POST", "/books/8:lend", headers={**JSON, "idempotency-key": "once"})
+        location = send(at, 202, "POST", "/books/7:lend", headers={**JSON, "prefer": "respond-async"}).headers["location"]
+        result = wait_until(lambda: send(at, 200, "GET", location, headers={"prefer": "wait=10"}).json().get("result"), 300, "it is lent")
+        assert result["loans"] == 2, result
+        send(at, 200, "GET", "/books/7", headers={"if-none-match": got.headers["etag"], "maroon-read": "latest"})
+        allowed = send(at, 204, "OPTIONS", "/books/7", headers={"origin": PAGE, "access-control-request-method": "DELETE"}).headers
+        assert allowed["access-control-allow-methods"] == "GET, HEAD, PUT, DELETE, PATCH" and allowed["access-control-allow-origin"] == PAGE
+        send(at, 403, "OPTIONS", "/books/7", headers={"origin": "https://other.example", "access-control-request-method": "DELETE"})
 
-    body, headers = signed["mail"]
-    receipt = send(at, 200, "POST", "/mail", body, {**headers, "content-type": "application/x-www-form-urlencoded"}).json()
-    assert base64.b64decode(receipt["raw"]["payload"]) == body and receipt["seen"]["event"] == "msg_1", receipt
-    send(at, 401, "POST", "/mail", body, {**headers, "Webhook-Id": "msg_2"})
+    def test_next_version(self):
+        """The gateway asks the node before it answers 404 or 405, so the new routes work at once."""
+        solo = self.solo
+        proto = SHELF.replace('put: "/books/{id}" body: "*"', 'put: "/books/{id}" body: "*" additional_bindings {post: "/books" body: "*"}')
+        plan = solo.deploy(solo.write("shelf", proto.replace("/title", "/name"), SHELF_SOURCE))
+        send(solo.address, 200, "POST", "/books", {"id": 1})
+        send(solo.address, 404, "GET", "/books/7/title")
+        for line in (r"  Shelf.Put +\+ POST /books", r"! Shelf.Get +- GET /books/\{id\}/title ", r"  Shelf.Get +\+ GET /books/\{id\}/name"):
+            assert re.search("^" + line, plan, re.M), plan
+        assert "PUT" not in plan, plan
 
+    def test_webhooks(self):
+        at, plain = self.guarded, self.plain
+        signed = make_deliveries(self.scripts)
 
-def check_rules(at):
-    send(at, 401, "GET", "/books/7?nope=1")
-    send(at, 401, "DELETE", "/events/evt_1")
-    send(at, 200, "DELETE", "/events/evt_1", headers=STAFF)
-    assert send(at, 200, "GET", "/events/evt_1", headers={"maroon-read": "latest"}).json()["deliveries"] == 0
+        def deliver(status, path, name, **headers):
+            return send(at, status, "POST", path, signed[name][0],
+                        {**signed[name][1], **{k.replace("_", "-"): v for k, v in headers.items()}})
 
+        receipt = deliver(200, "/hooks/pay?ref=unsigned&nope", "paid", idempotency_key="k").json()
+        assert receipt == {"caller": "webhook:pay", "seen": {"event": "evt_1", "deliveries": 1}, "event": {
+            "data": {"object": {"amount": "2000", "status": "succeeded", "note": ""}}, "ref": "", "fail": False}}, receipt
+        unsigned = [{"idempotency_key": "k"}, {"idempotency_key": "k" * 65}, {"prefer": "respond-async"}, {"authorization": "Bearer wrong"},
+                    STAFF, {"connect_timeout_ms": "0"}, {"content_encoding": "gzip"}]
+        for count, headers in enumerate(unsigned, 2):  # a replay reaches the method, with the same event id
+            receipt = deliver(200, "/hooks/pay", "paid", **headers).json()
+            assert receipt["caller"] == "webhook:pay" and receipt["seen"] == {"event": "evt_1", "deliveries": count}, (headers, receipt)
+        seen = deliver(200, "/hooks/pay", "retried").json()["seen"]
+        assert seen["event"] == "evt_1", seen
 
-def run(cluster, scripts):
-    port = local.free_port()
-    solo = Solo(cluster, port, gateway_flags=("--http-allowed-origins", PAGE))
-    gateway = cluster.others[-1]
-    solo.ctl("app", "deploy", solo.write("shelf", SHELF, SHELF_SOURCE), "--yes")
-    check_verbs(solo.address)
-    check_refusals(solo.address)
-    check_headers(solo.address)
-    check_next_version(solo)
+        body, headers = signed["paid"]
+        for name in ("old", "other secret", "push"):
+            deliver(401, "/hooks/pay", name)
+        send(at, 401, "POST", "/hooks/pay", body + b" ", headers)
+        send(at, 401, "POST", "/hooks/pay", body, {**JSON, **STAFF})
+        send(at, 404, "POST", "/hooks.v1.Hooks/Pay", "{}", {**headers, **STAFF})
+        assert "maroon-tx-id" not in send(at, 200, "POST", "/hooks.v1.Hooks/Pay", bytes(5),
+                                          {"content-type": "application/grpc-web"}).headers
+        for address, path, name in ((at, "/lost", "lost"), (plain, "/hooks/pay", "pay")):
+            answer = http.request(address, path, "POST", body, headers, 300)
+            assert answer.status >= 400 and f"[webhook {name}]" in answer.json()["message"] and "maroon-tx-id" not in answer.headers, answer
+        assert send(at, 200, "GET", "/events/evt_1", headers={"maroon-read": "latest"}).json() == seen
+        deliver(503, "/hooks/pay", "failing")
+        deliver(400, "/hooks/pay", "wrong type")
 
-    solo.ctl("app", "deploy", solo.write("hooks", HOOKS, HOOKS_SOURCE), "--yes")
-    (cluster.workdir / "auth.conf").write_text(AUTH)
-    (cluster.workdir / "auth.conf").chmod(0o600)
-    guarded_port = local.free_port()
-    guarded = f"127.0.0.1:{guarded_port}"
-    command = [c.absolute(c.GATEWAY), "--key-range", "2", "--http-port", guarded_port, "--node-urls", f"/ip4/127.0.0.1/udp/{port}",
-               "--auth-file", cluster.workdir / "auth.conf"]
-    cluster.others.append(Process("guarded", command, cluster.workdir).start())
-    wait_until(lambda: http.request(guarded, "/readyz").status == 200, 300, "the second gateway is ready", alive=cluster.others)
-    check_webhooks(guarded, solo.address, make_deliveries(scripts))
-    check_rules(guarded)
-    check_documents(guarded)
-    check_clash(solo, gateway)
+        assert len(signed["push"][0]) > 2 << 20, "longer than a transaction"
+        for count in (1, 2):
+            receipt = deliver(200, "/hooks/git", "push", x_github_delivery=str(count)).json()
+            assert receipt["seen"] == {"event": hashlib.sha256(signed["push"][0]).hexdigest(), "deliveries": count}, receipt
+            assert receipt["event"]["ref"] == "refs/heads/main" and receipt["event"]["data"]["object"]["status"] == "unknown", receipt
+        body, headers = signed["form"]
+        send(at, 415, "POST", "/hooks/git", body, {**headers, "content-type": "application/x-www-form-urlencoded"})
+
+        body, headers = signed["mail"]
+        receipt = send(at, 200, "POST", "/mail", body, {**headers, "content-type": "application/x-www-form-urlencoded"}).json()
+        assert base64.b64decode(receipt["raw"]["payload"]) == body and receipt["seen"]["event"] == "msg_1", receipt
+        send(at, 401, "POST", "/mail", body, {**headers, "Webhook-Id": "msg_2"})
+
+    def test_access_rules(self):
+        at = self.guarded
+        send(at, 401, "GET", "/books/7?nope=1")
+        send(at, 401, "DELETE", "/events/evt_1")
+        send(at, 200, "DELETE", "/events/evt_1", headers=STAFF)
+        assert send(at, 200, "GET", "/events/evt_1", headers={"maroon-read": "latest"}).json()["deliveries"] == 0
+
+    def test_documents(self):
+        at = self.guarded
+        services = send(at, 200, "GET", "/v1/services", headers=STAFF).json()["services"]
+        methods = {f"{service['name']}.{method['name']}": method for service in services for method in service["methods"]}
+        assert methods["shelf.v1.Shelf.Change"]["routes"] == [
+            {"verb": "PATCH", "path": "/books/{book.id}", "body": "book", "responseBody": "book"}]
+        assert methods["hooks.v1.Hooks.Pay"]["allow"] == ["webhook:pay"] and "path" not in methods["hooks.v1.Hooks.Pay"]
+
+        document = send(at, 200, "GET", "/v1/openapi.json", headers=STAFF).json()
+        paths, schemas = document["paths"], document["components"]["schemas"]
+        assert all(name in schemas for name in re.findall(r'"#/components/schemas/([^"]*)"', json.dumps(document)))
+        operations = [(path, operation) for path, item in paths.items() for operation in item.values()]
+        assert len({operation["operationId"] for _, operation in operations}) == len(operations)
+        for path, operation in operations:
+            assert re.findall("{(.*?)}", path) == [p["name"] for p in operation["parameters"] if p["in"] == "path"], (path, operation)
+        assert set(paths["/books/{id}"]) == {"get", "put", "patch", "delete"} and "/hooks.v1.Hooks/Pay" not in paths
+        patch = paths["/books/{id}"]["patch"]
+        assert [(p["name"], p["schema"]) for p in patch["parameters"] if p["in"] == "query"] == [("keepLoans", {"type": "boolean"})]
+        assert patch["requestBody"]["content"] == patch["responses"]["200"]["content"] == {
+            "application/json": {"schema": {"$ref": "#/components/schemas/shelf.v1.Book"}}}
+        assert [p["name"] for p in paths["/v1/shelves/{path-2}"]["get"]["parameters"]] == ["path-2", "years"]
+        assert document["components"]["securitySchemes"]["bearer"]["scheme"] == \
+            "bearer" and "details" in schemas["connect.Error"]["properties"]
+        assert paths["/events/{event}"]["delete"]["security"] == patch["security"] == [{"bearer": []}]
+        assert paths["/events/{event}"]["get"]["security"] == [{}, {"bearer": []}] and "security" not in paths["/mail"]["post"]
+
+    def test_route_clash(self):
+        solo, gateway = self.solo, self.solo.gateway
+        done = solo.ctl("app", "deploy", solo.write("rival", RIVAL, RIVAL_SOURCE), "--yes", check=False)
+        assert done.returncode and "Shelf.Put of the application shelf has this route" in done.stdout, done
+        send(solo.address, 200, "PUT", "/books/1", {})
+
+        # Two deployments at the same time can both pass their plans. The admin API, which checks no plan, has the same effect.
+        code = hashlib.blake2b((solo.workdir / "rival/rival.wasm").read_bytes(), digest_size=32).hexdigest()
+
+        def activated():
+            for order in ("prepare", "activate"):
+                http.request(solo.admin, f"/v1/applications/{order}?code={code}&nonce={time.time_ns()}", "POST", timeout=300)
+            return "rival.v1.Rival" in http.request(solo.address, "/v1/services", timeout=300).body.decode()
+        wait_until(activated, 300, "rival is active")
+        assert "neither is served" in send(solo.address, 404, "PUT", "/books/1", {}).json()["message"]
+        send(solo.address, 200, "GET", "/books/1")
+        assert "put" not in send(solo.address, 200, "GET", "/v1/openapi.json").json()["paths"]["/books/{id}"]
+        wait_until(lambda: all(re.search(f"route_clash.*{name}/Put", gateway.tail(1000)) for name in ("Shelf", "Rival")), 60,
+                   "it is logged")
 
 
 if __name__ == "__main__":
     with tempfile.TemporaryDirectory() as parent:
         prepared = clients.prepare(parent)  # npm needs the machine's network, which the scenario leaves
-        scenario.main(lambda cluster: run(cluster, prepared), programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+        Routes.main(prepared, root=False)

@@ -1,10 +1,6 @@
-"""One node and one gateway on the loopback interface, with an application of tests/cluster/ deployed: courier by default."""
-import subprocess
-
-from . import local
-
+"""One node and one gateway on the loopback interface, with an application of tests/cluster/apps deployed: courier by default."""
 from . import cluster as c
-from . import http
+from . import apps, http, local, maroonctl
 from .process import Process, wait_until
 
 COURIER = "courier.v1.Courier"
@@ -21,10 +17,17 @@ class Site:
         self.service = f"{application}.v1.{application.capitalize()}"
         self.source, self.services = folder / application, folder / "outside.conf"
         self.services.write_text(services)
+        gateway_flags = ()
+        if cluster.secure:
+            identities = cluster.make_identities("main")
+            cluster.use_admin_identity(self.admin)
+            node_flags, gateway_flags = ("--identity-file", identities.node, *node_flags), ("--identity-file", identities.gateway)
+        if node == c.NODE:
+            apps.share_code(folder / "data")
         self.node = Process("node", [c.absolute(node), "--port", port, "--admin", self.admin, "--data-dir", folder / "data",
-                                     *node_flags], folder)
+                                     "--durability", "disk", *node_flags], folder)
         self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--http-port", port, "--node-urls",
-                                           f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services], folder)
+                                           f"/ip4/127.0.0.1/udp/{port}", "--outside-file", self.services, *gateway_flags], folder)
         cluster.others += [self.node.start(), self.gateway.start()]
         cluster.copy_application(c.ROOT / "tests/cluster/apps" / application).rename(self.source)
         if edit_proto:
@@ -50,15 +53,14 @@ class Site:
         def listed():
             return http.request(self.address, "/v1/services").json()["services"]
         before = self.wait(listed, "the gateway lists its services")
-        subprocess.run([c.absolute(c.CTL), "app", "deploy", self.source, "--to", self.admin, "--yes"], check=True,
-                       stdout=subprocess.DEVNULL)
+        maroonctl.deploy(apps.build(self.source), admin=self.admin)
         self.wait(lambda: listed() != before, "the gateway knows the new version")
 
     def logged(self, text):
         return text in self.gateway.log_path.read_text(errors="replace")
 
     def ctl(self, *words):
-        return subprocess.run([c.absolute(c.CTL), "--admin", self.admin, *words], check=True, stdout=subprocess.PIPE, text=True).stdout
+        return maroonctl.run(*words, admin=self.admin).stdout
 
     def configure(self, services):
         """Replaces the outside-file, and waits until the gateway has read it. A service that nobody calls marks the new version."""
@@ -93,6 +95,6 @@ class Site:
         def shown():
             if self.state(call)["state"] == "executed":
                 raise AssertionError(f"not held: {self.state(call)}")
-            text = subprocess.run([c.absolute(c.CTL), "--admin", self.admin, "task", "show", call], capture_output=True, text=True).stdout
+            text = maroonctl.run("task", "show", call, admin=self.admin, status=None).stdout
             return text if ", held" in text else None
         return self.wait(shown, f"call {call} is held")

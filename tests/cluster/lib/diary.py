@@ -1,9 +1,8 @@
 """The application tests/cluster/apps/diary, and what scenarios about logging share."""
 import shutil
-import subprocess
 
 from . import cluster as c
-from . import http
+from . import apps, http, maroonctl
 
 SERVICE = "diary.v1.Diary"
 
@@ -12,18 +11,11 @@ def build(workdir, name="diary", quiet=False):
     """Returns the folder with diary.wasm and diary.so. quiet: a version that does not log."""
     folder = workdir / name
     shutil.copytree(c.ROOT / "tests/cluster/apps/diary", folder)
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "diary"))
+    (folder / "Makefile").write_text(apps.makefile("diary"))
     if quiet:
         (folder / "diary.c").write_text("#define QUIET\n" + (folder / "diary.c").read_text())
-    subprocess.run([c.absolute(c.CTL), "app", "build", folder], check=True, stdout=subprocess.DEVNULL)
+    maroonctl.run("app", "build", folder)
     return folder
-
-
-def maroonctl(admins, *words, status=0):
-    done = subprocess.run([c.absolute(c.CTL), "--admin", ",".join(admins), *map(str, words)], stdin=subprocess.DEVNULL,
-                          capture_output=True, text=True, timeout=600, check=False)
-    assert status is None or done.returncode == status, done
-    return done
 
 
 def call(gateway, method, message, code="ok", **options):

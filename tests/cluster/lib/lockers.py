@@ -1,23 +1,19 @@
 """The application in tests/released/6cfbd354, and the external service that it calls."""
-import json
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from . import cluster as c
-from . import http
-from .process import wait_until
+from . import http, mock
 
 SAMPLE = c.ROOT / "tests/released/6cfbd354"
 PROOF = "4711"
 
 
-class Billing(ThreadingHTTPServer):
+class Billing(mock.Server):
     """lockers.v1.Billing. It responds once `open` is set."""
-    daemon_threads = True
 
     def __init__(self, cluster, settings="", service="lockers.v1.Billing"):
         """settings: more lines for the service's section of the outside-file."""
-        super().__init__((cluster.network.hosts["client"], 0), Charge)
+        super().__init__(host=cluster.network.hosts["client"], keep_alive=False)
         self.open = threading.Event()
         self.keys = set()
         self.charges = {}  # id: its idempotency keys
@@ -25,35 +21,18 @@ class Billing(ThreadingHTTPServer):
         with self.file.open("a") as file:
             file.write(f"[{service}]\nurl = http://{self.server_address[0]}:{self.server_port}\npause-ms = 10\n"
                        f"timeout-ms = 600000\n{settings}")
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def handle_error(self, request, client_address):
-        """Gateways that are restarted leave requests behind."""
-
-
-class Charge(BaseHTTPRequestHandler):
-    def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        self.server.keys.add(self.headers["Idempotency-Key"])
-        self.server.charges.setdefault(request["id"], set()).add(self.headers["Idempotency-Key"])
-        self.server.open.wait()
-        body = json.dumps({"id": request["id"], "proof": PROOF}).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, format, *arguments):
-        pass
+    def respond(self, request):
+        charge, key = request.json()["id"], request.headers["Idempotency-Key"]
+        self.keys.add(key)
+        self.charges.setdefault(charge, set()).add(key)
+        self.open.wait()
+        request.reply(200, {"id": charge, "proof": PROOF})
 
 
 def call(cluster, method, message, **headers):
     """Retries while the gateway does not know the service yet, or has no result."""
-    def final():
-        answer = http.call(cluster.gateway_addresses[0], "lockers.v1.Lockers", method, message, headers=headers)
-        return answer if answer.status not in (404, 501, 503, 504) else None
-    return wait_until(final, 180, f"{method} has a result")
+    return http.call_until(http.has_result, cluster.gateway_addresses[0], "lockers.v1.Lockers", method, message, headers, 180)
 
 
 def rows(cluster, site):

@@ -1,6 +1,4 @@
 """Rolling changes to a cluster under a light, checked load, in which no call may fail."""
-import subprocess
-
 from . import cluster as c
 from . import http
 from .process import wait_until
@@ -80,10 +78,3 @@ def wait_gateway_ready(cluster, index):
 def logged(process, *words):
     """The number of log lines that contain all these words."""
     return sum(all(word in line for word in words) for line in process.log_path.read_text(errors="replace").splitlines())
-
-
-def maroonctl(cluster, *words):
-    """Runs maroonctl against all nodes. Unlike Cluster.ctl, it may fail."""
-    admins = ",".join(map(cluster.admin, range(len(cluster.nodes))))
-    return subprocess.run([c.absolute(c.CTL), "--admin", admins, *map(str, words)], stdin=subprocess.DEVNULL, capture_output=True,
-                          text=True, timeout=120, check=False)

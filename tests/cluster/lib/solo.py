@@ -10,9 +10,11 @@ def with_identity(flags, path):
 
 
 class Solo:
-    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=(), secure=None):
-        """Uses `port` as local.free_port() describes it. secure: as for Cluster, whose setting is the default."""
-        self.cluster, self.workdir = cluster, cluster.workdir
+    def __init__(self, cluster, port, *node_flags, node=c.NODE, gateway_flags=(), secure=None, folder=""):
+        """Uses `port` as local.free_port() describes it. secure: as for Cluster, whose setting is the default.
+        folder: a subdirectory for its files, if there are several Solos."""
+        self.cluster, self.workdir = cluster, cluster.workdir / folder
+        self.workdir.mkdir(exist_ok=True)
         self.connect_flags = ["--node-urls", f"/ip4/127.0.0.1/udp/{port}"]  # for further gateways
         self.address, self.admin = f"127.0.0.1:{port}", f"127.0.0.1:{port + 1}"
         if cluster.secure if secure is None else secure:

@@ -1,12 +1,12 @@
 """A store for dumps: a real S3 server (s3rver) on a host of its own, behind the proxy that does harm; a directory where
 s3rver cannot be had, and then everybody is told so."""
 import json
-import os
 import pathlib
 import subprocess
 import sys
 
 from . import cluster as c
+from . import maroonctl
 from .process import Process, wait_until
 
 BUCKET = "dumps"
@@ -94,7 +94,4 @@ class Store:
 
     def ctl(self, *words, direct=False, check=True, keys=None, timeout=120):
         """Runs maroonctl on the store. Returns the finished process."""
-        done = subprocess.run([str(c.absolute(c.CTL)), *map(str, words)] + c.flags({**self.keys(direct), **(keys or {})}),
-                              capture_output=True, text=True, timeout=timeout, env=dict(os.environ))
-        assert not check or done.returncode == 0, (words, done)
-        return done
+        return maroonctl.run(*words, *c.flags({**self.keys(direct), **(keys or {})}), status=0 if check else None, timeout=timeout)

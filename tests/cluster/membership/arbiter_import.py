@@ -5,15 +5,12 @@ import json
 import os
 import pathlib
 import shutil
-import threading
 from collections.abc import Callable
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from upgrades import released
 from lib import cluster as c
-from lib import http, scenario
-from lib.process import Process, wait_until
+from lib import http, mock, samples, scenario
 from lib.local import free_port
+from lib.process import Process, wait_until
 
 PREFIX = "/maroon/main/"
 EMBEDDED, IMPORTING = "embedded.json", "embedded.importing.json"
@@ -49,48 +46,27 @@ class Etcd:
         self.on_prefix("deleterange")
 
 
-class Proxy(ThreadingHTTPServer):
+class Proxy(mock.Server):
     """Forwards requests to etcd. The one with the given number (from 0) gets no response; it is forwarded only if `deliver` is set.
     With `hold`, the requests after it get none either."""
-    daemon_threads = True
 
     def __init__(self, etcd: Etcd, number: int, deliver: bool, hold: bool = True) -> None:
-        super().__init__(("127.0.0.1", 0), ProxyHandler)
+        super().__init__(keep_alive=False)
         self.etcd, self.remaining, self.deliver, self.hold = etcd, number, deliver, hold
         self.caught: tuple[str, bytes] | None = None
-        self.url = f"http://127.0.0.1:{self.server_port}"
-        threading.Thread(target=self.serve_forever, args=[0.01], daemon=True).start()
+
+    def respond(self, request: mock.Request) -> None:
+        self.remaining -= 1
+        if self.remaining == -1:
+            if self.deliver:
+                self.forward(request.path, request.body)
+            self.caught = (request.path, request.body)
+        elif self.remaining >= 0 or not self.hold:
+            answer = self.forward(request.path, request.body)
+            request.reply(answer.status, answer.body)
 
     def forward(self, path: str, body: bytes) -> http.Answer:
         return http.request(self.etcd.address, path, "POST", body, timeout=60)
-
-    def handle_error(self, *_: object) -> None:
-        """The node is killed in the middle of its requests."""
-
-    def __exit__(self, *_: object) -> None:
-        self.shutdown()
-        self.server_close()
-
-
-class ProxyHandler(BaseHTTPRequestHandler):
-    server: Proxy
-
-    def do_POST(self) -> None:
-        proxy, body = self.server, self.rfile.read(int(self.headers["content-length"]))
-        proxy.remaining -= 1
-        if proxy.remaining == -1:
-            if proxy.deliver:
-                proxy.forward(self.path, body)
-            proxy.caught = (self.path, body)
-        elif proxy.remaining >= 0 or not proxy.hold:
-            answer = proxy.forward(self.path, body)
-            self.send_response(answer.status)
-            self.send_header("content-length", str(len(answer.body)))
-            self.end_headers()
-            self.wfile.write(answer.body)
-
-    def log_message(self, *_: object) -> None:
-        pass
 
 
 class Node:
@@ -343,9 +319,9 @@ def interruptions(etcd: Etcd, node: Node, template: pathlib.Path) -> None:
 
 
 def first_release(cluster: c.Cluster, etcd: Etcd) -> None:
-    folder = released.SAMPLES / "0744753"
+    folder = samples.SAMPLES / "0744753"
     expected = json.loads((folder / "single-expected.json").read_text())
-    released.unpack(folder / "single.tar.xz", cluster.workdir)
+    samples.unpack(folder / "single.tar.xz", cluster.workdir)
     etcd.clear()
     node = Node(cluster, "single")
     state = json.loads(node.files()[EMBEDDED])
@@ -353,13 +329,13 @@ def first_release(cluster: c.Cluster, etcd: Etcd) -> None:
     assert node.run(*importing(etcd.url))["level"] < c.LEVEL
     check_keys(etcd, state)
     _, address = start_gateway(node)
-    released.check(address, expected)
+    samples.check(address, expected)
     node.ctl("upgrade")
     assert json.loads(etcd.keys()["config"])["protocolVersion"] == c.LEVEL
     node.run("--etcd-endpoints", etcd.url)  # a ready node may not have executed its last epochs yet
     wait_until(lambda: http.request(node.admin, "/v1/status").json()["level"] == c.LEVEL, 120, "the upgrade survives a restart",
                alive=[node.process])
-    released.check(address, expected)
+    samples.check(address, expected)
 
 
 def run(cluster: c.Cluster) -> None:

@@ -5,9 +5,8 @@
     members.py distant        a non-voter 30 ms away joins under load, follows, and replaces a voter"""
 import sys
 
-from upgrades import released_lockers
 from lib import cluster as c
-from lib import lockers, members, scenario
+from lib import lockers, members, scenario, stored_lockers
 from lib.process import wait_until
 
 FIRST_ACCOUNT = 1000000  # above the accounts of the released data
@@ -80,15 +79,15 @@ def fresh(cluster, durability):
 
 
 def released(cluster):
-    billing = released_lockers.start_from_directories(cluster)
+    billing = stored_lockers.start_from_directories(cluster)
     refused = members.request(cluster, [0, 1, 2, 3], [0, 1, 2])
     assert refused.status == 409 and refused.json()["reason"] == "level", refused
     wait_until(lambda: not any(cluster.status(index)["notUpgradable"] for index in range(3)), 60, "the nodes know each other's programs")
     cluster.ctl("upgrade")
-    shape = Shape(cluster, released_lockers.KEYS)
+    shape = Shape(cluster, stored_lockers.KEYS)
     shape.member("remove", 1, 2)
     from_one_node(shape)
-    assert {site: lockers.rows(cluster, site) for site in released_lockers.EXPECTED} == released_lockers.EXPECTED
+    assert {site: lockers.rows(cluster, site) for site in stored_lockers.EXPECTED} == stored_lockers.EXPECTED
     for number in range(1, 11):
         lockers.finish_hold(cluster, number)
     billing.open.set()

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from lib import cluster as c
-from lib import members, scenario
+from lib import maroonctl, members, scenario
 from lib.process import wait_until
 
 PATIENT = ("--wait-s", 180)
@@ -16,9 +16,7 @@ def command(admin, *words):
 
 
 def ctl(admin, *words, status=0):
-    done = subprocess.run(command(admin, *words), capture_output=True, text=True, timeout=300, check=False)
-    assert done.returncode == status, done
-    return done.stdout + done.stderr
+    return maroonctl.output(*words, admin=admin, status=status)
 
 
 def follower(cluster):

@@ -38,9 +38,7 @@ def expect_members(cluster: c.Cluster, roles: dict[int, str], ports: dict[int, i
 
 
 def call(cluster: c.Cluster, gateway: int, method: str, message: dict) -> dict:
-    answer = http.call(cluster.gateway_addresses[gateway], "lockers.v1.Lockers", method, message)
-    assert answer.status == 200, answer
-    return answer.json()
+    return cluster.call("lockers.v1.Lockers", method, message, gateway=gateway)
 
 
 def count_reads(cluster: c.Cluster, gateway: int) -> dict[int, float]:

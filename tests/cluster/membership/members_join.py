@@ -7,11 +7,11 @@ import shutil
 import sys
 import time
 
-from consensus.etcd_trouble import etcdctl, restore
 from lib import cluster as c
 from lib import http, members, scenario
+from lib.etcd_faults import etcdctl, restore
+from lib.hosts import Names
 from lib.process import wait_until
-from network.names import Names
 
 ALL = [0, 1, 2]
 KEYS = {**c.CALM, "durability": "disk"}

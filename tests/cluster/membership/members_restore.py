@@ -3,10 +3,9 @@ running node, and from its data directory. Then the last of these clusters is re
 import hashlib
 import json
 import shutil
-import subprocess
 
 from lib import cluster as c
-from lib import http, members, scenario
+from lib import http, maroonctl, members, scenario
 from lib.etcd import Etcd
 from lib.process import wait_until
 
@@ -16,9 +15,7 @@ ACCOUNTS = range(900, 910)
 
 
 def ctl(*words, status=0):
-    done = subprocess.run([c.absolute(c.CTL), *map(str, words)], stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                          timeout=300, check=False)
-    assert done.returncode == status, done
+    done = maroonctl.run(*words, status=status)
     return done.stderr if status else done.stdout
 
 

@@ -1,29 +1,12 @@
 """A transaction of 1 MiB in hundreds of parts over a lossy bridge; one over the limit is refused."""
 import base64
-import hashlib
 
 from lib import cluster as c
 from lib import http, scenario
+from lib.echo import message, payload
 from lib.process import wait_until
 
 LIMIT = 1 << 20
-
-
-def payload(size):
-    return b"".join(hashlib.sha256(b"%d" % block).digest() for block in range(size // 32 + 1))[:size]
-
-
-def varint(number):
-    out = bytearray()
-    while number >= 128:
-        out.append(number & 127 | 128)
-        number >>= 7
-    return bytes(out + bytes([number]))
-
-
-def message(data):
-    """echo.v1.Echo's request and answer in protobuf: field 1, bytes."""
-    return b"\x0a" + varint(len(data)) + data
 
 
 def echo_1mib(cluster):

@@ -6,31 +6,15 @@ import subprocess
 import sys
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, maroonctl, scenario
 from lib.etcd import CLIENT_PORT
+from lib.hosts import Names
 from lib.network import run
 from lib.process import wait_until
 from lib.store import SERVER_PORT, Store
 
 NODES = ",".join(f"/dns4/n{index}/udp/{c.PORT}" for index in range(3))
 KEYS = {**c.CALM, "nodes": NODES, "fabric": "udp", "interface": "", "address": "", "etcd-endpoints": f"http://etcd:{CLIENT_PORT}"}
-
-
-class Names:
-    """What this test's programs take for DNS: an /etc/hosts that nobody else sees."""
-
-    def __init__(self, workdir):
-        self.etcd, self.store = "10.77.0.20", "10.77.0.80"
-        self.path = workdir / "hosts"
-        self.path.touch()
-        (workdir / "nsswitch.conf").write_text("hosts: files\n")
-        for name in ("hosts", "nsswitch.conf"):
-            run("mount", "--bind", workdir / name, f"/etc/{name}")
-
-    def set(self, addresses):
-        """In place, as the file is mounted."""
-        nodes = "".join(f"{address} n{index}\n" for index, address in addresses.items())
-        self.path.write_text(f"127.0.0.1 localhost\n{self.etcd} etcd\n{self.store} dumps.s3.test\n{nodes}")
 
 
 def said(process, *words):
@@ -98,7 +82,7 @@ def check_store_moved(cluster, names, store):
         """A node's next dump is complete."""
         assert cluster.bank("Deposit", {"account": "1", "amount": "1"}).status == 200
         before = len([name for name in store.files() if name.startswith("manifests/")])
-        subprocess.run([c.absolute(c.CTL), "--admin", cluster.admin(0), "dump", "now"], check=True, timeout=60)
+        maroonctl.run("--admin", cluster.admin(0), "dump", "now")
         wait_until(lambda: len([name for name in store.files() if name.startswith("manifests/")]) > before, 60, "a dump is there")
     dumped()
     store.server.kill()

@@ -3,9 +3,9 @@ a word: everything commits, and a large request delays nobody."""
 import threading
 import time
 
-from network.echo_1mib import message, payload
 from lib import cluster as c
 from lib import http, scenario
+from lib.echo import message, payload
 from lib.process import wait_until
 
 MTUS = {"n0": 1280, "n1": 1420, "g1": 1280}  # the others: 1500

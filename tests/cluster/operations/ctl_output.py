@@ -3,9 +3,8 @@ import json
 import os
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, local, scenario
 from lib.process import wait_until
 
 CTL = c.absolute(c.BUILD) / "maroonctl"
@@ -116,7 +115,7 @@ def ctl_output(cluster):
     ctl = Ctl(cluster)
     folder = cluster.workdir / "notes"
     folder.mkdir()
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "notes"))
+    (folder / "Makefile").write_text(apps.makefile("notes"))
     (folder / "notes.proto").write_text(PROTO)
     (folder / "notes.c").write_text(SOURCE)
     ctl("app", "deploy", folder, "--yes")

@@ -3,9 +3,8 @@ import os
 import pathlib
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, network, scenario
+from lib import http, local, network, scenario
 
 TOOL = c.BUILD / "hugepages/maroon-hugepages"
 POOL = pathlib.Path("/sys/kernel/mm/hugepages/hugepages-2048kB")

@@ -5,11 +5,9 @@ import re
 import shutil
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, scenario
 from lib.process import Process, wait_until
-
 
 
 def installed(root, *patterns):

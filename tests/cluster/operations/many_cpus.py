@@ -4,10 +4,8 @@ import os
 import re
 
 from lib import cluster as c
-from lib import http, network, scenario
+from lib import http, local, network, scenario
 from lib.process import Process, wait_until
-
-from lib import local
 
 CPUS, NUMA_NODES = 1024, 8
 SYSTEM = "/sys/devices/system"

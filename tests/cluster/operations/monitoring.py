@@ -5,9 +5,8 @@ import re
 import shutil
 import urllib.parse
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, scenario
 from lib.postgres import Postgres
 from lib.process import Process, wait_passes, wait_until
 from lib.reader import READER, Reader, free_address
@@ -30,7 +29,7 @@ def run(cluster):
     postgres = Postgres(cluster)
     (cluster.workdir / "store").mkdir()
     solo = Solo(cluster, local.free_port(), "--store-url", f"dir:{cluster.workdir / 'store'}", secure=False)
-    solo.ctl("app", "deploy", solo.write("tiny", PROTO, SOURCE), "--yes")
+    solo.deploy(solo.write("tiny", PROTO, SOURCE))
     reader, sink, address = Reader(cluster, solo), free_address(), free_address()
     postgres.sink("sink", [reader.address], "--metrics", sink).start()
     targets = {"node": solo.admin, "gateway": solo.address, "reader": reader.address, "sink": sink}

@@ -7,9 +7,8 @@ import signal
 import socket
 import time
 
-from lib import local
 from lib import cluster as c
-from lib import scenario
+from lib import local, scenario
 from lib.process import Process, wait_until
 
 WATCHDOG_US = 1000000

@@ -1,16 +1,14 @@
 """maroonctl exits 0 only when its work is done, and errors name their cause: failed dumps, addresses that are not a node's, keys that
 have no effect, and files that cannot be used."""
-import http.server as server
 import os
 import pathlib
 import re
 import shutil
 import subprocess
-import threading
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, mock, scenario
+from lib.maroonctl import output as ctl
 from lib.process import Process, wait_until
 
 COMMANDS = ["status", "status --json", "leader", "leader --handover", "ranges", "epochs", "epochs --follow", "top --count 1", "settings",
@@ -18,37 +16,21 @@ COMMANDS = ["status", "status --json", "leader", "leader --handover", "ranges", 
             "task show 1", "app versions", "app rows", "app logs"]
 
 
-def ctl(*words, status, stdout=subprocess.PIPE):
-    done = subprocess.run([c.absolute(c.CTL), *words], stdout=stdout, stderr=subprocess.PIPE, text=True, timeout=200, check=False)
-    assert done.returncode == status, done
-    return (done.stdout or "") + done.stderr
-
-
 def check_other_servers(cluster, gateway):
     seen = []
 
-    class Agreeable(server.BaseHTTPRequestHandler):
-        def do_GET(self):
-            seen.append((self.command, self.headers["Authorization"]))
-            self.send_response(200)
-            self.end_headers()
-            self.wfile.write(self.server.body)
-
-        do_POST = do_GET
-
-        def log_message(self, *_):
-            pass
+    def agree(request):
+        seen.append((request.command, request.headers["Authorization"]))
+        request.reply(200, other.body)
     token = cluster.workdir / "token"
     token.write_text("0123456789abcdef0123456789abcdef\n")
-    with server.ThreadingHTTPServer(("127.0.0.1", 0), Agreeable) as other:
-        threading.Thread(target=other.serve_forever, daemon=True).start()
-        stranger = f"127.0.0.1:{other.server_port}"
+    with mock.Server(agree) as other:
+        stranger = other.address
         for address, other.body, kind in ((gateway, b"", "a gateway"), (stranger, b'{"ready":true}', "another HTTP server"),
                                           (stranger, b"<html>", "another HTTP server")):
             for command in COMMANDS:
                 said = ctl(*command.split(), "--admin", address, "--admin-token-file", token, status=1)
                 assert f"{address} is {kind}" in said, (command, said)
-        other.shutdown()
     assert set(seen) == {("GET", None)}, "it gets neither commands nor the token"
 
 

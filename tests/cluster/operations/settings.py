@@ -1,7 +1,5 @@
 """Settings that gateways rely on are changed while gateways work. One of the first release says nothing, and is named in the refusal; the
 others go on with the new values, without a restart: longer transactions, more and fewer of them unanswered."""
-import subprocess
-
 from lib import cluster as c
 from lib import http, released, scenario
 from lib.process import wait_until
@@ -9,18 +7,13 @@ from lib.process import wait_until
 MIB = 1 << 20
 
 
-def maroonctl(cluster, *words):
-    nodes = ",".join(cluster.admin(index) for index in range(3))
-    return subprocess.run([c.absolute(c.CTL), *words, "--admin", nodes], capture_output=True, text=True, timeout=60, check=False)
-
-
 def change(cluster, name, value):
-    said = maroonctl(cluster, "set", name, str(value))
+    said = cluster.try_ctl("set", name, str(value))
     assert (said.returncode, said.stdout) == (0, f"{name} is {value} now\n"), said
 
 
 def refused(cluster, name, value, what):
-    said = maroonctl(cluster, "set", name, str(value))
+    said = cluster.try_ctl("set", name, str(value))
     old, new = (cluster.gateway_addresses[index].split(":")[0] for index in range(2))
     assert said.returncode == 1 and what in said.stderr and f" {old}:" in said.stderr and f"{new}:" not in said.stderr, said
 
@@ -53,7 +46,7 @@ def settings(cluster, old_gateway):
     change(cluster, "results-kept", 8192)
     follows(cluster, "what=results-kept ours=4096 cluster=8192")
     assert cluster.gateways[0].stop() == 0
-    wait_until(lambda: maroonctl(cluster, "set", "max-transaction-bytes", "4M").returncode == 0, 60, "the old gateway is forgotten")
+    wait_until(lambda: cluster.try_ctl("set", "max-transaction-bytes", "4M").returncode == 0, 60, "the old gateway is forgotten")
     wait_until(lambda: echo(cluster, 3 * MIB), 60, "the gateway takes longer transactions")
     change(cluster, "results-kept", 32)  # fewer than are under way
     follows(cluster, "what=results-kept ours=4096 cluster=32")

@@ -5,10 +5,10 @@ import sys
 
 from lib import cluster as c
 from lib import http, scenario
+from lib.local import free_port
 from lib.process import wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
-from lib.local import free_port
 
 DURABILITY = sys.argv[1]
 MIB = 1 << 20
@@ -56,7 +56,7 @@ def wait_streaming(solo, reader):
 
 def check_deployment(solo, reader):
     solo.ctl("app", "new", "tally")
-    solo.ctl("app", "deploy", "tally", "--yes")
+    solo.deploy("tally")
     assert solo.call("tally.v1.Tally", "Add", {"name": "a", "value": "2"}).json()["value"] == "2"
     reader.wait_current()
 

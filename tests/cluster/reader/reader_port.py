@@ -1,19 +1,16 @@
 """Who may use a reader's port without TLS, and when a reader refuses to start or to serve data."""
 import contextlib
 import http.client as http_client
-import http.server as http_server
-import json
 import socket
 import subprocess
-import threading
 import time
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, mock, scenario
+from lib.local import free_port
 from lib.process import Process, wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
-from lib.local import free_port
 
 TOKEN = "0123456789abcdef0123"
 DATA = "/v1/tables"
@@ -106,22 +103,18 @@ def check_fake_node(cluster, solo):
     """The node fails to send snapshots, and then moves to an unknown level."""
     status, asked = {"role": "leader", "level": c.LEVEL, "clusterId": "1", "resultHash": "00" * 32}, []
 
-    class FakeNode(http_server.BaseHTTPRequestHandler):
-        def do_GET(self):
-            if self.path.startswith("/v1/snapshot"):
-                asked.append(time.monotonic())
-                return
-            body = json.dumps(status).encode()
-            self.wfile.write(b"HTTP/1.1 200 OK\r\nconnection: close\r\ncontent-length: %d\r\n\r\n%s" % (len(body), body))
-    with http_server.HTTPServer(("127.0.0.1", 0), FakeNode) as node:
-        threading.Thread(target=node.serve_forever, daemon=True).start()
+    def respond(request):
+        if request.path.startswith("/v1/snapshot"):
+            asked.append(time.monotonic())
+        else:
+            request.reply(200, status)
+    with mock.Server(respond, keep_alive=False) as node:
         reader = Reader(cluster, solo, "too-old", {"admin": f"127.0.0.1:{node.server_port}"}, wait=False)
         wait_until(lambda: len(asked) >= 4, 120, "the reader asks again", alive=[reader.process])
         assert asked[3] - asked[2] >= 1.99, "the pauses between snapshots grow"
         status["level"] = 99
         wait_stopped(reader, "the cluster is at level 99")
         assert reader.process.stop() == 0
-        node.shutdown()
 
 
 def check_divergence(solo, reader):

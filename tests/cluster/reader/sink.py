@@ -7,9 +7,8 @@ import itertools
 import shutil
 import threading
 
-from lib import local
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import apps, http, local, released, scenario
 from lib.postgres import PASSWORD, Postgres
 from lib.process import wait_until
 from lib.reader import READER, Reader, free_address
@@ -94,18 +93,13 @@ class Test:
         folder = self.cluster.workdir / f"v{version}" / "till"
         if not folder.exists():
             folder.mkdir(parents=True)
-            (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "till"))
+            (folder / "Makefile").write_text(apps.makefile("till"))
             (folder / "till.proto").write_text(PROTO % name + messages)
             (folder / "till.c").write_text(SOURCE % (name.lower(), name.lower()))
         self.ctl("app", "deploy", folder, "--yes", "--allow", "stored-values")
 
     def call(self, method, message, key):
-        def answered():
-            answer = http.call(self.gateway, SERVICE, method, message, 300, {"idempotency-key": key})
-            if answer.status != 200:
-                raise ValueError(answer)
-            return True
-        wait_until(answered, 300, f"{method} succeeds")
+        http.call_until(lambda answer: answer.status == 200, self.gateway, SERVICE, method, message, {"idempotency-key": key})
 
     def move(self):
         self.call("Move", {"id": str(self.moves), "until": "2020-01-01T00:00:00Z"}, f"move-{self.moves}")

@@ -8,9 +8,8 @@ import subprocess
 import threading
 import time
 import urllib.parse
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from lib import http, scenario
+from lib import http, mock, scenario
 from lib.postgres import PASSWORD, SINK, Postgres
 from lib.process import wait_until
 from lib.reader import free_address
@@ -26,24 +25,14 @@ class Feed:
         self.status, self.lines, self.requests = 200, [], []
         self.done = threading.Event()
         self.done.set()
-        feed = self
+        self.address = mock.Server(self.respond, keep_alive=False).address
 
-        class Handler(BaseHTTPRequestHandler):
-            def do_GET(self):
-                feed.requests.append(dict(urllib.parse.parse_qsl(self.path.partition("?")[2]), token=self.headers["authorization"]))
-                self.send_response(feed.status)
-                self.end_headers()
-                try:
-                    self.wfile.write("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in feed.lines).encode())
-                except OSError:
-                    return
-                feed.done.wait()
-
-            def log_message(self, *_):
-                pass
-        server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        threading.Thread(target=server.serve_forever, daemon=True).start()
-        self.address = f"127.0.0.1:{server.server_port}"
+    def respond(self, request):
+        self.requests.append(dict(urllib.parse.parse_qsl(request.path.partition("?")[2]), token=request.headers["authorization"]))
+        request.send_response(self.status)
+        request.end_headers()
+        request.wfile.write("".join((line if isinstance(line, str) else json.dumps(line)) + "\n" for line in self.lines).encode())
+        self.done.wait()
 
 
 def field(number, name, kind, **more):

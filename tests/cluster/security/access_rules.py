@@ -7,9 +7,8 @@ import subprocess
 import sys
 import types
 
-from lib import local
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import http, local, released, scenario
 from lib.process import wait_until
 from lib.solo import Solo
 

@@ -1,19 +1,15 @@
 """A cluster whose nodes have a token: a follower that lost all fetches what it lacks with it, others get neither data nor changes,
 and maroonctl takes its flags anywhere."""
-import subprocess
-
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, maroonctl, scenario
 from lib.process import wait_until
 
 TOKEN = "a-token-of-this-scenario"
 
 
 def ctl(*words, status=0, environment=None):
-    done = subprocess.run([str(c.absolute(c.CTL)), *map(str, words)], capture_output=True, text=True, timeout=120,
-                          env={"http_proxy": "http://127.0.0.1:9", "all_proxy": "http://127.0.0.1:9", **(environment or {})})
-    assert done.returncode == status, (words, done)
-    return done.stdout + done.stderr
+    proxies = {"http_proxy": "http://127.0.0.1:9", "all_proxy": "http://127.0.0.1:9"}
+    return maroonctl.output(*words, status=status, env={**proxies, **(environment or {})})
 
 
 def check_maroonctl(cluster, token):

@@ -9,9 +9,8 @@ import socket
 import ssl
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, identities, scenario
+from lib import http, identities, local, maroonctl, scenario
 from lib.process import Process, wait_until
 
 TOKEN = "a-token-of-this-scenario"
@@ -71,11 +70,8 @@ class Node:
         return contextlib.closing(http.connect(self.admin, 120, self.ids.client(identity)))
 
     def ctl(self, identity, *words, status=0):
-        done = subprocess.run([c.absolute(c.CTL), "--admin", self.admin, *map(str, words)], capture_output=True, text=True, timeout=120,
-                              env={**os.environ, "MAROON_IDENTITY_FILE": str(identity or ""), "SSL_CERT_FILE": str(self.ids.admin)},
-                              stdin=subprocess.DEVNULL, cwd=self.cluster.workdir, check=False)
-        assert done.returncode == status, done
-        return done.stdout + done.stderr
+        return maroonctl.output(*words, admin=self.admin, status=status, cwd=self.cluster.workdir,
+                                environment={"MAROON_IDENTITY_FILE": str(identity or ""), "SSL_CERT_FILE": str(self.ids.admin)})
 
     def records(self, **wanted):
         lines = [json.loads(line) for line in self.audit.read_text().splitlines()]

@@ -7,9 +7,8 @@ import shutil
 import subprocess
 import time
 
-from lib import local
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import http, local, released, scenario
 from lib.process import Process, wait_until
 from lib.solo import Solo
 
@@ -83,16 +82,12 @@ class Test:
 
     def deploy(self, name, service, text):
         folder = self.solo.write(name, MESSAGES + service, METHODS.replace("APP", name).replace("TEXT", text))
-        self.solo.ctl("app", "deploy", folder, "--yes")
+        self.solo.deploy(folder)
 
     def call(self, address, name, path, message, headers=None):
         """Retries while the gateway has not learned the service; such a request was not sent."""
         app, method = path.split("/")
-
-        def answered():
-            answer = http.call(address, f"{app}.v1.{app.title()}", method, message, PATIENCE_S, {**bearer(name), **(headers or {})})
-            return ("maroon-tx-id" in answer.headers or answer.status not in (404, 503)) and answer
-        return wait_until(answered, PATIENCE_S, f"{path} is answered")
+        return http.call_until(http.was_sent, address, f"{app}.v1.{app.title()}", method, message, {**bearer(name), **(headers or {})})
 
     def look_up(self, address, name, tx_id, wait_s=0):
         def answered():

@@ -13,9 +13,9 @@ import shutil
 import subprocess
 
 from lib import cluster as c
-from lib import http, released, scenario
-from lib.process import Process, wait_until
+from lib import http, maroonctl, released, scenario
 from lib.local import free_port
+from lib.process import Process, wait_until
 
 NAMES_MAX = 10000
 PREFIX = "/maroon/main/revoked/"
@@ -102,10 +102,7 @@ class Test:
 
     def ctl(self, *words, status=0, node=0):
         admin = ["--admin", self.admins[node]] if words[0] != "restore" and words[:2] != ("dump", "prune") else []
-        done = subprocess.run([c.absolute(self.ctl_program), *admin, *map(str, words)], capture_output=True, text=True, cwd=self.workdir,
-                              env={**os.environ, **self.environment}, stdin=subprocess.DEVNULL, timeout=300, check=False)
-        assert done.returncode == status, done
-        return done.stdout + done.stderr
+        return maroonctl.output(*admin, *words, status=status, program=self.ctl_program, cwd=self.workdir, environment=self.environment)
 
     def revoke(self, name, *flags, node=0):
         self.names.add(name)

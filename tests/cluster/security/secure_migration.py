@@ -51,7 +51,7 @@ class Operator:
             self.roll_gateway(index, program, keys)
 
     def check(self, window_s=60):
-        return rolling.maroonctl(self.cluster, "security", "--check", "--window", window_s)
+        return self.cluster.try_ctl("security", "--check", "--window", window_s)
 
     def wait_check_names(self, *addresses):
         def fails():

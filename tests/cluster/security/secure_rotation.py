@@ -39,10 +39,10 @@ def rotate(cluster, clients, step, last):
         behind = report(cluster)["rotation"]["behind"]
         return behind and all(name in line for line in behind)
     wait_until(only_last_is_behind, 60, f"step {step}: only {name} is behind", 0.3)
-    assert rolling.maroonctl(cluster, "security", "--step", step).returncode == 1, f"step {step} is complete without {name}"
+    assert cluster.try_ctl("security", "--step", step).returncode == 1, f"step {step} is complete without {name}"
     clients.wait_progress()
     distribute(cluster, last.name)
-    wait_until(lambda: rolling.maroonctl(cluster, "security", "--step", step).returncode == 0, 60, f"step {step} is complete", 0.3)
+    wait_until(lambda: cluster.try_ctl("security", "--step", step).returncode == 0, 60, f"step {step} is complete", 0.3)
     clients.wait_progress()
 
 

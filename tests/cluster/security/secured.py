@@ -4,8 +4,8 @@ import subprocess
 
 from lib import cluster as c
 from lib import http, scenario
+from lib.etcd_faults import empty_etcd, refused
 from lib.process import wait_until
-from consensus.other_etcd import empty_etcd, refused
 
 LIBRARY_CLIENT = c.BUILD / "tests/cluster/cluster-caller-client"
 

@@ -5,9 +5,9 @@ import functools
 
 from lib import cluster as c
 from lib import http, scenario
+from lib.echo import echo
 from lib.network import run
 from lib.process import wait_until
-from network.long_packets import echo
 
 NODES = 3
 JUMBO = 9000

@@ -4,25 +4,21 @@
 One node goes from off through permissive to required and through a CA rotation, with gateways that have a valid identity, a foreign
 one or none. Clusters too large to start here are played by HTTP servers that return fixed pages."""
 import contextlib
-import http.server as server
 import json
 import math
 import os
 import shutil
-import subprocess
-import threading
 
-from lib import local
 from lib import cluster as c
-from lib import http, rolling, scenario
+from lib import http, local, maroonctl, mock, rolling, scenario
 from lib.identities import Identities, write_private
 from lib.process import Process, wait_until
 
 
 def ctl(admin, *words, identity=None):
     flags = ["--identity-file", identity] if identity else []
-    return subprocess.run([c.absolute(c.CTL), "--admin", admin, *flags, *words], capture_output=True, text=True, timeout=120, check=False,
-                          env={key: value for key, value in os.environ.items() if key != "MAROON_IDENTITY_FILE"})
+    return maroonctl.run(*flags, *words, admin=admin, status=None,
+                         env={key: value for key, value in os.environ.items() if key != "MAROON_IDENTITY_FILE"})
 
 
 def lines(done, status):
@@ -50,23 +46,12 @@ def page(node, files, gateways=(), **changes):
             "plaintext": [], "alarms": [], **changes}
 
 
-class Page(server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        body = json.dumps(self.server.page if self.path == "/v1/security" else {"node": 0, "role": "leader"}).encode()
-        self.send_response(200)
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
+def serve_page(request):
+    request.reply(200, request.server.page if request.path == "/v1/security" else {"node": 0, "role": "leader"})
 
 
 def fixed_pages(stack):
-    servers = [stack.enter_context(server.HTTPServer(("127.0.0.1", 0), Page)) for _ in range(2)]
-    for one in servers:
-        threading.Thread(target=one.serve_forever, args=(0.05,), daemon=True).start()
-        stack.callback(one.shutdown)
+    servers = [stack.enter_context(mock.Server(serve_page)) for _ in range(2)]
 
     def ask(pages, *words):
         for one, content in zip(servers, pages):

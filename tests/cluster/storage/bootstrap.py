@@ -14,9 +14,9 @@ import shutil
 import subprocess
 import time
 
-from network.echo_1mib import message
 from lib import cluster as c
 from lib import http, scenario
+from lib.echo import message
 from lib.process import wait_until
 from lib.store import Store
 

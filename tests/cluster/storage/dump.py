@@ -1,7 +1,7 @@
 """A node with a store dumps its state, sealed; maroonctl, and a reader that knows docs/internals/dump-format.md only, read the store without the
 node, and find damage in it. Without its disk it goes on as a new cluster, although the restore was killed again and again."""
-import importlib.util
 import base64
+import importlib.util
 import json
 import os
 import random
@@ -9,9 +9,8 @@ import re
 import shutil
 import subprocess
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, maroonctl, scenario
 from lib.process import Process, wait_until
 
 spec = importlib.util.spec_from_file_location("read_dump", c.ROOT / "tests/store/read_dump.py")
@@ -107,9 +106,7 @@ def dump(cluster):
 
     def ctl(*words, status=0):
         flags = ["--admin", admin] if words[:2] == ("dump", "now") else ["--store-url", f"dir:{store}", *sealed]
-        done = subprocess.run([c.absolute(c.CTL), *words, *flags], capture_output=True, text=True, timeout=120)
-        assert done.returncode == status, (words, done)
-        return done.stdout + done.stderr
+        return maroonctl.output(*words, *flags, status=status)
 
     wait_until(lambda: dumps()["error"] == "NO_STORE", 60, "a store that is not there is named", alive=cluster.others)
     store.mkdir()

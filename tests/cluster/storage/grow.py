@@ -3,7 +3,6 @@ by the load generator, as clients do, and go through. It is far larger than the 
 again has all of it, and so has one with an empty disk."""
 import json
 import shutil
-import subprocess
 
 from lib import cluster as c
 from lib import http, scenario
@@ -12,11 +11,6 @@ from lib.process import wait_until
 MIB = 1 << 20
 ENTRY_BYTES = 28  # an account, and its place in a bucket
 CONNECTIONS, ACCOUNTS = 1024, 16
-
-
-def maroonctl(cluster, *words):
-    nodes = ",".join(cluster.admin(index) for index in range(3))
-    return subprocess.run([c.absolute(c.CTL), *words, "--admin", nodes], capture_output=True, text=True, timeout=60, check=False)
 
 
 def state_bytes(cluster):
@@ -42,7 +36,7 @@ def grow(cluster):
         load = start_load(cluster, turn)
         turn += 1
         wait_until(lambda: state_bytes(cluster)[1] + ENTRY_BYTES > state_bytes(cluster)[0], 60, "the state is full")
-        said = maroonctl(cluster, "set", "state-bytes", str(limit))
+        said = cluster.try_ctl("set", "state-bytes", str(limit))
         assert (said.returncode, said.stdout) == (0, f"state-bytes is {limit} now\n"), said
         result = load.wait()
         assert result["pushed_back"] > 0, result
@@ -53,7 +47,7 @@ def grow(cluster):
     assert state_bytes(cluster)[1] > 4 * MIB
     assert cluster.total() == deposited
 
-    said = maroonctl(cluster, "set", "state-bytes", str(MIB))
+    said = cluster.try_ctl("set", "state-bytes", str(MIB))
     assert said.returncode == 1 and " are in use, more than 1048576" in said.stderr, said
     cluster.nodes[1].kill()
     cluster.nodes[1].start()

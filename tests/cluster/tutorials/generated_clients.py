@@ -8,9 +8,8 @@ import sys
 import tempfile
 import urllib.request
 
-from lib import local
 from lib import cluster as c
-from lib import clients, scenario, stock, tutorial
+from lib import clients, local, scenario, stock, tutorial
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -44,7 +43,7 @@ def follow(cluster, project, grpcurl):
     proto = solo.workdir / "counter/counter.proto"  # gets the import of an application with REST routes
     proto.write_text(proto.read_text().replace('import "', 'import "google/api/annotations.proto";\nimport "', 1))
     solo.ctl("app", "build", "counter")
-    solo.ctl("app", "deploy", "counter/counter.wasm", "--yes")
+    solo.deploy("counter/counter.wasm")
     (project / "counter").symlink_to(solo.workdir / "counter")
     manifests = [json.loads((folder / "package.json").read_text()) for folder in (clients.SCRIPTS, OPENAPI)]
     pinned = {name for manifest in manifests for name in manifest["devDependencies"]}

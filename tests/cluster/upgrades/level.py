@@ -8,7 +8,6 @@ import hashlib
 import json
 import re
 import shutil
-import subprocess
 
 from lib import cluster as c
 from lib import released, scenario
@@ -17,11 +16,6 @@ from lib.process import wait_until
 parser = argparse.ArgumentParser()
 parser.add_argument("--durability", default="disk")
 arguments = parser.parse_args()
-
-
-def maroonctl(cluster, *words):
-    nodes = ",".join(cluster.admin(index) for index in range(3))
-    return subprocess.run([c.absolute(c.CTL), *words, "--admin", nodes], capture_output=True, text=True, timeout=60, check=False)
 
 
 def begin(cluster, index, program):
@@ -86,30 +80,30 @@ def next_level(cluster, old):
     replace(cluster, 0, c.NODE)
     replace(cluster, 1, c.NODE)
     missing = "runs a program that knows levels up to 3, not 4: start the newer program there first"
-    said = maroonctl(cluster, "upgrade")
+    said = cluster.try_ctl("upgrade")
     assert said.returncode == 1 and "stays at level 3: node 2 at " in said.stderr and missing in said.stderr, said
-    assert "\nlevel 3; not yet 4: node 2 at " in maroonctl(cluster, "status").stdout
+    assert "\nlevel 3; not yet 4: node 2 at " in cluster.try_ctl("status").stdout
     replace(cluster, 0, old)  # the way back
     replace(cluster, 0, c.NODE)
     replace(cluster, 2, c.NODE)
-    said = maroonctl(cluster, "set", "state-bytes", "256M")
+    said = cluster.try_ctl("set", "state-bytes", "256M")
     assert said.returncode == 1 and "can be changed from cluster level 4 on" in said.stderr, said
 
-    said = maroonctl(cluster, "upgrade", "--check")
+    said = cluster.try_ctl("upgrade", "--check")
     assert said.returncode == 0 and "there is no way back" in said.stdout and levels(cluster) == [3, 3, 3], said
-    said = maroonctl(cluster, "upgrade")
+    said = cluster.try_ctl("upgrade")
     assert said.returncode == 0 and f"the cluster is now at level {c.LEVEL}" in said.stdout, said
     wait_until(lambda: levels(cluster) == [c.LEVEL] * 3, 60, "every node has executed the step")
-    assert f"\nlevel {c.LEVEL}\n" in maroonctl(cluster, "status").stdout
+    assert f"\nlevel {c.LEVEL}\n" in cluster.try_ctl("status").stdout
 
-    said = maroonctl(cluster, "upgrade")
+    said = cluster.try_ctl("upgrade")
     assert said.returncode == 0 and said.stdout == f"the cluster is at level {c.LEVEL}, the newest that these nodes support\n", said
-    said = maroonctl(cluster, "set", "state-bytes", "256M")  # what no earlier level could
+    said = cluster.try_ctl("set", "state-bytes", "256M")  # what no earlier level could
     assert (said.returncode, said.stdout) == (0, "state-bytes is 268435456 now\n"), said
-    said = maroonctl(cluster, "set", "idempotency-keys", "2097152")
+    said = cluster.try_ctl("set", "idempotency-keys", "2097152")
     assert (said.returncode, said.stdout) == (0, "idempotency-keys is 2097152 now\n"), said
-    assert re.search(r"^state-bytes +268435456 +[1-9]\d* +maroonctl set$", maroonctl(cluster, "settings").stdout, re.M)
-    said = maroonctl(cluster, "set", "state-bytes", "1T")
+    assert re.search(r"^state-bytes +268435456 +[1-9]\d* +maroonctl set$", cluster.try_ctl("settings").stdout, re.M)
+    said = cluster.try_ctl("set", "state-bytes", "1T")
     assert said.returncode == 1 and re.search(r"may take \d+ MiB with .* has \d+ MiB for it", said.stderr), said
 
     refused(cluster, 2, old, f"what=protocol_version ours=3 cluster={c.LEVEL}")
@@ -145,7 +139,7 @@ def founded_mixed(cluster, old):
     assert [cluster.status(index)["level"] for index in range(2)] == [3, 3]
     cluster.wait_equal()
     replace(cluster, 2, c.NODE)
-    said = maroonctl(cluster, "upgrade")
+    said = cluster.try_ctl("upgrade")
     assert said.returncode == 0 and f"the cluster is now at level {c.LEVEL}" in said.stdout, said
     assert cluster.bank("Deposit", {"account": "1", "amount": "5"}).json() == {"balance": "10"}
     cluster.wait_equal()

@@ -1,15 +1,12 @@
 """What released builds stored opens as it is: same balances, and a repeat of an old request still gets its first answer."""
 import json
 import os
-import subprocess
-import tarfile
 
 from lib import cluster as c
-from lib import http, scenario
-from lib.process import Process, wait_until
+from lib import http, maroonctl, scenario
 from lib.local import free_port
-
-SAMPLES = c.ROOT / "tests/released"
+from lib.process import Process, wait_until
+from lib.samples import SAMPLES, check, unpack
 
 
 def start(cluster, data, name, *arguments):
@@ -26,25 +23,6 @@ def start(cluster, data, name, *arguments):
     return node, gateway, address
 
 
-def check(address, expected):
-    def bank(method, message, **options):
-        answer = http.call(address, c.BANK, method, message, **options)
-        assert answer.status == 200, answer
-        return answer.json()
-
-    found = {account: bank("Balance", {"account": account})["balance"] for account in expected["balances"]}
-    assert found == expected["balances"], {account: (found[account], balance) for account, balance in expected["balances"].items()
-                                           if found[account] != balance}
-    repeat = expected["repeat"]
-    assert bank("Deposit", repeat["request"], headers={"idempotency-key": repeat["key"]}) == repeat["answer"]
-    assert bank("Total", {})["total"] == expected["total"], "the repeat changed nothing"
-
-
-def unpack(sample, to):
-    with tarfile.open(sample) as archive:
-        archive.extractall(to)
-
-
 def open_and_check(cluster, data, name, expected):
     node, gateway, address = start(cluster, data, name)
     check(address, expected)
@@ -59,8 +37,7 @@ def released(cluster):
         for opening in ("first", "second"):  # the second time after a start and an end of ours
             open_and_check(cluster, data / "single", f"{folder.name}-{opening}", expected)
         unpack(folder / "single-dumps.tar.xz", data)
-        subprocess.run([c.absolute(c.CTL), "restore", "--store-url", f"dir:{data}/single-dumps", "--cluster", "main", data / "node"],
-                       check=True, timeout=60)
+        maroonctl.run("restore", "--store-url", f"dir:{data}/single-dumps", "--cluster", "main", data / "node")
         open_and_check(cluster, data / "node", f"{folder.name}-restored", expected)
         print(f"{folder.name}: {len(expected['balances'])} balances, total {expected['total']}", flush=True)
 

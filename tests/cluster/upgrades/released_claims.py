@@ -4,15 +4,14 @@ import hashlib
 import json
 import pathlib
 import shutil
-import subprocess
 import tempfile
 
 from lib import cluster as c
-from lib import http, rust, scenario, typescript
+from lib import http, maroonctl, rust, scenario, typescript
 from lib.process import wait_until
 from lib.reader import READER, Reader
-from upgrades.released import unpack
-from upgrades.released_lockers import KEYS
+from lib.samples import unpack
+from lib.stored_lockers import KEYS
 
 SAMPLE = c.ROOT / "tests/released/ec82abc2"
 APPLICATIONS = ("claims", "counter")
@@ -21,11 +20,7 @@ TOKEN = "the-api-key-of-the-claims-desk-0123456789"
 
 def call(cluster: c.Cluster, method: str, message: dict, key: str = "", service: str = "claims.v1.Desk") -> dict:
     headers = {"authorization": f"Bearer {TOKEN}", "maroon-read": "latest", **({"idempotency-key": key} if key else {})}
-
-    def final() -> http.Answer | None:
-        answer = http.call(cluster.gateway_addresses[0], service, method, message, headers=headers)
-        return answer if answer.status not in (404, 501, 503, 504) else None
-    return wait_until(final, 300, f"{method} has a result").json()
+    return http.call_until(http.has_result, cluster.gateway_addresses[0], service, method, message, headers).json()
 
 
 def check_rows(cluster: c.Cluster) -> list[dict]:
@@ -115,7 +110,7 @@ def main(rebuilt: pathlib.Path) -> None:
     typescript.prepare(c.BUILD, rebuilt)
     for name in APPLICATIONS:
         folder = shutil.copytree(SAMPLE / name, rebuilt / name)
-        subprocess.run([c.absolute(c.CTL), "app", "build"], cwd=folder, stdin=subprocess.DEVNULL, check=True)
+        maroonctl.run("app", "build", cwd=folder)
         shutil.copy(folder / f"{name}.wasm", rebuilt)
     for source in (from_directories, from_dumps):
         scenario.main(lambda cluster: source(cluster, rebuilt), programs=(c.NODE, c.GATEWAY, READER))

@@ -3,7 +3,7 @@ answer. The machines have other addresses than then."""
 import json
 
 from lib import scenario
-from upgrades.released import SAMPLES, check, unpack
+from lib.samples import SAMPLES, check, unpack
 
 
 def released_cluster(cluster):

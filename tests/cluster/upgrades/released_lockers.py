@@ -1,16 +1,10 @@
 """What a cluster of 6cfbd354 stored opens with every row, from its data directories and from its dumps. Its waiting calls finish, some
 before the step to the newest level and some after. Its module still deploys, and its source builds unchanged."""
-import json
-
 from lib import cluster as c
 from lib import lockers, scenario
 from lib.process import wait_until
-from upgrades.released import unpack
-
-EXPECTED = json.loads((lockers.SAMPLE / "lockers-expected.json").read_text())
-KEYS = {**c.CALM, "cluster": "main", "durability": "disk", "segment-bytes": 1 << 20, "snapshot-bytes": 1 << 20}
-# The stored external call is as old as the sample. It is in doubt if its lease ends after the upgrade, and must not be held for its age.
-BILLING = "retry-for-s = 1000000000\n"
+from lib.samples import unpack
+from lib.stored_lockers import BILLING, EXPECTED, KEYS, start_from_directories
 
 
 def rows_and_calls(cluster, billing):
@@ -35,16 +29,6 @@ def rows_and_calls(cluster, billing):
     for site, rows in EXPECTED.items():
         assert [row for row in lockers.rows(cluster, site) if int(row["id"]) > 10] == [row for row in rows if int(row["id"]) > 10]
     cluster.wait_equal()
-
-
-def start_from_directories(cluster):
-    unpack(lockers.SAMPLE / "lockers-cluster.tar.xz", cluster.workdir)
-    for name, place in (("etcd", "e0"), ("n0", "n0"), ("n1", "n1"), ("n2", "n2")):
-        (cluster.workdir / "cluster" / name).rename(cluster.workdir / f"{place}.data")
-    cluster.start_network()
-    billing = lockers.Billing(cluster, BILLING)
-    cluster.start_rest(etcd=1, node_keys=KEYS, gateway_keys={"outside-file": billing.file})
-    return billing
 
 
 def from_directories(cluster):

@@ -1,13 +1,10 @@
 """The example `agent` runs 200 turns against a mock model, and its node is killed in the middle. Each request carries the whole
 conversation, each turn has one idempotency key, and the stored transcript has each message once."""
 import collections
-import json
 import threading
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario, typescript
+from lib import http, local, mock, scenario, typescript
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -36,14 +33,19 @@ def without_defaults(messages):
     return [{name: value for name, value in message.items() if value} for message in messages]
 
 
-class Services(ThreadingHTTPServer):
+class Services(mock.Server):
     """Serves Llm and Web. The reply of KILL_TURN waits until `killed` is set."""
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Request)
+        super().__init__()
         self.keys, self.wrong_turns = collections.defaultdict(set), []
         self.halfway, self.killed = threading.Event(), threading.Event()
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def respond(self, request):
+        if request.path == "/agent.v1.Web/Search":
+            request.reply(200, {"summary": f"found {request.json()['query']}"})
+        else:
+            request.reply(200, self.complete(request.headers["Idempotency-Key"], request.json()["messages"]))
 
     def complete(self, key, messages):
         turn = (len(messages) + 1) // 2
@@ -54,27 +56,6 @@ class Services(ThreadingHTTPServer):
             self.halfway.set()
             self.killed.wait()
         return TRANSCRIPT[2 * turn - 1]
-
-
-class Request(BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_POST(self):
-        request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        if self.path == "/agent.v1.Web/Search":
-            response = {"summary": f"found {request['query']}"}
-        else:
-            response = self.server.complete(self.headers["Idempotency-Key"], request["messages"])
-        body = json.dumps(response).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, *_):
-        pass
 
 
 def stored_transcript(solo):
@@ -94,7 +75,7 @@ def run(cluster):
     outside.write_text("".join(f"[agent.v1.{name}]\nurl = http://127.0.0.1:{services.server_port}\n" for name in ("Llm", "Web")))
     solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", outside))
     solo.ctl("app", "example", "agent", "--lang", "ts")
-    solo.ctl("app", "deploy", "agent", "--to", solo.admin, "--yes")
+    solo.deploy("agent")
 
     started = solo.call(SERVICE, "Run", {"conversation": "trip", "prompt": PROMPT}, {"Prefer": "respond-async"})
     assert started.status == 202, started
@@ -119,4 +100,4 @@ def run(cluster):
 
 if __name__ == "__main__":
     typescript.download(c.absolute(c.BUILD))
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(run, root=False)

@@ -3,9 +3,7 @@ value that is too wide pauses a call, also across a crash, until an operator res
 is emptied by a rollback and a prune."""
 import re
 
-from lib import local
-from lib import cluster as c
-from lib import http, scenario
+from lib import http, local, scenario
 from lib.process import wait_until
 from lib.solo import Solo
 
@@ -74,7 +72,7 @@ def deploy(solo, *flags, indexed=True, name_bytes=8, more=""):
     """Returns the hash of the version."""
     index = 'index {name: "by_name" fields: ["name", "id"]}' if indexed else ""
     folder = solo.write("depot", PROTO.format(index=index, name_bytes=name_bytes, more=more), f"#define INDEXED {int(indexed)}\n{SOURCE}")
-    return re.search(r"\(([0-9a-f]{12})\) is served", solo.ctl("app", "deploy", folder, "--yes", *flags).stdout).group(1)
+    return re.search(r"\(([0-9a-f]{12})\) is served", solo.deploy(folder, *flags)).group(1)
 
 
 def number(solo, method, first, count, name=""):
@@ -165,4 +163,4 @@ def run(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(run, root=False)

@@ -1,9 +1,7 @@
 """A call with 1,000 children survives kill -9 of its node before and during the join, and each child does its work once. `task show`
 links parents and children, and cancellation travels both ways. `app test` runs child calls too."""
-import subprocess
-
 from lib import cluster as c
-from lib import http, scenario
+from lib import http, maroonctl, scenario
 from lib.courier import Site
 
 BROOD = "brood.v1.Brood"
@@ -11,9 +9,7 @@ WORKED = 1  # the counter
 
 
 def call(site, method, message):
-    answer = http.call(site.address, BROOD, method, message)
-    assert answer.status == 200, answer
-    return answer.json()
+    return http.call(site.address, BROOD, method, message).expect(200).json()
 
 
 def show(site, call_id):
@@ -27,6 +23,7 @@ def wait_open(site, parent, count):
 def crash(site):
     site.node.kill()
     site.node.start()
+    c.wait_executed(site.node, site.admin, [site.admin], 120)
     site.wait_ready()
 
 
@@ -58,12 +55,12 @@ def fan_out(site):
 
 
 def child_calls(cluster):
-    site = Site(cluster, "", node_flags=("--durability", "disk"), application="brood")
+    site = Site(cluster, "", application="brood")
     operate(site)
     fan_out(site)
     for flag in ("--wasm", "--native"):
-        subprocess.run([c.absolute(c.CTL), "app", "test", site.source, flag], check=True)
+        maroonctl.run("app", "test", site.source, flag)
 
 
 if __name__ == "__main__":
-    scenario.main(child_calls, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(child_calls, root=False)

@@ -3,8 +3,8 @@ large_calls.py has the limits of 1 MiB."""
 import base64
 import itertools
 
-from lib import cluster as c
-from lib import http, scenario
+from lib import http
+from lib.cases import SharedCluster
 from lib.desk import DESK, Desk
 from lib.process import wait_until
 
@@ -65,28 +65,6 @@ def fetched_after_a_restart(desk, calls):
         assert base64.b64decode(desk.ended(call)["result"].get("data", "")) == data(count), count
 
 
-def rows_of_a_wait(desk):
-    for count in around(2, 64, ROWS, most=ROWS):
-        for touched in {0, count - 1}:
-            first = next(ids)
-            call = desk.begin("Watch", {"id": first, "count": count})
-            assert count == 1 or f"and {count - 1} more" in desk.json("task", "show", call)["waitsFor"]
-            desk.call("Touch", {"id": first + touched})
-            assert int(desk.ended(call)["result"].get("value", 0)) == touched, count
-    assert is_limit(desk.call("Watch", {"id": next(ids), "count": ROWS + 1}).json(), ROWS)
-
-
-def open_calls(desk):
-    for count in (1, 2, 32, SHOWN_CALLS, SHOWN_CALLS + 1):
-        desk.bank.echoes.clear()
-        call = desk.begin("Fan", {"id": next(ids), "count": count, "bytes": 1100})
-        shown = desk.json("task", "show", call)
-        assert len({external["key"] for external in shown["outside"]}) == min(count, SHOWN_CALLS)
-        assert shown["moreOutside"] == (count > SHOWN_CALLS)
-        desk.bank.echoes.set()
-        assert int(desk.ended(call)["result"]["value"]) == count
-
-
 def saga(desk, count, **plan):
     """Returns how it ended, and the compensations that ran in the right order."""
     first = next(ids)
@@ -106,29 +84,51 @@ def saga(desk, count, **plan):
     return ended, int(desk.call("Count", {"id": first + 1}).json().get("value", 0))
 
 
-def compensations(desk):
-    for count in (1, 50, 51, 256, COMPENSATIONS - 1, COMPENSATIONS):
-        ended, undone = saga(desk, count, fails=True)
-        assert (ended["code"], undone) == ("aborted", count), (ended, undone)
-    ended, undone = saga(desk, 100, fails=True, external=True)
-    assert (ended["code"], undone) == ("aborted", 100), (ended, undone)
-    ended, undone = saga(desk, COMPENSATIONS + 1)
-    assert is_limit(ended, COMPENSATIONS) and undone == COMPENSATIONS, (ended, undone)
-    # A call that succeeds deletes all of them in one transaction.
-    for fails in (False, True):
-        ended, undone = saga(desk, COMPENSATIONS, bytes=1100, fails=fails)
-        assert (ended.get("code", "ok"), undone) == (("aborted", COMPENSATIONS) if fails else ("ok", 0)), (ended, undone)
+class Limits(SharedCluster):
+    @classmethod
+    def start(cls):
+        cls.desk = Desk(cls.cluster, {})
 
+    def test_rows_of_a_wait(self):
+        desk = self.desk
+        for count in around(2, 64, ROWS, most=ROWS):
+            for touched in {0, count - 1}:
+                first = next(ids)
+                call = desk.begin("Watch", {"id": first, "count": count})
+                assert count == 1 or f"and {count - 1} more" in desk.json("task", "show", call)["waitsFor"]
+                desk.call("Touch", {"id": first + touched})
+                assert int(desk.ended(call)["result"].get("value", 0)) == touched, count
+        assert is_limit(desk.call("Watch", {"id": next(ids), "count": ROWS + 1}).json(), ROWS)
 
-def limits(cluster):
-    desk = Desk(cluster, {"durability": "disk"})
-    calls = responses(desk)
-    rows_of_a_wait(desk)
-    open_calls(desk)
-    compensations(desk)
-    fetched_after_a_restart(desk, calls)
-    assert not desk.json("task", "list")
+    def test_open_calls(self):
+        desk = self.desk
+        for count in (1, 2, 32, SHOWN_CALLS, SHOWN_CALLS + 1):
+            desk.bank.echoes.clear()
+            call = desk.begin("Fan", {"id": next(ids), "count": count, "bytes": 1100})
+            shown = desk.json("task", "show", call)
+            assert len({external["key"] for external in shown["outside"]}) == min(count, SHOWN_CALLS)
+            assert shown["moreOutside"] == (count > SHOWN_CALLS)
+            desk.bank.echoes.set()
+            assert int(desk.ended(call)["result"]["value"]) == count
+
+    def test_compensations(self):
+        desk = self.desk
+        for count in (1, 50, 51, 256, COMPENSATIONS - 1, COMPENSATIONS):
+            ended, undone = saga(desk, count, fails=True)
+            assert (ended["code"], undone) == ("aborted", count), (ended, undone)
+        ended, undone = saga(desk, 100, fails=True, external=True)
+        assert (ended["code"], undone) == ("aborted", 100), (ended, undone)
+        ended, undone = saga(desk, COMPENSATIONS + 1)
+        assert is_limit(ended, COMPENSATIONS) and undone == COMPENSATIONS, (ended, undone)
+        # A call that succeeds deletes all of them in one transaction.
+        for fails in (False, True):
+            ended, undone = saga(desk, COMPENSATIONS, bytes=1100, fails=fails)
+            assert (ended.get("code", "ok"), undone) == (("aborted", COMPENSATIONS) if fails else ("ok", 0)), (ended, undone)
+
+    def test_responses(self):
+        fetched_after_a_restart(self.desk, responses(self.desk))
+        assert not self.desk.json("task", "list")
 
 
 if __name__ == "__main__":
-    scenario.main(limits, programs=(c.NODE, c.GATEWAY, c.CTL))
+    Limits.main()

@@ -1,25 +1,17 @@
 """The first call that a new cluster takes may wait: a cluster that runs already is as new as its nodes' programs."""
-import shutil
-import subprocess
-
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, local, scenario
 from lib.process import Process, wait_until
 
 
 def first_call(cluster):
-    folder = cluster.workdir / "waits"
-    shutil.copytree(c.ROOT / "tests/cluster/apps/waits", folder)
-    makefile = (c.ROOT / "examples/counter/Makefile").read_text()
-    (folder / "Makefile").write_text(makefile.replace("counter", "waits"))
-    subprocess.run([c.absolute(c.CTL), "app", "build", folder], check=True, stdout=subprocess.DEVNULL)
+    module = cluster.build_application(apps.SOURCES / "waits")
     for number in range(5):
         port = local.free_port()
         place = cluster.workdir / str(number)
         place.mkdir()
-        node = Process("node", [c.absolute(c.NODE), "--applications", folder / "waits.wasm", "--port", port], place)
-        gateway = Process("gateway", [c.absolute(c.GATEWAY), "--applications", folder / "waits.wasm", "--key-range", "1", "--http-port",
+        node = Process("node", [c.absolute(c.NODE), "--applications", module, "--port", port], place)
+        gateway = Process("gateway", [c.absolute(c.GATEWAY), "--applications", module, "--key-range", "1", "--http-port",
                                       port, "--node-urls", f"/ip4/127.0.0.1/udp/{port}"], place)
         cluster.others += [node.start(), gateway.start()]
         address = f"127.0.0.1:{port}"

@@ -136,7 +136,7 @@ def restart(cluster, keys, node=c.NODE, gateway=c.GATEWAY, meanwhile=lambda: Non
     meanwhile()
     cluster.node_programs[0] = node
     cluster.nodes[0] = cluster._node(0, keys).start()
-    cluster.wait_node_ready(0)
+    cluster.wait_executed(0)
     cluster.gateways[0].command[0] = str(c.absolute(gateway))
     cluster.gateways[0].start()
     wait_until(lambda: http.call(cluster.gateway_addresses[0], DESK, "Count", {}).status == 200, 120, "the gateway serves")
@@ -158,7 +158,7 @@ def restored(desk, keys):
 
 def at_newest_level(cluster):
     (cluster.workdir / "store").mkdir()
-    keys = {"durability": "disk", "dump-interval-s": 0, "store-url": f"dir:{cluster.workdir / 'store'}"}
+    keys = {"dump-interval-s": 0, "store-url": f"dir:{cluster.workdir / 'store'}"}
     desk = Desk(cluster, keys)
     retried(desk)
     skipped(desk)
@@ -177,6 +177,7 @@ def at_newest_level(cluster):
 def across_the_upgrade(cluster):
     old_node, old_gateway = released.programs(RELEASE)
     keys = {"durability": "disk"}
+    cluster.secure = False  # that release has no identities
     cluster.node_programs[0] = old_node
     desk = Desk(cluster, keys)
     call, key = hold(desk, "old node")  # by this release's gateway
@@ -208,4 +209,4 @@ def across_the_upgrade(cluster):
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--upgrade", action="store_true")
-    scenario.main(across_the_upgrade if parser.parse_args().upgrade else at_newest_level, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(across_the_upgrade if parser.parse_args().upgrade else at_newest_level)

@@ -4,17 +4,12 @@ memory grow to 800 KB.
     large_calls.py [--all]      --all: also the sizes around every boundary between parts
     large_calls.py --released   only that a gateway of the last release leaves long messages alone"""
 import base64
-import http.server
 import json
 import sys
-import threading
 
-from lib import local
-
-from lib import cluster as c
-from lib import http as client
-from lib import released, scenario
+from lib import http, local, released, scenario
 from lib.courier import Site
+from lib.mock import Server
 from lib.process import Process
 
 RELEASE = "6cfbd354"
@@ -42,41 +37,26 @@ def reply_text(turn):
     return f"{turn:04}" * (REPLY_BYTES // 4)
 
 
-class Mock(http.server.ThreadingHTTPServer):
+class Mock(Server):
     """Echo returns the request, or `self.response` if that is set. Chat checks the conversation so far."""
-    daemon_threads = True
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__()
         self.lengths, self.response = [], None
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_POST(self):
-        request = self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.lengths.append(len(request))
-        body = self.server.response or request
-        if self.path.endswith("/Chat"):
-            conversation = json.loads(request)
+    def respond(self, request):
+        self.lengths.append(len(request.body))
+        content = self.response or request.body
+        if request.path.endswith("/Chat"):
+            conversation = request.json()
             turn = len(conversation.get("messages", []))
             intact = conversation.get("messages", []) == [reply_text(i) for i in range(turn)] and conversation["temperature"] == 0.25
-            body = json.dumps({"text": reply_text(turn), "scores": {"turn": turn + 0.5 if intact else -1}}).encode()
-        self.send_response(200)
-        self.send_header("Content-Type", self.headers["Content-Type"])
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, format, *arguments):
-        pass
+            content = {"text": reply_text(turn), "scores": {"turn": turn + 0.5 if intact else -1}}
+        request.reply(200, content, {"Content-Type": request.headers["Content-Type"]})
 
 
 def call(site, method, message, **headers):
-    return client.call(site.address, BROOD, method, message, timeout=290, headers=HEADERS | headers)
+    return http.call(site.address, BROOD, method, message, timeout=290, headers=HEADERS | headers)
 
 
 def succeeds(site, method, length, **more):
@@ -157,10 +137,10 @@ def old_gateway(cluster, mock, services):
     old = Process("old", [released.programs(RELEASE)[1], "--http-port", port, "--node-urls",
                           f"/ip4/127.0.0.1/udp/{site.address.split(':')[1]}", "--outside-file", file], cluster.workdir)
     cluster.others.append(old.start())
-    site.wait(lambda: client.request(f"127.0.0.1:{port}", "/readyz").status == 200, "the old gateway is ready")
+    site.wait(lambda: http.request(f"127.0.0.1:{port}", "/readyz").status == 200, "the old gateway is ready")
     produced = site.begin("Produce", {"count": LONGEST})
     site.result(produced)
-    site.wait(lambda: client.request(f"127.0.0.1:{port}", f"/v1/tx/{produced}").json()["state"] == "waiting", "it is shown as waiting")
+    site.wait(lambda: http.request(f"127.0.0.1:{port}", f"/v1/tx/{produced}").json()["state"] == "waiting", "it is shown as waiting")
     relayed = site.begin("Relay", {"count": LONGEST})
     site.wait(lambda: "no gateway may call" in site.ctl("task", "show", relayed), "the old gateway leaves the call alone")
     assert not mock.lengths
@@ -188,4 +168,4 @@ def large_calls(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(large_calls, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(large_calls, root=False, secure="--released" not in sys.argv)

@@ -6,9 +6,8 @@ import json
 import ssl
 import subprocess
 
-from lib import local
-from lib import clients, http, scenario, typescript
 from lib import cluster as c
+from lib import clients, http, local, maroonctl, scenario, typescript
 from lib.process import Process, wait_passes, wait_until
 from lib.solo import Solo
 
@@ -28,7 +27,7 @@ class Store(Solo):
                         "-subj", "/CN=host", "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", key, "-out", certificate],
                        check=True, capture_output=True)
         self.tls = ssl.create_default_context(cafile=certificate)
-        subprocess.run([c.absolute(c.CTL), "app", "example", "orders", "--lang", "ts"], cwd=work, check=True, stdout=subprocess.DEVNULL)
+        maroonctl.run("app", "example", "orders", "--lang", "ts", cwd=work)
 
         url = f"url = https://127.0.0.1:{self.mock_port}\nca-file = {certificate}"
         outside, auth = project / "outside.conf", project / "auth.conf"
@@ -261,4 +260,4 @@ def run(cluster):
 if __name__ == "__main__":
     typescript.download(c.absolute(c.BUILD))
     clients.download()
-    scenario.main(run, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(run, root=False)

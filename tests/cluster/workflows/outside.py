@@ -1,108 +1,14 @@
 """Durable calls and what they ask of others, through two gateways of which one is killed: a service that is busy, breaks off, says
 nothing and repeats secrets; one key over all attempts; each errand done once; the secret in no stored byte."""
-import http.server
-import json
 import pathlib
-import ssl
 import subprocess
 import threading
 
 from lib import cluster as c
 from lib import http as client
-from lib import scenario
+from lib import maroonctl, scenario
+from lib.errand import ACCOUNT, ERRANDS, MARK, SECRET, STUBBORN, begin, fetch
 from lib.process import wait_until
-
-ERRANDS = "errand.v1.Errands"
-SECRET = "hocus-pocus-4711"
-ACCOUNT = "acme-shop"  # inserted into a header like the secret, and part of each response
-MARK = "ordinary-words"  # in an answer, too, and stored
-STUBBORN = 10  # attempts
-
-
-def certificates(folder, address):
-    """An authority, and what it signed for the service and for the gateways: NAME.crt and NAME.key."""
-    folder.mkdir()
-
-    def openssl(*words):
-        subprocess.run(["openssl", *words], cwd=folder, check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    new_key = ("-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes")
-    openssl("req", "-x509", *new_key, "-subj", "/CN=authority", "-days", "2", "-keyout", "authority.key", "-out", "authority.crt")
-    for name in ("shelf", "gateway"):
-        (folder / f"{name}.ext").write_text(f"subjectAltName=IP:{address}\n")
-        openssl("req", *new_key, "-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.csr")
-        openssl("x509", "-req", "-in", f"{name}.csr", "-CA", "authority.crt", "-CAkey", "authority.key", "-CAcreateserial", "-days", "2",
-                "-extfile", f"{name}.ext", "-out", f"{name}.crt")
-    return folder
-
-
-class Shelf:
-    """errand.v1.Shelf, for clients with a certificate. What it does depends on the wish."""
-
-    def __init__(self, keys):
-        self.requests = []  # (wish, key, who asked), as they came
-        self.never = threading.Event()
-        self.held, self.undo = threading.Event(), threading.Event()  # answers to "hold" and "hold-undo" may go
-        shelf = self
-
-        class Handler(http.server.BaseHTTPRequestHandler):
-            protocol_version = "HTTP/1.1"
-            wbufsize = -1
-
-            def do_POST(self):
-                message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-                assert self.path == "/api/errand.v1.Shelf/Get" and self.headers["Authorization"] == f"Bearer {SECRET}"
-                shelf.requests.append((message["name"], self.headers["Idempotency-Key"], self.client_address[0]))
-                shelf.answer(self, message["name"], len(shelf.keys(message["name"])))
-
-            def log_message(self, format, *arguments):
-                pass
-        self.server = http.server.ThreadingHTTPServer(("0.0.0.0", 0), Handler)
-        self.server.daemon_threads = True
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-        context.load_cert_chain(keys / "shelf.crt", keys / "shelf.key")
-        context.load_verify_locations(keys / "authority.crt")
-        context.verify_mode = ssl.CERT_REQUIRED
-        self.server.socket = context.wrap_socket(self.server.socket, server_side=True, do_handshake_on_connect=False)
-        threading.Thread(target=self.server.serve_forever, daemon=True).start()
-        self.port = self.server.server_address[1]
-
-    def answer(self, request, wish, attempt):
-        if wish == "busy" and attempt < 3:
-            self.send(request, 503, {"code": "unavailable", "message": "later"}, {"Retry-After": "0"})
-        elif wish == "breaks" and attempt < 3:
-            request.close_connection = True
-            if attempt == 2:
-                request.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{")
-        elif wish == "refused":
-            self.send(request, 400, {"code": "failed_precondition", "message": f"{SECRET} has no credit"})
-        elif wish.startswith("fails") and attempt % 3 != 0:  # two times of three
-            request.close_connection = True
-        elif wish == "stubborn" and attempt < STUBBORN:
-            self.send(request, 400, {"code": "failed_precondition", "message": "not yet"})
-        elif wish == "fits":  # outside_table.py has responses that don't
-            self.send(request, 200, {"text": "x" * 200})
-        elif wish.startswith("silent"):
-            self.never.wait()
-        else:
-            if wish.startswith("hold"):
-                (self.held if wish == "hold" else self.undo).wait()
-            self.send(request, 200, {"text": f"{MARK}: {wish} for {ACCOUNT}", "price": "3"})
-
-    @staticmethod
-    def send(request, status, message, headers=None):
-        body = json.dumps(message).encode()
-        request.send_response(status)
-        for name, value in {"Content-Type": "application/json", "Content-Length": len(body), **(headers or {})}.items():
-            request.send_header(name, value)
-        request.end_headers()
-        request.wfile.write(body)
-
-    def keys(self, wish):
-        return [key for name, key, _ in list(self.requests) if name == wish]
-
-
-def fetch(address, name, wish, headers=None):
-    return client.call(address, ERRANDS, "Fetch", {"name": name, "wish": wish}, headers=headers)
 
 
 def each_way(cluster, shelf):
@@ -255,8 +161,7 @@ def history(cluster):
 
 def ctl(cluster, *words):
     """What it prints, from the node that leads."""
-    return subprocess.run([c.absolute(c.CTL), "--admin", cluster.admin(cluster.leader()), *words], check=True, stdout=subprocess.PIPE,
-                          text=True).stdout
+    return maroonctl.run(*words, admin=cluster.admin(cluster.leader())).stdout
 
 
 def holds(path, words):
@@ -280,30 +185,8 @@ def secret_is_nowhere(cluster, own):
         assert SECRET not in client.request(address, "/metrics").body.decode()
 
 
-def begin(cluster):
-    """Three nodes on disk, two gateways. Returns the service, the file with the secret, and the gateways' file."""
-    work = cluster.copy_application(c.ROOT / "tests/cluster/apps/errand")
-    subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
-    (cluster.workdir / "store").mkdir()
-    cluster.start_network()
-    address = cluster.network.hosts["client"]
-    tls = certificates(cluster.workdir / "tls", address)
-    shelf = Shelf(tls)
-    secret, services = cluster.workdir / "secret", cluster.workdir / "services"
-    secret.write_text(SECRET + "\n")
-    account = cluster.workdir / "account"
-    account.write_text(ACCOUNT)
-    services.write_text(f"[errand.v1.Shelf]\nurl = https://{address}:{shelf.port}/api\npause-ms = 10\n"
-                        f"header = Authorization: Bearer ${{file:{secret}}}\nheader = X-Account: ${{file:{account}}}\n"
-                        f"ca-file = {tls}/authority.crt\ncertificate-file = {tls}/gateway.crt\nkey-file = {tls}/gateway.key\n")
-    cluster.start_rest(nodes=3, gateways=2, gateway_keys={"outside-file": services},
-                       node_keys={**c.CALM, "applications": work / "errand.wasm", "durability": "disk",
-                                  "store-url": f"dir:{cluster.workdir / 'store'}", "dump-interval-s": 0})
-    return shelf, secret, services
-
-
 def outside(cluster):
-    shelf, secret, services = begin(cluster)
+    shelf, secret, services = begin(cluster, deployed=False)
     each_way(cluster, shelf)
     undone(cluster, shelf)
     killed(cluster, shelf)
@@ -318,4 +201,4 @@ def outside(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(outside, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(outside)

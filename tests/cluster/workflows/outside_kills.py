@@ -7,11 +7,9 @@ import random
 import threading
 import time
 
-from lib import cluster as c
-from lib import http as client
-from lib import scenario
+from lib import http, scenario
+from lib.errand import ERRANDS, begin, fetch
 from lib.process import wait_until
-from workflows.outside import ERRANDS, begin, fetch
 
 parser = argparse.ArgumentParser()
 parser.add_argument("--kills", type=int, default=6)
@@ -82,7 +80,7 @@ def outside_kills(cluster):
     names = [name for one in clients for name in one.done]
     for name in names:
         assert len(set(shelf.keys(name))) == 1, (name, shelf.keys(name))
-        row = client.call(cluster.gateway_addresses[0], ERRANDS, "Look", {"name": name}).json()
+        row = http.call(cluster.gateway_addresses[0], ERRANDS, "Look", {"name": name}).json()
         assert row["steps"] == 1, row
     repeated = sum(len(shelf.keys(name)) > 1 for name in names)
     print(f"{len(names)} errands, {repeated} of them asked for more than once", flush=True)
@@ -90,4 +88,4 @@ def outside_kills(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(outside_kills, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(outside_kills)

@@ -4,7 +4,6 @@ service keeps exactly the money of the calls that succeeded.
     outside_rest.py [--orders N]"""
 import base64
 import collections
-import http.server
 import json
 import random
 import shutil
@@ -13,10 +12,7 @@ import threading
 import time
 import urllib.parse
 
-from lib import local
-from lib import cluster as c
-from lib import http as client
-from lib import scenario
+from lib import http, local, mock, scenario
 from lib.courier import Site
 from lib.process import Process
 
@@ -32,13 +28,11 @@ AFTER = (DROP, (500, {"error": {"message": "oops"}}), (504, "<p>timeout"))
 ON_RETRY = ((409, {"error": {"message": "the key is in use"}}), (404, "<p>no route"), (400, "<p>bad request"), (403, {}))
 
 
-class Provider(http.server.ThreadingHTTPServer):
+class Provider(mock.Server):
     """The payment service and its token endpoint."""
-    daemon_threads = True
-    request_queue_size = 128
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Handler)
+        super().__init__()
         self.lock, self.random = threading.Lock(), random.Random(1)
         self.secret, self.lifetime_s, self.token_failure = "first secret+/:", 3600, None
         self.tokens, self.token_requests = {}, []
@@ -47,11 +41,11 @@ class Provider(http.server.ThreadingHTTPServer):
         self.rejects_all, self.fault_rate, self.unanswered = False, 0, set()
         self.charges, self.stored, self.bodies = [], {}, {}
         self.requests, self.unauthorized = collections.Counter(), 0
-        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
-    def handle_error(self, request, client_address):
-        if not isinstance(sys.exc_info()[1], ConnectionError):
-            super().handle_error(request, client_address)
+    def respond(self, request):
+        response = self.response(request, request.body.decode())
+        if response is not DROP:
+            request.reply(*response)
 
     def balance(self, order):
         return sum(charge["amount"] - charge["refunded"] for charge in self.charges if charge["order"] == order)
@@ -97,7 +91,7 @@ class Provider(http.server.ThreadingHTTPServer):
             return DROP
         return self.random.choice(AFTER) if self.random.random() < self.fault_rate else self.stored[key]
 
-    def respond(self, request, body):
+    def response(self, request, body):
         path, _, query = request.path.partition("?")
         if path == "/token":
             self.token_requests.append("Authorization" in request.headers)
@@ -118,29 +112,6 @@ class Provider(http.server.ThreadingHTTPServer):
                 return self.post(path, request.headers["Request-Id"], body)
             assert query == "limit=10" and path.count("/") == 5, request.path
             return 200, [charge for charge in self.charges if charge["order"] == urllib.parse.unquote(path.split("/")[4])]
-
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    wbufsize = -1
-
-    def do_POST(self):
-        response = self.server.respond(self, self.rfile.read(int(self.headers.get("Content-Length", 0))).decode())
-        if response is DROP:
-            self.close_connection = True
-            return
-        status, content = response
-        body = (content if isinstance(content, str) else json.dumps(content)).encode()
-        self.send_response(status)
-        self.send_header("Content-Type", "text/html" if isinstance(content, str) else "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    do_GET = do_POST
-
-    def log_message(self, *arguments):
-        pass
 
 
 class Test:
@@ -313,7 +284,7 @@ def a_slow_service_raises_no_alarm(test):
     site.configure(test.file("at-once = 1"))
     for call in [site.begin("Audit", {"name": "slow"}) for _ in range(16)]:
         while site.state(call)["state"] != "executed":
-            assert not client.metrics(site.admin)["maroon_durable_calls_untaken"]
+            assert not http.metrics(site.admin)["maroon_durable_calls_untaken"]
             time.sleep(0.03)
     site.configure(test.file())
 
@@ -342,7 +313,7 @@ def etcd(test, cluster):
     cluster.others.append(Process("etcd", [shutil.which("etcd"), "--data-dir", cluster.workdir / "etcd", "--listen-client-urls", url,
                                            "--advertise-client-urls", url, "--listen-peer-urls", peer, "--initial-advertise-peer-urls",
                                            peer, "--initial-cluster", f"default={peer}"], cluster.workdir).start())
-    test.site.wait(lambda: client.request(f"127.0.0.1:{port}", "/health").status == 200, "etcd is ready")
+    test.site.wait(lambda: http.request(f"127.0.0.1:{port}", "/health").status == 200, "etcd is ready")
     test.site.configure(f"[teller.v1.Etcd]\nurl = {url}\nprotocol = rest\n")
     result = test.call("Store", "ключ?>")["result"]
     assert result["text"] == "ключ?>" and int(result["cents"]) >= 2, result
@@ -367,4 +338,4 @@ def outside_rest(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(outside_rest, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(outside_rest, root=False)

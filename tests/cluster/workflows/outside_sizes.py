@@ -3,15 +3,12 @@ power of two and each packet boundary. Each is sent once and arrives intact. Par
 
     outside_sizes.py [--all] [--released]      --all: every size near a packet boundary; --released: a node of the last release"""
 import concurrent.futures
-import http.server
 import json
 import shutil
 import sys
-import threading
 
 from lib import cluster as c
-from lib import http as client
-from lib import released, scenario
+from lib import http, mock, released, scenario
 from lib.courier import COURIER, Site
 from lib.process import Process
 
@@ -41,33 +38,17 @@ def near_packets(everywhere):
             for back in (range(-1, ENVELOPE) if everywhere or count in (1, 2, counts[-1]) else range(count % 12, ENVELOPE, 12))}
 
 
-class Mirror(http.server.ThreadingHTTPServer):
+class Mirror(mock.Server):
     """Returns the request, or `self.response` if that is set."""
-    daemon_threads = True
-    request_queue_size = 128
 
     def __init__(self):
-        super().__init__(("127.0.0.1", 0), Echo)
+        super().__init__()
         self.keys, self.response = [], None
-        threading.Thread(target=self.serve_forever, daemon=True).start()
 
-
-class Echo(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-    disable_nagle_algorithm = True
-
-    def do_POST(self):
-        request = self.rfile.read(int(self.headers["Content-Length"]))
-        body = self.server.response or request
-        self.server.keys.append(self.headers["Idempotency-Key"])
-        self.send_response(200)
-        self.send_header("Content-Type", self.headers["Content-Type"])
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
-
-    def log_message(self, format, *arguments):
-        pass
+    def respond(self, request):
+        body = self.response or request.body
+        self.keys.append(request.headers["Idempotency-Key"])
+        request.reply(200, body, {"Content-Type": request.headers["Content-Type"]})
 
 
 def services(port):
@@ -76,7 +57,7 @@ def services(port):
 
 
 def relay(site, **shipment):
-    return client.call(site.address, COURIER, "Relay", shipment, timeout=150, headers={"Connect-Timeout-Ms": "120000"})
+    return http.call(site.address, COURIER, "Relay", shipment, timeout=150, headers={"Connect-Timeout-Ms": "120000"})
 
 
 def sweep(site, lengths, escapes=False):
@@ -157,4 +138,4 @@ def outside_sizes(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(outside_sizes, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(outside_sizes, root=False, secure="--released" not in sys.argv)

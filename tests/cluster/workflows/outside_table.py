@@ -19,9 +19,8 @@ import threading
 import time
 import urllib.parse
 
-from lib import local
 from lib import cluster as c
-from lib import http, released, scenario
+from lib import http, local, released, scenario
 from lib.courier import COURIER, Site
 from lib.process import Process
 
@@ -492,4 +491,4 @@ def outside_table(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(outside_table, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(outside_table, root=False, secure="--released" not in sys.argv)

@@ -1,13 +1,11 @@
 """examples/transfer: two clusters, each the other's partner, send each other money while their nodes are killed. What was sent arrived
 once, or is back."""
-import shutil
-import subprocess
 import threading
 
-from lib import local
 from lib import cluster as c
-from lib import http, scenario
-from lib.process import Process, wait_until
+from lib import http, local, scenario
+from lib.process import wait_until
+from lib.solo import Solo
 
 BANK = "transfer.v1.Transfer"
 TRANSFERS = 30
@@ -17,19 +15,13 @@ OPENED = 1000  # of each account
 class Bank:
     """One node and one gateway."""
 
-    def __init__(self, cluster, name, application):
-        self.port = local.free_port()
-        self.address = f"127.0.0.1:{self.port}"
+    def __init__(self, cluster, name, module):
         self.services = cluster.workdir / f"{name}.services"
-        place = cluster.workdir / name
-        place.mkdir()
-        self.node = Process("node", [c.absolute(c.NODE), "--applications", application, "--port", self.port, "--durability", "disk",
-                                     "--admin", f"127.0.0.1:{self.port + 1}", "--data-dir", place / "data"], place)
-        self.gateway = Process("gateway", [c.absolute(c.GATEWAY), "--key-range", "1", "--http-port", self.port, "--node-urls",
-                                           f"/ip4/127.0.0.1/udp/{self.port}", "--outside-file", self.services], place)
         self.services.write_text("# the partner is not there yet\n")
-        cluster.others += [self.node.start(), self.gateway.start()]
-        self.wait_ready()
+        self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", self.services), folder=name)
+        self.address = self.solo.address
+        self.solo.deploy(module)
+        c.wait_listed(self.address, "transfer")
 
     def join(self, partner):
         self.services.write_text(f"[transfer.v1.Partner]\nurl = http://{partner.address}\nservice = {BANK}\npause-ms = 50\n")
@@ -37,10 +29,6 @@ class Bank:
         for name in ("ann", "bob"):
             self.call("Open", {"name": name})
             self.call("Deposit", {"account": name, "amount": OPENED})
-
-    def wait_ready(self):
-        for address in (f"127.0.0.1:{self.port + 1}", self.address):
-            wait_until(lambda: http.request(address, "/readyz").status == 200, 60, "it is ready", alive=[self.node, self.gateway])
 
     def call(self, method, message, **options):
         answer = http.call(self.address, BANK, method, message, timeout=120, **options)
@@ -66,10 +54,8 @@ def send_all(bank, done):
 
 
 def transfer(cluster):
-    work = cluster.workdir / "example"
-    shutil.copytree(c.ROOT / "examples/transfer", work)
-    subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
-    banks = [Bank(cluster, name, work / "transfer.wasm") for name in ("north", "south")]
+    module = cluster.build_application(c.ROOT / "examples/transfer")
+    banks = [Bank(cluster, name, module) for name in ("north", "south")]
     for bank, partner in zip(banks, reversed(banks)):
         bank.join(partner)
     done = []
@@ -79,9 +65,7 @@ def transfer(cluster):
     for bank in banks:
         before = bank.balance("ann")
         wait_until(lambda: len(done) == 2 or bank.balance("ann") != before, 60, "money moves")
-        bank.node.kill()
-        bank.node.start()
-        bank.wait_ready()
+        bank.solo.restart()
     for sender in senders:
         sender.join()
     assert len(done) == 2, "each transfer had the outcome that it should"
@@ -91,4 +75,4 @@ def transfer(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(transfer, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    scenario.application(transfer, root=False)

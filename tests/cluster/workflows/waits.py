@@ -4,13 +4,11 @@ to many calls at once: maroonctl task."""
 import concurrent.futures
 import json
 import random
-import shutil
-import subprocess
 import threading
 import time
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, scenario
 from lib.process import wait_until
 
 WAITS = "waits.v1.Waits"
@@ -38,35 +36,6 @@ def sums(cluster):
         after = page["after"]
         if after == "0":
             return total
-
-
-def ctl(cluster, *words):
-    nodes = ",".join(cluster.admin(index) for index in range(3))
-    said = subprocess.run([c.absolute(c.CTL), "--admin", nodes, *words], capture_output=True, text=True, timeout=300, check=False)
-    assert said.returncode == 0, said
-    return said.stdout
-
-
-def deploy(cluster):
-    folder = cluster.workdir / "waits"
-    shutil.copytree(c.ROOT / "tests/cluster/apps/waits", folder)
-    makefile = (c.ROOT / "examples/counter/Makefile").read_text()
-    (folder / "Makefile").write_text(makefile.replace("counter", "waits"))
-    print(ctl(cluster, "app", "deploy", str(folder), "--yes"), flush=True)
-
-    def served():
-        return http.call(cluster.gateway_addresses[0], WAITS, "Sum", {}).status == 200
-    wait_until(served, 60, "the gateway knows the service")
-
-
-def kill_all(cluster, meanwhile=lambda: None):
-    for node in cluster.nodes:
-        node.kill()
-    for node in cluster.nodes:
-        node.start()
-    meanwhile()
-    for index in range(3):
-        cluster.wait_node_ready(index)
 
 
 def goes_on(cluster, call_id):
@@ -106,13 +75,11 @@ def killed_at_any_moment(cluster, chance):
         wait_until(lambda: goes_on(cluster, one), 60, "the gateway knows where a call stands")
     for round_ in range(3):
         time.sleep(chance.random())
-        kill_all(cluster, ask)
+        cluster.restart(meanwhile=ask)
         for mark in range(3):
             call(cluster, "Set", {"name": f"m{mark}", "value": str(round_ + 1)})
     for index in range(3):
-        cluster.nodes[index].kill()
-        cluster.nodes[index].start()
-        cluster.wait_node_ready(index)
+        cluster.restart(index)
         for mark in range(3):
             call(cluster, "Set", {"name": f"m{mark}", "value": "1"})
     call(cluster, "Set", {"name": "end", "value": "1"})
@@ -163,23 +130,23 @@ def operators(cluster):
     for _ in range(4):
         call(cluster, "Crowd", {"count": str(PORTION), "steps": "1", "sleepUs": "3600000000"})
     one = begin(cluster, "Watch", {"steps": "1", "mark": "never"})
-    shown = json.loads(ctl(cluster, "task", "show", one, "--json"))
+    shown = json.loads(cluster.ctl("task", "show", one, "--json"))
     assert shown["stage"] == "waiting" and "Mark" in shown["waitsFor"], shown
-    ctl(cluster, "task", "pause", one)
+    cluster.ctl("task", "pause", one)
     call(cluster, "Set", {"name": "never", "value": "1"})
-    assert [line["id"] for line in json.loads(ctl(cluster, "task", "list", "--stage", "paused", "--json"))] == [one]
-    ctl(cluster, "task", "resume", one)
-    wait_until(lambda: json.loads(ctl(cluster, "task", "show", one, "--json"))["stage"] == "ended", 60, "it went on")
-    clock = next(line for line in ctl(cluster, "task", "list").splitlines() if line.startswith(f"{WAITS}/Yearly"))
+    assert [line["id"] for line in json.loads(cluster.ctl("task", "list", "--stage", "paused", "--json"))] == [one]
+    cluster.ctl("task", "resume", one)
+    wait_until(lambda: json.loads(cluster.ctl("task", "show", one, "--json"))["stage"] == "ended", 60, "it went on")
+    clock = next(line for line in cluster.ctl("task", "list").splitlines() if line.startswith(f"{WAITS}/Yearly"))
     assert "@yearly" in clock and "-01-01 00:00:00" in clock, clock
-    ctl(cluster, "task", "pause", "--all", "--yes")
+    cluster.ctl("task", "pause", "--all", "--yes")
     wait_until(lambda: any("calls are paused" in alarm for alarm in cluster.status(0)["alarms"]), 60, "an alarm says so")
-    ctl(cluster, "task", "resume", "--all", "--yes")
-    history = ctl(cluster, "task", "show", one, "--history")
+    cluster.ctl("task", "resume", "--all", "--yes")
+    history = cluster.ctl("task", "show", one, "--history")
     assert "starts" in history and "resumes after" in history and "ends: ok" in history and '"steps":"1"' in history, history
     print(history, flush=True)
-    assert f"{4 * PORTION} calls" in ctl(cluster, "task", "cancel", f"{WAITS}/Sleep", "--yes")
-    wait_until(lambda: not json.loads(ctl(cluster, "task", "list", "--json")), 60, "all have ended")
+    assert f"{4 * PORTION} calls" in cluster.ctl("task", "cancel", f"{WAITS}/Sleep", "--yes")
+    wait_until(lambda: not json.loads(cluster.ctl("task", "list", "--json")), 60, "all have ended")
     cluster.wait_equal()
 
 
@@ -196,10 +163,10 @@ def moved(cluster):
     that version are taken and given from the first call on, also by the gateway that knew none of them when the call began."""
     with concurrent.futures.ThreadPoolExecutor() as pool:
         answer = pool.submit(call, cluster, "Watch", {"steps": "1", "mark": "moved"}, 300, {"connect-timeout-ms": "300000"})
-        one = wait_until(lambda: json.loads(ctl(cluster, "task", "list", "--json")), 60, "it waits")[0]["id"]
+        one = wait_until(lambda: json.loads(cluster.ctl("task", "list", "--json")), 60, "it waits")[0]["id"]
 
         def version():
-            shown = json.loads(ctl(cluster, "task", "show", one, "--json"))
+            shown = json.loads(cluster.ctl("task", "show", one, "--json"))
             return shown["stage"] == "waiting" and shown["version"]
         first = version()
         folder = cluster.workdir / "waits"
@@ -207,10 +174,10 @@ def moved(cluster):
                 ("uint64 value = 2;", "uint64 value = 2;\n  uint64 moves = 3;"))
         replace(folder / "waits.c", ("call->steps++;", "call->steps += 100;\n    call->hundreds++;"),
                 ("response->value += request->value;", "response->value += request->value;\n    response->moves += request->moves;"))
-        print(ctl(cluster, "app", "deploy", str(folder), "--yes"), flush=True)
+        print(cluster.ctl("app", "deploy", str(folder), "--yes"), flush=True)
         assert call(cluster, "Set", {"name": "other", "moves": "2"})["moves"] == "2"
         assert version() == first
-        assert "done" in ctl(cluster, "task", "move", one)
+        assert "done" in cluster.ctl("task", "move", one)
         wait_until(lambda: version() not in (False, first), 60, "it waits in the new version")
         call(cluster, "Set", {"name": "moved", "value": "1"})
         result = answer.result()
@@ -223,8 +190,8 @@ def moved(cluster):
 def waits(cluster):
     seed = random.randrange(1 << 30)
     print(f"seed {seed}", flush=True)
-    cluster.start(nodes=3, gateways=1, etcd=1, node_keys={"durability": "disk", **c.CALM})
-    deploy(cluster)
+    cluster.start(nodes=3, gateways=1, etcd=1, node_keys=c.CALM)
+    cluster.deploy(cluster.build_application(apps.SOURCES / "waits"))
     killed_at_any_moment(cluster, random.Random(seed))
     due_while_off(cluster)
     operators(cluster)
@@ -235,4 +202,4 @@ def waits(cluster):
 
 
 if __name__ == "__main__":
-    scenario.main(waits, programs=(c.NODE, c.GATEWAY, c.CTL))
+    scenario.application(waits)
