@@ -42,12 +42,12 @@ struct history {
 
 static void on_frame(void *user, const struct capture_frame *frame) {
     struct history *h = user;
-    struct json_write text = {0};
+    struct buffer text = {0};
     if (frame->kind == CAPTURE_SCHEMA) {
         decoder_close(h->decoder);
         h->decoder = ctl_must(decoder_open(frame, NULL));
     } else if (frame->call == h->id && decoder_write_event(h->decoder, frame, &text)) {
-        json_t *event = ctl_must(json_loadb(text.text, text.bytes, JSON_ALLOW_NUL, NULL));
+        json_t *event = ctl_must(json_loadb(text.text, text.length_bytes, JSON_ALLOW_NUL, NULL));
         ctl_events_print(&h->events, event);
         json_decref(event);
     }

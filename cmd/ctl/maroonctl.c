@@ -1,10 +1,12 @@
 /* maroonctl: the operator's tool. Asks nodes over their admin HTTP. */
 #include <curl/curl.h>
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "applications/applications.h"
+#include "common/buffer.h"
 #include "common/thread_stacks.h"
 #include "controlplane/admin/admin_access.h"
 #include "ctl/ctl.h"
@@ -39,12 +41,17 @@ static int run(struct ctl_options *options) {
     return options->command->run(options);
 }
 
+static void *reallocate_or_exit(void *memory, size_t size_bytes) {
+    return ctl_must(realloc(memory, size_bytes));
+}
+
 int main(int argc, char **argv) {
     static struct config config;
     static char token[ADMIN_TOKEN_BYTES];
     struct ctl_options options;
     char text[CONFIG_ERROR_BYTES];
     thread_stacks_init(main, argc, argv);
+    buffer_set_allocator(reallocate_or_exit);
     if (config_load(&config, CONFIG_CTL, argc, argv, environ, text)) {
         fprintf(stderr, "maroonctl: %s\n", text);
         return 2;

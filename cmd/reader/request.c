@@ -56,8 +56,8 @@ const char *request_cookie(const struct request *request, const char *name) {
 }
 
 const char *request_body(const struct request *request, size_t *ret_bytes) {
-    *ret_bytes = request->body_bytes;
-    return request->body ? request->body : "";
+    *ret_bytes = request->body.length_bytes;
+    return request->body.text ? request->body.text : "";
 }
 
 bool request_is_tls(const struct request *request) {
@@ -76,7 +76,7 @@ void request_release(struct request *request) {
     if (!request || request->streams--)
         return;
     json_decref(request->headers);
-    free(request->body);
+    buffer_free(&request->body);
     free(request);
 }
 

@@ -53,19 +53,14 @@ static void begin(struct request *request) {
 }
 
 static bool take_body(struct request *request, const char *bytes, size_t count) {
-    size_t total_bytes = request->body_bytes + count;
+    size_t total_bytes = request->body.length_bytes + count;
     request->body_too_large |=
         total_bytes > ANONYMOUS_BODY_MAX_BYTES && total_bytes > body_limit_bytes(request);
     if (request->body_too_large)
         return true;
-    char *grown = realloc(request->body, total_bytes + 1);
-    if (!grown)
-        return false;
-    memcpy(grown + request->body_bytes, bytes, count);
-    grown[total_bytes] = '\0';
-    request->body = grown;
-    request->body_bytes = total_bytes;
-    return true;
+    buffer_add(&request->body, bytes, count);
+    (void)buffer_text(&request->body);
+    return !request->body.failed;
 }
 
 static void handle(struct request *request) {

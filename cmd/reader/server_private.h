@@ -4,6 +4,7 @@
 
 #include <pthread.h>
 
+#include "common/buffer.h"
 #include "controlplane/admin/admin_request.h"
 #include "reader/routes.h"
 
@@ -33,8 +34,7 @@ struct request {
     struct admin_request audited; /* the connection, the proof and the caller */
     uint64_t authorized_ms;
     bool lapsed;
-    char *body;
-    size_t body_bytes;
+    struct buffer body;
     bool body_too_large;
     json_t *headers; /* of the response: an array of [name, value] */
     unsigned status; /* 0 until a response is queued */

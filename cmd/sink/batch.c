@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "sink/memory.h"
 #include "sink/status.h"
 #include "sink/values.h"
 
@@ -132,15 +133,15 @@ bool batch_add(struct batch *batch, enum change_kind kind, struct span name, str
     if (table == NULL || !find_values(table, values))
         return false;
     struct buffer *line = &batch->line, *key = &batch->key;
-    key->length = line->length = 0;
-    line->length = (size_t)snprintf(buffer_reserve(line, 32), 32, "%" PRIu64 "\t%c",
-                                    batch->sequence++, (char)kind);
+    key->length_bytes = line->length_bytes = 0;
+    line->length_bytes = (size_t)snprintf(buffer_reserve(line, 32), 32, "%" PRIu64 "\t%c",
+                                          batch->sequence++, (char)kind);
     /* A row that expires needs its last value, so no change replaces another in such a table. */
     if (table->keeps_expired)
-        buffer_add(key, line->data, line->length);
+        buffer_add(key, line->text, line->length_bytes);
     for (size_t c = 0; c < table->column_count; c++) {
         const struct column *column = &table->columns[c];
-        size_t start = line->length;
+        size_t start = line->length_bytes;
         buffer_add(line, "\t", 1);
         enum value_result result = value_copy(column->type, column->value, &batch->scratch, line);
         if (result == VALUE_MALFORMED || (column->is_key && column->value.at == NULL))
@@ -152,17 +153,17 @@ bool batch_add(struct batch *batch, enum change_kind kind, struct span name, str
                             "\"PostgreSQL cannot store U+0000 or an invalid time\"");
         }
         if (column->is_key)
-            buffer_add(key, line->data + start, line->length - start);
+            buffer_add(key, line->text + start, line->length_bytes - start);
     }
     buffer_add(line, "\n", 1);
     const json_t *replaced = json_object_get(table->pending, buffer_text(key));
     if (replaced != NULL)
         batch->memory_bytes -= json_string_length(replaced);
     else
-        batch->memory_bytes += key->length + ENTRY_OVERHEAD_BYTES;
-    batch->memory_bytes += line->length;
-    json_object_set_new_nocheck(table->pending, key->data,
-                                json_stringn_nocheck(line->data, line->length));
+        batch->memory_bytes += key->length_bytes + ENTRY_OVERHEAD_BYTES;
+    batch->memory_bytes += line->length_bytes;
+    json_object_set_new_nocheck(table->pending, key->text,
+                                json_stringn_nocheck(line->text, line->length_bytes));
     return true;
 }
 
@@ -239,7 +240,7 @@ static void build_parts(const struct batch *batch, const struct table *table,
         }
         if (!table->columns[c].is_key)
             continue;
-        bool is_first = parts[KEY_NAMES].length == 0;
+        bool is_first = parts[KEY_NAMES].length_bytes == 0;
         sql_add(&parts[KEY_NAMES], "%s%I", is_first ? "" : ", ", name);
         sql_add(&parts[STAGED_KEY], "%s%s", is_first ? "" : ", ", staged);
         sql_add(&parts[SAME_KEY], "%st.%I = %s", is_first ? "" : " AND ", name, staged);
@@ -249,7 +250,7 @@ static void build_parts(const struct batch *batch, const struct table *table,
 /* Runs the statements, and empties the buffer. */
 static void run(struct batch *batch, struct buffer *sql) {
     database_run(batch->database, buffer_text(sql));
-    sql->length = 0;
+    sql->length_bytes = 0;
 }
 
 /* The last value of an expired row is the change before its expiry, or else in the table. */
@@ -328,7 +329,7 @@ static void reconcile_expired(struct batch *batch, const struct table *table,
     run(batch, &sql);
     sql_add(&sql, "SELECT FROM %s LIMIT 1", part[UNDONE]);
     bool has_rows = database_has_row(batch->database, buffer_text(&sql), (const char *[]){NULL});
-    sql.length = 0;
+    sql.length_bytes = 0;
     if (has_rows)
         mrn_log_always(MRN_LOG_WARNING, "rows_undone", "table=%s moved_to=%s why=%s",
                        mrn_log_quote(table->name), member_text(table->json, "undoneName"),

@@ -6,6 +6,7 @@
 
 #include "common/log.h"
 #include "sink/columns.h"
+#include "sink/memory.h"
 #include "sink/names.h"
 #include "sink/values.h"
 

@@ -10,7 +10,7 @@
 #include <jansson.h>
 #include <stdbool.h>
 
-#include "sink/buffer.h"
+#include "common/buffer.h"
 
 struct column_change {
     const json_t *before, *after;

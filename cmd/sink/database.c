@@ -166,9 +166,10 @@ void database_copy(struct database *database, const char *sql, const struct buff
     if (database_failed(database))
         return;
     bool sent = true;
-    for (size_t at = 0; sent && at < data->length; at += COPY_PIECE_BYTES) {
-        size_t count = data->length - at < COPY_PIECE_BYTES ? data->length - at : COPY_PIECE_BYTES;
-        sent = PQputCopyData(database->connection, data->data + at, (int)count) == 1;
+    for (size_t at = 0; sent && at < data->length_bytes; at += COPY_PIECE_BYTES) {
+        size_t count =
+            data->length_bytes - at < COPY_PIECE_BYTES ? data->length_bytes - at : COPY_PIECE_BYTES;
+        sent = PQputCopyData(database->connection, data->text + at, (int)count) == 1;
     }
     if (!sent || PQputCopyEnd(database->connection, NULL) != 1) {
         database_fail(database, "PostgreSQL: %s", PQerrorMessage(database->connection));

@@ -9,7 +9,7 @@
 #include <libpq-fe.h>
 #include <stdbool.h>
 
-#include "sink/buffer.h"
+#include "common/buffer.h"
 
 struct database {
     PGconn *connection;

@@ -73,16 +73,16 @@ static bool split_lines(struct transfer *transfer, const char *at, const char *e
     for (const char *newline; (newline = memchr(at, '\n', (size_t)(end - at))) != NULL;
          at = newline + 1) {
         struct span line = {at, (size_t)(newline - at)};
-        if (partial->length > 0) {
+        if (partial->length_bytes > 0) {
             buffer_add(partial, line.at, line.length);
-            line = (struct span){partial->data, partial->length};
-            partial->length = 0;
+            line = (struct span){partial->text, partial->length_bytes};
+            partial->length_bytes = 0;
         }
         transfer->stopped = !transfer->request->on_line(transfer->request->context, line);
         if (transfer->stopped)
             return false;
     }
-    if (partial->length > LINE_MAX_BYTES) {
+    if (partial->length_bytes > LINE_MAX_BYTES) {
         snprintf(transfer->error, FEED_ERROR_BYTES, "a record is longer than %zu bytes",
                  LINE_MAX_BYTES);
         return false;
@@ -96,7 +96,7 @@ static size_t on_data(char *bytes, size_t size, size_t count, void *context) {
     count *= size;
     if (http_status(transfer->easy) != 200) {
         buffer_add(&transfer->partial, bytes, count);
-        return transfer->partial.length <= REFUSAL_MAX_BYTES ? count : 0;
+        return transfer->partial.length_bytes <= REFUSAL_MAX_BYTES ? count : 0;
     }
     bool continues = split_lines(transfer, bytes, bytes + count);
     transfer->heard_ms = clock_now_ms(); /* time spent in PostgreSQL is not silence */

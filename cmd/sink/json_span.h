@@ -9,7 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#include "sink/buffer.h"
+#include "common/buffer.h"
 
 /* The text of one value; that of a string includes its quotes. `at` is NULL for an absent value. */
 struct span {

@@ -6,8 +6,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/buffer.h"
 #include "common/clock.h"
 #include "common/log.h"
+#include "sink/memory.h"
 #include "sink/session.h"
 #include "sink/status.h"
 
@@ -94,6 +96,7 @@ static enum sink_exit run(const struct sink_options *options) {
 
 int main(int argc, char **argv) {
     static struct sink_options options;
+    buffer_set_allocator(sink_reallocate);
     json_set_alloc_funcs(sink_allocate, free);
     options_parse(argc, argv, &options);
     char error[FEED_ERROR_BYTES];

@@ -8,6 +8,7 @@
 
 #include "common/lines.h"
 #include "sink/database.h"
+#include "sink/memory.h"
 #include "sink/names.h"
 
 #define LETTERS_AND_DIGITS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"

@@ -222,11 +222,11 @@ static bool on_schema(struct session *session, const struct record *record, cons
     if (!session->in_transaction)
         database_run(&session->database, "COMMIT");
     bool differs =
-        session->in_snapshot || ddl.length > 0 || !json_equal(catalog, session->row.catalog);
+        session->in_snapshot || ddl.length_bytes > 0 || !json_equal(catalog, session->row.catalog);
     if (differs && begin(session)) {
         database_run_ddl(&session->database, buffer_text(&ddl));
         cursor_row_set_catalog(&session->database, options->schema, options->tables, catalog);
-        if (ddl.length > 0 && is_healthy(session))
+        if (ddl.length_bytes > 0 && is_healthy(session))
             mrn_log_info("schema_changed", "epoch=%s tables=%zu",
                          mrn_log_quote(member_text(json, "epoch")),
                          json_array_size(json_object_get(catalog, "tables")));

@@ -58,40 +58,40 @@ static void add_escaped(struct buffer *out, const char *text, size_t length) {
             *to++ = '\\';
         *to++ = (char)(c == '\n' ? 'n' : c == '\r' ? 'r' : c == '\t' ? 't' : c);
     }
-    out->length = (size_t)(to - out->data);
+    out->length_bytes = (size_t)(to - out->text);
 }
 
 /* jsonb refuses \u0000. */
 static enum value_result copy_json(struct span value, struct buffer *scratch, struct buffer *out) {
     enum value_result result = VALUE_EXACT;
     buffer_add(scratch, value.at, value.length);
-    for (size_t i = 0; i + 6 <= scratch->length; i++) {
-        if (scratch->data[i] != '\\')
+    for (size_t i = 0; i + 6 <= scratch->length_bytes; i++) {
+        if (scratch->text[i] != '\\')
             continue;
-        if (memcmp(&scratch->data[++i], "u0000", 5) == 0) {
-            memcpy(&scratch->data[i], (const char[]){'u', 'f', 'f', 'f', 'd'}, 5);
+        if (memcmp(&scratch->text[++i], "u0000", 5) == 0) {
+            memcpy(&scratch->text[i], (const char[]){'u', 'f', 'f', 'f', 'd'}, 5);
             result = VALUE_ALTERED;
         }
     }
-    add_escaped(out, scratch->data, scratch->length);
+    add_escaped(out, scratch->text, scratch->length_bytes);
     return result;
 }
 
 static enum value_result copy_bytes(struct buffer *base64, struct buffer *out) {
     size_t count;
-    unsigned char *bytes = (unsigned char *)buffer_reserve(base64, base64->length);
-    if (sodium_base642bin(bytes, base64->length, base64->data, base64->length, NULL, &count, NULL,
-                          sodium_base64_VARIANT_ORIGINAL) != 0)
+    unsigned char *bytes = buffer_reserve(base64, base64->length_bytes);
+    if (sodium_base642bin(bytes, base64->length_bytes, base64->text, base64->length_bytes, NULL,
+                          &count, NULL, sodium_base64_VARIANT_ORIGINAL) != 0)
         return VALUE_MALFORMED;
     buffer_add_text(out, "\\\\x");
     sodium_bin2hex(buffer_reserve(out, 2 * count), 2 * count + 1, bytes, count);
-    out->length += 2 * count;
+    out->length_bytes += 2 * count;
     return VALUE_EXACT;
 }
 
 enum value_result value_copy(enum value_type type, struct span value, struct buffer *scratch,
                              struct buffer *out) {
-    scratch->length = 0;
+    scratch->length_bytes = 0;
     bool is_time = type == VALUE_TIMESTAMP || type == VALUE_DURATION;
     if (value.at == NULL || (is_time && !span_is_string(value))) {
         buffer_add_text(out, "\\N");
@@ -106,6 +106,6 @@ enum value_result value_copy(enum value_type type, struct span value, struct buf
     bool exact = span_decode(value, scratch);
     if (type == VALUE_BYTES)
         return copy_bytes(scratch, out);
-    add_escaped(out, scratch->data, scratch->length);
+    add_escaped(out, scratch->text, scratch->length_bytes);
     return exact ? VALUE_EXACT : VALUE_ALTERED;
 }

@@ -7,15 +7,11 @@
 
 #include "capture/decoder.h"
 #include "capture/describe.h"
+#include "common/buffer.h"
 #include "proto/reasons.h"
 #include "runtime/observer.h"
 
 #define NAME_BYTES 200
-
-struct vector {
-    uint8_t *bytes;
-    size_t used_bytes, capacity_bytes;
-};
 
 struct written {
     const struct stored_table *table;
@@ -50,17 +46,17 @@ struct capture {
 
     struct stored_table tables[STORED_TABLES_MAX];
     uint32_t table_count;
-    struct vector methods; /* struct method_name, sorted by key */
+    struct buffer methods; /* struct method_name, sorted by key */
     char *schema;
     size_t schema_bytes;
 
     uint64_t epoch, time_us;
     uint32_t sequence, change_count;
 
-    struct vector written, keys, slots; /* struct written; their keys; a hash set of them */
-    struct vector logs, events;         /* struct pending */
+    struct buffer written, keys, slots; /* struct written; their keys; a hash set of them */
+    struct buffer logs, events;         /* struct pending */
     size_t kept_event_bytes;            /* a rollback leaves these */
-    struct vector payloads;
+    struct buffer payloads;
     struct stored_buffer encoded;
 
     bool in_turn; /* of a stored call: `turn` describes its current step */
@@ -80,25 +76,17 @@ const char *capture_frame_string(const struct capture_frame *frame, size_t *at_b
 }
 
 /* Returns room for `count` more bytes, or NULL. */
-static void *extend(struct capture *capture, struct vector *vector, size_t count) {
-    if (!vector->bytes || vector->capacity_bytes - vector->used_bytes < count) {
-        size_t capacity_bytes = 2 * (vector->used_bytes + count) + 256;
-        uint8_t *bytes = realloc(vector->bytes, capacity_bytes);
-        capture->failed |= !bytes;
-        if (!bytes)
-            return NULL;
-        vector->bytes = bytes;
-        vector->capacity_bytes = capacity_bytes;
-    }
-    vector->used_bytes += count;
-    return vector->bytes + vector->used_bytes - count;
+static void *extend(struct capture *capture, struct buffer *buffer, size_t count) {
+    void *room = buffer_reserve(buffer, count);
+    capture->failed |= !room;
+    buffer->length_bytes += room ? count : 0;
+    return room;
 }
 
-static void append(struct capture *capture, struct vector *vector, const void *bytes,
+static void append(struct capture *capture, struct buffer *buffer, const void *bytes,
                    size_t count) {
-    void *room = extend(capture, vector, count);
-    if (room && count > 0)
-        memcpy(room, bytes, count);
+    buffer_add(buffer, bytes, count);
+    capture->failed |= buffer->failed;
 }
 
 static void emit(struct capture *capture, struct capture_frame frame) {
@@ -127,7 +115,7 @@ static int compare_keys(const void *left, const void *right) {
 }
 
 static const char *method_name(const struct capture *capture, uint32_t key) {
-    size_t count = capture->methods.used_bytes / sizeof(struct method_name);
+    size_t count = capture->methods.length_bytes / sizeof(struct method_name);
     const struct method_name *found =
         count > 0 ? bsearch(&key, capture->methods.bytes, count, sizeof *found, compare_keys)
                   : NULL;
@@ -141,10 +129,10 @@ static char *load_catalog(struct capture *capture, size_t *ret_bytes) {
     for (uint32_t i = 0; i < count; i++)
         if (capture->tables[i].stored)
             capture->tables[capture->table_count++] = capture->tables[i];
-    capture->methods.used_bytes = 0;
+    capture->methods.length_bytes = 0;
     runtime_visit_methods(capture->runtime, add_method, capture);
-    if (capture->methods.used_bytes > 0)
-        qsort(capture->methods.bytes, capture->methods.used_bytes / sizeof(struct method_name),
+    if (capture->methods.length_bytes > 0)
+        qsort(capture->methods.bytes, capture->methods.length_bytes / sizeof(struct method_name),
               sizeof(struct method_name), compare_keys);
     char *schema =
         capture_describe(capture->runtime, capture->tables, capture->table_count, ret_bytes);
@@ -220,7 +208,7 @@ static void on_row(void *user, uint32_t lasting_id, const void *key, uint32_t ke
     for (uint32_t i = 0; i < capture->table_count; i++) {
         if (capture->tables[i].lasting_id != lasting_id)
             continue;
-        const struct written written = {&capture->tables[i], capture->keys.used_bytes};
+        const struct written written = {&capture->tables[i], capture->keys.length_bytes};
         append(capture, &capture->keys, key, key_bytes);
         append(capture, &capture->written, &written, sizeof written);
         return;
@@ -232,7 +220,7 @@ static bool is_first_write(const struct capture *capture, size_t index) {
     const struct written *all = (const void *)capture->written.bytes, *one = &all[index];
     const uint8_t *key = capture->keys.bytes + one->key_at;
     size_t *slots = (void *)capture->slots.bytes;
-    size_t mask = capture->slots.used_bytes / sizeof *slots - 1;
+    size_t mask = capture->slots.length_bytes / sizeof *slots - 1;
     uint64_t hash = wire_hash_packet(one->table->lasting_id, key, one->table->key_bytes);
     size_t at = (size_t)(hash * UINT64_C(0x9e3779b97f4a7c15) >> 32) & mask;
     assert(index < mask); /* a slot stays empty, so the probe ends */
@@ -263,13 +251,13 @@ static void emit_row(struct capture *capture, const struct written *written, uin
 }
 
 static void emit_rows(struct capture *capture, uint64_t call) {
-    size_t count = capture->written.used_bytes / sizeof(struct written), slot_count = 4;
+    size_t count = capture->written.length_bytes / sizeof(struct written), slot_count = 4;
     while (slot_count < 2 * count)
         slot_count *= 2;
-    capture->slots.used_bytes = 0;
+    capture->slots.length_bytes = 0;
     void *slots = extend(capture, &capture->slots, slot_count * sizeof(size_t));
     if (slots)
-        memset(slots, 0, capture->slots.used_bytes);
+        memset(slots, 0, capture->slots.length_bytes);
     for (size_t i = 0; i < count && !capture->failed; i++)
         if (count == 1 || is_first_write(capture, i))
             emit_row(capture, (const struct written *)(const void *)capture->written.bytes + i,
@@ -293,19 +281,19 @@ static void append_message(struct capture *capture, uint32_t code, const void *t
 }
 
 /* The frame's payload is all that was appended from `payload_at` on. */
-static void defer(struct capture *capture, struct vector *list, struct capture_frame frame,
+static void defer(struct capture *capture, struct buffer *list, struct capture_frame frame,
                   size_t payload_at) {
-    frame.payload_bytes = capture->payloads.used_bytes - payload_at;
+    frame.payload_bytes = capture->payloads.length_bytes - payload_at;
     append(capture, list, &(struct pending){frame, payload_at}, sizeof(struct pending));
 }
 
 /* Emits the frames of `list` that belong to the call, or else the others. */
-static void emit_pending(struct capture *capture, const struct vector *list, uint64_t call,
+static void emit_pending(struct capture *capture, const struct buffer *list, uint64_t call,
                          bool own) {
     const struct pending *all = (const void *)list->bytes;
-    for (size_t i = 0; i < list->used_bytes / sizeof *all && !capture->failed; i++) {
+    for (size_t i = 0; i < list->length_bytes / sizeof *all && !capture->failed; i++) {
         struct capture_frame frame = all[i].frame;
-        assert(all[i].payload_at + frame.payload_bytes <= capture->payloads.used_bytes);
+        assert(all[i].payload_at + frame.payload_bytes <= capture->payloads.length_bytes);
         frame.payload = capture->payloads.bytes + all[i].payload_at;
         if (frame.kind == CAPTURE_CREATED && own && call != 0) {
             frame.kind = CAPTURE_STARTED;
@@ -322,7 +310,7 @@ static void emit_pending(struct capture *capture, const struct vector *list, uin
 }
 
 static void emit_step(struct capture *capture, const struct step *step) {
-    size_t payload_at = capture->payloads.used_bytes;
+    size_t payload_at = capture->payloads.length_bytes;
     append_string(capture, step->method);
     if (step->code != MRN_CODE_OK)
         append(capture, &capture->payloads, step->message, strlen(step->message));
@@ -334,7 +322,7 @@ static void emit_step(struct capture *capture, const struct step *step) {
                                     .call = step->call,
                                     .other = step->waited_us,
                                     .payload = capture->payloads.bytes + payload_at,
-                                    .payload_bytes = capture->payloads.used_bytes - payload_at});
+                                    .payload_bytes = capture->payloads.length_bytes - payload_at});
 }
 
 /* Emits all that is pending. `step` is NULL for a transaction of the runtime's own. */
@@ -343,13 +331,13 @@ static void flush(struct capture *capture, const struct step *step) {
     if (call != 0)
         emit_step(capture, step);
     emit_pending(capture, &capture->logs, call, true);
-    if (capture->written.used_bytes > 0)
+    if (capture->written.length_bytes > 0)
         emit_rows(capture, call);
     emit_pending(capture, &capture->events, call, true);
     emit_pending(capture, &capture->events, call, false);
     emit_pending(capture, &capture->logs, call, false);
-    capture->written.used_bytes = capture->keys.used_bytes = capture->payloads.used_bytes = 0;
-    capture->logs.used_bytes = capture->events.used_bytes = capture->kept_event_bytes = 0;
+    capture->written.length_bytes = capture->keys.length_bytes = capture->payloads.length_bytes = 0;
+    capture->logs.length_bytes = capture->events.length_bytes = capture->kept_event_bytes = 0;
 }
 
 /* ---- the runtime's callbacks ---- */
@@ -391,7 +379,7 @@ static void on_event(void *user, const struct runtime_event *event) {
         set_failure(capture, &capture->turn, event->code, event->text, event->text_bytes);
     if (event->kind == RUNTIME_EVENT_FAILURE)
         return;
-    size_t payload_at = capture->payloads.used_bytes;
+    size_t payload_at = capture->payloads.length_bytes;
     append_string(capture, event->name ? event->name : "");
     append_message(capture, event->code, event->text, event->text_bytes);
     struct capture_frame frame = {
@@ -410,7 +398,7 @@ static void on_event(void *user, const struct runtime_event *event) {
 
 static void on_log(void *user, const struct app_log_line *line) {
     struct capture *capture = user;
-    size_t payload_at = capture->payloads.used_bytes;
+    size_t payload_at = capture->payloads.length_bytes;
     /* A compensation runs under an id of its own, but its lines belong to the call that it undoes. */
     bool of_step = line->kind == APP_LOG_MESSAGE || line->kind == APP_LOG_TRAP;
     append_string(capture, line->application);
@@ -428,15 +416,15 @@ static void on_log(void *user, const struct app_log_line *line) {
 
 static void on_undone(void *user) {
     struct capture *capture = user;
-    capture->written.used_bytes = capture->keys.used_bytes = 0;
+    capture->written.length_bytes = capture->keys.length_bytes = 0;
     /* A rollback must not bring back events that were already emitted. */
-    assert(capture->kept_event_bytes <= capture->events.used_bytes);
-    capture->events.used_bytes = capture->kept_event_bytes;
+    assert(capture->kept_event_bytes <= capture->events.length_bytes);
+    capture->events.length_bytes = capture->kept_event_bytes;
 }
 
 static void on_kept(void *user) {
     struct capture *capture = user;
-    capture->kept_event_bytes = capture->events.used_bytes;
+    capture->kept_event_bytes = capture->events.length_bytes;
     if (!capture->in_turn)
         flush(capture, NULL);
 }
@@ -451,7 +439,7 @@ static void on_step(void *user, const struct runtime_step *step) {
 }
 
 static void defer_end(struct capture *capture, const struct runtime_result *result) {
-    size_t payload_at = capture->payloads.used_bytes;
+    size_t payload_at = capture->payloads.length_bytes;
     if (result->code != MRN_CODE_OK || result->length_bytes <= CAPTURE_RESPONSE_MAX_BYTES)
         append_message(capture, result->code, result->bytes, result->length_bytes);
     defer(capture, &capture->events,
@@ -461,7 +449,7 @@ static void defer_end(struct capture *capture, const struct runtime_result *resu
                                  .call = result->id,
                                  .other = result->length_bytes},
           payload_at);
-    capture->kept_event_bytes = capture->events.used_bytes;
+    capture->kept_event_bytes = capture->events.length_bytes;
 }
 
 void capture_on_result(void *user, const struct runtime_result *result) {
@@ -476,7 +464,7 @@ void capture_on_result(void *user, const struct runtime_result *result) {
     if (task != result->id)
         defer(capture, &capture->events,
               (struct capture_frame){.kind = CAPTURE_JOINED, .call = result->id, .other = task},
-              capture->payloads.used_bytes);
+              capture->payloads.length_bytes);
     struct step step = {.call = result->id,
                         .flags = CAPTURE_STEP_FIRST,
                         .method = method_name(capture, result->method_key)};

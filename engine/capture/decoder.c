@@ -113,43 +113,43 @@ bool decoder_same_tables(const struct decoder *a, const struct decoder *b) {
 }
 
 static int write_dumped(const char *text, size_t length_bytes, void *out) {
-    json_write_bytes(out, text, length_bytes);
+    buffer_add(out, text, length_bytes);
     return 0;
 }
 
-static void write_json(struct json_write *out, const json_t *json) {
+static void write_json(struct buffer *out, const json_t *json) {
     if (json_dump_callback(json, write_dumped, out, JSON_COMPACT) != 0)
         out->failed = true;
 }
 
-void decoder_write_schema(const struct decoder *decoder, struct json_write *out) {
+void decoder_write_schema(const struct decoder *decoder, struct buffer *out) {
     const json_t *tables = json_object_get(decoder->rows, "tables");
     const char *separator = "";
-    json_write_text(out, "\"tables\":[");
+    buffer_add_text(out, "\"tables\":[");
     for (size_t i = 0; i < decoder->table_count; i++) {
         if (!decoder->tables[i].selected)
             continue;
-        json_write_text(out, separator);
+        buffer_add_text(out, separator);
         write_json(out, json_array_get(tables, i));
         separator = ",";
     }
-    json_write_text(out, "],\"messages\":");
+    buffer_add_text(out, "],\"messages\":");
     write_json(out, json_object_get(decoder->rows, "messages"));
 }
 
 /* ---- rows ---- */
 
-static void write_member(struct json_write *out, const char *before, const char *text) {
-    json_write_text(out, before);
+static void write_member(struct buffer *out, const char *before, const char *text) {
+    buffer_add_text(out, before);
     value_write_string(out, text, strlen(text));
 }
 
-static void write_flag(struct json_write *out, const char *before, bool value) {
-    json_write_text(out, before);
-    json_write_text(out, value ? "true" : "false");
+static void write_flag(struct buffer *out, const char *before, bool value) {
+    buffer_add_text(out, before);
+    buffer_add_text(out, value ? "true" : "false");
 }
 
-static void write_operation(struct json_write *out, const struct capture_frame *frame,
+static void write_operation(struct buffer *out, const struct capture_frame *frame,
                             const struct decoder_table *table) {
     write_member(out,
                  frame->kind == CAPTURE_PUT ? "\"op\":\"put\",\"table\":"
@@ -157,18 +157,18 @@ static void write_operation(struct json_write *out, const struct capture_frame *
                  table->name);
 }
 
-static bool write_row(struct json_write *out, const struct capture_frame *frame,
+static bool write_row(struct buffer *out, const struct capture_frame *frame,
                       const struct decoder_table *table, bool key_only) {
-    json_write_text(out, key_only ? ",\"key\":" : ",\"row\":");
+    buffer_add_text(out, key_only ? ",\"key\":" : ",\"row\":");
     return value_write(out, table->type, frame->payload, frame->payload_bytes, key_only);
 }
 
 bool decoder_write_change(const struct decoder *decoder, const struct capture_frame *frame,
-                          bool in_snapshot, struct json_write *out) {
+                          bool in_snapshot, struct buffer *out) {
     const struct decoder_table *table = find_table(decoder, frame->other);
     if (!table)
         return false;
-    json_write_text(out, "{");
+    buffer_add_text(out, "{");
     write_operation(out, frame, table);
     value_write_number(out, ",\"epoch\":", frame->epoch, true);
     if (!in_snapshot)
@@ -176,50 +176,49 @@ bool decoder_write_change(const struct decoder *decoder, const struct capture_fr
     if (frame->call != 0)
         value_write_number(out, ",\"tx\":", frame->call, true);
     bool good = write_row(out, frame, table, frame->kind == CAPTURE_DELETE);
-    json_write_text(out, "}");
+    buffer_add_text(out, "}");
     return good;
 }
 
 /* ---- events ---- */
 
-static void begin_event(struct json_write *out, const char *type,
-                        const struct capture_frame *frame) {
+static void begin_event(struct buffer *out, const char *type, const struct capture_frame *frame) {
     write_member(out, "{\"type\":", type);
     value_write_number(out, ",\"epoch\":", frame->epoch, true);
     value_write_number(out, ",\"timeUs\":", frame->time_us, true);
 }
 
 /* The rest of the payload. */
-static void write_rest(struct json_write *out, const char *before,
-                       const struct capture_frame *frame, size_t at) {
-    json_write_text(out, before);
+static void write_rest(struct buffer *out, const char *before, const struct capture_frame *frame,
+                       size_t at) {
+    buffer_add_text(out, before);
     value_write_string(out, frame->payload + at, frame->payload_bytes - at);
 }
 
-static void write_message(struct json_write *out, const struct capture_frame *frame, size_t at) {
+static void write_message(struct buffer *out, const struct capture_frame *frame, size_t at) {
     if (at < frame->payload_bytes)
         write_rest(out, ",\"message\":", frame, at);
 }
 
-static void write_code(struct json_write *out, const struct capture_frame *frame) {
+static void write_code(struct buffer *out, const struct capture_frame *frame) {
     write_member(out, ",\"code\":", mrn_code_text(frame->code));
 }
 
 static bool write_row_event(const struct decoder *decoder, const struct capture_frame *frame,
-                            struct json_write *out) {
+                            struct buffer *out) {
     const struct decoder_table *table = find_table(decoder, frame->other);
     bool is_long = frame->payload_bytes > HISTORY_ROW_MAX_BYTES;
     if (!table)
         return false;
     begin_event(out, "row", frame);
-    json_write_text(out, ",");
+    buffer_add_text(out, ",");
     write_operation(out, frame, table);
     if (is_long)
         value_write_number(out, ",\"rowBytes\":", frame->payload_bytes, false);
     return write_row(out, frame, table, is_long || frame->kind == CAPTURE_DELETE);
 }
 
-static void write_step(const struct capture_frame *frame, struct json_write *out) {
+static void write_step(const struct capture_frame *frame, struct buffer *out) {
     size_t at = 0;
     begin_event(out, "step", frame);
     write_member(out, ",\"method\":", capture_frame_string(frame, &at));
@@ -232,7 +231,7 @@ static void write_step(const struct capture_frame *frame, struct json_write *out
     write_message(out, frame, at);
 }
 
-static bool write_log(const struct capture_frame *frame, struct json_write *out) {
+static bool write_log(const struct capture_frame *frame, struct buffer *out) {
     size_t at = 0;
     if (frame->state > MRN_LOG_ERROR || frame->number >= APP_LOG_KIND_COUNT)
         return false;
@@ -249,7 +248,7 @@ static bool write_log(const struct capture_frame *frame, struct json_write *out)
 }
 
 static void write_end(const struct decoder *decoder, const struct capture_frame *frame,
-                      struct json_write *out) {
+                      struct buffer *out) {
     char key[16];
     begin_event(out, "end", frame);
     write_code(out, frame);
@@ -264,14 +263,13 @@ static void write_end(const struct decoder *decoder, const struct capture_frame 
         index ? value_types_at(decoder->response_types, (size_t)json_integer_value(index)) : NULL;
     if (!type || frame->other != frame->payload_bytes)
         return;
-    size_t before_bytes = out->bytes;
-    json_write_text(out, ",\"response\":");
+    size_t before_bytes = out->length_bytes;
+    buffer_add_text(out, ",\"response\":");
     if (!value_write(out, type, frame->payload, frame->payload_bytes, false))
-        out->bytes = before_bytes; /* an older version gave the response another type */
+        out->length_bytes = before_bytes; /* an older version gave the response another type */
 }
 
-static void write_child(const struct capture_frame *frame, const char *state,
-                        struct json_write *out) {
+static void write_child(const struct capture_frame *frame, const char *state, struct buffer *out) {
     size_t at = 0;
     begin_event(out, "child", frame);
     value_write_number(out, ",\"id\":", frame->other, true);
@@ -280,7 +278,7 @@ static void write_child(const struct capture_frame *frame, const char *state,
 }
 
 static void write_external(const struct capture_frame *frame, const char *state,
-                           struct json_write *out) {
+                           struct buffer *out) {
     size_t at = 0;
     begin_event(out, "external", frame);
     value_write_number(out, ",\"id\":", frame->other, true);
@@ -292,7 +290,7 @@ static void write_external(const struct capture_frame *frame, const char *state,
 }
 
 static void write_compensation(const struct capture_frame *frame, const char *state,
-                               struct json_write *out) {
+                               struct buffer *out) {
     size_t at = 0;
     begin_event(out, "compensation", frame);
     write_member(out, ",\"name\":", capture_frame_string(frame, &at));
@@ -300,7 +298,7 @@ static void write_compensation(const struct capture_frame *frame, const char *st
     write_message(out, frame, at);
 }
 
-static bool write_runtime_event(const struct capture_frame *frame, struct json_write *out) {
+static bool write_runtime_event(const struct capture_frame *frame, struct buffer *out) {
     static const char *const ACTIONS[] = {"none", "cancel", "retry",   "pause",    "resume",
                                           "move", "skip",   "resolve", "reconcile"};
     switch ((enum runtime_event_kind)(frame->state & ~CAPTURE_EVENT_COMPENSATION)) {
@@ -341,7 +339,7 @@ static bool write_runtime_event(const struct capture_frame *frame, struct json_w
 }
 
 bool decoder_write_event(const struct decoder *decoder, const struct capture_frame *frame,
-                         struct json_write *out) {
+                         struct buffer *out) {
     size_t at = 0;
     bool good = true;
     switch (frame->kind) {
@@ -366,6 +364,6 @@ bool decoder_write_event(const struct decoder *decoder, const struct capture_fra
             value_write_number(out, ",\"parent\":", frame->other, true);
         break;
     }
-    json_write_text(out, "}");
+    buffer_add_text(out, "}");
     return good;
 }

@@ -25,16 +25,16 @@ const struct value_type *decoder_row_type(const struct decoder *decoder, uint64_
 bool decoder_same_tables(const struct decoder *a, const struct decoder *b);
 
 /* Writes the members "tables" and "messages" of a `schema` record. */
-void decoder_write_schema(const struct decoder *decoder, struct json_write *out);
+void decoder_write_schema(const struct decoder *decoder, struct buffer *out);
 
 /* Writes a `put` or `delete` record, without its newline. A row of a snapshot has no `n`.
  * False: the frame does not match the schema. */
 bool decoder_write_change(const struct decoder *decoder, const struct capture_frame *frame,
-                          bool in_snapshot, struct json_write *out);
+                          bool in_snapshot, struct buffer *out);
 
 /* Writes an event of a history. `decoder` is needed only for rows and ends. False: the frame is no
  * event, or does not match the schema. */
 bool decoder_write_event(const struct decoder *decoder, const struct capture_frame *frame,
-                         struct json_write *out);
+                         struct buffer *out);
 
 #endif

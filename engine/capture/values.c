@@ -263,28 +263,27 @@ bool value_has_set_zero(const struct value_type *before, const struct value_type
 
 /* ---- writing JSON ---- */
 
-void value_write_string(struct json_write *out, const void *text, size_t length_bytes) {
+void value_write_string(struct buffer *out, const void *text, size_t length_bytes) {
     const uint8_t *bytes = text;
     size_t plain = 0;
     while (plain < length_bytes && bytes[plain] >= ' ' && bytes[plain] < 0x7f &&
            bytes[plain] != '"' && bytes[plain] != '\\')
         plain++;
-    json_write_bytes(out, "\"", 1);
+    buffer_add(out, "\"", 1);
     if (plain > 0)
-        json_write_bytes(out, text, plain);
+        buffer_add(out, text, plain);
     if (plain < length_bytes) {
         char *escaped = malloc(TEXT_ESCAPED_MAX(length_bytes - plain));
         out->failed |= !escaped;
         if (escaped)
-            json_write_bytes(
-                out, escaped,
-                text_escape(escaped, (const char *)text + plain, length_bytes - plain));
+            buffer_add(out, escaped,
+                       text_escape(escaped, (const char *)text + plain, length_bytes - plain));
         free(escaped);
     }
-    json_write_bytes(out, "\"", 1);
+    buffer_add(out, "\"", 1);
 }
 
-static void write_integer(struct json_write *out, uint64_t magnitude, bool negative, bool quoted) {
+static void write_integer(struct buffer *out, uint64_t magnitude, bool negative, bool quoted) {
     char text[24], *at = text + sizeof text;
     if (quoted)
         *--at = '"';
@@ -295,29 +294,29 @@ static void write_integer(struct json_write *out, uint64_t magnitude, bool negat
         *--at = '-';
     if (quoted)
         *--at = '"';
-    json_write_bytes(out, at, (size_t)(text + sizeof text - at));
+    buffer_add(out, at, (size_t)(text + sizeof text - at));
 }
 
-void value_write_number(struct json_write *out, const char *before, uint64_t number, bool quoted) {
-    json_write_text(out, before);
+void value_write_number(struct buffer *out, const char *before, uint64_t number, bool quoted) {
+    buffer_add_text(out, before);
     write_integer(out, number, false, quoted);
 }
 
-static void write_signed(struct json_write *out, int64_t number, bool quoted) {
+static void write_signed(struct buffer *out, int64_t number, bool quoted) {
     write_integer(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number, number < 0, quoted);
 }
 
-static void write_enum(struct json_write *out, const struct field *field, int32_t number) {
+static void write_enum(struct buffer *out, const struct field *field, int32_t number) {
     char key[16];
     snprintf(key, sizeof key, "%" PRId32, number);
     const json_t *name = json_object_get(field->values, key);
     if (json_is_string(name))
         value_write_string(out, json_string_value(name), json_string_length(name));
     else
-        json_write_text(out, key);
+        buffer_add_text(out, key);
 }
 
-static bool write_time(struct json_write *out, enum kind kind, struct bytes bytes) {
+static bool write_time(struct buffer *out, enum kind kind, struct bytes bytes) {
     struct input in = {bytes, false};
     struct item seconds, nanos;
     char text[KNOWN_TIME_BYTES];
@@ -329,21 +328,21 @@ static bool write_time(struct json_write *out, enum kind kind, struct bytes byte
         value_write_string(out, text, strlen(text));
         return !in.damaged;
     }
-    json_write_text(out, "{\"seconds\":");
+    buffer_add_text(out, "{\"seconds\":");
     write_signed(out, time.seconds, true);
-    json_write_text(out, ",\"nanos\":");
+    buffer_add_text(out, ",\"nanos\":");
     write_signed(out, time.nanos, false);
-    json_write_text(out, "}");
+    buffer_add_text(out, "}");
     return !in.damaged;
 }
 
 /* NOLINTBEGIN(misc-no-recursion): at most DEPTH_MAX deep */
 
-static bool write_message(struct json_write *out, const struct value_type *type, struct bytes bytes,
+static bool write_message(struct buffer *out, const struct value_type *type, struct bytes bytes,
                           bool key_only, uint32_t depth);
 
 /* The key of a map is always `quoted`. */
-static bool write_item(struct json_write *out, const struct field *field, const struct item *item,
+static bool write_item(struct buffer *out, const struct field *field, const struct item *item,
                        bool quoted, uint32_t depth) {
     static const char *const BOOLS[][2] = {{"false", "true"}, {"\"false\"", "\"true\""}};
     uint64_t number = field->zigzag ? item->number >> 1 ^ (0 - (item->number & 1)) : item->number;
@@ -354,7 +353,7 @@ static bool write_item(struct json_write *out, const struct field *field, const 
     memcpy(&single, &number, sizeof single);
     memcpy(&wide, &number, sizeof wide);
     switch (field->kind) {
-    case KIND_BOOL: json_write_text(out, BOOLS[quoted][number != 0]); break;
+    case KIND_BOOL: buffer_add_text(out, BOOLS[quoted][number != 0]); break;
     case KIND_INT32: write_signed(out, (int32_t)number, quoted); break;
     case KIND_UINT32: write_integer(out, (uint32_t)number, false, quoted); break;
     case KIND_ENUM: write_enum(out, field, (int32_t)number); break;
@@ -372,7 +371,7 @@ static bool write_item(struct json_write *out, const struct field *field, const 
     return true;
 }
 
-static bool write_entry(struct json_write *out, const struct value_type *entry, struct bytes bytes,
+static bool write_entry(struct buffer *out, const struct value_type *entry, struct bytes bytes,
                         uint32_t depth) {
     struct input in = {bytes, false};
     struct item key, value;
@@ -381,16 +380,16 @@ static bool write_entry(struct json_write *out, const struct value_type *entry, 
     (void)take_field(&in, 1, &key);
     (void)take_field(&in, 2, &value);
     bool good = !in.damaged && write_item(out, &entry->fields[0], &key, true, depth);
-    json_write_bytes(out, ":", 1);
+    buffer_add(out, ":", 1);
     return good && write_item(out, &entry->fields[1], &value, false, depth);
 }
 
 /* A list or a map. `item` is its first value if `present`. */
-static bool write_collection(struct json_write *out, const struct field *field, struct input *in,
+static bool write_collection(struct buffer *out, const struct field *field, struct input *in,
                              struct item item, bool present, uint32_t depth) {
     bool is_map = field->kind == KIND_MAP;
     size_t count = 0;
-    json_write_bytes(out, is_map ? "{" : "[", 1);
+    buffer_add(out, is_map ? "{" : "[", 1);
     for (; present; present = take_field(in, field->number, &item)) {
         bool packed = item.wire == WIRE_LENGTH && field->wire != WIRE_LENGTH;
         struct bytes rest = item.bytes;
@@ -401,23 +400,23 @@ static bool write_collection(struct json_write *out, const struct field *field, 
             if (packed && !take_value(&rest, field->wire, &item))
                 return false;
             if (count++ > 0)
-                json_write_bytes(out, ",", 1);
+                buffer_add(out, ",", 1);
             if (is_map ? !write_entry(out, field->message, item.bytes, depth)
                        : !write_item(out, field, &item, false, depth))
                 return false;
         }
     }
-    json_write_bytes(out, is_map ? "}" : "]", 1);
+    buffer_add(out, is_map ? "}" : "]", 1);
     return true;
 }
 
-static bool write_message(struct json_write *out, const struct value_type *type, struct bytes bytes,
+static bool write_message(struct buffer *out, const struct value_type *type, struct bytes bytes,
                           bool key_only, uint32_t depth) {
     struct input in = {bytes, false};
     size_t count = 0;
     bool good = depth < DEPTH_MAX;
     if (type->form == FORM_OBJECT)
-        json_write_bytes(out, "{", 1);
+        buffer_add(out, "{", 1);
     for (size_t i = 0; good && i < type->field_count; i++) {
         const struct field *field = &type->fields[i];
         struct item item;
@@ -427,10 +426,10 @@ static bool write_message(struct json_write *out, const struct value_type *type,
             (type->form == FORM_VALUE && (field->number == 1 || count > 0)))
             continue;
         if (count++ > 0)
-            json_write_bytes(out, ",", 1);
+            buffer_add(out, ",", 1);
         if (type->form == FORM_OBJECT) {
             value_write_string(out, field->name, field->name_bytes);
-            json_write_bytes(out, ":", 1);
+            buffer_add(out, ":", 1);
         }
         if (field->repeated || field->kind == KIND_MAP)
             good = write_collection(out, field, &in, item, present, depth);
@@ -439,19 +438,19 @@ static bool write_message(struct json_write *out, const struct value_type *type,
                    write_item(out, field, &item, false, depth);
     }
     /* A Value's whole number has no fraction, as at a gateway: PostgreSQL cannot cast "3.0" to integer. */
-    if (type->form == FORM_VALUE && count > 0 && !out->failed && out->bytes > 2 &&
-        memcmp(out->text + out->bytes - 2, ".0", 2) == 0)
-        out->bytes -= 2;
+    if (type->form == FORM_VALUE && count > 0 && !out->failed && out->length_bytes > 2 &&
+        memcmp(out->text + out->length_bytes - 2, ".0", 2) == 0)
+        out->length_bytes -= 2;
     if (type->form == FORM_OBJECT)
-        json_write_bytes(out, "}", 1);
+        buffer_add(out, "}", 1);
     else if (count == 0)
-        json_write_text(out, "null");
+        buffer_add_text(out, "null");
     return good && !in.damaged;
 }
 
 /* NOLINTEND(misc-no-recursion) */
 
-bool value_write(struct json_write *out, const struct value_type *type, const uint8_t *bytes,
+bool value_write(struct buffer *out, const struct value_type *type, const uint8_t *bytes,
                  size_t length_bytes, bool key_only) {
     return write_message(out, type, (struct bytes){bytes, bytes + length_bytes}, key_only, 0);
 }

@@ -27,7 +27,7 @@ const struct value_type *value_types_at(const struct value_types *types, size_t 
 /* The encoding must have its fields in the order of their numbers. Unknown fields are skipped. With
  * `key_only`, so are those outside a table's key. False: the bytes are not of this type, and `out` has
  * an incomplete value. */
-bool value_write(struct json_write *out, const struct value_type *type, const uint8_t *bytes,
+bool value_write(struct buffer *out, const struct value_type *type, const uint8_t *bytes,
                  size_t length_bytes, bool key_only);
 
 /* False if no field, at any depth, is optional in `after` but not in `before`. */
@@ -38,9 +38,9 @@ bool value_has_set_zero(const struct value_type *before, const struct value_type
                         const uint8_t *bytes, size_t length_bytes);
 
 /* A JSON string. Invalid UTF-8 becomes U+FFFD. */
-void value_write_string(struct json_write *out, const void *text, size_t length_bytes);
+void value_write_string(struct buffer *out, const void *text, size_t length_bytes);
 
 /* Writes `before`, then the number, in quotes if `quoted`. */
-void value_write_number(struct json_write *out, const char *before, uint64_t number, bool quoted);
+void value_write_number(struct buffer *out, const char *before, uint64_t number, bool quoted);
 
 #endif

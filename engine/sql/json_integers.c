@@ -12,8 +12,8 @@ static const char *after_string(const char *at) {
     return at + (*at == '"');
 }
 
-static const char *copy(struct json_write *out, const char *from, const char *end) {
-    json_write_bytes(out, from, (size_t)(end - from));
+static const char *copy(struct buffer *out, const char *from, const char *end) {
+    buffer_add(out, from, (size_t)(end - from));
     return end;
 }
 
@@ -49,22 +49,22 @@ static const ProtobufCFieldDescriptor *find_member(const ProtobufCMessageDescrip
     return NULL;
 }
 
-static void write_integer(struct json_write *out, const char *digits, size_t count) {
+static void write_integer(struct buffer *out, const char *digits, size_t count) {
     char large[SQL_UINT64_DIGITS + 1];
     uint64_t value;
-    json_write_text(out, " ");
+    buffer_add_text(out, " ");
     if (sql_uint64_parse(digits, count, &value) && value > INT64_MAX) {
         sql_uint64_write_large(value, large);
         json_write_string(out, large, SQL_UINT64_DIGITS);
     } else {
-        json_write_bytes(out, digits, count);
+        buffer_add(out, digits, count);
     }
 }
 
 /* Converts one value, and returns its end. `field` is NULL if the type is unknown. */
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as the transcoder writes */
 static const char *convert(const ProtobufCFieldDescriptor *field, bool is_element, const char *at,
-                           struct json_write *out) {
+                           struct buffer *out) {
     if (*at == '"' && has_64_bits(field)) {
         write_integer(out, at + 1, strcspn(at + 1, "\""));
         return after_string(at);
@@ -88,12 +88,12 @@ static const char *convert(const ProtobufCFieldDescriptor *field, bool is_elemen
 }
 
 void json_integers_to_sql(const ProtobufCFieldDescriptor *field, const char *json,
-                          struct json_write *out) {
+                          struct buffer *out) {
     (void)convert(field, false, json, out);
 }
 
 /* Returns the end of the integer whose space is at `at`, or NULL if there is none. */
-static const char *restore_integer(const char *at, struct json_write *out) {
+static const char *restore_integer(const char *at, struct buffer *out) {
     const bool is_quoted = at[1] == '"';
     const char *digits = at + 1 + is_quoted;
     const size_t count = strspn(digits, "-0123456789");
@@ -106,7 +106,7 @@ static const char *restore_integer(const char *at, struct json_write *out) {
     return digits + count + is_quoted;
 }
 
-void json_integers_from_sql(const char *text, size_t length_bytes, struct json_write *out) {
+void json_integers_from_sql(const char *text, size_t length_bytes, struct buffer *out) {
     for (const char *at = text, *end; at < text + length_bytes; at = end) {
         end = *at == ' ' && at > text && strchr(":,[", at[-1]) ? restore_integer(at, out) : NULL;
         if (end == NULL)

@@ -14,9 +14,9 @@
 
 /* `json` is the transcoder's text for the field. */
 void json_integers_to_sql(const ProtobufCFieldDescriptor *field, const char *json,
-                          struct json_write *out);
+                          struct buffer *out);
 
 /* The reverse. `text` may be anything, but a NUL must follow it. */
-void json_integers_from_sql(const char *text, size_t length_bytes, struct json_write *out);
+void json_integers_from_sql(const char *text, size_t length_bytes, struct buffer *out);
 
 #endif

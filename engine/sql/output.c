@@ -35,20 +35,20 @@ struct output {
     struct output_column *columns;
     int column_count;
     uint64_t row_count;
-    struct json_write pending; /* not written yet */
-    struct json_write scratch; /* the text of a number or of Base64 */
-    struct json_write cells; /* of a table's rows, each followed by a NUL, until they are aligned */
+    struct buffer pending; /* not written yet */
+    struct buffer scratch; /* the text of a number or of Base64 */
+    struct buffer cells;   /* of a table's rows, each followed by a NUL, until they are aligned */
     bool has_widths, within_row, write_failed;
 };
 
-#define APPEND(to, literal) json_write_bytes((to), (literal), sizeof(literal) - 1)
+#define APPEND(to, literal) buffer_add((to), (literal), sizeof(literal) - 1)
 
 static void flush(struct output *output) {
-    struct json_write *pending = &output->pending;
-    if (!pending->failed && !output->write_failed && pending->bytes > 0)
+    struct buffer *pending = &output->pending;
+    if (!pending->failed && !output->write_failed && pending->length_bytes > 0)
         output->write_failed =
-            !output->query->write(output->query->user, pending->text, pending->bytes);
-    pending->bytes = 0;
+            !output->query->write(output->query->user, pending->text, pending->length_bytes);
+    pending->length_bytes = 0;
 }
 
 static enum sql_status status_of(const struct output *output) {
@@ -78,7 +78,7 @@ static struct cell scratch_cell(const struct output *output, enum cell_kind kind
     if (output->scratch.failed)
         return (struct cell){CELL_NULL, "", 0};
     return (struct cell){kind, output->scratch.text + is_quoted,
-                         output->scratch.bytes - 2 * (size_t)is_quoted};
+                         output->scratch.length_bytes - 2 * (size_t)is_quoted};
 }
 
 static struct cell integer_cell(struct output *output, enum sql_type type, int64_t value) {
@@ -90,21 +90,21 @@ static struct cell integer_cell(struct output *output, enum sql_type type, int64
     while ((rest /= 10) != 0);
     if (value < 0)
         *--at = '-';
-    json_write_bytes(&output->scratch, at, (size_t)(end - at));
+    buffer_add(&output->scratch, at, (size_t)(end - at));
     if (type == SQL_BOOL && (value == 0 || value == 1))
         return scratch_cell(output, CELL_BOOL, false);
     return scratch_cell(output, is_quoted ? CELL_QUOTED_NUMBER : CELL_NUMBER, false);
 }
 
 /* A subnormal number has fewer digits than json_write_double starts with. */
-static void write_subnormal(struct json_write *to, double value, bool is_float) {
+static void write_subnormal(struct buffer *to, double value, bool is_float) {
     char text[32];
     for (int digits = 1; digits <= DBL_DECIMAL_DIG; digits++) {
         snprintf(text, sizeof text, "%.*g", digits, value);
         if ((is_float ? (double)strtof(text, NULL) : strtod(text, NULL)) == value)
             break;
     }
-    json_write_text(to, text);
+    buffer_add_text(to, text);
 }
 
 static struct cell real_cell(struct output *output, enum sql_type type, double value) {
@@ -123,8 +123,8 @@ static struct cell bytea_cell(struct output *output, const uint8_t *bytes, size_
     static const char DIGITS[] = "0123456789abcdef";
     APPEND(&output->scratch, "\\x");
     for (size_t i = 0; i < length_bytes; i++)
-        json_write_bytes(&output->scratch,
-                         (const char[]){DIGITS[bytes[i] >> 4], DIGITS[bytes[i] & 15]}, 2);
+        buffer_add(&output->scratch, (const char[]){DIGITS[bytes[i] >> 4], DIGITS[bytes[i] & 15]},
+                   2);
     return scratch_cell(output, CELL_BYTES, false);
 }
 
@@ -133,12 +133,12 @@ static struct cell read_cell(struct output *output, int index) {
     const enum sql_type type = output->columns[index].type;
     const int storage = sqlite3_value_type(value);
     uint64_t large;
-    output->scratch.bytes = 0;
+    output->scratch.length_bytes = 0;
     if (storage == SQLITE_NULL)
         return (struct cell){CELL_NULL, "", 0};
     char time[KNOWN_TIME_BYTES];
     if ((type == SQL_TIMESTAMP || type == SQL_DURATION) && sql_time_export(type, value, time)) {
-        json_write_text(&output->scratch, time);
+        buffer_add_text(&output->scratch, time);
         return scratch_cell(output, CELL_TEXT, false);
     }
     if (storage == SQLITE_INTEGER)
@@ -191,7 +191,7 @@ static size_t character_bytes(const char *text, size_t length_bytes) {
 /* ---- JSON ---- */
 
 /* Escapes control characters and bidirectional controls. `is_string`: also quotes and backslashes. */
-static void append_json_text(struct json_write *to, const char *text, size_t length_bytes,
+static void append_json_text(struct buffer *to, const char *text, size_t length_bytes,
                              bool is_string) {
     for (size_t at = 0, step; at < length_bytes; at += step) {
         const char *next = text + at;
@@ -199,7 +199,7 @@ static void append_json_text(struct json_write *to, const char *text, size_t len
             if (is_string && (next[step] == '"' || next[step] == '\\'))
                 break;
         if (step > 0) {
-            json_write_bytes(to, next, step);
+            buffer_add(to, next, step);
             continue;
         }
         char escaped[TEXT_ESCAPED_MAX(UTF8_MAX_BYTES)];
@@ -209,16 +209,16 @@ static void append_json_text(struct json_write *to, const char *text, size_t len
             APPEND(to, REPLACEMENT_CHARACTER);
             step = 1;
         } else if (*next == '"' || *next == '\\') {
-            json_write_bytes(to, (const char[]){'\\', *next}, 2);
+            buffer_add(to, (const char[]){'\\', *next}, 2);
         } else if (*next == '\n' || *next == '\t') {
-            json_write_text(to, *next == '\n' ? "\\n" : "\\t");
+            buffer_add_text(to, *next == '\n' ? "\\n" : "\\t");
         } else {
-            json_write_bytes(to, escaped, text_escape_controls(escaped, next, step, &used));
+            buffer_add(to, escaped, text_escape_controls(escaped, next, step, &used));
         }
     }
 }
 
-static void append_json_string(struct json_write *to, const char *text, size_t length_bytes) {
+static void append_json_string(struct buffer *to, const char *text, size_t length_bytes) {
     APPEND(to, "\"");
     append_json_text(to, text, length_bytes, true);
     APPEND(to, "\"");
@@ -236,14 +236,14 @@ static bool is_compact_json(struct cell cell) {
     return is_valid;
 }
 
-static void append_json_cell(struct json_write *to, struct cell cell, enum sql_type type) {
+static void append_json_cell(struct buffer *to, struct cell cell, enum sql_type type) {
     /* A time that is out of range is an object. */
     const bool is_json =
         type == SQL_JSON || ((type == SQL_TIMESTAMP || type == SQL_DURATION) && *cell.text == '{');
     if (cell.kind == CELL_NULL)
         APPEND(to, "null");
     else if (cell.kind == CELL_BOOL)
-        json_write_text(to, *cell.text == '1' ? "true" : "false");
+        buffer_add_text(to, *cell.text == '1' ? "true" : "false");
     else if (cell.kind == CELL_NUMBER || (is_json && is_compact_json(cell)))
         append_json_text(to, cell.text, cell.length_bytes, false);
     else
@@ -251,14 +251,14 @@ static void append_json_cell(struct json_write *to, struct cell cell, enum sql_t
 }
 
 static void begin_envelope(struct output *output) {
-    struct json_write *to = &output->pending;
+    struct buffer *to = &output->pending;
     APPEND(to, "{");
-    json_write_text(to, output->query->members);
+    buffer_add_text(to, output->query->members);
     APPEND(to, "\n\"columns\":[");
     for (int i = 0; i < output->column_count; i++) {
         const enum sql_type type = output->columns[i].type;
-        json_write_text(to, i > 0 ? ",{\"name\":" : "{\"name\":");
-        json_write_text(to, output->columns[i].json_name);
+        buffer_add_text(to, i > 0 ? ",{\"name\":" : "{\"name\":");
+        buffer_add_text(to, output->columns[i].json_name);
         APPEND(to, ",\"type\":");
         if (type == SQL_EXPRESSION)
             APPEND(to, "null");
@@ -271,29 +271,29 @@ static void begin_envelope(struct output *output) {
 
 /* A row of long values is written in pieces. */
 static void flush_within_row(struct output *output) {
-    if (output->pending.bytes < 2 * FLUSH_BYTES)
+    if (output->pending.length_bytes < 2 * FLUSH_BYTES)
         return;
     flush(output);
     output->within_row = true;
 }
 
 static void append_json_row(struct output *output) {
-    struct json_write *to = &output->pending;
+    struct buffer *to = &output->pending;
     const enum sql_format format = output->query->format;
     if (format != SQL_FORMAT_JSONL)
-        json_write_text(to, output->row_count > 0 ? ",\n" : "\n");
-    json_write_text(to, format == SQL_FORMAT_ENVELOPE ? "[" : "{");
+        buffer_add_text(to, output->row_count > 0 ? ",\n" : "\n");
+    buffer_add_text(to, format == SQL_FORMAT_ENVELOPE ? "[" : "{");
     for (int i = 0; i < output->column_count; i++) {
         if (i > 0)
             APPEND(to, ",");
         if (format != SQL_FORMAT_ENVELOPE) {
-            json_write_text(to, output->columns[i].json_name);
+            buffer_add_text(to, output->columns[i].json_name);
             APPEND(to, ":");
         }
         append_json_cell(to, read_cell(output, i), output->columns[i].type);
         flush_within_row(output);
     }
-    json_write_text(to, format == SQL_FORMAT_ENVELOPE ? "]" : "}");
+    buffer_add_text(to, format == SQL_FORMAT_ENVELOPE ? "]" : "}");
     if (format == SQL_FORMAT_JSONL)
         APPEND(to, "\n");
 }
@@ -311,14 +311,14 @@ static bool csv_needs_quotes(struct cell cell) {
     return false;
 }
 
-static void append_csv_text(struct json_write *to, const char *text, size_t length_bytes) {
+static void append_csv_text(struct buffer *to, const char *text, size_t length_bytes) {
     for (size_t at = 0, step; at < length_bytes; at += step) {
         const char *next = text + at;
         for (step = 0; at + step < length_bytes && (next[step] & 0x80) == 0 && next[step] != '"';)
             step++;
         if (step == 0)
             step = character_bytes(next, length_bytes - at);
-        json_write_bytes(to, next, step);
+        buffer_add(to, next, step);
         if (*next == '"')
             APPEND(to, "\"");
         if (step == 0) {
@@ -335,14 +335,14 @@ static bool csv_needs_guard(struct cell cell) {
            (cell.kind == CELL_BYTES && csv_looks_like_hex(cell.text, cell.length_bytes));
 }
 
-static void append_csv_cell(struct json_write *to, struct cell cell, bool guards) {
+static void append_csv_cell(struct buffer *to, struct cell cell, bool guards) {
     if (cell.kind == CELL_NULL)
         return;
     const bool is_quoted = cell.kind == CELL_TEXT && csv_needs_quotes(cell);
     if (is_quoted)
         APPEND(to, "\"");
     if (guards && csv_needs_guard(cell))
-        json_write_bytes(to, &(char){CSV_GUARD}, 1);
+        buffer_add(to, &(char){CSV_GUARD}, 1);
     append_csv_text(to, cell.text, cell.length_bytes);
     if (is_quoted)
         APPEND(to, "\"");
@@ -385,7 +385,7 @@ static void collect_table_row(struct output *output, cell_source *source) {
     for (int i = 0; i < output->column_count; i++) {
         struct output_column *column = &output->columns[i];
         const struct cell cell = source(output, i);
-        const size_t start = output->cells.bytes;
+        const size_t start = output->cells.length_bytes;
         if (cell.kind == CELL_NULL)
             APPEND(&output->cells, "NULL");
         size_t plain_bytes = 0;
@@ -393,13 +393,13 @@ static void collect_table_row(struct output *output, cell_source *source) {
                cell.text[plain_bytes] <= '~')
             plain_bytes++;
         if (plain_bytes > 0)
-            json_write_bytes(&output->cells, cell.text, plain_bytes);
+            buffer_add(&output->cells, cell.text, plain_bytes);
         for (size_t at = plain_bytes, step; at < cell.length_bytes; at += step) {
             char visible[TEXT_VISIBLE_MAX(ESCAPE_CHUNK_BYTES)];
             step = chunk_bytes(cell.text + at, cell.length_bytes - at);
-            json_write_bytes(&output->cells, visible, text_visible(visible, cell.text + at, step));
+            buffer_add(&output->cells, visible, text_visible(visible, cell.text + at, step));
         }
-        json_write_bytes(&output->cells, "", 1);
+        buffer_add(&output->cells, "", 1);
         if (output->has_widths || output->cells.failed)
             continue;
         const size_t width = display_width(output->cells.text + start);
@@ -409,14 +409,14 @@ static void collect_table_row(struct output *output, cell_source *source) {
     }
 }
 
-static void append_repeated(struct json_write *to, char c, size_t count) {
+static void append_repeated(struct buffer *to, char c, size_t count) {
     char run[WIDTH_MAX];
-    json_write_bytes(to, memset(run, c, count), count);
+    buffer_add(to, memset(run, c, count), count);
 }
 
 /* Returns the cells of the next row. */
 static const char *append_aligned_row(struct output *output, const char *cells) {
-    struct json_write *to = &output->pending;
+    struct buffer *to = &output->pending;
     for (int i = 0; i < output->column_count; i++, cells += strlen(cells) + 1) {
         const struct output_column *column = &output->columns[i];
         const size_t width = display_width(cells);
@@ -424,7 +424,7 @@ static const char *append_aligned_row(struct output *output, const char *cells) 
         if (i > 0)
             APPEND(to, "  ");
         append_repeated(to, ' ', column->is_numeric ? padding : 0);
-        json_write_text(to, cells);
+        buffer_add_text(to, cells);
         append_repeated(to, ' ', column->is_numeric || i + 1 == output->column_count ? 0 : padding);
     }
     APPEND(to, "\n");
@@ -434,18 +434,18 @@ static const char *append_aligned_row(struct output *output, const char *cells) 
 static void align_collected_rows(struct output *output) {
     if (output->cells.failed)
         return;
-    const char *cells = output->cells.text, *end = cells + output->cells.bytes;
+    const char *cells = output->cells.text, *end = cells + output->cells.length_bytes;
     if (!output->has_widths) {
         cells = append_aligned_row(output, cells);
         for (int i = 0; i < output->column_count; i++) {
             append_repeated(&output->pending, '-', output->columns[i].width);
-            json_write_text(&output->pending, i + 1 < output->column_count ? "  " : "\n");
+            buffer_add_text(&output->pending, i + 1 < output->column_count ? "  " : "\n");
         }
     }
     while (cells < end)
         cells = append_aligned_row(output, cells);
     output->has_widths = true;
-    output->cells.bytes = 0;
+    output->cells.length_bytes = 0;
 }
 
 /* ---- the result ---- */
@@ -453,7 +453,7 @@ static void align_collected_rows(struct output *output) {
 /* Returns the quoted name, or NULL. A repeated key of an object gets a suffix: "id", "id:2". `taken`
  * maps each name of the result to the number of columns that have had it so far. */
 static char *json_name_of(struct output *output, int index, json_t *taken) {
-    struct json_write name = {0};
+    struct buffer name = {0};
     const struct cell cell = name_cell(output, index);
     json_t *uses = json_object_get(taken, cell.text);
     json_int_t number = json_integer_value(uses) + 1;
@@ -519,11 +519,11 @@ enum sql_status output_row(struct output *output) {
     } else {
         collect_table_row(output, read_cell);
         if (output->row_count + 1 >= SAMPLE_ROWS || output->has_widths ||
-            output->cells.bytes >= SAMPLE_BYTES)
+            output->cells.length_bytes >= SAMPLE_BYTES)
             align_collected_rows(output);
     }
     output->row_count++;
-    if (output->within_row || output->pending.bytes >= FLUSH_BYTES)
+    if (output->within_row || output->pending.length_bytes >= FLUSH_BYTES)
         flush(output);
     output->within_row = false;
     return status_of(output);
@@ -542,7 +542,7 @@ enum sql_status output_finish(struct output *output, bool more) {
                  more ? "true" : "false");
     }
     if (end[0] != '\0')
-        json_write_text(&output->pending, end);
+        buffer_add_text(&output->pending, end);
     flush(output);
     return status_of(output);
 }

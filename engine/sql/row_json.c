@@ -371,7 +371,7 @@ char *row_json_field(struct row_json *printer, const void *row, const struct sch
     }
     if (text == NULL)
         return NULL;
-    struct json_write out;
+    struct buffer out;
     json_write_begin(&out);
     json_integers_to_sql(protobuf_c_message_descriptor_get_field(type->message, field->number),
                          text, &out);

@@ -25,9 +25,9 @@ const struct file *files_find(const struct files *files, struct bytes name) {
 
 void files_write_name(struct buffer *out, struct bytes file, struct bytes declaration) {
     struct bytes package = pb_find(file, FILE_PACKAGE).bytes;
-    buffer_add(out, package);
+    buffer_add_bytes(out, package);
     buffer_add_text(out, pb_length(package) ? "." : "");
-    buffer_add(out, pb_find(declaration, DESCRIPTOR_NAME).bytes);
+    buffer_add_bytes(out, pb_find(declaration, DESCRIPTOR_NAME).bytes);
 }
 
 /* ---- rewriting a file ---- */
@@ -45,7 +45,7 @@ static void put_service(struct buffer *out, const struct source *source, struct 
                         struct bytes declaration) {
     struct buffer name = {0}, kept = {0};
     files_write_name(&name, file, declaration);
-    buffer_add(&name, pb_bytes("", 1));
+    buffer_add(&name, "", 1);
     out->failed |= name.failed;
     const struct catalog_service *service =
         name.failed ? NULL : catalog_find(source->catalog, (const char *)name.bytes);
@@ -56,7 +56,7 @@ static void put_service(struct buffer *out, const struct source *source, struct 
     for (struct pb_field field; pb_next(&declaration, &field);)
         if (field.number != SERVICE_METHOD || is_public(service, field.bytes)) {
             has_methods |= field.number == SERVICE_METHOD;
-            buffer_add(&kept, field.whole);
+            buffer_add_bytes(&kept, field.whole);
         }
     if (has_methods)
         pb_put_message(out, FILE_SERVICE, &kept);
@@ -80,7 +80,7 @@ static struct buffer rewrite(const struct source *source, struct bytes file, str
         else if (field.number == FILE_SERVICE && source->service)
             put_service(&out, source, file, field.bytes);
         else if (field.number != DESCRIPTOR_NAME && field.number != FILE_SOURCE_INFO)
-            buffer_add(&out, field.whole);
+            buffer_add_bytes(&out, field.whole);
     return out;
 }
 
@@ -106,7 +106,7 @@ static const struct file *add_file(struct files *files, const struct source *sou
         struct buffer longer = {0};
         buffer_add_text(&longer, source->service->application);
         buffer_add_text(&longer, "/");
-        buffer_add(&longer, name);
+        buffer_add_bytes(&longer, name);
         free(descriptor.bytes);
         descriptor = rewrite(source, file, buffer_bytes(&longer));
         descriptor.failed |= longer.failed;

@@ -121,7 +121,7 @@ static void add_trailer(struct trailers *trailers, const char *name, const char 
         return;
     }
     for (; *name; name++)
-        buffer_add(&trailers->block, pb_bytes(&(char){(char)tolower((unsigned char)*name)}, 1));
+        buffer_add(&trailers->block, &(char){(char)tolower((unsigned char)*name)}, 1);
     buffer_add_text(&trailers->block, ": ");
     buffer_add_text(&trailers->block, value);
     buffer_add_text(&trailers->block, "\r\n");

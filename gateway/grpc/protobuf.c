@@ -70,38 +70,13 @@ bool pb_is_valid(struct bytes message) {
 
 /* ---- writing ---- */
 
-static bool reserve(struct buffer *out, size_t more_bytes) {
-    size_t needed_bytes = out->length_bytes + more_bytes;
-    if (!out->failed && (!out->bytes || needed_bytes > out->capacity_bytes)) {
-        size_t capacity_bytes = needed_bytes + needed_bytes / 2 + 64;
-        uint8_t *grown = realloc(out->bytes, capacity_bytes);
-        out->failed = !grown;
-        if (grown) {
-            out->bytes = grown;
-            out->capacity_bytes = capacity_bytes;
-        }
-    }
-    return !out->failed;
-}
-
-void buffer_add(struct buffer *out, struct bytes bytes) {
-    if (!reserve(out, pb_length(bytes)))
-        return;
-    memcpy(out->bytes + out->length_bytes, bytes.at, pb_length(bytes));
-    out->length_bytes += pb_length(bytes);
-}
-
-void buffer_add_text(struct buffer *out, const char *text) {
-    buffer_add(out, pb_text(text));
-}
-
 void buffer_add_base64(struct buffer *out, struct bytes bytes) {
     const int variant = sodium_base64_VARIANT_ORIGINAL_NO_PADDING;
     size_t text_bytes = sodium_base64_encoded_len(pb_length(bytes), variant);
-    if (!reserve(out, text_bytes))
+    if (!buffer_reserve(out, text_bytes))
         return;
-    sodium_bin2base64((char *)out->bytes + out->length_bytes, text_bytes, bytes.at,
-                      pb_length(bytes), variant);
+    sodium_bin2base64(out->text + out->length_bytes, text_bytes, bytes.at, pb_length(bytes),
+                      variant);
     out->length_bytes += text_bytes - 1;
 }
 
@@ -111,7 +86,7 @@ static void put_varint(struct buffer *out, uint64_t value) {
     for (; value >= 128; value >>= 7)
         bytes[length++] = (uint8_t)(value | 128);
     bytes[length++] = (uint8_t)value;
-    buffer_add(out, pb_bytes(bytes, length));
+    buffer_add(out, bytes, length);
 }
 
 void pb_put_number(struct buffer *out, uint32_t number, uint64_t value) {
@@ -122,7 +97,7 @@ void pb_put_number(struct buffer *out, uint32_t number, uint64_t value) {
 void pb_put_bytes(struct buffer *out, uint32_t number, struct bytes bytes) {
     put_varint(out, (uint64_t)number << 3 | TYPE_DELIMITED);
     put_varint(out, pb_length(bytes));
-    buffer_add(out, bytes);
+    buffer_add_bytes(out, bytes);
 }
 
 void pb_put_message(struct buffer *out, uint32_t number, struct buffer *message) {

@@ -8,6 +8,7 @@
 
 #include <stddef.h>
 
+#include "common/buffer.h"
 #include "schema/varint.h"
 
 struct pb_field {
@@ -35,18 +36,14 @@ bool pb_next_of(struct bytes *in, uint32_t number, struct bytes *ret_bytes);
 struct pb_field pb_find(struct bytes message, uint32_t number);
 bool pb_is_valid(struct bytes message);
 
-struct buffer {
-    uint8_t *bytes;
-    size_t length_bytes, capacity_bytes;
-    bool failed;
-};
-
 static inline struct bytes buffer_bytes(const struct buffer *buffer) {
     return pb_bytes(buffer->bytes, buffer->length_bytes);
 }
 
-void buffer_add(struct buffer *out, struct bytes bytes);
-void buffer_add_text(struct buffer *out, const char *text);
+static inline void buffer_add_bytes(struct buffer *out, struct bytes bytes) {
+    buffer_add(out, bytes.at, pb_length(bytes));
+}
+
 /* Standard base64 without padding, followed by a zero byte that the length does not count. */
 void buffer_add_base64(struct buffer *out, struct bytes bytes);
 

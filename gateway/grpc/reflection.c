@@ -26,7 +26,7 @@ enum {
 static void put_not_found(struct buffer *out, const char *message, struct bytes name) {
     struct buffer error = {0}, text = {0};
     buffer_add_text(&text, message);
-    buffer_add(&text, name);
+    buffer_add_bytes(&text, name);
     pb_put_number(&error, 1, MRN_CODE_NOT_FOUND);
     pb_put_message(&error, 2, &text);
     pb_put_message(out, RESPONSE_ERROR, &error);

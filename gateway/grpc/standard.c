@@ -180,7 +180,7 @@ static const struct files *current_files(void) {
 
 static bool collect(void *user, struct bytes piece) {
     struct buffer *request = user;
-    buffer_add(request, piece);
+    buffer_add_bytes(request, piece);
     return !request->failed && request->length_bytes <= REFLECTION_REQUEST_BYTES;
 }
 

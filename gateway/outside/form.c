@@ -8,25 +8,25 @@
 
 struct form {
     struct form_layout layout;
-    struct json_write *out;
-    struct json_write name; /* of the current value, encoded */
+    struct buffer *out;
+    struct buffer name; /* of the current value, encoded */
     const char *separator;
     const char *error;
 };
 
-static void escape_except(struct json_write *out, const char *text, size_t length_bytes,
+static void escape_except(struct buffer *out, const char *text, size_t length_bytes,
                           const char *kept) {
     for (size_t i = 0; i < length_bytes; i++) {
         unsigned char byte = (unsigned char)text[i];
         const char escape[] = {'%', "0123456789ABCDEF"[byte >> 4], "0123456789ABCDEF"[byte & 15]};
         if (byte && strchr(kept, byte))
-            json_write_bytes(out, text + i, 1);
+            buffer_add(out, text + i, 1);
         else
-            json_write_bytes(out, escape, sizeof escape);
+            buffer_add(out, escape, sizeof escape);
     }
 }
 
-void form_escape(struct json_write *out, const char *text, size_t length_bytes) {
+void form_escape(struct buffer *out, const char *text, size_t length_bytes) {
     escape_except(out, text, length_bytes, UNRESERVED);
 }
 
@@ -49,7 +49,7 @@ static void extend_name(struct form *f, const char *text, size_t length_bytes) {
 }
 
 static void add_subscript(struct form *f, const char *text, size_t length_bytes) {
-    bool nested = f->name.bytes > 0;
+    bool nested = f->name.length_bytes > 0;
     extend_name(f, "[", nested);
     extend_name(f, text, length_bytes);
     extend_name(f, "]", nested);
@@ -60,7 +60,7 @@ static void add_field(struct form *f, const char *name) {
         add_subscript(f, name, strlen(name));
         return;
     }
-    extend_name(f, ".", f->name.bytes > 0);
+    extend_name(f, ".", f->name.length_bytes > 0);
     extend_name(f, name, strlen(name));
 }
 
@@ -86,34 +86,34 @@ static void write_pair(struct form *f, const json_t *value) {
     char room[JSON_READ_NUMBER_BYTES];
     size_t length_bytes;
     const char *text = form_text_of(value, room, &length_bytes);
-    json_write_text(f->out, f->separator);
+    buffer_add_text(f->out, f->separator);
     f->separator = "&";
-    if (f->name.bytes)
-        json_write_bytes(f->out, f->name.text, f->name.bytes);
-    json_write_text(f->out, "=");
+    if (f->name.length_bytes)
+        buffer_add(f->out, f->name.text, f->name.length_bytes);
+    buffer_add_text(f->out, "=");
     form_escape(f->out, text, length_bytes);
-    if (f->out->bytes > FORM_MAX_BYTES)
+    if (f->out->length_bytes > FORM_MAX_BYTES)
         f->error = "the form or query is longer than 16 MiB";
 }
 
 /* NOLINTBEGIN(misc-no-recursion): unpacking has bounded the depth */
 
 static void write_array(struct form *f, json_t *array, const struct plan_type *type) {
-    size_t name_bytes = f->name.bytes;
+    size_t name_bytes = f->name.length_bytes;
     for (size_t i = 0; i < json_array_size(array) && !f->error; i++) {
         json_t *element = json_array_get(array, i);
         char index[24];
         if (f->layout.style.form || json_is_object(element) || json_is_array(element))
             add_subscript(f, index, (size_t)snprintf(index, sizeof index, "%zu", i));
         write_value(f, element, type, false);
-        f->name.bytes = name_bytes;
+        f->name.length_bytes = name_bytes;
     }
 }
 
 /* The keys of a Struct or an Any are data, like those of a map. */
 static void write_object(struct form *f, json_t *object, const struct plan_type *type,
                          bool is_map) {
-    size_t name_bytes = f->name.bytes;
+    size_t name_bytes = f->name.length_bytes;
     bool has_fields = type && type->kind == PLAN_MESSAGE && !is_map;
     const char *key;
     json_t *value;
@@ -126,7 +126,7 @@ static void write_object(struct form *f, json_t *object, const struct plan_type 
             add_key(f, key);
             write_value(f, value, is_map && type ? type->fields[1].type : NULL, false);
         }
-        f->name.bytes = name_bytes;
+        f->name.length_bytes = name_bytes;
     }
 }
 
@@ -143,7 +143,7 @@ static void write_value(struct form *f, json_t *value, const struct plan_type *t
 
 /* NOLINTEND(misc-no-recursion) */
 
-const char *form_write(struct json_write *out, struct form_layout layout, json_t *object,
+const char *form_write(struct buffer *out, struct form_layout layout, json_t *object,
                        const struct plan_type *type, bool is_map) {
     struct form f = {.layout = layout, .out = out, .separator = layout.in_url ? "?" : ""};
     if (!json_is_object(object))

@@ -14,7 +14,7 @@
 #define FORM_MAX_BYTES (UINT32_C(16) << 20)
 
 /* Encodes every byte except letters, digits and "-._~". */
-void form_escape(struct json_write *out, const char *text, size_t length_bytes);
+void form_escape(struct buffer *out, const char *text, size_t length_bytes);
 
 /* Returns a string, number or boolean of a json_read tree as text, and "" for anything else. */
 const char *form_text_of(const json_t *value, char room[JSON_READ_NUMBER_BYTES],
@@ -27,7 +27,7 @@ struct form_layout {
 
 /* Appends the members of `object` as pairs. `object` is a json_read tree of a message of `type`, or of
  * a map whose entries have that type. Returns NULL, or why it cannot be written. */
-const char *form_write(struct json_write *out, struct form_layout layout, json_t *object,
+const char *form_write(struct buffer *out, struct form_layout layout, json_t *object,
                        const struct plan_type *type, bool is_map);
 
 #endif

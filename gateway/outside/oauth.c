@@ -232,19 +232,19 @@ const struct secrets *oauth_secrets(const struct oauth *o) {
 /* ---- settings ---- */
 
 static char *escaped(const char *text) {
-    struct json_write out = {0};
+    struct buffer out = {0};
     form_escape(&out, text, strlen(text));
     return json_write_end(&out);
 }
 
-static void add_pair(struct json_write *form, const char *prefix, const char *value) {
-    json_write_text(form, prefix);
+static void add_pair(struct buffer *form, const char *prefix, const char *value) {
+    buffer_add_text(form, prefix);
     form_escape(form, value, strlen(value));
 }
 
 static char *make_body(const struct services_oauth *settings) {
-    struct json_write form = {0};
-    json_write_text(&form, "grant_type=client_credentials");
+    struct buffer form = {0};
+    buffer_add_text(&form, "grant_type=client_credentials");
     if (settings->scope)
         add_pair(&form, "&scope=", settings->scope);
     if (settings->audience)
@@ -258,7 +258,7 @@ static char *make_body(const struct services_oauth *settings) {
 
 /* RFC 6749, section 2.3.1: both parts are form-encoded first. */
 static char *make_authorization(const struct services_oauth *settings) {
-    struct json_write pair = {0};
+    struct buffer pair = {0};
     add_pair(&pair, "", settings->client_id);
     add_pair(&pair, ":", settings->client_secret);
     char *text = json_write_end(&pair);

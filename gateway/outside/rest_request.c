@@ -27,7 +27,7 @@ struct builder {
     struct pb_value message;
     struct member used[HTTP_RULE_SEGMENTS_MAX + 1]; /* already in the path or the body */
     uint32_t used_count;
-    struct json_write target, body;
+    struct buffer target, body;
     char *error;
 };
 
@@ -93,14 +93,14 @@ static const char *name_of(const struct give *give, const struct plan_type *type
 
 /* Returns a field as JSON, or the whole request if `member` is NULL. */
 static char *json_of(struct builder *b, const struct member *member) {
-    b->give.out = (struct json_write){0};
+    b->give.out = (struct buffer){0};
     if (!member)
         give_message(&b->give, b->give.plan->types, b->message);
     else if (!is_absent(member)) {
         struct pb_reader in = read_member(member);
         give_field(&b->give, member->type, member->index, &in);
     } else
-        json_write_text(&b->give.out, member->type->fields[member->index].type ? "{}" : "null");
+        buffer_add_text(&b->give.out, member->type->fields[member->index].type ? "{}" : "null");
     char *text = json_write_end(&b->give.out);
     if (!text)
         (void)refuse(b, "the request has a value that JSON cannot hold, such as invalid UTF-8");
@@ -142,9 +142,9 @@ static bool write_segments(struct builder *b, const struct http_rule_variable *v
         if (!bytes || (segment->kind == HTTP_RULE_LITERAL &&
                        (strlen(segment->text) != bytes || memcmp(segment->text, text, bytes) != 0)))
             return false;
-        json_write_text(&b->target, "/");
+        buffer_add_text(&b->target, "/");
         if (segment->kind == HTTP_RULE_LITERAL)
-            json_write_text(&b->target, segment->text);
+            buffer_add_text(&b->target, segment->text);
         else
             form_escape(&b->target, text, bytes);
         if (!slash)
@@ -201,20 +201,20 @@ static bool write_path(struct builder *b) {
                 return false;
             i += route->variables[next++].segment_count;
         } else {
-            json_write_text(&b->target, "/");
-            json_write_text(&b->target, route->segments[i++].text);
+            buffer_add_text(&b->target, "/");
+            buffer_add_text(&b->target, route->segments[i++].text);
         }
     }
     if (route->custom_verb) {
-        json_write_text(&b->target, ":");
-        json_write_text(&b->target, route->custom_verb);
+        buffer_add_text(&b->target, ":");
+        buffer_add_text(&b->target, route->custom_verb);
     }
     return true;
 }
 
 /* ---- the query and the body ---- */
 
-static bool write_pairs(struct builder *b, const struct member *member, struct json_write *out) {
+static bool write_pairs(struct builder *b, const struct member *member, struct buffer *out) {
     const struct plan_type *type = b->give.plan->types;
     const struct plan_field *field = member ? &type->fields[member->index] : NULL;
     const struct form_layout layout = {.style = b->style, .in_url = out == &b->target};
@@ -233,7 +233,7 @@ static bool write_body(struct builder *b, const struct member *member) {
     char *text = json_of(b, member);
     bool written = text != NULL;
     if (written)
-        json_write_text(&b->body, text);
+        buffer_add_text(&b->body, text);
     free(text);
     return written;
 }

@@ -209,12 +209,12 @@ static int check_equal(const struct fill *fill, const struct plan_type *type, un
                        const char *name, struct token left, struct token right) {
     struct take take = {.plan = fill->plan, .error = fill->error};
     int error = take_scalar(&take, &type->shape.fields[index], &type->fields[index], &left);
-    const size_t left_bytes = take.out.bytes;
+    const size_t left_bytes = take.out.length_bytes;
     if (!error)
         error = take_scalar(&take, &type->shape.fields[index], &type->fields[index], &right);
     if (!error && take.out.failed)
         error = MRN_ERR_NO_MEMORY;
-    if (!error && (take.out.bytes != 2 * left_bytes ||
+    if (!error && (take.out.length_bytes != 2 * left_bytes ||
                    memcmp(take.out.text, take.out.text + left_bytes, left_bytes) != 0))
         error = refuse(fill,
                        "field \"%.80s\": the body or the query contradicts the path; leave it out",

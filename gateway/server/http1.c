@@ -166,7 +166,7 @@ static bool receive(void *user, uint8_t *bytes, size_t length) {
     c->active_ms = clock_now_ms();
     c->input.failed |= count < 0;
     if (count >= 0 && (size_t)count < length)
-        buffer_add(&c->input, pb_bytes(bytes + count, length - (size_t)count));
+        buffer_add(&c->input, bytes + count, length - (size_t)count);
     return !c->input.failed;
 }
 

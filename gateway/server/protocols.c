@@ -146,7 +146,7 @@ bool server_inflate_body(struct request *r) {
     struct buffer compressed = {0};
     if (!r->body_bytes) /* clients send an empty message as it is */
         return true;
-    buffer_add(&compressed, pb_bytes(r->body, r->body_bytes));
+    buffer_add(&compressed, r->body, r->body_bytes);
     server_body_free(r);
     enum gzip_result result = compressed.failed
                                   ? GZIP_NO_MEMORY
@@ -215,8 +215,7 @@ void server_write_error(struct buffer *out, uint32_t code, struct bytes message,
     buffer_add_text(out, "{\"code\":\"");
     buffer_add_text(out, code ? mrn_code_text(code) : "unknown");
     buffer_add_text(out, "\",\"message\":\"");
-    buffer_add(
-        out, pb_bytes(escaped, text_escape(escaped, (const char *)message.at, pb_length(message))));
+    buffer_add(out, escaped, text_escape(escaped, (const char *)message.at, pb_length(message)));
     buffer_add_text(out, "\"");
     if (*details->reason)
         details_write_json(out, details);
@@ -227,7 +226,7 @@ void server_write_error(struct buffer *out, uint32_t code, struct bytes message,
 void server_write_end_of_stream(struct buffer *out, uint32_t code, struct bytes message,
                                 const struct details *details) {
     size_t start = out->length_bytes;
-    buffer_add(out, pb_bytes((uint8_t[GRPC_PREFIX_BYTES]){0}, GRPC_PREFIX_BYTES));
+    buffer_add(out, (uint8_t[GRPC_PREFIX_BYTES]){0}, GRPC_PREFIX_BYTES);
     buffer_add_text(out, "{\"error\":");
     server_write_error(out, code, message, details);
     buffer_add_text(out, "}");

@@ -38,15 +38,15 @@ static void add_padded_base64(struct buffer *out, struct bytes bytes) {
 void events_add_message(struct request *r, struct bytes message, uint64_t epoch_seq) {
     struct buffer out = {0};
     if (r->protocol != PROTOCOL_CONNECT) {
-        buffer_add(&out, message);
+        buffer_add_bytes(&out, message);
         grpc_add_message(r, &out);
         return;
     }
     if (r->enveloped) {
         uint8_t prefix[GRPC_PREFIX_BYTES];
         grpc_write_prefix(prefix, 0, pb_length(message));
-        buffer_add(&out, pb_bytes(prefix, sizeof prefix));
-        buffer_add(&out, message);
+        buffer_add(&out, prefix, sizeof prefix);
+        buffer_add_bytes(&out, message);
     } else {
         char head[64];
         snprintf(head, sizeof head,
@@ -54,7 +54,7 @@ void events_add_message(struct request *r, struct bytes message, uint64_t epoch_
                  epoch_seq);
         buffer_add_text(&out, head);
         if (r->json) /* it is one line, because JSON escapes line breaks */
-            buffer_add(&out, message);
+            buffer_add_bytes(&out, message);
         else
             add_padded_base64(&out, message);
         buffer_add_text(&out, "\n\n");

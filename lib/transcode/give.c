@@ -40,10 +40,10 @@ __attribute__((always_inline)) static inline void give_value(struct give *g,
     case PROTOBUF_C_TYPE_INT64:
     case PROTOBUF_C_TYPE_SFIXED64: give_signed(g, (int64_t)value.bits, !g->bare_integers); return;
     case PROTOBUF_C_TYPE_SINT64: give_signed(g, unzigzag(value.bits), !g->bare_integers); return;
-    case PROTOBUF_C_TYPE_BOOL: json_write_text(&g->out, low ? "true" : "false"); return;
+    case PROTOBUF_C_TYPE_BOOL: buffer_add_text(&g->out, low ? "true" : "false"); return;
     case PROTOBUF_C_TYPE_ENUM:
         if (field->is_null)
-            json_write_text(&g->out, "null");
+            buffer_add_text(&g->out, "null");
         else
             give_enum(g, f->descriptor, (int32_t)low);
         return;
@@ -75,17 +75,17 @@ __attribute__((noinline)) static void give_array(struct give *g, const ProtobufC
     size_t count = 0;
     for (; in->number && in->number == f->id && !g->out.failed; (void)pb_next(in)) {
         if (in->wire_type == field->wire_type) {
-            json_write_bytes(&g->out, count++ ? "," : "[", 1);
+            buffer_add(&g->out, count++ ? "," : "[", 1);
             give_value(g, f, field, in->value);
             continue;
         }
         struct bytes packed = pb_bytes(in->value);
         for (struct pb_value value; pb_read_value(&packed, field->wire_type, &value);) {
-            json_write_bytes(&g->out, count++ ? "," : "[", 1);
+            buffer_add(&g->out, count++ ? "," : "[", 1);
             give_value(g, f, field, value);
         }
     }
-    json_write_text(&g->out, count ? "]" : "[]");
+    buffer_add_text(&g->out, count ? "]" : "[]");
 }
 
 __attribute__((always_inline)) static inline void
@@ -120,14 +120,14 @@ void give_only(struct give *g, const struct plan_type *type, struct pb_value mes
         (in.number || !field->has_presence || (field->type && field->type->kind == PLAN_MESSAGE)))
         give_field(g, type, index, &in);
     else
-        json_write_text(&g->out, "null");
+        buffer_add_text(&g->out, "null");
 }
 
 static void give_name(struct give *g, const char *name, size_t name_bytes, bool first) {
-    char *to = json_write_reserve(&g->out, name_bytes + 4);
+    char *to = buffer_reserve(&g->out, name_bytes + 4);
     if (!to)
         return;
-    g->out.bytes += name_bytes + 4 - first;
+    g->out.length_bytes += name_bytes + 4 - first;
     if (!first)
         *to++ = ',';
     to[0] = to[name_bytes + 1] = '"';
@@ -163,7 +163,7 @@ __attribute__((noinline)) static void give_any_value(struct give *g, const struc
     (void)pb_next(&in);
     const double number = (union pb_scalar){in.value.bits}.f64;
     if (!in.number || in.number > type->shape.n_fields)
-        json_write_text(&g->out, "null");
+        buffer_add_text(&g->out, "null");
     else if (in.number != NUMBER_VALUE)
         give_field(g, type, in.number - 1, &in);
     else if (fabs(number) <= WHOLE_MAX && number == trunc(number))
@@ -185,9 +185,9 @@ void give_message(struct give *g, const struct plan_type *type, struct pb_value 
     g->depth += level;
     switch (type->kind) {
     case PLAN_MESSAGE:
-        json_write_text(&g->out, "{");
+        buffer_add_text(&g->out, "{");
         give_members(g, type, message, true);
-        json_write_text(&g->out, "}");
+        buffer_add_text(&g->out, "}");
         break;
     case PLAN_BARE: give_bare(g, type, message); break;
     case PLAN_VALUE: give_any_value(g, type, message); break;

@@ -14,7 +14,7 @@
 
 struct give {
     const struct plan *plan;
-    struct json_write out;
+    struct buffer out;
     int depth; /* messages around, as unpack counts them */
     /* For APIs that do not follow protobuf's JSON mapping. */
     bool bare_integers; /* 64-bit integers have no quotes */

@@ -17,18 +17,18 @@ static void give_time(struct give *g, const struct plan_type *type, struct pb_va
 
 static void give_mask(struct give *g, struct pb_value message) {
     struct pb_reader in = {.rest = pb_bytes(message)};
-    json_write_text(&g->out, "\"");
+    buffer_add_text(&g->out, "\"");
     for (size_t i = 0; pb_next(&in) && in.number == 1 && !g->out.failed; i++) {
         size_t bytes = 0;
         char *text = malloc(in.value.bits + 1);
         if (text && known_path_write((const char *)in.value.data, in.value.bits, text, &bytes)) {
-            json_write_text(&g->out, i ? "," : "");
-            json_write_bytes(&g->out, text, bytes);
+            buffer_add_text(&g->out, i ? "," : "");
+            buffer_add(&g->out, text, bytes);
         } else
             g->out.failed = true;
         free(text);
     }
-    json_write_text(&g->out, "\"");
+    buffer_add_text(&g->out, "\"");
 }
 
 static const struct plan_type *type_within(const struct plan *plan, struct pb_value url) {
@@ -43,7 +43,7 @@ static const struct plan_type *type_within(const struct plan *plan, struct pb_va
 static void give_any(struct give *g, struct pb_value message) {
     struct pb_value url = pb_find(message, 1).value, within = pb_find(message, 2).value;
     if (!url.bits && !within.bits) {
-        json_write_text(&g->out, "{}");
+        buffer_add_text(&g->out, "{}");
         return;
     }
     const struct plan_type *type = url.data ? type_within(g->plan, url) : NULL;
@@ -52,15 +52,15 @@ static void give_any(struct give *g, struct pb_value message) {
         g->out.failed = true;
         return;
     }
-    json_write_text(&g->out, "{\"@type\":");
+    buffer_add_text(&g->out, "{\"@type\":");
     json_write_string(&g->out, (const char *)url.data, url.bits);
     if (type->kind == PLAN_MESSAGE)
         give_members(g, type, within, false);
     else {
-        json_write_text(&g->out, ",\"value\":");
+        buffer_add_text(&g->out, ",\"value\":");
         give_message(g, type, within);
     }
-    json_write_text(&g->out, "}");
+    buffer_add_text(&g->out, "}");
     free(copy);
 }
 
@@ -78,15 +78,15 @@ static void give_own_form(struct give *g, const struct plan_type *type, struct p
 }
 
 void give_known(struct give *g, const struct plan_type *type, struct pb_value message) {
-    const size_t start = g->out.bytes;
+    const size_t start = g->out.length_bytes;
     if (g->out.failed)
         return;
     give_own_form(g, type, message);
     if (!g->out.failed || !plan_has_raw_known(g->plan))
         return;
     g->out.failed = false;
-    g->out.bytes = start;
-    json_write_text(&g->out, "{");
+    g->out.length_bytes = start;
+    buffer_add_text(&g->out, "{");
     give_members(g, type, message, true);
-    json_write_text(&g->out, "}");
+    buffer_add_text(&g->out, "}");
 }

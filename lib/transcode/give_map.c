@@ -54,10 +54,10 @@ static void give_key(struct give *g, const struct plan_type *entry, struct pb_re
     bool quoted =
         entry->fields[0].wire_type == PB_DELIMITED || (has_64_bit_keys(entry) && !g->bare_integers);
     if (!quoted)
-        json_write_text(&g->out, "\"");
+        buffer_add_text(&g->out, "\"");
     give_field(g, entry, 0, in);
     if (!quoted)
-        json_write_text(&g->out, "\"");
+        buffer_add_text(&g->out, "\"");
 }
 
 void give_map(struct give *g, const struct plan_type *entry, uint32_t number,
@@ -72,14 +72,14 @@ void give_map(struct give *g, const struct plan_type *entry, uint32_t number,
     for (size_t i = 0; i < count && !g->out.failed; i++) {
         if (!entries[i].is_last)
             continue;
-        json_write_text(&g->out, between);
+        buffer_add_text(&g->out, between);
         struct pb_reader fields = {.rest = pb_bytes(entries[i].message)};
         (void)pb_next(&fields);
         give_key(g, entry, &fields);
-        json_write_text(&g->out, ":");
+        buffer_add_text(&g->out, ":");
         give_field(g, entry, 1, &fields);
         between = ",";
     }
-    json_write_text(&g->out, *between == '{' ? "{}" : "}");
+    buffer_add_text(&g->out, *between == '{' ? "{}" : "}");
     free(entries);
 }

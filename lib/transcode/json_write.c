@@ -12,43 +12,32 @@
 
 #define NUMBER_BYTES 32
 
-char *json_write_grow(struct json_write *w, size_t bytes) {
-    const size_t room = w->room + w->room / 2 + bytes + 256;
-    char *text = w->failed ? NULL : realloc(w->text, room);
-    w->failed = !text;
-    if (!text)
-        return NULL;
-    w->text = text;
-    w->room = room;
-    return text + w->bytes;
-}
-
-static void write_escape(struct json_write *w, uint8_t c) {
+static void write_escape(struct buffer *w, uint8_t c) {
     static const char SHORT[128] = {['"'] = '"',  ['\\'] = '\\', ['\b'] = 'b', ['\f'] = 'f',
                                     ['\n'] = 'n', ['\r'] = 'r',  ['\t'] = 't'};
     static const char HEX[] = "0123456789ABCDEF";
     if (c >= 128) /* not UTF-8 */
         w->failed = true;
     else if (SHORT[c])
-        json_write_bytes(w, (char[]){'\\', SHORT[c]}, 2);
+        buffer_add(w, (char[]){'\\', SHORT[c]}, 2);
     else
-        json_write_bytes(w, (char[]){'\\', 'u', '0', '0', HEX[c >> 4], HEX[c & 15]}, 6);
+        buffer_add(w, (char[]){'\\', 'u', '0', '0', HEX[c >> 4], HEX[c & 15]}, 6);
 }
 
-__attribute__((noinline)) static void write_escaped(struct json_write *w, const char *text,
+__attribute__((noinline)) static void write_escaped(struct buffer *w, const char *text,
                                                     size_t bytes) {
     for (size_t at = 0; at < bytes && !w->failed; at++) {
         const size_t literal_bytes = json_scan_literal(text + at, text + bytes);
-        json_write_bytes(w, text + at, literal_bytes);
+        buffer_add(w, text + at, literal_bytes);
         at += literal_bytes;
         if (at < bytes)
             write_escape(w, (uint8_t)text[at]);
     }
-    json_write_text(w, "\"");
+    buffer_add_text(w, "\"");
 }
 
-void json_write_string(struct json_write *w, const char *text, size_t bytes) {
-    char *to = json_write_reserve(w, bytes + 1 + JSON_SCAN_BLOCK_BYTES);
+void json_write_string(struct buffer *w, const char *text, size_t bytes) {
+    char *to = buffer_reserve(w, bytes + 1 + JSON_SCAN_BLOCK_BYTES);
     if (!to)
         return;
     /* Scan the copy, where a whole block follows even a short string. */
@@ -57,19 +46,19 @@ void json_write_string(struct json_write *w, const char *text, size_t bytes) {
     if (bytes)
         memcpy(to, text, bytes);
     const size_t literal_bytes = json_scan_literal(to, to + bytes + JSON_SCAN_BLOCK_BYTES);
-    w->bytes += 1 + literal_bytes + (literal_bytes == bytes);
+    w->length_bytes += 1 + literal_bytes + (literal_bytes == bytes);
     if (literal_bytes < bytes)
         write_escaped(w, text + literal_bytes, bytes - literal_bytes);
 }
 
-void json_write_base64(struct json_write *w, const void *data, size_t bytes) {
+void json_write_base64(struct buffer *w, const void *data, size_t bytes) {
     const size_t length = (bytes + 2) / 3 * 4;
-    char *to = json_write_reserve(w, length + 2);
+    char *to = buffer_reserve(w, length + 2);
     if (!to)
         return;
     to[0] = to[length + 1] = '"';
     transcode_base64_encode(data, bytes, to + 1);
-    w->bytes += length + 2;
+    w->length_bytes += length + 2;
 }
 
 /* Writes the digits so that they stop at `end`, and returns their start. */
@@ -89,28 +78,28 @@ static inline char *prepend_digits(char *end, uint64_t number) {
     return end + (number < 10);
 }
 
-void json_write_integer(struct json_write *w, uint64_t magnitude, bool negative, bool quoted) {
+void json_write_integer(struct buffer *w, uint64_t magnitude, bool negative, bool quoted) {
     char text[2 * NUMBER_BYTES], *end = text + NUMBER_BYTES, *at = prepend_digits(end, magnitude);
     if (negative)
         *--at = '-';
     if (quoted)
         *--at = *end++ = '"';
-    char *to = json_write_reserve(w, NUMBER_BYTES);
+    char *to = buffer_reserve(w, NUMBER_BYTES);
     if (!to)
         return;
-    w->bytes += (size_t)(end - at);
+    w->length_bytes += (size_t)(end - at);
     memcpy(to, at, NUMBER_BYTES); /* a fixed size needs no call */
 }
 
-static bool write_named(struct json_write *w, double value) {
+static bool write_named(struct buffer *w, double value) {
     if (isfinite(value))
         return false;
-    json_write_text(w, isnan(value) ? "\"NaN\"" : value > 0 ? "\"Infinity\"" : "\"-Infinity\"");
+    buffer_add_text(w, isnan(value) ? "\"NaN\"" : value > 0 ? "\"Infinity\"" : "\"-Infinity\"");
     return true;
 }
 
 /* Formats a number of `precision` digits as %g does, but with ".0" after a whole number. */
-static void write_decimal(struct json_write *w, struct decimal number, int precision) {
+static void write_decimal(struct buffer *w, struct decimal number, int precision) {
     const int exponent = number.exponent + precision - 1;
     const bool scientific = exponent < -4 || exponent >= precision;
     const int whole_digits = scientific || exponent < 0 ? 1 : exponent + 1;
@@ -119,7 +108,7 @@ static void write_decimal(struct json_write *w, struct decimal number, int preci
     /* Copies of a fixed size need no call, hence the slack in both buffers. */
     char text[2 * NUMBER_BYTES], *end = text + NUMBER_BYTES,
                                  *at = prepend_digits(end, number.digits);
-    char *to = json_write_reserve(w, sizeof text);
+    char *to = buffer_reserve(w, sizeof text);
     if (!to)
         return;
     for (int i = exponent; !scientific && i < 0; i++)
@@ -132,9 +121,9 @@ static void write_decimal(struct json_write *w, struct decimal number, int preci
     memcpy(to, at, NUMBER_BYTES);
     to[whole_digits] = '.';
     memcpy(to + whole_digits + 1, fraction, NUMBER_BYTES);
-    w->bytes += (size_t)(end - at) + (end > fraction);
+    w->length_bytes += (size_t)(end - at) + (end > fraction);
     if (scientific) {
-        json_write_bytes(w, exponent < 0 ? "e-0" : "e+0", abs(exponent) < 10 ? 3 : 2);
+        buffer_add(w, exponent < 0 ? "e-0" : "e+0", abs(exponent) < 10 ? 3 : 2);
         json_write_integer(w, (uint64_t)abs(exponent), false, false);
     }
 }
@@ -151,13 +140,13 @@ __attribute__((noinline)) static bool round_to_digits(double value, bool single,
     return back == value;
 }
 
-static void write_real(struct json_write *w, double value, bool single) {
+static void write_real(struct buffer *w, double value, bool single) {
     if (write_named(w, value))
         return;
     if (signbit(value))
-        json_write_text(w, "-");
+        buffer_add_text(w, "-");
     if (value == 0) {
-        json_write_text(w, "0.0");
+        buffer_add_text(w, "0.0");
         return;
     }
     struct decimal number;
@@ -170,16 +159,16 @@ static void write_real(struct json_write *w, double value, bool single) {
     write_decimal(w, number, precision);
 }
 
-void json_write_double(struct json_write *w, double value) {
+void json_write_double(struct buffer *w, double value) {
     write_real(w, value, false);
 }
 
-void json_write_float(struct json_write *w, float value) {
+void json_write_float(struct buffer *w, float value) {
     write_real(w, (double)value, true);
 }
 
-char *json_write_end(struct json_write *w) {
-    json_write_bytes(w, "", 1);
+char *json_write_end(struct buffer *w) {
+    buffer_add(w, "", 1);
     if (!w->failed)
         return w->text;
     free(w->text);

@@ -34,13 +34,13 @@ int take_refuse(struct take *t, const char *field, const char *why, const struct
 }
 
 void take_widen_length(struct take *t, size_t start) {
-    const size_t length_bytes = t->out.bytes - start,
+    const size_t length_bytes = t->out.length_bytes - start,
                  extra_bytes = (size_t)(63 - __builtin_clzll(length_bytes)) / 7;
-    if (!json_write_reserve(&t->out, extra_bytes))
+    if (!buffer_reserve(&t->out, extra_bytes))
         return;
-    uint8_t *value = (uint8_t *)t->out.text + start;
+    uint8_t *value = t->out.bytes + start;
     memmove(value + extra_bytes, value, length_bytes);
-    t->out.bytes += extra_bytes;
+    t->out.length_bytes += extra_bytes;
     (void)pb_write_varint(value - 1, length_bytes);
 }
 
@@ -151,16 +151,16 @@ encode_field(struct take *t, const struct plan_type *type, unsigned index, struc
     const struct plan_field *field = &type->fields[index];
     if (f->label == PROTOBUF_C_LABEL_REPEATED)
         return field->is_map ? take_map(t, f, field->type, value) : take_array(t, f, field, value);
-    const size_t start = t->out.bytes;
+    const size_t start = t->out.length_bytes;
     take_put_tag(t, f->id, field->wire_type);
-    size_t at = t->out.bytes;
+    size_t at = t->out.length_bytes;
     int error = take_value(t, f, field, value);
     if (field->has_presence)
         return error;
-    while (at < t->out.bytes && !t->out.text[at]) /* only a default value is all zeros */
+    while (at < t->out.length_bytes && !t->out.text[at]) /* only a default value is all zeros */
         at++;
-    if (at == t->out.bytes)
-        t->out.bytes = start;
+    if (at == t->out.length_bytes)
+        t->out.length_bytes = start;
     return error;
 }
 
@@ -216,12 +216,12 @@ static int check_required(struct take *t, const struct plan_type *type, const st
 }
 
 static void sort_fields(struct take *t, size_t start, const struct given *given) {
-    char *sorted = json_write_reserve(&t->out, t->out.bytes - start), *to = sorted;
+    char *sorted = buffer_reserve(&t->out, t->out.length_bytes - start), *to = sorted;
     if (!sorted)
         return;
     for (unsigned i = 0; i < given->count; i++)
         to = mempcpy(to, t->out.text + given->extents[i].start, given->extents[i].length_bytes);
-    memcpy(t->out.text + start, sorted, t->out.bytes - start);
+    memcpy(t->out.text + start, sorted, t->out.length_bytes - start);
 }
 
 static int take_members(struct take *t, const struct plan_type *type, struct token *object,
@@ -243,11 +243,11 @@ static int take_members(struct take *t, const struct plan_type *type, struct tok
             return take_refuse(t, key->text, "is given twice, in both spellings", NULL);
         if (has_oneof_conflict(type, given, f))
             return take_refuse(t, f->name, "another field of its oneof is given too", NULL);
-        extent->start = t->out.bytes;
+        extent->start = t->out.length_bytes;
         int error = encode_field(t, type, index, value);
         if (error)
             return error;
-        extent->length_bytes = t->out.bytes - extent->start;
+        extent->length_bytes = t->out.length_bytes - extent->start;
     }
     return check_required(t, type, given);
 }
@@ -260,7 +260,7 @@ static int take_object(struct take *t, const struct plan_type *type, const char 
     struct given given = {.extents = inline_extents};
     if (type->shape.n_fields > INLINE_FIELDS_MAX)
         given.extents = reallocarray(NULL, type->shape.n_fields + 1, sizeof *given.extents);
-    const size_t start = t->out.bytes;
+    const size_t start = t->out.length_bytes;
     int error = given.extents ? take_members(t, type, object, &given) : MRN_ERR_NO_MEMORY;
     if (!error && given.out_of_order)
         sort_fields(t, start, &given);
@@ -308,7 +308,7 @@ int take_document(const struct plan *plan, const struct plan_type *type, struct 
         free(take.out.text);
         return error ? error : MRN_ERR_NO_MEMORY;
     }
-    *ret_bytes = (uint8_t *)take.out.text;
-    *ret_length_bytes = take.out.bytes;
+    *ret_bytes = take.out.bytes;
+    *ret_length_bytes = take.out.length_bytes;
     return 0;
 }

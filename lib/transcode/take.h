@@ -20,7 +20,7 @@ struct take {
     int depth;
     bool
         lenient; /* what is not known is skipped; no value is quoted: it may be a secret's beginning */
-    struct json_write out; /* the encoding; the caller frees out.text, also after an error */
+    struct buffer out; /* the encoding; the caller frees out.text, also after an error */
 };
 
 /* Encodes a whole message of `type`. The caller frees *ret_bytes. */
@@ -48,9 +48,9 @@ int take_field(struct take *t, const struct plan_type *type, unsigned index, str
 int take_known(struct take *t, const struct plan_type *type, const char *name, struct token *value);
 
 static inline void take_put_varint(struct take *t, uint64_t number) {
-    char *to = json_write_reserve(&t->out, PB_VARINT_MAX_BYTES);
+    char *to = buffer_reserve(&t->out, PB_VARINT_MAX_BYTES);
     if (to)
-        t->out.bytes += pb_write_varint((uint8_t *)to, number);
+        t->out.length_bytes += pb_write_varint((uint8_t *)to, number);
 }
 
 static inline void take_put_tag(struct take *t, uint32_t number, unsigned wire_type) {
@@ -60,7 +60,7 @@ static inline void take_put_tag(struct take *t, uint32_t number, unsigned wire_t
 /* Starts a value whose length is not known yet. Returns its offset, for take_end_delimited. */
 static inline size_t take_begin_delimited(struct take *t) {
     take_put_varint(t, 0);
-    return t->out.bytes;
+    return t->out.length_bytes;
 }
 
 /* The part of take_end_delimited for a length that needs several bytes. */
@@ -68,7 +68,7 @@ void take_widen_length(struct take *t, size_t start);
 
 /* Fills in the length, and returns it. */
 static inline size_t take_end_delimited(struct take *t, size_t start) {
-    const size_t length_bytes = t->out.bytes - start;
+    const size_t length_bytes = t->out.length_bytes - start;
     if (t->out.failed)
         return 0;
     if (length_bytes > 127)

@@ -45,12 +45,12 @@ static int take_mask(struct take *t, const char *name, const struct token *value
         size_t length = (size_t)((comma ? comma : end) - text), path_bytes;
         take_put_tag(t, 1, PB_DELIMITED);
         const size_t start = take_begin_delimited(t);
-        char *path = json_write_reserve(&t->out, 2 * length);
+        char *path = buffer_reserve(&t->out, 2 * length);
         if (!path)
             return MRN_ERR_NO_MEMORY;
         if (!known_path_read(text, length, (uint8_t *)path, &path_bytes))
             return take_refuse(t, name, "must be names like \"amount,user.displayName\"", value);
-        t->out.bytes += path_bytes;
+        t->out.length_bytes += path_bytes;
         (void)take_end_delimited(t, start);
         text += length;
     }
@@ -99,12 +99,12 @@ static int take_any(struct take *t, const struct plan_type *any, const char *nam
     int error = take_field(t, any, 0, url);
     if (error)
         return error;
-    const size_t url_end = t->out.bytes;
+    const size_t url_end = t->out.length_bytes;
     take_put_tag(t, 2, PB_DELIMITED);
     const size_t start = take_begin_delimited(t);
     error = take_within(t, type, name, object);
     if (!take_end_delimited(t, start))
-        t->out.bytes = url_end;
+        t->out.length_bytes = url_end;
     return error;
 }
 

@@ -26,19 +26,19 @@ static int take_text(struct take *t, const char *name, const struct token *value
     if (value->kind != TOKEN_STRING && !(t->lenient && value->kind == TOKEN_NUMBER))
         return take_refuse(t, name, "must be a string", value);
     take_put_varint(t, value->length_bytes);
-    json_write_bytes(&t->out, value->text, value->length_bytes);
+    buffer_add(&t->out, value->text, value->length_bytes);
     return 0;
 }
 
 static int take_base64(struct take *t, const char *name, const struct token *value) {
     size_t start = take_begin_delimited(t), length_bytes;
-    uint8_t *to = (uint8_t *)json_write_reserve(&t->out, value->length_bytes);
+    uint8_t *to = buffer_reserve(&t->out, value->length_bytes);
     if (!to)
         return MRN_ERR_NO_MEMORY;
     if (value->kind != TOKEN_STRING ||
         !transcode_base64_decode(value->text, value->length_bytes, to, &length_bytes))
         return take_refuse(t, name, "must be a string in base64", value);
-    t->out.bytes += length_bytes;
+    t->out.length_bytes += length_bytes;
     (void)take_end_delimited(t, start);
     return 0;
 }
@@ -127,7 +127,7 @@ int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct 
     }
     const uint64_t fixed = htole64(is.u64);
     if (field->wire_type != PB_VARINT)
-        json_write_bytes(&t->out, (const char *)&fixed, field->wire_type == PB_FIXED64 ? 8 : 4);
+        buffer_add(&t->out, (const char *)&fixed, field->wire_type == PB_FIXED64 ? 8 : 4);
     else if (f->type == PROTOBUF_C_TYPE_SINT32 || f->type == PROTOBUF_C_TYPE_SINT64)
         take_put_varint(t, is.u64 << 1 ^ (0 - (is.u64 >> 63)));
     else

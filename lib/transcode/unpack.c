@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/buffer.h"
 #include "common/text.h"
 
 static bool varint(const uint8_t **at, const uint8_t *end, uint64_t *ret) {
@@ -109,40 +110,25 @@ const char *unpack_invalid_text(const struct plan_type *type, const uint8_t *byt
 
 /* ---- messages in several pieces ---- */
 
-/* A field that is a message may come several times: it is all of them together. The library knows that
- * for some types only; so it gets other bytes, in which each comes once. */
-struct piece {
-    uint8_t *bytes;
-    size_t length_bytes, room_bytes;
-    bool there;
-};
+/* A message field that occurs several times stands for all its pieces merged. protobuf-c does that for
+ * some types only, so it gets a copy in which each such field occurs once. */
 
-static bool add(struct piece *to, const void *bytes, size_t length_bytes) {
-    if (to->length_bytes + length_bytes > to->room_bytes) {
-        size_t room_bytes = 2 * to->room_bytes + length_bytes;
-        uint8_t *more = realloc(to->bytes, room_bytes);
-        if (!more)
-            return false;
-        to->bytes = more;
-        to->room_bytes = room_bytes;
-    }
-    if (length_bytes)
-        memcpy(to->bytes + to->length_bytes, bytes, length_bytes);
-    to->length_bytes += length_bytes;
-    return true;
+static bool add(struct buffer *to, const void *bytes, size_t length_bytes) {
+    buffer_add(to, bytes, length_bytes);
+    return !to->failed;
 }
 
-static bool add_varint(struct piece *to, uint64_t number) {
+static bool add_varint(struct buffer *to, uint64_t number) {
     uint8_t bytes[PB_VARINT_MAX_BYTES];
     return add(to, bytes, pb_write_varint(bytes, number));
 }
 
 static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t *end,
-                 struct piece *to);
+                 struct buffer *to);
 
 static bool add_message(const struct plan_type *type, unsigned index, const uint8_t *at,
-                        const uint8_t *end, struct piece *to) {
-    struct piece joined = {0};
+                        const uint8_t *end, struct buffer *to) {
+    struct buffer joined = {0};
     uint64_t tag = (uint64_t)type->shape.fields[index].id << 3 | PB_DELIMITED;
     bool added = join(type->fields[index].type, at, end, &joined) && /* NOLINT(misc-no-recursion) */
                  add_varint(to, tag) && add_varint(to, joined.length_bytes) &&
@@ -152,21 +138,19 @@ static bool add_message(const struct plan_type *type, unsigned index, const uint
 }
 
 /* Of a oneof the last one counts. */
-static void drop_others(const struct plan_type *type, unsigned index, struct piece *pieces) {
+static void drop_others(const struct plan_type *type, unsigned index, struct buffer *pieces) {
     const ProtobufCFieldDescriptor *fields = type->shape.fields;
     for (unsigned i = 0;
          fields[index].flags & PROTOBUF_C_FIELD_FLAG_ONEOF && i < type->shape.n_fields; i++)
         if (i != index && fields[i].flags & PROTOBUF_C_FIELD_FLAG_ONEOF &&
-            fields[i].quantifier_offset == fields[index].quantifier_offset) {
-            pieces[i].there = false;
-            pieces[i].length_bytes = 0;
-        }
+            fields[i].quantifier_offset == fields[index].quantifier_offset)
+            buffer_free(&pieces[i]);
 }
 
 /* One field, from `from` on: its tag is read. False: no memory, or the bytes are broken. */
 static bool join_field(const struct plan_type *type, const uint8_t *from, uint64_t tag,
-                       const uint8_t **at, const uint8_t *end, struct piece *pieces,
-                       struct piece *to) {
+                       const uint8_t **at, const uint8_t *end, struct buffer *pieces,
+                       struct buffer *to) {
     uint64_t length = (tag & 7) == 1 ? 8 : (tag & 7) == 5 ? 4 : 0;
     if ((tag & 7) > 5 || (tag & 7) == 3 || (tag & 7) == 4 ||
         ((tag & 7) == 0 && !varint(at, end, &(uint64_t){0})) ||
@@ -182,14 +166,13 @@ static bool join_field(const struct plan_type *type, const uint8_t *from, uint64
         return add(to, from, (size_t)(*at - from));
     if (!is_one(type, index)) /* NOLINTNEXTLINE(misc-no-recursion) */
         return add_message(type, index, value, *at, to);
-    pieces[index].there = true;
     return add(&pieces[index], value, length);
 }
 
 static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t *end,
-                 struct piece *to) {
+                 struct buffer *to) {
     unsigned count = type->shape.n_fields;
-    struct piece *pieces = calloc(count + 1, sizeof *pieces);
+    struct buffer *pieces = calloc(count + 1, sizeof *pieces);
     bool good = pieces != NULL;
     uint64_t tag;
     while (good && at < end) {
@@ -200,7 +183,7 @@ static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t 
     for (unsigned i = 0; pieces && i < count; i++) {
         const struct bytes piece =
             pb_bytes((struct pb_value){pieces[i].length_bytes, pieces[i].bytes});
-        if (good && pieces[i].there) /* NOLINTNEXTLINE(misc-no-recursion) */
+        if (good && pieces[i].bytes) /* NOLINTNEXTLINE(misc-no-recursion) */
             good = add_message(type, i, piece.at, piece.end, to);
         free(pieces[i].bytes);
     }
@@ -210,7 +193,7 @@ static bool join(const struct plan_type *type, const uint8_t *at, const uint8_t 
 
 static ProtobufCMessage *unpack_joined(const struct plan_type *type, const uint8_t *bytes,
                                        size_t length_bytes) {
-    struct piece whole = {0};
+    struct buffer whole = {0};
     ProtobufCMessage *message = NULL;
     if (join(type, bytes, bytes + length_bytes, &whole))
         message = protobuf_c_message_unpack(&type->shape, NULL, whole.length_bytes, whole.bytes);

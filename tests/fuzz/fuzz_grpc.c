@@ -39,7 +39,7 @@ static void reflect(struct bytes request) {
 
 static bool collect(void *user, struct bytes piece) {
     struct buffer *out = user;
-    buffer_add(out, piece);
+    buffer_add_bytes(out, piece);
     return out->length_bytes <= INFLATED_MAX_BYTES;
 }
 

@@ -46,7 +46,7 @@ static const struct plan *choose_plan(void) {
     return plan_of(&descriptors->messages[choose(descriptors->message_count)]);
 }
 
-static void write_string(struct json_write *out, bool base64) {
+static void write_string(struct buffer *out, bool base64) {
     static const char *const TEXT[] = {
         "a",       "b",       "twelve bytes", "\xc3\xa9", "\xf0\x9f\x98\x80",
         "\\n",     "\\\"",    "\\\\",         "\\/",      "\\u0000",
@@ -54,15 +54,15 @@ static void write_string(struct json_write *out, bool base64) {
         "0",       ","};
     static const char *const BASE64[] = {"QUJD", "z9", "Y", "+",        "/",
                                          "-",    "_",  "=", "0aZk1bYl", "AZaz09+/bcdefghi"};
-    json_write_text(out, "\"");
+    buffer_add_text(out, "\"");
     for (unsigned i = choose(rarely() ? 100 : 5); i > 0; i--)
-        json_write_text(out, base64 && !rarely() ? ONE_OF(BASE64) : ONE_OF(TEXT));
-    json_write_text(out, "\"");
+        buffer_add_text(out, base64 && !rarely() ? ONE_OF(BASE64) : ONE_OF(TEXT));
+    buffer_add_text(out, "\"");
 }
 
-static void write_message(struct json_write *out, const struct plan_type *type, int depth);
+static void write_message(struct buffer *out, const struct plan_type *type, int depth);
 
-static void write_value(struct json_write *out, const struct plan_type *type, unsigned index,
+static void write_value(struct buffer *out, const struct plan_type *type, unsigned index,
                         int depth) {
     static const char *const ODD[] = {"null",
                                       "[]",
@@ -83,13 +83,13 @@ static void write_value(struct json_write *out, const struct plan_type *type, un
     const ProtobufCFieldDescriptor *f = &type->shape.fields[index];
     const ProtobufCEnumDescriptor *names = f->descriptor;
     if (choose(16) == 1)
-        json_write_text(out, ONE_OF(ODD));
+        buffer_add_text(out, ONE_OF(ODD));
     else if (type->fields[index].type)
         write_message(out, type->fields[index].type, depth + 1);
     else if (f->type == PROTOBUF_C_TYPE_BYTES)
         write_string(out, !type->fields[index].is_text);
     else if (f->type == PROTOBUF_C_TYPE_BOOL)
-        json_write_text(out, choose(2) ? "true" : "false");
+        buffer_add_text(out, choose(2) ? "true" : "false");
     else if (f->type == PROTOBUF_C_TYPE_ENUM && choose(4)) {
         const char *name = names->values[choose(names->n_values)].name;
         json_write_string(out, name, strlen(name));
@@ -100,7 +100,7 @@ static void write_value(struct json_write *out, const struct plan_type *type, un
                            choose(8) == 1, choose(2));
 }
 
-static void write_field(struct json_write *out, const struct plan_type *type, unsigned index,
+static void write_field(struct buffer *out, const struct plan_type *type, unsigned index,
                         int depth) {
     static const char *const KEYS[] = {"\"0\"",   "\"1\"",    "\"-7\"",
                                        "\"300\"", "\"true\"", "\"false\""};
@@ -109,61 +109,61 @@ static void write_field(struct json_write *out, const struct plan_type *type, un
         write_value(out, type, index, depth);
         return;
     }
-    json_write_text(out, entry ? "{" : "[");
+    buffer_add_text(out, entry ? "{" : "[");
     for (unsigned i = depth < DEPTH_MAX ? choose(rarely() ? 100 : 4) : 0; i > 0; i--) {
         if (entry && entry->fields->is_text)
             write_string(out, false);
         else if (entry)
-            json_write_text(out, ONE_OF(KEYS));
-        json_write_text(out, entry ? ":" : "");
+            buffer_add_text(out, ONE_OF(KEYS));
+        buffer_add_text(out, entry ? ":" : "");
         write_value(out, entry ? entry : type, entry ? 1 : index, depth);
-        json_write_text(out, i > 1 ? "," : "");
+        buffer_add_text(out, i > 1 ? "," : "");
     }
-    json_write_text(out, entry ? "}" : "]");
+    buffer_add_text(out, entry ? "}" : "]");
 }
 
-static void write_members(struct json_write *out, const struct plan_type *type, int depth,
+static void write_members(struct buffer *out, const struct plan_type *type, int depth,
                           const char *separator) {
     const unsigned count = depth < DEPTH_MAX ? type->shape.n_fields : 0;
     for (unsigned i = choose(count < 5 ? count + 1 : 6); i > 0; i--, separator = ",") {
         const unsigned index = choose(count);
         const char *name =
             choose(2) ? type->fields[index].json_name : type->shape.fields[index].name;
-        json_write_text(out, separator);
+        buffer_add_text(out, separator);
         if (rarely())
             write_string(out, false);
         else
             json_write_string(out, name, strlen(name));
-        json_write_text(out, rarely() ? " :\n" : ":");
+        buffer_add_text(out, rarely() ? " :\n" : ":");
         write_field(out, type, index, depth);
     }
 }
 
-static void write_message(struct json_write *out, const struct plan_type *type, int depth) {
+static void write_message(struct buffer *out, const struct plan_type *type, int depth) {
     static const char *const TIMES[] = {"\"1970-01-01T00:00:00Z\"",
                                         "\"1924-02-29T12:00:00.5+01:00\"", "1700000000"};
     switch (type->kind) {
     case PLAN_BARE:
     case PLAN_VALUE: write_field(out, type, choose(type->shape.n_fields), depth); return;
-    case PLAN_TIMESTAMP: json_write_text(out, ONE_OF(TIMES)); return;
-    case PLAN_DURATION: json_write_text(out, choose(2) ? "\"-1.5s\"" : "\"0s\""); return;
-    case PLAN_FIELD_MASK: json_write_text(out, choose(2) ? "\"a,b.cD\"" : "\"\""); return;
+    case PLAN_TIMESTAMP: buffer_add_text(out, ONE_OF(TIMES)); return;
+    case PLAN_DURATION: buffer_add_text(out, choose(2) ? "\"-1.5s\"" : "\"0s\""); return;
+    case PLAN_FIELD_MASK: buffer_add_text(out, choose(2) ? "\"a,b.cD\"" : "\"\""); return;
     case PLAN_MESSAGE:
-        json_write_text(out, "{");
+        buffer_add_text(out, "{");
         write_members(out, type, depth, "");
         break;
     case PLAN_ANY:
         type = choose_plan()->types;
-        json_write_text(out, "{\"@type\":\"x/");
-        json_write_text(out, type->shape.name);
-        json_write_text(out, type->kind == PLAN_MESSAGE ? "\"" : "\",\"value\":");
+        buffer_add_text(out, "{\"@type\":\"x/");
+        buffer_add_text(out, type->shape.name);
+        buffer_add_text(out, type->kind == PLAN_MESSAGE ? "\"" : "\",\"value\":");
         if (type->kind == PLAN_MESSAGE)
             write_members(out, type, depth, ",");
         else
             write_message(out, type, depth + 1);
         break;
     }
-    json_write_text(out, "}");
+    buffer_add_text(out, "}");
 }
 
 static void encode_number(struct take *t, unsigned wire_type) {
@@ -171,7 +171,7 @@ static void encode_number(struct take *t, unsigned wire_type) {
     if (wire_type == PB_VARINT)
         take_put_varint(t, bits);
     else
-        json_write_bytes(&t->out, (const char *)&bits, wire_type == PB_FIXED64 ? 8 : 4);
+        buffer_add(&t->out, (const char *)&bits, wire_type == PB_FIXED64 ? 8 : 4);
 }
 
 /* Fields may be unordered, repeated, unknown, or of the wrong wire type. */
@@ -291,12 +291,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
 
     struct take generated = {0};
     write_message(&generated.out, plan->types, 0);
-    maybe_corrupt(generated.out.text, generated.out.bytes);
-    check_json(plan, generated.out.text, generated.out.bytes, lenient);
-    generated.out.bytes = 0;
+    maybe_corrupt(generated.out.text, generated.out.length_bytes);
+    check_json(plan, generated.out.text, generated.out.length_bytes, lenient);
+    generated.out.length_bytes = 0;
     encode_message(&generated, plan->types, 0);
-    maybe_corrupt(generated.out.text, generated.out.bytes);
-    check_protobuf(plan, (const uint8_t *)generated.out.text, generated.out.bytes);
+    maybe_corrupt(generated.out.text, generated.out.length_bytes);
+    check_protobuf(plan, (const uint8_t *)generated.out.text, generated.out.length_bytes);
     free(generated.out.text);
     check_number();
     return 0;

@@ -1,7 +1,7 @@
 wire_sources = files('../../proto/caller.c', '../../proto/wire.c',
   '../../proto/wire_blake2b.c', '../../proto/wire_epoch.c', '../../proto/wire_hash.c', '../../proto/wire_level.c', '../../proto/wire_members.c',
   '../../proto/wire_settings.c')
-fuzz_text = files('../../lib/common/text.c')
+fuzz_common = files('../../lib/common/buffer.c', '../../lib/common/text.c')
 
 # clang compiles fuzz_NAME.c and `sources` with instrumentation; their file names must differ. `linked` has libraries and generated data.
 fuzzers = {
@@ -12,23 +12,23 @@ fuzzers = {
     'flags': ['-O1', '-fno-sanitize=alignment', '-fno-sanitize-coverage=trace-cmp'],
     'sources': [wire_sources, channel_world_sources, net_session_sources, files('../../proto/packet_cipher.c', '../../proto/peer_identity.c')]},
   'auth': {'seconds': 3, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [schema_proto_lib],
-    'sources': [gateway_auth_check_sources, fuzz_text,
+    'sources': [gateway_auth_check_sources, fuzz_common,
       files('../../lib/common/lines.c', '../../gateway/ini/ini.c', '../../gateway/outside/secrets.c', '../../proto/caller.c',
             '../../proto/wire_blake2b.c', '../../lib/schema/access.c', '../../lib/schema/places.c', '../../lib/transcode/json_tokens.c',
             '../../lib/transcode/number.c', '../../lib/transcode/decimal.c')]},
   'http1': {'seconds': 3, 'options': ['-max_len=600', '-len_control=0'], 'flags': ['-O1'],
     'sources': files('../../gateway/server/fields.c', '../../gateway/server/head.c', '../../gateway/server/http1_parser.c')},
   'grpc': {'seconds': 3, 'options': ['-max_len=5000'], 'flags': ['-O1'], 'linked': [grpc_own_files],
-    'sources': [grpc_parser_sources, fuzz_text]},
+    'sources': [grpc_parser_sources, fuzz_common]},
   'routes': {'seconds': 4, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [rest_embedded, schema_proto_lib],
-    'sources': [gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, fuzz_text,
+    'sources': [gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, fuzz_common,
       files('../../gateway/rest/openapi.c', '../../lib/schema/access.c', '../../lib/schema/descriptors.c', '../../lib/schema/http_rule.c',
             '../../lib/schema/places.c')]},
   'transcode': {'seconds': 4, 'options': ['-max_len=512', '-len_control=0'], 'linked': [shapes_embedded, schema_lib, schema_proto_lib],
-    'sources': [transcode_sources, fuzz_text]},
+    'sources': [transcode_sources, fuzz_common]},
   'import': {'seconds': 3, 'options': ['-max_len=512', '-len_control=0'],
     'linked': [import_embedded, transcode_lib, runtime_lib, schema_lib, schema_proto_lib],
-    'sources': [ctl_import_file_sources, fuzz_text,
+    'sources': [ctl_import_file_sources, fuzz_common,
       files('../../lib/transcode/known.c', '../../lib/transcode/number.c', '../../lib/transcode/json_read.c')]},
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/buffer.h"
 #include "ctl/app/app_logs.h"
 #include "proto/caller.h"
 #include "runtime/reporting.h"
@@ -13,11 +14,6 @@
 #define OWNER 1
 #define BEGIN_US UINT64_C(1767225600000000) /* 1 January 2026 */
 
-struct snapshot {
-    uint8_t *bytes;
-    size_t length_bytes, room_bytes;
-};
-
 struct app_epochs {
     const struct mrn_application *application; /* the list of them, which the runtime reads again */
     struct runtime *runtime;
@@ -27,28 +23,18 @@ struct app_epochs {
     size_t request_max_bytes;
     struct app_result *results[GATEWAYS + 1]; /* by range, newest first */
     bool crashes, stepped;
-    struct snapshot snapshot;
+    struct buffer snapshot;
 };
 
 /* ---- crashes ---- */
 
 static int keep(void *user, const void *bytes, size_t length_bytes) {
-    struct snapshot *to = user;
-    if (to->length_bytes + length_bytes > to->room_bytes) {
-        size_t room_bytes = 2 * to->room_bytes + length_bytes;
-        void *more = realloc(to->bytes, room_bytes);
-        if (!more)
-            return MRN_ERR_NO_MEMORY;
-        to->bytes = more;
-        to->room_bytes = room_bytes;
-    }
-    memcpy(to->bytes + to->length_bytes, bytes, length_bytes);
-    to->length_bytes += length_bytes;
+    buffer_add(user, bytes, length_bytes);
     return 0;
 }
 
 static int64_t give(void *user, uint64_t at_bytes, void *bytes, size_t room_bytes) {
-    const struct snapshot *from = user;
+    const struct buffer *from = user;
     size_t left_bytes = from->length_bytes - at_bytes;
     size_t length_bytes = left_bytes < room_bytes ? left_bytes : room_bytes;
     memcpy(bytes, from->bytes + at_bytes, length_bytes);
@@ -57,7 +43,7 @@ static int64_t give(void *user, uint64_t at_bytes, void *bytes, size_t room_byte
 
 static int crash(struct app_epochs *epochs) {
     struct runtime_snapshot_info info;
-    struct snapshot *snapshot = &epochs->snapshot;
+    struct buffer *snapshot = &epochs->snapshot;
     snapshot->length_bytes = 0;
     int error = runtime_snapshot_write(epochs->runtime, keep, snapshot, &info);
     struct runtime_source source = {give, snapshot, snapshot->length_bytes};

@@ -17,7 +17,7 @@ struct record {
 };
 
 struct batch {
-    struct import_buffer request;
+    struct buffer request;
     uint32_t lines[WIRE_IMPORT_ROWS_MAX];
     uint32_t count;
 };
@@ -79,8 +79,8 @@ static bool add_row(struct sender *sender, struct batch *batch) {
         const size_t more_bytes = sizeof next->length_bytes + next->length_bytes;
         if (batch->count > 0 && batch->request.length_bytes + more_bytes > sender->batch_max_bytes)
             return false;
-        import_buffer_add(&batch->request, &next->length_bytes, sizeof next->length_bytes);
-        uint8_t *to = import_buffer_reserve(&batch->request, next->length_bytes);
+        buffer_add(&batch->request, &next->length_bytes, sizeof next->length_bytes);
+        uint8_t *to = buffer_reserve(&batch->request, next->length_bytes);
         if (fread(to, 1, next->length_bytes, file) == next->length_bytes) {
             batch->request.length_bytes += next->length_bytes;
             batch->lines[batch->count++] = next->line;
@@ -98,7 +98,7 @@ static void send_batch(struct sender *sender, uint32_t slot) {
     struct batch *batch = &sender->batches[slot];
     if (batch->count == 0) {
         batch->request.length_bytes = 0;
-        import_buffer_add(&batch->request, &sender->head, sizeof sender->head);
+        buffer_add(&batch->request, &sender->head, sizeof sender->head);
         while (!sender->failed && sender->unread_rows > 0 && batch->count < WIRE_IMPORT_ROWS_MAX &&
                add_row(sender, batch))
             ;

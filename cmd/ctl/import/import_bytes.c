@@ -8,10 +8,10 @@
 #include "transcode/base64.h"
 
 static bool read_hex(struct import_cell *cell, const char *text, size_t length_bytes,
-                     struct import_buffer *out) {
+                     struct buffer *out) {
     const size_t prefix = !strncmp(text, "\\x", 2) || !strncasecmp(text, "0x", 2) ? 2 : 0;
     size_t count = 0;
-    if (sodium_hex2bin(import_buffer_reserve(out, length_bytes), length_bytes, text + prefix,
+    if (sodium_hex2bin(buffer_reserve(out, length_bytes), length_bytes, text + prefix,
                        length_bytes - prefix, "-: ", &count, NULL) != 0)
         return import_cell_refuse(cell, "is not pairs of hexadecimal digits; check --bytes");
     out->length_bytes += count;
@@ -19,7 +19,7 @@ static bool read_hex(struct import_cell *cell, const char *text, size_t length_b
 }
 
 static bool read_escaped(struct import_cell *cell, const char *text, size_t length_bytes,
-                         struct import_buffer *out) {
+                         struct buffer *out) {
     for (const char *at = text; at < text + length_bytes;) {
         uint8_t byte = (uint8_t)*at++;
         if (byte == '\\' && *at <= '3' && strspn(at, "01234567") >= 3) {
@@ -28,14 +28,14 @@ static bool read_escaped(struct import_cell *cell, const char *text, size_t leng
         } else if (byte == '\\' && *at++ != '\\') {
             return import_cell_refuse(cell, "has a backslash that is not an escape; check --bytes");
         }
-        import_buffer_add(out, &byte, 1);
+        buffer_add(out, &byte, 1);
     }
     return true;
 }
 
 /* Many encoders break long lines. */
-static bool read_base64(const char *text, size_t length_bytes, struct import_buffer *out) {
-    uint8_t *to = import_buffer_reserve(out, 2 * length_bytes);
+static bool read_base64(const char *text, size_t length_bytes, struct buffer *out) {
+    uint8_t *to = buffer_reserve(out, 2 * length_bytes);
     char *joined = (char *)to + length_bytes;
     size_t joined_bytes = 0, count = 0;
     for (size_t i = 0; i < length_bytes; i++)
@@ -48,7 +48,7 @@ static bool read_base64(const char *text, size_t length_bytes, struct import_buf
 }
 
 bool import_bytes_read(struct import_cell *cell, const char *text, size_t length_bytes,
-                       struct import_buffer *out) {
+                       struct buffer *out) {
     const enum import_bytes encoding = cell->rules->bytes;
     const bool is_bytea = !strncmp(text, "\\x", 2), is_unknown = encoding == IMPORT_BYTES_UNKNOWN;
     cell->is_postgres |= is_bytea;

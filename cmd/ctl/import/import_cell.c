@@ -24,37 +24,37 @@ bool import_cell_refuse(struct import_cell *cell, const char *format, ...) {
 
 /* ---- protobuf ---- */
 
-static void add_varint(struct import_buffer *out, uint64_t value) {
-    uint8_t *at = import_buffer_reserve(out, VARINT_MAX_BYTES);
+static void add_varint(struct buffer *out, uint64_t value) {
+    uint8_t *at = buffer_reserve(out, VARINT_MAX_BYTES);
     for (; value >= 0x80; value >>= 7)
         *at++ = (uint8_t)(value | 0x80);
     *at++ = (uint8_t)value;
     out->length_bytes = (size_t)(at - out->bytes);
 }
 
-static bool add_number(struct import_buffer *out, uint32_t field, uint64_t value) {
+static bool add_number(struct buffer *out, uint32_t field, uint64_t value) {
     add_varint(out, (uint64_t)field << 3 | PROTOBUF_C_WIRE_TYPE_VARINT);
     add_varint(out, value);
     return true;
 }
 
 /* `value` has 4 or 8 bytes, little-endian. */
-static bool add_fixed(struct import_buffer *out, uint32_t field, const void *value, size_t bytes) {
+static bool add_fixed(struct buffer *out, uint32_t field, const void *value, size_t bytes) {
     add_varint(out, (uint64_t)field << 3 |
                         (bytes == 4 ? PROTOBUF_C_WIRE_TYPE_32BIT : PROTOBUF_C_WIRE_TYPE_64BIT));
-    import_buffer_add(out, value, bytes);
+    buffer_add(out, value, bytes);
     return true;
 }
 
-static bool add_bytes(struct import_buffer *out, uint32_t field, const void *bytes, size_t count) {
+static bool add_bytes(struct buffer *out, uint32_t field, const void *bytes, size_t count) {
     add_varint(out, (uint64_t)field << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
     add_varint(out, count);
-    import_buffer_add(out, bytes, count);
+    buffer_add(out, bytes, count);
     return true;
 }
 
 /* Turns the bytes from `start` on, fewer than 128, into a message field. */
-static bool wrap(struct import_buffer *out, size_t start, uint32_t field) {
+static bool wrap(struct buffer *out, size_t start, uint32_t field) {
     uint8_t inner[128];
     const size_t count = out->length_bytes - start;
     memcpy(inner, out->bytes + start, count);
@@ -116,7 +116,7 @@ static bool is_word(const char *text, const char *word, const char *other) {
 }
 
 static bool encode_real(struct import_cell *cell, const char *text,
-                        const ProtobufCFieldDescriptor *field, struct import_buffer *out) {
+                        const ProtobufCFieldDescriptor *field, struct buffer *out) {
     char number[IMPORT_NUMBER_BYTES];
     const bool named = !strcasecmp(text, "nan") ||
                        is_word(text + (*text == '-' || *text == '+'), "inf", "infinity");
@@ -136,7 +136,7 @@ static bool encode_real(struct import_cell *cell, const char *text,
 }
 
 static bool encode_bool(struct import_cell *cell, const char *text, uint32_t field,
-                        struct import_buffer *out) {
+                        struct buffer *out) {
     const bool value = is_word(text, "1", "t") || is_word(text, "true", "yes");
     if (!value && !is_word(text, "0", "f") && !is_word(text, "false", "no"))
         return import_cell_refuse(cell, "is not true, false, t, f, yes, no, 1 or 0");
@@ -145,7 +145,7 @@ static bool encode_bool(struct import_cell *cell, const char *text, uint32_t fie
 }
 
 static bool encode_time(struct import_cell *cell, const char *text,
-                        const ProtobufCFieldDescriptor *field, struct import_buffer *out) {
+                        const ProtobufCFieldDescriptor *field, struct buffer *out) {
     struct known_time time = {0};
     const size_t start = out->length_bytes;
     if (!(strcmp(well_known(field), "Timestamp") ? import_duration_read
@@ -156,7 +156,7 @@ static bool encode_time(struct import_cell *cell, const char *text,
 }
 
 static bool encode_scalar(struct import_cell *cell, const char *text,
-                          const ProtobufCFieldDescriptor *field, struct import_buffer *out) {
+                          const ProtobufCFieldDescriptor *field, struct buffer *out) {
     const uint32_t id = field->id;
     uint64_t u = 0;
     int64_t i = 0;
@@ -205,11 +205,11 @@ static bool looks_rounded(const char *text) {
     return text[0] == 'E' && text[1] == '+' && strspn(text + 2, "0123456789") == 2 && !text[4];
 }
 
-static bool add_text(struct import_buffer *out, const ProtobufCFieldDescriptor *field,
-                     const void *bytes, size_t length_bytes) {
+static bool add_text(struct buffer *out, const ProtobufCFieldDescriptor *field, const void *bytes,
+                     size_t length_bytes) {
     if (unwrapped(field) == field)
         return add_bytes(out, field->id, bytes, length_bytes);
-    struct import_buffer inner = {0};
+    struct buffer inner = {0};
     (void)add_bytes(&inner, 1, bytes, length_bytes);
     (void)add_bytes(out, field->id, inner.bytes, inner.length_bytes);
     free(inner.bytes);
@@ -217,7 +217,7 @@ static bool add_text(struct import_buffer *out, const ProtobufCFieldDescriptor *
 }
 
 static bool encode_string(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                          struct import_buffer *out) {
+                          struct buffer *out) {
     if (!cell->guarded && !cell->rules->exponents && !import_is_exact(cell->rules) &&
         looks_rounded(cell->text))
         return import_cell_refuse(cell, IMPORT_EXPONENT);
@@ -225,8 +225,8 @@ static bool encode_string(struct import_cell *cell, const ProtobufCFieldDescript
 }
 
 static bool encode_bytes(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                         struct import_buffer *out) {
-    struct import_buffer bytes = {0};
+                         struct buffer *out) {
+    struct buffer bytes = {0};
     const bool valid = import_bytes_read(cell, cell->text, cell->length_bytes, &bytes) &&
                        add_text(out, field, bytes.bytes, bytes.length_bytes);
     free(bytes.bytes);
@@ -253,7 +253,7 @@ static bool trim(const struct import_cell *cell, char ret_text[IMPORT_NUMBER_BYT
 
 /* Encodes a single value, or one element of a repeated field. */
 static bool encode_value(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                         struct import_buffer *out) {
+                         struct buffer *out) {
     char text[IMPORT_NUMBER_BYTES];
     const ProtobufCFieldDescriptor *inner = unwrapped(field);
     const bool is_time =
@@ -292,7 +292,7 @@ static bool read_element(struct import_cell *cell, const char **from, char *to) 
 }
 
 static bool encode_array(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                         struct import_buffer *out) {
+                         struct buffer *out) {
     char quoted[IMPORT_QUOTED_BYTES], *text = ctl_must(malloc(cell->length_bytes));
     struct import_rules rules = *cell->rules;
     rules.format = IMPORT_FORMAT_POSTGRES_CSV;
@@ -319,7 +319,7 @@ static bool is_map(const ProtobufCMessageDescriptor *row_type, uint32_t number) 
 }
 
 bool import_cell_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                        struct import_buffer *out) {
+                        struct buffer *out) {
     if (field->label != PROTOBUF_C_LABEL_REPEATED)
         return encode_value(cell, field, out);
     return *cell->text == '{' && !is_map(cell->row_type, field->id)

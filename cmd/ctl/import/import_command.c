@@ -36,7 +36,7 @@ struct job {
     size_t text_bytes;
     struct import_spool spool;
     uint64_t blob_bytes;
-    struct import_buffer value;
+    struct buffer value;
     struct wire_import_reserve ids;
 };
 
@@ -88,7 +88,7 @@ static bool open_input(struct job *job, const char *path) {
 
 /* ---- the table ---- */
 
-static bool fetch_schema(struct job *job, const char *name, struct import_buffer *set) {
+static bool fetch_schema(struct job *job, const char *name, struct buffer *set) {
     struct wire_import_describe request = {0};
     struct import_answer answer;
     snprintf(request.name, sizeof request.name, "%s", name);
@@ -106,14 +106,14 @@ static bool fetch_schema(struct job *job, const char *name, struct import_buffer
         if (set->length_bytes > 0 && memcmp(&before, &job->about.code, sizeof before) != 0)
             set->length_bytes = 0; /* another version became active */
         else
-            import_buffer_add(set, answer.bytes + sizeof job->about,
-                              answer.length_bytes - sizeof job->about);
+            buffer_add(set, answer.bytes + sizeof job->about,
+                       answer.length_bytes - sizeof job->about);
     } while (set->length_bytes < job->about.schema_bytes &&
              set->length_bytes < WIRE_CODE_MAX_BYTES);
     return true;
 }
 
-static bool open_table(struct job *job, const struct import_buffer *set) {
+static bool open_table(struct job *job, const struct buffer *set) {
     struct schema_error error;
     job->schema = schema_open_abi(set->bytes, set->length_bytes, job->about.abi, &error);
     job->descriptors = descriptors_open(set->bytes, set->length_bytes, &job->plans);
@@ -135,7 +135,7 @@ static bool open_table(struct job *job, const struct import_buffer *set) {
 }
 
 static bool describe(struct job *job, const char *name) {
-    struct import_buffer set = {0};
+    struct buffer set = {0};
     const bool done = fetch_schema(job, name, &set) && open_table(job, &set);
     free(set.bytes);
     return done;
@@ -152,10 +152,9 @@ static uint64_t span_cost_bytes(struct job *job, const struct schema_message *me
     if (field->element && span.count > 0) {
         struct schema_heap heap;
         schema_heap_open(&heap, UINT64_MAX);
-        length_bytes =
-            schema_encode_value(message, field, span, &heap.memory,
-                                import_buffer_reserve(&job->value, job->table.row_max_bytes),
-                                job->table.row_max_bytes, error);
+        length_bytes = schema_encode_value(message, field, span, &heap.memory,
+                                           buffer_reserve(&job->value, job->table.row_max_bytes),
+                                           job->table.row_max_bytes, error);
         schema_heap_close(&heap);
     }
     return length_bytes > SCHEMA_SLOT_INLINE_BYTES && length_bytes != SIZE_MAX

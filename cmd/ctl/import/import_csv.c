@@ -34,7 +34,7 @@ struct csv {
     uint64_t line;
     struct raw_cell *cells; /* one for each column */
     size_t cell_count;
-    struct import_buffer texts, encoded;
+    struct buffer texts, encoded;
     /* The file. */
     uint64_t unguarded, line_breaks, formulas;
     struct doubt grouped; /* a float such as 1.234; evidence: an unmistakable decimal point */
@@ -270,7 +270,7 @@ static bool has_all_cells(struct csv *csv) {
     }
     for (size_t i = csv->cell_count; i < csv->header.column_count; i++) {
         csv->cells[i] = (struct raw_cell){.offset = csv->texts.length_bytes};
-        import_buffer_add(&csv->texts, "", 1);
+        buffer_add(&csv->texts, "", 1);
     }
     return true;
 }
@@ -289,7 +289,7 @@ static void read_row(struct csv *csv) {
         return;
     }
     csv->encoded.length_bytes = 0;
-    (void)import_buffer_reserve(&csv->encoded, 0);
+    (void)buffer_reserve(&csv->encoded, 0);
     for (size_t i = 0; i < csv->header.column_count; i++) {
         valid &= encode_cell(csv, i);
         csv->cells[i].encoded_end = csv->encoded.length_bytes;
@@ -302,8 +302,8 @@ static void read_row(struct csv *csv) {
 static void on_cell(void *user, const struct import_text *text) {
     struct csv *csv = user;
     const size_t column = csv->cell_count++, offset = csv->texts.length_bytes;
-    import_buffer_add(&csv->texts, text->bytes, text->length_bytes);
-    import_buffer_add(&csv->texts, "", 1);
+    buffer_add(&csv->texts, text->bytes, text->length_bytes);
+    buffer_add(&csv->texts, "", 1);
     /* PostgreSQL writes no blank rows or columns. */
     const bool has_text = import_is_postgres(csv->reader->rules) ||
                           strspn((char *)csv->texts.bytes + offset, " \t") < text->length_bytes;

@@ -15,21 +15,6 @@
 #define SHOWN_BYTES 60 /* of a value */
 #define DOS_END_OF_FILE '\x1a'
 
-uint8_t *import_buffer_reserve(struct import_buffer *buffer, size_t more_bytes) {
-    if (!buffer->bytes || more_bytes > buffer->capacity_bytes - buffer->length_bytes) {
-        buffer->capacity_bytes = 2 * buffer->length_bytes + more_bytes + 64;
-        buffer->bytes = ctl_must(realloc(buffer->bytes, buffer->capacity_bytes));
-    }
-    return buffer->bytes + buffer->length_bytes;
-}
-
-void import_buffer_add(struct import_buffer *buffer, const void *bytes, size_t length_bytes) {
-    uint8_t *end = import_buffer_reserve(buffer, length_bytes);
-    if (length_bytes > 0)
-        memcpy(end, bytes, length_bytes);
-    buffer->length_bytes += length_bytes;
-}
-
 /* ---- messages ---- */
 
 void import_error(struct import_reader *reader, uint64_t line, const char *format, ...) {
@@ -112,7 +97,7 @@ static const char *find_encoding(struct import_reader *reader) {
 }
 
 /* Replaces the reader's text with its UTF-8 form in `out`. */
-static bool convert(struct import_reader *reader, const char *encoding, struct import_buffer *out) {
+static bool convert(struct import_reader *reader, const char *encoding, struct buffer *out) {
     iconv_t converter = iconv_open("UTF-8", encoding);
     if ((intptr_t)converter == -1) {
         import_error(reader, 0, "the encoding %.60s is unknown; `iconv --list` shows the names",
@@ -124,7 +109,7 @@ static bool convert(struct import_reader *reader, const char *encoding, struct i
     bool valid = true;
     for (bool flushed = false; valid && !flushed;) {
         size_t room_bytes = left_bytes + 64;
-        char *to = (char *)import_buffer_reserve(out, room_bytes);
+        char *to = buffer_reserve(out, room_bytes);
         flushed = left_bytes == 0;
         valid =
             iconv(converter, flushed ? NULL : &from, &left_bytes, &to, &room_bytes) != (size_t)-1 ||
@@ -184,7 +169,7 @@ static void read_text(struct import_reader *reader) {
 
 uint64_t import_file_read(const struct import_table *table, const struct import_rules *rules,
                           const char *bytes, size_t length_bytes, const struct import_sink *sink) {
-    struct import_buffer converted = {0};
+    struct buffer converted = {0};
     struct import_reader reader = {.table = table,
                                    .rules = rules,
                                    .sink = sink,

@@ -25,7 +25,7 @@ struct slot {
     const char *method;
     uint32_t target, attempts;
     uint64_t started_ms, resume_ms;
-    struct import_buffer answer;
+    struct buffer answer;
     char error[CURL_ERROR_SIZE];
 };
 
@@ -42,10 +42,10 @@ struct import_gateway {
 /* ---- setting up ---- */
 
 static size_t on_body(char *bytes, size_t size, size_t count, void *user) {
-    struct import_buffer *answer = user;
+    struct buffer *answer = user;
     if (size * count > ANSWER_MAX_BYTES - answer->length_bytes)
         return 0;
-    import_buffer_add(answer, bytes, size * count);
+    buffer_add(answer, bytes, size * count);
     return size * count;
 }
 

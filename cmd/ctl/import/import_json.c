@@ -33,11 +33,11 @@ static json_t *adapt_bytes(struct import_cell *cell, json_t *value, const char *
     }
     if (!follows_flag && *text != '\\')
         return json_incref(value);
-    struct import_buffer bytes = {0};
+    struct buffer bytes = {0};
     json_t *adapted = NULL;
     if (import_bytes_read(cell, text, length_bytes, &bytes)) {
         const size_t base64_bytes = (bytes.length_bytes + 2) / 3 * 4;
-        char *base64 = (char *)import_buffer_reserve(&bytes, base64_bytes);
+        char *base64 = buffer_reserve(&bytes, base64_bytes);
         transcode_base64_encode(bytes.bytes, bytes.length_bytes, base64);
         adapted = ctl_must(json_stringn(base64, base64_bytes));
     }
@@ -126,7 +126,7 @@ static bool adapt_member(struct import_cell *cell, json_t *row, const char *name
 /* ---- a cell ---- */
 
 bool import_json_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                        bool is_element, struct import_buffer *out) {
+                        bool is_element, struct buffer *out) {
     char error[IMPORT_MESSAGE_BYTES] = "";
     uint8_t *bytes = NULL;
     size_t length_bytes = 0;
@@ -148,7 +148,7 @@ bool import_json_encode(struct import_cell *cell, const ProtobufCFieldDescriptor
                      field->name, error) &&
         !gateway_transcode_value(cell->row_type, row, false, &bytes, &length_bytes, error);
     if (valid)
-        import_buffer_add(out, bytes, length_bytes);
+        buffer_add(out, bytes, length_bytes);
     json_decref(row);
     free(bytes);
     return valid || import_cell_refuse(cell, "is not valid: %s", error);

@@ -2,17 +2,13 @@
 #ifndef MAROON_CTL_IMPORT_READER_H
 #define MAROON_CTL_IMPORT_READER_H
 
+#include "common/buffer.h"
 #include "ctl/import/import_file.h"
 #include "transcode/known.h"
 
 #define IMPORT_PROBLEM_BYTES 600
 #define IMPORT_QUOTED_BYTES 256
 #define IMPORT_RECORD_MAX_BYTES (UINT32_C(32) << 20) /* of a row's text */
-
-struct import_buffer {
-    uint8_t *bytes;
-    size_t length_bytes, capacity_bytes;
-};
 
 struct import_key;
 
@@ -25,7 +21,7 @@ struct import_reader {
     uint64_t errors, reported;
     bool lacks_fields; /* a JSON line does, and this has been reported */
     void *fields;
-    struct import_buffer encoded;
+    struct buffer encoded;
     struct import_key *keys; /* a hash set */
     size_t key_count, key_capacity;
     uint8_t hash_key[16];
@@ -46,10 +42,6 @@ static inline bool import_is_exact(const struct import_rules *rules) {
 }
 
 /* ---- import_file.c ---- */
-
-/* Returns the end of the buffer, behind which there is room for `more_bytes`. */
-uint8_t *import_buffer_reserve(struct import_buffer *buffer, size_t more_bytes);
-void import_buffer_add(struct import_buffer *buffer, const void *bytes, size_t length_bytes);
 
 /* A line of 0 stands for the whole file. */
 void import_error(struct import_reader *reader, uint64_t line, const char *format, ...)
@@ -168,7 +160,7 @@ bool import_field_is_text(const ProtobufCFieldDescriptor *field);
 bool import_field_is_bytes(const ProtobufCFieldDescriptor *field);
 /* Appends the field in protobuf's encoding. These functions return false with cell->problem. */
 bool import_cell_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                        struct import_buffer *out);
+                        struct buffer *out);
 bool import_cell_refuse(struct import_cell *cell, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
@@ -187,13 +179,13 @@ bool import_offset_read(const char *text, int32_t *ret_offset_s);
 #define IMPORT_MAY_BE_HEX "could be hexadecimal or Base64; pass --bytes hex or --bytes base64"
 /* Appends the bytes that `text` encodes. It ends with a zero. */
 bool import_bytes_read(struct import_cell *cell, const char *text, size_t length_bytes,
-                       struct import_buffer *out);
+                       struct buffer *out);
 
 /* ---- import_json.c ---- */
 
 void import_json_read(struct import_reader *reader);
 /* As import_cell_encode, for JSON. If `is_element`, the cell has one element of a repeated field. */
 bool import_json_encode(struct import_cell *cell, const ProtobufCFieldDescriptor *field,
-                        bool is_element, struct import_buffer *out);
+                        bool is_element, struct buffer *out);
 
 #endif

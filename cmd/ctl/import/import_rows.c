@@ -105,7 +105,7 @@ bool import_row_decodes(struct import_reader *reader, const uint8_t *bytes, size
 static void emit(struct import_reader *reader, uint64_t line, const struct schema_heap *heap) {
     char error[SCHEMA_ERROR_BYTES] = "";
     const size_t room_bytes = reader->table->row_max_bytes;
-    uint8_t *buffer = import_buffer_reserve(&reader->encoded, room_bytes);
+    uint8_t *buffer = buffer_reserve(&reader->encoded, room_bytes);
     size_t length_bytes = schema_encode_spans(reader->table->schema->message, reader->fields,
                                               &heap->memory, buffer, room_bytes, error);
     if (length_bytes == SIZE_MAX && *error)

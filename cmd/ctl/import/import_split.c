@@ -19,7 +19,7 @@ struct splitter {
     const char *row_start, *cell_start; /* row_start is NULL between rows */
     uint64_t line;
     size_t cell_count;
-    struct import_buffer unescaped;
+    struct buffer unescaped;
 };
 
 static size_t count_byte(const char *text, size_t length_bytes, char c) {
@@ -86,7 +86,7 @@ static size_t read_code(const char *at, const char *end, size_t most, int base, 
 static void unescape(struct splitter *splitter, struct import_text *text) {
     static const char LETTERS[] = "bfnrtv", CONTROLS[] = "\b\f\n\r\t\v";
     const char *at = text->bytes, *end = at + text->length_bytes;
-    char *to = (char *)import_buffer_reserve(&splitter->unescaped, text->length_bytes);
+    char *to = buffer_reserve(&splitter->unescaped, text->length_bytes);
     for (text->bytes = to; at < end; to++) {
         *to = *at++;
         if (*to != '\\' || at == end)

@@ -32,7 +32,7 @@ struct stream {
 
     bool schema_sent, uncommitted, ended;
     uint64_t commit_ms; /* when the last commit was written */
-    struct json_write out;
+    struct buffer out;
     size_t sent_bytes; /* of `out` */
 };
 
@@ -49,7 +49,7 @@ static void write_commit(struct stream *s, const struct store_view *heartbeat) {
             &s->out, ",\"heartbeat\":true,\"behindUs\":",
             s->time_us > 0 && heartbeat->time_us > s->time_us ? heartbeat->time_us - s->time_us : 0,
             true);
-    json_write_text(&s->out, "}\n");
+    buffer_add_text(&s->out, "}\n");
     s->uncommitted = false;
     s->commit_ms = clock_now_ms();
 }
@@ -60,18 +60,18 @@ static void write_schema(struct stream *s, const struct capture_frame *change) {
                        true);
     if (change)
         value_write_number(&s->out, ",\"n\":", change->number, false);
-    json_write_text(&s->out, ",");
+    buffer_add_text(&s->out, ",");
     decoder_write_schema(s->decoder, &s->out);
-    json_write_text(&s->out, "}\n");
+    buffer_add_text(&s->out, "}\n");
     s->schema_sent = true;
     s->uncommitted |= change != NULL;
 }
 
 static void end_with(struct stream *s, unsigned status, const char *message) {
     value_write_number(&s->out, "{\"op\":\"error\",\"status\":", status, false);
-    json_write_text(&s->out, ",\"message\":");
+    buffer_add_text(&s->out, ",\"message\":");
     value_write_string(&s->out, message, strlen(message));
-    json_write_text(&s->out, "}\n");
+    buffer_add_text(&s->out, "}\n");
     s->ended = true;
 }
 
@@ -122,12 +122,12 @@ static int load_schema(struct stream *s, const struct capture_frame *frame) {
 
 static int write_change(struct stream *s, const struct capture_frame *frame) {
     assert(s->schema_sent); /* a row never precedes its schema */
-    size_t before_bytes = s->out.bytes;
+    size_t before_bytes = s->out.length_bytes;
     if (!decoder_write_change(s->decoder, frame, s->snapshot != NULL, &s->out)) {
-        s->out.bytes = before_bytes;
+        s->out.length_bytes = before_bytes;
         return MRN_ERR_CORRUPT;
     }
-    json_write_bytes(&s->out, "\n", 1);
+    buffer_add(&s->out, "\n", 1);
     s->uncommitted = true;
     return 0;
 }
@@ -137,7 +137,7 @@ static int write_change(struct stream *s, const struct capture_frame *frame) {
 static void produce_snapshot(struct stream *s) {
     char message[READER_ERROR_BYTES];
     struct capture_frame frame;
-    while (s->snapshot && !s->ended && s->out.bytes < CHUNK_BYTES) {
+    while (s->snapshot && !s->ended && s->out.length_bytes < CHUNK_BYTES) {
         int error = feed_snapshot_next(s->snapshot, &frame, message);
         if (error) {
             if (error != MRN_ERR_AGAIN)
@@ -201,7 +201,7 @@ static int take_frames(struct stream *s, uint64_t last_epoch) {
     } else {
         error = store_segment_refresh(store, &s->segment);
     }
-    for (uint32_t i = 0; !error && i < FRAMES_PER_TURN && s->out.bytes < CHUNK_BYTES; i++) {
+    for (uint32_t i = 0; !error && i < FRAMES_PER_TURN && s->out.length_bytes < CHUNK_BYTES; i++) {
         uint64_t next_bytes = s->offset_bytes;
         if (next_bytes == s->segment.frames.end_bytes) {
             if (s->segment.last_epoch == UINT64_MAX)
@@ -244,7 +244,7 @@ static void produce_changes(struct stream *s) {
     uint64_t quiet_ms = clock_now_ms() - s->commit_ms;
     if (!s->uncommitted && (s->schema_sent || behind) && (quiet_ms >= HEARTBEAT_MS || s->ended))
         write_commit(s, &view);
-    if (result == 1 && s->out.bytes == 0)
+    if (result == 1 && s->out.length_bytes == 0)
         store_wait(s->recorder->store, &view, (uint32_t)(HEARTBEAT_MS - quiet_ms) + 5);
 }
 
@@ -252,12 +252,12 @@ static int64_t stream_read(void *context, char *buffer, size_t capacity_bytes) {
     struct stream *s = context;
     char message[READER_ERROR_BYTES];
     struct reader_position position;
-    if (s->sent_bytes == s->out.bytes) {
-        s->sent_bytes = s->out.bytes = 0;
+    if (s->sent_bytes == s->out.length_bytes) {
+        s->sent_bytes = s->out.length_bytes = 0;
         if (s->ended)
             return REQUEST_STREAM_END;
-        for (uint64_t start_ms = clock_now_ms();
-             s->out.bytes == 0 && !s->out.failed && clock_now_ms() - start_ms < HEARTBEAT_MS;)
+        for (uint64_t start_ms = clock_now_ms(); s->out.length_bytes == 0 && !s->out.failed &&
+                                                 clock_now_ms() - start_ms < HEARTBEAT_MS;)
             if (!reader_position(s->reader, &position, message))
                 end_with(s, 503, message);
             else if (s->snapshot)
@@ -267,7 +267,7 @@ static int64_t stream_read(void *context, char *buffer, size_t capacity_bytes) {
     }
     if (s->out.failed)
         return REQUEST_STREAM_FAILED;
-    size_t count = s->out.bytes - s->sent_bytes;
+    size_t count = s->out.length_bytes - s->sent_bytes;
     if (count > capacity_bytes)
         count = capacity_bytes;
     if (count > 0)
@@ -306,7 +306,7 @@ static unsigned begin_snapshot(struct stream *s, char ret_error[READER_ERROR_BYT
     s->cursor = position.epoch;
     s->time_us = position.time_us;
     value_write_number(&s->out, "{\"op\":\"snapshot\",\"epoch\":", s->cursor, true);
-    json_write_text(&s->out, "}\n");
+    buffer_add_text(&s->out, "}\n");
     return 0;
 }
 

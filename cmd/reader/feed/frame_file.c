@@ -24,25 +24,20 @@ static uint32_t checksum(const uint8_t *bytes, size_t length_bytes) {
     return (uint32_t)(lanes * UINT64_C(0x9e3779b97f4a7c15) >> 32);
 }
 
-static bool reserve(struct frame_buffer *buffer, size_t total_bytes) {
-    if (total_bytes <= buffer->capacity_bytes)
-        return true;
-    uint8_t *bytes = realloc(buffer->bytes, total_bytes + total_bytes / 2);
-    if (!bytes)
-        return false;
-    buffer->bytes = bytes;
-    buffer->capacity_bytes = total_bytes + total_bytes / 2;
-    return true;
+/* A failure is reported at once and loses no contents, so the buffer stays usable. */
+static bool reserve(struct buffer *buffer, size_t more_bytes) {
+    buffer->failed = false;
+    return buffer_reserve(buffer, more_bytes) != NULL;
 }
 
-size_t frame_encode(struct frame_buffer *buffer, const struct capture_frame *frame) {
+size_t frame_encode(struct buffer *buffer, const struct capture_frame *frame) {
     const uint64_t numbers[NUMBER_COUNT] = {frame->epoch, frame->sequence, frame->time_us,
                                             frame->call,  frame->other,    frame->number};
     size_t most_bytes = sizeof(struct prefix) + FIXED_BYTES +
                         (size_t)NUMBER_COUNT * VARINT_MAX_BYTES + frame->payload_bytes;
-    if (most_bytes > UINT32_MAX || !reserve(buffer, buffer->used_bytes + most_bytes))
+    if (most_bytes > UINT32_MAX || !reserve(buffer, most_bytes))
         return 0;
-    uint8_t *start = buffer->bytes + buffer->used_bytes, *body = start + sizeof(struct prefix);
+    uint8_t *start = buffer->bytes + buffer->length_bytes, *body = start + sizeof(struct prefix);
     uint8_t *at = body;
     *at++ = (uint8_t)frame->kind;
     *at++ = frame->state;
@@ -57,32 +52,33 @@ size_t frame_encode(struct frame_buffer *buffer, const struct capture_frame *fra
         at = mempcpy(at, frame->payload, frame->payload_bytes);
     const struct prefix prefix = {(uint32_t)(at - body), checksum(body, (size_t)(at - body))};
     memcpy(start, &prefix, sizeof prefix);
-    buffer->used_bytes += (size_t)(at - start);
+    buffer->length_bytes += (size_t)(at - start);
     return (size_t)(at - start);
 }
 
 /* Makes the buffer hold this part of the file. */
 static int fetch(struct frame_reader *reader, uint64_t offset_bytes, size_t length_bytes,
                  const uint8_t **ret_bytes) {
-    struct frame_buffer *buffer = &reader->buffer;
+    struct buffer *buffer = &reader->buffer;
     if (offset_bytes > reader->end_bytes || length_bytes > reader->end_bytes - offset_bytes)
         return MRN_ERR_NOT_FOUND;
     if (offset_bytes < reader->start_bytes ||
-        offset_bytes + length_bytes > reader->start_bytes + buffer->used_bytes) {
+        offset_bytes + length_bytes > reader->start_bytes + buffer->length_bytes) {
         size_t wanted_bytes =
             length_bytes > reader->ahead_bytes ? length_bytes : reader->ahead_bytes;
         if (wanted_bytes > reader->end_bytes - offset_bytes)
             wanted_bytes = (size_t)(reader->end_bytes - offset_bytes);
+        buffer->length_bytes = 0;
         if (!reserve(buffer, wanted_bytes))
             return MRN_ERR_NO_MEMORY;
         reader->start_bytes = offset_bytes;
-        for (buffer->used_bytes = 0; buffer->used_bytes < length_bytes;) {
-            ssize_t got = pread(reader->fd, buffer->bytes + buffer->used_bytes,
-                                wanted_bytes - buffer->used_bytes,
-                                (off_t)(offset_bytes + buffer->used_bytes));
+        while (buffer->length_bytes < length_bytes) {
+            ssize_t got = pread(reader->fd, buffer->bytes + buffer->length_bytes,
+                                wanted_bytes - buffer->length_bytes,
+                                (off_t)(offset_bytes + buffer->length_bytes));
             if (got == 0 || (got < 0 && errno != EINTR))
                 return got == 0 ? MRN_ERR_CORRUPT : MRN_ERR_IO;
-            buffer->used_bytes += got > 0 ? (size_t)got : 0;
+            buffer->length_bytes += got > 0 ? (size_t)got : 0;
         }
     }
     *ret_bytes = buffer->bytes + (offset_bytes - reader->start_bytes);

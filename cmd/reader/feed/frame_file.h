@@ -12,21 +12,17 @@
 #include <stdbool.h>
 
 #include "capture/frame.h"
-
-struct frame_buffer { /* start with zeros, and free `bytes` at the end */
-    uint8_t *bytes;
-    size_t used_bytes, capacity_bytes;
-};
+#include "common/buffer.h"
 
 /* Returns the length of the encoded frame, or 0 without memory. */
-size_t frame_encode(struct frame_buffer *buffer, const struct capture_frame *frame);
+size_t frame_encode(struct buffer *buffer, const struct capture_frame *frame);
 
 struct frame_reader { /* set the first three members, and free buffer.bytes at the end */
     int fd;
     uint64_t end_bytes;   /* no frame may reach beyond this; the caller may raise it */
     size_t ahead_bytes;   /* how much one system call reads */
     uint64_t start_bytes; /* the offset of the buffer in the file */
-    struct frame_buffer buffer;
+    struct buffer buffer;
 };
 
 /* Reads the frame at *offset_bytes, and advances the offset. The frame lives until the next call.

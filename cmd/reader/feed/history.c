@@ -82,29 +82,29 @@ static bool read_view(struct reader *reader, struct request *request, struct sea
 
 /* Frees the search's text. */
 static void reply(struct request *request, struct search *search, int error, const char *list) {
-    struct json_write out = {0};
-    json_write_text(&out, "{");
+    struct buffer out = {0};
+    buffer_add_text(&out, "{");
     if (!search->logs_only) {
         value_write_number(&out, "\"call\":", search->call, true);
-        json_write_text(&out, ",");
+        buffer_add_text(&out, ",");
     }
     value_write_number(&out, "\"epoch\":", search->view.epoch, true);
     value_write_number(&out, ",\"oldestEpoch\":", search->view.oldest_cursor + 1, true);
     value_write_number(&out, ",\"cursor\":\"", search->cursor.epoch, false);
     value_write_number(&out, ".", search->cursor.sequence, false);
-    json_write_text(&out, search->more ? "\",\"more\":true,\"" : "\",\"more\":false,\"");
-    json_write_text(&out, list);
-    json_write_text(&out, "\":[");
-    if (search->out.bytes > 0)
-        json_write_bytes(&out, search->out.text, search->out.bytes);
-    json_write_text(&out, "]}\n");
+    buffer_add_text(&out, search->more ? "\",\"more\":true,\"" : "\",\"more\":false,\"");
+    buffer_add_text(&out, list);
+    buffer_add_text(&out, "\":[");
+    if (search->out.length_bytes > 0)
+        buffer_add(&out, search->out.text, search->out.length_bytes);
+    buffer_add_text(&out, "]}\n");
     if (error == MRN_ERR_CLOSED)
         request_reply_error(request, 503, "the reader is loading its state; retry");
     else if (error || out.failed)
         request_reply_error(request, 500, "cannot read the stored %s: %s", list,
                             mrn_error_text(error ? error : MRN_ERR_NO_MEMORY));
     else
-        request_reply(request, 200, "application/json", out.text, out.bytes);
+        request_reply(request, 200, "application/json", out.text, out.length_bytes);
     free(out.text);
     free(search->out.text);
 }

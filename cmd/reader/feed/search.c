@@ -131,12 +131,12 @@ static int write_run(struct visit *v, size_t run) {
             continue;
         bool wanted = matches(s, &frame);
         s->more = v->examined++ >= EXAMINED_MAX ||
-                  (wanted && (s->count >= s->limit || s->out.bytes >= PAGE_MAX_BYTES));
+                  (wanted && (s->count >= s->limit || s->out.length_bytes >= PAGE_MAX_BYTES));
         if (s->more)
             break;
         s->cursor = (struct search_cursor){frame.epoch, frame.sequence + 1};
         if (wanted && s->count++ > 0)
-            json_write_text(&s->out, ",");
+            buffer_add_text(&s->out, ",");
         if (wanted && !decoder_write_event(v->decoder, &frame, &s->out))
             result = MRN_ERR_CORRUPT;
     }

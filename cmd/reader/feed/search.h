@@ -26,7 +26,7 @@ struct search {
     struct search_cursor cursor;
     uint32_t count; /* of the events in `out` */
     bool more;
-    struct json_write out; /* the events, with commas between them; the caller frees the text */
+    struct buffer out; /* the events, with commas between them; the caller frees the text */
 };
 
 /* Appends the matches from the cursor on, and advances the cursor. */

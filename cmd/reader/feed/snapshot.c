@@ -25,7 +25,7 @@ struct feed_snapshot {
 struct writer {
     int fd;
     const struct reader_position *position;
-    struct frame_buffer buffer;
+    struct buffer buffer;
 };
 
 static void write_frame(struct writer *writer, struct capture_frame frame) {
@@ -33,11 +33,11 @@ static void write_frame(struct writer *writer, struct capture_frame frame) {
     frame.time_us = writer->position->time_us;
     if (frame_encode(&writer->buffer, &frame) == 0)
         _exit(ENOMEM);
-    if (writer->buffer.used_bytes < CHUNK_BYTES && frame.kind != CAPTURE_COMMIT)
+    if (writer->buffer.length_bytes < CHUNK_BYTES && frame.kind != CAPTURE_COMMIT)
         return;
-    if (!io_write_all(writer->fd, writer->buffer.bytes, writer->buffer.used_bytes))
+    if (!io_write_all(writer->fd, writer->buffer.bytes, writer->buffer.length_bytes))
         _exit(errno);
-    writer->buffer.used_bytes = 0;
+    writer->buffer.length_bytes = 0;
 }
 
 static void write_table(struct writer *writer, const struct stored_table *table,

@@ -143,17 +143,17 @@ static void write_at(struct store *store, int fd, const void *bytes, size_t coun
 /* ---- the newest segment ---- */
 
 static void flush(struct store *store) {
-    if (store->error || store->buffer.used_bytes == 0)
+    if (store->error || store->buffer.length_bytes == 0)
         return;
-    write_at(store, store->fd, store->buffer.bytes, store->buffer.used_bytes,
+    write_at(store, store->fd, store->buffer.bytes, store->buffer.length_bytes,
              newest(store)->log_bytes);
     if (store->error)
         return;
     pthread_mutex_lock(&store->mutex);
-    newest(store)->log_bytes += store->buffer.used_bytes;
+    newest(store)->log_bytes += store->buffer.length_bytes;
     newest(store)->synced = false;
     pthread_mutex_unlock(&store->mutex);
-    store->buffer.used_bytes = 0;
+    store->buffer.length_bytes = 0;
     uint64_t whole_bytes = newest(store)->log_bytes / WRITEBACK_BYTES * WRITEBACK_BYTES;
     if (whole_bytes > store->unsynced_from) {
         (void)sync_file_range(store->fd, (off_t)store->unsynced_from,
@@ -214,10 +214,10 @@ static void index_frame(struct store *store, const struct capture_frame *frame,
 static void append(struct store *store, const struct capture_frame *frame) {
     if (store->error)
         return;
-    index_frame(store, frame, newest(store)->log_bytes + store->buffer.used_bytes);
+    index_frame(store, frame, newest(store)->log_bytes + store->buffer.length_bytes);
     if (frame_encode(&store->buffer, frame) == 0)
         fail(store, MRN_ERR_NO_MEMORY);
-    if (store->buffer.used_bytes >= FLUSH_BYTES)
+    if (store->buffer.length_bytes >= FLUSH_BYTES)
         flush(store);
 }
 
@@ -234,7 +234,7 @@ static void append_schema(struct store *store, struct capture_frame schema) {
 
 /* Starts a segment after the last committed epoch. */
 static void begin_segment(struct store *store, const struct capture_frame *schema) {
-    assert(!store->epoch_has_frames && store->buffer.used_bytes == 0); /* no epoch is split */
+    assert(!store->epoch_has_frames && store->buffer.length_bytes == 0); /* no epoch is split */
     const struct capture_frame head = {.kind = CAPTURE_SEGMENT,
                                        .epoch = store->epoch,
                                        .time_us = store->time_us,
@@ -301,7 +301,7 @@ int store_commit(struct store *store, uint64_t epoch, uint64_t time_us,
         return result(store);
     store->epoch_has_frames = false;
     append_commit(store);
-    if (newest(store)->log_bytes + store->buffer.used_bytes <
+    if (newest(store)->log_bytes + store->buffer.length_bytes <
         store->head_bytes + store->segment_bytes)
         return result(store);
     flush(store);
@@ -441,7 +441,7 @@ static void reset(struct store *store) {
     if (store->fd >= 0)
         close(store->fd);
     store->fd = -1;
-    store->buffer.used_bytes = 0;
+    store->buffer.length_bytes = 0;
     store->run_call = 0;
     store->epoch_has_frames = false;
     store->error = 0;

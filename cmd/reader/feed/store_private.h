@@ -35,7 +35,7 @@ struct store {
     uint64_t limit_bytes, segment_bytes;
     uint64_t allowed_bytes; /* the limit, or less since the disk was full */
     int fd;                 /* of the newest segment; -1 before store_start */
-    struct frame_buffer buffer;
+    struct buffer buffer;
     uint64_t head_bytes;     /* of the newest segment's first two frames */
     uint64_t unsynced_from;  /* the kernel has been asked to write all before this offset */
     uint64_t epoch, time_us; /* of the last store_commit */

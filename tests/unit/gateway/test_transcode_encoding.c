@@ -141,7 +141,7 @@ static void base64_is_that_of_libsodium(void **state) {
 
 static void check_real(double value, bool single) {
     char digits[40], expected[48];
-    struct json_write out = {0};
+    struct buffer out = {0};
     double real;
     float narrow;
     value = single ? (double)(float)value : value;

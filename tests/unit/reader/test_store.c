@@ -133,7 +133,7 @@ static int64_t count_lines(uint64_t call, uint32_t limit) {
     int error;
     do {
         search.count = 0;
-        search.out.bytes = 0;
+        search.out.length_bytes = 0;
         error = search_run(&search);
         total += search.count;
     } while (!error && search.more);
