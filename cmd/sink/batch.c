@@ -16,7 +16,7 @@ struct column {
     const char *json_name;
     enum value_type type;
     bool is_key;
-    struct span value; /* in the record that is being added */
+    struct token *value; /* in the record that is being added */
 };
 
 /* The temporary table has the columns seq, op, and c0, c1, ... for the fields. */
@@ -98,10 +98,10 @@ size_t batch_memory_bytes(const struct batch *batch) {
 
 /* ---- collecting ---- */
 
-static struct table *find_table(struct batch *batch, struct span name) {
+static struct table *find_table(struct batch *batch, struct token *name) {
     for (size_t i = 0; i < batch->table_count; i++) {
         size_t index = (batch->last_table + i) % batch->table_count;
-        if (span_equals(name, batch->tables[index].name)) {
+        if (value_is(name, batch->tables[index].name)) {
             batch->last_table = index;
             return &batch->tables[index];
         }
@@ -109,26 +109,35 @@ static struct table *find_table(struct batch *batch, struct span name) {
     return NULL;
 }
 
-static bool find_values(struct table *table, struct span values) {
+static bool key_is(const char *key, const char *name) {
+    while (*key && *name)
+        if (token_key_next(&key) != *name++)
+            return false;
+    return *key == *name;
+}
+
+static bool find_values(struct table *table, struct token *values) {
+    if (values == NULL || values->kind != TOKEN_OBJECT)
+        return false;
     for (size_t c = 0; c < table->column_count; c++)
-        table->columns[c].value = (struct span){0};
-    struct span_members members = span_members(values);
+        table->columns[c].value = NULL;
     size_t next = 0; /* members usually come in the order of the fields */
-    for (struct span name, value; span_next_member(&members, &name, &value);) {
+    for (struct token *key = values + 1; key < token_after(values); key = token_after(key + 1)) {
         struct column *column = NULL;
         for (size_t tried = 0; tried < table->column_count && column == NULL; tried++) {
-            if (span_equals(name, table->columns[next].json_name))
+            if (key_is(key->text, table->columns[next].json_name))
                 column = &table->columns[next];
             next = (next + 1) % table->column_count;
         }
         if (column == NULL)
             return false;
-        column->value = value;
+        column->value = key + 1;
     }
-    return !members.malformed;
+    return true;
 }
 
-bool batch_add(struct batch *batch, enum change_kind kind, struct span name, struct span values) {
+bool batch_add(struct batch *batch, enum change_kind kind, struct token *name,
+               struct token *values) {
     struct table *table = find_table(batch, name);
     if (table == NULL || !find_values(table, values))
         return false;
@@ -144,7 +153,7 @@ bool batch_add(struct batch *batch, enum change_kind kind, struct span name, str
         size_t start = line->length_bytes;
         buffer_add(line, "\t", 1);
         enum value_result result = value_copy(column->type, column->value, &batch->scratch, line);
-        if (result == VALUE_MALFORMED || (column->is_key && column->value.at == NULL))
+        if (result == VALUE_MALFORMED || (column->is_key && column->value == NULL))
             return false;
         if (result == VALUE_ALTERED) {
             sink_status.values_altered++;

@@ -10,7 +10,7 @@
 #include <stdint.h>
 
 #include "sink/database.h"
-#include "sink/json_span.h"
+#include "transcode/json_tokens.h"
 
 enum change_kind { CHANGE_PUT = 'p', CHANGE_DELETE = 'd', CHANGE_EXPIRE = 'x' };
 
@@ -23,7 +23,8 @@ struct batch *batch_create(struct database *database, const char *schema, json_t
 void batch_destroy(struct batch *batch);
 
 /* `values` is the record's row or key. Returns false if the record does not fit the catalog. */
-bool batch_add(struct batch *batch, enum change_kind kind, struct span table, struct span values);
+bool batch_add(struct batch *batch, enum change_kind kind, struct token *table,
+               struct token *values);
 
 size_t batch_memory_bytes(const struct batch *batch);
 

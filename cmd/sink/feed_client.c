@@ -72,13 +72,15 @@ static bool split_lines(struct transfer *transfer, const char *at, const char *e
     struct buffer *partial = &transfer->partial;
     for (const char *newline; (newline = memchr(at, '\n', (size_t)(end - at))) != NULL;
          at = newline + 1) {
-        struct span line = {at, (size_t)(newline - at)};
+        size_t length_bytes = (size_t)(newline - at);
         if (partial->length_bytes > 0) {
-            buffer_add(partial, line.at, line.length);
-            line = (struct span){partial->text, partial->length_bytes};
+            buffer_add(partial, at, length_bytes);
+            at = partial->text;
+            length_bytes = partial->length_bytes;
             partial->length_bytes = 0;
         }
-        transfer->stopped = !transfer->request->on_line(transfer->request->context, line);
+        transfer->stopped =
+            !transfer->request->on_line(transfer->request->context, at, length_bytes);
         if (transfer->stopped)
             return false;
     }

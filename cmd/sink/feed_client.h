@@ -4,7 +4,6 @@
 #ifndef MAROON_SINK_FEED_CLIENT_H
 #define MAROON_SINK_FEED_CLIENT_H
 
-#include "sink/json_span.h"
 #include "sink/options.h"
 
 #define FEED_ERROR_BYTES 600
@@ -15,7 +14,7 @@ struct feed_request {
     uint32_t silence_max_ms;
     /* Both return false to end the request. `on_pause` is called when all that has arrived is consumed; it
      * may lower *wait_ms, the longest time until its next call. */
-    bool (*on_line)(void *context, struct span line);
+    bool (*on_line)(void *context, const char *line, size_t length_bytes);
     bool (*on_pause)(void *context, uint64_t *wait_ms);
     void *context;
 };

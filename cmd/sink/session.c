@@ -19,6 +19,7 @@
 #define SNAPSHOT_SILENCE_MAX_MS 120000
 #define SNAPSHOT_IDLE_TIMEOUT "SET LOCAL idle_in_transaction_session_timeout = '180s'"
 #define STANDSTILL_MAX_MS 15000
+#define RECORD_DEPTH_MAX 4096 /* a reader nests up to 1,024 messages, and a list or map in each */
 
 struct session {
     const struct sink_options *options;
@@ -42,7 +43,9 @@ struct session {
 };
 
 struct record {
-    struct span op, table, values, tx, n, cursor, time_us, behind_us;
+    const char *line;
+    size_t line_bytes;
+    struct token *op, *table, *values, *tx, *n, *cursor, *time_us, *behind_us; /* NULL if absent */
 };
 
 static __attribute__((format(printf, 3, 4))) bool end(struct session *session, enum session_end why,
@@ -143,9 +146,8 @@ static bool malformed(struct session *session, const char *what) {
                what, session->received.epoch);
 }
 
-static uint64_t number_of(struct span value) {
-    /* The closing quote ends the digits. */
-    return span_is_string(value) ? strtoull(value.at + 1, NULL, 10) : 0;
+static uint64_t number_of(const struct token *value) {
+    return token_string(value) != NULL ? strtoull(value->text, NULL, 10) : 0;
 }
 
 static bool on_change(struct session *session, const struct record *record, enum change_kind kind) {
@@ -162,12 +164,10 @@ static bool on_change(struct session *session, const struct record *record, enum
 
 static bool on_commit(struct session *session, const struct record *record) {
     struct feed_position position = {.time_us = number_of(record->time_us)};
-    char cursor[CURSOR_BYTES + 1] = "";
-    if (span_is_string(record->cursor) && record->cursor.length <= sizeof cursor)
-        memcpy(cursor, record->cursor.at + 1, record->cursor.length - 2);
-    if (!cursor_parse(cursor, &position))
+    const char *cursor = token_string(record->cursor);
+    if (cursor == NULL || strlen(cursor) >= CURSOR_BYTES || !cursor_parse(cursor, &position))
         return malformed(session, "commit");
-    bool is_heartbeat = record->behind_us.at != NULL;
+    bool is_heartbeat = record->behind_us != NULL;
     if (session->batch == NULL || (is_heartbeat && position.time_us == 0))
         return true; /* the reader has not reached the cursor yet */
     bool is_same_cluster = strncmp(cursor, session->received.cursor, CURSOR_CLUSTER_DIGITS) == 0;
@@ -235,20 +235,20 @@ static bool on_schema(struct session *session, const struct record *record, cons
     json_decref(session->row.catalog);
     session->row.catalog = catalog;
     session->batch = batch_create(&session->database, options->schema, catalog);
-    session->in_epoch |= record->n.at != NULL;
+    session->in_epoch |= record->n != NULL;
     return is_healthy(session);
 }
 
-static bool on_other(struct session *session, const struct record *record, struct span line) {
-    json_t *json = json_loadb(line.at, line.length, 0, NULL);
-    if (span_equals(record->op, "schema")) {
+static bool on_other(struct session *session, const struct record *record) {
+    json_t *json = json_loadb(record->line, record->line_bytes, 0, NULL);
+    if (value_is(record->op, "schema")) {
         on_schema(session, record, json);
-    } else if (span_equals(record->op, "snapshot") && session->wants_snapshot &&
+    } else if (value_is(record->op, "snapshot") && session->wants_snapshot &&
                !session->in_snapshot) {
         session->in_snapshot = true;
         mrn_log_info("snapshot_started", "reader=%s epoch=%s", session->request.reader,
                      mrn_log_quote(member_text(json, "epoch")));
-    } else if (span_equals(record->op, "error")) {
+    } else if (value_is(record->op, "error")) {
         end(session,
             member_number(json, "status") == 410 ? SESSION_CURSOR_GONE : SESSION_FEED_FAILED,
             "%.500s", member_text(json, "message"));
@@ -261,34 +261,42 @@ static bool on_other(struct session *session, const struct record *record, struc
     return !session->ended;
 }
 
-static bool on_line(void *context, struct span line) {
-    struct session *session = context;
-    struct record record = {0};
+static bool on_record(struct session *session, struct token *object, const char *line,
+                      size_t line_bytes) {
+    struct record record = {.line = line, .line_bytes = line_bytes};
     const struct {
         const char *name;
-        struct span *value;
+        struct token **value;
     } wanted[] = {
         {"op", &record.op},         {"table", &record.table},    {"n", &record.n},
         {"tx", &record.tx},         {"row", &record.values},     {"key", &record.values},
         {"cursor", &record.cursor}, {"timeUs", &record.time_us}, {"behindUs", &record.behind_us}};
-    struct span_members members = span_members(line);
-    for (struct span name, value; span_next_member(&members, &name, &value);) {
+    for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
         for (size_t i = 0; i < sizeof wanted / sizeof *wanted; i++) {
-            if (name.at[1] == wanted[i].name[0] && span_equals(name, wanted[i].name)) {
-                *wanted[i].value = value;
+            if (key->text[0] == wanted[i].name[0] && value_is(key, wanted[i].name)) {
+                *wanted[i].value = key + 1;
                 break;
             }
         }
     }
-    if (members.malformed)
-        return malformed(session, "JSON");
-    if (span_equals(record.op, "put"))
+    if (value_is(record.op, "put"))
         return on_change(session, &record, CHANGE_PUT);
-    if (span_equals(record.op, "delete"))
-        return on_change(session, &record, record.tx.at != NULL ? CHANGE_DELETE : CHANGE_EXPIRE);
-    if (span_equals(record.op, "commit"))
+    if (value_is(record.op, "delete"))
+        return on_change(session, &record, record.tx != NULL ? CHANGE_DELETE : CHANGE_EXPIRE);
+    if (value_is(record.op, "commit"))
         return on_commit(session, &record);
-    return on_other(session, &record, line);
+    return on_other(session, &record);
+}
+
+/* Jansson cannot read rows: it rounds their numbers, and refuses a map key that contains U+0000. */
+static bool on_line(void *context, const char *line, size_t line_bytes) {
+    struct json_tokens document;
+    bool valid = json_tokens_parse(&document, line, line_bytes, RECORD_DEPTH_MAX) &&
+                 document.tokens->kind == TOKEN_OBJECT;
+    bool continues =
+        valid ? on_record(context, document.tokens, line, line_bytes) : malformed(context, "JSON");
+    json_tokens_free(&document);
+    return continues;
 }
 
 /* ---- the session ---- */

@@ -3,6 +3,8 @@
 #include <sodium.h>
 #include <string.h>
 
+#include "transcode/json_write.h"
+
 enum value_type value_element_type_of(const json_t *field) {
     static const struct {
         const char *name;
@@ -51,20 +53,24 @@ json_t *member_find(const json_t *array, const char *name, const json_t *value) 
 }
 
 static void add_escaped(struct buffer *out, const char *text, size_t length) {
-    char *to = buffer_reserve(out, 2 * length);
+    char *to = buffer_reserve(out, 3 * length);
     for (size_t i = 0; i < length; i++) {
         char c = text[i];
         if (c == '\\' || c == '\n' || c == '\r' || c == '\t')
             *to++ = '\\';
-        *to++ = (char)(c == '\n' ? 'n' : c == '\r' ? 'r' : c == '\t' ? 't' : c);
+        if (c == '\0')
+            to = stpcpy(to, "\ufffd");
+        else
+            *to++ = (char)(c == '\n' ? 'n' : c == '\r' ? 'r' : c == '\t' ? 't' : c);
     }
     out->length_bytes = (size_t)(to - out->text);
 }
 
 /* jsonb refuses \u0000. */
-static enum value_result copy_json(struct span value, struct buffer *scratch, struct buffer *out) {
+static enum value_result copy_json(const struct token *value, struct buffer *scratch,
+                                   struct buffer *out) {
     enum value_result result = VALUE_EXACT;
-    buffer_add(scratch, value.at, value.length);
+    json_write_tokens(scratch, value);
     for (size_t i = 0; i + 6 <= scratch->length_bytes; i++) {
         if (scratch->text[i] != '\\')
             continue;
@@ -77,9 +83,10 @@ static enum value_result copy_json(struct span value, struct buffer *scratch, st
     return result;
 }
 
-static enum value_result copy_bytes(struct buffer *base64, struct buffer *out) {
+static enum value_result copy_bytes(const struct token *base64, struct buffer *scratch,
+                                    struct buffer *out) {
     size_t count;
-    unsigned char *bytes = buffer_reserve(base64, base64->length_bytes);
+    unsigned char *bytes = buffer_reserve(scratch, base64->length_bytes);
     if (sodium_base642bin(bytes, base64->length_bytes, base64->text, base64->length_bytes, NULL,
                           &count, NULL, sodium_base64_VARIANT_ORIGINAL) != 0)
         return VALUE_MALFORMED;
@@ -89,23 +96,23 @@ static enum value_result copy_bytes(struct buffer *base64, struct buffer *out) {
     return VALUE_EXACT;
 }
 
-enum value_result value_copy(enum value_type type, struct span value, struct buffer *scratch,
-                             struct buffer *out) {
+enum value_result value_copy(enum value_type type, const struct token *value,
+                             struct buffer *scratch, struct buffer *out) {
     scratch->length_bytes = 0;
     bool is_time = type == VALUE_TIMESTAMP || type == VALUE_DURATION;
-    if (value.at == NULL || (is_time && !span_is_string(value))) {
+    if (value == NULL || (is_time && value->kind != TOKEN_STRING)) {
         buffer_add_text(out, "\\N");
-        return value.at == NULL ? VALUE_EXACT : VALUE_ALTERED;
+        return value == NULL ? VALUE_EXACT : VALUE_ALTERED;
     }
     if (type == VALUE_JSON)
         return copy_json(value, scratch, out);
-    if (!span_is_string(value)) {
-        add_escaped(out, value.at, value.length);
-        return value.at[0] == '{' || value.at[0] == '[' ? VALUE_MALFORMED : VALUE_EXACT;
+    if (value->kind != TOKEN_STRING) {
+        json_write_tokens(out, value);
+        return value->kind == TOKEN_ARRAY || value->kind == TOKEN_OBJECT ? VALUE_MALFORMED
+                                                                         : VALUE_EXACT;
     }
-    bool exact = span_decode(value, scratch);
     if (type == VALUE_BYTES)
-        return copy_bytes(scratch, out);
-    add_escaped(out, scratch->text, scratch->length_bytes);
-    return exact ? VALUE_EXACT : VALUE_ALTERED;
+        return copy_bytes(value, scratch, out);
+    add_escaped(out, value->text, value->length_bytes);
+    return value->has_nul ? VALUE_ALTERED : VALUE_EXACT;
 }

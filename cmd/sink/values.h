@@ -6,7 +6,8 @@
 
 #include <jansson.h>
 
-#include "sink/json_span.h"
+#include "common/buffer.h"
+#include "transcode/json_tokens.h"
 
 /* The integers are in the order of their width. */
 enum value_type {
@@ -38,8 +39,13 @@ enum value_result {
 };
 
 /* Appends a value of the feed as one column of a COPY line; an absent one is NULL. */
-enum value_result value_copy(enum value_type type, struct span value, struct buffer *scratch,
-                             struct buffer *out);
+enum value_result value_copy(enum value_type type, const struct token *value,
+                             struct buffer *scratch, struct buffer *out);
+
+/* Returns whether a value, which may be NULL, is a string with this text. */
+static inline bool value_is(const struct token *value, const char *text) {
+    return value != NULL && token_c_string(value) != NULL && strcmp(value->text, text) == 0;
+}
 
 /* A string member of a schema record, or "" if there is none. */
 static inline const char *member_text(const json_t *object, const char *name) {

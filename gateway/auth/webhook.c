@@ -155,7 +155,7 @@ static bool make_caller(const struct webhook *webhook, const char *name, const c
     uint8_t hash[crypto_hash_sha256_BYTES];
     struct json_tokens document;
     bool id_in_body = webhook->scheme == WEBHOOK_STRIPE;
-    if (id_in_body && json_tokens_parse(&document, body, body_bytes))
+    if (id_in_body && json_tokens_parse(&document, body, body_bytes, JSON_TOKENS_DEPTH_MAX))
         event = token_string(token_member(document.tokens, "id"));
     if (!event || !*event) {
         crypto_hash_sha256(hash, (const uint8_t *)body, body_bytes);

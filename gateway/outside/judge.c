@@ -74,7 +74,7 @@ static uint64_t retry_after_ms(const struct judge_reply *r) {
 /* Returns the body's root if it is `expected` to be JSON, and is an object or an array. The caller frees `all` in any case. */
 static struct token *parse_body(const struct judge_reply *r, bool expected,
                                 struct json_tokens *all) {
-    if (!json_tokens_parse(all, r->body, expected ? r->body_bytes : 0))
+    if (!json_tokens_parse(all, r->body, expected ? r->body_bytes : 0, JSON_TOKENS_DEPTH_MAX))
         return NULL;
     return all->tokens->kind == TOKEN_OBJECT || all->tokens->kind == TOKEN_ARRAY ? all->tokens
                                                                                  : NULL;

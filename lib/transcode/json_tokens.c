@@ -9,7 +9,6 @@
 #include "transcode/number.h"
 #include <maroon/error.h>
 
-#define DEPTH_MAX 2048
 #define PADDING_BYTES 16 /* zeros after the text, so that looking ahead needs no bounds check */
 #define PAIRWISE_KEYS_MAX 24
 #define BYTE_ORDER_MARK "\xef\xbb\xbf"
@@ -69,8 +68,8 @@ __attribute__((noinline)) static bool grow_for_text(struct json_tokens *all) {
         return grow(all, 2 * all->count);
     for (const char *at = all->text; at < all->text + all->text_bytes; at++)
         more += (size_t)((*at == ',') | (*at == ':') | (*at == '[') | (*at == '{'));
-    return grow(all,
-                all->count + DEPTH_MAX + (more < all->text_bytes / 2 ? more : all->text_bytes / 2));
+    return grow(all, all->count + JSON_TOKENS_DEPTH_MAX +
+                         (more < all->text_bytes / 2 ? more : all->text_bytes / 2));
 }
 
 /* The result is valid until the next call. */
@@ -220,10 +219,10 @@ static char *fail_value(struct json_tokens *all, const char *at) {
     return fail(all, at, *at == '"' ? BAD_STRING : "expected a value");
 }
 
-static char *parse_container(struct json_tokens *all, char *at, const char *end, int depth);
+static char *parse_container(struct json_tokens *all, char *at, const char *end, int depth_left);
 
 __attribute__((always_inline)) static inline char *parse_value(struct json_tokens *all, char *at,
-                                                               const char *end, int depth) {
+                                                               const char *end, int depth_left) {
     struct token *token = append(all);
     if (!token)
         return NULL;
@@ -231,8 +230,8 @@ __attribute__((always_inline)) static inline char *parse_value(struct json_token
     case '"': return parse_string(at, end, false, token);
     case '{':
     case '[':
-        return depth < DEPTH_MAX ? parse_container(all, at, end, depth + 1)
-                                 : fail(all, at, "nested too deep");
+        return depth_left > 0 ? parse_container(all, at, end, depth_left - 1)
+                              : fail(all, at, "nested too deep");
     case 'n': token->kind = TOKEN_NULL; return !memcmp(at, "null", 4) ? at + 4 : NULL;
     case 't': token->kind = TOKEN_TRUE; return !memcmp(at, "true", 4) ? at + 4 : NULL;
     case 'f': token->kind = TOKEN_FALSE; return !memcmp(at, "false", 5) ? at + 5 : NULL;
@@ -245,7 +244,7 @@ __attribute__((always_inline)) static inline char *parse_value(struct json_token
 }
 
 /* Fills in the last token, and appends its children. */
-static char *parse_container(struct json_tokens *all, char *at, const char *end, int depth) {
+static char *parse_container(struct json_tokens *all, char *at, const char *end, int depth_left) {
     const size_t index = all->count - 1;
     const bool is_object = *at == '{';
     const char closer = is_object ? '}' : ']';
@@ -268,7 +267,7 @@ static char *parse_container(struct json_tokens *all, char *at, const char *end,
             key_bits |= key_bit(key);
             key_count++;
         }
-        char *value_end = parse_value(all, at, end, depth);
+        char *value_end = parse_value(all, at, end, depth_left);
         if (!value_end)
             return fail_value(all, at);
         at = skip_space(value_end);
@@ -289,13 +288,14 @@ static char *skip_mark(char *text) {
     return memcmp(text, BYTE_ORDER_MARK, 3) ? text : text + 3;
 }
 
-bool json_tokens_parse(struct json_tokens *ret, const char *text, size_t length_bytes) {
+bool json_tokens_parse(struct json_tokens *ret, const char *text, size_t length_bytes,
+                       int depth_max) {
     if (!init(ret, length_bytes + PADDING_BYTES))
         return false;
     char *end = length_bytes ? mempcpy(ret->text, text, length_bytes) : ret->text;
     memset(end, 0, PADDING_BYTES);
     char *start = skip_space(skip_mark(ret->text));
-    char *value_end = parse_value(ret, start, end + PADDING_BYTES, 0);
+    char *value_end = parse_value(ret, start, end + PADDING_BYTES, depth_max);
     if (!value_end)
         return fail_value(ret, start);
     if (skip_space(value_end) != end)
@@ -365,7 +365,7 @@ __attribute__((cold)) static int explain(const struct json_tokens *all, const ch
 
 int json_tokens_read(struct json_tokens *ret, const char *text, size_t length_bytes,
                      char *ret_error, size_t error_bytes) {
-    if (json_tokens_parse(ret, text, length_bytes) && !ret->duplicate)
+    if (json_tokens_parse(ret, text, length_bytes, JSON_TOKENS_DEPTH_MAX) && !ret->duplicate)
         return 0;
     return explain(ret, text, length_bytes, ret_error, error_bytes);
 }

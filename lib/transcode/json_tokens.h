@@ -10,6 +10,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#define JSON_TOKENS_DEPTH_MAX 2048 /* for documents from clients and external services */
+
 enum token_kind {
     TOKEN_NULL,
     TOKEN_FALSE,
@@ -41,9 +43,10 @@ struct json_tokens {
     char inline_text[2048];
 };
 
-/* Returns false if the text is not strict JSON or is nested more than 2,048 deep, or if memory runs
+/* Returns false if the text is not strict JSON or is nested deeper than `depth_max`, or if memory runs
  * out. Skips a byte order mark. A repeated key only sets `duplicate`. */
-bool json_tokens_parse(struct json_tokens *ret, const char *text, size_t length_bytes);
+bool json_tokens_parse(struct json_tokens *ret, const char *text, size_t length_bytes,
+                       int depth_max);
 
 /* The same, but refuses a repeated key, and explains a refusal for the client. Time and memory are
  * linear in the length, whether or not the text is valid. Returns 0, MALFORMED or NO_MEMORY. */
@@ -68,6 +71,12 @@ struct token *token_member(struct token *object, const char *key);
 /* Returns the text of a string. NULL if `value` is NULL or not a string. */
 static inline const char *token_string(const struct token *value) {
     return value && value->kind == TOKEN_STRING ? value->text : NULL;
+}
+
+/* Takes one byte from the text of a key, and undoes the escape of U+0000 and U+0001. */
+static inline char token_key_next(const char **at) {
+    const char c = *(*at)++;
+    return (char)(c == 1 ? *(*at)++ - '0' : c);
 }
 
 /* The token that follows a value and its children. */

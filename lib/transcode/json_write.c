@@ -9,6 +9,7 @@
 #include "transcode/base64.h"
 #include "transcode/decimal.h"
 #include "transcode/json_scan.h"
+#include "transcode/json_tokens.h"
 
 #define NUMBER_BYTES 32
 
@@ -165,6 +166,41 @@ void json_write_double(struct buffer *w, double value) {
 
 void json_write_float(struct buffer *w, float value) {
     write_real(w, (double)value, true);
+}
+
+static void write_key(struct buffer *w, const char *key) {
+    buffer_add_text(w, "\"");
+    while (*key) {
+        const uint8_t c = (uint8_t)token_key_next(&key);
+        if (c < ' ' || c == '"' || c == '\\')
+            write_escape(w, c);
+        else
+            buffer_add(w, &c, 1);
+    }
+    buffer_add_text(w, "\":");
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): the tokenizer limits the depth */
+void json_write_tokens(struct buffer *w, const struct token *value) {
+    switch (value->kind) {
+    case TOKEN_NULL: buffer_add_text(w, "null"); return;
+    case TOKEN_FALSE: buffer_add_text(w, "false"); return;
+    case TOKEN_TRUE: buffer_add_text(w, "true"); return;
+    case TOKEN_NUMBER: buffer_add_text(w, value->text); return;
+    case TOKEN_STRING: json_write_string(w, value->text, value->length_bytes); return;
+    case TOKEN_ARRAY:
+    case TOKEN_OBJECT: break;
+    }
+    const bool is_object = value->kind == TOKEN_OBJECT;
+    buffer_add_text(w, is_object ? "{" : "[");
+    for (const struct token *at = value + 1; at < value + value->span; at += at->span) {
+        if (at > value + 1)
+            buffer_add_text(w, ",");
+        if (is_object)
+            write_key(w, (at++)->text);
+        json_write_tokens(w, at);
+    }
+    buffer_add_text(w, is_object ? "}" : "]");
 }
 
 char *json_write_end(struct buffer *w) {

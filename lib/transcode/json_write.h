@@ -25,6 +25,10 @@ void json_write_base64(struct buffer *w, const void *data, size_t bytes);
 void json_write_double(struct buffer *w, double value);
 void json_write_float(struct buffer *w, float value);
 
+/* Writes a parsed value (json_tokens.h). Numbers keep their digits. */
+struct token;
+void json_write_tokens(struct buffer *w, const struct token *value);
+
 /* The text, NUL-terminated and the caller's; NULL after a failure. */
 char *json_write_end(struct buffer *w);
 
