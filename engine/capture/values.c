@@ -6,8 +6,8 @@
 #include <string.h>
 
 #include "common/text.h"
-#include "schema/varint.h"
 #include "transcode/known.h"
+#include "transcode/pb.h"
 
 #define DEPTH_MAX 1024 /* above SCHEMA_DEPTH_MAX messages in each of SCHEMA_SPAN_DEPTH_MAX spans */
 
@@ -31,8 +31,6 @@ static const char *const KIND_NAMES[] = {"bool",      "int32",    "uint32",  "en
                                          "uint64",    "float",    "double",  "string", "bytes",
                                          "timestamp", "duration", "message", "map"};
 
-enum wire { WIRE_VARINT = 0, WIRE_FIXED64 = 1, WIRE_LENGTH = 2, WIRE_FIXED32 = 5 };
-
 enum form {
     FORM_OBJECT,
     FORM_BARE, /* the value of its only field: wrappers, Struct and ListValue */
@@ -42,7 +40,7 @@ enum form {
 struct field {
     uint32_t number;
     enum kind kind;
-    enum wire wire; /* of one value */
+    unsigned wire; /* of one value */
     bool zigzag, repeated, optional, in_key;
     const char *name;
     size_t name_bytes;
@@ -78,7 +76,7 @@ static bool load_field(const struct value_types *types, const json_t *from, cons
         return false;
     *to = (struct field){.number = (uint32_t)json_integer_value(json_object_get(from, "number")),
                          .kind = (enum kind)kind,
-                         .wire = kind >= KIND_STRING ? WIRE_LENGTH : WIRE_VARINT,
+                         .wire = kind >= KIND_STRING ? PB_DELIMITED : PB_VARINT,
                          .zigzag = strcmp(encoding, "zigzag") == 0,
                          .repeated = json_is_true(json_object_get(from, "repeated")),
                          .optional = json_is_true(json_object_get(from, "optional")),
@@ -86,7 +84,7 @@ static bool load_field(const struct value_types *types, const json_t *from, cons
                          .values = json_object_get(from, "values")};
     to->name_bytes = strlen(to->name);
     if (kind == KIND_FLOAT || kind == KIND_DOUBLE || strcmp(encoding, "fixed") == 0)
-        to->wire = kind < KIND_INT64 || kind == KIND_FLOAT ? WIRE_FIXED32 : WIRE_FIXED64;
+        to->wire = kind < KIND_INT64 || kind == KIND_FLOAT ? PB_FIXED32 : PB_FIXED64;
     for (size_t i = 0; i < json_array_size(key); i++)
         to->in_key |= json_integer_value(json_array_get(key, i)) == to->number;
     to->message =
@@ -144,49 +142,23 @@ const struct value_type *value_types_at(const struct value_types *types, size_t 
 
 /* ---- reading protobuf ---- */
 
-/* One value: a number, or bytes with a length. Zeros are the default of every type. */
-struct item {
-    enum wire wire;
-    uint64_t number;
-    struct bytes bytes;
-};
-
 struct input {
     struct bytes rest;
     bool damaged;
 };
 
-static bool take_value(struct bytes *in, enum wire wire, struct item *ret_item) {
-    *ret_item = (struct item){.wire = wire};
-    if (wire == WIRE_VARINT)
-        return varint_take(in, &ret_item->number);
-    uint64_t length_bytes = wire == WIRE_FIXED32 ? sizeof(uint32_t) : sizeof(uint64_t);
-    if (wire == WIRE_LENGTH ? !varint_take(in, &length_bytes)
-                            : wire != WIRE_FIXED32 && wire != WIRE_FIXED64)
-        return false;
-    if (length_bytes > (uint64_t)(in->end - in->at))
-        return false;
-    if (wire != WIRE_LENGTH)
-        memcpy(&ret_item->number, in->at, length_bytes);
-    ret_item->bytes = (struct bytes){in->at, in->at + length_bytes};
-    in->at += length_bytes;
-    return true;
-}
-
 /* Takes the next value of this field, and skips fields with lower numbers. False: there is none. */
-static bool take_field(struct input *in, uint32_t number, struct item *ret_item) {
+static bool take_field(struct input *in, uint32_t number, struct pb_reader *ret_item) {
     while (in->rest.at != in->rest.end && !in->damaged) {
-        struct bytes ahead = in->rest;
-        uint64_t tag = 0;
-        in->damaged = !varint_take(&ahead, &tag);
-        if (in->damaged || tag >> 3 > number)
+        *ret_item = (struct pb_reader){.rest = in->rest};
+        in->damaged = !pb_next(ret_item);
+        if (in->damaged || ret_item->number > number)
             break;
-        in->damaged = !take_value(&ahead, (enum wire)(tag & 7), ret_item);
-        in->rest = ahead;
-        if (!in->damaged && tag >> 3 == number)
+        in->rest = ret_item->rest;
+        if (ret_item->number == number)
             return true;
     }
-    *ret_item = (struct item){0};
+    *ret_item = (struct pb_reader){0};
     return false;
 }
 
@@ -239,10 +211,10 @@ bool value_may_gain_presence(const struct value_type *before, const struct value
 }
 
 /* Clients compare by value, so -0.0 counts. */
-static bool is_zero(const struct field *field, const struct item *item) {
-    if (item->wire == WIRE_LENGTH)
-        return item->bytes.at == item->bytes.end;
-    return item->number << (field->kind == KIND_FLOAT ? 33 : field->kind == KIND_DOUBLE) == 0;
+static bool is_zero(const struct field *field, const struct pb_reader *item) {
+    if (item->wire_type == PB_DELIMITED)
+        return item->value.bits == 0;
+    return item->value.bits << (field->kind == KIND_FLOAT ? 33 : field->kind == KIND_DOUBLE) == 0;
 }
 
 /* NOLINTNEXTLINE(misc-no-recursion): as deep as a stored value */
@@ -251,10 +223,10 @@ bool value_has_set_zero(const struct value_type *before, const struct value_type
     struct input in = {{bytes, bytes + length_bytes}, false};
     for (size_t i = 0; i < after->field_count; i++) {
         const struct field *field = &after->fields[i], *old = find_field(before, field->number);
-        for (struct item item; old && take_field(&in, field->number, &item);)
+        for (struct pb_reader item; old && take_field(&in, field->number, &item);)
             if (are_messages(old, field)
-                    ? value_has_set_zero(old->message, field->message, item.bytes.at,
-                                         (size_t)(item.bytes.end - item.bytes.at))
+                    ? value_has_set_zero(old->message, field->message, pb_bytes(item.value).at,
+                                         pb_length(pb_bytes(item.value)))
                     : field->optional && !old->optional && is_zero(field, &item))
                 return true;
     }
@@ -283,27 +255,14 @@ void value_write_string(struct buffer *out, const void *text, size_t length_byte
     buffer_add(out, "\"", 1);
 }
 
-static void write_integer(struct buffer *out, uint64_t magnitude, bool negative, bool quoted) {
-    char text[24], *at = text + sizeof text;
-    if (quoted)
-        *--at = '"';
-    do
-        *--at = (char)('0' + magnitude % 10);
-    while ((magnitude /= 10) > 0);
-    if (negative)
-        *--at = '-';
-    if (quoted)
-        *--at = '"';
-    buffer_add(out, at, (size_t)(text + sizeof text - at));
-}
-
 void value_write_number(struct buffer *out, const char *before, uint64_t number, bool quoted) {
     buffer_add_text(out, before);
-    write_integer(out, number, false, quoted);
+    json_write_integer(out, number, false, quoted);
 }
 
 static void write_signed(struct buffer *out, int64_t number, bool quoted) {
-    write_integer(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number, number < 0, quoted);
+    json_write_integer(out, number < 0 ? 0 - (uint64_t)number : (uint64_t)number, number < 0,
+                       quoted);
 }
 
 static void write_enum(struct buffer *out, const struct field *field, int32_t number) {
@@ -318,11 +277,11 @@ static void write_enum(struct buffer *out, const struct field *field, int32_t nu
 
 static bool write_time(struct buffer *out, enum kind kind, struct bytes bytes) {
     struct input in = {bytes, false};
-    struct item seconds, nanos;
+    struct pb_reader seconds, nanos;
     char text[KNOWN_TIME_BYTES];
     (void)take_field(&in, 1, &seconds);
     (void)take_field(&in, 2, &nanos);
-    const struct known_time time = {(int64_t)seconds.number, (int32_t)nanos.number};
+    const struct known_time time = {(int64_t)seconds.value.bits, (int32_t)nanos.value.bits};
     if (kind == KIND_TIMESTAMP ? known_timestamp_write(time, text)
                                : known_duration_write(time, text)) {
         value_write_string(out, text, strlen(text));
@@ -342,12 +301,12 @@ static bool write_message(struct buffer *out, const struct value_type *type, str
                           bool key_only, uint32_t depth);
 
 /* The key of a map is always `quoted`. */
-static bool write_item(struct buffer *out, const struct field *field, const struct item *item,
+static bool write_item(struct buffer *out, const struct field *field, const struct pb_reader *item,
                        bool quoted, uint32_t depth) {
     static const char *const BOOLS[][2] = {{"false", "true"}, {"\"false\"", "\"true\""}};
-    uint64_t number = field->zigzag ? item->number >> 1 ^ (0 - (item->number & 1)) : item->number;
-    size_t length_bytes = item->bytes.at ? (size_t)(item->bytes.end - item->bytes.at) : 0;
-    const void *bytes = item->bytes.at ? (const void *)item->bytes.at : "";
+    uint64_t number =
+        field->zigzag ? item->value.bits >> 1 ^ (0 - (item->value.bits & 1)) : item->value.bits;
+    const struct bytes bytes = pb_bytes(item->value);
     float single;
     double wide;
     memcpy(&single, &number, sizeof single);
@@ -355,18 +314,18 @@ static bool write_item(struct buffer *out, const struct field *field, const stru
     switch (field->kind) {
     case KIND_BOOL: buffer_add_text(out, BOOLS[quoted][number != 0]); break;
     case KIND_INT32: write_signed(out, (int32_t)number, quoted); break;
-    case KIND_UINT32: write_integer(out, (uint32_t)number, false, quoted); break;
+    case KIND_UINT32: json_write_integer(out, (uint32_t)number, false, quoted); break;
     case KIND_ENUM: write_enum(out, field, (int32_t)number); break;
     case KIND_INT64: write_signed(out, (int64_t)number, true); break;
-    case KIND_UINT64: write_integer(out, number, false, true); break;
+    case KIND_UINT64: json_write_integer(out, number, false, true); break;
     case KIND_FLOAT: json_write_float(out, single); break;
     case KIND_DOUBLE: json_write_double(out, wide); break;
-    case KIND_STRING: value_write_string(out, bytes, length_bytes); break;
-    case KIND_BYTES: json_write_base64(out, bytes, length_bytes); break;
+    case KIND_STRING: value_write_string(out, bytes.at, pb_length(bytes)); break;
+    case KIND_BYTES: json_write_base64(out, bytes.at, pb_length(bytes)); break;
     case KIND_TIMESTAMP:
-    case KIND_DURATION: return write_time(out, field->kind, item->bytes);
+    case KIND_DURATION: return write_time(out, field->kind, bytes);
     case KIND_MESSAGE:
-    case KIND_MAP: return write_message(out, field->message, item->bytes, false, depth + 1);
+    case KIND_MAP: return write_message(out, field->message, bytes, false, depth + 1);
     }
     return true;
 }
@@ -374,7 +333,7 @@ static bool write_item(struct buffer *out, const struct field *field, const stru
 static bool write_entry(struct buffer *out, const struct value_type *entry, struct bytes bytes,
                         uint32_t depth) {
     struct input in = {bytes, false};
-    struct item key, value;
+    struct pb_reader key, value;
     if (entry->field_count != 2)
         return false;
     (void)take_field(&in, 1, &key);
@@ -386,22 +345,22 @@ static bool write_entry(struct buffer *out, const struct value_type *entry, stru
 
 /* A list or a map. `item` is its first value if `present`. */
 static bool write_collection(struct buffer *out, const struct field *field, struct input *in,
-                             struct item item, bool present, uint32_t depth) {
+                             struct pb_reader item, bool present, uint32_t depth) {
     bool is_map = field->kind == KIND_MAP;
     size_t count = 0;
     buffer_add(out, is_map ? "{" : "[", 1);
     for (; present; present = take_field(in, field->number, &item)) {
-        bool packed = item.wire == WIRE_LENGTH && field->wire != WIRE_LENGTH;
-        struct bytes rest = item.bytes;
-        if (!packed && item.wire != field->wire)
+        bool packed = item.wire_type == PB_DELIMITED && field->wire != PB_DELIMITED;
+        struct bytes rest = pb_bytes(item.value);
+        if (!packed && item.wire_type != field->wire)
             return false;
         for (bool more = !packed || rest.at != rest.end; more;
              more = packed && rest.at != rest.end) {
-            if (packed && !take_value(&rest, field->wire, &item))
+            if (packed && !pb_read_value(&rest, field->wire, &item.value))
                 return false;
             if (count++ > 0)
                 buffer_add(out, ",", 1);
-            if (is_map ? !write_entry(out, field->message, item.bytes, depth)
+            if (is_map ? !write_entry(out, field->message, pb_bytes(item.value), depth)
                        : !write_item(out, field, &item, false, depth))
                 return false;
         }
@@ -419,7 +378,7 @@ static bool write_message(struct buffer *out, const struct value_type *type, str
         buffer_add(out, "{", 1);
     for (size_t i = 0; good && i < type->field_count; i++) {
         const struct field *field = &type->fields[i];
-        struct item item;
+        struct pb_reader item;
         bool present = take_field(&in, field->number, &item);
         if ((key_only && !field->in_key) ||
             (!present && field->optional && type->form != FORM_BARE) ||
@@ -434,7 +393,7 @@ static bool write_message(struct buffer *out, const struct value_type *type, str
         if (field->repeated || field->kind == KIND_MAP)
             good = write_collection(out, field, &in, item, present, depth);
         else
-            good = (!present || item.wire == field->wire) &&
+            good = (!present || item.wire_type == field->wire) &&
                    write_item(out, field, &item, false, depth);
     }
     /* A Value's whole number has no fraction, as at a gateway: PostgreSQL cannot cast "3.0" to integer. */

@@ -5,7 +5,7 @@
 #ifndef MAROON_GRPC_DETAILS_H
 #define MAROON_GRPC_DETAILS_H
 
-#include "gateway/grpc/protobuf.h"
+#include "gateway/grpc/bytes.h"
 
 #define DETAILS_REASON_BYTES 63
 #define DETAILS_DOMAIN "maroon" /* of the gateway's errors; a method's domain is its service */

@@ -24,16 +24,16 @@ const struct file *files_find(const struct files *files, struct bytes name) {
 }
 
 void files_write_name(struct buffer *out, struct bytes file, struct bytes declaration) {
-    struct bytes package = pb_find(file, FILE_PACKAGE).bytes;
+    struct bytes package = pb_last_bytes(file, FILE_PACKAGE);
     buffer_add_bytes(out, package);
     buffer_add_text(out, pb_length(package) ? "." : "");
-    buffer_add_bytes(out, pb_find(declaration, DESCRIPTOR_NAME).bytes);
+    buffer_add_bytes(out, pb_last_bytes(declaration, DESCRIPTOR_NAME));
 }
 
 /* ---- rewriting a file ---- */
 
 static bool is_public(const struct catalog_service *service, struct bytes method) {
-    struct bytes name = pb_find(method, DESCRIPTOR_NAME).bytes;
+    struct bytes name = pb_last_bytes(method, DESCRIPTOR_NAME);
     for (unsigned i = 0; i < service->descriptor->n_methods; i++)
         if (pb_equal(name, pb_text(service->descriptor->methods[i].name)))
             return !service->internal[i];
@@ -53,10 +53,11 @@ static void put_service(struct buffer *out, const struct source *source, struct 
     if (!service || service->set != source->service->set)
         return;
     bool has_methods = false;
-    for (struct pb_field field; pb_next(&declaration, &field);)
-        if (field.number != SERVICE_METHOD || is_public(service, field.bytes)) {
+    struct pb_reader field = {.rest = declaration};
+    for (const uint8_t *start = declaration.at; pb_next(&field); start = field.rest.at)
+        if (field.number != SERVICE_METHOD || is_public(service, pb_bytes(field.value))) {
             has_methods |= field.number == SERVICE_METHOD;
-            buffer_add_bytes(&kept, field.whole);
+            buffer_add_bytes(&kept, (struct bytes){start, field.rest.at});
         }
     if (has_methods)
         pb_put_message(out, FILE_SERVICE, &kept);
@@ -72,15 +73,15 @@ static struct bytes renamed(const struct source *source, struct bytes name) {
 
 static struct buffer rewrite(const struct source *source, struct bytes file, struct bytes name) {
     struct buffer out = {0};
-    struct bytes rest = file;
     pb_put_bytes(&out, DESCRIPTOR_NAME, name);
-    for (struct pb_field field; pb_next(&rest, &field);)
+    struct pb_reader field = {.rest = file};
+    for (const uint8_t *start = file.at; pb_next(&field); start = field.rest.at)
         if (field.number == FILE_DEPENDENCY)
-            pb_put_bytes(&out, FILE_DEPENDENCY, renamed(source, field.bytes));
+            pb_put_bytes(&out, FILE_DEPENDENCY, renamed(source, pb_bytes(field.value)));
         else if (field.number == FILE_SERVICE && source->service)
-            put_service(&out, source, file, field.bytes);
+            put_service(&out, source, file, pb_bytes(field.value));
         else if (field.number != DESCRIPTOR_NAME && field.number != FILE_SOURCE_INFO)
-            buffer_add_bytes(&out, field.whole);
+            buffer_add_bytes(&out, (struct bytes){start, field.rest.at});
     return out;
 }
 
@@ -111,14 +112,14 @@ static const struct file *add_file(struct files *files, const struct source *sou
         descriptor = rewrite(source, file, buffer_bytes(&longer));
         descriptor.failed |= longer.failed;
         free(longer.bytes);
-        name = pb_find(buffer_bytes(&descriptor), DESCRIPTOR_NAME).bytes;
+        name = pb_last_bytes(buffer_bytes(&descriptor), DESCRIPTOR_NAME);
     }
     if (descriptor.failed) {
         free(descriptor.bytes);
         return NULL;
     }
     files->list[files->count] =
-        (struct file){descriptor, pb_find(buffer_bytes(&descriptor), DESCRIPTOR_NAME).bytes};
+        (struct file){descriptor, pb_last_bytes(buffer_bytes(&descriptor), DESCRIPTOR_NAME)};
     return &files->list[files->count++];
 }
 
@@ -134,7 +135,7 @@ static bool add_set(struct files *files, struct source source, struct bytes set)
     source.renamings = calloc(count + 1, sizeof *source.renamings);
     bool complete = source.renamings != NULL;
     for (struct bytes file; complete && pb_next_of(&set, SET_FILE, &file);) {
-        struct bytes name = pb_find(file, DESCRIPTOR_NAME).bytes;
+        struct bytes name = pb_last_bytes(file, DESCRIPTOR_NAME);
         const struct file *added = add_file(files, &source, file, name);
         complete = added != NULL;
         if (added && !pb_equal(added->name, name))
@@ -151,7 +152,7 @@ bool files_open(struct files *ret_files, const struct catalog *catalog, struct b
         const struct catalog_service *service = &catalog->services[i];
         if (!i || service->set != service[-1].set)
             complete = add_set(ret_files, (struct source){.catalog = catalog, .service = service},
-                               pb_bytes(service->set, service->set_bytes));
+                               bytes_of(service->set, service->set_bytes));
     }
     if (complete && add_set(ret_files, (struct source){.catalog = catalog}, own))
         return true;

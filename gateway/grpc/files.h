@@ -8,7 +8,7 @@
 #ifndef MAROON_GRPC_FILES_H
 #define MAROON_GRPC_FILES_H
 
-#include "gateway/grpc/protobuf.h"
+#include "gateway/grpc/bytes.h"
 #include "gateway/server/catalog.h"
 
 /* Field numbers of descriptor.proto. */

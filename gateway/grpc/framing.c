@@ -14,7 +14,7 @@ enum grpc_framing grpc_read_frame(struct bytes in, struct grpc_frame *ret_frame)
         ret_frame->length_bytes = ret_frame->length_bytes << 8 | in.at[i];
     in.at += GRPC_PREFIX_BYTES;
     bool whole = ret_frame->length_bytes <= pb_length(in);
-    ret_frame->message = whole ? pb_bytes(in.at, ret_frame->length_bytes) : in;
+    ret_frame->message = whole ? bytes_of(in.at, ret_frame->length_bytes) : in;
     return whole ? GRPC_FRAME_WHOLE : GRPC_FRAME_INCOMPLETE;
 }
 
@@ -49,7 +49,7 @@ static struct bytes take_character(struct bytes *text) {
     size_t length = *text->at < 0x80 ? 1 : *text->at < 0xe0 ? 2 : *text->at < 0xf0 ? 3 : 4;
     bool valid =
         length == 1 || (length <= pb_length(*text) && text_is_utf8((const char *)text->at, length));
-    struct bytes character = valid ? pb_bytes(text->at, length) : pb_text("\xef\xbf\xbd");
+    struct bytes character = valid ? bytes_of(text->at, length) : pb_text("\xef\xbf\xbd");
     text->at += valid ? length : 1;
     return character;
 }

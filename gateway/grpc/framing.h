@@ -4,7 +4,7 @@
 #ifndef MAROON_GRPC_FRAMING_H
 #define MAROON_GRPC_FRAMING_H
 
-#include "gateway/grpc/protobuf.h"
+#include "gateway/grpc/bytes.h"
 
 #define GRPC_PREFIX_BYTES 5 /* flags, and the length in big-endian order */
 #define GRPC_FLAG_COMPRESSED 0x01

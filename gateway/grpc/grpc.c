@@ -55,7 +55,7 @@ bool grpc_describe_fault(const struct request *r, enum grpc_framing framing,
 bool grpc_take_message(struct request *r) {
     char text[GRPC_FAULT_BYTES];
     struct grpc_frame frame;
-    enum grpc_framing framing = grpc_read_frame(pb_bytes(r->body, r->body_bytes), &frame);
+    enum grpc_framing framing = grpc_read_frame(bytes_of(r->body, r->body_bytes), &frame);
     if (!server_body_fits(r, frame.length_bytes)) {
         server_refuse_too_large(r);
         return false;
@@ -147,7 +147,7 @@ static void add_error(struct trailers *trailers, uint32_t code, struct bytes tex
     if (!*details->reason)
         return;
     struct buffer status = {0};
-    details_write_status(&status, details, code, pb_bytes(message.text, message.text_bytes));
+    details_write_status(&status, details, code, bytes_of(message.text, message.text_bytes));
     if (!status.failed)
         add_trailer(trailers, "grpc-status-details-bin", (const char *)status.bytes);
     free(status.bytes);
@@ -197,7 +197,7 @@ void grpc_encode_error(struct request *r, struct details *details) {
                                         .hidden_code = "unavailable"};
     }
     struct trailers trailers = {.r = r, .in_headers = !sent};
-    add_error(&trailers, code, pb_bytes(error.body, error.body_bytes), details);
+    add_error(&trailers, code, bytes_of(error.body, error.body_bytes), details);
     if (sent || details->retry_s) { /* a negative value forbids retries */
         char pushback[24];
         snprintf(pushback, sizeof pushback, "%" PRId64,

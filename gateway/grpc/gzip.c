@@ -26,7 +26,7 @@ enum gzip_result gzip_inflate(struct bytes in, gzip_sink sink, void *user) {
         z.next_out = NULL;
         if (result != Z_OK && result != Z_STREAM_END)
             return result == Z_MEM_ERROR ? GZIP_NO_MEMORY : GZIP_MALFORMED;
-        if (piece_bytes && !sink(user, pb_bytes(piece, piece_bytes)))
+        if (piece_bytes && !sink(user, bytes_of(piece, piece_bytes)))
             return GZIP_STOPPED;
         if (result == Z_STREAM_END && !z.avail_in)
             return GZIP_DONE;

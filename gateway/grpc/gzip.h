@@ -5,7 +5,7 @@
 #ifndef MAROON_GRPC_GZIP_H
 #define MAROON_GRPC_GZIP_H
 
-#include "gateway/grpc/protobuf.h"
+#include "gateway/grpc/bytes.h"
 
 #define GZIP_THRESHOLD_BYTES 1024 /* only longer responses are compressed */
 

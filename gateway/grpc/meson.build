@@ -15,5 +15,5 @@ grpc_own_set = custom_target('grpc_own_set', output: 'own_files.pb', depend_file
 grpc_own_files = custom_target('grpc_own_files', input: grpc_own_set, output: 'own_files.c', capture: true,
   command: [import('python').find_installation('python3'), files('../../lib/common/embed.py'), 'grpc_own_files', '@INPUT@'])
 
-grpc_parser_sources = files('details.c', 'files.c', 'framing.c', 'gzip.c', 'protobuf.c', 'reflection.c')
+grpc_parser_sources = files('details.c', 'files.c', 'framing.c', 'gzip.c', 'reflection.c')
 gateway_server_sources += grpc_parser_sources + files('grpc.c', 'standard.c') + [grpc_own_files]

@@ -88,7 +88,7 @@ static bool declares(struct bytes descriptor, enum scope scope, struct bytes nam
     for (size_t i = 0; depth < NESTING_MAX && i < sizeof MEMBERS / sizeof MEMBERS[0]; i++)
         for (struct bytes rest = descriptor, member;
              MEMBERS[i].outer == scope && pb_next_of(&rest, MEMBERS[i].number, &member);) {
-            struct bytes own = pb_find(member, DESCRIPTOR_NAME).bytes, inside = name;
+            struct bytes own = pb_last_bytes(member, DESCRIPTOR_NAME), inside = name;
             /* The values of an enum belong to the scope around it. */
             bool searched = enter(&inside, own) || MEMBERS[i].inner == IN_ENUM;
             if (pb_equal(own, name) ||
@@ -101,7 +101,7 @@ static bool declares(struct bytes descriptor, enum scope scope, struct bytes nam
 static const struct file *find_symbol(const struct files *files, struct bytes symbol) {
     for (size_t i = 0; i < files->count; i++) {
         struct bytes file = buffer_bytes(&files->list[i].descriptor), name = symbol;
-        struct bytes package = pb_find(file, FILE_PACKAGE).bytes;
+        struct bytes package = pb_last_bytes(file, FILE_PACKAGE);
         if ((!pb_length(package) || enter(&name, package)) && declares(file, IN_FILE, name, 0))
             return &files->list[i];
     }
@@ -120,13 +120,13 @@ struct extensions {
 static void find_extensions(struct bytes descriptor, struct extensions *search, uint32_t depth) {
     uint32_t extension = depth ? MESSAGE_EXTENSION : FILE_EXTENSION;
     uint32_t message = depth ? MESSAGE_NESTED : FILE_MESSAGE;
-    for (struct pb_field field; depth < NESTING_MAX && pb_next(&descriptor, &field);) {
+    for (struct pb_reader field = {.rest = descriptor}; depth < NESTING_MAX && pb_next(&field);) {
         if (field.number == message)
-            find_extensions(field.bytes, search, depth + 1);
+            find_extensions(pb_bytes(field.value), search, depth + 1);
         if (field.number != extension)
             continue;
-        struct bytes extendee = pb_find(field.bytes, FIELD_EXTENDEE).bytes;
-        uint64_t number = pb_find(field.bytes, FIELD_NUMBER).value;
+        struct bytes extendee = pb_last_bytes(pb_bytes(field.value), FIELD_EXTENDEE);
+        uint64_t number = pb_last(pb_bytes(field.value), FIELD_NUMBER).bits;
         if (enter(&extendee, pb_text("")) && pb_equal(extendee, search->type)) {
             search->found |= number == search->wanted_number;
             pb_put_number(&search->numbers, 2, number);
@@ -135,8 +135,8 @@ static void find_extensions(struct bytes descriptor, struct extensions *search, 
 }
 
 static const struct file *find_extension(const struct files *files, struct bytes request) {
-    struct extensions search = {.type = pb_find(request, 1).bytes,
-                                .wanted_number = pb_find(request, 2).value};
+    struct extensions search = {.type = pb_last_bytes(request, 1),
+                                .wanted_number = pb_last(request, 2).bits};
     size_t i = 0;
     while (i < files->count && !search.found)
         find_extensions(buffer_bytes(&files->list[i++].descriptor), &search, 0);
@@ -174,44 +174,46 @@ static bool is_text(struct bytes bytes) {
 }
 
 /* Finds the member of the request's oneof. */
-static bool read_request(struct bytes request, struct pb_field *ret_question) {
-    *ret_question = (struct pb_field){0};
-    for (struct pb_field field; pb_next(&request, &field);) {
+static bool read_request(struct bytes request, struct pb_reader *ret_question) {
+    *ret_question = (struct pb_reader){0};
+    for (struct pb_reader field = {.rest = request}; pb_next(&field);) {
         bool asks = field.number >= REQUEST_FILE_BY_NAME && field.number <= REQUEST_LIST_SERVICES;
         if (!asks && field.number != REQUEST_HOST)
             continue;
         bool valid = field.number == REQUEST_FILE_BY_EXTENSION
-                         ? pb_is_valid(field.bytes) && is_text(pb_find(field.bytes, 1).bytes)
-                         : is_text(field.bytes);
-        if (!field.delimited || !valid)
+                         ? pb_is_valid(pb_bytes(field.value)) &&
+                               is_text(pb_last_bytes(pb_bytes(field.value), 1))
+                         : is_text(pb_bytes(field.value));
+        if (field.wire_type != PB_DELIMITED || !valid)
             return false;
         if (asks)
             *ret_question = field;
     }
-    return !pb_length(request) && ret_question->number;
+    return pb_is_valid(request) && ret_question->number;
 }
 
 bool reflection_respond(const struct files *files, struct bytes request, struct buffer *out) {
-    struct pb_field question;
+    struct pb_reader question;
     if (!read_request(request, &question))
         return false;
-    pb_put_bytes(out, RESPONSE_HOST, pb_find(request, REQUEST_HOST).bytes);
+    pb_put_bytes(out, RESPONSE_HOST, pb_last_bytes(request, REQUEST_HOST));
     pb_put_bytes(out, RESPONSE_REQUEST, request);
     if (question.number == REQUEST_LIST_SERVICES) {
         put_services(out, files);
         return true;
     }
+    const struct bytes subject = pb_bytes(question.value);
     bool by_name = question.number == REQUEST_FILE_BY_NAME;
     bool by_extension = question.number == REQUEST_FILE_BY_EXTENSION;
-    const struct file *file = by_name        ? files_find(files, question.bytes)
-                              : by_extension ? find_extension(files, question.bytes)
-                                             : find_symbol(files, question.bytes);
+    const struct file *file = by_name        ? files_find(files, subject)
+                              : by_extension ? find_extension(files, subject)
+                                             : find_symbol(files, subject);
     if (!file && by_extension)
-        put_not_found(out, "no such extension of ", pb_find(question.bytes, 1).bytes);
+        put_not_found(out, "no such extension of ", pb_last_bytes(subject, 1));
     else if (!file)
-        put_not_found(out, by_name ? "no such file: " : "no such symbol: ", question.bytes);
+        put_not_found(out, by_name ? "no such file: " : "no such symbol: ", subject);
     else if (question.number == REQUEST_EXTENSION_NUMBERS)
-        put_extension_numbers(out, files, question.bytes);
+        put_extension_numbers(out, files, subject);
     else
         put_files(out, files, file);
     return true;

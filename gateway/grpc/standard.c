@@ -95,7 +95,7 @@ static struct buffer health_response(const struct request *r, enum health health
 static bool read_health_request(struct request *r, char ret_service[SERVICE_NAME_BYTES]) {
     if (!server_decode_body(r))
         return false;
-    struct bytes body = pb_bytes(r->body, r->body_bytes), name = pb_text("");
+    struct bytes body = bytes_of(r->body, r->body_bytes), name = pb_text("");
     json_t *object = NULL;
     bool valid = r->body_bytes <= REFLECTION_REQUEST_BYTES;
     if (valid && r->json) {
@@ -103,10 +103,10 @@ static bool read_health_request(struct request *r, char ret_service[SERVICE_NAME
         const json_t *service = json_object_get(object, "service");
         valid = json_is_object(object) &&
                 (!service || json_is_null(service) || json_is_string(service));
-        name = pb_bytes(json_string_value(service), json_string_length(service));
+        name = bytes_of(json_string_value(service), json_string_length(service));
     } else if (valid) {
         valid = pb_is_valid(body);
-        name = pb_find(body, 1).bytes;
+        name = pb_last_bytes(body, 1);
     }
     valid = valid && pb_length(name) < SERVICE_NAME_BYTES && !memchr(name.at, 0, pb_length(name));
     if (valid)
@@ -172,7 +172,7 @@ static const struct files *current_files(void) {
     catalog_give(source);
     if (catalog != source || !files.count) {
         files_close(&files);
-        (void)files_open(&files, catalog, pb_bytes(grpc_own_files, grpc_own_files_bytes));
+        (void)files_open(&files, catalog, bytes_of(grpc_own_files, grpc_own_files_bytes));
     }
     source = catalog;
     return files.count ? &files : NULL;
@@ -211,7 +211,7 @@ static bool next_reflection(struct request *r) {
     struct stream *stream = r->response.stream_state;
     char text[GRPC_FAULT_BYTES];
     struct grpc_frame frame;
-    enum grpc_framing framing = grpc_read_frame(pb_bytes(r->body, r->body_bytes), &frame);
+    enum grpc_framing framing = grpc_read_frame(bytes_of(r->body, r->body_bytes), &frame);
     if (r->too_large || r->no_memory || frame.length_bytes > REFLECTION_REQUEST_BYTES)
         return end(r, MRN_CODE_RESOURCE_EXHAUSTED, "REQUEST_TOO_LARGE",
                    "a reflection request may have 4096 bytes; send fewer or shorter requests");

@@ -270,14 +270,6 @@ bool rest_takes_raw_body(const struct rest_route *route) {
            body->label != PROTOBUF_C_LABEL_REPEATED;
 }
 
-static size_t put_varint(uint8_t *to, uint64_t value) {
-    size_t length_bytes = 0;
-    for (; value >= 0x80; value >>= 7)
-        to[length_bytes++] = (uint8_t)(value | 0x80);
-    to[length_bytes++] = (uint8_t)value;
-    return length_bytes;
-}
-
 static int encode_raw_body(const struct rest_input *input, uint8_t **ret_bytes,
                            size_t *ret_length_bytes) {
     enum { HEAD_MAX_BYTES = 15 }; /* a tag and a length */
@@ -289,8 +281,8 @@ static int encode_raw_body(const struct rest_input *input, uint8_t **ret_bytes,
     *ret_length_bytes = 0;
     if (!input->body_bytes)
         return 0;
-    size_t at = put_varint(bytes, number << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
-    at += put_varint(bytes + at, input->body_bytes);
+    size_t at = pb_write_varint(bytes, number << 3 | PB_DELIMITED);
+    at += pb_write_varint(bytes + at, input->body_bytes);
     memcpy(bytes + at, input->body, input->body_bytes);
     *ret_length_bytes = at + input->body_bytes;
     return 0;

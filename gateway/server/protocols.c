@@ -51,7 +51,7 @@ bool server_is_duplex(const struct request *r) {
 bool server_is_hopeless(const struct request *r) {
     struct grpc_frame frame;
     bool json;
-    enum grpc_framing framing = grpc_read_frame(pb_bytes(r->body, r->body_bytes), &frame);
+    enum grpc_framing framing = grpc_read_frame(bytes_of(r->body, r->body_bytes), &frame);
     bool malformed = framing == GRPC_FRAME_BAD_FLAGS ||
                      frame.length_bytes >= TRANSPORT_DISCARD_MAX_BYTES ||
                      r->body_bytes > GRPC_PREFIX_BYTES + (size_t)frame.length_bytes;
@@ -195,7 +195,7 @@ static void find_details(const struct request *r, struct details *ret_details) {
     const struct response *response = &r->response;
     *ret_details = (struct details){.domain = DETAILS_DOMAIN};
     if (!r->reason) {
-        if (details_take_reason(ret_details, pb_bytes(response->body, response->body_bytes)))
+        if (details_take_reason(ret_details, bytes_of(response->body, response->body_bytes)))
             ret_details->domain = r->service ? r->service : "";
         return;
     }
@@ -244,7 +244,7 @@ static void encode_connect_error(struct request *r, const struct details *detail
     struct response *response = &r->response;
     struct buffer text = {0};
     (r->enveloped ? server_write_end_of_stream : server_write_error)(
-        &text, response->code, pb_bytes(response->body, response->body_bytes), details);
+        &text, response->code, bytes_of(response->body, response->body_bytes), details);
     free(response->body);
     response->body = (char *)text.bytes;
     response->body_bytes = text.length_bytes;

@@ -5,7 +5,7 @@
 #ifndef MAROON_WATCH_EVENTS_H
 #define MAROON_WATCH_EVENTS_H
 
-#include "gateway/grpc/protobuf.h"
+#include "gateway/grpc/bytes.h"
 #include "gateway/server/server.h"
 
 /* Makes the status and the headers. */

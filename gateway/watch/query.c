@@ -169,8 +169,8 @@ static struct buffer make_key(const struct gateway_watch_request *request) {
     const struct mrn_gateway_caller *caller = request->caller;
     pb_put_bytes(&key, 1, pb_text(request->service));
     pb_put_bytes(&key, 2, pb_text(request->method));
-    pb_put_bytes(&key, 3, caller ? pb_bytes(caller->bytes, caller->length_bytes) : pb_text(""));
-    pb_put_bytes(&key, 4, pb_bytes(request->bytes, request->length_bytes));
+    pb_put_bytes(&key, 3, caller ? bytes_of(caller->bytes, caller->length_bytes) : pb_text(""));
+    pb_put_bytes(&key, 4, bytes_of(request->bytes, request->length_bytes));
     return key;
 }
 
@@ -180,7 +180,7 @@ static int find_or_open(struct bytes key, const struct gateway_watch_request *re
     crypto_shorthash((uint8_t *)&hash, key.at, pb_length(key), all.secret);
     struct bucket *bucket = &all.buckets[hash & all.bucket_mask];
     LIST_FOREACH(*ret_query, bucket, link) {
-        if (pb_equal(key, pb_bytes((*ret_query)->key, (*ret_query)->key_bytes)))
+        if (pb_equal(key, bytes_of((*ret_query)->key, (*ret_query)->key_bytes)))
             return 0;
     }
     struct query *query = calloc(1, sizeof *query + pb_length(key));
@@ -225,7 +225,7 @@ void query_leave(struct query_member *member) {
 
 struct query_response query_response(const struct query_member *member) {
     const struct query *query = member->query;
-    return (struct query_response){pb_bytes(query->response, query->response_bytes),
+    return (struct query_response){bytes_of(query->response, query->response_bytes),
                                    query->epoch_seq, query->since_ms};
 }
 

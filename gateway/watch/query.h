@@ -14,7 +14,7 @@
 #include <sys/queue.h>
 
 #include "gateway/client_watch.h"
-#include "gateway/grpc/protobuf.h"
+#include "gateway/grpc/bytes.h"
 #include "proto/wire_hash.h"
 #include <protobuf-c/protobuf-c.h>
 

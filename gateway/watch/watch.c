@@ -121,7 +121,7 @@ static void on_failed(struct query_member *member, const struct mrn_gateway_answ
     w->request->answer.epoch_seq = answer->epoch_seq;
     fail_with(w, answer->code < MRN_CODE_COUNT ? answer->code : MRN_CODE_UNKNOWN,
               hit_limit ? 422 : 0, hit_limit ? "LIMIT_EXCEEDED" : NULL,
-              pb_bytes(answer->bytes, answer->length_bytes));
+              bytes_of(answer->bytes, answer->length_bytes));
 }
 
 static void on_pending(struct query_member *member) {

@@ -5,6 +5,7 @@
 
 #include <endian.h>
 
+#include "common/buffer.h"
 #include "schema/varint.h"
 
 #define PB_VARINT_MAX_BYTES 10
@@ -32,9 +33,26 @@ struct pb_reader {
     struct pb_value value;
 };
 
-static inline struct bytes pb_bytes(struct pb_value value) {
-    return (struct bytes){value.data, value.data ? value.data + value.bits : NULL};
+/* Empty if `at` is NULL. The result can always be passed to memcmp and the like. */
+static inline struct bytes bytes_of(const void *at, size_t length_bytes) {
+    const uint8_t *start = at ? at : "";
+    return (struct bytes){start, at ? start + length_bytes : start};
 }
+
+static inline struct bytes buffer_bytes(const struct buffer *buffer) {
+    return bytes_of(buffer->bytes, buffer->length_bytes);
+}
+
+/* Empty unless the value is delimited. */
+static inline struct bytes pb_bytes(struct pb_value value) {
+    return bytes_of(value.data, value.bits);
+}
+
+static inline size_t pb_length(struct bytes bytes) {
+    return (size_t)(bytes.end - bytes.at);
+}
+
+/* ---- reading ---- */
 
 /* As varint_take, but also fast for the ten bytes of a negative number. */
 __attribute__((always_inline)) static inline bool pb_read_varint(struct bytes *in, uint64_t *ret) {
@@ -114,13 +132,71 @@ static inline struct pb_reader pb_find(struct pb_value message, uint32_t number)
     return (struct pb_reader){0};
 }
 
-/* Returns the number of bytes written. */
-static inline size_t pb_write_varint(uint8_t to[PB_VARINT_MAX_BYTES], uint64_t number) {
+/* Returns the value of the last field with this number, which overrides earlier ones, or the default. */
+static inline struct pb_value pb_last(struct bytes message, uint32_t number) {
+    struct pb_value found = {0};
+    for (struct pb_reader reader = {.rest = message}; pb_next(&reader);)
+        if (reader.number == number)
+            found = reader.value;
+    return found;
+}
+
+/* Takes the next delimited field with this number. */
+static inline bool pb_next_of(struct bytes *in, uint32_t number, struct bytes *ret_bytes) {
+    for (struct pb_reader reader = {.rest = *in}; pb_next(&reader);)
+        if (reader.number == number && reader.wire_type == PB_DELIMITED) {
+            *in = reader.rest;
+            *ret_bytes = pb_bytes(reader.value);
+            return true;
+        }
+    return false;
+}
+
+/* Checks the fields of the message itself, but not those of nested messages. */
+static inline bool pb_is_valid(struct bytes message) {
+    for (struct pb_reader reader = {.rest = message}; reader.rest.at != reader.rest.end;)
+        if (!pb_next(&reader) || reader.number == 0)
+            return false;
+    return true;
+}
+
+/* ---- writing ---- */
+
+/* Returns the number of bytes written, at most PB_VARINT_MAX_BYTES. */
+static inline size_t pb_write_varint(uint8_t *to, uint64_t number) {
     size_t count = 0;
     for (; number > 127; number >>= 7)
         to[count++] = (uint8_t)(number | 128);
     to[count++] = (uint8_t)number;
     return count;
+}
+
+static inline void pb_put_varint(struct buffer *out, uint64_t value) {
+    uint8_t *to = buffer_reserve(out, PB_VARINT_MAX_BYTES);
+    if (to)
+        out->length_bytes += pb_write_varint(to, value);
+}
+
+static inline void pb_put_tag(struct buffer *out, uint32_t number, unsigned wire_type) {
+    pb_put_varint(out, (uint64_t)number << 3 | wire_type);
+}
+
+static inline void pb_put_number(struct buffer *out, uint32_t number, uint64_t value) {
+    pb_put_tag(out, number, PB_VARINT);
+    pb_put_varint(out, value);
+}
+
+static inline void pb_put_bytes(struct buffer *out, uint32_t number, struct bytes bytes) {
+    pb_put_tag(out, number, PB_DELIMITED);
+    pb_put_varint(out, pb_length(bytes));
+    buffer_add(out, bytes.at, pb_length(bytes));
+}
+
+/* Writes `message` as a field, and frees it. */
+static inline void pb_put_message(struct buffer *out, uint32_t number, struct buffer *message) {
+    out->failed |= message->failed;
+    pb_put_bytes(out, number, buffer_bytes(message));
+    buffer_free(message);
 }
 
 #endif

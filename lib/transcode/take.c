@@ -85,9 +85,9 @@ __attribute__((noinline)) static int take_array(struct take *t, const ProtobufCF
         if (is_absent(field, value))
             return take_refuse(t, f->name, "null is no element", NULL);
         if (!packed)
-            take_put_tag(t, f->id, field->wire_type);
+            pb_put_tag(&t->out, f->id, field->wire_type);
         else if (!packed_start) {
-            take_put_tag(t, f->id, PB_DELIMITED);
+            pb_put_tag(&t->out, f->id, PB_DELIMITED);
             packed_start = take_begin_delimited(t);
         }
         int error = take_value(t, f, field, value);
@@ -131,7 +131,7 @@ __attribute__((noinline)) static int take_map(struct take *t, const ProtobufCFie
     for (struct token *key = object + 1; key < token_after(object); key = token_after(key + 1)) {
         if (is_skipped(t, &entry->shape.fields[1], &entry->fields[1], key + 1))
             continue;
-        take_put_tag(t, f->id, PB_DELIMITED);
+        pb_put_tag(&t->out, f->id, PB_DELIMITED);
         const size_t start = take_begin_delimited(t);
         int error = take_key(t, entry, f->name, *key);
         if (!error)
@@ -152,7 +152,7 @@ encode_field(struct take *t, const struct plan_type *type, unsigned index, struc
     if (f->label == PROTOBUF_C_LABEL_REPEATED)
         return field->is_map ? take_map(t, f, field->type, value) : take_array(t, f, field, value);
     const size_t start = t->out.length_bytes;
-    take_put_tag(t, f->id, field->wire_type);
+    pb_put_tag(&t->out, f->id, field->wire_type);
     size_t at = t->out.length_bytes;
     int error = take_value(t, f, field, value);
     if (field->has_presence)

@@ -47,19 +47,9 @@ int take_field(struct take *t, const struct plan_type *type, unsigned index, str
 /* Timestamp, Duration, FieldMask, Any. */
 int take_known(struct take *t, const struct plan_type *type, const char *name, struct token *value);
 
-static inline void take_put_varint(struct take *t, uint64_t number) {
-    char *to = buffer_reserve(&t->out, PB_VARINT_MAX_BYTES);
-    if (to)
-        t->out.length_bytes += pb_write_varint((uint8_t *)to, number);
-}
-
-static inline void take_put_tag(struct take *t, uint32_t number, unsigned wire_type) {
-    take_put_varint(t, (uint64_t)number << 3 | wire_type);
-}
-
 /* Starts a value whose length is not known yet. Returns its offset, for take_end_delimited. */
 static inline size_t take_begin_delimited(struct take *t) {
-    take_put_varint(t, 0);
+    pb_put_varint(&t->out, 0);
     return t->out.length_bytes;
 }
 

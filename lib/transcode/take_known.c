@@ -16,8 +16,8 @@ static bool read_unix_time(const struct token *value, int64_t *ret_seconds) {
 static void put_unless_zero(struct take *t, uint32_t number, int64_t value) {
     if (!value)
         return;
-    take_put_tag(t, number, PB_VARINT);
-    take_put_varint(t, (uint64_t)value);
+    pb_put_tag(&t->out, number, PB_VARINT);
+    pb_put_varint(&t->out, (uint64_t)value);
 }
 
 static int take_time(struct take *t, bool is_duration, const char *name,
@@ -43,7 +43,7 @@ static int take_mask(struct take *t, const char *name, const struct token *value
     for (const char *text = value->text, *end = text + value->length_bytes; text <= end; text++) {
         const char *comma = memchr(text, ',', (size_t)(end - text));
         size_t length = (size_t)((comma ? comma : end) - text), path_bytes;
-        take_put_tag(t, 1, PB_DELIMITED);
+        pb_put_tag(&t->out, 1, PB_DELIMITED);
         const size_t start = take_begin_delimited(t);
         char *path = buffer_reserve(&t->out, 2 * length);
         if (!path)
@@ -100,7 +100,7 @@ static int take_any(struct take *t, const struct plan_type *any, const char *nam
     if (error)
         return error;
     const size_t url_end = t->out.length_bytes;
-    take_put_tag(t, 2, PB_DELIMITED);
+    pb_put_tag(&t->out, 2, PB_DELIMITED);
     const size_t start = take_begin_delimited(t);
     error = take_within(t, type, name, object);
     if (!take_end_delimited(t, start))

@@ -25,7 +25,7 @@ static bool take_named(const char *text, double *ret) {
 static int take_text(struct take *t, const char *name, const struct token *value) {
     if (value->kind != TOKEN_STRING && !(t->lenient && value->kind == TOKEN_NUMBER))
         return take_refuse(t, name, "must be a string", value);
-    take_put_varint(t, value->length_bytes);
+    pb_put_varint(&t->out, value->length_bytes);
     buffer_add(&t->out, value->text, value->length_bytes);
     return 0;
 }
@@ -129,8 +129,8 @@ int take_scalar(struct take *t, const ProtobufCFieldDescriptor *f, const struct 
     if (field->wire_type != PB_VARINT)
         buffer_add(&t->out, (const char *)&fixed, field->wire_type == PB_FIXED64 ? 8 : 4);
     else if (f->type == PROTOBUF_C_TYPE_SINT32 || f->type == PROTOBUF_C_TYPE_SINT64)
-        take_put_varint(t, is.u64 << 1 ^ (0 - (is.u64 >> 63)));
+        pb_put_varint(&t->out, is.u64 << 1 ^ (0 - (is.u64 >> 63)));
     else
-        take_put_varint(t, is.u64);
+        pb_put_varint(&t->out, is.u64);
     return 0;
 }

@@ -5,50 +5,15 @@
 #include <string.h>
 
 #include "sdk/generator/plugin.h"
+#include "transcode/pb.h"
 
 enum { REQUEST_FILE = 15, FILE_NAME = 1, FILE_SOURCE_INFO = 9 };
 
-struct wire {
-    const uint8_t *at, *end;
-};
-
-static uint64_t read_varint(struct wire *wire) {
-    uint64_t value = 0;
-    for (unsigned shift = 0; wire->at < wire->end && shift < 64; shift += 7) {
-        value |= (uint64_t)(*wire->at & 0x7f) << shift;
-        if (*wire->at++ < 0x80)
-            break;
-    }
-    return value;
-}
-
-/* Finds the next length-delimited field with this number. Stops at a group or at damaged input. */
-static bool next_field(struct wire *wire, uint32_t number, struct wire *ret_value) {
-    while (wire->at < wire->end) {
-        uint64_t tag = read_varint(wire), type = tag & 7, length_bytes = 0;
-        if (type == PROTOBUF_C_WIRE_TYPE_VARINT)
-            (void)read_varint(wire);
-        else if (type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-            length_bytes = read_varint(wire);
-        else if (type == PROTOBUF_C_WIRE_TYPE_32BIT || type == PROTOBUF_C_WIRE_TYPE_64BIT)
-            length_bytes = type == PROTOBUF_C_WIRE_TYPE_32BIT ? 4 : 8;
-        else
-            return false;
-        if (length_bytes > (uint64_t)(wire->end - wire->at))
-            return false;
-        *ret_value = (struct wire){wire->at, wire->at + length_bytes};
-        wire->at = ret_value->end;
-        if (tag >> 3 == number && type == PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED)
-            return true;
-    }
-    return false;
-}
-
-static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *type, struct wire wire) {
+static ProtobufCMessage *unpack(const ProtobufCMessageDescriptor *type, struct bytes wire) {
     return protobuf_c_message_unpack(type, NULL, (size_t)(wire.end - wire.at), wire.at);
 }
 
-static bool unpacks(const ProtobufCMessageDescriptor *type, struct wire wire) {
+static bool unpacks(const ProtobufCMessageDescriptor *type, struct bytes wire) {
     ProtobufCMessage *message = unpack(type, wire);
     protobuf_c_message_free_unpacked(message, NULL);
     return message != NULL;
@@ -63,14 +28,14 @@ static struct schema_error descend(struct schema_error error, size_t element) {
 /* Reports the innermost messages that do not unpack, at the declarations that they belong to. */
 /* NOLINTNEXTLINE(misc-no-recursion): protoc limits the depth */
 static void report_causes(struct plugin_report *report, const ProtobufCMessageDescriptor *type,
-                          struct wire message, struct schema_error error, bool in_options) {
+                          struct bytes message, struct schema_error error, bool in_options) {
     size_t reported = report->count;
     for (const ProtobufCFieldDescriptor *f = type->fields; f < type->fields + type->n_fields; f++) {
-        struct wire rest = message, value;
+        struct bytes rest = message, value;
         bool inside = in_options || strcmp(f->name, "options") == 0;
         if (f->type != PROTOBUF_C_TYPE_MESSAGE)
             continue;
-        for (size_t i = 0; next_field(&rest, f->id, &value); i++)
+        for (size_t i = 0; pb_next_of(&rest, f->id, &value); i++)
             if (!unpacks(f->descriptor, value))
                 report_causes(report, f->descriptor, value,
                               inside ? error : descend(descend(error, f->id), i), inside);
@@ -88,14 +53,14 @@ static void report_causes(struct plugin_report *report, const ProtobufCMessageDe
 }
 
 /* Returns the diagnostics for one file of the request. */
-static char *explain_file(struct wire bytes) {
+static char *explain_file(struct bytes bytes) {
     Schema__File file = SCHEMA__FILE__INIT, *files[] = {&file};
     struct plugin_report report = {.files = files, .file_count = 1};
-    struct wire rest = bytes, value;
-    if (!next_field(&rest, FILE_NAME, &value))
+    struct bytes rest = bytes, value;
+    if (!pb_next_of(&rest, FILE_NAME, &value))
         return NULL;
     file.name = plugin_must(strndup((const char *)value.at, (size_t)(value.end - value.at)));
-    if (next_field(&rest, FILE_SOURCE_INFO, &value))
+    if (pb_next_of(&rest, FILE_SOURCE_INFO, &value))
         file.source_code_info =
             (Schema__SourceInfo *)unpack(&schema__source_info__descriptor, value);
     report_causes(&report, &schema__file__descriptor, bytes, (struct schema_error){0}, false);
@@ -106,8 +71,8 @@ static char *explain_file(struct wire bytes) {
 }
 
 char *plugin_explain_rejected(const uint8_t *request, size_t request_bytes) {
-    struct wire rest = {request, request + request_bytes}, file;
-    while (next_field(&rest, REQUEST_FILE, &file))
+    struct bytes rest = {request, request + request_bytes}, file;
+    while (pb_next_of(&rest, REQUEST_FILE, &file))
         if (!unpacks(&schema__file__descriptor, file))
             return explain_file(file);
     return NULL;

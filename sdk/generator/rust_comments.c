@@ -5,25 +5,29 @@
 #include "schema/build.h"
 #include "schema/bytes.h"
 #include "sdk/generator/rust.h"
+#include "transcode/pb.h"
 
 /* Field numbers in google/protobuf/descriptor.proto. */
 enum { FILE_MESSAGE = 4, FILE_ENUM = 5, FILE_SERVICE = 6 };
 enum { MESSAGE_FIELD = 2, MESSAGE_NESTED = 3, MESSAGE_ENUM = 4, MESSAGE_ONEOF = 8 };
-enum { ENUM_VALUE = 2, SERVICE_METHOD = 2, LEADING_COMMENT = 3, TRAILING_COMMENT = 4 };
+enum {
+    ONEOF_NAME = 1,
+    ENUM_VALUE = 2,
+    SERVICE_METHOD = 2,
+    LEADING_COMMENT = 3,
+    TRAILING_COMMENT = 4
+};
 
 struct rust_comment {
     const void *declared;
     const ProtobufCMessageUnknownField *texts[2]; /* leading and trailing; either may be NULL */
 };
 
-/* Skips the length that starts a delimited value. */
-static const uint8_t *content(const uint8_t *at, size_t *ret_bytes) {
-    *ret_bytes = 0;
-    for (unsigned shift = 0;; shift += 7) {
-        *ret_bytes |= (size_t)(*at & 0x7f) << shift;
-        if (*at++ < 0x80)
-            return at;
-    }
+/* The data of a delimited field starts with its length. */
+static struct bytes content(const ProtobufCMessageUnknownField *field) {
+    struct bytes data = bytes_of(field->data, field->len);
+    (void)pb_read_prefix(&data, &(uint64_t){0});
+    return data;
 }
 
 static const ProtobufCMessageUnknownField *find_oneof(const Schema__Message *message,
@@ -37,13 +41,12 @@ static const ProtobufCMessageUnknownField *find_oneof(const Schema__Message *mes
 const char *rust_oneof_name(struct rust *rust, const struct schema_message *message,
                             uint32_t choice, const void **ret_declared) {
     const ProtobufCMessageUnknownField *oneof = find_oneof(message->declared, choice - 1);
-    size_t length_bytes;
     if (ret_declared != NULL)
         *ret_declared = oneof;
     if (oneof == NULL)
         return rust_format(rust, "oneof_%u", choice);
-    const uint8_t *name = content(content(oneof->data, &length_bytes) + 1, &length_bytes);
-    return rust_format(rust, "%.*s", (int)length_bytes, (const char *)name);
+    const struct bytes name = pb_bytes(pb_last(content(oneof), ONEOF_NAME));
+    return rust_format(rust, "%.*s", (int)pb_length(name), (const char *)name.at);
 }
 
 /* ---- from a location's path to a declaration ---- */
@@ -118,8 +121,7 @@ static void write_line(struct rust *rust, const char *indent, const uint8_t *lin
 
 static void write_text(struct rust *rust, const char *indent,
                        const ProtobufCMessageUnknownField *field) {
-    size_t length_bytes;
-    const uint8_t *at = content(field->data, &length_bytes), *end = at + length_bytes;
+    const uint8_t *at = content(field).at, *end = field->data + field->len;
     while (at < end) {
         const uint8_t *newline = memchr(at, '\n', (size_t)(end - at));
         write_line(rust, indent, at, (size_t)((newline != NULL ? newline : end) - at));

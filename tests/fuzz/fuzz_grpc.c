@@ -27,11 +27,11 @@ static void reflect(struct bytes request) {
     static struct files files;
     struct buffer out = {0};
     if (!files.count &&
-        !files_open(&files, &(struct catalog){0}, pb_bytes(grpc_own_files, grpc_own_files_bytes)))
+        !files_open(&files, &(struct catalog){0}, bytes_of(grpc_own_files, grpc_own_files_bytes)))
         abort();
     if (reflection_respond(&files, request, &out)) {
         assert(pb_is_valid(request) && pb_is_valid(buffer_bytes(&out)));
-        assert(pb_equal(pb_find(buffer_bytes(&out), 2).bytes, request));
+        assert(pb_equal(pb_last_bytes(buffer_bytes(&out), 2), request));
     } else
         assert(!out.bytes);
     free(out.bytes);
@@ -80,7 +80,7 @@ static void read_header(struct bytes value) {
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
-    struct bytes in = pb_bytes(data, size);
+    struct bytes in = bytes_of(data, size);
     struct buffer inflated = {0};
     read_frames(in);
     reflect(in);

@@ -169,7 +169,7 @@ static void write_message(struct buffer *out, const struct plan_type *type, int 
 static void encode_number(struct take *t, unsigned wire_type) {
     const uint64_t bits = choose(2) ? choose_bits() : (uint64_t)choose(2) << 32 * choose(2);
     if (wire_type == PB_VARINT)
-        take_put_varint(t, bits);
+        pb_put_varint(&t->out, bits);
     else
         buffer_add(&t->out, (const char *)&bits, wire_type == PB_FIXED64 ? 8 : 4);
 }
@@ -183,7 +183,7 @@ static void encode_message(struct take *t, const struct plan_type *type, int dep
         const bool packed =
             type->shape.fields[index].label == PROTOBUF_C_LABEL_REPEATED && choose(2);
         const unsigned wire_type = rarely() ? choose(8) : packed ? PB_DELIMITED : field->wire_type;
-        take_put_tag(t, rarely() ? choose(256) : type->shape.fields[index].id, wire_type);
+        pb_put_tag(&t->out, rarely() ? choose(256) : type->shape.fields[index].id, wire_type);
         if (wire_type != PB_DELIMITED) {
             encode_number(t, wire_type);
             continue;

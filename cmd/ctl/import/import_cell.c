@@ -9,10 +9,10 @@
 #include "ctl/ctl.h"
 #include "ctl/import/import_reader.h"
 #include "transcode/number.h"
+#include "transcode/pb.h"
 #include "transcode/plan.h"
 
 #define WELL_KNOWN "google.protobuf."
-#define VARINT_MAX_BYTES 10
 
 bool import_cell_refuse(struct import_cell *cell, const char *format, ...) {
     va_list arguments;
@@ -24,32 +24,20 @@ bool import_cell_refuse(struct import_cell *cell, const char *format, ...) {
 
 /* ---- protobuf ---- */
 
-static void add_varint(struct buffer *out, uint64_t value) {
-    uint8_t *at = buffer_reserve(out, VARINT_MAX_BYTES);
-    for (; value >= 0x80; value >>= 7)
-        *at++ = (uint8_t)(value | 0x80);
-    *at++ = (uint8_t)value;
-    out->length_bytes = (size_t)(at - out->bytes);
-}
-
 static bool add_number(struct buffer *out, uint32_t field, uint64_t value) {
-    add_varint(out, (uint64_t)field << 3 | PROTOBUF_C_WIRE_TYPE_VARINT);
-    add_varint(out, value);
+    pb_put_number(out, field, value);
     return true;
 }
 
 /* `value` has 4 or 8 bytes, little-endian. */
 static bool add_fixed(struct buffer *out, uint32_t field, const void *value, size_t bytes) {
-    add_varint(out, (uint64_t)field << 3 |
-                        (bytes == 4 ? PROTOBUF_C_WIRE_TYPE_32BIT : PROTOBUF_C_WIRE_TYPE_64BIT));
+    pb_put_tag(out, field, bytes == 4 ? PB_FIXED32 : PB_FIXED64);
     buffer_add(out, value, bytes);
     return true;
 }
 
 static bool add_bytes(struct buffer *out, uint32_t field, const void *bytes, size_t count) {
-    add_varint(out, (uint64_t)field << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
-    add_varint(out, count);
-    buffer_add(out, bytes, count);
+    pb_put_bytes(out, field, bytes_of(bytes, count));
     return true;
 }
 

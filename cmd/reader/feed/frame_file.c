@@ -7,9 +7,8 @@
 
 #include "maroon/error.h"
 #include "proto/wire_hash.h"
-#include "schema/varint.h"
+#include "transcode/pb.h"
 
-#define VARINT_MAX_BYTES 10
 #define FIXED_BYTES 3
 #define NUMBER_COUNT 6
 #define CHECKSUM_SEED \
@@ -34,7 +33,7 @@ size_t frame_encode(struct buffer *buffer, const struct capture_frame *frame) {
     const uint64_t numbers[NUMBER_COUNT] = {frame->epoch, frame->sequence, frame->time_us,
                                             frame->call,  frame->other,    frame->number};
     size_t most_bytes = sizeof(struct prefix) + FIXED_BYTES +
-                        (size_t)NUMBER_COUNT * VARINT_MAX_BYTES + frame->payload_bytes;
+                        (size_t)NUMBER_COUNT * PB_VARINT_MAX_BYTES + frame->payload_bytes;
     if (most_bytes > UINT32_MAX || !reserve(buffer, most_bytes))
         return 0;
     uint8_t *start = buffer->bytes + buffer->length_bytes, *body = start + sizeof(struct prefix);
@@ -42,12 +41,8 @@ size_t frame_encode(struct buffer *buffer, const struct capture_frame *frame) {
     *at++ = (uint8_t)frame->kind;
     *at++ = frame->state;
     *at++ = frame->code;
-    for (size_t i = 0; i < NUMBER_COUNT; i++) {
-        uint64_t number = numbers[i];
-        for (; number >= 0x80; number >>= 7)
-            *at++ = (uint8_t)(number | 0x80);
-        *at++ = (uint8_t)number;
-    }
+    for (size_t i = 0; i < NUMBER_COUNT; i++)
+        at += pb_write_varint(at, numbers[i]);
     if (frame->payload_bytes > 0)
         at = mempcpy(at, frame->payload, frame->payload_bytes);
     const struct prefix prefix = {(uint32_t)(at - body), checksum(body, (size_t)(at - body))};

@@ -82,6 +82,8 @@ static void unusual_encodings_are_normalized(void **state) {
     decodes(ORDER, 5, BYTES("\x08\0\x2a\x02\x08\x01\x2a\x02\x20\x01"),
             "{\"id\":\"1\",\"paid\":true,\"counts\":{}}");
     decodes(ORDER, 0, BYTES("\x20\x01"), NULL);
+    /* A field that continues in the next piece of its message could hide any depth of nesting. */
+    decodes(ORDER, 5, BYTES("\x08\0\x2a\x01\x08\x2a\x01\x01"), NULL);
 }
 
 static void the_first_error_is_reported(void **state) {
