@@ -9,41 +9,16 @@
 #include "ctl/ctl_progress.h"
 
 #define ANSWER_MAX_BYTES (16u << 20)
+#define TOKEN_MAX_BYTES 900
 #define STATUS_PATH "/v1/status"
 #define TIMEOUT_MS 3000
 #define POST_JSON_TIMEOUT_MS 10000
 #define SEND_TIMEOUT_MS 60000
 
-struct answer {
-    char *text;
-    size_t bytes;
-};
-
-static struct curl_slist *authorization;
+static char admin_token[TOKEN_MAX_BYTES + 1];
 
 void ctl_http_authorize(const char *token) {
-    char header[1024];
-    curl_slist_free_all(authorization);
-    authorization = NULL;
-    if (!token)
-        return;
-    snprintf(header, sizeof header, "Authorization: Bearer %.900s", token);
-    authorization = curl_slist_append(NULL, header);
-}
-
-static size_t on_body(char *bytes, size_t size, size_t count, void *context) {
-    struct answer *answer = context;
-    size_t more = size * count;
-    if (more > ANSWER_MAX_BYTES - answer->bytes)
-        return 0;
-    char *grown = realloc(answer->text, answer->bytes + more + 1);
-    if (!grown)
-        return 0;
-    answer->text = grown;
-    memcpy(answer->text + answer->bytes, bytes, more);
-    answer->bytes += more;
-    answer->text[answer->bytes] = '\0';
-    return more;
+    snprintf(admin_token, sizeof admin_token, "%s", token ? token : "");
 }
 
 long ctl_http(const char *address, const char *method, const char *path, char **ret_body) {
@@ -70,7 +45,7 @@ static struct server *server_at(const char *address) {
 
 /* ---- transfers ---- */
 
-static CURL *handle; /* with TLS it is kept between transfers, and so are its connections */
+static struct http_handle handle; /* with TLS it stays open, and so do its connections */
 static bool denied;
 
 bool ctl_http_was_denied(void) {
@@ -102,8 +77,7 @@ static enum ctl_obstacle obstacle_of(long status) {
 }
 
 void ctl_http_close(void) {
-    curl_easy_cleanup(handle);
-    handle = NULL;
+    http_handle_close(&handle);
     ctl_tls_use(NULL);
 }
 
@@ -117,73 +91,58 @@ static void report_failure(const char *address, const char *message) {
     fprintf(stderr, "maroonctl: %s: %s\n", address, message);
 }
 
-static CURL *begin_transfer(void) {
-    if (handle)
-        curl_easy_reset(handle);
-    else
-        handle = curl_easy_init();
-    return handle;
+/* `header` may be NULL. Returns NULL without memory. */
+static CURL *begin_transfer(const char *path, const char *header) {
+    /* The status shows whether the server is a node, and only then may it see the token. */
+    const bool sends_token = *admin_token && !ctl_tls_is_used() && strcmp(path, STATUS_PATH) != 0;
+    if (http_handle_open(&handle, ANSWER_MAX_BYTES) ||
+        (header && http_handle_add_header(&handle, header)) ||
+        (sends_token && http_handle_use_token(&handle, admin_token)))
+        return NULL;
+    curl_easy_setopt(handle.easy, CURLOPT_QUICK_EXIT, 1L); /* don't wait for the resolver */
+    curl_easy_setopt(handle.easy, CURLOPT_MAXCONNECTS, (long)CTL_NODES_MAX + 1);
+    return handle.easy;
 }
 
-/* Takes the text that the write function collects in `answer`. Returns as ctl_http does. */
-static long transfer(CURL *easy, const char *address, const char *path, struct answer *answer,
-                     char **ret_body) {
-    char why[CURL_ERROR_SIZE] = "", message[CTL_TLS_MESSAGE_BYTES];
-    struct curl_slist *connect_to;
-    long status = 0;
-    curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L); /* a timeout must not wait for the resolver */
-    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, why);
-    curl_easy_setopt(easy, CURLOPT_MAXCONNECTS, (long)CTL_NODES_MAX + 1);
-    CURLcode code = ctl_tls_direct(easy, address, path, &connect_to);
-    if (code)
-        snprintf(why, sizeof why, "%s", curl_easy_strerror(code));
-    else
-        code = curl_easy_perform(easy);
+/* Returns as ctl_http does. */
+static long transfer(const char *address, const char *path, char **ret_body) {
+    char message[CTL_TLS_MESSAGE_BYTES];
+    CURLcode code = ctl_tls_direct(&handle, address, path);
     if (!code)
-        curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, NULL);
-    curl_easy_setopt(easy, CURLOPT_CONNECT_TO, NULL);
-    curl_slist_free_all(connect_to);
-    if (!ctl_tls_is_used())
-        ctl_http_close();
+        code = curl_easy_perform(handle.easy);
+    const long status = code ? 0 : http_handle_status(&handle);
+    const char *why = http_handle_error(&handle, code);
     enum ctl_obstacle handshake = ctl_tls_explain(code, why, message);
     server_at(address)->obstacle = code ? handshake : obstacle_of(status);
     if (handshake != CTL_OBSTACLE_NONE) {
         report_failure(address, message);
         *ret_body = strdup("no TLS connection");
     } else if (code) {
-        *ret_body = strdup(why[0] ? why : "no answer");
+        *ret_body = strdup(why);
     } else if (status == 426 || (ctl_tls_is_used() && (status == 401 || status == 403))) {
         denied = true;
-        report_failure(address, ctl_message(answer->text));
+        report_failure(address, ctl_message(handle.body.text));
         *ret_body = strdup("{\"message\":\"access denied\"}");
     } else {
-        *ret_body = answer->text ? answer->text : strdup("");
-        return status;
+        *ret_body = handle.body.text ? handle.body.text : strdup("");
+        handle.body = (struct buffer){0};
     }
-    free(answer->text);
+    if (!ctl_tls_is_used())
+        ctl_http_close();
     return status;
 }
 
 /* `sent`: the body of a POST. */
 static long exchange(const char *address, const char *method, const char *path, uint32_t timeout_ms,
                      const void *sent, size_t sent_bytes, char **ret_body) {
-    static char expect[] = "Expect: 100-continue";
-    struct curl_slist ask_first = {expect, NULL};
-    struct answer answer = {0};
-    CURL *easy = begin_transfer();
+    /* With TLS, a refusal in the middle of an upload could get lost. */
+    CURL *easy =
+        begin_transfer(path, ctl_tls_is_used() && sent_bytes ? "Expect: 100-continue" : NULL);
     if (!easy) {
         *ret_body = NULL;
         return 0;
     }
     curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)timeout_ms);
-    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &answer);
-    if (ctl_tls_is_used()) /* a refusal in the middle of an upload could get lost */
-        curl_easy_setopt(easy, CURLOPT_HTTPHEADER, sent_bytes ? &ask_first : NULL);
-    else if (strcmp(path, STATUS_PATH) != 0) /* it may not be a node */
-        curl_easy_setopt(easy, CURLOPT_HTTPHEADER, authorization);
     if (strcmp(method, "POST") == 0) {
         /* libcurl would send the command again if a kept connection closed. */
         curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
@@ -191,7 +150,7 @@ static long exchange(const char *address, const char *method, const char *path, 
         curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)sent_bytes);
         curl_easy_setopt(easy, CURLOPT_POSTFIELDS, sent);
     }
-    return transfer(easy, address, path, &answer, ret_body);
+    return transfer(address, path, ret_body);
 }
 
 /* ---- is it a node? ---- */
@@ -268,16 +227,13 @@ long ctl_http_post_json(const char *address, const char *path, const json_t *req
 
 struct sink {
     FILE *file;
-    int number;            /* errno of the first failure */
-    struct answer refusal; /* the body, unless the status is 200 */
+    int number; /* errno of the first failure */
 };
 
 static size_t on_file(char *bytes, size_t size, size_t count, void *context) {
     struct sink *sink = context;
-    long status = 0;
-    curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
-    if (status != 200)
-        return on_body(bytes, size, count, &sink->refusal);
+    if (http_handle_status(&handle) != 200)
+        return http_handle_collect(bytes, size, count, &handle);
     size_t written = fwrite(bytes, size, count, sink->file);
     if (written < count)
         sink->number = errno;
@@ -300,17 +256,15 @@ long ctl_http_file(const char *address, const char *path, const char *file) {
     status = 0;
     FILE *out = fopen(file, "we");
     struct sink sink = {.file = out, .number = out ? 0 : errno};
-    CURL *easy = out ? begin_transfer() : NULL;
+    CURL *easy = out ? begin_transfer(path, NULL) : NULL;
     if (easy) {
         curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
         curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, SEND_TIMEOUT_MS / 1000L);
         curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_file);
         curl_easy_setopt(easy, CURLOPT_XFERINFOFUNCTION, on_progress);
         curl_easy_setopt(easy, CURLOPT_NOPROGRESS, 0L);
-        if (!ctl_tls_is_used())
-            curl_easy_setopt(easy, CURLOPT_HTTPHEADER, authorization);
         curl_easy_setopt(easy, CURLOPT_WRITEDATA, &sink);
-        status = transfer(easy, address, path, &sink.refusal, &body);
+        status = transfer(address, path, &body);
         free(body);
     }
     ctl_progress_end();
@@ -320,11 +274,6 @@ long ctl_http_file(const char *address, const char *path, const char *file) {
         fprintf(stderr, "maroonctl: cannot write %s: %s\n", file, strerror(sink.number));
     return sink.number ? 0 : status;
 }
-
-struct streaming {
-    struct ctl_http_stream *stream;
-    struct answer other; /* the body, unless it is a result */
-};
 
 static size_t on_stream_header(char *line, size_t size, size_t count, void *context) {
     static const char EPOCH[] = "Maroon-Epoch:", STALE[] = "Maroon-Stale: true";
@@ -338,34 +287,27 @@ static size_t on_stream_header(char *line, size_t size, size_t count, void *cont
 }
 
 static size_t on_stream(char *bytes, size_t size, size_t count, void *context) {
-    struct streaming *streaming = context;
-    struct ctl_http_stream *stream = streaming->stream;
-    long status = 0;
-    curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
-    if (status != 200 || stream->epoch == UINT64_MAX)
-        return on_body(bytes, size, count, &streaming->other);
+    struct ctl_http_stream *stream = context;
+    if (http_handle_status(&handle) != 200 || stream->epoch == UINT64_MAX)
+        return http_handle_collect(bytes, size, count, &handle);
     stream->has_output = true;
     return stream->write(stream->user, bytes, size * count) ? size * count : 0;
 }
 
 long ctl_http_post_stream(const char *address, const char *path, const char *json,
                           struct ctl_http_stream *stream, char **ret_body) {
-    static char content_type[] = "Content-Type: application/json";
-    struct curl_slist headers = {content_type, ctl_tls_is_used() ? NULL : authorization};
-    struct streaming streaming = {.stream = stream};
-    CURL *easy = ctl_must(begin_transfer());
+    CURL *easy = ctl_must(begin_transfer(path, "Content-Type: application/json"));
     stream->epoch = UINT64_MAX;
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)SEND_TIMEOUT_MS);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_LIMIT, 1L);
     curl_easy_setopt(easy, CURLOPT_LOW_SPEED_TIME, 2 * SEND_TIMEOUT_MS / 1000L);
-    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, &headers);
     curl_easy_setopt(easy, CURLOPT_POSTFIELDS, json);
     curl_easy_setopt(easy, CURLOPT_HEADERFUNCTION, on_stream_header);
     curl_easy_setopt(easy, CURLOPT_HEADERDATA, stream);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_stream);
-    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &streaming);
+    curl_easy_setopt(easy, CURLOPT_WRITEDATA, stream);
     ctl_tls_expect_reader(true);
-    long status = transfer(easy, address, path, &streaming.other, ret_body);
+    long status = transfer(address, path, ret_body);
     ctl_tls_expect_reader(false);
     return status;
 }

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/http/http_identity.h"
 #include "security/identity.h"
 
 static const char *identity_file; /* NULL: plain HTTP */
@@ -38,11 +37,9 @@ const struct identity_facts *ctl_tls_identity(void) {
     return identity_file ? load() : NULL;
 }
 
-CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
-                        struct curl_slist **ret_list) {
+CURLcode ctl_tls_direct(struct http_handle *handle, const char *address, const char *path) {
     char url[512];
-    CURLcode code;
-    *ret_list = NULL;
+    CURLcode code = CURLE_OK;
     if (identity_file) {
         const struct identity_facts *facts = load();
         struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem, address};
@@ -51,12 +48,11 @@ CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
         else
             snprintf(url, sizeof url, "https://%s" IDENTITY_DNS_SUFFIX "%.200s", facts->cluster,
                      path);
-        code = http_identity_apply(easy, &tls, ret_list);
+        code = http_handle_use_identity(handle, &tls);
     } else {
         snprintf(url, sizeof url, "http://%.200s%.200s", address, path);
-        code = curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http");
     }
-    return code ? code : curl_easy_setopt(easy, CURLOPT_URL, url);
+    return code ? code : curl_easy_setopt(handle->easy, CURLOPT_URL, url);
 }
 
 /* libcurl has one code for all faults of a certificate, so the cause comes from its text. */

@@ -2,8 +2,9 @@
 #ifndef MAROON_CTL_TLS_H
 #define MAROON_CTL_TLS_H
 
-#include <curl/curl.h>
 #include <stdbool.h>
+
+#include "common/http/http_handle.h"
 
 #define CTL_TLS_MESSAGE_BYTES 1024
 
@@ -35,10 +36,8 @@ void ctl_tls_expect_reader(bool expect);
 /* The caller's identity, valid until the next ctl_tls_use; NULL with plain HTTP. */
 const struct identity_facts *ctl_tls_identity(void);
 
-/* Points a handle at a path on a node, with TLS if there is an identity. The caller frees *ret_list
- * with curl_slist_free_all after the transfer. */
-CURLcode ctl_tls_direct(CURL *easy, const char *address, const char *path,
-                        struct curl_slist **ret_list);
+/* Points a handle at a path on a node, with TLS if there is an identity. */
+CURLcode ctl_tls_direct(struct http_handle *handle, const char *address, const char *path);
 
 /* Why a transfer failed in its TLS handshake, if it did; then the message gives the cause and the fix.
  * `detail` is libcurl's error text. */

@@ -5,67 +5,50 @@
 #include <string.h>
 
 #include "common/clock.h"
-#include "common/http/http_identity.h"
+#include "common/http/http_handle.h"
 #include "common/lines.h"
 #include "security/identity.h"
 #include "sink/values.h"
 
 #define LINE_MAX_BYTES ((size_t)512 << 20)
-#define REFUSAL_MAX_BYTES 4096
+#define REFUSAL_MAX_BYTES 65536
 #define TOKEN_MAX_BYTES 900
 #define CONNECT_TIMEOUT_MS 5000L
 #define RECEIVE_BYTES (256L << 10)
 #define WAIT_MAX_MS 1000
 
 struct credentials {
-    struct curl_slist *headers;
+    char token[TOKEN_MAX_BYTES + 1];
     struct identity *identity;
 };
 
 struct transfer {
     const struct feed_request *request;
-    CURL *easy;
-    struct buffer partial; /* an incomplete line, or the body of a refusal */
+    struct http_handle http;
+    struct buffer partial; /* an incomplete line */
     uint64_t heard_ms;
     bool stopped;
     char *error;
 };
 
-static bool load_token(const char *path, struct credentials *credentials, char *ret_error) {
-    char token[TOKEN_MAX_BYTES + 1], header[sizeof token + 32], why[LINES_WHY_BYTES];
-    if (lines_load_token(path, token, TOKEN_MAX_BYTES, why) != 0) {
-        snprintf(ret_error, FEED_ERROR_BYTES, "admin-token-file %.300s: %s", path, why);
-        return false;
-    }
-    snprintf(header, sizeof header, "Authorization: Bearer %s", token);
-    credentials->headers = curl_slist_append(NULL, header);
-    return true;
-}
-
 static bool load_credentials(const struct sink_options *options, struct credentials *credentials,
                              char *ret_error) {
-    if (options->token_file[0] != '\0' && !load_token(options->token_file, credentials, ret_error))
+    char why[LINES_WHY_BYTES];
+    if (options->token_file[0] != '\0' &&
+        lines_load_token(options->token_file, credentials->token, TOKEN_MAX_BYTES, why) != 0) {
+        snprintf(ret_error, FEED_ERROR_BYTES, "admin-token-file %.300s: %s", options->token_file,
+                 why);
         return false;
+    }
     return options->identity_file[0] == '\0' ||
            identity_load(options->identity_file, &credentials->identity, ret_error) == 0;
-}
-
-static void free_credentials(struct credentials *credentials) {
-    curl_slist_free_all(credentials->headers);
-    identity_release(credentials->identity);
 }
 
 bool feed_check_credentials(const struct sink_options *options, char ret_error[FEED_ERROR_BYTES]) {
     struct credentials credentials = {0};
     bool usable = load_credentials(options, &credentials, ret_error);
-    free_credentials(&credentials);
+    identity_release(credentials.identity);
     return usable;
-}
-
-static long http_status(CURL *easy) {
-    long status = 0;
-    curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
-    return status;
 }
 
 static bool split_lines(struct transfer *transfer, const char *at, const char *end) {
@@ -95,11 +78,9 @@ static bool split_lines(struct transfer *transfer, const char *at, const char *e
 
 static size_t on_data(char *bytes, size_t size, size_t count, void *context) {
     struct transfer *transfer = context;
+    if (http_handle_status(&transfer->http) != 200)
+        return http_handle_collect(bytes, size, count, &transfer->http);
     count *= size;
-    if (http_status(transfer->easy) != 200) {
-        buffer_add(&transfer->partial, bytes, count);
-        return transfer->partial.length_bytes <= REFUSAL_MAX_BYTES ? count : 0;
-    }
     bool continues = split_lines(transfer, bytes, bytes + count);
     transfer->heard_ms = clock_now_ms(); /* time spent in PostgreSQL is not silence */
     return continues ? count : 0;
@@ -132,7 +113,7 @@ static CURLcode run(struct transfer *transfer, CURLM *multi) {
 }
 
 static void describe_refusal(struct transfer *transfer, long status) {
-    json_t *body = json_loads(buffer_text(&transfer->partial), 0, NULL);
+    json_t *body = json_loads(buffer_text(&transfer->http.body), 0, NULL);
     const char *remedy = "";
     if (status == 401 || status == 403 || status == 426)
         remedy = "; check --admin-token-file, or --identity-file and its role data";
@@ -147,10 +128,8 @@ static long perform(struct transfer *transfer, const struct credentials *credent
                     CURLM *multi) {
     const struct feed_request *request = transfer->request;
     const struct sink_options *options = request->options;
-    CURL *easy = transfer->easy;
-    struct curl_slist *connect_to = NULL;
+    CURL *easy = transfer->http.easy;
     struct buffer url = {0};
-    char detail[CURL_ERROR_SIZE] = "";
     CURLcode code = CURLE_OK;
     buffer_printf(&url, "%s://%s/v1/changes?after=%s%s%s%s",
                   credentials->identity != NULL ? "https" : "http", request->reader, request->after,
@@ -158,33 +137,29 @@ static long perform(struct transfer *transfer, const struct credentials *credent
                   options->once ? "&follow=0" : "");
     curl_easy_setopt(easy, CURLOPT_URL, buffer_text(&url));
     buffer_free(&url);
-    curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, credentials->headers);
     curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
     curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, RECEIVE_BYTES);
-    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, detail);
     curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data);
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer);
-    if (credentials->identity != NULL) {
+    if (credentials->token[0] != '\0')
+        code = http_handle_use_token(&transfer->http, credentials->token);
+    if (code == CURLE_OK && credentials->identity != NULL) {
         const struct identity_facts *facts = identity_facts(credentials->identity);
         struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem,
                                     request->reader};
-        code = http_identity_apply(easy, &tls, &connect_to);
+        code = http_handle_use_identity(&transfer->http, &tls);
     }
     if (code == CURLE_OK) {
         curl_multi_add_handle(multi, easy);
         code = run(transfer, multi);
         curl_multi_remove_handle(multi, easy);
     }
-    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, NULL);
-    curl_slist_free_all(connect_to);
-    long status = http_status(easy);
+    long status = http_handle_status(&transfer->http);
     if (status != 0 && status != 200)
         describe_refusal(transfer, status);
     else if (code != CURLE_OK && !transfer->stopped && transfer->error[0] == '\0')
         snprintf(transfer->error, FEED_ERROR_BYTES, "%s%s",
-                 detail[0] != '\0' ? detail : curl_easy_strerror(code),
+                 http_handle_error(&transfer->http, code),
                  code == CURLE_PEER_FAILED_VERIFICATION
                      ? "; the reader needs a certificate from the same CA, issued with the --host "
                        "that --from uses"
@@ -194,17 +169,17 @@ static long perform(struct transfer *transfer, const struct credentials *credent
 
 long feed_read(const struct feed_request *request, char ret_error[FEED_ERROR_BYTES]) {
     struct credentials credentials = {0};
-    struct transfer transfer = {.request = request, .easy = curl_easy_init(), .error = ret_error};
+    struct transfer transfer = {.request = request, .error = ret_error};
     CURLM *multi = curl_multi_init();
     long status = 0;
     ret_error[0] = '\0';
-    if (transfer.easy == NULL || multi == NULL)
+    if (http_handle_open(&transfer.http, REFUSAL_MAX_BYTES) != CURLE_OK || multi == NULL)
         snprintf(ret_error, FEED_ERROR_BYTES, "libcurl is out of memory or file descriptors");
     else if (load_credentials(request->options, &credentials, ret_error))
         status = perform(&transfer, &credentials, multi);
-    curl_easy_cleanup(transfer.easy);
+    http_handle_close(&transfer.http);
     curl_multi_cleanup(multi);
-    free_credentials(&credentials);
+    identity_release(credentials.identity);
     buffer_free(&transfer.partial);
     return status;
 }

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "common/http/http_identity.h"
+#include "common/http/http_handle.h"
 #include "common/log.h"
 #include "controlplane/admin/admin_access.h"
 #include "security/certificate.h"

@@ -1,11 +1,11 @@
 #include "ctl/import/import_gateway.h"
 
-#include <curl/curl.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/clock.h"
+#include "common/http/http_handle.h"
 #include "common/lines.h"
 #include "ctl/import/import_reader.h"
 #include "proto/wire_import.h"
@@ -20,18 +20,15 @@
 #define PAUSE_MS 200
 
 struct slot {
-    CURL *easy;
+    struct http_handle http;
     enum { SLOT_FREE, SLOT_SENT, SLOT_PAUSED } state;
     const char *method;
     uint32_t target, attempts;
     uint64_t started_ms, resume_ms;
-    struct buffer answer;
-    char error[CURL_ERROR_SIZE];
 };
 
 struct import_gateway {
     CURLM *multi;
-    struct curl_slist *headers;
     char *list;
     const char *targets[GATEWAYS_MAX];
     uint32_t target_count, current;
@@ -41,30 +38,12 @@ struct import_gateway {
 
 /* ---- setting up ---- */
 
-static size_t on_body(char *bytes, size_t size, size_t count, void *user) {
-    struct buffer *answer = user;
-    if (size * count > ANSWER_MAX_BYTES - answer->length_bytes)
-        return 0;
-    buffer_add(answer, bytes, size * count);
-    return size * count;
-}
-
-static void add_header(struct import_gateway *gateway, const char *header) {
-    gateway->headers = ctl_must(curl_slist_append(gateway->headers, header));
-}
-
-static bool add_token(struct import_gateway *gateway, const char *path) {
-    static const char PREFIX[] = "Authorization: Bearer ";
-    char header[sizeof PREFIX + LINES_TOKEN_MAX_BYTES],
-        why[LINES_WHY_BYTES] = "it must hold one token or API key";
-    char *token = stpcpy(header, PREFIX);
+static bool read_token(const char *path, char ret_token[LINES_TOKEN_MAX_BYTES + 1]) {
+    char why[LINES_WHY_BYTES] = "it must hold one token or API key";
     const bool valid =
-        !lines_load_token(path, token, LINES_TOKEN_MAX_BYTES, why) && !strchr(token, ' ');
-    if (valid)
-        add_header(gateway, header);
-    else
+        !lines_load_token(path, ret_token, LINES_TOKEN_MAX_BYTES, why) && !strchr(ret_token, ' ');
+    if (!valid)
         fprintf(stderr, "maroonctl: --token-file %s: %s\n", path, why);
-    sodium_memzero(header, sizeof header);
     return valid;
 }
 
@@ -83,47 +62,40 @@ static bool read_targets(struct import_gateway *gateway, const char *list) {
     return !target && gateway->target_count > 0;
 }
 
-static void open_slot(struct import_gateway *gateway, struct slot *slot, const char *ca_file) {
-    CURL *easy = slot->easy = ctl_must(curl_easy_init());
-    curl_easy_setopt(easy, CURLOPT_PROXY, "");
-    curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(easy, CURLOPT_DEFAULT_PROTOCOL, ca_file ? "https" : "http");
-    curl_easy_setopt(easy, CURLOPT_HTTPHEADER, gateway->headers);
-    curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
-    curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, REQUEST_TIMEOUT_MS);
-    curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_body);
-    curl_easy_setopt(easy, CURLOPT_WRITEDATA, &slot->answer);
-    curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, slot->error);
-    if (ca_file) {
-        curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file);
-        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    }
+static void open_handle(struct http_handle *http, const char *token, const char *ca_file) {
+    if (http_handle_open(http, ANSWER_MAX_BYTES) ||
+        http_handle_add_header(http, "Content-Type: application/proto") ||
+        http_handle_add_header(http, "Expect:") || (*token && http_handle_use_token(http, token)) ||
+        (ca_file && http_handle_trust_only(http, ca_file)))
+        (void)ctl_must(NULL);
+    curl_easy_setopt(http->easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_2TLS);
+    curl_easy_setopt(http->easy, CURLOPT_DEFAULT_PROTOCOL, ca_file ? "https" : "http");
+    curl_easy_setopt(http->easy, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_TIMEOUT_MS);
+    curl_easy_setopt(http->easy, CURLOPT_TIMEOUT_MS, REQUEST_TIMEOUT_MS);
 }
 
 struct import_gateway *import_gateway_open(const struct ctl_import_flags *flags) {
     struct import_gateway *gateway = ctl_must(calloc(1, sizeof *gateway));
     gateway->multi = ctl_must(curl_multi_init());
-    add_header(gateway, "Content-Type: application/proto");
-    add_header(gateway, "Expect:");
-    if (!read_targets(gateway, flags->gateway ? flags->gateway : DEFAULT_GATEWAY) ||
-        (flags->token_file && !add_token(gateway, flags->token_file))) {
-        import_gateway_close(gateway);
-        return NULL;
-    }
-    for (uint32_t i = 0; i < IMPORT_IN_FLIGHT; i++)
-        open_slot(gateway, &gateway->slots[i], flags->ca_file);
-    return gateway;
+    char token[LINES_TOKEN_MAX_BYTES + 1] = "";
+    const bool valid = read_targets(gateway, flags->gateway ? flags->gateway : DEFAULT_GATEWAY) &&
+                       (!flags->token_file || read_token(flags->token_file, token));
+    for (uint32_t i = 0; valid && i < IMPORT_IN_FLIGHT; i++)
+        open_handle(&gateway->slots[i].http, token, flags->ca_file);
+    sodium_memzero(token, sizeof token);
+    if (valid)
+        return gateway;
+    import_gateway_close(gateway);
+    return NULL;
 }
 
 void import_gateway_close(struct import_gateway *gateway) {
     for (uint32_t i = 0; i < IMPORT_IN_FLIGHT; i++) {
         if (gateway->slots[i].state == SLOT_SENT)
-            (void)curl_multi_remove_handle(gateway->multi, gateway->slots[i].easy);
-        curl_easy_cleanup(gateway->slots[i].easy);
-        free(gateway->slots[i].answer.bytes);
+            (void)curl_multi_remove_handle(gateway->multi, gateway->slots[i].http.easy);
+        http_handle_close(&gateway->slots[i].http);
     }
     (void)curl_multi_cleanup(gateway->multi);
-    curl_slist_free_all(gateway->headers);
     free(gateway->list);
     free(gateway);
 }
@@ -139,12 +111,12 @@ static void attempt(struct import_gateway *gateway, struct slot *slot) {
     slot->state = SLOT_SENT;
     slot->target = gateway->current;
     slot->attempts++;
-    slot->answer.length_bytes = 0;
-    slot->error[0] = '\0';
+    slot->http.body.length_bytes = 0;
+    slot->http.error[0] = '\0';
     snprintf(url, sizeof url, "%.900s/" WIRE_IMPORT_SERVICE "/%s", gateway->targets[slot->target],
              slot->method);
-    curl_easy_setopt(slot->easy, CURLOPT_URL, url);
-    if (curl_multi_add_handle(gateway->multi, slot->easy) != CURLM_OK)
+    curl_easy_setopt(slot->http.easy, CURLOPT_URL, url);
+    if (curl_multi_add_handle(gateway->multi, slot->http.easy) != CURLM_OK)
         (void)ctl_must(NULL);
 }
 
@@ -154,8 +126,8 @@ void import_gateway_send(struct import_gateway *gateway, uint32_t number, const 
     slot->method = method;
     slot->attempts = 0;
     slot->started_ms = clock_now_ms();
-    curl_easy_setopt(slot->easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)length_bytes);
-    curl_easy_setopt(slot->easy, CURLOPT_POSTFIELDS, bytes);
+    curl_easy_setopt(slot->http.easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)length_bytes);
+    curl_easy_setopt(slot->http.easy, CURLOPT_POSTFIELDS, bytes);
     attempt(gateway, slot);
 }
 
@@ -183,9 +155,8 @@ static bool read_row_error(uint32_t code, const char *message, struct import_ans
 /* Writes the answer's message. Returns whether another attempt may succeed. */
 static bool read_refusal(const struct slot *slot, const char *target, long status,
                          struct import_answer *answer) {
-    json_t *body = slot->answer.bytes ? json_loadb((const char *)slot->answer.bytes,
-                                                   slot->answer.length_bytes, JSON_ALLOW_NUL, NULL)
-                                      : NULL;
+    json_t *body =
+        json_loadb(slot->http.body.text, slot->http.body.length_bytes, JSON_ALLOW_NUL, NULL);
     const char *message = json_string_value(json_object_get(body, "message"));
     const uint32_t code = code_named(ctl_text(body, "code"));
     const bool of_row = message && read_row_error(code, message, answer);
@@ -206,15 +177,14 @@ static bool read_refusal(const struct slot *slot, const char *target, long statu
 static bool finish(struct import_gateway *gateway, struct slot *slot, CURLcode result,
                    struct import_answer *answer) {
     const char *target = gateway->targets[slot->target];
-    long status = 0;
+    const long status = http_handle_status(&slot->http);
     bool again;
-    curl_easy_getinfo(slot->easy, CURLINFO_RESPONSE_CODE, &status);
-    (void)curl_multi_remove_handle(gateway->multi, slot->easy);
+    (void)curl_multi_remove_handle(gateway->multi, slot->http.easy);
     slot->state = SLOT_FREE;
     *answer = (struct import_answer){.slot = (uint32_t)(slot - gateway->slots),
                                      .ok = result == CURLE_OK && status == 200,
-                                     .bytes = slot->answer.bytes,
-                                     .length_bytes = slot->answer.length_bytes,
+                                     .bytes = slot->http.body.bytes,
+                                     .length_bytes = slot->http.body.length_bytes,
                                      .row = -1};
     gateway->reached |= result == CURLE_OK;
     if (answer->ok)
@@ -223,7 +193,7 @@ static bool finish(struct import_gateway *gateway, struct slot *slot, CURLcode r
         again = read_refusal(slot, target, status, answer);
     } else {
         snprintf(answer->message, sizeof answer->message, "%.200s: %s%s", target,
-                 slot->error[0] ? slot->error : curl_easy_strerror(result),
+                 http_handle_error(&slot->http, result),
                  result == CURLE_PEER_FAILED_VERIFICATION
                      ? "; --ca-file names the certificate to trust"
                  : gateway->reached ? ""
@@ -260,7 +230,7 @@ bool import_gateway_receive(struct import_gateway *gateway, struct import_answer
         (void)curl_multi_perform(gateway->multi, &count);
         for (const CURLMsg *done; (done = curl_multi_info_read(gateway->multi, &count));) {
             struct slot *slot = gateway->slots;
-            while (slot->easy != done->easy_handle)
+            while (slot->http.easy != done->easy_handle)
                 slot++;
             if (finish(gateway, slot, done->data.result, ret_answer))
                 return true;

@@ -7,7 +7,7 @@
 #include <strings.h>
 
 #include "common/clock.h"
-#include "common/http/http_identity.h"
+#include "common/http/http_handle.h"
 #include "security/identity.h"
 
 #define POOL_MAX 8
@@ -19,13 +19,11 @@
 
 struct transfer {
     CURLM *multi; /* owns the connections */
-    CURL *easy;
-    struct curl_slist *headers, *connect_to;
+    struct http_handle http;
     struct identity *identity;
     bool done;
     CURLcode result;
-    char *buffer;
-    size_t buffered_bytes, sent_bytes;
+    size_t sent_bytes; /* of http.body */
 };
 
 static pthread_mutex_t pool_lock = PTHREAD_MUTEX_INITIALIZER;
@@ -53,41 +51,25 @@ static void return_connections(CURLM *multi) {
 
 static void close_transfer(void *context) {
     struct transfer *transfer = context;
-    if (transfer->multi && transfer->easy)
-        (void)curl_multi_remove_handle(transfer->multi, transfer->easy);
-    curl_easy_cleanup(transfer->easy);
+    if (transfer->multi && transfer->http.easy)
+        (void)curl_multi_remove_handle(transfer->multi, transfer->http.easy);
+    http_handle_close(&transfer->http);
     return_connections(transfer->multi);
-    curl_slist_free_all(transfer->headers);
-    curl_slist_free_all(transfer->connect_to);
     identity_release(transfer->identity);
-    free(transfer->buffer);
     free(transfer);
 }
 
 /* ---- the request ---- */
 
-static size_t on_data(char *bytes, size_t size, size_t count, void *context) {
-    struct transfer *transfer = context;
-    size_t total_bytes = transfer->buffered_bytes + size * count;
-    char *grown =
-        total_bytes <= BUFFER_MAX_BYTES ? realloc(transfer->buffer, total_bytes + 1) : NULL;
-    if (!grown)
-        return 0;
-    memcpy(grown + transfer->buffered_bytes, bytes, size * count);
-    transfer->buffer = grown;
-    transfer->buffered_bytes = total_bytes;
-    return size * count;
-}
-
 static bool set_tls(struct transfer *transfer, const struct relay_target *target) {
     transfer->identity = identity_retain(target->identity);
     const struct identity_facts *facts = identity_facts(transfer->identity);
     struct http_identity tls = {facts->key_pem, facts->chain_pem, facts->ca_pem, target->address};
-    if (http_identity_apply(transfer->easy, &tls, &transfer->connect_to))
+    if (http_handle_use_identity(&transfer->http, &tls))
         return false;
     return target->shows_certificate ||
-           (!curl_easy_setopt(transfer->easy, CURLOPT_SSLCERT_BLOB, NULL) &&
-            !curl_easy_setopt(transfer->easy, CURLOPT_SSLKEY_BLOB, NULL));
+           (!curl_easy_setopt(transfer->http.easy, CURLOPT_SSLCERT_BLOB, NULL) &&
+            !curl_easy_setopt(transfer->http.easy, CURLOPT_SSLKEY_BLOB, NULL));
 }
 
 /* A POST gets a connection of its own. libcurl would repeat it if a kept connection closed, and a kept
@@ -99,27 +81,16 @@ static bool set_body(CURL *easy, const struct relay_target *target) {
            !curl_easy_setopt(easy, CURLOPT_COPYPOSTFIELDS, target->body);
 }
 
-static bool add_header(struct transfer *transfer, const char *header) {
-    struct curl_slist *headers = curl_slist_append(transfer->headers, header);
-    transfer->headers = headers ? headers : transfer->headers;
-    return headers != NULL;
-}
-
 static bool start(struct transfer *transfer, const struct relay_target *target) {
-    CURL *easy = transfer->easy = curl_easy_init();
     transfer->multi = take_connections();
-    bool ready = easy && transfer->multi && add_header(transfer, "Expect:");
+    bool ready = transfer->multi && !http_handle_open(&transfer->http, BUFFER_MAX_BYTES) &&
+                 !http_handle_add_header(&transfer->http, "Expect:");
+    CURL *easy = transfer->http.easy;
     for (size_t i = 0; ready && i < RELAY_HEADERS_MAX; i++)
-        ready = !target->headers[i] || add_header(transfer, target->headers[i]);
+        ready = !target->headers[i] || !http_handle_add_header(&transfer->http, target->headers[i]);
     return ready && !curl_easy_setopt(easy, CURLOPT_URL, target->url) &&
-           !curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https") &&
-           !curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           !curl_easy_setopt(easy, CURLOPT_PROXY, "") &&
            !curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L) &&
            !curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_TIMEOUT_MS) &&
-           !curl_easy_setopt(easy, CURLOPT_HTTPHEADER, transfer->headers) &&
-           !curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_data) &&
-           !curl_easy_setopt(easy, CURLOPT_WRITEDATA, transfer) &&
            (!target->identity || set_tls(transfer, target)) &&
            (!target->body || set_body(easy, target)) &&
            !curl_multi_add_handle(transfer->multi, easy);
@@ -139,51 +110,44 @@ static void advance(struct transfer *transfer) {
 
 static int64_t read_transfer(void *context, char *buffer, size_t capacity_bytes) {
     struct transfer *transfer = context;
-    if (transfer->sent_bytes == transfer->buffered_bytes) {
+    if (transfer->sent_bytes == transfer->http.body.length_bytes) {
         if (transfer->done)
             return transfer->result ? REQUEST_STREAM_FAILED : REQUEST_STREAM_END;
-        transfer->sent_bytes = transfer->buffered_bytes = 0;
+        transfer->sent_bytes = transfer->http.body.length_bytes = 0;
         advance(transfer);
     }
-    size_t count = transfer->buffered_bytes - transfer->sent_bytes;
+    size_t count = transfer->http.body.length_bytes - transfer->sent_bytes;
     count = count < capacity_bytes ? count : capacity_bytes;
     if (count)
-        memcpy(buffer, transfer->buffer + transfer->sent_bytes, count);
+        memcpy(buffer, transfer->http.body.bytes + transfer->sent_bytes, count);
     transfer->sent_bytes += count;
     return (int64_t)count;
 }
 
-static const char *header_of(const struct transfer *transfer, const char *name) {
-    struct curl_header *header;
-    return curl_easy_header(transfer->easy, name, 0, CURLH_HEADER, -1, &header) ? NULL
-                                                                                : header->value;
-}
-
 static bool has_type(const struct transfer *transfer, const char *type) {
-    const char *given = header_of(transfer, "Content-Type");
+    const char *given = http_handle_header(&transfer->http, "Content-Type");
     return given && !strncasecmp(given, type, strlen(type));
 }
 
 static bool should_stream(const struct transfer *transfer) {
-    return transfer->buffered_bytes >= STREAM_FROM_BYTES ||
-           (transfer->buffered_bytes && has_type(transfer, "text/event-stream"));
+    return transfer->http.body.length_bytes >= STREAM_FROM_BYTES ||
+           (transfer->http.body.length_bytes && has_type(transfer, "text/event-stream"));
 }
 
 /* Takes the transfer. Only harmless content types are passed on, because the body gets our origin. */
 static void reply(struct request *request, struct transfer *transfer) {
     static const char *const passed[] = {"Maroon-Tx-Id", "Maroon-Epoch", "Maroon-Outcome"};
-    long status = 0;
-    (void)curl_easy_getinfo(transfer->easy, CURLINFO_RESPONSE_CODE, &status);
+    long status = http_handle_status(&transfer->http);
     for (size_t i = 0; i < sizeof passed / sizeof *passed; i++)
-        if (header_of(transfer, passed[i]))
-            request_add_header(request, passed[i], header_of(transfer, passed[i]));
+        if (http_handle_header(&transfer->http, passed[i]))
+            request_add_header(request, passed[i], http_handle_header(&transfer->http, passed[i]));
     request_add_header(request, "Maroon-Relayed", "1");
     const char *type = has_type(transfer, "application/json")    ? "application/json"
                        : has_type(transfer, "text/event-stream") ? "text/event-stream"
                                                                  : "text/plain; charset=utf-8";
     if (transfer->done && !transfer->result) {
-        request_reply(request, (unsigned)status, type, transfer->buffer ? transfer->buffer : "",
-                      transfer->buffered_bytes);
+        request_reply(request, (unsigned)status, type, buffer_text(&transfer->http.body),
+                      transfer->http.body.length_bytes);
         close_transfer(transfer);
     } else {
         request_reply_stream(request, (unsigned)status, type,

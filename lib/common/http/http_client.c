@@ -9,7 +9,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 
-#include "common/http/http_identity.h"
+#include "common/http/http_handle.h"
 #include "maroon/error.h"
 
 #define CONNECTIONS_KEPT 128 /* more than the external calls that a gateway has in flight */
@@ -23,18 +23,15 @@
 struct http_call {
     struct http_client *client;
     struct http_call *next, *previous;
-    CURL *easy;
-    struct curl_slist *headers, *connect_to;
-    char *request_body, *answer_body;
-    size_t answer_bytes, answer_capacity, answer_max_bytes;
-    bool too_large, cancelled, send_once;
+    struct http_handle http;
+    char *request_body;
+    bool cancelled, send_once;
     bool headers_complete; /* of the final response */
     uint32_t sends;        /* times that libcurl was about to send the request */
     bool (*check_server)(void *context, const char *certificate_pem);
     bool (*data)(void *context, const char *bytes, size_t count);
     void (*done)(void *context, const struct http_answer *answer);
     void *context;
-    char text[CURL_ERROR_SIZE];
 };
 
 struct http_client {
@@ -117,14 +114,10 @@ struct http_client *http_client_create(struct loop *loop) {
 }
 
 static void call_free(struct http_call *call) {
-    if (call->easy) {
-        curl_multi_remove_handle(call->client->multi, call->easy);
-        curl_easy_cleanup(call->easy);
-    }
-    curl_slist_free_all(call->headers);
-    curl_slist_free_all(call->connect_to);
+    if (call->http.easy)
+        curl_multi_remove_handle(call->client->multi, call->http.easy);
+    http_handle_close(&call->http);
     free(call->request_body);
-    free(call->answer_body);
     free(call);
 }
 
@@ -154,39 +147,14 @@ void http_client_destroy(struct http_client *client) {
     free(client);
 }
 
-static bool answer_append(struct http_call *call, const char *bytes, size_t count) {
-    if (count > call->answer_max_bytes - call->answer_bytes) {
-        call->too_large = true;
-        return false;
-    }
-    if (call->answer_bytes + count + 1 > call->answer_capacity) {
-        size_t capacity = (call->answer_bytes + count + 1) * 2;
-        curl_off_t told = -1; /* by content-length: room for all at once */
-        curl_easy_getinfo(call->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &told);
-        if (told > 0 && (uint64_t)told <= call->answer_max_bytes &&
-            (size_t)told >= call->answer_bytes + count)
-            capacity = (size_t)told + 1;
-        char *grown = realloc(call->answer_body, capacity);
-        if (!grown)
-            return false;
-        call->answer_body = grown;
-        call->answer_capacity = capacity;
-    }
-    memcpy(call->answer_body + call->answer_bytes, bytes, count);
-    call->answer_bytes += count;
-    call->answer_body[call->answer_bytes] = '\0';
-    return true;
-}
-
 static size_t on_body(char *bytes, size_t size, size_t count, void *context) {
     struct http_call *call = context;
     size_t total = size * count;
     if (call->cancelled)
         return total ? 0 : 1;
-    long status = 0;
-    curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
-    bool more = call->data && status == 200 ? call->data(call->context, bytes, total)
-                                            : answer_append(call, bytes, total);
+    if (!call->data || http_handle_status(&call->http) != 200)
+        return http_handle_collect(bytes, size, count, &call->http);
+    bool more = call->data(call->context, bytes, total);
     return more ? total : (total ? 0 : 1); /* anything but total ends the transfer */
 }
 
@@ -194,9 +162,8 @@ static size_t on_body(char *bytes, size_t size, size_t count, void *context) {
 static size_t on_header(char *line, size_t size, size_t count, void *context) {
     struct http_call *call = context;
     size_t total = size * count;
-    long status = 0;
     if (total && (line[0] == '\r' || line[0] == '\n') && line[total - 1] == '\n' &&
-        !curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status) && status >= 200)
+        http_handle_status(&call->http) >= 200)
         call->headers_complete = true;
     return total;
 }
@@ -218,13 +185,14 @@ static int on_send(void *context, char *remote, char *local, int remote_port, in
     (void)local_port;
     struct http_call *call = context;
     if (call->check_server &&
-        (call->cancelled || !call->check_server(call->context, server_certificate(call->easy))))
+        (call->cancelled ||
+         !call->check_server(call->context, server_certificate(call->http.easy))))
         return CURL_PREREQFUNC_ABORT;
     return call->sends++ && call->send_once ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
 }
 
 static CURLcode configure_request(struct http_call *call, const struct http_options *options) {
-    CURL *easy = call->easy;
+    CURL *easy = call->http.easy;
     CURLcode bad = CURLE_OK;
     if (options->body) {
         const char *body = options->body;
@@ -258,32 +226,18 @@ static int on_socket_made(void *context, curl_socket_t fd, curlsocktype purpose)
     return CURL_SOCKOPT_OK;
 }
 
-/* libcurl would also trust the system's CA directory. Without that directory it would cache the file
- * for a day, and miss a rotation. Both options fail only with TLS libraries that lack the feature. */
-static CURLcode trust_only(CURL *easy, const char *ca_file) {
-    (void)curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-    (void)curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
-    return curl_easy_setopt(easy, CURLOPT_CAINFO, ca_file);
-}
-
 static int call_configure(struct http_call *call, const struct http_options *options) {
-    CURL *easy = call->easy;
-    for (int i = 0; i < HTTP_HEADERS_MAX && options->headers[i]; i++) {
-        struct curl_slist *longer = curl_slist_append(call->headers, options->headers[i]);
-        if (!longer)
-            return MRN_ERR_NO_MEMORY;
-        call->headers = longer;
-    }
-    struct curl_slist *longer = curl_slist_append(call->headers, "Expect:");
-    if (!longer)
+    if (http_handle_open(&call->http,
+                         options->answer_max_bytes ? options->answer_max_bytes : 65536))
         return MRN_ERR_NO_MEMORY;
-    call->headers = longer;
+    for (int i = 0; i < HTTP_HEADERS_MAX && options->headers[i]; i++)
+        if (http_handle_add_header(&call->http, options->headers[i]))
+            return MRN_ERR_NO_MEMORY;
+    if (http_handle_add_header(&call->http, "Expect:"))
+        return MRN_ERR_NO_MEMORY;
+    CURL *easy = call->http.easy;
     long connect_ms = options->connect_timeout_ms ? (long)options->connect_timeout_ms : 1000;
     CURLcode bad = curl_easy_setopt(easy, CURLOPT_URL, options->url);
-    bad |= curl_easy_setopt(easy, CURLOPT_HTTPHEADER, call->headers);
-    bad |= curl_easy_setopt(easy, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    bad |= curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
-    bad |= curl_easy_setopt(easy, CURLOPT_PROXY, ""); /* no proxy from the environment */
     bad |= curl_easy_setopt(easy, CURLOPT_NOSIGNAL, 1L);
     bad |= curl_easy_setopt(easy, CURLOPT_TCP_KEEPALIVE, 1L);
     bad |= curl_easy_setopt(easy, CURLOPT_TCP_KEEPIDLE, (long)KEEPALIVE_IDLE_S);
@@ -301,7 +255,6 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     bad |= curl_easy_setopt(easy, CURLOPT_PREREQDATA, call);
     bad |= curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, (long)options->fresh_connection);
     bad |= curl_easy_setopt(easy, CURLOPT_FORBID_REUSE, (long)options->fresh_connection);
-    bad |= curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, call->text);
     bad |= curl_easy_setopt(easy, CURLOPT_PRIVATE, call);
     if (options->bulk)
         bad |= curl_easy_setopt(easy, CURLOPT_BUFFERSIZE, (long)BULK_READ_BYTES);
@@ -316,13 +269,13 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     bad |= refused;
     const struct http_tls *tls = options->tls;
     if (tls && tls->ca_file && *tls->ca_file)
-        bad |= trust_only(easy, tls->ca_file);
+        bad |= http_handle_trust_only(&call->http, tls->ca_file);
     if (tls && tls->certificate_file && *tls->certificate_file)
         bad |= curl_easy_setopt(easy, CURLOPT_SSLCERT, tls->certificate_file);
     if (tls && tls->key_file && *tls->key_file)
         bad |= curl_easy_setopt(easy, CURLOPT_SSLKEY, tls->key_file);
     if (options->identity)
-        bad |= http_identity_apply(easy, options->identity, &call->connect_to);
+        bad |= http_handle_use_identity(&call->http, options->identity);
     if (options->check_server)
         bad |= curl_easy_setopt(easy, CURLOPT_CERTINFO, 1L);
     return bad ? MRN_ERR_INVALID : 0;
@@ -339,10 +292,8 @@ int http_client_call(struct http_client *client, const struct http_options *opti
     call->data = options->data;
     call->done = options->done;
     call->context = options->context;
-    call->answer_max_bytes = options->answer_max_bytes ? options->answer_max_bytes : 65536;
-    call->easy = curl_easy_init();
-    int error = call->easy ? call_configure(call, options) : MRN_ERR_NO_MEMORY;
-    if (!error && curl_multi_add_handle(client->multi, call->easy) != CURLM_OK)
+    int error = call_configure(call, options);
+    if (!error && curl_multi_add_handle(client->multi, call->http.easy) != CURLM_OK)
         error = MRN_ERR_NO_MEMORY;
     if (error) {
         call_free(call);
@@ -386,7 +337,7 @@ static bool never_sent(const struct http_call *call) {
 
 static bool ended_by_close(const struct http_answer *answer) {
     curl_off_t length = -1;
-    curl_easy_getinfo(answer->call->easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
+    curl_easy_getinfo(answer->call->http.easy, CURLINFO_CONTENT_LENGTH_DOWNLOAD_T, &length);
     const char *coding = http_answer_header(answer, "Transfer-Encoding");
     return length < 0 && answer->status != 204 && answer->status != 304 &&
            !(coding && strcasestr(coding, "chunked"));
@@ -395,7 +346,7 @@ static bool ended_by_close(const struct http_answer *answer) {
 static int call_error(const struct http_call *call, CURLcode code) {
     if (code == CURLE_OK)
         return 0;
-    if (call->too_large)
+    if (call->http.too_large)
         return MRN_ERR_TOO_LARGE;
     if (never_sent(call))
         return MRN_ERR_UNAVAILABLE;
@@ -404,24 +355,23 @@ static int call_error(const struct http_call *call, CURLcode code) {
 
 static void call_finish(struct http_call *call, CURLcode code) {
     curl_off_t total_us = 0;
-    long status = 0;
-    curl_easy_getinfo(call->easy, CURLINFO_TOTAL_TIME_T, &total_us);
-    curl_easy_getinfo(call->easy, CURLINFO_RESPONSE_CODE, &status);
+    curl_easy_getinfo(call->http.easy, CURLINFO_TOTAL_TIME_T, &total_us);
     if (code == CURLE_OK && !call->headers_complete) {
         code = CURLE_PARTIAL_FILE;
-        snprintf(call->text, sizeof call->text,
+        snprintf(call->http.error, sizeof call->http.error,
                  "the connection closed before the end of the headers");
     } else if (call->send_once && call->sends > 1)
-        snprintf(call->text, sizeof call->text, "the connection closed without a response");
+        snprintf(call->http.error, sizeof call->http.error,
+                 "the connection closed without a response");
     struct http_answer answer = {
         .error = call_error(call, code),
-        .status = status,
-        .body = call->answer_body ? call->answer_body : "",
-        .body_bytes = call->answer_bytes,
+        .status = http_handle_status(&call->http),
+        .body = call->http.body.text ? call->http.body.text : "",
+        .body_bytes = call->http.body.length_bytes,
         .handshake_failed =
             code == CURLE_SSL_CONNECT_ERROR || code == CURLE_PEER_FAILED_VERIFICATION,
         .latency_us = (uint64_t)total_us,
-        .text = code == CURLE_OK ? "" : (call->text[0] ? call->text : curl_easy_strerror(code)),
+        .text = code == CURLE_OK ? "" : http_handle_error(&call->http, code),
         .call = call,
     };
     answer.ended_by_close = !answer.error && ended_by_close(&answer);
@@ -432,15 +382,12 @@ static void call_finish(struct http_call *call, CURLcode code) {
 }
 
 const char *http_answer_header(const struct http_answer *answer, const char *name) {
-    struct curl_header *header = NULL;
-    if (curl_easy_header(answer->call->easy, name, 0, CURLH_HEADER, -1, &header) != CURLHE_OK)
-        return NULL;
-    return header->value;
+    return http_handle_header(&answer->call->http, name);
 }
 
 char *http_answer_take_body(const struct http_answer *answer) {
-    char *body = answer->call->answer_body;
-    answer->call->answer_body = NULL;
+    char *body = answer->call->http.body.text;
+    answer->call->http.body = (struct buffer){0};
     return body;
 }
 

@@ -21,7 +21,7 @@
 
 struct http_client;
 struct http_call;
-struct http_identity; /* common/http/http_identity.h */
+struct http_identity; /* common/http/http_handle.h */
 
 struct http_tls { /* paths, "" or NULL: not set */
     const char *ca_file, *certificate_file, *key_file;
