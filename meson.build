@@ -61,7 +61,7 @@ components = [
   ['lib/common/http', ['lib/common']],
   ['lib/schema', []],
   ['lib/transcode', ['proto', 'lib/common', 'lib/schema']],
-  ['sdk/generator', ['lib/schema', 'lib/transcode']],
+  ['sdk/generator', ['lib/common', 'lib/schema', 'lib/transcode']],
   ['engine/wasm', ['proto', 'lib/common', 'lib/schema']],
   ['engine/applications', ['lib/common', 'lib/schema', 'engine/wasm']],
   ['engine/runtime', ['proto', 'lib/common', 'lib/schema', 'engine/wasm']],

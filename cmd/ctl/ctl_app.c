@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <dlfcn.h>
@@ -92,24 +91,6 @@ void app_export_paths(void) {
     else /* protoc searches PATH */
         snprintf(flags, sizeof flags, "-I'%s'", headers);
     (void)setenv("APP_PROTOC", flags, 0);
-}
-
-void app_exec(char *const arguments[]) {
-    sigset_t none;
-    sigemptyset(&none);
-    sigprocmask(SIG_SETMASK, &none, NULL);
-    execvp(arguments[0], arguments);
-    fprintf(stderr, "maroonctl: %s: %s\n", arguments[0], strerror(errno));
-    _exit(127);
-}
-
-bool app_run(char *const arguments[]) {
-    fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0)
-        app_exec(arguments);
-    int status = -1;
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
 }
 
 bool app_glob(const char *directory, const char *pattern, glob_t *ret_files) {

@@ -65,12 +65,6 @@ void app_export_paths(void);
  * key `applications`. The directory must be the same in all calls. */
 const char *app_listable(const char *directory, const char *file, char room[APP_PATH_BYTES]);
 
-/* Runs a program and waits for it. Returns true if its exit status is 0. */
-bool app_run(char *const arguments[]);
-
-/* Replaces this process, a child, with the program. */
-_Noreturn void app_exec(char *const arguments[]);
-
 /* The first target in the directory's Makefile with this ending; "" if there is none. */
 #define APP_TARGET_BYTES 128
 void app_target(const char *directory, const char *ending, char ret_name[APP_TARGET_BYTES]);

@@ -16,6 +16,7 @@
 #include "reader/recorder.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
 
 #define HASHES_KEPT 65536
@@ -102,15 +103,7 @@ static int open_runtime(struct executor *executor, const struct snapshot_head *h
     config.configuration_id = head->configuration_id;
     config.genesis_hash = head->origin;
     config.applications = applications_list(&config.application_count);
-    config.machine = (struct runtime_machine){.find = machines_find,
-                                              .refused = machines_refused,
-                                              .call = wasm_call,
-                                              .save = wasm_save,
-                                              .resume = wasm_resume,
-                                              .spent = wasm_spent,
-                                              .trap_location = wasm_trap_location,
-                                              .span_calls = &wasm_span_calls,
-                                              .user = executor->machines};
+    config.machine = runtime_wasm_machine(machines_find, machines_refused, executor->machines);
     int error = runtime_open(&config, ret_runtime);
     if (error) {
         snprintf(ret_error, READER_ERROR_BYTES, "cannot create the state: %s",

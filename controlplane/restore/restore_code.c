@@ -9,6 +9,7 @@
 #include "controlplane/dump/dump_object.h"
 #include "maroon/error.h"
 #include "runtime/snapshot/snapshot_format.h"
+#include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
 
 struct restore_machine {
@@ -66,15 +67,7 @@ int restore_code_runtime(struct restore_code *code, const struct snapshot_head *
     config.configuration_id = head->configuration_id;
     config.genesis_hash = head->origin;
     config.applications = applications_list(&config.application_count);
-    config.machine = (struct runtime_machine){.find = find,
-                                              .refused = refused,
-                                              .call = wasm_call,
-                                              .save = wasm_save,
-                                              .resume = wasm_resume,
-                                              .spent = wasm_spent,
-                                              .trap_location = wasm_trap_location,
-                                              .span_calls = &wasm_span_calls,
-                                              .user = code};
+    config.machine = runtime_wasm_machine(find, refused, code);
     int error = runtime_open(&config, ret_runtime);
     if (error) {
         snprintf(text, DUMP_TEXT_BYTES, "no memory for the state");

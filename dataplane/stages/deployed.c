@@ -10,6 +10,7 @@
 #include "dataplane/stages/machines.h"
 #include "proto/reasons.h"
 #include "runtime/deploy/usage.h"
+#include "runtime/wasm_machine.h"
 #include "wasm/wasm.h"
 
 #define LOOK_INTERVAL_NS UINT64_C(100000000)
@@ -77,15 +78,8 @@ void stage_deployed_close(struct stage *s) {
 }
 
 void stage_deployed_machine(struct stage *s, struct runtime_machine *ret_machine) {
-    *ret_machine = (struct runtime_machine){.find = machines_find,
-                                            .refused = machines_refused,
-                                            .call = wasm_call,
-                                            .save = wasm_save,
-                                            .resume = wasm_resume,
-                                            .spent = wasm_spent,
-                                            .trap_location = wasm_trap_location,
-                                            .span_calls = &wasm_span_calls,
-                                            .user = s->execute.deployed->machines};
+    *ret_machine =
+        runtime_wasm_machine(machines_find, machines_refused, s->execute.deployed->machines);
 }
 
 static void want_machines(struct stage *s) {

@@ -23,7 +23,6 @@ applications_proto_dep = declare_dependency(link_with: applications_proto_lib, s
   include_directories: applications_proto_inc)
 
 # What protobuf-c's descriptors do not tell stands in protoc's.
-embed_py = [import('python').find_installation('python3'), files('../../lib/common/embed.py')]
 applications_set = custom_target('applications_set', depend_files: applications_protos, output: 'applications.pb',
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '--proto_path=' + applications_proto_root, applications_protos])
 applications_sources += custom_target('applications_set_c', input: applications_set, output: 'applications_set.c', capture: true,

@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "runtime/observer.h"
-#include "schema/descriptor.pb-c.h"
 #include "schema/descriptors.h"
 #include "schema/spans.h"
 #include "schema/stored.h"
@@ -73,14 +72,10 @@ struct table_type {
 
 static void type_open(struct table_type *type, const struct schema *schema,
                       const struct schema_table *table) {
-    uint8_t *set = malloc(schema__file_set__get_packed_size(schema->set));
     type->table = table;
-    if (set != NULL)
-        type->descriptors =
-            descriptors_open(set, schema__file_set__pack(schema->set, set), &type->plans);
+    type->descriptors = descriptors_of_schema(schema, &type->plans);
     type->plans.declared = type->descriptors;
     type->plans.raw_known = true;
-    free(set);
     for (uint32_t i = 0; type->descriptors != NULL && i < type->descriptors->message_count; i++)
         if (strcmp(type->descriptors->messages[i].name, table->message->name) == 0)
             type->message = &type->descriptors->messages[i];

@@ -1,4 +1,4 @@
-wasm_embed_py = [import('python').find_installation('python3'), files('../../lib/common/embed.py')]
+wasm_embed_py = embed_py
 wasm_sources = files('application.c', 'compile.c', 'elf_stack.c', 'control.c', 'floats.c', 'fuel.c', 'function.c', 'heap.c', 'imports.c', 'instruction.c', 'level.c', 'machine.c', 'module.c', 'optimizer.c', 'reader.c', 'saved.c', 'schema_section.c',
   'suspend.c', 'text.c', 'translate.c', 'reach.c', 'frames.c', 'stack.c', 'stack_switch.S', 'trap_names.c')
 foreach part : ['code', 'code_prelude', 'code_floats'] # stand at the beginning of the C that translate.c writes

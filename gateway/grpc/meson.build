@@ -13,7 +13,7 @@ grpc_own_set = custom_target('grpc_own_set', output: 'own_files.pb', depend_file
   command: [find_program('protoc'), '--descriptor_set_out=@OUTPUT@', '--include_imports', '-I' + meson.current_source_dir() / 'proto',
     '-I' + meson.project_source_root() / 'include', grpc_shared_protos, grpc_own_protos])
 grpc_own_files = custom_target('grpc_own_files', input: grpc_own_set, output: 'own_files.c', capture: true,
-  command: [import('python').find_installation('python3'), files('../../lib/common/embed.py'), 'grpc_own_files', '@INPUT@'])
+  command: [embed_py, 'grpc_own_files', '@INPUT@'])
 
 grpc_parser_sources = files('details.c', 'files.c', 'framing.c', 'gzip.c', 'reflection.c')
 gateway_server_sources += grpc_parser_sources + files('grpc.c', 'standard.c') + [grpc_own_files]

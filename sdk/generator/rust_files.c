@@ -3,20 +3,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/embedded.h"
 #include "schema/places.h"
 #include "sdk/generator/rust.h"
 
 #define BYTES_IN_LINE 48
 
-/* sdk/rust/NAME.rs, which schema/meson.build embeds. */
-/* clang-format off */
-#define SDK_FILES(X) \
-    X(call) X(caller) X(flat) X(heap) X(mod) X(status) X(sys) X(table) X(task) X(test) \
-    X(test_image) X(test_line) X(time) X(value)
-/* clang-format on */
-#define DECLARE(name) extern const unsigned char rust_sdk_##name[];
-SDK_FILES(DECLARE)
-#undef DECLARE
+extern const struct embedded_file RUST_SDK_FILES[]; /* sdk/rust/ */
 
 /* The style lints would judge the names, comments and sizes that the schema dictates. */
 static const char PREAMBLE[] =
@@ -82,11 +75,9 @@ void plugin_write_rust(struct plugin_output *output) {
     rust_name_types(&rust);
     add_file(&rust, output, "mod.rs", write_root);
     add_file(&rust, output, "schema.rs", write_declarations);
-#define ADD(name)                                  \
-    plugin_add_file(output, "maroon/" #name ".rs", \
-                    plugin_must(strdup((const char *)rust_sdk_##name)));
-    SDK_FILES(ADD)
-#undef ADD
+    for (const struct embedded_file *file = RUST_SDK_FILES; file->path != NULL; file++)
+        plugin_add_file(output, rust_format(&rust, "maroon/%s", file->path),
+                        plugin_must(strdup(file->text)));
     rust_scope_close(&rust.types);
     free(rust.comments);
     places_free(rust.strings);

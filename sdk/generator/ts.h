@@ -8,6 +8,7 @@
 #ifndef MAROON_SCHEMA_PLUGIN_TS_H
 #define MAROON_SCHEMA_PLUGIN_TS_H
 
+#include "common/embedded.h"
 #include "sdk/generator/plugin.h"
 
 /* The identifiers of one scope, and the declarations that they stand for. */
@@ -30,7 +31,7 @@ struct ts {
 #define ts_print(ts, ...) ((void)fprintf((ts)->out, __VA_ARGS__))
 
 /* sdk/typescript/runtime/, embedded by the build. The last entry is zero. */
-extern const struct ts_file { const char *name, *text; } TS_SDK_FILES[];
+extern const struct embedded_file TS_SDK_FILES[];
 
 /* ---- ts_names.c ---- */
 

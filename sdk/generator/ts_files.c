@@ -102,8 +102,8 @@ void plugin_write_typescript(struct plugin_output *output) {
         }
         plugin_add_file(output, FILES[i].name, plugin_must(fclose(ts.out) == 0 ? text : NULL));
     }
-    for (const struct ts_file *file = TS_SDK_FILES; file->name != NULL; file++)
-        plugin_add_file(output, ts_format(&ts, "maroon/%s", file->name),
+    for (const struct embedded_file *file = TS_SDK_FILES; file->path != NULL; file++)
+        plugin_add_file(output, ts_format(&ts, "maroon/%s", file->path),
                         plugin_must(strdup(ts_format(&ts, GENERATED "%s", file->text))));
     free(ts.module.names);
     free(ts.handlers.names);

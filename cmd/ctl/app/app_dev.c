@@ -19,6 +19,7 @@
 #include "common/clock.h"
 #include "ctl/app/app_cache.h"
 #include "ctl/app/app_language.h"
+#include "ctl/app/app_process.h"
 #include "ctl/app/app_watch.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
@@ -47,7 +48,6 @@ struct dev {
     char store[APP_PATH_BYTES]; /* what the node writes goes here */
     char node_port[8], http_port[8], admin[32];
     pid_t node, gateway, reader, logs;
-    sigset_t before;
     int signals;
     struct app_watch *sources;
     struct linked_file outside, auth;
@@ -76,16 +76,13 @@ static void forget_cluster(void) {
         (void)unsetenv(names[i]);
 }
 
-static pid_t start(const struct dev *dev, char *const arguments[]) {
-    pid_t pid = fork();
+static pid_t start(char *const arguments[]) {
+    pid_t pid = app_fork();
     if (pid)
         return pid;
     forget_cluster();
     prctl(PR_SET_PDEATHSIG, SIGTERM);
-    sigprocmask(SIG_SETMASK, &dev->before, NULL);
-    execvp(arguments[0], arguments);
-    fprintf(stderr, "maroonctl: %s: %s\n", arguments[0], strerror(errno));
-    _exit(127);
+    app_exec(arguments);
 }
 
 /* By itself; it is waited for by end(). */
@@ -97,7 +94,7 @@ static bool ended(pid_t pid) {
 static void end(pid_t *pid) {
     if (*pid > 0) {
         kill(*pid, SIGTERM);
-        waitpid(*pid, NULL, 0);
+        (void)app_wait(*pid);
     }
     *pid = 0;
 }
@@ -184,8 +181,7 @@ static void link_file(const struct dev *dev, struct linked_file *file,
 static void follow_logs(struct dev *dev) {
     char self[APP_PATH_BYTES];
     app_program("maroonctl", self);
-    dev->logs =
-        start(dev, (char *[]){self, "--admin", dev->admin, "app", "logs", "--follow", NULL});
+    dev->logs = start((char *[]){self, "--admin", dev->admin, "app", "logs", "--follow", NULL});
 }
 
 /* Machine code is kept in the user's cache, so that the next run and the tests find it. */
@@ -221,10 +217,9 @@ static void start_reader(struct dev *dev, char *applications, char *gateway) {
     snprintf(data_dir, sizeof data_dir, "%s/reader", dev->store);
     snprintf(address, sizeof address, "127.0.0.1:%lu", reader_port());
     share_code_cache(data_dir);
-    dev->reader =
-        start(dev, (char *[]){program, "--applications", applications, "--admin", dev->admin,
-                              "--gateway", gateway, "--listen", address, "--data-dir", data_dir,
-                              "--changes-bytes=256M", "--log-level=error", NULL});
+    dev->reader = start((char *[]){program, "--applications", applications, "--admin", dev->admin,
+                                   "--gateway", gateway, "--listen", address, "--data-dir",
+                                   data_dir, "--changes-bytes=256M", "--log-level=error", NULL});
     if (dev->reader > 0 && ready(address, dev->reader)) {
         printf("console: http://%s/\n", address);
         return;
@@ -243,9 +238,9 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     if (!is_free(dev->admin) || !is_free(http))
         return false;
     share_code_cache(dev->store);
-    dev->node = start(dev, (char *[]){node, "--applications", of_node, "--port", dev->node_port,
-                                      "--admin", dev->admin, "--data-dir", dev->store,
-                                      "--log-level", "error", "--address", "127.0.0.1", NULL});
+    dev->node = start((char *[]){node, "--applications", of_node, "--port", dev->node_port,
+                                 "--admin", dev->admin, "--data-dir", dev->store, "--log-level",
+                                 "error", "--address", "127.0.0.1", NULL});
     if (dev->node < 0 || !ready(dev->admin, dev->node))
         return false;
     follow_logs(dev);
@@ -262,10 +257,10 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     char tokens[24], import[24];
     snprintf(import, sizeof import, "--http-import=%s", exposed && !*auth ? "off" : "on");
     snprintf(tokens, sizeof tokens, "--auth-dev-tokens=%s", exposed ? "off" : "on");
-    dev->gateway = start(
-        dev, (char *[]){gateway, "--applications", of_gateway, "--node-urls", url, "--key-range=1",
-                        "--http-port", dev->http_port, "--log-level=warn", "--outside-file",
-                        outside, "--auth-file", auth, tokens, import, "--address=127.0.0.1", NULL});
+    dev->gateway = start((char *[]){gateway, "--applications", of_gateway, "--node-urls", url,
+                                    "--key-range=1", "--http-port", dev->http_port,
+                                    "--log-level=warn", "--outside-file", outside, "--auth-file",
+                                    auth, tokens, import, "--address=127.0.0.1", NULL});
     if (dev->gateway < 0 || !ready(http, dev->gateway))
         return false;
     start_reader(dev, of_node, http);
@@ -375,11 +370,9 @@ static bool prune_old_versions(const struct ctl_options *options, const char *na
 static bool administer(const struct dev *dev,
                        bool (*command)(const struct ctl_options *, const char *),
                        const char *argument) {
-    int status = -1;
-    pid_t pid = fork();
+    pid_t pid = app_fork();
     if (pid == 0) {
         prctl(PR_SET_PDEATHSIG, SIGTERM);
-        sigprocmask(SIG_SETMASK, &dev->before, NULL);
         struct ctl_options options = options_of(dev);
         _exit(!command(&options, argument));
     }
@@ -387,7 +380,7 @@ static bool administer(const struct dev *dev,
         usleep(WAIT_US);
     if (pid > 0)
         kill(pid, SIGTERM);
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
+    return app_wait(pid) == 0;
 }
 
 /* Waits until the gateway has what is active on the node; ret_code: its hash. */
@@ -558,7 +551,7 @@ int app_dev(const char *directory) {
     sigaddset(&taken, SIGINT);
     sigaddset(&taken, SIGTERM);
     sigaddset(&taken, SIGCHLD);
-    sigprocmask(SIG_BLOCK, &taken, &dev.before);
+    sigprocmask(SIG_BLOCK, &taken, NULL);
     dev.signals = signalfd(-1, &taken, SFD_CLOEXEC);
     if (dev.signals < 0 || access(directory, R_OK) || !mkdtemp(dev.store)) {
         fprintf(stderr, "maroonctl: %s: %s\n", directory, strerror(errno));

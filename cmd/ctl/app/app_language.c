@@ -6,10 +6,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/io.h"
+#include "ctl/app/app_process.h"
 #include "ctl/ctl.h"
 #include "wasm/wasm.h"
 
@@ -63,28 +63,6 @@ const struct app_language *app_language_of(const char *directory) {
 }
 
 /* ---- programs and installed files ---- */
-
-static bool run(const char *directory, char *const arguments[], int output_fd) {
-    fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0) {
-        if (dup2(output_fd, STDOUT_FILENO) < 0 || chdir(directory)) {
-            dprintf(STDERR_FILENO, "maroonctl: %s: %s\n", directory, strerror(errno));
-            _exit(127);
-        }
-        app_exec(arguments);
-    }
-    int status = -1;
-    return pid > 0 && waitpid(pid, &status, 0) == pid && status == 0;
-}
-
-bool app_run_in(const char *directory, char *const arguments[]) {
-    return run(directory, arguments, STDOUT_FILENO);
-}
-
-bool app_build_step(const char *directory, char *const arguments[]) {
-    return run(directory, arguments, STDERR_FILENO);
-}
 
 bool app_require(const char *program, const char *advice) {
     const char *search = getenv("PATH");

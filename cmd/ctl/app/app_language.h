@@ -70,12 +70,6 @@ bool app_require(const char *program, const char *advice);
  * ADVICE". */
 bool app_support_file(const char *name, const char *advice, char ret_path[APP_PATH_BYTES]);
 
-/* Runs a program in a directory and waits for it. Returns true if its exit status is 0. */
-bool app_run_in(const char *directory, char *const arguments[]);
-
-/* The same for a step of a build: the program's standard output goes to stderr. */
-bool app_build_step(const char *directory, char *const arguments[]);
-
 /* Checks that a node would accept the file `built`, and copies it to DIRECTORY/NAME.wasm atomically.
  * Returns that path. */
 bool app_install_module(const char *built, const char *directory, const char *name,

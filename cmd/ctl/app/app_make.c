@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "ctl/app/app_process.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
 
@@ -20,7 +20,7 @@ static char *capture(char *const arguments[]) {
     size_t capacity = 0;
     if (pipe2(ends, O_CLOEXEC))
         return ctl_must(strdup(""));
-    pid_t pid = fork();
+    pid_t pid = app_fork();
     if (pid == 0) {
         (void)dup2(ends[1], STDOUT_FILENO);
         (void)dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
@@ -31,8 +31,7 @@ static char *capture(char *const arguments[]) {
     FILE *output = ctl_must(fdopen(ends[0], "r"));
     bool any = getdelim(&text, &capacity, '\0', output) > 0;
     (void)fclose(output);
-    if (pid > 0)
-        (void)waitpid(pid, NULL, 0);
+    (void)app_wait(pid);
     if (any)
         return text;
     free(text);

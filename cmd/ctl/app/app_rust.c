@@ -7,6 +7,7 @@
 
 #include "common/io.h"
 #include "ctl/app/app_language.h"
+#include "ctl/app/app_process.h"
 #include "ctl/ctl.h"
 
 #define TARGET "wasm32-unknown-unknown"

@@ -17,6 +17,7 @@
 #include "ctl/app/app_cache.h"
 #include "ctl/app/app_checks.h"
 #include "ctl/app/app_logs.h"
+#include "ctl/app/app_process.h"
 #include "ctl/ctl_app.h"
 
 /* Against the application's object, so that tests may also call its functions that are no methods.
@@ -65,12 +66,11 @@ static bool has_durable(void) {
 /* In a process of its own. Sets *hid_failure if a background call failed and the log is not shown. */
 static bool passes(const struct mrn_test *test, struct app_calls *calls, bool shows_log,
                    bool *hid_failure) {
-    fflush(stdout);
-    pid_t pid = fork();
+    pid_t pid = app_fork();
     if (pid == 0)
         app_checks_run(test, calls);
-    int status = 0;
-    if (pid < 0 || waitpid(pid, &status, 0) != pid)
+    int status = app_wait(pid);
+    if (status < 0)
         fprintf(stderr, "maroonctl: cannot start a process for a test: %s\n", strerror(errno));
     else if (WIFSIGNALED(status))
         printf("%s:%u: %s\n", test->file, test->line, strsignal(WTERMSIG(status)));

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "ctl/app/app_language.h"
+#include "ctl/app/app_process.h"
 
 #define BUILT "build/module.wasm"
 

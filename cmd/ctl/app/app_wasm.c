@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/io.h"
+#include "ctl/app/app_process.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
 #include "schema/descriptors.h"

@@ -7,6 +7,8 @@ import fnmatch
 import sys
 from pathlib import Path
 
+from embed import literal, write_depfile
+
 TEMPLATE = "counter"
 FOLDERS = {"c": ".", "ts": "typescript", "rust": "rust"}
 ALWAYS_IGNORED = ["node_modules", "target", "*.wasm", "*.new", "*~", ".*.swp", ".generated.*"]
@@ -44,12 +46,6 @@ def list_files(example: Path, inputs: set[Path]) -> list[Path]:
     return sorted(files)
 
 
-def literal(data: bytes) -> str:
-    escaped = ["".join(chr(byte) if 32 <= byte < 127 and byte not in b'"\\?' else f"\\{byte:03o}" for byte in line)
-               for line in data.splitlines(keepends=True)]
-    return '"' + '"\n    "'.join(escaped) + '"'
-
-
 def main() -> None:
     index, output, depfile = (Path(argument) for argument in sys.argv[1:])
     inputs = {index}
@@ -75,7 +71,7 @@ def main() -> None:
                                  *(f"static const char {text}[] =\n    {literal(data)};" for data, text in texts.items()),
                                  *tables, "const struct app_example app_examples[] = {", *entries, "    {0}};",
                                  f'const char app_example_names[] = "{" ".join(dict.fromkeys(names))}";\n']))
-    depfile.write_text(f"{output}: " + " ".join(str(path).replace(" ", "\\ ") for path in sorted(inputs)) + "\n")
+    write_depfile(depfile, output, inputs)
 
 
 if __name__ == "__main__":
