@@ -187,6 +187,18 @@ def check_sections(texts):
                 yield f"{name}: docs/internals/protocol.md has no section {cited}"
 
 
+def check_scenarios(texts):
+    """Cluster scenarios share code only through tests/cluster/lib."""
+    scenarios = {name for name in texts if re.fullmatch(r"tests/cluster/(?!lib/|helpers/)\w+/\w+\.py", name)}
+    modules = {part for name in scenarios for part in name.removesuffix(".py").split("/")[2:]}
+    for name in sorted(scenarios - set((ROOT / "tests/style/exempt.txt").read_text().splitlines())):
+        imported = re.findall(r"^ *(?:from|import) (\w+)(?:[\w.]* import |[\w.]*$| as )", texts[name], re.M)
+        for module in sorted(modules.intersection(imported)):
+            yield f"{name}: imports from {module}; move what scenarios share to tests/cluster/lib"
+        if "HTTPServer" in texts[name]:
+            yield f"{name}: has its own HTTP server; use tests/cluster/lib/mock.py"
+
+
 def anchors(page):
     """The names that a page's headings get on GitHub."""
     for heading in re.findall(r"^#+ (.*)$", re.sub(r"^```.*?^```", "", page.read_text(), flags=re.M | re.S), re.M):
@@ -231,6 +243,7 @@ def main():
         if path.suffix in (".c", ".h"):
             code.append(path)
     complaints += list(check_sections(texts)) + list(layout.check_includes(ROOT, texts)) + list(check_runtime_layers(texts))
+    complaints += check_scenarios(texts)
     formatted = check_format(code)
     complaints += formatted or []
     for complaint in complaints:

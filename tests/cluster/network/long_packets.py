@@ -1,24 +1,16 @@
 """Links that take 9,000 bytes, beside a node whose link takes 1,500, and a node and a gateway of the released build: a request of 4 KiB
 is one packet where both ends take it, and its answer, too. Nobody else gets a packet that is longer than before."""
-from network.echo_1mib import message, payload
 from lib import cluster as c
 from lib import http, released, scenario
+from lib.echo import BODY, echo
 from lib.process import wait_until
 
 RELEASE = "0744753"
 LONG = ("n0", "n1", "g0")
 USUAL = {"n2": "its link takes 1,500 bytes", "n3": "released", "g1": "released"}
-BODY = 4096
 REQUESTS = 20
 # The leader sends the responses, and by default a pause of 10 ms deposes it. The released node knows only these names of the keys.
 STABLE_LEADER = {"slice-floor-us": 3000000, "slice-max-us": 6000000}
-
-
-def echo(cluster, gateway, size=BODY):
-    request = message(payload(size))
-    answer = http.request(cluster.gateway_addresses[gateway], f"/{c.ECHO}/Echo", "POST", request, {"content-type": "application/proto"},
-                          timeout=60)
-    assert answer.status == 200 and answer.body == request, (gateway, answer.status, answer.body[:200])
 
 
 def lead(cluster, index):

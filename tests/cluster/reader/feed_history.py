@@ -1,31 +1,16 @@
 """One reader: call histories, log lines, `task show --history`, cursors that are ahead or gone, and clients that don't read."""
 import concurrent.futures
-import http.server
 import json
 import pathlib
-import threading
 
 from lib import cluster as c
-from lib import feed, scenario
+from lib import feed, mock, scenario
+from lib.local import free_port
 from lib.process import wait_until
 from lib.reader import READER, Reader
 from lib.solo import Solo
-from lib.local import free_port
 
 LIMIT_BYTES = 1 << 20
-
-
-class Post(http.server.BaseHTTPRequestHandler):
-    def do_POST(self):
-        self.rfile.read(int(self.headers["content-length"]))
-        self.send_response(200)
-        self.send_header("content-type", "application/json")
-        self.send_header("content-length", "11")
-        self.end_headers()
-        self.wfile.write(b'{"id":"77"}')
-
-    def log_message(self, *_):
-        pass
 
 
 def call(solo, method, message, status=200, **headers):
@@ -168,8 +153,7 @@ def check_retention(solo, reader, cluster_id, saga):
 
 
 def histories(cluster):
-    post = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Post)
-    threading.Thread(target=post.serve_forever, daemon=True).start()
+    post = mock.Server(lambda request: request.reply(200, {"id": "77"}))
     (cluster.workdir / "outside.conf").write_text(f"[notes.v1.Post]\nurl = http://127.0.0.1:{post.server_port}\n")
     solo = Solo(cluster, free_port(), gateway_flags=("--outside-file", cluster.workdir / "outside.conf"))
     reader = Reader(cluster, solo, keys={"changes-bytes": LIMIT_BYTES}, environment={"MAROON_COMPILERS": "tcc"})
