@@ -1,5 +1,6 @@
 #include "sink/session.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -87,6 +88,13 @@ static void advance_status(const struct feed_position *position, uint64_t curren
 /* Brings PostgreSQL up to the last commit record. */
 static bool save(struct session *session) {
     const struct feed_position *position = &session->received;
+    assert(!session->in_epoch);                              /* PostgreSQL sees only whole epochs */
+    assert(session->in_snapshot == session->wants_snapshot); /* no change precedes the snapshot */
+    /* Only a snapshot of another cluster can move the cursor back. */
+    assert(session->in_snapshot || position->epoch >= session->row.position.epoch);
+    /* Changes always advance the cursor, so a restart cannot apply them again. */
+    assert(session->in_snapshot || session->change_count == 0 ||
+           position->epoch > session->row.position.epoch);
     if (session->in_transaction || strcmp(position->cursor, session->row.position.cursor) != 0) {
         if (!begin(session))
             return false;
@@ -176,8 +184,9 @@ static bool on_commit(struct session *session, const struct record *record) {
                    "the reader is at epoch %" PRIu64 ", before the stored epoch %" PRIu64
                    "; wait until it has caught up",
                    position.epoch, session->received.epoch);
-    if (!session->in_snapshot &&
-        (!is_same_cluster || position.epoch < session->received.epoch + session->in_epoch))
+    bool is_in_order = position.epoch > session->received.epoch ||
+                       (position.epoch == session->received.epoch && !session->in_epoch);
+    if (!session->in_snapshot && (!is_same_cluster || !is_in_order))
         return malformed(session, "commit");
     session->received = position;
     session->current_us = position.time_us;

@@ -343,6 +343,12 @@ def failures(script):
     subprocess.run([SINK, "postgres", "--once", "--config", config], check=True, capture_output=True)
     assert script.rows("a_t") == []
 
+    script.epoch = 2**64 - 2  # the cursor must not wrap around after the last epoch
+    script.changes(put("a.T", id=4, v=4))
+    script.epoch = 0
+    assert "feed_failed" in script.send([script.record, delete("a.T", id=4), script.commit()], status=1)
+    assert script.rows("a_t") == [[4, 4]]
+
 
 def config_syntax(script):
     postgres, config = script.postgres, script.postgres.cluster.workdir / "sink.conf"
