@@ -152,7 +152,7 @@ def engine_rows(runs: bench.Rows) -> list[Row]:
 
 def comparison_block(rows: list[Row]) -> str:
     return str(bench.markdown(HEAD, [[row.target.title + (", encrypted" if row.security == "on" else ""),
-                                      row.target.measure.text(row.ours), row.peer_text, f"{row.ratio:.2f}"] for row in rows]))
+                                      row.target.measure.text(row.ours), row.peer_text, f"{row.ratio:#.3g}"] for row in rows]))
 
 
 def operations_block(runs: bench.Rows) -> str:
