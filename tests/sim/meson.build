@@ -1,4 +1,4 @@
-sim_sources = files('sim.c', 'sim_act.c', 'sim_arbiter.c', 'sim_calls.c', 'sim_calls_outside.c', 'sim_check.c', 'sim_check_end.c', 'sim_config.c', 'sim_directed.c', 'sim_faults.c', 'sim_gateway.c', 'sim_gateway_core.c',
+sim_sources = files('command_line.c', 'sim.c', 'sim_act.c', 'sim_arbiter.c', 'sim_calls.c', 'sim_calls_outside.c', 'sim_check.c', 'sim_check_end.c', 'sim_config.c', 'sim_directed.c', 'sim_faults.c', 'sim_gateway.c', 'sim_gateway_core.c',
   'sim_journal.c', 'sim_level.c', 'sim_main.c', 'sim_map.c', 'sim_network.c', 'sim_node.c', 'sim_orders.c', 'sim_reads.c', 'sim_replay.c', 'sim_runtime.c', 'sim_stretch.c', 'sim_trace.c')
 # Who hands out a journal, and who takes it, as in the programs; sim_stretch.c stands in for the files between them.
 stretch_sources = files('../../controlplane/dump/dump_bytes.c', '../../controlplane/dump/dump_journal.c', '../../dataplane/stages/learn_take.c',
@@ -55,7 +55,7 @@ test('sim_mutants', find_program('sh'), args: [files('mutants.sh'), 'gap_cuts', 
 channel_world_sources = files('channels/check.c', 'channels/forge.c', 'channels/stub_tls.c', 'channels/world.c')
 channel_world_dep = declare_dependency(dependencies: net_session_dep,
   link_with: static_library('channel_world', channel_world_sources, dependencies: net_session_dep))
-sim_channels_sources = files('channels/attacker.c', 'channels/faults.c', 'channels/main.c')
+sim_channels_sources = files('channels/attacker.c', 'channels/faults.c', 'channels/main.c', 'command_line.c')
 sim_channels = executable('sim-channels', sim_channels_sources, dependencies: channel_world_dep)
 executable('sim-channels-mutant', sim_channels_sources, channel_world_sources, net_session_sources, c_args: '-DMAROON_MUTANTS',
   dependencies: [proto_dep, packet_cipher_dep], build_by_default: false)

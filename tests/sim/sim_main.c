@@ -1,5 +1,6 @@
 /* sim: runs seeds, prints progress, and for a failure the seed, the check, and how to see it. */
 #include "sim_commit.h" /* made by the build */
+#include "tests/sim/command_line.h"
 #include "tests/sim/sim.h"
 
 #include <errno.h>
@@ -34,10 +35,6 @@ struct board {
     } jobs[JOBS_MAX];
     _Atomic uint64_t next;
 };
-
-#ifdef MAROON_MUTANTS
-enum replica_mutant replica_mutant;
-#endif
 
 static struct sim *running; /* for the handlers of signals and failed asserts */
 static volatile sig_atomic_t caught;
@@ -114,21 +111,6 @@ static bool run_seed(const struct options *options, uint64_t seed, uint32_t with
 }
 
 #ifdef MAROON_MUTANTS
-static int choose_mutant(const char *name) {
-    static const char *const names[REPLICA_MUTANT_COUNT] = {
-        "none",
-#    define MUTANT_DEF(mutant, sentence) #    mutant,
-#    include "common/mutants.def"
-#    undef MUTANT_DEF
-    };
-    for (unsigned i = 0; i < REPLICA_MUTANT_COUNT; i++)
-        if (!strcmp(names[i], name)) {
-            replica_mutant = (enum replica_mutant)i;
-            return 0;
-        }
-    return -1;
-}
-
 /* A seed that fails without the mutant as well has not caught it. */
 static bool fails_anyway(const struct options *options, uint64_t seed) {
     enum replica_mutant mutant = replica_mutant;
@@ -142,11 +124,6 @@ static bool fails_anyway(const struct options *options, uint64_t seed) {
     return !passed;
 }
 #else
-static int choose_mutant(const char *name) {
-    (void)name;
-    return -1;
-}
-
 static bool fails_anyway(const struct options *options, uint64_t seed) {
     (void)options, (void)seed;
     return false;
@@ -391,7 +368,7 @@ static int parse(int count, char **arguments, struct options *o) {
         else if (!strcmp(name, "--trace-from"))
             o->trace_from_ns = strtoull(value, NULL, 0) * SIM_MS;
         else if (!strcmp(name, "--mutant")) {
-            if (choose_mutant(value))
+            if (!command_line_plant(value))
                 return -1;
         } else if (!strcmp(name, "--without")) {
             if (parse_faults(value, &o->without))

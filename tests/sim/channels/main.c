@@ -6,14 +6,10 @@
 #include <unistd.h>
 
 #include "tests/sim/channels/faults.h"
+#include "tests/sim/command_line.h"
 
 #define STEP_US (20 * MS)
 #define LONGEST_DELAY_US (12 * SECONDS) /* of a packet in faults.c */
-
-static const char usage[] =
-    "usage: sim-channels [--seeds COUNT] [--seed-base FIRST] [--tally] [--all-faults]\n"
-    "       sim-channels --seed SEED [--trace]\n"
-    "sim-channels-mutant also takes --mutant NAME, a planted bug of common/mutants.def\n";
 
 static uint64_t seeds_run, slowest_recovery_us;
 
@@ -128,21 +124,13 @@ static void on_abort(int signal_number) {
     _exit(1);
 }
 
-static int report(bool tally, bool all_faults) {
+static int report(const struct command_line *options) {
     static const char *const names[] = {
 #define TALLY(name) #name,
 #include "tests/sim/channels/tally.def"
 #undef TALLY
     };
-    int status = 0;
-    for (uint32_t i = 0; i < TALLY_COUNT; i++) {
-        if (tally)
-            printf("%-32s %12" PRIu64 "\n", names[i], world.tallies[i]);
-        if (all_faults && world.tallies[i] == 0) {
-            printf("FAILED: %s never occurred; run more seeds\n", names[i]);
-            status = 1;
-        }
-    }
+    int status = command_line_report(options, names, world.tallies, TALLY_COUNT);
     printf("%" PRIu64 " seeds, 0 failed; %" PRIu64 " handshakes, %" PRIu64
            " nonces; slowest recovery %.1f s\n",
            seeds_run, world.tallies[TALLY_handshake_done] / 2, world.tallies[TALLY_nonce_checked],
@@ -150,37 +138,11 @@ static int report(bool tally, bool all_faults) {
     return status;
 }
 
-static bool parse_number(const char *text, uint64_t *ret_number) {
-    char *end;
-    *ret_number = strtoull(text, &end, 10);
-    return end != text && *end == 0;
-}
-
 int main(int argc, char **argv) {
-    uint64_t seeds = 1, first = 1;
-    bool tally = false, all_faults = false;
-    for (int i = 1; i < argc; i++) {
-        const char *option = argv[i];
-        bool valid = true;
-        if (strcmp(option, "--trace") == 0)
-            world.trace = true;
-        else if (strcmp(option, "--tally") == 0)
-            tally = true;
-        else if (strcmp(option, "--all-faults") == 0)
-            all_faults = true;
-        else if (strcmp(option, "--seeds") == 0)
-            valid = ++i < argc && parse_number(argv[i], &seeds);
-        else if (strcmp(option, "--seed") == 0 || strcmp(option, "--seed-base") == 0)
-            valid = ++i < argc && parse_number(argv[i], &first);
-        else
-            valid = strcmp(option, "--mutant") == 0 && ++i < argc && world_plant(argv[i]);
-        if (!valid) {
-            fprintf(stderr, "unknown option or invalid value: %s\n%s", option, usage);
-            return 2;
-        }
-    }
+    const struct command_line options = command_line_parse(argc, argv, "--trace");
+    world.trace = options.has_own_flag;
     signal(SIGABRT, on_abort);
-    for (uint64_t i = 0; i < seeds; i++)
-        run_seed(first + i);
-    return report(tally, all_faults);
+    for (uint64_t i = 0; i < options.seeds; i++)
+        run_seed(options.first_seed + i);
+    return report(&options);
 }

@@ -7,8 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/mutant.h"
-
 #define START_US (1000 * SECONDS)
 #define GATEWAY_TIMEOUT_US (3 * SECONDS)
 #define OUTPUTS_PER_PASS_MAX 2000
@@ -71,23 +69,6 @@ const char *world_name(const struct endpoint *endpoint) {
     else
         snprintf(text, sizeof text, "gateway%u", process->number);
     return text;
-}
-
-#ifdef MAROON_MUTANTS
-enum replica_mutant replica_mutant;
-#endif
-
-bool world_plant(const char *name) {
-#ifdef MAROON_MUTANTS
-#    define MUTANT_DEF(mutant, sentence) \
-        if (strcmp(name, #mutant) == 0)  \
-            replica_mutant = REPLICA_MUTANT_##mutant;
-#    include "common/mutants.def"
-#    undef MUTANT_DEF
-    if (replica_mutant != REPLICA_MUTANT_NONE)
-        return true;
-#endif
-    return strcmp(name, "none") == 0;
 }
 
 /* ---- the event queue: a binary heap ---- */

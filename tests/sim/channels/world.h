@@ -180,9 +180,6 @@ void world_trace(const char *format, ...) __attribute__((format(printf, 1, 2)));
 _Noreturn void world_fail(const char *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Plants a bug of common/mutants.def; false if the name is unknown or the build has no mutants. */
-bool world_plant(const char *name);
-
 /* ---- check.c ---- */
 
 void check_keys(struct endpoint *endpoint, const struct handshake_event *event, bool server,

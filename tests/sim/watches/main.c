@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "common/mutant.h"
+#include "tests/sim/command_line.h"
 #include "tests/sim/watches/world.h"
 
 #define STEP_US (2 * MS)
@@ -12,29 +12,9 @@
 #define HOT_COUNTERS 8
 #define FAR_COUNTER 100000
 
-static const char usage[] = "usage: sim-watches [--seeds N] [--seed N] [--directed] [--tally] "
-                            "[--all-faults] [--mutant NAME]\n";
-
 struct world world;
 static struct watch watches[WATCHES];
 static uint64_t seeds_run;
-
-#ifdef MAROON_MUTANTS
-enum replica_mutant replica_mutant;
-
-static bool plant(const char *wanted) {
-#    define MUTANT_DEF(name, sentence)  \
-        if (strcmp(wanted, #name) == 0) \
-            replica_mutant = REPLICA_MUTANT_##name;
-#    include "common/mutants.def"
-#    undef MUTANT_DEF
-    return replica_mutant != REPLICA_MUTANT_NONE || strcmp(wanted, "none") == 0;
-}
-#else
-static bool plant(const char *wanted) {
-    return strcmp(wanted, "none") == 0;
-}
-#endif
 
 void fail(const char *check, const char *format, ...) {
     va_list arguments;
@@ -187,59 +167,24 @@ static void run_seed(uint64_t seed) {
     cluster_compare();
 }
 
-static int report(bool tally, bool all_faults) {
+static int report(const struct command_line *options) {
     static const char *const NAMES[] = {
 #define TALLY(name) #name,
 #include "tests/sim/watches/tally.def"
 #undef TALLY
     };
-    int status = 0;
-    for (uint32_t i = 0; i < TALLY_COUNT; i++) {
-        if (tally)
-            printf("%-32s %12" PRIu64 "\n", NAMES[i], world.tallies[i]);
-        if (all_faults && world.tallies[i] == 0) {
-            printf("FAILED: %s never occurred; run more seeds\n", NAMES[i]);
-            status = 1;
-        }
-    }
+    int status = command_line_report(options, NAMES, world.tallies, TALLY_COUNT);
     printf("%" PRIu64 " seeds, 0 failed; %" PRIu64 " changed responses audited\n", seeds_run,
            world.tallies[TALLY_audited_change]);
     return status;
 }
 
-static bool parse_number(const char *text, uint64_t *ret_number) {
-    char *end;
-    *ret_number = strtoull(text, &end, 10);
-    return end != text && *end == 0;
-}
-
 int main(int argc, char **argv) {
-    uint64_t seeds = 1, first = 1;
-    bool tally = false, all_faults = false, directed = false;
-    for (int i = 1; i < argc; i++) {
-        const char *option = argv[i];
-        bool valid = true;
-        if (strcmp(option, "--directed") == 0)
-            directed = true;
-        else if (strcmp(option, "--tally") == 0)
-            tally = true;
-        else if (strcmp(option, "--all-faults") == 0)
-            all_faults = true;
-        else if (strcmp(option, "--seeds") == 0)
-            valid = ++i < argc && parse_number(argv[i], &seeds);
-        else if (strcmp(option, "--seed") == 0 || strcmp(option, "--seed-base") == 0)
-            valid = ++i < argc && parse_number(argv[i], &first);
-        else
-            valid = strcmp(option, "--mutant") == 0 && ++i < argc && plant(argv[i]);
-        if (!valid) {
-            fprintf(stderr, "unknown option or invalid value: %s\n%s", option, usage);
-            return 2;
-        }
-    }
-    for (uint64_t i = 0; i < seeds; i++)
-        run_seed(first + i);
-    if (directed)
+    const struct command_line options = command_line_parse(argc, argv, "--directed");
+    for (uint64_t i = 0; i < options.seeds; i++)
+        run_seed(options.first_seed + i);
+    if (options.has_own_flag)
         run_directed();
     cluster_close();
-    return report(tally, all_faults);
+    return report(&options);
 }

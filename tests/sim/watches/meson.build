@@ -9,7 +9,7 @@ foreach version : [['1', ''], ['2', 's/max_bytes) = 11/max_bytes) = 29/']]
     c_args: ['-DBOARD_VERSION=' + version[0], '-Dmrn_module=board_module_' + version[0], '-Dboard_wake=board_wake_' + version[0],
       '-Dboard_write=board_write_' + version[0], '-Dboard_read=board_read_' + version[0]])
 endforeach
-sim_watches_sources = files('audit.c', 'cluster.c', 'directed.c', 'gateway.c', 'main.c')
+sim_watches_sources = files('audit.c', 'cluster.c', 'directed.c', 'gateway.c', 'main.c', '../command_line.c')
 sim_watches = executable('sim-watches', sim_watches_sources, link_with: board_libs, dependencies: [runtime_dep, gateway_core_dep])
 executable('sim-watches-mutant', sim_watches_sources, watch_sources, gateway_watch_core_sources, c_args: '-DMAROON_MUTANTS',
   link_with: board_libs, dependencies: runtime_dep, build_by_default: false)
