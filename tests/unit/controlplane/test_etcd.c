@@ -1,11 +1,4 @@
 /* The facts of etcd's gateway that we rely on, against a real one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,69 +6,15 @@
 
 #include "controlplane/etcd/etcd.h"
 #include "controlplane/etcd/etcd_json.h"
-#include "fixture.h"
+#include "etcd_calls.h"
 #include "maroon/error.h"
 
 static struct fixture_etcd server;
-static struct loop *loop;
-static struct http_client *http;
-
-struct seen { /* of one call */
-    bool done;
-    struct etcd_answer answer;
-    struct etcd_kv kv; /* first of the first response */
-    char value[256];
-    uint32_t kv_count;
-};
-
-static void on_done(void *context, const struct etcd_answer *answer) {
-    struct seen *seen = context;
-    seen->done = true;
-    seen->answer = *answer;
-    seen->answer.responses = NULL;
-    if (answer->response_count > 0) {
-        seen->kv_count = answer->responses[0].kv_count;
-        if (seen->kv_count > 0) {
-            seen->kv = answer->responses[0].kvs[0];
-            snprintf(seen->value, sizeof seen->value, "%.255s", seen->kv.value);
-        }
-    }
-}
-
-static void run_until(bool *flag, int limit_ms) {
-    uint64_t until = fixture_now_ms() + (uint64_t)limit_ms;
-    while (!*flag && fixture_now_ms() < until)
-        loop_run_once(loop, 20);
-}
-
-static void run_for(int ms) {
-    bool never = false;
-    run_until(&never, ms);
-}
 
 static struct etcd *client(const char *endpoints) {
     struct etcd_config config = {
         .endpoints = endpoints, .timeout_ms = 10000, .backoff_max_ms = 200};
-    struct etcd *etcd = etcd_create(loop, http, &config);
-    assert_non_null(etcd);
-    return etcd;
-}
-
-static struct seen range(struct etcd *etcd, const char *key) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_range(etcd, key, NULL, 0, on_done, &seen), 0);
-    assert_false(seen.done); /* never before the call returns */
-    run_until(&seen.done, PATIENCE_MS);
-    assert_true(seen.done);
-    return seen;
-}
-
-static struct seen put(struct etcd *etcd, const char *key, const char *value, uint64_t lease) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_put(etcd, key, value, lease, on_done, &seen), 0);
-    run_until(&seen.done, PATIENCE_MS);
-    assert_true(seen.done);
-    return seen;
+    return open_client(&config);
 }
 
 static struct seen txn(struct etcd *etcd, struct etcd_compare compare, const char *key,
@@ -90,7 +29,7 @@ static struct seen txn(struct etcd *etcd, struct etcd_compare compare, const cha
                                    .failure = &read,
                                    .failure_count = 1};
     assert_int_equal(etcd_transaction(etcd, &transaction, on_done, &seen), 0);
-    run_until(&seen.done, PATIENCE_MS);
+    arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_true(seen.done);
     return seen;
 }
@@ -101,7 +40,7 @@ static void test_put_and_range_with_bytes_that_json_must_escape(void **state) {
     struct seen absent = range(etcd, "/a");
     assert_int_equal(absent.answer.error, 0);
     assert_int_equal(absent.kv_count, 0);
-    struct seen done = put(etcd, "/a", "x \"y\"\n\xff", 0);
+    struct seen done = put(etcd, "/a", "x \"y\"\n\xff");
     assert_int_equal(done.answer.error, 0);
     struct seen got = range(etcd, "/a");
     assert_string_equal(got.value, "x \"y\"\n\xff");
@@ -134,34 +73,34 @@ static void test_leases(void **state) {
     struct seen seen = {0};
     uint64_t lease = UINT64_C(0x7fffffffffffff17); /* above 2^53 */
     etcd_lease_grant(etcd, lease, 1, on_done, &seen);
-    run_until(&seen.done, PATIENCE_MS);
+    arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, 0);
     assert_int_equal(seen.answer.lease, lease);
     assert_int_equal(seen.answer.ttl_s, 2); /* TTL 1 becomes 2 */
     seen = (struct seen){0};
     etcd_lease_grant(etcd, lease, 2, on_done, &seen);
-    run_until(&seen.done, PATIENCE_MS);
+    arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, MRN_ERR_EXISTS); /* a repeat of a lost answer */
-    assert_int_equal(put(etcd, "/l", "v", lease).answer.error, 0);
+    assert_int_equal(put_leased(etcd, "/l", "v", lease).answer.error, 0);
     for (int i = 0; i < 12; i++) { /* 3.6 s: kept alive by short POSTs */
         seen = (struct seen){0};
         etcd_lease_keep_alive(etcd, lease, 0, on_done, &seen);
-        run_until(&seen.done, PATIENCE_MS);
+        arbiter_run_until(loop, &seen.done, PATIENCE_MS);
         assert_int_equal(seen.answer.error, 0);
         assert_int_equal(seen.answer.ttl_s, 2);
-        run_for(300);
+        arbiter_run_for(loop, 300);
     }
     assert_int_equal(range(etcd, "/l").kv_count, 1);
     uint64_t until = fixture_now_ms() + PATIENCE_MS;
     while (range(etcd, "/l").kv_count && fixture_now_ms() < until)
-        run_for(100);
+        arbiter_run_for(loop, 100);
     assert_int_equal(range(etcd, "/l").kv_count, 0);
     seen = (struct seen){0};
     etcd_lease_keep_alive(etcd, lease, 0, on_done, &seen);
-    run_until(&seen.done, PATIENCE_MS);
+    arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, 0);
     assert_int_equal(seen.answer.ttl_s, 0); /* dead: HTTP 200 without TTL */
-    assert_int_equal(put(etcd, "/l", "v", lease).answer.error, MRN_ERR_NOT_FOUND);
+    assert_int_equal(put_leased(etcd, "/l", "v", lease).answer.error, MRN_ERR_NOT_FOUND);
     etcd_destroy(etcd);
 }
 
@@ -174,7 +113,7 @@ struct watched {
     bool stop_in_callback;
 };
 
-static void on_change(void *context, const struct etcd_change *change) {
+static void on_watched(void *context, const struct etcd_change *change) {
     struct watched *watched = context;
     switch (change->kind) {
     case ETCD_CHANGE_CREATED: watched->created++; break;
@@ -201,21 +140,21 @@ static void test_watch_resumes_without_gap_or_repeat(void **state) {
     snprintf(endpoint, sizeof endpoint, "http://127.0.0.1:%d", fixture_proxy_port(proxy));
     struct etcd *writer = client(server.endpoint), *etcd = client(endpoint);
     struct watched watched = {.wanted = 40};
-    uint64_t first = put(writer, "/w/0", "0", 0).answer.revision;
-    watched.watch = etcd_watch_start(etcd, "/w/", "/w0", first + 1, on_change, &watched);
+    uint64_t first = put(writer, "/w/0", "0").answer.revision;
+    watched.watch = etcd_watch_start(etcd, "/w/", "/w0", first + 1, on_watched, &watched);
     uint64_t until_ms = fixture_now_ms() + PATIENCE_MS;
     while (!watched.created && fixture_now_ms() < until_ms) /* else nothing is there to be cut */
         loop_run_once(loop, 20);
     for (int i = 0; i < 40; i++) {
-        put(writer, "/w/1", "x", 0);
+        put(writer, "/w/1", "x");
         if (i % 10 == 5) {
             fixture_proxy_down(proxy, true); /* cuts it in the middle */
-            run_for(100);
+            arbiter_run_for(loop, 100);
             fixture_proxy_down(proxy, false);
         }
     }
-    run_until(&watched.enough, PATIENCE_MS);
-    run_for(200);
+    arbiter_run_until(loop, &watched.enough, PATIENCE_MS);
+    arbiter_run_for(loop, 200);
     assert_int_equal(watched.events, 40);
     for (uint32_t i = 0; i < 40; i++)
         assert_int_equal(watched.revisions[i], first + 1 + i);
@@ -229,17 +168,17 @@ static void test_watch_resumes_without_gap_or_repeat(void **state) {
 static void test_watch_below_compaction_is_told(void **state) {
     (void)state;
     struct etcd *etcd = client(server.endpoint);
-    uint64_t first = put(etcd, "/k", "1", 0).answer.revision;
-    uint64_t last = put(etcd, "/k", "2", 0).answer.revision;
+    uint64_t first = put(etcd, "/k", "1").answer.revision;
+    uint64_t last = put(etcd, "/k", "2").answer.revision;
     struct seen seen = {0};
     etcd_compact(etcd, last, on_done, &seen);
-    run_until(&seen.done, PATIENCE_MS);
+    arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, 0);
     struct watched watched = {.wanted = 1};
-    watched.watch = etcd_watch_start(etcd, "/k", NULL, first, on_change, &watched);
-    run_until(&watched.enough, PATIENCE_MS);
+    watched.watch = etcd_watch_start(etcd, "/k", NULL, first, on_watched, &watched);
+    arbiter_run_until(loop, &watched.enough, PATIENCE_MS);
     assert_int_equal(watched.compacted, last);
-    run_for(100);
+    arbiter_run_for(loop, 100);
     etcd_watch_stop(watched.watch);
     etcd_destroy(etcd);
 }
@@ -248,12 +187,12 @@ static void test_watch_may_be_stopped_from_its_callback(void **state) {
     (void)state;
     struct etcd *etcd = client(server.endpoint);
     struct watched watched = {.wanted = 1, .stop_in_callback = true};
-    uint64_t now = put(etcd, "/s", "1", 0).answer.revision;
-    watched.watch = etcd_watch_start(etcd, "/s", NULL, now, on_change, &watched);
-    run_until(&watched.enough, PATIENCE_MS);
+    uint64_t now = put(etcd, "/s", "1").answer.revision;
+    watched.watch = etcd_watch_start(etcd, "/s", NULL, now, on_watched, &watched);
+    arbiter_run_until(loop, &watched.enough, PATIENCE_MS);
     assert_int_equal(watched.events, 1);
-    put(etcd, "/s", "2", 0);
-    run_for(200);
+    put(etcd, "/s", "2");
+    arbiter_run_for(loop, 200);
     assert_int_equal(watched.events, 1);
     etcd_destroy(etcd);
 }
@@ -265,7 +204,7 @@ static void test_lost_answer_of_a_write_is_unknown_and_was_applied(void **state)
     snprintf(endpoint, sizeof endpoint, "http://127.0.0.1:%d", fixture_proxy_port(proxy));
     struct etcd *etcd = client(endpoint), *direct = client(server.endpoint);
     fixture_proxy_cut_percent(proxy, 100);
-    struct seen seen = put(etcd, "/u", "token-1", 0);
+    struct seen seen = put(etcd, "/u", "token-1");
     assert_int_equal(seen.answer.error, MRN_ERR_UNKNOWN_OUTCOME);
     assert_string_equal(range(direct, "/u").value, "token-1");
     /* A read without an answer is just that. */
@@ -288,7 +227,7 @@ static void test_limits_of_a_request(void **state) {
     struct etcd_txn most = {.success = puts, .success_count = ETCD_OPERATIONS_MAX};
     struct seen seen = {0};
     assert_int_equal(etcd_transaction(etcd, &most, on_done, &seen), 0);
-    run_until(&seen.done, PATIENCE_MS);
+    arbiter_run_until(loop, &seen.done, PATIENCE_MS);
     assert_int_equal(seen.answer.error, 0);
     assert_true(seen.answer.succeeded);
     assert_int_equal(range(etcd, "/many/127").kv_count, 1);
@@ -296,12 +235,12 @@ static void test_limits_of_a_request(void **state) {
     char *value = malloc(size + 1);
     memset(value, 'x', size);
     value[size] = '\0';
-    struct seen big = put(etcd, "/big", value, 0);
+    struct seen big = put(etcd, "/big", value);
     free(value);
     assert_true(big.answer.error != 0);
     assert_int_equal(range(etcd, "/big").kv_count, 0);
     /* It ends on this call alone: the client goes on. */
-    assert_int_equal(put(etcd, "/big", "small", 0).answer.error, 0);
+    assert_int_equal(put(etcd, "/big", "small").answer.error, 0);
     etcd_destroy(etcd);
 }
 
@@ -310,7 +249,7 @@ static void test_nobody_listens_is_a_definite_failure(void **state) {
     char endpoint[64];
     snprintf(endpoint, sizeof endpoint, "http://127.0.0.1:%d", fixture_free_port());
     struct etcd *etcd = client(endpoint);
-    assert_int_equal(put(etcd, "/n", "1", 0).answer.error, MRN_ERR_UNAVAILABLE);
+    assert_int_equal(put(etcd, "/n", "1").answer.error, MRN_ERR_UNAVAILABLE);
     etcd_destroy(etcd);
 }
 
@@ -346,14 +285,14 @@ static void test_member_that_hangs_times_out(void **state) {
     range(etcd, "/t");
     fixture_etcd_pause(&server, true);
     uint64_t before = fixture_now_ms();
-    struct seen written = put(etcd, "/t", "1", 0);
+    struct seen written = put(etcd, "/t", "1");
     struct seen read = range(etcd, "/t");
     uint64_t after = fixture_now_ms();
     fixture_etcd_pause(&server, false);
     assert_int_equal(written.answer.error, MRN_ERR_UNKNOWN_OUTCOME);
     assert_int_equal(read.answer.error, MRN_ERR_TIMEOUT);
     assert_in_range(after - before, 500, 1500);
-    run_for(500);
+    arbiter_run_for(loop, 500);
     etcd_destroy(etcd);
 }
 
@@ -383,15 +322,12 @@ static int start(void **state) {
         printf("etcd (Debian: etcd-server) is needed for this test\n");
         exit(77);
     }
-    loop = loop_create();
-    http = http_client_create(loop);
-    return loop && http ? 0 : -1;
+    return open_loop();
 }
 
 static int stop(void **state) {
     (void)state;
-    http_client_destroy(http);
-    loop_destroy(loop);
+    close_loop();
     fixture_etcd_stop(&server);
     return 0;
 }

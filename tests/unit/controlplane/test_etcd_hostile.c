@@ -1,55 +1,19 @@
 /* Answers that no etcd gives: broken, partial, huge, wrong in a field. Every one must end as an
  * error of the call, in bounded time and memory. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "controlplane/etcd/etcd.h"
 #include "controlplane/etcd/etcd_json.h"
-#include "fixture.h"
+#include "etcd_calls.h"
 #include "maroon/error.h"
-
-static struct loop *loop;
-static struct http_client *http;
-
-struct outcome {
-    bool done;
-    int error;
-    uint32_t changes;
-};
-
-static void on_done(void *context, const struct etcd_answer *answer) {
-    struct outcome *outcome = context;
-    outcome->done = true;
-    outcome->error = answer->error;
-}
-
-static void on_change(void *context, const struct etcd_change *change) {
-    struct outcome *outcome = context;
-    if (change->kind == ETCD_CHANGE_EVENTS)
-        outcome->changes += change->event_count;
-}
-
-static void run_until(bool *flag, int limit_ms) {
-    uint64_t until = fixture_now_ms() + (uint64_t)limit_ms;
-    while (!*flag && fixture_now_ms() < until)
-        loop_run_once(loop, 20);
-}
 
 static struct etcd *client(int port) {
     char endpoint[64];
     snprintf(endpoint, sizeof endpoint, "http://127.0.0.1:%d", port);
     struct etcd_config config = {.endpoints = endpoint, .timeout_ms = 1000};
-    struct etcd *etcd = etcd_create(loop, http, &config);
-    assert_non_null(etcd);
-    return etcd;
+    return open_client(&config);
 }
 
 static char *page(int status, const char *body) {
@@ -63,12 +27,12 @@ static char *page(int status, const char *body) {
 static void expect(const char *bytes, size_t count, bool repeat, int read_error, int write_error) {
     struct fixture_server *server = fixture_server_start(bytes, count, repeat);
     struct etcd *etcd = client(fixture_server_port(server));
-    struct outcome read = {0}, write = {0};
+    struct seen read = {0}, write = {0};
     struct etcd_txn txn = {0};
     etcd_range(etcd, "/k", NULL, 0, on_done, &read);
-    run_until(&read.done, PATIENCE_MS);
+    arbiter_run_until(loop, &read.done, PATIENCE_MS);
     etcd_transaction(etcd, &txn, on_done, &write);
-    run_until(&write.done, PATIENCE_MS);
+    arbiter_run_until(loop, &write.done, PATIENCE_MS);
     assert_true(read.done && write.done);
     if (read.error != read_error || write.error != write_error)
         print_error("answer was: %.200s\n", bytes);
@@ -212,14 +176,14 @@ static void test_watch_outlives_a_server_that_talks_nonsense(void **state) {
     memcpy(bytes, head, sizeof head - 1);
     struct fixture_server *server = fixture_server_start(bytes, size, true);
     struct etcd *etcd = client(fixture_server_port(server));
-    struct outcome outcome = {0};
+    struct seen outcome = {0};
     struct etcd_watch *watch = etcd_watch_start(etcd, "/k", NULL, 1, on_change, &outcome);
     const uint64_t *ended =
         &etcd_metrics(etcd)->requests[ETCD_METRIC_WATCH][ETCD_OUTCOME_UNAVAILABLE];
     uint64_t until = fixture_now_ms() + PATIENCE_MS;
     while (*ended < 2 && fixture_now_ms() < until)
         loop_run_once(loop, 20);
-    assert_int_equal(outcome.changes, 0);
+    assert_int_equal(outcome.events, 0);
     assert_true(*ended >= 2);
     etcd_watch_stop(watch);
     etcd_destroy(etcd);
@@ -267,7 +231,7 @@ static void test_watch_frames_come_in_any_pieces(void **state) {
         struct etcd *etcd = client(fixture_server_port(server));
         struct heard heard = {0};
         struct etcd_watch *watch = etcd_watch_start(etcd, "/", "0", 5, on_heard, &heard);
-        run_until(&heard.enough, PATIENCE_MS);
+        arbiter_run_until(loop, &heard.enough, PATIENCE_MS);
         etcd_watch_stop(watch);
         assert_string_equal(heard.text, "/a=one@5 /a=two@6 /b=-@6 /c=three@7 ");
         assert_int_equal(heard.created, 1);
@@ -278,15 +242,12 @@ static void test_watch_frames_come_in_any_pieces(void **state) {
 
 static int start(void **state) {
     (void)state;
-    loop = loop_create();
-    http = http_client_create(loop);
-    return loop && http ? 0 : -1;
+    return open_loop();
 }
 
 static int stop(void **state) {
     (void)state;
-    http_client_destroy(http);
-    loop_destroy(loop);
+    close_loop();
     return 0;
 }
 

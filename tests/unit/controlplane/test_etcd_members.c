@@ -1,59 +1,20 @@
 /* Three members of etcd: one lost, two lost, the quota used up, and a client that needs a token. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#include "arbiter_node.h"
 #include "common/log.h"
 #include "controlplane/etcd/etcd.h"
+#include "etcd_calls.h"
 #include "maroon/error.h"
 
 static struct fixture_etcd members[3];
-static struct loop *loop;
-static struct http_client *http;
-
-struct seen {
-    bool done, no_space;
-    int error;
-    uint64_t revision;
-    uint32_t events, created;
-};
-
-static void on_done(void *context, const struct etcd_answer *answer) {
-    struct seen *seen = context;
-    seen->done = true;
-    seen->error = answer->error;
-    seen->no_space = answer->no_space;
-    seen->revision = answer->revision;
-}
-
-static void on_change(void *context, const struct etcd_change *change) {
-    struct seen *seen = context;
-    seen->events += change->event_count;
-    seen->created += change->kind == ETCD_CHANGE_CREATED;
-}
 
 static struct etcd *client(const char *endpoints, const char *user, const char *password) {
     struct etcd_config config = {
         .endpoints = endpoints, .timeout_ms = 4000, .user = user, .password = password};
-    struct etcd *etcd = etcd_create(loop, http, &config);
-    assert_non_null(etcd);
-    return etcd;
-}
-
-static struct seen put(struct etcd *etcd, const char *key, const char *value) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_put(etcd, key, value, 0, on_done, &seen), 0);
-    assert_true(arbiter_run_until(loop, &seen.done, PATIENCE_MS));
-    return seen;
+    return open_client(&config);
 }
 
 /* What etcd says of it, once it has a leader and the time to say so. */
@@ -72,7 +33,7 @@ static void test_watch_on_a_member_without_quorum_ends_and_resumes(void **state)
     (void)state;
     struct etcd *etcd = client(members[0].endpoint, NULL, NULL);
     struct seen watched = {0};
-    uint64_t revision = put(etcd, "/q", "1").revision;
+    uint64_t revision = put(etcd, "/q", "1").answer.revision;
     struct etcd_watch *watch =
         etcd_watch_start(etcd, "/q", NULL, revision + 1, on_change, &watched);
     assert_true(arbiter_await(loop, watched.created == 1, PATIENCE_MS));
@@ -183,10 +144,10 @@ static void test_full_database_is_said_and_reads_go_on(void **state) {
     memset(value, 'x', size - 1);
     value[size - 1] = '\0';
     struct seen seen = {0};
-    for (int i = 0; i < 60 && !seen.no_space; i++)
+    for (int i = 0; i < 60 && !seen.answer.no_space; i++)
         seen = put(etcd, "/full", value);
     free(value);
-    assert_true(seen.no_space);
+    assert_true(seen.answer.no_space);
     assert_int_equal(seen.error, MRN_ERR_UNKNOWN_OUTCOME);
     assert_true(etcd_metrics(etcd)->no_space > 0);
     struct seen read = {0};
@@ -204,15 +165,12 @@ static int start(void **state) {
         printf("etcd (Debian: etcd-server) is needed for this test\n");
         exit(77);
     }
-    loop = loop_create();
-    http = http_client_create(loop);
-    return loop && http ? 0 : -1;
+    return open_loop();
 }
 
 static int stop(void **state) {
     (void)state;
-    http_client_destroy(http);
-    loop_destroy(loop);
+    close_loop();
     for (int i = 0; i < 3; i++)
         fixture_etcd_stop(&members[i]);
     return 0;

@@ -1,62 +1,24 @@
 /* Watches at a member that hangs, or behind a line that swallows: no connection ends there, and yet
  * what is written must be heard. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "arbiter_node.h"
 #include "common/log.h"
+#include "etcd_calls.h"
 #include "maroon/error.h"
 
 static struct fixture_etcd members[3];
-static struct loop *loop;
-static struct http_client *http;
-
-struct heard {
-    bool done;
-    int error;
-    uint64_t revision;
-    uint32_t created, events;
-};
-
-static void on_done(void *context, const struct etcd_answer *answer) {
-    struct heard *heard = context;
-    heard->done = true;
-    heard->error = answer->error;
-    heard->revision = answer->revision;
-}
-
-static void on_change(void *context, const struct etcd_change *change) {
-    struct heard *heard = context;
-    heard->created += change->kind == ETCD_CHANGE_CREATED;
-    heard->events += change->event_count;
-}
 
 static struct etcd *client(const char *endpoints, uint32_t timeout_ms) {
     struct etcd_config config = {.endpoints = endpoints, .timeout_ms = timeout_ms};
-    struct etcd *etcd = etcd_create(loop, http, &config);
-    assert_non_null(etcd);
-    return etcd;
+    return open_client(&config);
 }
 
-static struct heard put(struct etcd *etcd, const char *key) {
-    struct heard put = {0};
-    assert_int_equal(etcd_put(etcd, key, "v", 0, on_done, &put), 0);
-    assert_true(arbiter_run_until(loop, &put.done, PATIENCE_MS));
-    return put;
-}
-
-static void read_until_heard(struct etcd *etcd, const struct heard *heard, uint32_t events) {
+static void read_until_heard(struct etcd *etcd, const struct seen *heard, uint32_t events) {
     uint64_t until_ms = fixture_now_ms() + PATIENCE_MS;
     while (heard->events < events && fixture_now_ms() < until_ms) {
-        struct heard read = {0}; /* as the control plane does, now and then */
+        struct seen read = {0}; /* as the control plane does, now and then */
         assert_int_equal(etcd_range(etcd, "/other", NULL, 0, on_done, &read), 0);
         assert_true(arbiter_run_until(loop, &read.done, PATIENCE_MS));
         arbiter_run_for(loop, 100);
@@ -69,12 +31,12 @@ static void test_a_watch_leaves_a_member_that_hangs(void **state) {
     char endpoints[200];
     snprintf(endpoints, sizeof endpoints, "%s,%s", members[0].endpoint, members[1].endpoint);
     struct etcd *etcd = client(endpoints, 1000), *writer = client(members[2].endpoint, 10000);
-    struct heard heard = {0};
-    uint64_t first = put(writer, "/h").revision;
+    struct seen heard = {0};
+    uint64_t first = put(writer, "/h", "v").answer.revision;
     struct etcd_watch *watch = etcd_watch_start(etcd, "/h", NULL, first, on_change, &heard);
     assert_true(arbiter_await(loop, heard.events == 1, PATIENCE_MS));
     fixture_etcd_pause(&members[0], true);
-    while (put(writer, "/h").error) /* it may have led */
+    while (put(writer, "/h", "v").error) /* it may have led */
         arbiter_run_for(loop, 100);
     read_until_heard(etcd, &heard, 2);
     fixture_etcd_pause(&members[0], false);
@@ -88,8 +50,8 @@ static void test_a_watch_that_begins_at_a_member_that_hangs(void **state) {
     char endpoints[200];
     snprintf(endpoints, sizeof endpoints, "%s,%s", members[0].endpoint, members[1].endpoint);
     struct etcd *etcd = client(endpoints, 1000), *writer = client(members[1].endpoint, 10000);
-    struct heard heard = {0};
-    uint64_t first = put(writer, "/b").revision;
+    struct seen heard = {0};
+    uint64_t first = put(writer, "/b", "v").answer.revision;
     fixture_etcd_pause(&members[0], true);
     struct etcd_watch *watch = etcd_watch_start(etcd, "/b", NULL, first, on_change, &heard);
     assert_true(arbiter_await(loop, heard.events == 1, PATIENCE_MS));
@@ -107,12 +69,12 @@ static void test_a_watch_on_a_dead_connection(void **state) {
     char endpoint[64];
     snprintf(endpoint, sizeof endpoint, "http://127.0.0.1:%d", fixture_proxy_port(proxy));
     struct etcd *etcd = client(endpoint, 10000), *writer = client(members[1].endpoint, 10000);
-    struct heard heard = {0};
-    uint64_t first = put(writer, "/d").revision;
+    struct seen heard = {0};
+    uint64_t first = put(writer, "/d", "v").answer.revision;
     struct etcd_watch *watch = etcd_watch_start(etcd, "/d", NULL, first, on_change, &heard);
     assert_true(arbiter_await(loop, heard.events == 1, PATIENCE_MS));
     fixture_proxy_delay_ms(proxy, 3600000); /* what comes now never arrives */
-    put(writer, "/d");
+    put(writer, "/d", "v");
     arbiter_run_for(loop, 500);
     fixture_proxy_delay_ms(proxy, 0);
     assert_int_equal(heard.events, 1);
@@ -130,15 +92,12 @@ static int start(void **state) {
         printf("etcd (Debian: etcd-server) is needed for this test\n");
         exit(77);
     }
-    loop = loop_create();
-    http = http_client_create(loop);
-    return loop && http ? 0 : -1;
+    return open_loop();
 }
 
 static int stop(void **state) {
     (void)state;
-    http_client_destroy(http);
-    loop_destroy(loop);
+    close_loop();
     for (int i = 0; i < 3; i++)
         fixture_etcd_stop(&members[i]);
     return 0;

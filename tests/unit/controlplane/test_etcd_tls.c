@@ -1,25 +1,16 @@
 /* A real etcd that speaks TLS and asks for a client certificate, and for a user besides: what the
  * client needs, and what it refuses. The certificates are made here, by openssl. */
 #include <sched.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mount.h>
 
-#include "arbiter_node.h"
 #include "common/log.h"
+#include "etcd_calls.h"
 #include "maroon/error.h"
 
 static struct fixture_etcd server;
-static struct loop *loop;
-static struct http_client *http;
 static char dir[64];
 
 /* Two authorities; a server and two clients of the first, a client of the second. Only "named" has
@@ -45,31 +36,6 @@ static char *file(const char *name) {
     return path;
 }
 
-struct seen {
-    bool done;
-    int error;
-    char value[64], message[ETCD_MESSAGE_MAX];
-    uint32_t events;
-    char event_value[64];
-};
-
-static void on_done(void *context, const struct etcd_answer *answer) {
-    struct seen *seen = context;
-    seen->done = true;
-    seen->error = answer->error;
-    snprintf(seen->message, sizeof seen->message, "%s", answer->message);
-    if (answer->response_count && answer->responses[0].kv_count)
-        snprintf(seen->value, sizeof seen->value, "%.63s", answer->responses[0].kvs[0].value);
-}
-
-static void on_change(void *context, const struct etcd_change *change) {
-    struct seen *seen = context;
-    for (uint32_t i = 0; i < change->event_count; i++) {
-        seen->events++;
-        snprintf(seen->event_value, sizeof seen->event_value, "%.63s", change->events[i].kv.value);
-    }
-}
-
 static struct etcd *client(const char *host, const char *ca, const char *own, const char *user,
                            const char *password) {
     char endpoint[64], key[64];
@@ -84,34 +50,18 @@ static struct etcd *client(const char *host, const char *ca, const char *own, co
         .user = user,
         .password = password,
     };
-    struct etcd *etcd = etcd_create(loop, http, &config);
-    assert_non_null(etcd);
-    return etcd;
-}
-
-static int put(struct etcd *etcd, const char *key, const char *value) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_put(etcd, key, value, 0, on_done, &seen), 0);
-    assert_true(arbiter_run_until(loop, &seen.done, PATIENCE_MS));
-    return seen.error;
-}
-
-static struct seen range(struct etcd *etcd, const char *key) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_range(etcd, key, NULL, 0, on_done, &seen), 0);
-    assert_true(arbiter_run_until(loop, &seen.done, PATIENCE_MS));
-    return seen;
+    return open_client(&config);
 }
 
 static void test_calls_and_watches_with_a_client_certificate(void **state) {
     (void)state;
     struct etcd *etcd = client("127.0.0.1", "ca", "client", NULL, NULL);
     struct seen watched = {0};
-    assert_int_equal(put(etcd, "/s", "one"), 0);
+    assert_int_equal(put(etcd, "/s", "one").error, 0);
     assert_string_equal(range(etcd, "/s").value, "one");
     struct etcd_watch *watch = etcd_watch_start(etcd, "/s", NULL, 1, on_change, &watched);
     assert_true(arbiter_await(loop, watched.events == 1, PATIENCE_MS));
-    assert_int_equal(put(etcd, "/s", "two"), 0);
+    assert_int_equal(put(etcd, "/s", "two").error, 0);
     assert_true(arbiter_await(loop, watched.events == 2, PATIENCE_MS));
     assert_string_equal(watched.event_value, "two");
     etcd_watch_stop(watch);
@@ -148,10 +98,10 @@ static void test_strangers_are_refused_on_both_sides(void **state) {
         {"name not in the server's certificate", "localhost", "ca", "client"},
     };
     struct etcd *good = client("127.0.0.1", "ca", "client", NULL, NULL);
-    assert_int_equal(put(good, "/r", "kept"), 0);
+    assert_int_equal(put(good, "/r", "kept").error, 0);
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++) {
         struct etcd *etcd = client(refused[i].host, refused[i].ca, refused[i].own, NULL, NULL);
-        int read = range(etcd, "/r").error, written = put(etcd, "/r", refused[i].what);
+        int read = range(etcd, "/r").error, written = put(etcd, "/r", refused[i].what).error;
         if (!read || !written)
             print_message("%s was let in\n", refused[i].what);
         assert_int_equal(read, MRN_ERR_UNAVAILABLE);
@@ -217,12 +167,12 @@ static void test_user_and_token_over_tls(void **state) {
                 *wrong = client("127.0.0.1", "ca", "client", "root", "no"),
                 *named = client("127.0.0.1", "ca", "named", "root", "pw");
     struct seen watched = {0};
-    int without = put(bare, "/a", "0"), denied = put(wrong, "/a", "0"),
-        with_name = put(named, "/a", "0"), first = put(good, "/a", "1");
+    int without = put(bare, "/a", "0").error, denied = put(wrong, "/a", "0").error,
+        with_name = put(named, "/a", "0").error, first = put(good, "/a", "1").error;
     struct etcd_watch *watch = etcd_watch_start(good, "/a", NULL, 1, on_change, &watched);
     bool told = arbiter_await(loop, watched.events == 1, PATIENCE_MS);
     arbiter_run_for(loop, 3500);
-    int later = put(good, "/a", "2");
+    int later = put(good, "/a", "2").error;
     bool told_again = arbiter_await(loop, watched.events == 2, PATIENCE_MS);
     uint64_t tokens = etcd_metrics(good)->requests[ETCD_METRIC_AUTHENTICATE][ETCD_OUTCOME_OK];
     etcd_watch_stop(watch);
@@ -262,8 +212,8 @@ static int start(void **state) {
         printf("etcd (Debian: etcd-server) is needed for this test\n");
         exit(77);
     }
-    loop = loop_create();
-    http = http_client_create(loop);
+    if (open_loop())
+        return -1;
     struct etcd *etcd = client("127.0.0.1", "ca", "client", NULL, NULL);
     for (int i = 0; i < 100 && range(etcd, "/").error; i++)
         arbiter_run_for(loop, 100); /* it listens before it serves */
@@ -273,8 +223,7 @@ static int start(void **state) {
 
 static int stop(void **state) {
     (void)state;
-    http_client_destroy(http);
-    loop_destroy(loop);
+    close_loop();
     fixture_etcd_stop(&server);
     fixture_remove_dir(dir);
     return 0;

@@ -1,67 +1,21 @@
 /* A real etcd with users and JWTs: tokens of any length, that end with every change of users and
  * roles; rights that are missing; a user where authentication is off. And answers that such an etcd
  * gives rarely, of a server of the test. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "arbiter_node.h"
 #include "common/log.h"
+#include "etcd_calls.h"
 #include "maroon/error.h"
 
 static struct fixture_etcd server;
-static struct loop *loop;
-static struct http_client *http;
 static char dir[64];
-
-struct seen {
-    bool done;
-    int error;
-    char value[64], message[ETCD_MESSAGE_MAX];
-    uint32_t events;
-};
-
-static void on_done(void *context, const struct etcd_answer *answer) {
-    struct seen *seen = context;
-    seen->done = true;
-    seen->error = answer->error;
-    snprintf(seen->message, sizeof seen->message, "%s", answer->message);
-    if (answer->response_count && answer->responses[0].kv_count)
-        snprintf(seen->value, sizeof seen->value, "%.63s", answer->responses[0].kvs[0].value);
-}
-
-static void on_change(void *context, const struct etcd_change *change) {
-    struct seen *seen = context;
-    seen->events += change->event_count;
-}
 
 static struct etcd *client(const char *endpoint, const char *user, const char *password) {
     struct etcd_config config = {
         .endpoints = endpoint, .timeout_ms = 10000, .user = user, .password = password};
-    struct etcd *etcd = etcd_create(loop, http, &config);
-    assert_non_null(etcd);
-    return etcd;
-}
-
-static struct seen put(struct etcd *etcd, const char *key, const char *value) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_put(etcd, key, value, 0, on_done, &seen), 0);
-    assert_true(arbiter_run_until(loop, &seen.done, PATIENCE_MS));
-    return seen;
-}
-
-static struct seen range(struct etcd *etcd, const char *key) {
-    struct seen seen = {0};
-    assert_int_equal(etcd_range(etcd, key, NULL, 0, on_done, &seen), 0);
-    assert_true(arbiter_run_until(loop, &seen.done, PATIENCE_MS));
-    return seen;
+    return open_client(&config);
 }
 
 static uint64_t logins(const struct etcd *etcd) {
@@ -137,10 +91,10 @@ static void test_a_missing_right_is_named_and_needs_no_login(void **state) {
         struct seen refused = put(etcd, "/read/x", "1");
         assert_int_equal(refused.error, MRN_ERR_DENIED);
         assert_non_null(
-            strstr(refused.message, "user maroon lacks the permission write on /read/x"));
-        assert_non_null(strstr(refused.message, "etcdserver: permission denied"));
-        assert_null(strstr(refused.message, "pw"));
-        assert_string_equal(metrics->denied_text, refused.message);
+            strstr(refused.answer.message, "user maroon lacks the permission write on /read/x"));
+        assert_non_null(strstr(refused.answer.message, "etcdserver: permission denied"));
+        assert_null(strstr(refused.answer.message, "pw"));
+        assert_string_equal(metrics->denied_text, refused.answer.message);
         assert_int_equal(range(etcd, "/read/x").error, 0); /* which does not make up for it */
         assert_int_equal(metrics->denied_in_a_row, i);
     }
@@ -170,14 +124,14 @@ static void test_a_wrong_password_is_told_and_not_shown(void **state) {
     struct etcd *etcd = client(server.endpoint, "maroon", "secret-word");
     struct seen refused = range(etcd, "/maroon/a");
     assert_int_equal(refused.error, MRN_ERR_DENIED);
-    assert_non_null(strstr(refused.message, "does not let user maroon in"));
-    assert_non_null(strstr(refused.message, "invalid user ID or password"));
-    assert_null(strstr(refused.message, "secret-word"));
+    assert_non_null(strstr(refused.answer.message, "does not let user maroon in"));
+    assert_non_null(strstr(refused.answer.message, "invalid user ID or password"));
+    assert_null(strstr(refused.answer.message, "secret-word"));
     etcd_destroy(etcd);
     etcd = client(server.endpoint, NULL, NULL);
     refused = range(etcd, "/maroon/a");
     assert_int_equal(refused.error, MRN_ERR_DENIED);
-    assert_non_null(strstr(refused.message, "etcd-user is not set"));
+    assert_non_null(strstr(refused.answer.message, "etcd-user is not set"));
     etcd_destroy(etcd);
 }
 
@@ -210,10 +164,10 @@ static void test_an_etcd_without_gateway_is_told_how_to_mend(void **state) {
         told(&bare, "HTTP/1.1 404 Not Found\r\nContent-Length: 19\r\n\r\n404 page not found\n");
     struct seen refused = range(etcd, "/k");
     assert_int_equal(refused.error, MRN_ERR_UNAVAILABLE);
-    assert_non_null(strstr(refused.message, "enable-grpc-gateway: true"));
-    assert_non_null(strstr(refused.message, "404 page not found"));
+    assert_non_null(strstr(refused.answer.message, "enable-grpc-gateway: true"));
+    assert_non_null(strstr(refused.answer.message, "404 page not found"));
     assert_int_equal(etcd_metrics(etcd)->failures_in_a_row, 1);
-    assert_string_equal(etcd_metrics(etcd)->failure_text, refused.message);
+    assert_string_equal(etcd_metrics(etcd)->failure_text, refused.answer.message);
     etcd_destroy(etcd);
     fixture_server_stop(bare);
 }
@@ -238,15 +192,12 @@ static int start(void **state) {
         printf("etcd (Debian: etcd-server) is needed for this test\n");
         exit(77);
     }
-    loop = loop_create();
-    http = http_client_create(loop);
-    return loop && http ? 0 : -1;
+    return open_loop();
 }
 
 static int stop(void **state) {
     (void)state;
-    http_client_destroy(http);
-    loop_destroy(loop);
+    close_loop();
     fixture_etcd_stop(&server);
     fixture_remove_dir(dir);
     return 0;
