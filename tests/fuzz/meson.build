@@ -40,7 +40,7 @@ if clang.found() and has_libfuzzer and get_option('b_sanitize') == 'none'
   foreach folder : include_roots # relative paths, so that clones share ccache's results
     fuzz_flags += ['-I@SOURCE_ROOT@' / folder, '-I' + folder]
   endforeach
-  fuzz_compiler = generator(find_program('ccache', 'env'), output: '@BASENAME@.o', depfile: '@BASENAME@.d', depends: schema_proto,
+  fuzz_compiler = generator(find_program('ccache', 'env'), output: '@BASENAME@.o', depfile: '@BASENAME@.d', depends: schema_proto_lib,
     arguments: [clang.full_path(), fuzz_flags, '@EXTRA_ARGS@', '-MD', '-MF', '@DEPFILE@', '-c', '@INPUT@', '-o', '@OUTPUT@'])
   foreach name, fuzzer : fuzzers
     custom_target(output: 'fuzz_' + name,

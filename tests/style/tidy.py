@@ -19,6 +19,7 @@ PROGRAM = llvm.find("clang-tidy")
 # The analyzer's default limit is three times as high, and takes three times as long.
 WITH_ANALYZER = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "max-nodes=75000")]
 WITHOUT_ANALYZER = ["--checks=-clang-analyzer-*"]
+NEVER_COMPILES = {"include/maroon/wasm/time.h"}  # its #error tells an author what to use instead
 DIAGNOSTIC = re.compile(r"^(\S.*?)(:\d+:\d+: (warning|error): .*)", re.M)
 
 
@@ -77,7 +78,7 @@ def complaints(source, build, names, analyzed):
     inputs = tidy.scan([name for name in {*names, *repository.new_files(source)} if name.endswith(".c")
                         and (name in names or name in tidy.flags.compiled)])
     includer = {header: name for name in [*sorted(inputs), *names] for header in inputs.get(name, []) if header.endswith(".h")}
-    units = list(dict.fromkeys(includer.get(name, name) for name in names))
+    units = list(dict.fromkeys(includer.get(name, name) for name in names if name not in NEVER_COMPILES))
     inputs |= tidy.scan([name for name in units if name.endswith(".h")])
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         checks = [pool.submit(tidy.check, name, inputs.get(name, []), name in analyzed) for name in units]
