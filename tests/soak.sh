@@ -70,7 +70,11 @@ soak outside_table_rest_released outside_table --rest --released
 soak outside_rest outside_rest --orders 600
 soak large_calls large_calls --all
 soak outside_sizes_released outside_sizes --released
-soak saga saga --calls 240 --kills 20
+soak saga workloads --workloads Saga --faults KillGateways KillLeader KillAllNodes --rounds 7
+soak workloads workloads --rounds "$((rounds / 10 + 1))"
+for pair in $(python3 "$here/cluster" workloads --matrix); do
+    soak "$pair" workloads --workloads "${pair%_*}" --faults "${pair#*_}" --rounds 4
+done
 soak bootstrap_directory bootstrap --directory
 soak store_faults store_faults --seconds 20 --away 20
 soak store_away store_faults --only --faults away --seconds 20 --away 600 --control 60 --interval 5 --mib 64

@@ -3,6 +3,7 @@ import json
 import threading
 from http.client import HTTPException
 
+from . import apps
 from . import cluster as c
 from .process import wait_until
 
@@ -13,7 +14,7 @@ def notes_version(cluster, version):
     """Writes version 1 or 2 of the application, and returns its folder."""
     folder = cluster.workdir / f"v{version}/notes"
     folder.mkdir(parents=True)
-    (folder / "Makefile").write_text((c.ROOT / "examples/counter/Makefile").read_text().replace("counter", "notes"))
+    (folder / "Makefile").write_text(apps.makefile("notes"))
     for name in ("notes.proto", "notes.c"):
         lines = (c.ROOT / "tests/cluster/apps/notes" / name).read_text().splitlines(keepends=True)
         (folder / name).write_text("".join(line for line in lines if not line.endswith(f"// v{3 - version}\n")))
@@ -29,6 +30,13 @@ def fetch(reader, query):
 
 def by_number(table, row):
     return {field["number"]: row[field["jsonName"]] for field in table["fields"] if field["jsonName"] in row}
+
+
+def key_of(table, row):
+    """A number if the key is one integer field, and otherwise a tuple."""
+    values = tuple(row[number] for number in table["key"])
+    integer = any([field["number"]] == table["key"] and "int" in field["type"] for field in table["fields"])
+    return int(values[0]) if integer else values
 
 
 class Replica:
@@ -65,7 +73,7 @@ class Replica:
             values = record["row" if record["op"] == "put" else "key"]
             row = by_number(table, values)
             assert len(row) == len(values), record
-            key, = (int(row[number]) for number in table["key"])
+            key = key_of(table, row)
             if record["op"] == "put":
                 self.rows[table["id"]][key] = row
             else:

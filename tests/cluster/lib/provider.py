@@ -2,11 +2,11 @@
 
 Only its memory of idempotency keys keeps it from moving money twice, and it forgets a key after `key_life_s`."""
 import collections
-import http.server
-import json
 import random
 import threading
 import time
+
+from . import mock
 
 # Before the work: these requests do nothing.
 REJECTIONS = ("busy", "maintenance", "bad gateway", "expired token", "cut early")
@@ -27,22 +27,15 @@ class Key:
         self.running = False
 
 
-class Provider(http.server.ThreadingHTTPServer):
-    daemon_threads = True
-    request_queue_size = 128
-
-    def __init__(self, seed, key_life_s, slow_s):
-        super().__init__(("0.0.0.0", 0), Request)
+class Provider(mock.Server):
+    def __init__(self, host, seed, key_life_s, slow_s):
         self.key_life_s, self.slow_s = key_life_s, slow_s
         self.random, self.plots = random.Random(seed), []
         self.lock = threading.Lock()
         self.keys, self.history, self.void = {}, {}, set()  # history: what the provider's staff can still look up
         self.charged, self.refunded, self.credited = (collections.Counter() for _ in range(3))
         self.seen = collections.Counter()
-        threading.Thread(target=self.serve_forever, daemon=True).start()
-
-    def handle_error(self, request, client_address):
-        """Gateways are killed in mid-request."""
+        super().__init__(host=host)
 
     def work(self, method, message):
         if method == "Deposit":
@@ -91,47 +84,27 @@ class Provider(http.server.ThreadingHTTPServer):
                 self.void.add(name)
             return self.history.get(name, "void")
 
-
-class Request(http.server.BaseHTTPRequestHandler):
-    protocol_version = "HTTP/1.1"
-
-    def do_POST(self):
-        message = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-        name = self.headers["Idempotency-Key"]
-        key, step = self.server.admit(name)
+    def respond(self, request):
+        message = request.json()
+        name = request.headers["Idempotency-Key"]
+        key, step = self.admit(name)
         status, result = None, None
         if step == "slow":
-            time.sleep(self.server.slow_s)
+            time.sleep(self.slow_s)
         if step not in REJECTIONS + ("in progress", "void"):
-            status, result = self.server.finish(name, key, self.path.rsplit("/", 1)[1], message)
+            status, result = self.finish(name, key, request.path.rsplit("/", 1)[1], message)
         if step.startswith("cut"):
-            self.close_connection = True
             head = b"HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nContent-Length: 40\r\n\r\n"
-            self.wfile.write({"cut headers": head[:27], "cut body": head + b"{"}.get(step, b""))
+            request.wfile.write({"cut headers": head[:27], "cut body": head + b"{"}.get(step, b""))
         elif status == 200 and step in SUCCESSES + ("html",):
-            self.reply(*{"204": (204, None), "html": (200, "<p>Thank you")}.get(step) or (int(step), result))
+            request.reply(*{"204": (204, None), "html": (200, "<p>Thank you")}.get(step) or (int(step), result))
         else:
-            self.reply(*{"in progress": (409, {"error": {"type": "idempotency_error"}}),
-                         "void": (400, {"code": "failed_precondition", "message": "blocked"}),
-                         "busy": (429, {"error": {"type": "rate_limit"}}, {"Retry-After": "1"}),
-                         "maintenance": (503, "<p>Back soon", {"Retry-After": "0"}),
-                         "bad gateway": (502, "<p>Bad gateway"),
-                         "expired token": (401, {"code": "unauthenticated"}),
-                         "coded 500": (500, {"code": "internal", "message": "database failover"}),
-                         "gateway timeout": (504, "<p>Timeout"),
-                         OUTAGE: (503, "<p>Unavailable")}.get(step, (status, result)))
-
-    def reply(self, status, content, headers=None):
-        self.send_response(status)
-        body = (content if isinstance(content, str) else json.dumps(content)).encode()
-        if content is not None:
-            self.send_header("Content-Type", "text/html" if isinstance(content, str) else "application/json")
-            self.send_header("Content-Length", str(len(body)))
-        for name, value in (headers or {}).items():
-            self.send_header(name, value)
-        self.end_headers()
-        if content is not None:
-            self.wfile.write(body)
-
-    def log_message(self, format, *arguments):
-        pass
+            request.reply(*{"in progress": (409, {"error": {"type": "idempotency_error"}}),
+                            "void": (400, {"code": "failed_precondition", "message": "blocked"}),
+                            "busy": (429, {"error": {"type": "rate_limit"}}, {"Retry-After": "1"}),
+                            "maintenance": (503, "<p>Back soon", {"Retry-After": "0"}),
+                            "bad gateway": (502, "<p>Bad gateway"),
+                            "expired token": (401, {"code": "unauthenticated"}),
+                            "coded 500": (500, {"code": "internal", "message": "database failover"}),
+                            "gateway timeout": (504, "<p>Timeout"),
+                            OUTAGE: (503, "<p>Unavailable")}.get(step, (status, result)))

@@ -1,65 +1,70 @@
-"""The shop and transfer examples run against a payment provider that misbehaves (lib/provider.py), while gateways, the leader and all
-nodes are killed. An operator cancels some checkouts in mid-payment, and resolves held calls from the provider's records. In the end,
-the books of both sides agree to the cent.
-
-    saga.py [--calls N] [--kills N] [--seed N]"""
-import argparse
+"""The shop and transfer examples run against a payment provider that misbehaves (lib/provider.py). An operator cancels some checkouts in
+mid-payment, and resolves held calls from the provider's records. In the end, the books of both sides agree to the cent."""
 import json
-import random
 import re
-import shutil
-import subprocess
-import time
 
-from lib import cluster as c
-from lib import http, scenario
-from lib.process import wait_until
-from lib.provider import LOSSES, OUTAGE, REJECTIONS, Provider
-
-parser = argparse.ArgumentParser()
-parser.add_argument("--calls", type=int, default=48, help="of each example")
-parser.add_argument("--kills", type=int, default=4)
-parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-arguments = parser.parse_args()
+from .. import cluster as c
+from .. import http
+from ..process import wait_until
+from ..provider import LOSSES, OUTAGE, REJECTIONS, Provider
+from . import PATIENCE_S, Workload
 
 SHOP, BANK = "shop.v1.Shop", "transfer.v1.Transfer"
 FUNDS, STOCK, CENTS = 10 ** 9, 10 ** 6, 450  # the provider declines the price of three
 RETRY_FOR_S, KEY_LIFE_S = 13, 23  # the first is longer than a lease; the gap is for a slow machine
 TIMEOUT_S = 1
+BURST, CALLS_MIN = 10, 48  # calls of each example: before each fault, and in all, so that the provider misbehaves in every way
 
 
-class Books:
-    def __init__(self, cluster):
-        self.cluster, self.random, self.resolved, self.cancelled = cluster, random.Random(arguments.seed), set(), set()
-        self.sends, self.checkouts, self.results = {}, {}, {}  # by the id of the durable call
-        applications = []
-        for name in ("shop", "transfer"):
-            shutil.copytree(c.ROOT / "examples" / name, cluster.workdir / name)
-            subprocess.run([c.absolute(c.CTL), "app", "build", cluster.workdir / name], check=True, stdout=subprocess.DEVNULL)
-            applications.append(str(cluster.workdir / name / f"{name}.wasm"))
-        cluster.start_network()
-        self.provider = Provider(arguments.seed, KEY_LIFE_S, 1.5 * TIMEOUT_S)
+class Saga(Workload):
+    def configure(self):
+        cluster = self.cluster
+        self.provider = Provider(cluster.network.hosts["client"], self.random.random(), KEY_LIFE_S, 1.5 * TIMEOUT_S)
         services = cluster.workdir / "outside.conf"
-        services.write_text("".join(f"[{service}]\nurl = http://{cluster.network.hosts['client']}:{self.provider.server_port}\n"
+        services.write_text("".join(f"[{service}]\nurl = {self.provider.url}\n"
                                     f"timeout-ms = {TIMEOUT_S * 1000}\npause-ms = 100\npause-max-ms = 1000\nattempts = 3\n"
                                     f"retry-for-s = {RETRY_FOR_S}\n" for service in ("shop.v1.Payments", "transfer.v1.Partner")))
-        cluster.start_rest(nodes=3, gateways=2, etcd=1, gateway_keys={"outside-file": services},
-                           node_keys={**c.CALM, "applications": ",".join(applications), "durability": "disk"})
-        wait_until(lambda: all(name.encode() in http.request(cluster.gateway_addresses[0], "/v1/services").body for name in (SHOP, BANK)),
-                   120, "the gateway knows both services")
+        self.site.gateway_keys["outside-file"] = services
+
+    def setup(self):
+        self.fault_number, self.resolved, self.cancelled = 0, set(), set()
+        self.sends, self.checkouts, self.results = {}, {}, {}  # by the id of the durable call
+        for name in ("shop", "transfer"):
+            self.cluster.deploy(self.cluster.build_application(c.ROOT / "examples" / name))
         self.call(BANK, "Open", {"name": "ann"})
         self.call(BANK, "Deposit", {"account": "ann", "amount": FUNDS})
         self.call(SHOP, "Stock", {"sku": "tea", "stock": STOCK, "cents": CENTS})
         self.customer = self.call(SHOP, "Register", {"email": "ann@example.org"})["id"]
 
-    def call(self, service, method, message, headers=None):
-        answer = http.call(self.cluster.gateway_addresses[0], service, method, message, headers=headers)
-        assert answer.status in (200, 202), (method, answer)
-        return answer.json()
+    def run(self):
+        if self.fault_number == self.site.fault_number:
+            self.begin(1)
+        else:
+            self.fault_number = self.site.fault_number
+            self.begin(BURST)
+            self.operate()
+
+    def check(self):
+        self.begin(CALLS_MIN - len(self.sends))
+        wait_until(self.operate, PATIENCE_S, "all calls end", interval=1, alive=self.cluster.gateways)
+        self.audit()
+
+    def call(self, *request, **options):
+        return self.site.call(*request, **options).json()
 
     def state(self, call):
-        answer = http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{call}", timeout=60)
+        try:
+            answer = http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{call}", timeout=60)
+        except OSError:
+            return {"state": "unknown"}
         return answer.json() if answer.status == 200 else {"state": "unknown"}
+
+    def submit(self, service, method, message, key):
+        """Returns the call's id once it has begun, or None if a fault may have lost it."""
+        call = self.call(service, method, message, status=202, key=key, prefer="respond-async")["id"]
+        self.call(BANK, "Balance", {"name": "ann"})  # a gateway's transactions execute in order
+        state = self.state(call)  # for a retry, it has the id of the first request
+        return state["id"] if state["state"] in ("waiting", "undoing", "executed") else None
 
     def begin(self, count):
         """Returns once the nodes have the calls. The key makes the nodes keep each result."""
@@ -68,24 +73,11 @@ class Books:
             send = {"from": "ann", "to": f"{'closed' if number % 7 == 6 else 'payee'}-{number}", "amount": 1 + number}
             buy = {"customer": self.customer, "sku": "tea", "count": 3 if number % 5 == 4 else 1 + number % 2}
             for calls, service, method, message in ((self.sends, BANK, "Send", send), (self.checkouts, SHOP, "Checkout", buy)):
-                call = self.call(service, method, message, {"Prefer": "respond-async", "Idempotency-Key": f"{method} {number}"})["id"]
+                call = wait_until(lambda: self.submit(service, method, message, f"{method} {number}"), PATIENCE_S, "the call has begun")
                 calls[call] = message
-                wait_until(lambda: self.state(call)["state"] in ("waiting", "undoing", "executed"), 60, "the call has begun", 0.005)
-
-    def kill(self, what):
-        cluster = self.cluster
-        print(f"killed: {what}", flush=True)
-        victims = cluster.gateways if what == "gateways" else cluster.nodes if what == "nodes" else [cluster.nodes[cluster.leader()]]
-        for process in victims:
-            process.kill()
-        for process in victims:
-            process.start()
-        for address in [cluster.admin(index) for index in range(3)] + cluster.gateway_addresses:
-            wait_until(lambda: http.request(address, "/readyz", timeout=2).status == 200, 120, f"{address} is ready", alive=victims)
 
     def ctl(self, *words):
-        return subprocess.run([c.absolute(c.CTL), "--admin", self.cluster.admin(self.cluster.leader()), "task", *words],
-                              capture_output=True, text=True)
+        return self.site.ctl("task", *words, check=False)
 
     def cancel_some(self):
         """Checkouts whose payment the provider has taken, and that still wait for its response."""
@@ -120,8 +112,6 @@ class Books:
         return {order["id"]: order for order in found}
 
     def audit(self):
-        # Reads may lag behind the last steps of the calls. After this one, the gateway's reads see them all.
-        self.call(BANK, "Balance", {"name": "ann"}, {"Maroon-Read": "latest"})
         provider, orders = self.provider, self.orders()
         for call, send in self.sends.items():
             assert provider.credited[send["to"]] == (send["amount"] if "result" in self.results[call] else 0), (send, self.results[call])
@@ -134,28 +124,10 @@ class Books:
             assert orders[call]["stage"] == ("STAGE_PAID" if paid else "STAGE_CANCELLED"), orders[call]
             sold += buy["count"] * paid
         rest = {"customer": self.customer, "sku": "tea", "count": STOCK - sold}
-        assert http.call(self.cluster.gateway_addresses[0], SHOP, "Buy", {**rest, "count": STOCK - sold + 1}).status == 400
+        self.call(SHOP, "Buy", {**rest, "count": STOCK - sold + 1}, status=400)
         self.call(SHOP, "Buy", rest)
+        assert len(orders) == len(self.checkouts), "a retry starts no second checkout"
         failed = sum("code" in result for result in self.results.values())
         print(f"{len(self.results)} calls, {failed} failed, {len(self.cancelled)} cancelled, "
               f"{sum(map(bool, provider.refunded.values()))} refunded, {len(self.resolved)} resolved by hand; {dict(provider.seen)}")
         assert sold and self.resolved and all(provider.seen[fault] for fault in REJECTIONS + LOSSES + (OUTAGE, "html")), provider.seen
-
-
-def saga(cluster):
-    print(f"--seed {arguments.seed}", flush=True)
-    books = Books(cluster)
-    kills = []
-    for _ in range(arguments.kills):
-        kills = kills or books.random.sample(["gateways", "leader", "nodes"], 3)
-        books.begin(arguments.calls // arguments.kills)
-        time.sleep(books.random.random())
-        books.kill(kills.pop())
-        books.operate()
-    wait_until(books.operate, 240, "all calls end", interval=1, alive=cluster.nodes + cluster.gateways)
-    books.audit()
-    cluster.wait_equal()
-
-
-if __name__ == "__main__":
-    scenario.main(saga, programs=(c.NODE, c.GATEWAY, c.CTL))
