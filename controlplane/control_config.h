@@ -1,7 +1,7 @@
-/* control_config: what a control plane asks of its configuration, and what follows from it.
+/* control_config: validates the control plane's configuration, and derives the node's identity.
  *
  * Threads: any; no state.
- * Errors: a refusal is logged with what is allowed. */
+ * Errors: a refusal is logged with the allowed values. */
 #ifndef MAROON_CONTROL_CONFIG_H
 #define MAROON_CONTROL_CONFIG_H
 
@@ -13,7 +13,7 @@
 /* Returns 0 or MRN_ERR_INVALID. Reads the token file. */
 int control_config_check(const struct control_config *config);
 
-/* Who this node is in the cluster that the arbiter has found or made. The process token stays. */
+/* Fills in this node's identity in the arbiter's cluster. Leaves the process token unchanged. */
 void control_config_identity(const struct control_config *config, const struct arbiter *arbiter,
                              struct control_identity *identity);
 

@@ -1,4 +1,4 @@
-/* control_log: what the data plane has seen, as lines of the log that say what to do. Any thread. */
+/* control_log: logs dataplane events, with advice for the operator. Any thread. */
 #ifndef MAROON_CONTROL_LOG_H
 #define MAROON_CONTROL_LOG_H
 
@@ -6,10 +6,11 @@
 #include "controlplane/control.h"
 
 void control_log_takeover(const struct mailbox_takeover *takeover);
-/* Results of this node, or of a peer, differ from those of others. */
+/* Logs that this node or a peer has diverged. */
 void control_log_difference(const struct mailbox_up *message);
 void control_log_ranges_full(const struct mailbox_up *message);
-/* What has had no room since `told`, which is brought up to date; all zero at first. */
+/* The counts at the last report, initially zero. control_log_full logs the resources that have
+ * run out since then, and updates `told`. */
 struct control_log_full {
     uint64_t tables, keys;
     struct {
@@ -17,9 +18,9 @@ struct control_log_full {
     } journal, bodies, sessions;
 };
 void control_log_full(const struct mailbox_status *status, struct control_log_full *told);
-/* What the path to a peer takes. */
+/* Logs the packet size that the path to a peer supports. */
 void control_log_path(const struct mailbox_up *message);
-/* Somebody's HELLO was refused. */
+/* Logs a refused HELLO. */
 void control_log_refused(const struct control_config *config, const struct mailbox_up *message);
 
 #endif

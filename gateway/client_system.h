@@ -1,5 +1,5 @@
-/* What maroon's own gateway may ask of the library beside include/maroon/gateway.h. Programs that link
- * libmaroon cannot: these names do not leave it.
+/* Library functions for maroon's own gateway, in addition to include/maroon/gateway.h. libmaroon
+ * does not export them.
  *
  * Threads, ownership, errors: as gateway.h. */
 #ifndef MAROON_GATEWAY_CLIENT_SYSTEM_H
@@ -7,12 +7,12 @@
 
 #include <maroon/gateway.h>
 
-/* Submits a call of the system's own (WIRE_BODY_SYSTEM): of maroon.v1.Tasks. Its key is not looked at. */
+/* Submits a system transaction (WIRE_BODY_SYSTEM) of maroon.v1.Tasks. Its key is ignored. */
 int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user);
 
-/* Waits for the end of a durable call that mrn_gateway_query said to go on; its answer is as that of a
- * query, or TIMEOUT. Errors of mrn_gateway_query. */
+/* Waits for the end of a durable call that mrn_gateway_query reported as running. The response
+ * is that of a query, or TIMEOUT. Errors as for mrn_gateway_query. */
 int gateway_await(struct mrn_gateway *gateway, uint64_t id, uint64_t timeout_us,
                   mrn_gateway_callback callback, void *user);
 
@@ -41,29 +41,29 @@ struct gateway_plaintext_refusal {
 };
 struct gateway_plaintext_refusal gateway_plaintext_refusal(struct mrn_gateway *gateway);
 
-/* Durable calls that are waited for here. */
+/* Returns the number of durable calls that this gateway is waiting for. */
 uint32_t gateway_lasting(struct mrn_gateway *gateway);
 
 /* Whether a node has been heard that speaks a newer packet version than the first. */
 bool gateway_heard_newer(struct mrn_gateway *gateway);
 
-/* Before the first submission, once: `begun` is called whenever a durable call of this gateway waits for
- * the first time; it may wait for an outside service. On the library's thread. */
+/* Call once, before the first submission. `begun` runs on the library's thread whenever one of
+ * this gateway's durable calls first waits, since it may have made an external call. */
 void gateway_on_begun(struct mrn_gateway *gateway, void (*begun)(void *user), void *user);
 
-/* Work of the program that the library's thread does between its passes, so that calls need no change of threads.
- * Neither function may block. */
+/* Work that the library's thread runs for the program between its passes, to avoid thread
+ * switches. Neither function may block. */
 struct gateway_guest {
     int fd;                 /* readable when there is work */
     bool (*run)(void);      /* returns whether there was any */
-    bool (*has_work)(void); /* of which `fd` does not tell */
+    bool (*has_work)(void); /* for work that `fd` does not signal */
 };
 
-/* Once; `guest` lives until the gateway has stopped. */
+/* Call once. `guest` must stay valid until the gateway has stopped. */
 void gateway_host(struct mrn_gateway *gateway, const struct gateway_guest *guest);
-/* By any thread, after it has made has_work true. */
+/* Call from any thread after making has_work true. */
 void gateway_wake(struct mrn_gateway *gateway);
-/* By a guest whose `run` takes long: one pass, callbacks included. */
+/* Runs one pass, including callbacks. For a guest whose `run` is slow. */
 void gateway_pass(struct mrn_gateway *gateway);
 
 /* The library's clock. */

@@ -1,9 +1,9 @@
-/* wire_orders: what an operator orders of applications that are deployed: the bytes behind a control
- * of kind ORDER. Each order is one of these structs; of a PIECE, its part of the code follows.
+/* wire_orders: admin commands ("orders") for deployed applications: the payload of a control of
+ * kind ORDER. Each is one of these structs. A PIECE is followed by its part of the module.
  *
- * An order can be repeated: what is done already is done once. An activation or a prune has one
- * outcome for each nonce: who wants to try it again draws another. What cannot be done changes
- * nothing, and leaves its reason under the order's nonce (runtime_order_outcome).
+ * Commands are idempotent. An activation or a prune has one outcome per nonce, so a new attempt
+ * needs a new nonce. A refused command changes nothing, and its reason is stored under its nonce
+ * (runtime_order_outcome).
  *
  * Pure. */
 #ifndef MAROON_PROTO_WIRE_ORDERS_H
@@ -21,10 +21,10 @@
 #define WIRE_APPLICATION_NAME_BYTES 64
 
 enum wire_order_kind {
-    WIRE_ORDER_OFFER = 1,    /* code of this hash and length is coming */
-    WIRE_ORDER_PIECE = 2,    /* its next bytes: pieces come one after the other */
-    WIRE_ORDER_ACTIVATE = 3, /* from here on its application is this code */
-    WIRE_ORDER_PRUNE = 4,    /* what the active code does not have is gone: versions, tables */
+    WIRE_ORDER_OFFER = 1,    /* announces a module's hash and length */
+    WIRE_ORDER_PIECE = 2,    /* the module's next bytes, in sequence */
+    WIRE_ORDER_ACTIVATE = 3, /* makes the module its application's active version */
+    WIRE_ORDER_PRUNE = 4,    /* drops old versions, and tables that the active one lacks */
     WIRE_ORDER_CALL = 5,     /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
     WIRE_ORDER_REMOVE = 6    /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
 };
@@ -33,11 +33,11 @@ enum wire_order_kind {
 
 struct wire_order_head {
     uint16_t kind;
-    uint64_t nonce; /* drawn by who asks; the outcome is found under it */
+    uint64_t nonce; /* chosen by the client; identifies the outcome */
 };
 
-/* Also says again of code that is there that it is to be activated next: its indexes are made
- * (runtime_prepare). */
+/* Offering a stored module again marks it as the next to be activated, so that its indexes are
+ * built (runtime_prepare). */
 struct wire_order_offer {
     struct wire_order_head head;
     struct wire_hash code; /* BLAKE2b-256 of the file */
@@ -53,16 +53,15 @@ struct wire_order_piece {
 struct wire_order_activate {
     struct wire_order_head head;
     struct wire_hash code;
-    struct wire_hash
-        replaces; /* code that must be the active one until then; zeros: there is none */
+    struct wire_hash replaces; /* the module that must be active now; zeros: none */
 };
 
 struct wire_order_prune {
     struct wire_order_head head;
-    char name[WIRE_APPLICATION_NAME_BYTES]; /* of the application; zeros behind it */
+    char name[WIRE_APPLICATION_NAME_BYTES]; /* of the application, zero-padded */
 };
 
-/* The request follows, as protobuf's bytes. The response is the outcome's text, as JSON's. */
+/* The protobuf request follows. The outcome's text is the response, as JSON. */
 struct wire_order_call {
     struct wire_order_head head;
     uint32_t service, method; /* wire_name_id of each */
@@ -77,7 +76,7 @@ static_assert(sizeof(struct wire_order_activate) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_prune) == 74, "on the wire");
 static_assert(sizeof(struct wire_order_call) == 18, "on the wire");
 
-/* Whether the bytes are an order: of a known kind, and as long as it says. */
+/* Whether the bytes are a command of a known kind and a valid length. */
 static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     struct wire_order_head head;
     if (length_bytes < sizeof head)

@@ -1,14 +1,14 @@
-/* wire_record: committed epochs with their bodies, in order: in dumps, in what a peer is given out
- * of a journal, and in the trail of a node without one.
+/* wire_record: the format of committed epochs with their bodies, in dumps, in log ranges for
+ * peers, and in the catch-up log.
  *
  * record   head, the epoch's canonical bytes, then each body in execution order: id, length, bytes
  *
- * A reader trusts nothing: each epoch must name the hash of the one before, its bodies must be
- * those that its intervals name, and sum up to its digest (protocol.md §4). What joins the chain on
- * both sides to hashes that are trusted is therefore the cluster's order.
+ * Records are untrusted. Each epoch must contain its predecessor's hash, and its bodies must
+ * match its intervals and its digest (protocol.md §4). A chain that connects two trusted hashes
+ * is therefore the cluster's log.
  *
  * Pure; any thread.
- * Errors: CORRUPT and MISMATCH with words in `ret_text`. */
+ * Errors: CORRUPT and MISMATCH, with a message in `ret_text`. */
 #ifndef MAROON_WIRE_RECORD_H
 #define MAROON_WIRE_RECORD_H
 
@@ -35,17 +35,17 @@ struct wire_record {
     struct wire_hash hash; /* of the epoch's bytes */
     const uint8_t *epoch;  /* canonical; wire_epoch_check was passed */
     uint32_t epoch_bytes, body_count;
-    const uint8_t *bodies; /* wire_record_body_next walks */
+    const uint8_t *bodies; /* iterate with wire_record_body_next */
 };
 
-/* The record at the beginning of `bytes`: its length, or CORRUPT. Checks lengths and the epoch's
- * form, not yet what it says. */
+/* Parses the first record, and returns its length or CORRUPT. Checks only the structure;
+ * wire_record_check verifies the contents. */
 int64_t wire_record_next(const void *bytes, size_t count, struct wire_record *ret_record);
 
-/* Body at *at; moves on. The record was taken by wire_record_next. */
+/* Returns the body at *at, and advances *at. The record must come from wire_record_next. */
 const uint8_t *wire_record_body_next(const uint8_t **at, struct wire_record_body *ret_head);
 
-/* Is it epoch `seq` after `previous_hash`, with the bodies that it names? */
+/* Verifies that the record is epoch `seq`, follows `previous_hash`, and has the right bodies. */
 int wire_record_check(const struct wire_record *record, uint64_t seq,
                       const struct wire_hash *previous_hash,
                       const struct wire_digest_key *digest_key,

@@ -1,11 +1,11 @@
-/* What a node tells of itself by READ (protocol.md §8): the applications that it serves, and the
- * descriptor sets of their messages. A service without a .proto, so that gateways can ask before they
- * know any; transactions do not reach it.
+/* Service discovery by READ (protocol.md §8): a node's applications and their descriptor sets.
+ * This service has no .proto, so a gateway can use it before it knows any schema. Transactions
+ * cannot call it.
  *
- *   Applications   request: hash of the list that the asker has, or nothing
- *                  answer:  wire_served_head, then `count` entries, unless the hashes are equal
- *   Schema         request: wire_schema_request
- *                  answer:  bytes of the set from there on, at most WIRE_SCHEMA_PIECE_BYTES
+ *   Applications   request:  the hash of the client's list, or empty
+ *                  response: wire_served_head, then `count` entries, unless the hashes are equal
+ *   Schema         request:  wire_schema_request
+ *                  response: up to WIRE_SCHEMA_PIECE_BYTES of the set, from that offset
  *
  * Purity: types only. All integers are little-endian. */
 #ifndef MAROON_WIRE_SERVED_H
@@ -21,14 +21,14 @@
 #define WIRE_SERVED_NAME_BYTES 64
 #define WIRE_SERVED_SERVICES_MAX 16
 #define WIRE_SCHEMA_PIECE_BYTES 32768
-#define WIRE_SERVED_NONE UINT32_MAX /* the first of the services: it serves none */
+#define WIRE_SERVED_NONE UINT32_MAX /* in services[0]: it serves none */
 
 #pragma pack(push, 1)
 
 struct wire_served_head {
     struct wire_hash hash; /* of the entries */
     uint16_t count;
-    uint16_t entry_bytes; /* later builds may add to an entry: the next one begins behind so many */
+    uint16_t entry_bytes; /* the stride; later releases may extend an entry */
 };
 
 struct wire_served {
@@ -36,9 +36,10 @@ struct wire_served {
     struct wire_hash code;   /* zeros: built into the node, or a shared object */
     uint64_t schema_bytes;
     uint64_t version;
-    char name[WIRE_SERVED_NAME_BYTES]; /* ends with a zero */
-    /* wire_name_id of its services, then zeros. All zeros: those of the last file in the set. NONE: an older
-     * version, with which durable calls go on; what it calls outside has to be known. */
+    char name[WIRE_SERVED_NAME_BYTES]; /* NUL-terminated */
+    /* The wire_name_id of each service, zero-padded. All zeros means the services of the set's
+     * last file. NONE marks an older version that durable calls still run in; gateways need its
+     * external services. */
     uint32_t services[WIRE_SERVED_SERVICES_MAX];
 };
 

@@ -1,4 +1,4 @@
-/* wire_settings: names and bounds of the settings of a cluster, and what a node says of each. Pure. */
+/* wire_settings: the names, bounds and status of cluster settings. Pure. */
 #ifndef MAROON_PROTO_WIRE_SETTINGS_H
 #define MAROON_PROTO_WIRE_SETTINGS_H
 
@@ -13,7 +13,7 @@ enum wire_setting {
 
 struct wire_setting_spec {
     enum wire_setting setting;
-    const char *name; /* also of the key in the config */
+    const char *name; /* also its configuration key */
     uint64_t least, greatest;
 };
 
@@ -24,17 +24,17 @@ enum {
 #undef WIRE_SETTING
 };
 
-/* Of one setting, at the epoch that the node has executed. */
+/* A setting's status at the node's executed epoch. */
 struct wire_setting_fact {
     uint64_t value;
-    uint64_t least;  /* in use: it cannot become less */
-    uint64_t most;   /* that this cluster has room for; 0: as its bounds say */
-    uint64_t busy_s; /* the last change is under way for up to so long; 0: it is not */
-    bool fixed;      /* the cluster is of a level at which it cannot be changed */
+    uint64_t least;  /* current usage, and so the minimum */
+    uint64_t most;   /* this cluster's maximum; 0: that of the spec */
+    uint64_t busy_s; /* maximum time until the last change completes; 0: complete */
+    bool fixed;      /* the cluster's level does not allow a change */
 };
 
 #define WIRE_SETTING_TEXT_BYTES 256
-/* Whether it cannot have this value now; `ret_text` then says why, with the numbers. */
+/* Whether the setting cannot take this value now. If so, `ret_text` has the reason. */
 bool wire_setting_refused(const struct wire_setting_spec *spec,
                           const struct wire_setting_fact *fact, uint64_t value,
                           char ret_text[WIRE_SETTING_TEXT_BYTES]);
@@ -42,7 +42,7 @@ bool wire_setting_refused(const struct wire_setting_spec *spec,
 /* Whether gateways rely on the value, so that it is only ever raised. */
 bool wire_setting_only_grows(enum wire_setting setting);
 
-/* Whether it is the room for something, of which `least` is then what there is. */
+/* Whether the setting is a capacity, whose usage is `least`. */
 bool wire_setting_is_room(enum wire_setting setting);
 
 /* Value of a control of kind SETTING: the setting's number in the high 16 bits. */
@@ -62,7 +62,7 @@ bool wire_setting_value_allowed(uint64_t packed);
 /* NULL when there is none. */
 const struct wire_setting_spec *wire_setting_of_number(uint16_t number);
 const struct wire_setting_spec *wire_setting_of_name(const char *name);
-/* By place, from 0; NULL behind the last. */
+/* Returns the setting at this index, or NULL past the end. */
 const struct wire_setting_spec *wire_setting_at(uint32_t place);
 
 #endif

@@ -1,11 +1,11 @@
-/* ctl_deploy: `maroonctl app deploy | versions | activate | prune`, for operators: what becomes of
- * applications in a cluster that runs. Each returns the exit status. */
+/* ctl_deploy: `maroonctl app deploy | versions | activate | prune`, which manage the
+ * applications of a running cluster. Each command returns the exit status. */
 #ifndef MAROON_CTL_DEPLOY_H
 #define MAROON_CTL_DEPLOY_H
 
 #include "ctl/ctl.h"
 
-/* `path`: an application's file, or the folder in which it is built. */
+/* `path` is a module, or its project directory. */
 int ctl_deploy(const struct ctl_options *options, const char *path);
 /* For `app dev`: deploys a file, and only warns about changes that need --allow. Uses `nodes`, `quorum`
  * and `yes` of the options. Returns false after printing why nothing was changed. */
@@ -18,37 +18,38 @@ int ctl_prune(const struct ctl_options *options, const char *name);
  * it did. Prints nothing, and replaces stderr with /dev/null. */
 bool ctl_prune_above(const struct ctl_options *options, const char *name, uint64_t limit_bytes);
 
-/* ---- between the files here ---- */
+/* ---- shared by these commands ---- */
 
-/* /v1/applications of every node, by its place in the options; NULL: no answer. */
+/* Each node's /v1/applications, in the order of the options. NULL: no response. */
 struct ctl_listed {
     json_t *nodes[CTL_NODES_MAX];
-    int count, answered, leader; /* leader: a place, or -1 */
+    int count, answered, leader; /* leader: an index, or -1 */
 };
 void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed);
 void ctl_list_free(struct ctl_listed *listed);
-/* The version with this hash as a node has it; NULL: it has none. */
+/* Returns the node's entry for this hash, or NULL. */
 const json_t *ctl_list_code(const json_t *node, const char *code);
-/* The active version of an application there. */
+/* Returns the node's entry for an application's active version. */
 const json_t *ctl_list_active(const json_t *node, const char *name);
-/* A text that may be absent or null: "" then. */
+/* Returns a string member, or "" if it is absent or null. */
 const char *ctl_said(const json_t *object, const char *name);
-/* Whether a node has all of it. */
+/* Whether the module is completely uploaded. */
 bool ctl_list_complete(const json_t *version);
 
 enum ctl_ordered {
     CTL_DONE,
-    CTL_NOT_YET, /* the same is possible later */
-    CTL_REFUSED  /* or nobody answers: said on stderr */
+    CTL_NOT_YET, /* a retry may succeed */
+    CTL_REFUSED  /* or no node responds; reported on stderr */
 };
-/* Asks the leader, whoever it is by then, until the order under the nonce of `path` has an outcome. */
+/* Sends an admin command to the current leader, and retries until its nonce has an outcome. */
 enum ctl_ordered ctl_order(const struct ctl_options *options, const char *path, uint64_t nonce);
-/* The same; *ret_message gets what a done order says, malloc'ed. NULL: nobody asks. */
+/* Like ctl_order, and returns a successful command's message, which the caller frees.
+ * `ret_message` may be NULL. */
 enum ctl_ordered ctl_order_told(const struct ctl_options *options, const char *path, uint64_t nonce,
                                 char **ret_message);
 
 uint64_t ctl_nonce(void);
-/* The plan is shown, and the operator says yes, here or by --yes. */
+/* Asks the operator to confirm the plan, unless --yes was given. */
 bool ctl_agreed(const struct ctl_options *options, const char *question);
 
 #endif

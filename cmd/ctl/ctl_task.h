@@ -12,8 +12,8 @@ int ctl_task_show(const struct ctl_options *options);
  * failed, so there may be more. */
 uint32_t ctl_task_count(const struct ctl_options *options, const char *application, bool *ret_more);
 
-/* What the first node says that answers GET `path`; NULL: none, or it refused. `loud`: told on stderr.
- * The caller frees. */
+/* Sends GET `path` to each node until one responds. Returns the body, which the caller frees, or
+ * NULL if none responds or the request is refused. With `loud`, reports failures on stderr. */
 json_t *ctl_task_ask(const struct ctl_options *options, const char *path, bool loud);
 
 /* For `status`: prints the first calls whose compensation is stuck, or that wait much longer than

@@ -1,4 +1,4 @@
-/* admin_look: who may reach the admin port, as a line of --preflight. */
+/* admin_look: the --preflight check of the admin port's exposure. */
 #ifndef MAROON_ADMIN_LOOK_H
 #define MAROON_ADMIN_LOOK_H
 

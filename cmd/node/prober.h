@@ -1,5 +1,5 @@
-/* prober: does another process use our index, and are our peers of our cluster? What the control
- * plane asks before the node has sessions (struct control_probe), answered by the net's probe.
+/* prober: implements struct control_probe with the net's probe. Before the node has sessions, it
+ * checks whether another process uses our index, and whether our peers belong to our cluster.
  *
  * Threads: that of control_prepare.
  * Ownership: config, net and names stay the caller's. */

@@ -1,25 +1,27 @@
-/* admin_access: who may do what on a node's admin port over plain HTTP. admin_guard.h adds TLS and roles.
+/* admin_access: access control for a node's admin port over plain HTTP. admin_guard.h adds TLS
+ * and roles.
  *
- *   changes (POST)            the token, if there is one; without: nobody that a browser speaks for
- *   data (snapshots, epochs)  the token, if admin-token-for = data; else no page in a browser
- *   all else                  everybody who reaches the port
+ *   changes (POST)            need the token if one is set; otherwise browsers are refused
+ *   data (snapshots, epochs)  need the token if admin-token-for = data; otherwise web pages
+ *                             are refused
+ *   everything else           is open
  *
- * A browser sends what any page on the web tells it to, also to addresses that only its machine
- * reaches, and a name of that page may lead here (DNS rebinding). It says so in headers that a page
- * cannot take away.
- * Threads: any. All is pure but admin_token_read, which reads a small file. */
+ * Any web page can make a browser send requests to private addresses, even under the page's own
+ * host name (DNS rebinding). We recognize such requests by headers that a page cannot remove.
+ *
+ * Threads: any. All functions are pure, apart from reading the token file. */
 #ifndef MAROON_ADMIN_ACCESS_H
 #define MAROON_ADMIN_ACCESS_H
 
 #include <stdbool.h>
 
-#define ADMIN_TOKEN_BYTES 513  /* the longest token, and its end */
+#define ADMIN_TOKEN_BYTES 513  /* the longest token and its NUL */
 #define ADMIN_TOKEN_LEAST 16   /* characters */
-#define ADMIN_ACCESS_BYTES 512 /* of a sentence that says why not */
+#define ADMIN_ACCESS_BYTES 512 /* for a refusal's message */
 
 enum admin_need { ADMIN_NEED_NOTHING, ADMIN_NEED_DATA, ADMIN_NEED_CHANGE };
 
-/* Headers of a request; NULL: not there. */
+/* Request headers; NULL if absent. */
 struct admin_caller {
     const char *authorization, *host, *origin, *fetch_site, *language, *agent;
 };
@@ -32,12 +34,13 @@ struct admin_rules {
 
 bool admin_access_needs_token(const struct admin_rules *rules, enum admin_need need);
 
-/* Returns the HTTP status to refuse with, and why in ret_why; 0: go on. */
+/* Returns 0 to allow the request, or an HTTP status with the reason in ret_why. */
 unsigned admin_access_refuses(const struct admin_rules *rules, enum admin_need need,
                               const struct admin_caller *caller, char ret_why[ADMIN_ACCESS_BYTES]);
 
-/* Reads the token: one line, 16 to 512 characters without blanks. Returns 0, MRN_ERR_IO or
- * MRN_ERR_INVALID, and why in ret_why. Read anew for each use, so that it can be changed. */
+/* Reads the token: one line of 16 to 512 characters without blanks. Returns 0, or MRN_ERR_IO or
+ * MRN_ERR_INVALID with the reason in ret_why. The file is read on each use, so that the token
+ * can be rotated. */
 int admin_token_read(const char *path, char ret_token[ADMIN_TOKEN_BYTES],
                      char ret_why[ADMIN_ACCESS_BYTES]);
 

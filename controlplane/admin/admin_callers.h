@@ -1,8 +1,8 @@
-/* admin_callers: the connections of the admin port. When most places are taken, those that have
- * been silent longest between two requests are closed, so that idle ones lock nobody out. The log
- * says so, at most once a minute.
+/* admin_callers: the connections of the admin port. When most slots are taken, the connections
+ * that have been idle longest are closed, so that they cannot lock out other clients. This is
+ * logged at most once a minute.
  *
- * Threads: the loop's. A connection is busy from its request to the end of the answer. */
+ * Threads: the loop's. A connection is busy from its request to the end of the response. */
 #ifndef MAROON_ADMIN_CALLERS_H
 #define MAROON_ADMIN_CALLERS_H
 
@@ -27,14 +27,14 @@ struct admin_connection {
 struct admin_caller_entry;
 
 struct admin_callers {                       /* all zero: none */
-    struct admin_caller_entry *first, *last; /* who has been silent longest comes first */
+    struct admin_caller_entry *first, *last; /* longest idle first */
     unsigned count;
-    uint64_t told_ms, told_closed; /* when the log was told last, and of how many */
+    uint64_t told_ms, told_closed; /* the time and count at the last log line */
     struct security *security;     /* NULL: security is off */
     unsigned opening;              /* TLS connections before their first request */
 };
 
-/* How many were closed so, since the process began. Any thread. */
+/* Returns the number of idle connections that this process has closed. Any thread. */
 uint64_t admin_callers_closed(void);
 
 /* For MHD_OPTION_NOTIFY_CONNECTION; context: struct admin_callers. */
@@ -55,7 +55,7 @@ void admin_callers_begin(struct admin_callers *callers, struct MHD_Connection *c
  * request in time; call it regularly. A change that has started still gets its response. */
 void admin_callers_check_tls(struct admin_callers *callers);
 
-/* A request is answered from now on; it is answered. */
+/* These mark the start and the end of a response. */
 void admin_callers_busy(struct MHD_Connection *connection);
 void admin_callers_idle(struct admin_callers *callers, struct MHD_Connection *connection);
 

@@ -1,24 +1,26 @@
-/* admin_deploy: the pages under /v1/applications: what is deployed, the plan of a version, and orders.
+/* admin_deploy: the routes under /v1/applications.
  *
- *   GET   /v1/applications                              what this node has, and what became of orders
- *         /v1/applications/plan?code=H&allow=A,B        what activating that code changes; `refused`: it is
- *                                                       `impossible`, or `needs` flags that `allow` lacks
- *         /v1/applications/contents?name=A              its tables with their row counts
- *   POST  /v1/applications/upload                       the file; 202: see receivedBytes
- *         /v1/applications/prepare?code=H&nonce=N       its indexes are made: it is activated next
- *         /v1/applications/activate?code=H&replaces=H&nonce=N   `replaces`: the active one; absent: none
+ *   GET   /v1/applications                         modules, and the outcomes of admin commands
+ *         /v1/applications/plan?code=H&allow=A,B   the changes that activation would make;
+ *                                                  `refused` if it is `impossible`, or `needs`
+ *                                                  flags that `allow` lacks
+ *         /v1/applications/contents?name=A         tables and their row counts
+ *   POST  /v1/applications/upload                  uploads a module; 202: see receivedBytes
+ *         /v1/applications/prepare?code=H&nonce=N  builds its indexes before activation
+ *         /v1/applications/activate?code=H&replaces=H&nonce=N
+ *                                                  `replaces` is the active module, if any
  *         /v1/applications/prune?name=A&nonce=N
  *         /v1/applications/remove?name=A&nonce=N
  *
- * Codes are 64 hex digits, nonces are drawn by who asks: the outcome stands under it, also after a
- * change of leader, and a repeat changes nothing. The leader takes POSTs.
+ * H is a module's hash, in 64 hex digits. The client chooses the nonce. The outcome is stored
+ * under it and survives a failover, so a retry changes nothing. Only the leader accepts POSTs.
  * Threads: the loop's. */
 #ifndef MAROON_ADMIN_DEPLOY_H
 #define MAROON_ADMIN_DEPLOY_H
 
 #include "controlplane/admin/admin.h"
 
-/* What an argument of the request says; NULL: it has none of that name. */
+/* Returns the value of a request argument, or NULL if it is absent. */
 typedef const char *(*admin_argument)(void *context, const char *name);
 
 /* Each returns the HTTP status and a body that the caller frees (NULL without memory). */
@@ -28,25 +30,25 @@ unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, co
                            char **ret_body); /* admin_plan.c */
 unsigned admin_deploy_contents(const struct admin_setup *setup, const char *name,
                                char **ret_body); /* admin_contents.c */
-/* `file` is malloc'ed and this function's. */
+/* Takes ownership of `file`, which must come from malloc. */
 unsigned admin_deploy_upload(const struct admin_setup *setup, void *file, size_t file_bytes,
                              char **ret_body);
-/* `what`: the path's last word. */
+/* `what` is the last segment of the path. */
 unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
                             admin_argument argument, void *context, char **ret_body);
 
 /* {"descriptorSet": Base64}; NULL if `set` is NULL, or without memory. */
 json_t *admin_descriptor_set_json(const void *set, size_t set_bytes);
 
-/* Why this node takes no orders, with an HTTP status; NULL: it does. */
+/* Returns why this node refuses admin commands, with an HTTP status, or NULL if it accepts them. */
 const char *admin_orders_refused(const struct admin_setup *setup, unsigned *ret_status);
-/* An order (proto/wire_orders.h) on its way. Returns the HTTP status, as below. */
+/* Submits an admin command (proto/wire_orders.h). Returns the HTTP status. */
 unsigned admin_orders_give(const struct admin_setup *setup, const void *bytes, size_t length_bytes,
                            char **ret_body);
-/* A body that says this. Returns `status`. */
+/* Builds a body with this message. Returns `status`. */
 unsigned admin_say(unsigned status, const char *message, char **ret_body);
 
-/* Whether execution has waited for machine code for long; in words. */
+/* Whether execution has waited too long for a module to compile. If so, writes a message. */
 bool admin_deploy_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
 
 #endif

@@ -1,7 +1,7 @@
-/* restore_code: a runtime for a state that is brought to an epoch, and machine code of the applications that
- * are deployed there. It is made when an epoch needs it, and the caller waits.
+/* restore_code: opens a runtime for replaying epochs, and compiles its deployed modules when an
+ * epoch needs them.
  *
- * Threads: one that may wait.
+ * Threads: one; compilation blocks it.
  * Ownership: must outlive the runtime that uses it. */
 #ifndef MAROON_RESTORE_CODE_H
 #define MAROON_RESTORE_CODE_H
@@ -9,25 +9,26 @@
 #include "runtime/runtime.h"
 
 struct restore_code {
-    char directory[512]; /* for the time of the run */
+    char directory[512]; /* temporary */
     struct restore_machine *machines;
     uint32_t count;
 };
 
-/* `beside`: a file beside which there is room. */
+/* The temporary directory is placed next to the file `beside`. */
 void restore_code_open(struct restore_code *code, const char *beside);
-void restore_code_close(struct restore_code *code); /* also all zeros */
+void restore_code_close(struct restore_code *code); /* accepts a zeroed struct */
 
-/* An empty one that can take the state of this snapshot, with the applications of this program. Returns 0 or, with
- * a sentence in `text` (DUMP_TEXT_BYTES), MRN_ERR_NO_MEMORY or, where it is of others, MRN_ERR_UNSUPPORTED. It is the
- * caller's in any case, and may be NULL. A head with head_bytes 0 describes an empty state, which fits any
+/* Opens an empty runtime that can load this snapshot, with this program's built-in applications.
+ * Returns 0, MRN_ERR_NO_MEMORY, or MRN_ERR_UNSUPPORTED if the snapshot needs other applications.
+ * `text` (DUMP_TEXT_BYTES) receives the error message. The caller owns *ret_runtime, which may
+ * be NULL, even on failure. A head with head_bytes 0 describes an empty state, which fits any
  * applications. */
 struct snapshot_head;
 int restore_code_runtime(struct restore_code *code, const struct snapshot_head *head,
                          struct runtime **ret_runtime, char *text);
 
-/* All that the runtime wants. Returns 0, MRN_ERR_NO_MEMORY or, with a sentence in `text`
- * (DUMP_TEXT_BYTES), MRN_ERR_UNSUPPORTED. */
+/* Compiles every module that the runtime needs. Returns 0, MRN_ERR_NO_MEMORY, or
+ * MRN_ERR_UNSUPPORTED with a message in `text` (DUMP_TEXT_BYTES). */
 int restore_code_make(struct restore_code *code, const struct runtime *runtime, char *text);
 
 #endif

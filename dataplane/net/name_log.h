@@ -1,4 +1,4 @@
-/* name_log: what becomes of the names of nodes, as lines of the log, for programs that have one.
+/* name_log: logs the results of resolving the nodes' host names.
  *
  * Threads: any. Never fails. */
 #ifndef MAROON_NAME_LOG_H
@@ -6,7 +6,7 @@
 
 #include "dataplane/net/names.h"
 
-/* A net_names_config.told. */
+/* A callback for net_names_config.told. */
 void name_log(void *context, const struct net_names_news *news);
 
 #endif

@@ -1,26 +1,23 @@
-/* net_names: where nodes are that are given by name (/dns4/HOST/udp/PORT).
+/* net_names: resolves the nodes that are configured by host name (/dns4/HOST/udp/PORT).
  *
- *   net_names_open --> each name is asked by a thread of its own, again and again
- *       --> net_names_close
+ *   unknown --resolved--> known --new address, and no response at the old one--> moved
  *
- *   not known --found--> known --another address, and the node is silent at the old one--> moved
+ * A lookup can take many seconds to fail, so each name has its own thread. A name is resolved
+ * every 30 s, or every 1 to 8 s while it is unknown or its node is silent (net_names_want). A
+ * failed lookup keeps the last address, because Docker and Kubernetes remove a stopped node from
+ * DNS.
  *
- * A resolver may take many seconds to say that it does not know: no other thread ever waits for it.
- * Names are asked every 30 s; every 1 to 8 s while they are not known, or while the node is silent
- * (net_names_want). An address stays while its name is not known any more: Docker and Kubernetes
- * take the name of a node that is down out of DNS.
+ * Terms:
+ *   number    a node's index in the configured list
+ *   stand-in  a placeholder address, 0.0.0.1 to 0.0.0.7, for node 0 to 6. No host can have it;
+ *             session.h substitutes the real address
+ *   found     the address that DNS returned
+ *   used      the address at which the node last responded, or is being tried
  *
- * Vocabulary
- *   number    of a node in the configured list
- *   stand-in  0.0.0.1 ... 0.0.0.7: in an address, the node of number 0 ... 6, wherever its name
- *             points (session.h follows it). No host can have such an address
- *   found     what DNS says
- *   used      where the node was heard, or is being looked for
- *
- * Threads: open, close: one; all else any, and only net_names_wait waits.
- * Ownership: the hosts are copied. After close nobody may use it; a thread that is still waiting
- * for DNS then ends later by itself.
- * Errors: said to `told`, then it goes on. */
+ * Threads: one opens and closes; any may call the other functions. Only net_names_wait blocks.
+ * Ownership: host names are copied. A thread that is still waiting for DNS after net_names_close
+ * exits by itself.
+ * Errors: reported to `told`, and retried. */
 #ifndef MAROON_NET_NAMES_H
 #define MAROON_NET_NAMES_H
 
@@ -31,12 +28,12 @@
 #include "proto/wire.h"
 
 #define NET_NAME_BYTES 64
-#define NET_NAMES_ANSWERS_MAX 16 /* addresses of one name; more are not looked at */
+#define NET_NAMES_ANSWERS_MAX 16 /* addresses per name; the rest are ignored */
 
 struct net_names;
 
-/* What has changed. `why` NULL: found at ipv4, before at `was` (0: nowhere). Else: not found, and
- * the resolver's own words. */
+/* A changed result. If `why` is NULL, the name resolves to `ipv4`, and `was` is its previous
+ * address or 0. Otherwise `why` is the resolver's error. */
 struct net_names_news {
     uint32_t number;
     const char *host;
@@ -50,8 +47,8 @@ typedef uint32_t (*net_names_resolve)(const char *host, uint32_t *ret_ipv4, uint
 
 struct net_names_config {
     uint32_t count;                             /* of the list */
-    char hosts[WIRE_NODES_MAX][NET_NAME_BYTES]; /* "": given by address, nothing to ask */
-    /* On a thread of the names, one call at a time; must not call back. May be NULL. */
+    char hosts[WIRE_NODES_MAX][NET_NAME_BYTES]; /* "": configured by address */
+    /* Runs on a resolver thread, one call at a time. Must not call this module. May be NULL. */
     void (*told)(void *context, const struct net_names_news *news);
     void *context;
     net_names_resolve resolve; /* NULL: libc's */
@@ -63,23 +60,23 @@ int net_names_open(const struct net_names_config *config, struct net_names **ret
 /* Does not wait for the resolver. NULL is allowed. */
 void net_names_close(struct net_names *names);
 
-/* Waits until one name is found, all have been refused once, or the time is over. Returns whether
- * one is found. */
+/* Waits until a name resolves, every name has failed once, or the timeout expires. Returns
+ * whether a name has resolved. */
 bool net_names_wait(struct net_names *names, uint32_t timeout_ms);
 
 uint32_t net_names_found(const struct net_names *names, uint32_t number); /* 0: not known */
 
-/* The address of a node as its sessions use it, for those that hear too little to know better. */
+/* The address that a node's sessions use, shared with endpoints that rarely hear from it. */
 uint32_t net_names_used(const struct net_names *names, uint32_t number); /* 0: not known */
 void net_names_use(struct net_names *names, uint32_t number, uint32_t ipv4);
 
-/* The node is silent: its name is asked soon. Never blocks. */
+/* Requests an early lookup, because the node is silent. Never blocks. */
 void net_names_want(struct net_names *names, uint32_t number);
 
 static inline uint32_t net_names_stand_in(uint32_t number) {
     return number + 1;
 }
-/* The number that an address stands for; WIRE_NODES_MAX: it is a host's. */
+/* Returns the node number of a stand-in, or WIRE_NODES_MAX for a real address. */
 static inline uint32_t net_names_number(uint32_t ipv4) {
     return ipv4 >= 1 && ipv4 <= WIRE_NODES_MAX ? ipv4 - 1 : WIRE_NODES_MAX;
 }

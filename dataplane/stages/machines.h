@@ -1,11 +1,11 @@
-/* machines: machine code of the applications that are deployed, made on this node by a thread of its
- * own, in the background and with the node's share of the CPU.
+/* machines: compiles deployed modules on a background thread, within the node's CPU share.
  *
  *   machines_want --thread--> machines_find        machines_keep_only --thread--> closed
  *
- * Threads: all functions are the execute stage's, which never waits here; but machines_open and
- * _close. What cannot be made is tried again every 10 s: a compiler or disk space may come. What is
- * refused stays so. */
+ * Threads: the execute stage calls every function except machines_open and machines_close, and
+ * never blocks here.
+ * Errors: a failed compilation is retried every 10 s, since a compiler or disk space may become
+ * available. A refusal is permanent. */
 #ifndef MAROON_STAGES_MACHINES_H
 #define MAROON_STAGES_MACHINES_H
 
@@ -20,11 +20,11 @@
 
 enum machines_verdict {
     MACHINES_RIGHT,
-    MACHINES_REFUSED, /* by every node, and for ever */
+    MACHINES_REFUSED, /* permanently, by every node */
     MACHINES_LATER    /* it could not be checked */
 };
 
-/* Who makes it: wasm/wasm.h, as there. */
+/* The compiler's interface; see wasm/wasm.h. */
 struct machines_maker {
     enum machines_verdict (*check)(const void *file, size_t file_bytes,
                                    char ret_error[MACHINES_ERROR_BYTES]);
@@ -36,26 +36,26 @@ struct machines_maker {
 
 struct machines;
 
-/* `directory` keeps what was made for the next start. Returns 0 or MRN_ERR_NO_MEMORY. */
+/* `directory` caches machine code across restarts. Returns 0 or MRN_ERR_NO_MEMORY. */
 int machines_open(const struct machines_maker *maker, const char *directory,
                   struct machines **ret_machines);
-/* Waits for what is being made. NULL is allowed. */
+/* Waits for the current compilation. Accepts NULL. */
 void machines_close(struct machines *machines);
 
-/* The file is copied; nothing happens when it is known. */
+/* Queues a copy of the module for compilation, unless it is already known. */
 void machines_want(struct machines *machines, const struct wire_hash *code, const void *file,
                    uint32_t file_bytes);
 /* As runtime_machine.find, with struct machines for `user`. */
 void *machines_find(void *user, const struct wire_hash *code);
 /* As runtime_machine.refused. */
 bool machines_refused(void *user, const struct wire_hash *code);
-/* Why it could not be made so far; "": no such thing is known. */
+/* Returns why the module has failed to compile, or "". */
 const char *machines_error(const struct machines *machines, const struct wire_hash *code);
-/* All others are closed: nobody uses them any more. */
+/* Closes all other machines, which must no longer be in use. */
 void machines_keep_only(struct machines *machines, const struct wire_hash *codes, uint32_t count);
-/* All that is wanted is ready: files that nobody uses are deleted, once an hour. */
+/* Deletes unused cache files, at most once an hour. Call when every wanted module is ready. */
 void machines_clean(struct machines *machines);
-/* Grows with each that is ready or has failed. */
+/* Returns a counter that increases whenever a compilation succeeds or fails. */
 uint32_t machines_news(const struct machines *machines);
 
 #endif

@@ -1,12 +1,12 @@
-/* stacks: lets durable methods of shared objects wait, for tests and `maroonctl app test`. Nodes take
- * them from WebAssembly files alone, which go on in any process.
+/* stacks: lets durable methods of shared objects wait, for tests and `maroonctl app test`. Nodes
+ * run durable methods only from WebAssembly modules, which can resume in any process.
  *
- * All durable calls of an application run on one stack. What is on it when a method waits is copied;
- * `save` gives the number of that copy, and `resume` puts it back to the same place. A copy lasts as
- * long as the process: so a step may be repeated, also in a state that was restored.
+ * An application's durable calls share one stack, which is copied when a method waits. `save`
+ * returns the copy's number, and `resume` restores it at the same address. Copies are never
+ * freed, so a step can be repeated, even in a restored state.
  *
- * Threads: the main one: its stack lies above all that is mapped, and a call that is stopped jumps
- * there. */
+ * Threads: only the main thread, because a stopped call jumps to its stack, which is above all
+ * other mappings. */
 #ifndef MAROON_APPLICATIONS_STACKS_H
 #define MAROON_APPLICATIONS_STACKS_H
 
@@ -14,11 +14,11 @@
 
 #include "schema/schema.h"
 
-/* Makes call, save, resume and alloc of the schema, whose methods have functions of their own. False:
- * no memory. It lasts as long as the process. */
+/* Sets call, save, resume and alloc in a schema with native methods, for the life of the
+ * process. Returns false if out of memory. */
 bool stacks_open(struct schema *schema);
 
-/* Whether its methods run so. */
+/* Whether stacks_open was called for this schema. */
 bool stacks_has(const struct schema *schema);
 
 #endif

@@ -1,13 +1,15 @@
-/* deployed: applications that come, are replaced and go while the cluster runs (from level 5 on).
+/* deployed: applications that are added, replaced and removed while the cluster runs (since
+ * level 5). In these names, a "code" is a module and an "order" is an admin command.
  *
- *   OFFER, PIECE ... --> code in the state --ACTIVATE--> an application like those of the config
+ *   OFFER, PIECE ... --> module in the state --ACTIVATE--> active application
  *
- * Orders (proto/wire_orders.h) are executed at their place among the epochs, so all nodes have the
- * same applications. Code, its schema and its tables are state: snapshots, dumps and a restored node
- * have them. What runs the code on this machine is not, and is asked for in the config.
+ * Admin commands (proto/wire_orders.h) are executed in log order, so all nodes have the same
+ * applications. Modules, schemas and tables are part of the state, and therefore of snapshots
+ * and dumps. Machine code is local: the runtime gets it from the runtime_machine in its
+ * configuration.
  *
  * Threads: as the runtime.
- * Ownership: pointers into the state live until the runtime is next called to execute or restore. */
+ * Ownership: pointers into the state are valid until the runtime next executes or restores. */
 #ifndef MAROON_RUNTIME_DEPLOYED_H
 #define MAROON_RUNTIME_DEPLOYED_H
 
@@ -20,30 +22,31 @@
 struct runtime;
 struct schema_span_calls;
 
-#define RUNTIME_CALL_WAITS UINT32_MAX /* in place of a code: the method waits */
+#define RUNTIME_CALL_WAITS UINT32_MAX /* a pseudo result code: the method waits */
 
 /* Runs the methods of an application. The one in the runtime's configuration runs deployed modules;
  * if all its members are NULL, this process cannot run any. The runtime makes one for each other
  * application (runtime_rows_bind_schema), and never calls `find` or `refused` on those. */
 struct runtime_machine {
-    /* NULL: not ready here yet. What it gives must live as long as runtime_code_at finds the code, and
-     * until the runtime was called once more after that. Asked between epochs only. */
+    /* Returns the compiled module, or NULL if it is not ready. The result must stay valid while
+     * runtime_code_at lists the module, and for one more call of the runtime. Called only
+     * between epochs. */
     void *(*find)(void *user, const struct wire_hash *code);
-    /* The file is none that any node of this level runs. While neither this nor `find` says yes, an
-     * epoch that activates the code waits (MRN_ERR_AGAIN). NULL: all files are right. */
+    /* Whether the module is invalid on every node of this level. An epoch that activates a
+     * module waits (MRN_ERR_AGAIN) until it is found or refused. If NULL, no module is refused. */
     bool (*refused)(void *user, const struct wire_hash *code);
-    /* As schema_method.call; `method`: its place in the code's schema. The functions that the code
-     * calls (maroon/module.h) may end the call by a jump past this one: what has to be put right is
-     * put right when the next call begins. */
+    /* Like schema_method.call; `method` is an index into the module's schema. The functions of
+     * maroon/module.h may stop the call by jumping past this function, so any cleanup must
+     * happen at the start of the next call. */
     uint32_t (*call)(void *machine, uint32_t method, const void *request, void *response);
-    /* After a call or resume that returned RUNTIME_CALL_WAITS: what the method needs to go on, on any
-     * node. Returns its length; above `room_bytes` nothing was written. */
+    /* After RUNTIME_CALL_WAITS: serializes the method so that any node can resume it. Returns
+     * the length, and writes nothing if that exceeds `room_bytes`. */
     uint32_t (*save)(void *machine, void *buffer, uint32_t room_bytes);
-    /* Goes on where it was: mrn_task_wait returns `woken` there. Then as `call`. */
+    /* Resumes a saved method, whose mrn_task_wait returns `woken`. Otherwise like `call`. */
     uint32_t (*resume)(void *machine, uint32_t method, const void *saved, uint32_t saved_bytes,
                        uint32_t woken, void *response);
-    /* Work that the last call or resume took, the same on all nodes: an epoch has so much of it for durable
-     * calls. NULL: it is not known, for any of them. */
+    /* Returns the fuel that the last call or resume used, which is the same on all nodes. It
+     * counts against the epoch's budget for durable calls. NULL if the machine measures none. */
     uint64_t (*spent)(void *machine);
     /* After a call or resume that was stopped: the name of the function in which it trapped, or NULL if
      * the stop was no trap (wasm_trap_location). The member itself may be NULL. */
@@ -62,49 +65,50 @@ enum runtime_code_status {
     RUNTIME_CODE_OFFERED, /* pieces are missing */
     RUNTIME_CODE_STORED,  /* complete, and never active */
     RUNTIME_CODE_ACTIVE,
-    RUNTIME_CODE_REPLACED /* was active, and can be again */
+    RUNTIME_CODE_REPLACED /* was active, and can be activated again */
 };
 
-/* Code that the state has. */
+/* A module in the state. */
 struct runtime_code {
     struct wire_hash hash;
     enum runtime_code_status status;
-    const char *application; /* its name; "" until the code is complete */
-    uint64_t version;        /* of the application: 1 is the first that was active; 0: never */
+    const char *application; /* its name; "" until the upload is complete */
+    uint64_t version;        /* numbered from 1 at activation; 0: never active */
     uint64_t changed_us;     /* logical time at which it got this status */
     const void *bytes;       /* the file; NULL until it is complete */
     uint32_t length_bytes;
     uint32_t received_bytes;
     const void *schema; /* the descriptor set in the file */
     size_t schema_bytes;
-    uint32_t calls; /* durable ones that go on with it */
-    bool ready;     /* nothing has to be made here before it can be active: machine code, indexes */
+    uint32_t calls; /* durable calls that still run in this version */
+    bool ready;     /* this node has the machine code and indexes to activate it */
 };
 
-/* The code at a place below RUNTIME_CODES_MAX; false: there is none. */
+/* Describes the module in a slot below RUNTIME_CODES_MAX. Returns false if the slot is empty. */
 bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runtime_code *ret_code);
 
-/* The `nth` complete code for which this machine has neither machine code nor a refusal; false: there
- * are no more. */
+/* Finds the `nth` complete module that this node has neither compiled nor refused. Returns false
+ * if there are no more. */
 bool runtime_code_wanted(const struct runtime *runtime, uint32_t nth, struct wire_hash *ret_hash,
                          const void **ret_bytes, uint32_t *ret_length_bytes);
 
-/* Between epochs: makes indexes that the code offered last will need, for up to so many rows. They
- * are kept right while rows change. 1: there is more to do, 0: there is not. The epoch that activates
- * the code waits for them. Gives back memory of indexes that are gone, too. */
+/* Between epochs: adds up to `rows_max` rows to the indexes that the most recently offered
+ * module needs. Writes keep those indexes current, and the activating epoch waits until they are
+ * complete. Also frees the memory of dropped indexes. Returns 1 if work remains, otherwise 0. */
 int runtime_prepare(struct runtime *runtime, uint32_t rows_max);
 
-#define RUNTIME_OUTCOME_TEXT_BYTES 488 /* so that there are no holes */
+#define RUNTIME_OUTCOME_TEXT_BYTES 488 /* leaves no padding in the struct */
 
 struct runtime_order_outcome {
     uint64_t nonce;
-    uint64_t seq;                          /* epoch that executed it last */
+    uint64_t seq;                          /* the last epoch that executed it */
     uint32_t code;                         /* enum mrn_code; not OK: nothing was changed */
     uint32_t kind;                         /* enum wire_order_kind */
-    char text[RUNTIME_OUTCOME_TEXT_BYTES]; /* why not */
+    char text[RUNTIME_OUTCOME_TEXT_BYTES]; /* the reason for a refusal */
 };
 
-/* What became of the last order of this nonce; false: it is none of the last 16 nonces. */
+/* Finds the outcome of the last command with this nonce. Only the last 16 nonces are kept; for
+ * any other, it returns false. */
 bool runtime_order_outcome(const struct runtime *runtime, uint64_t nonce,
                            struct runtime_order_outcome *ret_outcome);
 

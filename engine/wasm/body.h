@@ -1,5 +1,5 @@
-/* body: the state of a function while it is checked and written; between function.c, control.c and
- * instruction.c. */
+/* body: the state of a function during validation and translation, shared by function.c,
+ * control.c and instruction.c. */
 #ifndef MAROON_WASM_BODY_H
 #define MAROON_WASM_BODY_H
 
@@ -9,13 +9,13 @@
 
 struct frame { /* a block, loop, if, or the function */
     uint8_t opcode, result;
-    bool dead;        /* what comes is never reached, and not written */
-    bool dead_around; /* and neither is the block */
-    bool gives;       /* behind a jump: all values that are asked for */
+    bool dead;        /* the following code is unreachable, and is not emitted */
+    bool dead_around; /* the whole block is unreachable */
+    bool gives;       /* after a jump: the stack yields values of any type */
     bool targeted;    /* a reachable branch leads to its label */
-    uint32_t height;  /* of the values in work when it began */
+    uint32_t height;  /* of the operand stack at its start */
     uint32_t label;
-    uint32_t cost; /* for whom pays: place in costs */
+    uint32_t cost; /* the index in `costs` to which it is charged */
 };
 
 struct body {
@@ -25,12 +25,12 @@ struct body {
     uint32_t place, opcode;
     const struct module_type *type;
     uint32_t variable_count;
-    uint32_t height, highest[2]; /* of those of 32 and 64 bits: how many variables of C */
+    uint32_t height, highest[2]; /* highest: C variables needed for 32 and 64 bits */
     uint32_t most;
     uint32_t depth, labels;
-    bool waits;     /* the function can be left, and come back into */
-    FILE *coming;   /* of such a one: C that leads back behind each call */
-    uint32_t calls; /* read until here */
+    bool waits;     /* the function can be suspended and resumed */
+    FILE *coming;   /* if so, the C code that resumes at each call */
+    uint32_t calls; /* seen so far */
     uint32_t *costs;
     uint32_t cost_count, cost_room;
     bool in_block; /* ABI 2: the last cost belongs to the current basic block */
@@ -40,14 +40,14 @@ struct body {
     struct frame frames[WASM_V2_NESTING_MAX];
 };
 
-/* Keeps the first mistake, with the function's name. */
+/* Records the first error, with the function's name. */
 void body_fail(struct body *body, const char *wrong);
 
 static inline struct frame *body_frame(struct body *body) {
     return &body->frames[body->depth - 1];
 }
 
-/* Writes C, unless it would never be reached, or none is wanted. */
+/* Emits C, unless the code is unreachable or `out` is NULL. */
 void body_say(struct body *body, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 void body_push(struct body *body, uint8_t type);
@@ -66,15 +66,15 @@ void fuel_open(struct body *body);
 void fuel_label(struct body *body);
 void fuel_return(struct body *body);
 
-/* What comes is never reached: after a jump. */
+/* Marks the code after a jump as unreachable. */
 void body_unreachable(struct body *body);
 
 /* Blocks and jumps. False: it is none of these. */
 bool control_write(struct body *body);
 void control_open(struct body *body, uint8_t opcode, uint8_t result);
-/* In functions that can wait (suspend.c): a call behind which it may be left, written between the
- * two; what stands before and behind the function's instructions. `pointer`: where the number of the
- * function lies among the values in work, or NOWHERE. */
+/* For functions that can wait (suspend.c). The first pair brackets a call that may suspend, and
+ * the second the function's instructions. `pointer` is the operand stack position of an indirect
+ * call's target, or NOWHERE. */
 #define NOWHERE UINT32_MAX
 void suspend_before_call(struct body *body, uint32_t pointer);
 void suspend_behind_call(struct body *body, uint32_t pointer);

@@ -1,5 +1,5 @@
-/* compile: C to machine code, by a compiler of this machine that runs as a process of its own, with
- * limits and the calling thread's priority. What was made stays in a directory, under the hash of the C. */
+/* compile: runs a local C compiler in a child process, with resource limits and the calling
+ * thread's priority. The machine code is cached in a directory, under the hash of the source. */
 #ifndef MAROON_WASM_COMPILE_H
 #define MAROON_WASM_COMPILE_H
 
@@ -10,7 +10,7 @@
 
 struct compiler {
     const char *name;
-    const char *const *arguments; /* with the name first; NULL ends them */
+    const char *const *arguments; /* argv, NULL-terminated */
     uint32_t cpu_limit_s;
 };
 
@@ -18,12 +18,13 @@ struct compiler {
  * optimizer crashes, or runs out of time or memory. */
 extern const struct compiler COMPILERS[];
 
-/* The same compilers, in the order of the time that they take. */
+/* The same compilers, fastest first. */
 extern const struct compiler QUICK_COMPILERS[];
 
 #define COMPILERS_COUNT 5
 
-/* Parses a list of names such as "clang,tcc". False with a sentence in ret_error. */
+/* Parses a list of names such as "clang,tcc". On failure, returns false with a message in
+ * ret_error. */
 bool compile_parse_names(const char *names, struct compiler ret_compilers[COMPILERS_COUNT + 1],
                          char ret_error[WASM_ERROR_BYTES]);
 
@@ -41,7 +42,7 @@ struct compile_source compile_source_of(const struct module *module, const char 
 /* Loads the code of the first compiler that succeeds, for dlsym and dlclose, and returns the stack that
  * it needs (frames.h). Code that needs an unusually large stack is used only if no later compiler does
  * better. A compiler whose last attempt failed after a long time is tried last. At most 64 compilers.
- * NULL with a sentence in ret_error. */
+ * On failure, returns NULL with a message in ret_error. */
 void *compile(const struct compile_source *source, const struct compiler *compilers,
               const char *directory, size_t *ret_frames_bytes, char ret_error[WASM_ERROR_BYTES]);
 

@@ -1,5 +1,5 @@
-/* imports: the functions of maroon/module.h, as an application in WebAssembly calls them: with
- * pointers into its own memory, which are checked here. */
+/* imports: the functions of maroon/module.h as WebAssembly imports. Their pointer arguments
+ * refer to the module's memory, and are bounds-checked here. */
 #ifndef MAROON_WASM_IMPORTS_H
 #define MAROON_WASM_IMPORTS_H
 
@@ -14,11 +14,11 @@ enum import {
     IMPORT_COUNT
 };
 
-/* By its name: its place in imports.def, or IMPORT_COUNT if this ABI does not have it. */
+/* Returns the import's index in imports.def, or IMPORT_COUNT if this ABI does not have it. */
 uint32_t import_find(const uint8_t *name, uint32_t name_bytes, uint32_t abi);
 bool import_is(uint32_t import, const struct module_type *type);
 
-/* What the node has for engines (runtime/exec/module.h). */
+/* Provided by the runtime (runtime/exec/module.h). */
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place);
 const struct schema_message *module_task_response(uint32_t place);
 

@@ -1,36 +1,36 @@
-/* limits: what a WebAssembly file may have, and what a call may take. All nodes of a cluster need
- * the same numbers: they belong to its level (docs/internals/protocol.md), and
- * tests/unit/runtime/test_accepted.c has them as level 5 does.
+/* limits: the limits on WebAssembly modules and calls. All nodes must agree on them, so they are
+ * part of the cluster's level (docs/internals/protocol.md). tests/unit/runtime/test_accepted.c
+ * pins those of level 5.
  *
- * Fuel in ABI 1: each call of a function costs as many units as it has instructions outside of loops, each
- * pass of a loop as many as it has outside of loops in it; whether they run or not. The first store
- * into 256 bytes and what an import does cost more. So nodes stop a call at the same place, whatever
- * compiler they have.
+ * Fuel in ABI 1: a function call costs one unit for each instruction outside its loops, and a
+ * loop iteration one for each instruction outside nested loops, whether or not they execute.
+ * Imports, and the first store into each 256-byte line, cost extra. All nodes therefore stop a
+ * call at the same point, regardless of their compiler.
  *
  * Fuel in ABI 2: a basic block costs one unit for each instruction other than `block`, `end` and `nop`,
  * and is charged when it starts (fuel.c). Stores and imports cost the same as in ABI 1.
  *
- * Room: a function takes one unit for each of its parameters, variables and greatest number of
- * values in work, and CALL_ROOM, while it runs. */
+ * Room measures the call stack. A running function takes WASM_FUNCTION_ROOM, plus one unit for
+ * each parameter, local and operand stack slot. */
 #ifndef MAROON_WASM_LIMITS_H
 #define MAROON_WASM_LIMITS_H
 
-/* ---- of a call ---- */
+/* ---- per call ---- */
 #define WASM_CALL_FUEL 2000000 /* about 1 ms */
 #define WASM_CALL_ROOM 32768   /* frames.h turns it into bytes of native stack */
 #define WASM_FUNCTION_ROOM 8
 
 #define WASM_LINE_FUEL 32 /* the first store into a line */
-#define WASM_BULK_BYTES 8 /* of memory.copy and memory.fill for a unit */
+#define WASM_BULK_BYTES 8 /* bytes of memory.copy or memory.fill per unit */
 #define WASM_READ_FUEL 200
 #define WASM_WRITE_FUEL 1000
 #define WASM_FACT_FUEL 20
-#define WASM_LOG_FUEL 200   /* a log line, plus one unit for each byte that fits in it */
-#define WASM_SPAN_FUEL 10   /* to allocate a span; its bytes cost as in memory.copy */
-#define WASM_MESSAGE_FUEL 1 /* a byte of a struct that is sent to another call, or comes from one */
+#define WASM_LOG_FUEL 200          /* a log line, plus one unit for each byte that fits in it */
+#define WASM_SPAN_FUEL 10          /* to allocate a span; its bytes cost as in memory.copy */
+#define WASM_MESSAGE_FUEL 1        /* per byte of a struct passed to or from another call */
 #define WASM_SAVED_MAX_BYTES 16384 /* of a call that waits: saved.h */
 
-/* ---- of a file ---- */
+/* ---- per module ---- */
 #define WASM_FILE_MAX_BYTES (8U << 20)
 #define WASM_SECTIONS_MAX 1000U
 #define WASM_SCHEMA_MAX_BYTES (128U << 10) /* it is read at the last piece, between two epochs */
@@ -46,7 +46,7 @@
 #define WASM_EXPORTS_MAX 1000U
 #define WASM_TABLE_MAX 20000U
 #define WASM_VARIABLES_MAX 4000U
-#define WASM_STACK_MAX 1000U /* values in work */
+#define WASM_STACK_MAX 1000U /* operand stack height */
 #define WASM_NESTING_MAX 1000U
 
 /* ---- ABI 2 replaces these limits ---- */

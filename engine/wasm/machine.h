@@ -1,4 +1,4 @@
-/* machine: what wasm.h calls one; for imports.c and tests. */
+/* machine: the internals of struct wasm_machine, for imports.c and tests. */
 #ifndef MAROON_WASM_MACHINE_H
 #define MAROON_WASM_MACHINE_H
 
@@ -14,26 +14,26 @@ struct trap_names;
 typedef uint32_t (*machine_call)(struct code_run *run, uint32_t method, uint32_t request,
                                  uint32_t response);
 
-struct machine_table { /* what of its rows imports touch */
+struct machine_table { /* the row sizes that imports check */
     uint32_t row_bytes, align_bytes;
-    uint32_t key_bytes;   /* up to the last field of the key: there may be no more than that */
-    uint32_t short_below; /* a row that begins below is all there, in two lines at most */
+    uint32_t key_bytes;   /* to the end of the last key field; a key may be this short */
+    uint32_t short_below; /* a row that starts below this is in bounds, within two lines */
 };
 
-struct machine_method { /* of its structs, as a call begins; the request is at heap_at */
+struct machine_method { /* the offsets of its structs; the request is at heap_at */
     uint32_t request_bytes, response_at, response_bytes;
-    uint32_t free_at; /* behind them */
+    uint32_t free_at; /* the first byte after them */
 };
 
 struct wasm_machine {
-    struct code_run *run; /* the head of one piece of memory (code.h) */
+    struct code_run *run; /* the start of a single allocation (code.h) */
     size_t run_bytes;
     uint8_t *marks, *memory;
     uint32_t memory_bytes;
-    uint32_t *lines; /* that are marked; saved.c needs as many again to sort them */
+    uint32_t *lines; /* the dirty lines; saved.c needs twice the space to sort them */
     uint32_t line_count;
-    uint8_t *image; /* the memory's first bytes, as each call finds them; zeros follow */
-    uint32_t image_bytes, image_zeros_bytes; /* of which so many are zeros: the stack */
+    uint8_t *image;                          /* the initial contents of memory; the rest is zero */
+    uint32_t image_bytes, image_zeros_bytes; /* its leading zeros are the stack */
     uint64_t *globals;
     uint32_t global_count;
     uint32_t heap_at;
@@ -49,21 +49,20 @@ struct wasm_machine {
     struct stack stack;                    /* on which `call` runs */
     struct optimizer_subscriber optimized; /* may replace `call` and `stack` between two calls */
     uint32_t entry_function;               /* the index of the exported `call` */
-    bool trapped;                          /* the last call did, in run->function */
+    bool trapped;                          /* the last call trapped, in run->function */
     struct trap_names *names;
-    uint32_t stack_pointer; /* a global's place, or UINT32_MAX */
-    /* Of a call that waits (saved.h): */
-    unsigned long long *words; /* of functions: room */
+    uint32_t stack_pointer; /* a global's index, or UINT32_MAX */
+    /* For a waiting call (saved.h): */
+    unsigned long long *words; /* the buffer for saved frames */
     uint32_t zeros;            /* not read yet */
-    uint8_t
-        *saved; /* between the two: compilers load neighbours at once, and wait for both stores */
+    uint8_t *saved; /* separates its neighbors, whose merged load would stall on both stores */
     uint32_t saved_bytes;
     const uint8_t *taken_at, *taken_end;
-    uint32_t woken; /* what mrn_task_wait returns then */
+    uint32_t woken; /* the result of mrn_task_wait on resumption */
     struct wasm_limits limits;
     long long fuel;               /* limits.fuel, in the type of run->fuel */
     unsigned long long *kept_end; /* in `words`: the frames of a waiting call end here */
-    uint64_t spent;               /* before the fuel that there is now */
+    uint64_t spent;               /* fuel used before the last refuel */
 };
 
 /* wasm_open with other compilers. */
@@ -77,7 +76,7 @@ _Noreturn void machine_stop(struct code_run *run, unsigned why);
 /* Precedes any other stop that counts as a trap. Returns wasm_trap_location. */
 const char *machine_note_trap(struct code_run *run);
 
-/* Memory of the application, for an import. The call is stopped when it is not all there. */
+/* Returns module memory for an import. Stops the call if the range is out of bounds. */
 static inline const void *machine_read(struct code_run *run, uint32_t at, uint32_t length_bytes) {
     const struct wasm_machine *machine = run->machine;
     if (length_bytes > machine->memory_bytes || at > machine->memory_bytes - length_bytes)
@@ -85,7 +84,7 @@ static inline const void *machine_read(struct code_run *run, uint32_t at, uint32
     return machine->memory + at;
 }
 
-/* Marks the lines that are not. */
+/* Marks the range's lines as dirty. */
 void *machine_mark(struct code_run *run, uint32_t at, uint32_t length_bytes);
 
 static inline void *machine_write(struct code_run *run, uint32_t at, uint32_t length_bytes) {
@@ -93,7 +92,7 @@ static inline void *machine_write(struct code_run *run, uint32_t at, uint32_t le
     uint32_t last = length_bytes - 1;
     if (last < CODE_LINE_BYTES && last < machine->memory_bytes &&
         at < machine->memory_bytes - last && machine->marks[at / CODE_LINE_BYTES] &&
-        machine->marks[(at + last) / CODE_LINE_BYTES]) /* no more than these two */
+        machine->marks[(at + last) / CODE_LINE_BYTES]) /* it spans at most two lines */
         return machine->memory + at;
     return machine_mark(run, at, length_bytes);
 }
@@ -104,7 +103,7 @@ static inline void machine_pay(struct code_run *run, uint32_t units) {
         machine_stop(run, CODE_STOP_FUEL);
 }
 
-/* As at the beginning of a call. What was taken still counts for wasm_spent. */
+/* Resets the fuel to its initial amount. wasm_spent still counts the fuel already used. */
 void machine_refuel(struct code_run *run);
 
 #endif

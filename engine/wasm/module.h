@@ -1,7 +1,7 @@
-/* module: a WebAssembly file, read and checked except for its functions' bodies (function.h).
+/* module: parses and validates a WebAssembly file, except for its function bodies (function.h).
  *
- * Ownership: what it points to is the module's, names and bodies lie in the file.
- * Errors: the first mistake as a sentence in `error`. */
+ * Ownership: the module owns its arrays. Names and bodies point into the file.
+ * Errors: `error` holds the first error's message. */
 #ifndef MAROON_WASM_MODULE_H
 #define MAROON_WASM_MODULE_H
 
@@ -30,12 +30,12 @@ struct module_type {
     uint8_t parameters[WASM_PARAMETERS_MAX];
     uint32_t parameter_count;
     uint8_t result;  /* or NOTHING */
-    uint32_t number; /* equal types have equal ones, from 1 on */
+    uint32_t number; /* from 1; equal types have the same number */
 };
 
 struct module_function {
     uint32_t type;
-    uint32_t import; /* of an imported one: its place in imports.def */
+    uint32_t import; /* if imported: its index in imports.def */
     uint32_t room;   /* limits.h; known once its body is checked, and 0 for an import */
     struct reader body;
 };
@@ -65,17 +65,17 @@ struct module {
     struct module_global *globals;
     struct module_export *exports;
     struct module_data *data;
-    uint32_t *table; /* functions' places and 1; 0: nothing there */
+    uint32_t *table; /* function index + 1; 0: empty */
     uint32_t type_count, function_count, import_count, global_count, export_count, data_count;
     uint32_t table_size, pages;
     uint32_t abi; /* wasm_abi */
     struct wasm_limits limits;
     bool has_table, has_memory, has_data_count;
     struct reader names; /* of functions */
-    bool *waits;         /* reach.h; NULL: nothing does */
-    struct reach *calls; /* while they are gathered */
+    bool *waits;         /* reach.h; NULL: no function waits */
+    struct reach *calls; /* the call graph, during reach_find */
     char error[WASM_ERROR_BYTES];
-    bool no_memory; /* the error says nothing of the file */
+    bool no_memory; /* the file may be valid despite the error */
 };
 
 /* Whether the module's ABI has values of this type. */
@@ -86,22 +86,23 @@ static inline bool module_has_type(const struct module *module, uint8_t type) {
 #define MODULE_UNSUPPORTED_TYPE \
     "it uses a vector or reference type: compile it without SIMD and externref"
 
-/* False with the module's error. Close it in any case. module_open takes the ABI from the exports. */
+/* On failure, these return false and set `error`; close the module even then. module_open takes
+ * the ABI from the exports. */
 bool module_open(struct module *module, const void *file, size_t file_bytes);
 bool module_open_abi(struct module *module, const void *file, size_t file_bytes, uint32_t abi);
 void module_close(struct module *module);
 
-/* Keeps the first mistake. Returns false. */
+/* Records the first error. Returns false. */
 bool module_fail(struct module *module, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-bool module_no_memory(struct module *module); /* the same, when that is the mistake */
+bool module_no_memory(struct module *module); /* module_fail for a failed allocation */
 
 /* The export of this name and kind, or NULL. */
 const struct module_export *module_export(const struct module *module, const char *name,
                                           uint8_t kind);
 
-/* What the compiler called function `place`, for messages; else "". */
+/* Writes the function's name from the name section, or "". */
 void module_function_name(const struct module *module, uint32_t place, char ret_name[128]);
 
 /* Whether two types are the same. */

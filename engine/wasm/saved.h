@@ -1,36 +1,37 @@
-/* saved: what a method needs to go on after a wait, as bytes. For machine.c and imports.c.
+/* saved: the serialized form of a waiting method. For machine.c and imports.c.
  *
- * Words of 64 bits: the format, what the functions keep (suspend.c) from the outermost on, globals,
- * the place of the next mrn_call_alloc, and the memory. Globals and memory are stored as their
- * difference (exclusive or) from what each call finds, so nearly all words are zeros. A word is a
- * byte that says which of its 8 bytes are not 0, then these, the lowest first. A byte 0 stands for a
- * run of zeros, and is followed by their number less 1 (LEB128). Zeros at the end are left out.
+ * It is a sequence of 64-bit words: the format, the frames (suspend.c) starting with the
+ * outermost, the globals, the offset of the next mrn_call_alloc, and the memory. Globals and
+ * memory are XORed with their initial values, so nearly all words are zero. A word is encoded as
+ * a bitmap of its nonzero bytes, followed by those bytes, lowest first. A bitmap of 0 starts a
+ * run of zero words, and is followed by their number minus 1 (LEB128). Trailing zeros are
+ * omitted.
  *
- * What lies below the stack's pointer is free, and is left out if the file exports __stack_pointer and
- * has its stack below all else.
+ * The free memory below the stack pointer is omitted if the module exports __stack_pointer and
+ * places its stack first.
  *
- * The bytes are stored for as long as a call waits: what is written may only change with the format,
- * and older ones must be read. */
+ * These bytes are stored while a call waits, so any change needs a new format, and old formats
+ * must stay readable. */
 #ifndef MAROON_WASM_SAVED_H
 #define MAROON_WASM_SAVED_H
 
 #include "wasm/limits.h"
 #include "wasm/machine.h"
 
-#define SAVED_SPARE_BYTES 128 /* read and written behind what is saved, and not used */
+#define SAVED_SPARE_BYTES 128 /* slack for accesses past the end of the saved bytes */
 
-/* What functions keep stands in `words` as it is saved, so the last one first: it ends here. */
+/* Frames fill `words` backwards from this index, which leaves them in saved order. */
 #define SAVED_WORDS_KEPT(room) (1 + (room))
 #define SAVED_WORDS(room) \
-    (SAVED_WORDS_KEPT(room) + 64 + 1 + 4) /* then globals, the place, and what is read behind it */
+    (SAVED_WORDS_KEPT(room) + 64 + 1 + 4) /* plus the globals, the heap offset and slack */
 
-/* When the functions were left: fills machine->saved, or stops the call if that is too much. */
+/* After unwinding: fills in machine->saved, or stops the call if it exceeds the limit. */
 void saved_make(struct wasm_machine *machine);
 
-/* Begins to go on: the functions take what they kept. */
+/* Starts a resume. Each function then restores its frame with saved_take. */
 void saved_begin(struct wasm_machine *machine, const void *saved, uint32_t saved_bytes);
 
-/* They are all there: memory and globals follow. */
+/* Once all frames are restored, restores the memory and globals. */
 void saved_end(struct wasm_machine *machine);
 
 /* For code_run. */

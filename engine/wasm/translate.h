@@ -1,4 +1,4 @@
-/* translate: a whole module as C, for any C compiler, without headers. Equal modules make equal C.
+/* translate: turns a module into portable C that needs no headers. The output is deterministic.
  * Its function maroon_call is a machine_call (machine.h). */
 #ifndef MAROON_WASM_TRANSLATE_H
 #define MAROON_WASM_TRANSLATE_H
@@ -7,7 +7,8 @@
 
 #include "wasm/module.h"
 
-/* Checks the bodies on its way; `out` NULL: that alone. False with the module's error. */
+/* Also validates the bodies; if `out` is NULL, it only validates. On failure, returns false and
+ * sets module->error. */
 bool translate(struct module *module, FILE *out);
 
 #endif

@@ -1,23 +1,25 @@
-/* wasm: applications as WebAssembly files. A file is checked wholly, translated to machine code by
- * this machine's C compiler, and its methods run with memory that begins alike in each call.
+/* wasm: runs applications that are WebAssembly modules. A module is fully validated, and then
+ * compiled to machine code with the local C compiler. Every call starts with the same memory.
  *
- *   NAME.wasm --wasm_check--> is it one?
- *             --wasm_open---> machine --wasm_call--> answer, or the call is stopped
+ *   NAME.wasm --wasm_check--> verdict
+ *             --wasm_open---> machine --wasm_call--> response, or the call is stopped
  *
- * What a file may be: integer WebAssembly 1.0 with sign extension, memory.copy and memory.fill; one
- * memory of a fixed size; imports are the functions of maroon/module.h, from "maroon". It exports
- * call(method, request, response) -> code, __heap_base, and its memory. Its section "maroon.schema"
- * is the descriptor set, as mrn_module.schema. A module of ABI 2 exports call_v2 instead, and may also
- * use floats, saturating truncations and typed select (docs/internals/abi.md).
+ * A module may use integer WebAssembly 1.0, sign extension, memory.copy and memory.fill. It has
+ * one memory of fixed size, and imports only the functions of maroon/module.h, from "maroon". It
+ * exports its memory, __heap_base and call(method, request, response) -> code. Its section
+ * "maroon.schema" holds the descriptor set, like mrn_module.schema. An ABI 2 module exports
+ * call_v2 instead, and may also use floats, saturating truncations and typed select
+ * (docs/internals/abi.md).
  *
- * Same on all nodes: what a call does, and where a limit stops it, is defined on the file, never on
- * what a compiler makes of it (limits.h). Methods run on a stack of the machine's own, which is large
- * enough for the deepest call that those limits allow.
+ * Determinism: a call's behavior, including where a limit stops it, depends on the module and
+ * never on the compiler (limits.h). Methods run on the machine's own stack, which is large
+ * enough for the deepest call that the limits allow.
  *
- * Threads: wasm_schema and wasm_check any thread. wasm_open any, several at once, but for seconds: never
- * that which executes transactions. A machine: one call at a time.
- * Ownership: the file's bytes are the caller's, and not needed after wasm_open.
- * Errors: a sentence in ret_error. */
+ * Threads: any thread may call wasm_schema and wasm_check. wasm_open is thread-safe too, but can
+ * take seconds, so the thread that executes transactions must not call it. A machine runs one
+ * call at a time.
+ * Ownership: the caller owns the file's bytes, and may free them after wasm_open.
+ * Errors: a message in ret_error. */
 #ifndef MAROON_WASM_H
 #define MAROON_WASM_H
 
@@ -32,8 +34,8 @@ struct schema_error;
 struct schema_span_calls;
 struct wasm_machine;
 
-/* The descriptor set, which lies in the file; for schema_open. NULL: no such file, or it has none.
- * Looks at nothing else. */
+/* Returns a pointer to the descriptor set within the file, for schema_open. Returns NULL if the
+ * file is not a module or has no schema. Validates nothing else. */
 const void *wasm_schema(const void *file, size_t file_bytes, size_t *ret_schema_bytes,
                         char ret_error[WASM_ERROR_BYTES]);
 
@@ -41,22 +43,22 @@ const void *wasm_schema(const void *file, size_t file_bytes, size_t *ret_schema_
  * section. */
 uint32_t wasm_abi(const void *file, size_t file_bytes);
 
-/* The file's schema, by the rules of its ABI; the caller closes it. NULL: ret_error says why. */
+/* Opens the file's schema by the rules of its ABI. The caller closes it. NULL on failure. */
 struct schema *wasm_schema_open(const void *file, size_t file_bytes,
                                 struct schema_error *ret_error);
 
 enum wasm_verdict {
     WASM_RIGHT,
-    WASM_WRONG,    /* for all nodes of the level: limits.h, imports.def */
-    WASM_NO_MEMORY /* it says nothing of the file */
+    WASM_WRONG,    /* invalid on every node of the level: limits.h, imports.def */
+    WASM_NO_MEMORY /* the file may or may not be valid */
 };
 
-/* Whether wasm_open would take it, without making anything. Takes some 10 ms for each MB, so not on a
- * thread that others wait for. */
+/* Validates the file as wasm_open does, without compiling it. Takes about 10 ms per MB, so avoid
+ * it on latency-sensitive threads. */
 enum wasm_verdict wasm_check(const void *file, size_t file_bytes, char ret_error[WASM_ERROR_BYTES]);
 
-/* Whether the file has an ABI or imports a function that a cluster at `level` does not have yet. Such a cluster must
- * refuse the file, whatever wasm_check says. Reads only imports and exports; any thread. */
+/* Whether the file uses an ABI or an import that `level` lacks. A cluster at that level must
+ * refuse the file, even if wasm_check accepts it. Reads only imports and exports; any thread. */
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
 /* Whether the module imports mrn_task_call. */
 bool wasm_calls_children(const void *file, size_t file_bytes);
@@ -65,9 +67,9 @@ bool wasm_calls_children(const void *file, size_t file_bytes);
     "all "                                                                                        \
     "nodes run this release, run `maroonctl upgrade`"
 
-/* Makes machine code, or takes it from the directory, where it stays for the next time; makes the
- * directory if there is none. Several processes may share it. NULL: the file is none, there is no C
- * compiler, no room ... */
+/* Compiles the module, or loads it from the cache in `directory`, which is created if necessary.
+ * Several processes may share the directory. Returns NULL on failure, for example if the module
+ * is invalid, no C compiler is installed, or the disk is full. */
 struct wasm_machine *wasm_open(const void *file, size_t file_bytes, const char *directory,
                                char ret_error[WASM_ERROR_BYTES]);
 
@@ -85,19 +87,20 @@ enum wasm_start {
  * the first of them that succeeds, and nothing is compiled in the background. */
 #define WASM_COMPILERS_VARIABLE "MAROON_COMPILERS"
 
-/* wasm_open with a choice. Closing the last machine that waits for optimized code kills the compiler. */
+/* Like wasm_open, with a choice of compiler. Closing the last machine that waits for optimized
+ * code kills the compiler. */
 struct wasm_machine *wasm_open_as(const void *file, size_t file_bytes, const char *directory,
                                   enum wasm_start start, char ret_error[WASM_ERROR_BYTES]);
 
-void wasm_close(struct wasm_machine *machine); /* or NULL */
+void wasm_close(struct wasm_machine *machine); /* accepts NULL */
 
-/* Deletes what wasm_open left in the directory more than a day ago, and no machine of this process
- * uses. Any thread. */
+/* Deletes cached files that are more than a day old, unless a machine of this process uses them.
+ * Any thread. */
 void wasm_clean(const char *directory);
 
-/* Method `method` of the schema, as schema_method.call: the structs are those of its request and
- * response, the response all zeros. For runtime_machine.call. What stops a call (mrn_call_stop and
- * what else is in maroon/module.h) leaves by a jump: the next call works. */
+/* Runs the method with this index in the schema. `request` and `response` are its structs, and
+ * the response must be zeroed. A stop (mrn_call_stop, or another function of maroon/module.h)
+ * jumps out of this function, and leaves the machine usable. For runtime_machine.call. */
 uint32_t wasm_call(void *machine, uint32_t method, const void *request, void *response);
 
 /* wasm_call in two steps, for a request with spans. For runtime_machine.span_calls. */
@@ -113,20 +116,22 @@ const char *wasm_trap_location(void *machine);
 
 /* ---- methods that wait: mrn_task_wait ---- */
 
-#define WASM_CALL_WAITS UINT32_MAX /* in place of a code: the method is to go on later */
+#define WASM_CALL_WAITS UINT32_MAX /* a pseudo result code: the method is suspended */
 
-/* After that, before the next call: what it needs to go on, with any machine of the same file, made by
- * any compiler. No more than WASM_SAVED_MAX_BYTES, or WASM_V2_SAVED_MAX_BYTES in ABI 2 (limits.h): a
- * method that would need more is stopped.
- * Returns the length; above `room_bytes` nothing was written. For runtime_machine.save. */
+/* Serializes a suspended method, before the machine's next call. Any machine of the same module
+ * can resume it, regardless of the compiler. A method is stopped if it would need more than
+ * WASM_SAVED_MAX_BYTES, or WASM_V2_SAVED_MAX_BYTES in ABI 2 (limits.h). Returns the length, and
+ * writes nothing if that exceeds `room_bytes`. For runtime_machine.save. */
 uint32_t wasm_save(void *machine, void *buffer, uint32_t room_bytes);
 
-/* Goes on there: mrn_task_wait returns `woken`. Then as wasm_call, with fuel as at the beginning. Bytes
- * that wasm_save did not write do no harm; mostly they stop the call. For runtime_machine.resume. */
+/* Resumes a saved method with full fuel; its mrn_task_wait returns `woken`. Otherwise like
+ * wasm_call. Corrupt saved bytes are safe, and usually stop the call. For
+ * runtime_machine.resume. */
 uint32_t wasm_resume(void *machine, uint32_t method, const void *saved, uint32_t saved_bytes,
                      uint32_t woken, void *response);
 
-/* Fuel that the last of these calls took, also one that was stopped. For runtime_machine.spent. */
+/* Returns the fuel that the last call or resume used, even if it was stopped. For
+ * runtime_machine.spent. */
 uint64_t wasm_spent(void *machine);
 
 #endif

@@ -1,13 +1,14 @@
-/* gateway_reads: calls that change nothing, asked of one node after the other (protocol.md §8), pure.
+/* gateway_reads: sends direct reads to one node after another (protocol.md §8).
  *
- *   begin --READ--> asked --READ_RESULT--> done
- *                     '-- silence, or the node is behind --> another node ... --> ordered
+ *   begin --READ--> sent --READ_RESULT--> done
+ *                     '-- timeout, or the node is behind --> another node ... --> ordered
  *
- * Ordered means: no node answers it, the caller may send it as a transaction. So it ends for a node
- * of a build that does not know READ: such nodes are asked again now and then, by empty ones.
+ * "Ordered" means that no node served the read, and the caller may submit it as a transaction.
+ * This also happens with releases that lack READ; such nodes are probed periodically with empty
+ * reads.
  *
- * Each answer has seen what any answer before it, and any transaction told by _saw, had seen: time
- * never goes back for who asks here.
+ * Reads are monotonic: each response reflects every earlier response, and every epoch that was
+ * passed to gateway_reads_saw.
  *
  * Zones: nodes of the gateway's zone are asked first, unless they lag; then the voters. A non-voter is
  * asked only if it is in that zone and does not lag.
@@ -36,16 +37,16 @@
 struct gateway_read {
     uint32_t service, method, length_bytes;
     const void *bytes;
-    uint64_t from_seq; /* at least: an epoch that the answer must have seen */
+    uint64_t from_seq; /* the minimum epoch that the response must reflect */
     void *user;
     const struct mrn_gateway_caller *caller; /* NULL: anonymous */
     bool tracked;          /* WIRE_READ_TRACKED; its first try avoids nodes that ignore the flag */
     uint8_t avoided_nodes; /* bits of further nodes that its first try avoids */
-    struct {               /* the module's */
+    struct {               /* private */
         uint64_t nonce, since_us, started_us, sent_us, epoch_seq;
         uint32_t have_bytes, total_bytes;
         uint32_t window_bytes; /* its share of the window */
-        uint8_t *memory;       /* of a long answer */
+        uint8_t *memory;       /* holds a long response */
         uint8_t node, try_count;
         uint8_t source; /* the node whose answer `memory` holds */
         bool queued;
@@ -54,8 +55,8 @@ struct gateway_read {
 };
 
 struct gateway_reads_done {
-    bool ordered; /* the rest is not set, but for `silent` and `refused` */
-    bool silent;  /* nodes that answer reads did not answer this one: later they may */
+    bool ordered; /* if set, only `silent` and `refused` are valid */
+    bool silent;  /* nodes that support reads did not respond; a retry may succeed */
     bool refused; /* `node` said WIRE_READ_ORDERED, with `code` */
     bool tracked; /* the bytes start with a wire_watch_list */
     uint8_t node; /* that answered */
@@ -70,21 +71,21 @@ struct gateway_reads_shell {
     void (*send)(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
                  const void *payload, uint32_t payload_bytes, const void *tail,
                  uint32_t tail_bytes);
-    /* Once for each; the read is the caller's again. */
+    /* Called once per read, which the caller then owns again. */
     void (*done)(void *context, struct gateway_read *read, const struct gateway_reads_done *done);
-    /* Room for a long answer, given back by the caller when the read is done; NULL: there is none.
-     * May be asked for again for the same read, which gives up what it had. */
+    /* Allocates a buffer for a long response, or returns NULL. The caller frees it when the read
+     * is done. A second call for the same read replaces its buffer. */
     uint8_t *(*room)(void *context, struct gateway_read *read, uint32_t length_bytes);
 };
 
 struct gateway_reads_node {
-    bool able;         /* it has answered one */
+    bool able;         /* it has served a read */
     bool untracked;    /* it ignored WIRE_READ_TRACKED */
     bool lags;         /* it was behind or silent when it was last asked */
-    uint64_t exec_seq; /* that it was seen to have executed */
+    uint64_t exec_seq; /* the last epoch that it is known to have executed */
     uint64_t probe_at_us, probe_pause_us;
-    uint32_t silent_count;  /* tries in a row without an answer */
-    uint64_t away_until_us; /* it has the epochs and does not show them: it hears no leader */
+    uint32_t silent_count;          /* tries in a row without an answer */
+    uint64_t away_until_us;         /* it has the epochs, but refuses reads for lack of a leader */
     uint64_t heard_us, heard_nonce; /* of its latest READ_RESULT */
 };
 
@@ -105,7 +106,7 @@ struct gateway_reads {
     uint8_t eligible; /* voters and local members */
     uint8_t preferred;
     uint8_t non_voters; /* of the eligible */
-    bool wanted;        /* somebody has read: nodes are asked whether they answer */
+    bool wanted;        /* a read was requested, so nodes are probed */
     uint64_t newest_seq, latency_us, counter;
     uint64_t heard_us; /* the latest READ_RESULT of any node */
     uint32_t count, queued_count, window_bytes;
@@ -125,22 +126,22 @@ void gateway_reads_set_members(struct gateway_reads *reads,
 /* Forgets what is known of the node, because its number now stands for another one. */
 void gateway_reads_reset_node(struct gateway_reads *reads, uint8_t node);
 
-/* Asks. `leader`: the node that leads, or 255. May call done at once. */
+/* Starts a read. `leader` is the leader's number, or 255. May call `done` before it returns. */
 void gateway_reads_begin(struct gateway_reads *reads, uint64_t now_us, uint8_t leader,
                          struct gateway_read *read);
 
-/* It is not waited for any more, and done is not called. */
+/* Cancels a read without calling `done`. */
 void gateway_reads_cancel(struct gateway_reads *reads, struct gateway_read *read);
 
 /* A READ_RESULT of a node. Returns WIRE_DROP_NONE, or STALE. */
 enum wire_drop gateway_reads_frame(struct gateway_reads *reads, uint64_t now_us, uint8_t node,
                                    uint8_t leader, const struct wire_frame *frame);
 
-/* Asks others for what took too long, and sends queued reads. Call after each batch of frames, and at
- * least every millisecond while one is outstanding. */
+/* Retries overdue reads on other nodes, and sends queued ones. Call after each batch of frames,
+ * and at least every millisecond while a read is outstanding. */
 void gateway_reads_tick(struct gateway_reads *reads, uint64_t now_us, uint8_t leader);
 
-/* Somebody was told of this epoch: each later answer has seen it. */
+/* Records that a client has seen this epoch, so that every later response reflects it. */
 static inline void gateway_reads_saw(struct gateway_reads *reads, uint64_t epoch_seq) {
     reads->newest_seq = epoch_seq > reads->newest_seq ? epoch_seq : reads->newest_seq;
 }
@@ -152,10 +153,10 @@ static inline void gateway_reads_node_has(struct gateway_reads *reads, uint8_t n
     n->exec_seq = exec_seq > n->exec_seq ? exec_seq : n->exec_seq;
 }
 
-/* Another process is the node now: it is asked at once whether it answers reads. */
+/* The node has restarted: probes it at once. */
 void gateway_reads_node_began(struct gateway_reads *reads, uint8_t node);
 
-/* The nodes are of another cluster now, whose epochs have nothing to do with those seen before. */
+/* Forgets all epochs, because the nodes now belong to another cluster. */
 void gateway_reads_forget(struct gateway_reads *reads);
 
 #endif

@@ -1,9 +1,11 @@
-/* gateway_shed: which requests a queue gives up, so that those behind them are in time again.
+/* gateway_shed: decides which requests a queue drops, so that later ones are served in time.
  *
- *   keeps all --the oldest has waited after_us--> sheds all that have waited a tenth of that --is empty--> keeps all
+ * Shedding starts when the oldest request has waited `after_us`. From then until the queue is
+ * empty, every request that has waited more than a tenth of that is dropped.
  *
- * A burst or a change of leader that is over sooner passes untouched. A backlog does not: at 80 % load it would stay for four times
- * as long as it took to build. This is controlled delay (CoDel: Nichols and Jacobson, 2012) as servers use it.
+ * A shorter burst or failover drops nothing. A backlog must be shed, because at 80% load it
+ * would take four times as long to drain as it took to build. This is controlled delay (CoDel:
+ * Nichols and Jacobson, 2012) as servers use it.
  *
  * Pure. Threads: the queue's. */
 #ifndef MAROON_GATEWAY_SHED_H
@@ -19,13 +21,13 @@ struct gateway_shed {
     bool shedding;
 };
 
-/* Is the oldest one, which has waited so long, to be given up? */
+/* Whether to drop the oldest request, which has waited `waited_us`. */
 static inline bool gateway_shed_is_late(struct gateway_shed *shed, uint64_t waited_us) {
     shed->shedding = shed->after_us && (shed->shedding || waited_us >= shed->after_us);
     return shed->shedding && waited_us > shed->after_us / GATEWAY_SHED_PARTS;
 }
 
-/* The queue has become empty because there was room for all that it had. */
+/* Call when the queue has become empty by admitting its requests. */
 static inline void gateway_shed_drained(struct gateway_shed *shed) {
     shed->shedding = false;
 }

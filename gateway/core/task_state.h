@@ -1,9 +1,9 @@
-/* task_state: maroon.v1.TaskState (proto/tasks.proto) read where it lies, and the TaskKey that asks for
- * one. The core has no memory of its own to unpack messages into.
+/* task_state: parses maroon.v1.TaskState (proto/tasks.proto) in place, and encodes the TaskKey
+ * that requests it. The core cannot allocate memory to unpack messages.
  *
  * Purity: memory only.
  * Threads: any.
- * Ownership: what it points to is the message's. */
+ * Ownership: results point into the message. */
 #ifndef MAROON_GATEWAY_TASK_STATE_H
 #define MAROON_GATEWAY_TASK_STATE_H
 
@@ -28,16 +28,16 @@ enum task_stage { /* enum Stage of the .proto */
 struct task_state {
     uint64_t id, begun_us, changed_us;
     uint32_t stage, code, method_key;
-    const uint8_t *bytes; /* of an ended one: response, or message */
+    const uint8_t *bytes; /* the response or error message of an ended call */
     uint32_t length_bytes;
     uint32_t long_response_bytes; /* if not 0, the call has succeeded, whatever `stage` says */
     bool has_caller, withheld;
 };
 
-/* Returns its length. */
+/* Writes a TaskKey, and returns its length. */
 uint32_t task_key_write(uint64_t id, uint8_t ret_bytes[TASK_KEY_MAX_BYTES]);
 
-/* false: it is no such message. Fields that are not known here are skipped. */
+/* Returns false if the message is malformed. Skips unknown fields. */
 bool task_state_read(const uint8_t *bytes, uint32_t length_bytes, struct task_state *ret_state);
 
 /* ---- long responses ---- */

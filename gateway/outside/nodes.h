@@ -1,8 +1,9 @@
-/* nodes: questions and calls to maroon.v1.Tasks from a loop's thread. The gateway library answers on its
- * own thread; answers are handed over, so that whoever asks has no locks.
+/* nodes: reads and transactions of maroon.v1.Tasks for an event loop. The gateway library
+ * responds on its own thread. This module passes responses to the loop, so callers need no
+ * locks.
  *
- * Threads: the loop's; nodes_free: any, after the loop's has ended.
- * Ownership: what an answer points to lives until its callback returns. */
+ * Threads: the loop's. Any thread may call nodes_free after the loop has stopped.
+ * Ownership: a response is valid until its callback returns. */
 #ifndef MAROON_OUTSIDE_NODES_H
 #define MAROON_OUTSIDE_NODES_H
 
@@ -15,31 +16,32 @@
 struct nodes;
 struct nodes_question;
 
-/* answer->code and bytes as of a transaction; answer->error: nothing is known. */
+/* The code and bytes are those of a transaction. If answer->error is set, the outcome is
+ * unknown. */
 typedef void (*nodes_callback)(void *context, const struct mrn_gateway_answer *answer);
 
 /* `woken` is called when a durable call of this gateway has begun to wait. NULL: no memory. */
 struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
                          void (*woken)(void *context), void *context);
 
-/* Another thread wants the loop's to look up. */
+/* Wakes the loop from another thread. */
 void nodes_wake(struct nodes *nodes);
 
 /* Returns the limits that this cluster puts on responses. `level` is Ask.level. */
 struct messages_limits nodes_limits(struct nodes *nodes, uint32_t level);
 
-/* After mrn_gateway_stop: no answer comes any more, and none is told. */
+/* Call after mrn_gateway_stop. Pending responses are dropped without a callback. */
 void nodes_free(struct nodes *nodes);
 
-/* Asks one node; `from` is a request of the service's. NULL: it cannot be asked now. */
+/* Sends a direct read; `request` is a protobuf-c message. Returns NULL if it cannot be sent now. */
 struct nodes_question *nodes_read(struct nodes *nodes, const char *method, const void *request,
                                   nodes_callback callback, void *context);
 
-/* Submits a call of the system's own. */
+/* Like nodes_read, but submits a system transaction. */
 struct nodes_question *nodes_call(struct nodes *nodes, const char *method, const void *request,
                                   nodes_callback callback, void *context);
 
-/* Its callback is not called any more. NULL: nothing happens. */
+/* Cancels the callback. Accepts NULL. */
 void nodes_forget(struct nodes_question *question);
 
 #endif

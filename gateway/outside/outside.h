@@ -1,12 +1,12 @@
-/* outside: calls of applications to services that others run, made by gateways.
+/* outside: makes the applications' calls to external services.
  *
- *   nodes: waiting --Claim--> this gateway's --Asked, HTTP, perhaps again--> Answer --> the method goes on
- *                                   '-- this gateway is silent for as long as its lease --> another's
+ *   waiting at the nodes --Claim--> claimed --Asked, HTTP attempts, Answer--> the method resumes
+ *                                      '--the lease expires--> another gateway claims it
  *
- * Each is made with one Idempotency-Key, whatever happens, and the nodes take one answer. A service that
- * never answers holds up its own calls alone: of each service only so many are claimed.
+ * All attempts of a call have the same Idempotency-Key, and the nodes accept only one result.
+ * Claims are limited per service, so an unresponsive service delays only its own calls.
  *
- * Threads: one of its own; facts: any.
+ * Threads: runs its own thread. Any thread may call outside_facts.
  * Ownership: paths are copied. */
 #ifndef MAROON_OUTSIDE_H
 #define MAROON_OUTSIDE_H
@@ -18,24 +18,24 @@
 
 #define OUTSIDE_TEXT_BYTES 512
 
-/* Can the file be used? false: ret_text says why not. "" and "off" can. */
+/* Validates an outside-file; "" and "off" are valid. On failure, ret_text has the reason. */
 bool outside_check(const char *file, char ret_text[OUTSIDE_TEXT_BYTES]);
 
-/* One at a time; after the catalog is there. `file`: key outside-file; "": no service is listed, so
- * others make the calls, and the log says when none does; "off": the same without a word. Returns false without
- * memory or thread. */
+/* Starts the single instance, once the catalog exists. `file` is the setting outside-file. With
+ * "", this gateway makes no calls, but logs those that no gateway claims. With "off", it does
+ * neither. Returns false if it cannot get memory or a thread. */
 bool outside_start(struct mrn_gateway *gateway, const char *file);
 
-/* No more attempts; what is under way is given back. Before mrn_gateway_stop. */
+/* Stops all attempts, and returns claimed calls to the nodes. Call before mrn_gateway_stop. */
 void outside_stop(void);
 /* After mrn_gateway_stop. */
 void outside_free(void);
 
 struct outside_facts {
-    uint64_t calls, attempts;                   /* that it has now; ever */
+    uint64_t calls, attempts;                   /* currently claimed; total since the start */
     uint64_t answered, not_done, unknown, held; /* how calls ended here */
-    uint64_t late;           /* answers that came when nobody needed them any more */
-    uint64_t services, away; /* listed; whose last attempt failed */
+    uint64_t late;                              /* results that were no longer needed */
+    uint64_t services, away; /* listed services; those whose last attempt failed */
 };
 void outside_facts(struct outside_facts *ret_facts);
 

@@ -1,5 +1,5 @@
-/* services: the operator's file that says which outside services a cluster's applications may call, and
- * how (docs/reference/external-calls.md):
+/* services: parses the outside-file, which configures the external services that applications
+ * may call (docs/reference/external-calls.md):
  *
  *   [payments.v1.Payments]
  *   url = https://pay.example/api
@@ -11,7 +11,7 @@
  *
  * Threads: one at a time.
  * Ownership: the caller's, until services_close.
- * Errors: a sentence with file and line. */
+ * Errors: a message that names the file and line. */
 #ifndef MAROON_OUTSIDE_SERVICES_H
 #define MAROON_OUTSIDE_SERVICES_H
 
@@ -52,9 +52,9 @@ struct services_method {
 
 struct services_entry {
     char name[SERVICES_NAME_BYTES];
-    char there[SERVICES_NAME_BYTES]; /* what it is called there */
+    char there[SERVICES_NAME_BYTES]; /* the service's name in request URLs */
     unsigned line;
-    char *url;                               /* without a slash at its end */
+    char *url;                               /* without a trailing slash */
     char *shown_url;                         /* as the file has it, without inserted values */
     char *headers[SERVICES_HEADERS_MAX + 1]; /* "Name: value", with its secrets; NULL ends */
     char key_header[SERVICES_NAME_BYTES];    /* carries the idempotency key; "": none does */
@@ -81,20 +81,21 @@ struct services {
     char warning[SERVICES_TEXT_BYTES]; /* about the first line that may not mean what it seems to */
 };
 
-/* Reads it with the files and environment variables that it names. NULL: ret_text. */
+/* Reads the file, and the files and environment variables that it names. On failure, returns
+ * NULL with a message in ret_text. */
 struct services *services_open(const char *path, char ret_text[SERVICES_TEXT_BYTES]);
 void services_close(struct services *services);
 
-/* Has one of the files been changed since? */
+/* Whether any of those files has changed since it was read. */
 bool services_changed(const struct services *services);
 
-/* NULL: it is not listed. */
+/* Returns NULL if the service is not listed. */
 struct services_entry *services_find(const struct services *services, const char *name);
 
 /* Whether the key `header` sets this header. */
 bool services_has_header(const struct services_entry *service, const char *name);
 
-/* What holds for calls of this method. */
+/* Returns the policy for calls of this method. */
 struct policy services_policy_of(const struct services_entry *service, const char *method);
 
 #endif

@@ -1,8 +1,8 @@
-/* catalog: the services that can be called here, with their descriptors. One is made whole and takes
- * the place of the one before; requests keep theirs until they are answered.
+/* catalog: the services that this gateway serves, with their descriptors. A catalog is replaced
+ * as a whole, and a request keeps its catalog until it has been answered.
  *
  * Threads: any.
- * Ownership: what a catalog has lives until the last catalog_give. */
+ * Ownership: reference-counted; the last catalog_give frees it. */
 #ifndef MAROON_SERVER_CATALOG_H
 #define MAROON_SERVER_CATALOG_H
 
@@ -19,10 +19,10 @@ struct rest_table;
 struct schema;
 struct schema_access;
 
-struct catalog_application { /* what one is made of */
+struct catalog_application { /* input to catalog_make */
     const char *name;
     uint64_t version;
-    const uint8_t *code; /* 32 bytes that name what was deployed; NULL: it came with the nodes */
+    const uint8_t *code; /* the module's 32-byte hash; NULL: built in */
     const void *schema;  /* descriptor set */
     size_t schema_bytes;
     const uint32_t *services; /* wire_name_id of each; NULL: those of the set's last file */
@@ -31,7 +31,7 @@ struct catalog_application { /* what one is made of */
 
 struct catalog_service {
     const ProtobufCServiceDescriptor *descriptor;
-    const bool *reads;           /* for each method: it changes nothing */
+    const bool *reads;           /* for each method: it is read-only */
     const bool *internal;        /* for each method: its application alone may call it */
     const bool *durable;         /* for each method: it may wait, for days */
     const struct schema *schema; /* of an external service's application; NULL if it has none */
@@ -39,7 +39,7 @@ struct catalog_service {
     size_t set_bytes;
     const char *application;
     uint64_t version;
-    char code[65]; /* hexadecimal; "": it came with the nodes */
+    char code[65]; /* hexadecimal; "": built in */
 
     const struct http_rules *routes;   /* for each method: its REST routes */
     const struct schema_access *allow; /* for each method: its access rules */
@@ -50,19 +50,20 @@ struct catalog_service {
 struct catalog {
     const struct catalog_service *services;
     uint32_t service_count;
-    const struct catalog_service *outside; /* what its applications call, and others serve */
+    const struct catalog_service *outside; /* external services that its applications call */
     uint32_t outside_count;
     struct rest_table *routes; /* of `services` */
 };
 
-/* Makes one of copies; it is the caller's first. NULL: ret_text says why. */
+/* Builds a catalog from copies of its input. The caller holds the first reference. On failure,
+ * returns NULL with a message in ret_text. */
 struct catalog *catalog_make(const struct catalog_application *applications, uint32_t count,
                              char ret_text[CATALOG_TEXT_BYTES]);
 
-/* From now on catalog_take gives this one. */
+/* Makes this the current catalog. */
 void catalog_use(struct catalog *catalog);
 
-/* Never NULL once one is in use. */
+/* Returns a reference to the current catalog, or NULL before the first catalog_use. */
 struct catalog *catalog_take(void);
 void catalog_give(struct catalog *catalog);
 

@@ -1,8 +1,8 @@
-/* learn: which services the cluster has (proto/wire_served.h), asked of a node each second, and at once
- * when a request names what is not known. With the key `applications` nobody is asked; nodes that
- * do not answer such questions serve what is built in.
+/* learn: discovers the cluster's services (proto/wire_served.h). It polls a node every second,
+ * and at once when a request names an unknown service. The setting `applications` disables
+ * polling. Nodes that do not support discovery serve the built-in applications.
  *
- * Threads: one of its own; learn_request, learn_end any. */
+ * Threads: runs its own thread. Any thread may call learn_request. */
 #ifndef MAROON_SERVER_LEARN_H
 #define MAROON_SERVER_LEARN_H
 
@@ -13,21 +13,22 @@
 
 struct request;
 
-/* Before the first request: what can be called by the key, or what is built in. false: ret_text. */
+/* Builds the initial catalog from `applications`, or from the built-in ones. Call before the
+ * first request. On failure, returns false with a message in ret_text. */
 bool learn_begin(const char *applications, char ret_text[CATALOG_TEXT_BYTES]);
 
-/* Asks from now on; `resume` is called for each request that learn_request took. Returns whether there
- * is a thread for it. */
+/* Starts polling. `resume` is called for each request that learn_request accepted. Returns false
+ * if the thread cannot start. */
 bool learn_start(struct mrn_gateway *gateway, void (*resume)(struct request *request));
-void learn_stop(void); /* all that were taken are resumed; before the gateway is closed */
+void learn_stop(void); /* resumes all waiting requests; call before closing the gateway */
 
-/* Is it known what the cluster serves? */
+/* Whether the cluster's services are known. */
 bool learn_settled(void);
 
-/* Lets the request wait for the next look: what it names may just have been deployed. Its `unseen` says that no node
- * answered. False: nobody looks. */
+/* Makes a request wait for the next poll, since its service may just have been deployed. Sets
+ * its `unseen` if no node responds. Returns false if polling is off. */
 bool learn_request(struct request *request);
-/* Asks for a look without waiting for it. Returns false if nobody looks. */
+/* Triggers a poll without waiting for it. Returns false if polling is off. */
 bool learn_soon(void);
 
 #endif

@@ -1,5 +1,5 @@
-/* limits: each that was reached is told in the log, then not again for ten minutes, and counted for
- * /metrics.
+/* limits: counts how often each limit is reached, for /metrics, and logs it at most once every
+ * ten minutes.
  *
  * Threads: any. */
 #ifndef MAROON_SERVER_LIMITS_H
@@ -23,12 +23,11 @@ enum limits_kind {
 
 void limits_reached(enum limits_kind kind, uint64_t most);
 
-/* For the metric: its label and how often. */
+/* The metric's label and value. */
 const char *limits_name(enum limits_kind kind);
 uint64_t limits_count(enum limits_kind kind);
 
-/* The log says which settings of the cluster rule instead of ours, when they are others than the last
- * time. One thread. */
+/* Logs the cluster settings that override this gateway's, if they have changed. One thread. */
 void limits_tell_cluster(const struct config *config, struct mrn_gateway *gateway);
 
 #endif

@@ -1,8 +1,8 @@
-/* loop: the transports, run round by round on the thread that has the packets. So a call goes from its socket to
- * the nodes and back without a change of threads.
+/* loop: runs the transports on the gateway library's thread, so that a call travels from its
+ * socket to the nodes and back without a thread switch.
  *
- * Threads: start, drain and stop: main's; the rest: the loop's. That is the library's thread, and main's once
- * the gateway has stopped.
+ * Threads: the main thread calls start, drain and stop. The rest runs on the loop's thread: the
+ * library's, or the main thread once the gateway has stopped.
  * Ownership: the listeners are the caller's. */
 #ifndef MAROON_SERVER_LOOP_H
 #define MAROON_SERVER_LOOP_H
@@ -13,16 +13,18 @@
 
 #include <maroon/gateway.h>
 
-/* Packets have a turn after so much of a round, so the nodes work while the rest is read. A clock would cost more. */
+/* Packets are exchanged after this much input, so that the nodes work while the rest is read.
+ * Counting bytes is cheaper than reading a clock. */
 #define LOOP_TURN_BYTES 32768
 
 struct server;
 
 /* Starts the transports. `local_listener` may be -1. Returns false if there is no memory or descriptor. */
 bool loop_start(struct server *server, int listener, int local_listener);
-/* For the end: from now on no connection is accepted, and idle ones are closed. true: only watchers are left. */
+/* For shutdown: stops accepting connections, and closes idle ones. Returns true if only watchers
+ * remain. */
 bool loop_drain(void);
-/* After the gateway has stopped: rounds in the caller's thread, until one brings nothing. */
+/* After the gateway has stopped: runs rounds on the calling thread until one finds no work. */
 void loop_run(void);
 /* Closes all connections. */
 void loop_stop(void);

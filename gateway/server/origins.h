@@ -1,9 +1,9 @@
-/* origins: may the web page that a request comes from use this gateway?
+/* origins: decides whether the web page behind a request may use this gateway.
  *
- * A browser says where a page comes from (Origin, Sec-Fetch-Site), and a page cannot change that;
- * programs that are no browsers say nothing, and are not judged. What counts as the gateway's own
- * host is the Host that the browser asked for. A name that DNS gives can be made to lead here by
- * whoever owns it, so over plain http only addresses, localhost and names without a dot count.
+ * Browsers identify the page in Origin and Sec-Fetch-Site, which a page cannot forge. Other
+ * clients send neither, and are not checked. The gateway's own host is the request's Host. The
+ * owner of a DNS name can point it here (DNS rebinding), so over plain HTTP only IP addresses,
+ * localhost and names without a dot are trusted.
  *
  * Pure.
  * Threads: any. */
@@ -14,7 +14,7 @@
 
 enum origins_page {
     ORIGINS_OWN = 0, /* no page, or one of the gateway's own host */
-    ORIGINS_ALLOWED, /* of the list: it may also read the answers */
+    ORIGINS_ALLOWED, /* listed; it may also read the responses */
     ORIGINS_FOREIGN
 };
 
@@ -23,14 +23,13 @@ enum origins_page {
 enum origins_page origins_judge(const char *allowed, const char *origin, const char *fetch_site,
                                 const char *host);
 
-/* May this request be a GET whose answer is the application's? A page that a stranger's name leads here
- * says nothing of itself when it GETs from its own host, over plain http: so by such a name it must be
- * in the list. */
+/* Whether a GET may return application data. Over plain HTTP, a same-origin GET does not
+ * identify its page, so a host name that could be rebound must be listed in `allowed`. */
 bool origins_may_get(const char *allowed, const char *origin, const char *fetch_site,
                      const char *host);
 
-/* Is `allowed` such a list? Returns NULL, or a sentence what is wrong with *ret_entry (`room`
- * bytes, cut when longer). */
+/* Validates `allowed`. Returns NULL, or a message about the entry that it copies to `ret_entry`,
+ * truncated to `room` bytes. */
 const char *origins_check(const char *allowed, char *ret_entry, unsigned room);
 
 #endif

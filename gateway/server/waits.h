@@ -1,9 +1,9 @@
-/* waits: questions for a transaction whose client would rather wait for the end than ask again
- * (Prefer: wait=SECONDS). The request is suspended; it is answered when the result comes to this
- * gateway, when the nodes know the end, or when its time is over, with the state as it is then.
+/* waits: long polling for a transaction's result (Prefer: wait=SECONDS). The request is
+ * suspended until this gateway or the nodes have the result. On timeout, it gets the current
+ * status.
  *
  * Threads: any.
- * Ownership: a request is here between waits_add and its next question or answer. */
+ * Ownership: this module holds a request from waits_add until its next query or its response. */
 #ifndef MAROON_SERVER_WAITS_H
 #define MAROON_SERVER_WAITS_H
 
@@ -11,13 +11,13 @@
 
 #define WAITS_MAX_S 60
 
-/* Takes a request whose answer is not the end. Returns false when its time is over. */
+/* Takes a request whose transaction is unfinished. Returns false if it has timed out. */
 bool waits_add(struct request *r);
 
-/* The end of `id` is known here: whoever waits for it is asked for again at once. */
+/* The result of `id` has arrived: repeats the queries of its waiting requests at once. */
 void waits_wake(uint64_t id);
 
-/* Every now and then, by main's thread. last: all are answered, and nobody may wait any more. */
+/* Call regularly on the main thread. With `last`, answers all requests and accepts no more. */
 void waits_run(bool last);
 
 #endif

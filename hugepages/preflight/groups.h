@@ -1,8 +1,7 @@
-/* groups: what the control groups that this process is in (a container's, a unit's) leave it of
- * memory and CPU. Versions 1 and 2, every level above: the least of them counts. Reads /proc and
- * /sys only.
+/* groups: reads this process's memory and CPU limits from cgroups v1 and v2. The tightest limit
+ * of any ancestor applies. Reads only /proc and /sys.
  *
- * Threads: any. No errors: what cannot be read is no limit. */
+ * Threads: any. Errors: none; an unreadable limit counts as no limit. */
 #ifndef MAROON_PREFLIGHT_GROUPS_H
 #define MAROON_PREFLIGHT_GROUPS_H
 
@@ -13,9 +12,9 @@
 #define GROUPS_NO_LIMIT UINT64_MAX
 
 struct groups {
-    uint64_t memory_bytes;    /* left: the limit less what cannot be given back */
+    uint64_t memory_bytes;    /* the limit minus unreclaimable usage */
     uint64_t cpu_thousandths; /* of CPUs, on average */
-    char memory_path[256];    /* of the group that says so */
+    char memory_path[256];    /* the cgroup that sets that limit */
 };
 
 void groups_read(const struct system *system, struct groups *ret_groups);

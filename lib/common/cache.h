@@ -1,5 +1,5 @@
-/* cache: memory that is needed soon is asked for now, all lines at once. Any thread; any address,
- * for nothing is read or changed. */
+/* cache: prefetches memory that will soon be needed. Any thread; any address is safe, because
+ * nothing is read or written. */
 #ifndef MAROON_CACHE_H
 #define MAROON_CACHE_H
 
@@ -8,7 +8,7 @@
 
 #define CACHE_LINE_BYTES 64
 
-/* Of at least one byte, from the beginning of a line on. */
+/* `line` is the start of a cache line, and the length is at least 1. */
 static inline void cache_fetch_lines(const void *line, size_t length_bytes) {
     size_t at = 0;
     do

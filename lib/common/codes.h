@@ -1,8 +1,8 @@
-/* codes: what the stage that has the runtime tells the control plane of deployed applications: which
- * code there is, how much of it is ready on this machine, and what became of orders.
+/* codes: the execute stage's report to the control plane on deployed modules ("codes"): which
+ * exist, whether this node has compiled them, and the outcomes of admin commands.
  *
- * Threads: one writes and never waits: when somebody reads, it says the same at its next pass. Any
- * read, for microseconds.
+ * Threads: one writer, which never blocks: if a reader is active, it retries on its next pass.
+ * Any thread may read, which takes microseconds.
  * Ownership: schemas are copied in and out. */
 #ifndef MAROON_CODES_H
 #define MAROON_CODES_H
@@ -26,7 +26,7 @@ enum codes_status {
 
 struct codes_entry {
     struct wire_hash hash;
-    char application[WIRE_APPLICATION_NAME_BYTES]; /* "" until the code is complete */
+    char application[WIRE_APPLICATION_NAME_BYTES]; /* "" until the upload is complete */
     uint64_t version;                              /* 0: never active */
     uint64_t changed_us;                           /* logical time of its status */
     uint32_t length_bytes, received_bytes;
@@ -34,8 +34,8 @@ struct codes_entry {
     uint32_t calls; /* unfinished durable calls that belong to it */
     enum codes_status status;
     bool child_calls;             /* its module can make child calls */
-    bool ready;                   /* here: machine code, indexes */
-    char error[CODES_TEXT_BYTES]; /* why its machine code cannot be made here; "" */
+    bool ready;                   /* this node has its machine code and indexes */
+    char error[CODES_TEXT_BYTES]; /* why it does not compile on this node, or "" */
 };
 
 struct codes_outcome {
@@ -75,8 +75,8 @@ struct codes;
 struct codes *codes_create(void); /* NULL: no memory */
 void codes_destroy(struct codes *codes);
 
-/* The writer. A schema is copied when it is new, and kept while its code is on the page. False:
- * again at the next pass. */
+/* For the writer. A new schema is copied, and kept while the page lists its module. If
+ * codes_write returns false, retry on the next pass. */
 struct codes_schema {
     const void *bytes;
     size_t length_bytes;

@@ -6,7 +6,7 @@
 #include <stdint.h>
 #include <string.h>
 
-/* The first and the last `part_bytes`, which together cover all. */
+/* Copies the first and the last `part_bytes`, which together must cover the length. */
 static inline __attribute__((always_inline)) void
 copy_ends(void *to, const void *from, size_t length_bytes, size_t part_bytes) {
     size_t last = length_bytes - part_bytes;
@@ -14,7 +14,7 @@ copy_ends(void *to, const void *from, size_t length_bytes, size_t part_bytes) {
     memcpy((uint8_t *)to + last, (const uint8_t *)from + last, part_bytes);
 }
 
-/* As memcpy; of no bytes, `from` may be NULL. */
+/* Like memcpy, but `from` may be NULL if the length is 0. */
 static inline void copy_bytes(void *to, const void *from, size_t length_bytes) {
     if (length_bytes - 32 <= 32)
         copy_ends(to, from, length_bytes, 32);

@@ -1,5 +1,5 @@
-/* identity: who a node is, and in which cluster. The control plane finds it out before the dataplane
- * starts; it does not change while the process lives. */
+/* identity: identifies a node and its cluster. The control plane determines it before the
+ * dataplane starts, and it is constant for the life of the process. */
 #ifndef MAROON_IDENTITY_H
 #define MAROON_IDENTITY_H
 
@@ -24,9 +24,9 @@ struct control_identity {
     struct wire_digest_key digest_key;
     struct wire_hash genesis_hash; /* previous hash of the first epoch */
     struct wire_hash origin_hash;  /* runtime_config.origin_hash */
-    uint64_t restored_seq;         /* the cluster began with the state of this epoch; 0: empty */
-    uint64_t incarnation;          /* of our store */
-    uint64_t process_token;        /* drawn for this process */
+    uint64_t restored_seq;         /* the epoch from which it was restored; 0: none */
+    uint64_t incarnation;          /* of our data directory */
+    uint64_t process_token;        /* random, for this process */
     bool in_genesis;               /* our incarnation is listed: nothing to forget */
     bool grown; /* etcd has a `members` key, or the registration of another node */
     uint8_t node_index;

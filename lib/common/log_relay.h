@@ -1,26 +1,25 @@
-/* log_relay: nobody in this process waits for whoever reads its standard error.
+/* log_relay: keeps a slow reader of standard error from blocking the process.
  *
- *   any thread --write--> fd 2, a pipe that never blocks
- *       --a thread of its own--> the standard error that we were given
+ *   any thread --write--> fd 2, a nonblocking pipe --relay thread--> the original standard error
  *
- * Everything that is written to fd 2 goes this way, that of libraries and failed assertions too.
- * While nobody reads (a terminal after Ctrl-S, a log collector that stands still, a full disk) the
- * oldest MiB is kept and later lines are lost; how many is told once somebody reads again. At the
- * end of the process, and when it crashes, what is in the pipe is written first, for at most 1 s.
+ * All output to fd 2 takes this path, including that of libraries and failed assertions. While
+ * the reader is stalled (Ctrl-S, a stuck log collector, a full disk), the oldest MiB is kept and
+ * later lines are dropped. Their number is logged when the reader resumes. At exit, or on a
+ * crash, the pipe is flushed for up to 1 s.
  *
- * One for a process, never ended. Not in builds with sanitizers, whose reports end the process by
- * themselves: there standard error stays as it was. */
+ * A process has one relay, which never stops. Sanitized builds have none, because a sanitizer
+ * exits without flushing it. */
 #ifndef MAROON_LOG_RELAY_H
 #define MAROON_LOG_RELAY_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Call it once, before there are threads with a CPU of their own. Returns 0, or MRN_ERR_IO: then
- * standard error is as it was. */
+/* Call once, before any thread is pinned to a CPU. Returns 0, or MRN_ERR_IO with standard error
+ * unchanged. */
 int log_relay_start(void);
 
-/* A line could not be written to fd 2. */
+/* Counts a line that could not be written to fd 2. */
 void log_relay_lose(void);
 
 /* Lines lost since the start. */

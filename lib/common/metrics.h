@@ -1,7 +1,6 @@
-/* metrics: numbers about a program, as Prometheus reads them. Each has a line in metrics.def, which
- * says how they are written.
+/* metrics: writes metrics in the Prometheus text format. Each is defined in metrics.def.
  *
- * Threads: any, each with its own `out`. Errors are those of `out`, for its owner to see. */
+ * Threads: any, each with its own `out`. Errors: the caller checks `out`. */
 #ifndef MAROON_METRICS_H
 #define MAROON_METRICS_H
 
@@ -13,7 +12,7 @@ struct metric {
     const char *name; /* without maroon_ */
 };
 
-/* Its two lines of comment; its values follow. */
+/* Writes a metric's HELP and TYPE lines, which precede its values. */
 struct metric metric_begin(FILE *out, const char *name, const char *type, const char *help);
 
 #define METRIC_WRITE(out, name, type, help, write)                          \
@@ -22,13 +21,13 @@ struct metric metric_begin(FILE *out, const char *name, const char *type, const 
         write;                                                              \
     } while (0);
 
-/* The value of a metric without labels. */
+/* Writes the value of a metric without labels. */
 void metric_number(struct metric metric, uint64_t value);
 
 /* The same for a duration, which is written in seconds. */
 void metric_seconds(struct metric metric, uint64_t duration_us);
 
-/* One of its series: `of` is the value of its label. */
+/* Writes one series, whose label has the value `of`. */
 void metric_series(struct metric metric, const char *label, const char *of, uint64_t value);
 
 /* Writes docs/reference/metrics.md. */

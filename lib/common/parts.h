@@ -1,16 +1,15 @@
-/* parts: what a program or a module is made of, started in order and ended backwards.
+/* parts: starts a program's components in order, and stops them in reverse.
  *
  *   parts_start: a, b, c --all run--> ... --parts_stop--> c, b, a
- *                   '-- b fails, or an end is asked for --> a is stopped, error
+ *                   '-- b fails, or the start is interrupted --> a is stopped, error
  *
- * A table says it all: a part may use those above it, and none below. So whatever a part uses is
- * there for as long as the part itself, however far the start came. Two parts that call each other
- * share one that stands above both.
+ * A part may use only those that precede it in the table, so its dependencies outlive it even if
+ * the start fails. Two parts that call each other do so through a third that precedes both.
  *
  * Threads: one.
  * Ownership: table and context stay the caller's.
  * Errors: those of the parts, and MRN_ERR_CLOSED when the start was interrupted.
- * Invariant: a part is stopped once if its start returned 0, and else never. */
+ * Invariant: a part is stopped exactly once if its start returned 0, and otherwise never. */
 #ifndef MAROON_PARTS_H
 #define MAROON_PARTS_H
 
@@ -19,7 +18,7 @@
 
 struct part {
     const char *name;
-    /* Returns 0 or an error, and then has left nothing behind. NULL: there is nothing to start. */
+    /* Returns 0, or cleans up and returns an error. May be NULL. */
     int (*start)(void *context);
     void (*stop)(void *context); /* NULL: there is nothing to stop */
 };
@@ -28,17 +27,17 @@ struct parts {
     const struct part *table;
     size_t count;
     void *context;
-    /* Set by a signal handler: no further part is started. One that may take long looks at it, too,
-     * and returns MRN_ERR_CLOSED. NULL: never. */
+    /* A signal handler sets this to abort the start. A slow part must check it too, and return
+     * MRN_ERR_CLOSED. May be NULL. */
     const volatile bool *interrupted;
-    size_t running; /* how many: 0 before the start and after the end */
+    size_t running; /* the number of running parts */
 };
 
-/* Starts all. On an error those that run are stopped first, and the name of the part that failed,
- * or that would have been next, is in *ret_failed (NULL is allowed). */
+/* Starts all parts. On failure, stops the running ones and sets *ret_failed to the name of the
+ * part that failed or was next. `ret_failed` may be NULL. */
 int parts_start(struct parts *parts, const char **ret_failed);
 
-/* Stops those that run, the last one first. */
+/* Stops the running parts in reverse order. */
 void parts_stop(struct parts *parts);
 
 #endif

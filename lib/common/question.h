@@ -1,9 +1,9 @@
-/* question: what the control plane asks of the state: a method that changes nothing, or which methods the clock
- * calls, one at a time.
+/* question: lets the control plane query the state, one query at a time. A query calls a
+ * read-only method, or lists the scheduled methods.
  *
  *   control plane: question_put --> dataplane: question_asked, question_answer --> question_answered
  *
- * Threads: one on each side. The memory is his whose turn it is. */
+ * Threads: one on each side. `turn` determines which side owns the struct. */
 #ifndef MAROON_QUESTION_H
 #define MAROON_QUESTION_H
 
@@ -25,18 +25,18 @@ struct question {
     uint8_t request[QUESTION_REQUEST_BYTES];
 
     /* the answer */
-    int error;     /* enum mrn_error; not 0: there is none */
+    int error;     /* enum mrn_error; if set, there is no answer */
     uint32_t code; /* enum mrn_code; not OK: the bytes are a message */
     uint32_t answer_bytes;
     uint64_t epoch_seq, logical_time_us;
     uint8_t answer[QUESTION_ANSWER_BYTES];
 };
 
-/* Control plane. After `service` ... `request` are filled, while it is free. */
+/* Control plane: submits a free question, after filling in `service` to `request`. */
 static inline void question_put(struct question *question) {
     atomic_store_explicit(&question->turn, QUESTION_ASKED, memory_order_release);
 }
-/* Free again is what the caller makes it, with question_take. */
+/* After reading the answer, free the question with question_take. */
 static inline bool question_answered(struct question *question) {
     return atomic_load_explicit(&question->turn, memory_order_acquire) == QUESTION_ANSWERED;
 }
@@ -44,7 +44,7 @@ static inline void question_take(struct question *question) {
     atomic_store_explicit(&question->turn, QUESTION_FREE, memory_order_relaxed);
 }
 
-/* Dataplane. After `error` ... `answer` are filled. */
+/* Dataplane: fills in `error` to `answer` between these two calls. */
 static inline bool question_asked(struct question *question) {
     return atomic_load_explicit(&question->turn, memory_order_acquire) == QUESTION_ASKED;
 }

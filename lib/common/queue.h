@@ -1,8 +1,8 @@
-/* queue: messages of one fixed size from one thread to another, or to itself.
+/* queue: a single-producer, single-consumer queue of fixed-size messages.
  *
- * Threads: put by one, taken by one. A reader that sleeps is woken, if the queue knows it.
+ * Threads: one producer and one consumer, which may be the same. A put wakes `reader`, if set.
  * Ownership: messages are copied.
- * Errors: a full queue takes nothing; the sender says what that means. */
+ * Errors: a put fails if the queue is full. */
 #ifndef MAROON_QUEUE_H
 #define MAROON_QUEUE_H
 
@@ -12,7 +12,7 @@
 
 #include "common/sleeper.h"
 
-#define QUEUE_LINE_BYTES 64 /* of a cache: what one side writes, the other's loads do not share */
+#define QUEUE_LINE_BYTES 64 /* a cache line, to avoid false sharing */
 
 /* Both counters only grow, and wrap modulo 2^32. Memory-order edges:
  *   E1 the sender writes the message, then stores `put` with release; pairs with the reader's
@@ -28,18 +28,18 @@ struct queue_ring {
 struct queue {
     struct queue_ring *ring;
     uint32_t count, message_bytes;
-    struct sleeper *reader; /* NULL: nobody is woken */
+    struct sleeper *reader; /* may be NULL */
 };
 
 /* Room for `count` messages, a power of two. 0, INVALID or NO_MEMORY. `reader` may be set until the
  * threads run. */
 int queue_open(struct queue *queue, uint32_t count, uint32_t message_bytes);
-void queue_close(struct queue *queue); /* also one that is not open */
+void queue_close(struct queue *queue); /* safe if it was never opened */
 
 /* Copies the message in; false when the queue is full. */
 bool queue_put(struct queue *queue, const void *message);
 
-/* As many of these as fit, with one wake-up; returns how many. */
+/* Adds as many messages as fit, with one wake-up. Returns their number. */
 uint32_t queue_put_some(struct queue *queue, const void *messages, uint32_t count);
 
 /* Takes the oldest messages, at most `max`; returns how many. */
@@ -57,7 +57,7 @@ static inline uint32_t queue_room(const struct queue *queue) {
     return queue->count - queue_count(queue);
 }
 
-/* Nearly always none: every pass of a stage looks at every queue. */
+/* Inlines the empty case, because every pass of a stage polls every queue. */
 static inline uint32_t queue_take(struct queue *queue, void *ret_messages, uint32_t max) {
     return queue_count(queue) ? queue_take_some(queue, ret_messages, max) : 0;
 }

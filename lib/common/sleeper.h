@@ -1,14 +1,12 @@
-/* sleeper: a thread that sleeps while nothing waits for it, and those that wake it.
+/* sleeper: lets an idle thread sleep, and other threads wake it.
  *
- *   the thread: sleeper_begin -> looks once more at all that could wait for it -> sleeps until
- *               `fd` is readable, or not at all -> sleeper_end
- *   others:     put something where it looks -> sleeper_wake
+ *   the sleeper:  sleeper_begin -> check for work again -> if none, poll `fd` -> sleeper_end
+ *   a waker:      publish work -> sleeper_wake
  *
- * A full fence on both sides: either the waker sees the thread asleep, or the thread sees what was
- * put when it looks once more. So nothing is overlooked, and waking an awake thread costs no system
- * call.
- * Threads: begin and end are the thread's own, wake anybody's.
- * Errors: MRN_ERR_IO when there is no descriptor. */
+ * Both sides use a full fence, so either the waker sees that the thread is asleep, or the thread
+ * sees the work. No wake-up is lost, and waking a running thread costs no system call.
+ * Threads: only the sleeper calls begin and end; any thread may wake it.
+ * Errors: MRN_ERR_IO if no descriptor is available. */
 #ifndef MAROON_SLEEPER_H
 #define MAROON_SLEEPER_H
 
@@ -22,7 +20,7 @@ struct sleeper {
 };
 
 int sleeper_open(struct sleeper *sleeper);
-void sleeper_close(struct sleeper *sleeper); /* also one that is not open */
+void sleeper_close(struct sleeper *sleeper); /* safe if it was never opened */
 
 void sleeper_begin(struct sleeper *sleeper);
 /* `woken`: a descriptor ended the sleep. Then the wake-up is cleared. */

@@ -1,5 +1,4 @@
-/* text: makes text from outside (peers, etcd, files, clients) fit to be shown in one line, or to
- * stand in JSON.
+/* text: sanitizes untrusted text (from peers, etcd, files and clients) for log lines and JSON.
  *
  * Pure, any thread, no errors. */
 #ifndef MAROON_TEXT_H
@@ -8,15 +7,15 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Each byte that is no printable UTF-8 becomes '?': control characters (those above 0x7f, and those
- * that turn the direction of writing, too) and what is not UTF-8. A character that `length` cuts in
- * two is left off. Returns what is left; writes no byte behind it. */
+/* Replaces each byte of invalid UTF-8 and of control characters, including C1 and bidirectional
+ * controls, with '?'. Drops a truncated final character. Returns the new length, and writes
+ * nothing beyond it. */
 size_t text_clean(char *text, size_t length);
 
 /* The same for a string. Returns `text`. */
 char *text_clean_string(char *text);
 
-#define TEXT_ESCAPED_MAX(length) (6 * (length) + 1) /* every byte as \u00xx, and the end */
+#define TEXT_ESCAPED_MAX(length) (6 * (length) + 1) /* every byte as \u00xx, and a NUL */
 
 /* The inside of a JSON string, NUL-terminated; returns its length. What is not UTF-8 becomes U+FFFD,
  * control characters are escaped, a character that was cut at the end is left out. */

@@ -1,5 +1,5 @@
-/* words: what another program said, for a log line or an alarm: one line of printable UTF-8, which
- * ends with "..." behind a whole character when it was too long. Pure. */
+/* words: turns another program's message into one line of printable UTF-8, for a log or an
+ * alarm. A long message is cut at a character boundary, and ends with "...". Pure. */
 #ifndef MAROON_WORDS_H
 #define MAROON_WORDS_H
 

@@ -1,6 +1,6 @@
-/* build: what the files that make a schema share. In schema_open the first error ends the build: it
- * jumps back, and nothing in between needs to be undone. In schema_check most errors are reported and
- * the build continues.
+/* build: internals of the schema compiler. In schema_open, the first error aborts the build with
+ * a longjmp, and needs no cleanup on the way. In schema_check, most errors are reported and the
+ * build continues.
  *
  * Nodes run this code, so the checks, their order and their texts must not change. A stricter check
  * belongs in the plug-in. */
@@ -25,7 +25,7 @@ struct build_message {
     const Schema__Message *declared;
     char *name;
     struct schema_message *made; /* NULL: not yet */
-    bool under_way;              /* one that holds itself comes here again */
+    bool under_way;              /* being laid out; detects recursion */
     /* ABI 2: messages that would contain one another have the same `cycle`; 0: not yet known. */
     uint32_t cycle, visit;
     bool unusable; /* one of Google's types in which schema_check found an error */
@@ -48,10 +48,10 @@ struct build {
     uint32_t message_count;
     struct build_enum *enums;
     uint32_t enum_count;
-    /* Places of both and 1 by their names' hashes; what has the same name comes later. */
+    /* Hash tables by name, which hold index + 1. A duplicate name follows the first. */
     uint32_t *named_messages, *named_enums, named_mask;
     size_t field_count; /* in use, and values of enums: counted against SCHEMA_FIELDS_MAX */
-    bool stored;        /* tables alone: stored.h */
+    bool stored;        /* a stored schema, which has only tables: stored.h */
     const struct schema_reporter *reporter; /* NULL: stop at the first error */
     uint32_t library_errors;                /* not reported, because they are in Google's files */
     struct build_element *elements;         /* whose messages are not laid out yet */
@@ -59,12 +59,13 @@ struct build {
     uint32_t visited_count, visit_count;
 };
 
-/* Zeros that live as long as the schema. */
+/* Allocates zeroed memory that lives as long as the schema. */
 void *build_keep(struct build *build, size_t count, size_t size);
 
 _Noreturn void build_no_memory(struct build *build);
 
-/* `field` of the place: protobuf's number of a list there, and a place in the list; -1: none. */
+/* Aborts the build. The error is at index `at` (-1: none) of the repeated descriptor field with
+ * the number `list`, within `place`. */
 _Noreturn void build_fail(struct build *build, const struct build_place *place, int32_t list,
                           int32_t at, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
@@ -75,8 +76,8 @@ void build_report(struct build *build, const struct build_place *place, int32_t 
                   const char *advice, const char *format, ...)
     __attribute__((format(printf, 6, 7)));
 
-/* More fields or values come into use. Files may come from anywhere, and some of what is done with
- * them takes the square of their number. */
+/* Counts fields or enum values against SCHEMA_FIELDS_MAX. The input is untrusted, and some
+ * passes are quadratic. */
 void build_count(struct build *build, size_t more);
 
 /* An option of the fields of a stored schema that have a slot: its size, as a fixed32. */
@@ -85,13 +86,13 @@ enum { OPTION_SLOT_BYTES = 50790 };
 /* Numbers of lists in descriptors. */
 enum { PLACE_MESSAGE_FIELD = 2, PLACE_SERVICE = 6, PLACE_SERVICE_METHOD = 2 };
 
-/* What is in that list of what is at `outer`. */
+/* Returns the location of element `at` of a list within `outer`. */
 struct build_place build_place_in(struct build *build, const struct build_place *outer,
                                   int32_t list, size_t at);
-/* "shop.v1" and "Order" are "shop.v1.Order"; the schema's. */
+/* Joins "shop.v1" and "Order" into "shop.v1.Order". The schema owns the result. */
 char *build_name_in(struct build *build, const char *scope, const char *name);
 
-/* The message and all that it holds, laid out. `depth`: of messages around it. */
+/* Lays out a message and those that it contains. `depth` is its nesting depth. */
 const struct schema_message *build_message(struct build *build, struct build_message *from,
                                            uint32_t depth);
 /* Lays out the messages that spans refer to. Until then, their elements have no message. */

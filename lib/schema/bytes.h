@@ -1,4 +1,4 @@
-/* bytes: what reading and writing protobuf's bytes share. */
+/* bytes: helpers shared by the protobuf encoder and decoder. */
 #ifndef MAROON_SCHEMA_BYTES_H
 #define MAROON_SCHEMA_BYTES_H
 
@@ -20,7 +20,7 @@ static inline uint32_t wire_of(const struct schema_field *field) {
     return WIRE_VARINT;
 }
 
-/* Whether it is UTF-8 without U+0000: where C's text ends. */
+/* Whether the bytes are UTF-8 without U+0000, which would end a C string. */
 bool bytes_are_text(const uint8_t *at, size_t length_bytes);
 
 /* Whether all bytes are from 1 to 127. */
@@ -52,7 +52,7 @@ static inline uint64_t bytes_one_nan(enum schema_kind kind, uint64_t bits) {
     return (bits & INT64_MAX) > UINT64_C(0x7ff0000000000000) ? UINT64_C(0x7ff8000000000000) : bits;
 }
 
-/* Of C's text in so many bytes; zeros are put behind it. */
+/* The result of bytes_text, which copies a C string and pads it with zeros. */
 struct bytes_text {
     uint32_t length_bytes;
     bool ascii;
@@ -119,7 +119,7 @@ static inline struct bytes_text bytes_text(uint8_t *to, const uint8_t *from, uin
 }
 static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "words are read from their lowest byte");
 
-/* Into `error`; false, for who returns it. */
+/* Formats a message into `error`. Always returns false. */
 bool bytes_say(char error[SCHEMA_ERROR_BYTES], const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 

@@ -1,11 +1,11 @@
-/* descriptors: protobuf-c's descriptors of all that a descriptor set declares, made while the program
- * runs: what protoc-c would have written. For those who turn JSON into protobuf and back.
+/* descriptors: builds protobuf-c descriptors from a descriptor set at run time, as protoc-c
+ * would generate them. The JSON transcoder uses them.
  *
- * What protobuf-c leaves free says more: `reserved1` of a message is the `owner` given here,
- * `reserved2` of a field its json_name, when that is not what JSON makes of its name by itself.
+ * We use protobuf-c's reserved members: a message's `reserved1` is the `owner` given here, and a
+ * field's `reserved2` is its json_name, unless that is the default.
  *
  * Purity: memory only.
- * Threads: one makes them; then any, as they do not change.
+ * Threads: immutable once built, so any thread may read them.
  * Ownership: the caller's, until descriptors_close. */
 #ifndef MAROON_SCHEMA_DESCRIPTORS_H
 #define MAROON_SCHEMA_DESCRIPTORS_H
@@ -26,8 +26,8 @@ struct descriptors_service {
     const bool *durable;  /* for each method: it may wait */
     /* For each method: if it is a declared stream, the read method that it watches; otherwise NULL. */
     const ProtobufCMethodDescriptor *const *watches;
-    bool last;     /* of the set's last file: its own, the others are what it imports */
-    bool external; /* somebody else's: called, not served */
+    bool last;                         /* declared in the set's last file, not in an import */
+    bool external;                     /* an external service: called, not served */
     const struct schema_access *allow; /* for each method: its access rules */
 
     const struct http_rules *routes; /* for each method: its option google.api.http */
@@ -38,11 +38,11 @@ struct descriptors {
     uint32_t service_count;
     ProtobufCMessageDescriptor *messages;
     uint32_t message_count;
-    void *memory, *set; /* all of it, in a chain; names lie in the set */
+    void *memory, *set; /* the list of allocations; names point into the set */
 };
 
-/* Of a FileDescriptorSet with all that its files import. NULL: it is none, names a type that it does
- * not have, or there is no memory. */
+/* Takes a FileDescriptorSet that includes all imports. Returns NULL if it is malformed, refers
+ * to a missing type, or memory runs out. */
 struct descriptors *descriptors_open(const void *set, size_t set_bytes, void *owner);
 struct schema;
 struct descriptors *descriptors_of_schema(const struct schema *schema, void *owner);

@@ -1,4 +1,4 @@
-/* join: two versions of a message as one that has the fields of both, for stored schemas. */
+/* join: merges two versions of a message into one with the fields of both, for stored schemas. */
 #ifndef MAROON_SCHEMA_JOIN_H
 #define MAROON_SCHEMA_JOIN_H
 
@@ -7,7 +7,7 @@
 struct join_type; /* join_types.c */
 
 struct joining {
-    struct build build; /* its memory, and the way out */
+    struct build build; /* for allocation and errors */
     const struct schema *stored, *next;
     bool prune;            /* what only the stored version has is left out */
     const bool *narrowing; /* NULL, or for each table of `next`: it gets that table's widths */
@@ -27,7 +27,7 @@ struct joining {
 /* Two versions of a message; either may be NULL. */
 struct join_pair {
     const struct schema_message *stored, *next;
-    const char *table; /* that it is in, for people */
+    const char *table; /* the containing table, for messages */
     /* The stored message also if `stored` is NULL because a prune narrows the table. */
     const struct schema_message *history;
 };
@@ -38,19 +38,19 @@ struct join_pair {
               table, (field)->name),                                                            \
      JOIN_REFUSE(j, why, "%s " format, (j)->refused_field, ##__VA_ARGS__))
 
-/* `name`: in full, with a dot before it. */
+/* `name` is fully qualified, with a leading dot. */
 Schema__Message *join_messages(struct joining *j, struct join_pair pair, char *name);
 
-/* What the field is called in a joined message. */
+/* Returns the field's name in a joined message. */
 char *join_field_name(const Schema__Message *message, const struct schema_field *field);
 
 /* The narrowest kind that holds the values of both. False: none does. */
 bool join_kinds(enum schema_kind a, enum schema_kind b, enum schema_kind *ret_kind);
 
-/* NULL: it has none of this number, or is NULL. */
+/* Returns the field with this number, or NULL. `message` may be NULL. */
 const struct schema_field *join_find(const struct schema_message *message, uint32_t number);
 
-/* Whether one value is the same bytes in both. */
+/* Whether both fields represent a value by the same bytes. */
 bool join_alike(const struct schema_field *a, const struct schema_field *b);
 
 /* "a string", "a list" */

@@ -1,7 +1,8 @@
-/* places: what protobuf-c's descriptors have beside their lists: the lists' places by name, and runs
- * of numbers. Memory is kept in a chain that places_free gives back at once.
+/* places: builds the lookup tables of protobuf-c descriptors: indexes sorted by name, and ranges
+ * of numbers. Allocations are chained, and places_free frees them together.
  *
- * Purity: memory only. `name_at`, `number_at`: where an item has it. NULL: no memory. */
+ * `name_at` and `number_at` are offsets within an item. Purity: memory only. Errors: NULL if out
+ * of memory. */
 #ifndef MAROON_SCHEMA_PLACES_H
 #define MAROON_SCHEMA_PLACES_H
 
@@ -12,22 +13,22 @@
 
 #include "schema/descriptor.pb-c.h"
 
-/* Zeros, at least one byte. */
+/* Allocates zeroed memory, of at least one byte. */
 void *places_keep(void **chain, size_t count, size_t size);
 void places_free(void *chain);
 
-/* Places 0 .. count - 1 by the names of the items. */
+/* Returns the indexes 0 .. count - 1, sorted by the items' names. */
 unsigned *places_by_name(void **chain, unsigned count, const void *items, size_t item_bytes,
                          size_t name_at);
 
-/* Runs of ascending numbers without a gap, and behind them the end. */
+/* Returns the ranges of consecutive numbers, followed by a sentinel. */
 ProtobufCIntRange *places_ranges(void **chain, unsigned count, const void *items, size_t item_bytes,
                                  size_t number_at, unsigned *ret_count);
 
-/* The values of `to`, by number and by name; false: no memory. */
+/* Fills in the values of `to`, by number and by name. Returns false if out of memory. */
 bool places_enum(void **chain, const Schema__Enum *declared, ProtobufCEnumDescriptor *to);
 
-/* Is this json_name another than JSON makes of the field's name by itself (a_b is aB)? */
+/* Whether json_name differs from the field's default JSON name (aB for a_b). */
 bool places_json_name(const char *name, const char *json_name);
 
 #endif

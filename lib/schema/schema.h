@@ -1,24 +1,24 @@
-/* schema: what a .proto file says to maroon, worked out once: messages as flat structs, tables with
- * their keys and indexes, methods. protoc-gen-maroon writes an author's header from it and a node
- * reads and writes the same structs by it, so the two cannot differ.
+/* schema: the compiled form of a .proto file: messages as flat structs, tables with their keys
+ * and indexes, and methods. protoc-gen-maroon generates an application's header from it, and
+ * nodes use it to read and write the same structs, so the two layouts always agree.
  *
  *   descriptor set --schema_open--> schema        protobuf bytes <--schema_decode, _encode--> struct
  *
- * Flat structs: C's own alignment, no pointers. In order of the .proto, but the key of a table first
- * and the number of the row's last change (`mrn_change`) last.
+ * A flat struct has C's natural alignment and no pointers. Its fields are in declaration order,
+ * except that a table's key comes first and the row's change number (`mrn_change`) last.
  *
- *   string      char x[max_bytes + 1], ends with a zero
+ *   string      char x[max_bytes + 1], NUL-terminated
  *   bytes       uint32_t x_bytes; uint8_t x[max_bytes]
  *   repeated T  uint32_t x_count; T x[max_count]
  *   optional T, and each message:  bool has_x; T x
- *   in a oneof: as optional; at most one of them is there
+ *   in a oneof: like optional; at most one member is present
  *
- * ABI 2 adds float, double, and spans for what has no bound (spans.h, docs/internals/abi.md).
+ * ABI 2 adds float, double, and spans for unbounded values (spans.h, docs/internals/abi.md).
  *
  * Purity: memory only.
- * Threads: one makes it; then any, as it does not change.
- * Ownership: the schema's, until schema_close.
- * Errors: a sentence in struct schema_error, which names message, field and reason. */
+ * Threads: one thread builds a schema. After that it is immutable, and any thread may read it.
+ * Ownership: the schema owns everything that it points to, until schema_close.
+ * Errors: struct schema_error, whose text names the message, the field and the reason. */
 #ifndef MAROON_SCHEMA_H
 #define MAROON_SCHEMA_H
 
@@ -38,15 +38,15 @@
 #define SCHEMA_DEPTH_MAX 16
 #define SCHEMA_TABLES_MAX 100
 #define SCHEMA_METHODS_MAX 1000
-#define SCHEMA_DECLARED_MAX 5000       /* messages and enums, of all files */
-#define SCHEMA_FIELDS_MAX 10000        /* in use, and values of enums */
-#define SCHEMA_INDEXES_MAX 16          /* of a table */
-#define SCHEMA_INDEX_KEY_MAX_BYTES 256 /* all its fields, and the key of the table */
+#define SCHEMA_DECLARED_MAX 5000       /* messages and enums in all files */
+#define SCHEMA_FIELDS_MAX 10000        /* fields in use, and enum values */
+#define SCHEMA_INDEXES_MAX 16          /* per table */
+#define SCHEMA_INDEX_KEY_MAX_BYTES 256 /* the indexed fields plus the table's key */
 /* ABI 2 has these limits instead of MRN_TABLE_KEY_MAX_BYTES and SCHEMA_INDEX_KEY_MAX_BYTES. */
 #define SCHEMA_LONG_KEY_MAX_BYTES 160
 #define SCHEMA_LONG_INDEX_KEY_MAX_BYTES 512
 
-enum schema_kind { /* what a value is in C */
+enum schema_kind { /* a value's C type */
                    SCHEMA_BOOL,
                    SCHEMA_INT32,
                    SCHEMA_UINT32,
@@ -56,7 +56,7 @@ enum schema_kind { /* what a value is in C */
                    SCHEMA_TEXT,
                    SCHEMA_BYTES,
                    SCHEMA_MESSAGE,
-                   SCHEMA_FLOAT, /* these three are of ABI 2 */
+                   SCHEMA_FLOAT, /* the last three need ABI 2 */
                    SCHEMA_DOUBLE,
                    SCHEMA_SPAN
 };
@@ -71,7 +71,7 @@ enum schema_span_kind {
     SCHEMA_SPAN_MESSAGE /* one message, which would otherwise contain itself */
 };
 
-enum schema_coding { /* what it is in protobuf's bytes */
+enum schema_coding { /* a value's protobuf encoding */
                      SCHEMA_VARINT,
                      SCHEMA_ZIGZAG,
                      SCHEMA_FIXED,
@@ -89,92 +89,91 @@ struct schema_field {
     uint32_t number;
     enum schema_kind kind;
     enum schema_coding coding;
-    const struct schema_message *message; /* of kind MESSAGE */
-    const struct schema_enum *values;     /* of kind ENUM */
-    uint32_t max_bytes;                   /* of TEXT and BYTES */
+    const struct schema_message *message; /* for SCHEMA_MESSAGE */
+    const struct schema_enum *values;     /* for SCHEMA_ENUM */
+    uint32_t max_bytes;                   /* for SCHEMA_TEXT and SCHEMA_BYTES */
     uint32_t max_count;                   /* 0: not repeated */
-    uint32_t choice;                      /* of the message's oneofs, from 1 on; 0: in none */
-    uint32_t offset;                      /* of the value, or of the first */
+    uint32_t choice;                      /* its oneof, numbered from 1; 0: none */
+    uint32_t offset;                      /* of the value, or of the first element */
     uint32_t value_bytes;
     uint32_t has_offset, count_offset, length_offset; /* SCHEMA_NOWHERE: it has none */
-    /* Of kind SCHEMA_SPAN. Its max_bytes and max_count are 0, and its `message` is NULL. */
+    /* For SCHEMA_SPAN, where max_bytes and max_count are 0 and `message` is NULL. */
     enum schema_span_kind span;
     uint32_t limit; /* the declared bound on its count; 0: none */
-    /* Of a LIST, MAP or MESSAGE: one element, at offset 0. Its value_bytes is the stride. */
+    /* For a LIST, MAP or MESSAGE span: one element, at offset 0. Its value_bytes is the stride. */
     const struct schema_field *element;
 };
 
-/* A field that most messages have only such ones of: it has a short way through decode.c and encode.c. */
+/* A short field is one of the common kinds that have a fast path in decode.c and encode.c. */
 enum schema_short_kind {
-    SCHEMA_SHORT_NONE, /* it has not */
+    SCHEMA_SHORT_NONE, /* no fast path */
     SCHEMA_SHORT_NUMBER,
     SCHEMA_SHORT_BOOL,
     SCHEMA_SHORT_TEXT,
-    SCHEMA_SHORT_LONG_TEXT, /* through encode.c only */
-    SCHEMA_SHORT_BYTES,     /* through decode.c only */
-    SCHEMA_SHORT_MESSAGE,   /* of short fields, and so small that its length takes one byte */
-    SCHEMA_SHORT_LIST       /* of such messages */
+    SCHEMA_SHORT_LONG_TEXT, /* only in encode.c */
+    SCHEMA_SHORT_BYTES,     /* only in decode.c */
+    SCHEMA_SHORT_MESSAGE,   /* has only short fields, and a one-byte length */
+    SCHEMA_SHORT_LIST       /* a list of such messages */
 };
 struct schema_short {
     enum schema_short_kind kind;
-    uint8_t tag; /* the byte before it in protobuf's bytes */
+    uint8_t tag; /* its one-byte protobuf tag */
     uint8_t bytes;
     bool sign;
-    uint32_t offset, count_offset; /* the latter: of a count, a length or a `has` flag */
-    uint32_t most;                 /* bytes of a text or of bytes, messages of a list */
+    uint32_t offset, count_offset; /* count_offset locates a count, length or `has` flag */
+    uint32_t most;                 /* maximum length in bytes, or in elements for a list */
     const struct schema_message *message;
 };
 
-struct schema_hole { /* bytes of a struct that belong to no field, or are the zero behind a text */
+struct schema_hole { /* padding, or a string's final NUL */
     uint32_t offset, end;
-    uint64_t mask; /* of the eight bytes from `offset` on: these bits are others' */
+    uint64_t mask; /* the bits to keep in the eight bytes at `offset` */
 };
 
 struct schema_message {
-    const char *name;            /* in full: shop.v1.Order */
-    struct schema_field *fields; /* as they lie in the struct */
-    uint32_t *by_number;         /* places in `fields`, by the fields' numbers */
+    const char *name;            /* fully qualified: shop.v1.Order */
+    struct schema_field *fields; /* in struct order */
+    uint32_t *by_number;         /* indexes into `fields`, sorted by field number */
     uint32_t field_count;
     uint32_t bytes, align;
-    uint32_t change_offset;      /* SCHEMA_NOWHERE: no table */
+    uint32_t change_offset;      /* SCHEMA_NOWHERE: not a table */
     bool chooses;                /* it has a oneof, or holds a message that does */
     bool spans;                  /* it has a span, or holds a message that does */
-    bool plain;                  /* each field is there once, and is no message */
+    bool plain;                  /* no field is repeated, optional or a message */
     struct schema_short *shorts; /* in the order of by_number */
-    bool numbers;                /* each field is one */
-    uint32_t most_bytes;         /* as protobuf has it; 0: not known, as it has others */
-    bool exact; /* plain, and all bytes are those of numbers: equal ones say the same */
-    struct schema_hole *holes; /* of a plain one */
+    bool numbers;                /* every field is SCHEMA_SHORT_NUMBER */
+    uint32_t most_bytes;         /* maximum encoded size; 0: unknown */
+    bool exact;                  /* plain, without holes or checked fields: memcmp can compare it */
+    struct schema_hole *holes;   /* only if plain */
     uint32_t hole_count;
-    const struct schema_field **checked; /* of a plain one: fields that not all bytes can be */
+    const struct schema_field **checked; /* if plain: fields that can have invalid bytes */
     uint32_t checked_count;
-    const void *declared; /* between the files here */
+    const void *declared; /* private to lib/schema */
 };
 
 struct schema_enum {
-    const char *name; /* in full */
+    const char *name; /* fully qualified */
     const void *declared;
 };
 
 struct schema_piece { /* up to eight bytes of a part, within one word of the key */
-    uint32_t
-        offset; /* in the row. Eight bytes can be read there, as its change is behind all fields */
-    uint32_t lies; /* where exactly these bytes lie in the row */
+    uint32_t offset;  /* in the row; the change number follows, so an 8-byte load is safe */
+    uint32_t lies;    /* the exact offset of these bytes in the row */
     uint8_t bytes;
-    uint8_t word, right, left; /* its bits are moved out of what was read, then up in that word */
+    uint8_t word, right, left; /* shift the loaded value right, then left, into this word */
     enum schema_piece_kind { SCHEMA_PIECE_NUMBER, SCHEMA_PIECE_TEXT, SCHEMA_PIECE_BOOL } kind;
-    bool first;      /* of its part */
-    uint64_t shared; /* all bits: the piece before it is in the same word */
+    bool first;      /* it starts its part */
+    uint64_t shared; /* all ones if the previous piece is in the same word */
     uint64_t mask, sign;
 };
 
 struct schema_part { /* a field in the key of an index */
     const struct schema_field *field;
     uint32_t at_bytes, bytes;
-    uint64_t sign;      /* the bit by which negative numbers come before others */
-    uint32_t offset;    /* the field's */
-    bool text;          /* it is one */
-    uint32_t piece_end; /* its pieces, and those of all parts before it */
+    uint64_t sign;      /* the bit to flip so that negative numbers sort first */
+    uint32_t offset;    /* of the field */
+    bool text;          /* the field is a string */
+    uint32_t piece_end; /* the number of pieces up to the end of this part */
     /* ABI 2: the part starts with the field's `has` flag. In a stored schema, a field can have a flag
      * that an index ignores, because only another version declares it optional. */
     bool optional;
@@ -184,14 +183,14 @@ struct schema_part { /* a field in the key of an index */
 struct schema_index {
     const char *name;
     bool unique;
-    uint32_t named_count; /* of the parts, those that the index names; the key is behind them */
+    uint32_t named_count; /* parts that the index declares; the table's key follows them */
     uint32_t named_bytes;
     struct schema_part *parts;
     uint32_t part_count;
     struct schema_piece *pieces;
-    bool lasting;       /* all parts are of the table's key: it never changes for a row */
-    uint32_t words;     /* 64-bit, of its key */
-    uint64_t last_mask; /* of the last one: bits that parts have */
+    bool lasting;       /* all parts belong to the table's key, so updates never affect it */
+    uint32_t words;     /* length of its key, in 64-bit words */
+    uint64_t last_mask; /* the used bits of the last word */
     struct schema_piece *key_pieces; /* of the table's key */
     uint32_t key_piece_count;
     /* ABI 2: a part is optional, bytes or a float. Such an index has no pieces (index_extended.c). */
@@ -202,17 +201,18 @@ struct schema_index {
 struct schema_table {
     const struct schema_message *message;
     const struct schema_field **key;
-    uint32_t key_count, key_bytes; /* the struct's first bytes */
-    bool word_key;                 /* the key is a number of 64 bits */
-    bool half_key;                 /* or of 32 */
+    uint32_t key_count, key_bytes; /* the key is at the start of the struct */
+    bool word_key;                 /* the key is one 64-bit integer */
+    bool half_key;                 /* the key is one 32-bit integer */
     bool simple;                   /* word_key, an exact message, and no indexes */
-    bool exact_value; /* a plain message, and all bytes behind the key are those of numbers */
-    /* For each byte behind the key: 0 within an integer field, otherwise 0xff. NULL unless the message is plain. */
+    bool exact_value; /* the message is plain, and every byte after the key is in an integer */
+    /* For each byte after the key: 0 within an integer field, otherwise 0xff. NULL unless the
+     * message is plain. */
     const uint8_t *checked_mask;
     uint32_t max_rows;
     struct schema_index *indexes;
     uint32_t index_count;
-    char *const *was; /* names that it had */
+    char *const *was; /* its former names */
     uint32_t was_count;
     /* ABI 2. Both point into `indexes`, and are NULL without the option and in a stored schema. */
     const struct schema_index *by_key;  /* `ordered`: its fields are those of the key */
@@ -221,57 +221,58 @@ struct schema_table {
 };
 
 struct schema_method {
-    const char *service, *name; /* the service in full */
+    const char *service, *name; /* `service` is fully qualified */
     const struct schema_message *request, *response;
     bool reads;                                            /* NO_SIDE_EFFECTS */
     bool durable, internal;                                /* maroon/options.proto */
-    const char *every;                                     /* "": not by the clock */
-    uint32_t (*call)(const void *request, void *response); /* NULL until somebody knows it */
+    const char *every;                                     /* its schedule; "": none */
+    uint32_t (*call)(const void *request, void *response); /* NULL until it is bound */
     struct schema_access allow; /* (maroon.allow), in either ABI; levels below 8 ignore it */
 };
 
 struct schema {
-    const char *file, *package; /* that the set is of: the last one in it */
+    const char *file, *package; /* of the main file, which is the last in the set */
     char name[64];              /* of the application: the package without its version */
     uint32_t version;
     uint32_t abi;   /* 1 or 2 */
     bool has_rules; /* if so, every method that is not internal has an access rule */
-    /* Those in use. What one holds is before it, but what its spans refer to need not be. */
+    /* The messages in use. Each follows those that it embeds, but not necessarily those that its
+     * spans refer to. */
     const struct schema_message **messages;
     uint32_t message_count;
     const struct schema_enum **enums;
     uint32_t enum_count;
     struct schema_table *tables;
     uint32_t table_count;
-    struct schema_method *methods; /* service by service */
+    struct schema_method *methods; /* grouped by service */
     uint32_t method_count;
-    struct schema_method *outside; /* of services that are external */
+    struct schema_method *outside; /* methods of external services */
     uint32_t outside_count;
-    const ProtobufCMessageDescriptor *descriptors; /* of the messages; NULL until described */
-    /* What runs its methods, by their places in `methods`; NULL: they have functions of their own. */
+    const ProtobufCMessageDescriptor *descriptors; /* NULL until schema_application */
+    /* Runs the method with this index in `methods`. If NULL, each method has its own function. */
     uint32_t (*call)(void *machine, uint32_t method, const void *request, void *response);
-    /* Of durable methods, as in struct runtime_machine (runtime/deployed.h). */
+    /* For durable methods; see struct runtime_machine (runtime/deployed.h). */
     uint32_t (*save)(void *machine, void *buffer, uint32_t room_bytes);
     uint32_t (*resume)(void *machine, uint32_t method, const void *saved, uint32_t saved_bytes,
                        uint32_t woken, void *response);
     uint64_t (*spent)(void *machine);
     const char *(*trap_location)(void *machine); /* may be NULL */
-    /* Memory of a durable method, which lasts while it waits; NULL: there is no more. */
+    /* Allocates memory that a durable method keeps while it waits. Returns NULL if none is left. */
     void *(*alloc)(void *machine, uint64_t length_bytes);
     const struct schema_span_calls *span_calls; /* spans.h; NULL: `call` needs no help with spans */
     void *machine;
-    void *memory; /* everything above, in a chain */
-    void *set;    /* the set, for the names */
+    void *memory; /* the list of the schema's allocations */
+    void *set;    /* the descriptor set, which owns the names */
 };
 
 /* Why a version cannot follow the stored schema (stored.h). */
 enum schema_refusal {
     SCHEMA_REFUSAL_NONE,
-    SCHEMA_REFUSAL_KEY,             /* a table has another key */
-    SCHEMA_REFUSAL_NUMBER,          /* of a field: it was that of another kind */
-    SCHEMA_REFUSAL_NAME,            /* of a table: it is that of two */
-    SCHEMA_REFUSAL_TABLES,          /* there would be too many */
-    SCHEMA_REFUSAL_ROWS,            /* or indexes, which would be too large */
+    SCHEMA_REFUSAL_KEY,             /* a table's key has changed */
+    SCHEMA_REFUSAL_NUMBER,          /* a field number is reused with another type */
+    SCHEMA_REFUSAL_NAME,            /* a name refers to two tables */
+    SCHEMA_REFUSAL_TABLES,          /* too many tables */
+    SCHEMA_REFUSAL_ROWS,            /* rows or indexes would be too large */
     SCHEMA_REFUSAL_INDEXES,         /* too many, with those that older versions keep */
     SCHEMA_REFUSAL_UNBOUNDED_INDEX, /* an indexed field is unbounded in some version */
     SCHEMA_REFUSAL_LIST_BOUND, /* a list loses or gains its bound, or a message its fixed size */
@@ -282,16 +283,16 @@ struct schema_error {
     char text[SCHEMA_ERROR_BYTES];
     enum schema_refusal refusal;
     bool no_memory;                /* nothing is wrong with the schema */
-    uint32_t file;                 /* in the set */
-    int32_t path[SCHEMA_PATH_MAX]; /* of what is wrong, as protobuf's source info names places */
+    uint32_t file;                 /* its index in the set */
+    int32_t path[SCHEMA_PATH_MAX]; /* the error's location, as in protobuf's SourceCodeInfo */
     uint32_t path_count;
 };
 
-/* Of a FileDescriptorSet in which each file comes after those it imports. NULL: ret_error says why.
- */
+/* Compiles a FileDescriptorSet in which each file follows its imports. On failure, returns NULL
+ * and fills in ret_error. */
 struct schema *schema_open(const void *set, size_t set_bytes, struct schema_error *ret_error);
-/* The same by the rules of this ABI, whichever the set names. Nodes take a module's ABI from its
- * exports (wasm_abi), because released levels ignore the mark in the set. */
+/* Like schema_open, but uses `abi` regardless of the set's mark. Nodes take a module's ABI from
+ * its exports (wasm_abi), because released levels ignore the mark. */
 struct schema *schema_open_abi(const void *set, size_t set_bytes, uint32_t abi,
                                struct schema_error *ret_error);
 void schema_close(struct schema *schema);
@@ -304,51 +305,51 @@ void schema_close(struct schema *schema);
 
 /* These functions take messages without spans; spans.h has those for all messages. */
 
-/* Protobuf's bytes into a struct that is all zeros. Of what comes twice the last counts, what is
- * unknown is skipped. False, with a sentence for the client: they are no such message, or have more
- * than fits. */
+/* Decodes protobuf into a zeroed struct. If a field occurs twice, the last value wins; unknown
+ * fields are skipped. Returns false, with a message for the client, if the input is malformed or
+ * exceeds a bound. */
 bool schema_decode(const struct schema_message *message, const uint8_t *bytes, size_t length_bytes,
                    void *ret_struct, char ret_error[SCHEMA_ERROR_BYTES]);
 
-/* The same way back, to the end of a buffer. Returns how many bytes it took; SIZE_MAX: there is no
- * room, or with a sentence in ret_error, a value is none (a text that is not UTF-8, a count above
- * max_count). */
+/* Encodes a struct at the end of `buffer`, and returns the length. Returns SIZE_MAX if the
+ * buffer is too small or a value is invalid, such as a string that is not UTF-8 or a count above
+ * max_count. Only an invalid value puts a message in ret_error. */
 size_t schema_encode(const struct schema_message *message, const void *from, uint8_t *buffer,
                      size_t room_bytes, char ret_error[SCHEMA_ERROR_BYTES]);
 
-/* The same to the buffer's beginning. */
+/* Like schema_encode, but writes at the start of `buffer`. */
 size_t schema_encode_front(const struct schema_message *message, const void *from, uint8_t *buffer,
                            size_t room_bytes, char ret_error[SCHEMA_ERROR_BYTES]);
 
-/* Copies what the fields say, and zeros for all the rest: holes, what lies behind a text's end, what
- * is not there. So equal rows have equal bytes. `to` does not overlap. NULL, or the first field
- * whose value is none. Every NaN becomes the same one. A span is copied as it is. */
+/* Copies a struct in canonical form, so that equal rows have equal bytes: padding, unused string
+ * bytes and absent fields become zeros, and all NaNs become the same NaN. Spans are copied
+ * unchanged. The structs must not overlap. Returns the first invalid field, or NULL. */
 const struct schema_field *schema_copy(const struct schema_message *message, void *to,
                                        const void *from);
 
-/* The same of the table's key alone: its bytes, which the row begins with. */
+/* Like schema_copy, for only the key at the start of a row. */
 void schema_copy_key(const struct schema_table *table, void *to, const void *from);
 
-/* ---- keys of indexes: words that compare as the fields do ---- */
+/* ---- index keys: words that sort in the same order as the fields ---- */
 
-/* Of the first `count` parts; the rest of the key gets the bits of `rest`. */
+/* Builds a key from the first `count` parts, and fills the remainder with the byte `rest`. */
 void schema_index_key(const struct schema_index *index, const void *row, uint32_t count,
                       uint8_t rest, uint64_t *ret_key);
 
-/* The same where the row lies over the key: parts are written one after the other, each before the next
- * one is read. So it was until level 5. */
+/* Like schema_index_key, but writes each part before it reads the next. This reproduces the
+ * behavior of levels up to 5 when the row overlaps the key. */
 void schema_index_key_over(const struct schema_index *index, const void *row, uint32_t count,
                            uint8_t rest, uint64_t *ret_key);
 
-/* Both are rows of one key, and its place in the index is the same. It may also say no then: the keys
- * tell. */
+/* Whether an update of a row leaves its index key unchanged. False is inconclusive: the caller
+ * must then compare the keys. */
 bool schema_index_stays(const struct schema_table *table, const struct schema_index *index,
                         const void *before, const void *after);
 
-/* The table's key, into the first bytes of a struct of zeros. */
+/* Extracts the table's key from an index key into a zeroed row. */
 void schema_index_row(const struct schema_index *index, const uint64_t *key, void *row);
 
-/* Bytes that the first `count` parts take. */
+/* Returns the length of the first `count` parts. */
 uint32_t schema_index_bytes(const struct schema_index *index, uint32_t count);
 static inline bool schema_index_same(const uint64_t *a, const uint64_t *b, uint32_t bytes) {
     for (; bytes >= 8; bytes -= 8, a++, b++)
@@ -364,20 +365,20 @@ void schema_key_text(const struct schema_table *table, const void *row, char *te
 
 /* ---- names in C ---- */
 
-/* OrderKey is order_key. */
+/* Converts OrderKey to order_key. */
 void schema_snake(const char *name, char ret_name[SCHEMA_NAME_BYTES]);
-/* The table without the package: Order. */
+/* Returns the table's name without its package: Order. */
 const char *schema_table_name(const struct schema *schema, const struct schema_table *table);
-/* The author's function: shop_cancel for Cancel of shop.v1.Shop. */
+/* Writes the name of the method's C function: shop_cancel for shop.v1.Shop/Cancel. */
 void schema_method_name(const struct schema_method *method, char ret_name[SCHEMA_NAME_BYTES]);
 
 /* ---- for the node ---- */
 
-/* The application that the schema describes, as application.h has them, with protobuf-c's
- * descriptors made here; the schema's. NULL: no memory. */
+/* Describes the schema as an application (maroon/application.h), with protobuf-c descriptors.
+ * The schema owns the result. Returns NULL if out of memory. */
 const struct mrn_application *schema_application(struct schema *schema);
 
-/* After that: the message's descriptor. */
+/* Returns the message's descriptor. Call schema_application first. */
 const ProtobufCMessageDescriptor *schema_descriptor(const struct schema *schema,
                                                     const struct schema_message *message);
 

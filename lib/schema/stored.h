@@ -1,12 +1,12 @@
-/* stored: how rows lie in the state when their application has had several versions.
+/* stored: the layout of rows whose application has had several versions.
  *
- * All versions since the last prune share one layout: each field that any of them has, by its
- * number, as wide as any of them has it. So going back to an older version moves no row, and finds
- * what it wrote. That layout is a schema of tables alone, and its bytes are part of the state. The
- * code of a version sees rows as its own .proto says.
+ * All versions since the last prune share one layout. It has every field number that any of them
+ * declares, at its greatest width. A rollback therefore moves no rows, and the older version
+ * finds the values that it wrote. The layout is a schema with only tables, and is part of the
+ * state. Each version's code sees rows as its own .proto declares them.
  *
- *   stored schema + next version --schema_stored_next--> the next stored schema, or why not
- *   row as it lies --schema_convert--> row as code has it --schema_convert_over--> row as it lies
+ *   stored schema + next version --schema_stored_next--> the next stored schema, or a refusal
+ *   stored row --schema_convert--> the version's row --schema_convert_over--> stored row
  *
  * A table of the stored schema has the key and the indexes of the active version, in that version's
  * order; a table that this version does not have is hidden. Indexes that are kept for older versions
@@ -26,16 +26,17 @@
 struct schema_stored {
     uint8_t *bytes; /* malloc'd: the caller's */
     size_t length_bytes;
-    /* For each of its tables: its place in the stored schema before, SCHEMA_NOWHERE: it is new. */
+    /* For each table: its index in the previous stored schema, or SCHEMA_NOWHERE if it is new. */
     uint32_t before[SCHEMA_TABLES_MAX];
     uint32_t table_count;
     const char *crowded_table; /* SCHEMA_REFUSAL_INDEXES: its name, owned by `stored` */
     char refused_field[160];   /* "Table.field", for the refusals that follow that one */
 };
 
-/* What the next version makes of the stored schema; `stored` is NULL before the first version. With
- * `prune`, what `next` does not have is gone. False: ret_error has the reason and what to do
- * instead, or no_memory. Refused is the same both ways: if `next` may follow, the version before may come back. */
+/* Merges the next version into the stored schema, which is NULL before the first version.
+ * `prune` drops everything that `next` lacks. On failure, returns false, and ret_error has the
+ * reason and the fix, or no_memory. The rules are symmetric: if `next` is accepted, so is a
+ * rollback. */
 bool schema_stored_next(const struct schema *stored, const struct schema *next, bool prune,
                         struct schema_stored *ret_stored, struct schema_error *ret_error);
 
@@ -55,24 +56,25 @@ bool schema_stored_prune(const struct schema *stored, const struct schema *next,
 /* Whether both indexes order rows by the same field numbers, whatever their widths. */
 bool schema_index_same_fields(const struct schema_index *a, const struct schema_index *b);
 
-/* From such bytes; NULL: they are none, or no memory (ret_no_memory may be NULL). schema_close ends
- * it. */
+/* Opens a stored schema; close it with schema_close. Returns NULL if the bytes are invalid or
+ * memory runs out. `ret_no_memory` may be NULL. */
 struct schema *schema_stored_open(const void *bytes, size_t length_bytes, bool *ret_no_memory);
 
-/* Place of this table of the active version there, or of one since the last prune. */
+/* Returns a table's index in the stored schema. `active` may be any version since the last
+ * prune. */
 uint32_t schema_stored_place(const struct schema *stored, const struct schema *active,
                              uint32_t table);
 
-/* Whether rows of both lie in the same way: then none moves, and no conversion is needed. */
+/* Whether both have the same layout, so that rows need no migration or conversion. */
 bool schema_message_same(const struct schema_message *a, const struct schema_message *b);
 
 /* ---- rows from one layout to another ---- */
 
 struct schema_conversion;
 
-/* A list of copies, worked out once, between rows of one table. Fields that only `to` has are left
- * as they are there, those that only `from` has are left out. One of another kind is another field.
- * NULL: no memory. */
+/* Precomputes the copies between two layouts of a table. Fields that only `to` has are left
+ * unchanged, and those that only `from` has are skipped. A field of another kind counts as a
+ * different field. Returns NULL if out of memory. */
 struct schema_conversion *schema_conversion_open(const struct schema_table *from,
                                                  const struct schema_table *to);
 /* The same between two versions of a message that is not a table. Only schema_convert accepts it. */
@@ -84,23 +86,23 @@ void schema_conversion_close(struct schema_conversion *conversion);
  * row fits. */
 bool schema_conversion_resizes(const struct schema_conversion *conversion);
 
-/* Into zeros: fields that are new have their defaults. `from` must be as schema_copy leaves rows; so
- * is `ret_to` then. NULL, or the first field of `from` whose value does not fit: nothing is cut. */
+/* Converts into a zeroed row, so new fields have their defaults. `from` must be canonical
+ * (schema_copy), and so is the result. Never truncates: returns the first field whose value does
+ * not fit, or NULL. */
 const struct schema_field *schema_convert(const struct schema_conversion *conversion,
                                           const void *from, void *ret_to);
 
-/* Into a row that is there: what `from` does not know stays. In lists, an element that is changed or
- * moved loses what `from` does not know of it. */
+/* Converts over an existing row, and keeps the fields that `from` lacks. A list element loses
+ * those fields if it is changed or moved. */
 const struct schema_field *schema_convert_over(const struct schema_conversion *conversion,
                                                const void *from, void *to);
 
-/* The first bytes of a row alone: its key. */
+/* Converts only the key at the start of a row. */
 const struct schema_field *schema_convert_key(const struct schema_conversion *conversion,
                                               const void *from, void *ret_to);
 
-/* Both are the same index, by their fields' numbers, and `to` has fields as wide or wider. A key of
- * `from`, of which the first `given` parts count, becomes one of `to`; the rest of it gets the bits
- * of `rest`, as from schema_index_key. */
+/* Converts the first `given` parts of an index key, and fills the remainder with the byte
+ * `rest`. Both indexes must have the same field numbers, and no field of `to` may be narrower. */
 void schema_index_convert(const struct schema_index *from, const uint64_t *key, uint32_t given,
                           uint8_t rest, const struct schema_index *to, uint64_t *ret_key);
 

@@ -1,7 +1,7 @@
-/* struct_copy: memcpy and memset for the few words that most rows and messages have, without a call.
+/* struct_copy: inline memcpy and memset for the few words that most rows and messages have.
  *
- * Word by word: they were often stored a moment ago, each by itself, and a processor that loads two
- * of them at once waits until both stores are through. */
+ * They copy one word at a time. The words have often just been stored separately, and a wider
+ * load would stall on store forwarding. */
 #ifndef MAROON_STRUCT_COPY_H
 #define MAROON_STRUCT_COPY_H
 
@@ -13,7 +13,7 @@
 static inline uint64_t struct_load(const void *from, size_t word) {
     uint64_t value;
     memcpy(&value, (const uint8_t *)from + word * sizeof value, sizeof value);
-    __asm__("" : "+r"(value)); /* else compilers join neighbours */
+    __asm__("" : "+r"(value)); /* keeps the compiler from merging adjacent loads */
     return value;
 }
 
@@ -43,7 +43,7 @@ static inline void struct_copy(void *to, const void *from, size_t length_bytes) 
     }
 }
 
-/* Whole words, for lengths that are mostly few of them. */
+/* Zeroes whole words. Best for short lengths. */
 static inline void struct_clear_words(void *to, size_t length_bytes) {
     for (size_t at = 0; at + sizeof(uint64_t) <= length_bytes; at += sizeof(uint64_t)) {
         uint64_t zero = 0;
@@ -52,7 +52,7 @@ static inline void struct_clear_words(void *to, size_t length_bytes) {
     }
 }
 
-/* Whether the bytes are the same; at least eight. */
+/* Whether the bytes are equal. The length must be at least 8. */
 static inline bool struct_same(const void *a, const void *b, size_t length_bytes) {
     const size_t last = length_bytes - sizeof(uint64_t);
     uint64_t one, other;

@@ -1,4 +1,4 @@
-/* varint: protobuf's numbers, read eight bytes at a time. Pure; any thread. */
+/* varint: decodes protobuf varints, eight bytes at a time. Pure; any thread. */
 #ifndef MAROON_SCHEMA_VARINT_H
 #define MAROON_SCHEMA_VARINT_H
 
@@ -10,7 +10,7 @@ struct bytes {
     const uint8_t *at, *end;
 };
 
-/* The lower 7 bits of each byte, side by side. */
+/* Packs the low 7 bits of each byte together. */
 static inline uint64_t varint_squeeze(uint64_t word) {
     word &= UINT64_C(0x7f7f7f7f7f7f7f7f);
     word -= (word & UINT64_C(0xff00ff00ff00ff00)) >> 1;
@@ -18,7 +18,7 @@ static inline uint64_t varint_squeeze(uint64_t word) {
     return (uint32_t)word + (word >> 32 << 28);
 }
 
-/* The lower 28 bits, 7 in each byte. */
+/* Spreads the low 28 bits over four bytes, 7 in each. */
 static inline uint32_t varint_spread(uint32_t number) {
     number = (number & 0x3fff) | (number & 0x0fffc000) << 2;
     return number + (number & 0x3f803f80);
@@ -26,7 +26,8 @@ static inline uint32_t varint_spread(uint32_t number) {
 
 #define VARINT_QUICK_BYTES 9
 
-/* Of up to VARINT_QUICK_BYTES, where that many are left. Returns what follows it; NULL: it is longer. */
+/* Needs VARINT_QUICK_BYTES of input. Returns the end of the varint, or NULL if it is longer than
+ * that. */
 static inline const uint8_t *varint_quickly(const uint8_t *at, uint64_t *ret_number) {
     uint64_t word;
     memcpy(&word, at, sizeof word);
@@ -39,7 +40,7 @@ static inline const uint8_t *varint_quickly(const uint8_t *at, uint64_t *ret_num
     return at[sizeof word] < 128 ? at + VARINT_QUICK_BYTES : NULL;
 }
 
-/* Byte by byte. NULL: the bytes end before it does, or it has more than ten. */
+/* Decodes byte by byte. Returns NULL if the varint is truncated or exceeds ten bytes. */
 static inline const uint8_t *varint_slowly(const uint8_t *at, const uint8_t *end,
                                            uint64_t *ret_number) {
     uint64_t number = 0;
@@ -53,7 +54,7 @@ static inline const uint8_t *varint_slowly(const uint8_t *at, const uint8_t *end
     return NULL;
 }
 
-/* False: the bytes end before it does, or it has more than ten. */
+/* Returns false if the varint is truncated or exceeds ten bytes. */
 static inline bool varint_take(struct bytes *in, uint64_t *ret_number) {
     if (in->at < in->end && *in->at < 128) {
         *ret_number = *in->at++;

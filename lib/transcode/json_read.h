@@ -1,10 +1,10 @@
-/* json_read: a client's text as jansson's tree of values, with nothing lost on the way: numbers
- * keep their digits and strings may hold U+0000. A key of an object given twice is refused.
+/* json_read: parses a client's JSON into a Jansson tree without loss: numbers keep their digits,
+ * and strings may contain U+0000. Duplicate keys are refused.
  *
- * How: jansson's integers have 63 bits and its other numbers are doubles. What they would lose is
- * handed to it as a string that begins with U+0000, and a client's string that begins so gets
- * another one: no string can pass for a number. Hence strings and numbers of this tree are read by
- * the functions below only.
+ * Jansson has only signed 64-bit integers and doubles. A number that would lose digits is stored
+ * as a string that starts with U+0000. A real string that starts with U+0000 gets a second one,
+ * so it cannot pass for a number. Read this tree's strings and numbers only with the functions
+ * below.
  *
  * A tree can take 80 times the size of its text, so the gateway reads bodies as tokens instead.
  * Threads: any. */
@@ -18,16 +18,17 @@
 
 #include "transcode/json_tokens.h"
 
-/* NULL: no JSON, or no memory; why is in `ret_error` (room_bytes), for the client. */
+/* Returns NULL for invalid JSON, or if out of memory, with a message for the client in
+ * `ret_error`. */
 json_t *json_read(const char *text, size_t bytes, char *ret_error, size_t room_bytes);
 
-/* The string's bytes (and a NUL after them); NULL: it is no string. */
+/* Returns the string's bytes, NUL-terminated, or NULL if the value is not a string. */
 const char *json_read_string(const json_t *value, size_t *ret_bytes);
 
 #define JSON_READ_NUMBER_BYTES 24
 
-/* The number's text, NUL-terminated, unquoted or quoted; NULL: it is neither number nor string.
- * `room` is for numbers that have none. */
+/* Returns the text of a quoted or unquoted number, formatting it in `room` if necessary. Returns
+ * NULL if the value is neither a number nor a string. */
 const char *json_read_number(const json_t *value, char room[JSON_READ_NUMBER_BYTES]);
 
 /* An object's key as a string value, which the caller releases. Keys in the tree have U+0000 and U+0001

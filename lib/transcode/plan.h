@@ -1,11 +1,11 @@
-/* plan: a message type as JSON needs it, worked out once and kept: what its fields are called,
- * which of them are maps, which messages have a form of their own.
+/* plan: the cached JSON mapping of a message type: its field names, its maps, and the well-known
+ * types that have special forms.
  *
- * A type's shape is a descriptor for protobuf-c, which normalizes unusual encodings (unpack.h). In it,
- * text is bytes with a length: as C strings they would end at U+0000.
+ * A type's shape is a descriptor for protobuf-c, which normalizes unusual encodings (unpack.h).
+ * It declares strings as bytes, because a C string would end at U+0000.
  * Threads: any.
- * Ownership: plans live as long as the program, but for types that have an owner
- * (schema/descriptors.h): theirs end with it. */
+ * Ownership: a plan lives as long as its type's owner (schema/descriptors.h) or, without one,
+ * the program. */
 #ifndef MAROON_TRANSCODE_PLAN_H
 #define MAROON_TRANSCODE_PLAN_H
 
@@ -20,7 +20,7 @@
 enum plan_kind {
     PLAN_MESSAGE, /* an object of its fields */
     PLAN_BARE,    /* its only field's value: wrappers, Struct, ListValue */
-    PLAN_VALUE,   /* that of its fields which is set */
+    PLAN_VALUE,   /* the value of the field that is set */
     PLAN_TIMESTAMP,
     PLAN_DURATION,
     PLAN_FIELD_MASK,
@@ -35,9 +35,9 @@ struct plan_field {
     size_t json_name_bytes, name_bytes;
     uint8_t wire_type; /* of one value */
     bool has_presence; /* singular, and encoded even if it is zero */
-    bool is_text;      /* its type says bytes */
-    bool is_real;      /* its type says fixed32 or fixed64: protobuf-c would drop -0.0 */
-    bool is_map;       /* its type says messages of a key and a value */
+    bool is_text;      /* bytes in the shape */
+    bool is_real;      /* fixed32 or fixed64 in the shape: protobuf-c would drop -0.0 */
+    bool is_map;       /* repeated key-value messages in the shape */
     bool is_null;      /* the enum whose only value is null */
 };
 
@@ -45,10 +45,10 @@ struct plan_type {
     ProtobufCMessageDescriptor shape; /* the first member: messages point to it */
     enum plan_kind kind;
     unsigned required_count;
-    const struct plan_field *fields; /* beside shape.fields */
+    const struct plan_field *fields; /* parallel to shape.fields */
 };
 
-/* The type and all that its fields lead to. */
+/* A type and all types that are reachable from it. */
 struct plan {
     struct plan *next;
     const ProtobufCMessageDescriptor *root;
@@ -57,7 +57,7 @@ struct plan {
     struct plan_type types[]; /* the root's first */
 };
 
-/* Of types that were made while the program runs: what their `reserved1` points to. Zeros at first. */
+/* The `reserved1` of a descriptor that was built at run time. It starts zeroed. */
 struct plan_owner {
     _Atomic(struct plan *) plans;
     const struct descriptors *declared; /* may be NULL: the types that an Any may hold */
@@ -65,7 +65,7 @@ struct plan_owner {
      * and a Value does not round integers. */
     bool raw_known;
 };
-/* Nobody uses its types any more. */
+/* Frees the owner's plans, which must no longer be in use. */
 void plan_owner_end(struct plan_owner *owner);
 
 /* NULL: no memory. */
@@ -79,7 +79,7 @@ static inline bool plan_has_raw_known(const struct plan *plan) {
 /* The type of this full name among the plan's or those that its owner declares, or NULL. */
 const struct plan_type *plan_find(const struct plan *plan, const char *name);
 
-/* The field of this name, in either spelling; n_fields: none. */
+/* Returns the index of the field with this JSON or proto name, or n_fields. */
 static inline unsigned plan_field_match(const struct plan_type *type, const char *key,
                                         size_t key_bytes) {
     unsigned i = 0;

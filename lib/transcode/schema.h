@@ -1,5 +1,4 @@
-/* schema: JSON Schemas of message types: what the transcoder takes and gives, for the documents
- * that other programs make their clients of.
+/* schema: JSON Schemas of the transcoder's input and output, for OpenAPI documents.
  *
  * Threads: any.
  * Ownership: the caller's. */
@@ -11,19 +10,19 @@
 #include <jansson.h>
 #include <protobuf-c/protobuf-c.h>
 
-/* Where OpenAPI keeps them, for references. */
+/* The prefix of an OpenAPI schema reference. */
 #define SCHEMA_PREFIX "#/components/schemas/"
 
-/* Puts into the object `schemas`, under their full names, this type and all that its fields lead
- * to. Types with a JSON form of their own (Timestamp, wrappers ...) stand where they are used.
- * false: no memory. */
+/* Adds this type and all types reachable from it to `schemas`, under their full names. Types
+ * with a special JSON form, such as Timestamp and wrappers, are inlined. Returns false if out of
+ * memory. */
 bool gateway_schema_add(json_t *schemas, const ProtobufCMessageDescriptor *type);
 
 /* The schema of one field of a type; what it refers to is put into `schemas`. NULL: no memory. */
 struct plan_type;
 json_t *gateway_schema_field(json_t *schemas, const struct plan_type *type, unsigned index);
 
-/* What refers to such a type; NULL: no memory. */
+/* Returns a reference to the type, or NULL if out of memory. */
 json_t *gateway_schema_reference(const ProtobufCMessageDescriptor *type);
 
 #endif

@@ -7,8 +7,8 @@
 #include "transcode/pb.h"
 #include "transcode/plan.h"
 
-/* Messages within messages, in either form. Value and a map's entries are not counted: what is in
- * them is. */
+/* The maximum nesting of messages, in JSON or protobuf. Value and map entries do not count, but
+ * their contents do. */
 #define UNPACK_DEPTH_MAX 32
 
 /* Returns the canonical encoding, with unknown fields last; the caller frees it. NULL: not of this
@@ -28,7 +28,7 @@ bool unpack_ordered(const struct plan_type *type, struct pb_value *message, int 
 const char *unpack_invalid_text(const struct plan_type *type, const uint8_t *bytes,
                                 size_t length_bytes);
 
-/* Whether the type, and those within it, have all fields of a message that is not broken. */
+/* Whether a valid message has no unknown fields, at any depth. */
 bool unpack_knows(const struct plan_type *type, const uint8_t *bytes, size_t length_bytes);
 
 #endif

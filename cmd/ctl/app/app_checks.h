@@ -1,4 +1,4 @@
-/* app_checks: what include/maroon/test.h declares, for the tests that `maroonctl app test` loads.
+/* app_checks: implements include/maroon/test.h for the tests that `maroonctl app test` loads.
  * One thread. */
 #ifndef MAROON_CTL_APP_CHECKS_H
 #define MAROON_CTL_APP_CHECKS_H
@@ -7,11 +7,11 @@
 
 #include "ctl/app/app_calls.h"
 
-/* Tests of the objects loaded so far, file by file as they stand there. */
+/* Returns the list of loaded tests, in source order within each file. */
 const struct mrn_test *app_checks_first(void);
 
-/* Runs a test and ends the process: with this status, or with another one after it printed what
- * failed. Not 0: so ends one that calls exit. */
+/* Runs a test and exits: with APP_CHECKS_PASSED, or with another status after printing the
+ * failure. Success is not 0, so that a test cannot pass by calling exit(0). */
 #define APP_CHECKS_PASSED 42
 _Noreturn void app_checks_run(const struct mrn_test *test, struct app_calls *calls);
 

@@ -1,9 +1,9 @@
-/* app_epochs: a runtime in this process, its time, and what became of each call: the tables, indexes,
- * limits and undo of a node, without a network. The same calls always have the same results.
+/* app_epochs: an in-process runtime with a simulated clock, which records each call's result. It
+ * has a node's tables, indexes, limits and rollbacks, but no network. It is deterministic.
  *
- * Threads: one. A process that is forked off has a copy of the state and goes on with that.
+ * Threads: one. A forked process continues with its own copy of the state.
  * Ownership: the application must outlive it. Results live as long as it does.
- * Errors: those of maroon/error.h, with which a node would stop. */
+ * Errors: those of maroon/error.h, which would stop a node. */
 #ifndef MAROON_CTL_APP_EPOCHS_H
 #define MAROON_CTL_APP_EPOCHS_H
 
@@ -21,13 +21,13 @@ struct app_result {
     uint64_t id;
     uint32_t code; /* enum mrn_code; not OK: the bytes are a message */
     uint32_t length_bytes;
-    uint8_t bytes[]; /* and a zero */
+    uint8_t bytes[]; /* NUL-terminated */
 };
 
 enum app_caller {
     APP_CLIENT,
-    APP_INSIDER, /* one that may call what is internal */
-    APP_GATEWAY  /* by itself: it takes no number and no time of the others */
+    APP_INSIDER, /* may call internal methods */
+    APP_GATEWAY  /* a gateway's own call; does not affect other calls' ids or times */
 };
 
 struct app_transaction {
@@ -38,28 +38,28 @@ struct app_transaction {
     const struct mrn_gateway_caller *identity; /* NULL: anonymous */
 };
 
-/* With empty tables, and the newest rules that this program knows. */
+/* Starts with empty tables, at the newest level. */
 int app_epochs_open(const struct mrn_application *application, struct app_epochs **ret_epochs);
 void app_epochs_close(struct app_epochs *epochs);
 
-/* From now on the state is written down and restored after each step, as if all nodes had been killed
- * then. */
+/* From now on, the state is snapshotted and restored after each step, as if all nodes had
+ * crashed. */
 void app_epochs_crash(struct app_epochs *epochs);
 
-/* An epoch with one transaction, now. */
+/* Executes an epoch with one transaction, at the current time. */
 int app_epochs_call(struct app_epochs *epochs, const struct app_transaction *transaction,
                     uint64_t *ret_id);
 
-/* Time in which nothing comes from outside: executes what is due by itself until then. `serve` is
- * called before each time, and may call app_epochs_call and this function. */
+/* Advances the clock to `until_us`, and executes everything that becomes due. `serve` is called
+ * before each advance, and may call app_epochs_call and this function. */
 typedef int (*app_epochs_serve)(void *user);
 int app_epochs_pass(struct app_epochs *epochs, uint64_t until_us, app_epochs_serve serve,
                     void *user);
 
-/* The time of the last call, or until which it passed. */
+/* Returns the simulated time. */
 uint64_t app_epochs_now_us(const struct app_epochs *epochs);
 
-/* NULL: there is none yet, or the call has begun and waits. */
+/* Returns NULL if the call has not ended. */
 const struct app_result *app_epochs_result(const struct app_epochs *epochs, uint64_t id);
 
 /* For reads, between epochs. */

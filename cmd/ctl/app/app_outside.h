@@ -50,8 +50,8 @@ struct app_bytes app_outside_request(const struct app_outside *outside, uint32_t
 bool app_outside_respond(struct app_outside *outside, uint32_t method, uint32_t number,
                          const struct app_outcome *answer);
 
-/* What a durable call waits for, as operators see it: "Order id 17, until 2026-01-02 03:00:00". Returns whether
- * time alone brings it on. */
+/* Describes a durable call's wait for operators: "Order id 17, until 2026-01-02 03:00:00".
+ * Returns whether the passage of time alone ends the wait. */
 #define APP_OUTSIDE_TEXT_BYTES 400
 bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
                            char ret_text[APP_OUTSIDE_TEXT_BYTES]);
@@ -59,7 +59,7 @@ bool app_outside_waits_for(struct app_outside *outside, uint64_t task,
 /* Cancels a durable call, as an operator does. */
 int app_outside_cancel(struct app_outside *outside, uint64_t task, bool *ret_cancelled);
 
-/* Takes what is asked, and answers what it can. */
+/* Claims the pending external calls, and delivers the responses that are set. */
 int app_outside_serve(struct app_outside *outside);
 
 #endif

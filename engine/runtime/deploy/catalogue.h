@@ -1,14 +1,15 @@
-/* catalogue: what the state knows of applications that are deployed: their code, which versions there
- * were, whose table each number is, and what became of the last orders.
+/* catalogue: the replicated record of deployed applications: their modules and versions, the
+ * owner of each table number, and the outcomes of recent admin commands.
  *
- *   page 0:  header | heads of tables | struct growth | struct deployed_head
- *   region:  ... | struct catalogue | runs of pages with code and schemas ...
+ *   page 0:  header | table heads | struct growth | struct deployed_head
+ *   region:  ... | struct catalogue | runs of pages with modules and schemas ...
  *
- * Everything here is state. What is derived from it: runtime/deploy/deployment.h.
+ * Everything here is part of the state. Derived data is in runtime/deploy/deployment.h.
  *
- * A run that is given up is made of zeros, a little after each epoch, and then free for others.
+ * A discarded run of pages is called waste. It is zeroed gradually after each epoch, and then
+ * reused.
  *
- * Threads: as the runtime. No write here can be undone by runtime_state_undo. */
+ * Threads: as the runtime. runtime_state_undo does not roll back these functions' writes. */
 #ifndef MAROON_RUNTIME_CATALOGUE_H
 #define MAROON_RUNTIME_CATALOGUE_H
 
@@ -16,16 +17,16 @@
 #include "runtime/state/segments.h"
 #include "runtime/tables/generations.h"
 
-#define CATALOGUE_TABLES_MAX 144           /* numbers of tables, those of the config included */
-#define CATALOGUE_SYSTEM RUNTIME_CODES_MAX /* place of the application `maroon` (runtime/tasks/) */
-#define CATALOGUE_SYSTEM_CODE (RUNTIME_CODES_MAX + 1) /* in place of a code's place + 1 */
+#define CATALOGUE_TABLES_MAX 144           /* table numbers, including built-in applications' */
+#define CATALOGUE_SYSTEM RUNTIME_CODES_MAX /* slot of the application `maroon` (runtime/tasks/) */
+#define CATALOGUE_SYSTEM_CODE (RUNTIME_CODES_MAX + 1) /* used instead of a module's slot + 1 */
 #define RUNTIME_APPLICATIONS_MAX (CATALOGUE_SYSTEM + 1)
 #define CATALOGUE_OUTCOMES 16
-#define CATALOGUE_CHANGES UINT16_MAX /* a table's place: the number of the last change is in it */
+#define CATALOGUE_CHANGES UINT16_MAX /* as a table's `place`: it holds the last change number */
 
 struct deployed_head { /* in the state, page 0 */
-    uint32_t page;     /* first of the catalogue; 0: there is none yet */
-    uint32_t waste;    /* first run that is to be made of zeros; 0: none */
+    uint32_t page;     /* the catalogue's first page; 0: none yet */
+    uint32_t waste;    /* the first run that awaits zeroing; 0: none */
 };
 
 struct blob {      /* bytes in a run of pages of their own */
@@ -37,44 +38,43 @@ struct code_record {
     struct wire_hash hash;
     struct blob file; /* page 0: the record is free */
     uint32_t received_bytes;
-    uint32_t application; /* place + 1; 0: not known, as pieces are missing */
+    uint32_t application; /* slot + 1; 0: unknown until the upload is complete */
     uint32_t status;      /* enum runtime_code_status */
     uint32_t reserved;
     uint64_t version, changed_us;
-    uint64_t offered; /* counts offers: the highest was offered last */
+    uint64_t offered; /* sequence number of its latest offer */
 };
 
 struct application_record {
     char name[WIRE_APPLICATION_NAME_BYTES]; /* "": the record is free */
-    uint64_t versions;                      /* that were active */
-    uint32_t active, before;                /* code's place + 1; 0: none */
-    /* Schemas by which its rows lie (schema/stored.h). Beside the newest there are those of rows that
-     * have not moved yet. */
+    uint64_t versions;                      /* the number of versions activated */
+    uint32_t active, before;                /* module slot + 1; 0: none */
+    /* The stored schemas of its rows (schema/stored.h): the newest, and those of rows that have
+     * not been migrated yet. */
     struct blob layouts[GENERATIONS_MAX];
     uint32_t newest, reserved;
 };
 
 struct table_record {
-    uint8_t application; /* place + 1; 0: the number is free, or the config's */
+    uint8_t application; /* slot + 1; 0: free, or used by a built-in application */
     uint8_t generation;  /* 0: the newest of this table */
-    uint8_t layout;      /* by which its rows lie */
+    uint8_t layout;      /* index into application_record.layouts */
     uint8_t reserved;
-    uint16_t place;   /* in the newest schema, or CATALOGUE_CHANGES */
-    uint16_t origin;  /* in that of its layout */
-    uint32_t lasting; /* the same for all numbers that the table ever has */
+    uint16_t place;   /* index in the newest schema, or CATALOGUE_CHANGES */
+    uint16_t origin;  /* index in the schema of its layout */
+    uint32_t lasting; /* a stable id, which survives changes of the table's number */
 };
 
-/* Numbers of durable calls (runtime/tasks/): written as rows are, so a transaction that fails undoes
- * them. */
+/* Counters of durable calls (runtime/tasks/). Like rows, they roll back with their transaction. */
 struct tasks_head {
-    uint64_t ids;                      /* of calls that began by themselves, so far */
-    uint64_t queued;                   /* counts what waits for its turn, and watches */
-    uint64_t leaped_us;                /* of logical time: was no time of service */
-    uint64_t reserved_bytes;           /* of state-bytes: so that calls can end */
-    uint64_t living;                   /* that have not ended */
-    uint64_t undoing;                  /* of them, those that failed */
-    uint64_t paused;                   /* 1: none goes on */
-    uint32_t codes[RUNTIME_CODES_MAX]; /* living calls that go on with this code */
+    uint64_t ids;                      /* ids allocated by tasks_id */
+    uint64_t queued;                   /* positions allocated by tasks_queue */
+    uint64_t leaped_us;                /* jumps of logical time, which service time excludes */
+    uint64_t reserved_bytes;           /* reserved from state-bytes so that calls can end */
+    uint64_t living;                   /* calls that have not ended */
+    uint64_t undoing;                  /* living calls that are compensating */
+    uint64_t paused;                   /* 1: all calls are paused */
+    uint32_t codes[RUNTIME_CODES_MAX]; /* living calls per module */
     uint64_t held;                     /* external calls; 0 below level 8 */
     uint64_t callers_since_us; /* service time of the first call with a caller, + 1; 0: none */
     uint64_t restores;         /* since level 9 */
@@ -84,7 +84,7 @@ struct tasks_head {
 struct catalogue {
     uint64_t offers; /* so far */
     struct code_record codes[RUNTIME_CODES_MAX];
-    /* Each has code; the last one is the system's own, whose code is the node. */
+    /* Each has a module, except the last: the system application, which is part of the node. */
     struct application_record applications[RUNTIME_APPLICATIONS_MAX];
     struct table_record tables[CATALOGUE_TABLES_MAX];
     struct runtime_order_outcome outcomes[CATALOGUE_OUTCOMES]; /* the newest of each nonce */
@@ -94,21 +94,21 @@ struct catalogue {
 
 struct runtime;
 
-/* NULL below the level. */
+/* Returns NULL if the cluster's level has no catalogue. */
 const struct catalogue *runtime_catalogue(const struct runtime *runtime);
 struct catalogue *runtime_catalogue_change(struct runtime *runtime);
 
-/* The state has a catalogue from here on. NO_MEMORY as runtime_growth_begin. */
+/* Creates the catalogue. Errors as for runtime_growth_begin. */
 int runtime_catalogue_begin(struct runtime *runtime);
 
-/* Whether it can be of this state, which may come from outside. */
+/* Validates the catalogue of an untrusted state. */
 bool runtime_catalogue_holds(const struct runtime *runtime);
 
-/* Calls back for each run of pages that it has. */
+/* Calls `take` for each run of pages that the catalogue owns. */
 void runtime_catalogue_runs(const struct runtime *runtime,
                             void (*take)(void *user, uint32_t page, uint32_t order), void *user);
 
-/* What counts against state-bytes. */
+/* Returns the bytes that count against state-bytes. */
 uint64_t runtime_catalogue_bytes(const struct runtime *runtime);
 
 /* ---- blobs ---- */
@@ -116,18 +116,18 @@ uint64_t runtime_catalogue_bytes(const struct runtime *runtime);
 static inline uint64_t runtime_blob_bytes(uint32_t length_bytes) {
     return ((uint64_t)length_bytes + STATE_PAGE_BYTES - 1) & ~(uint64_t)(STATE_PAGE_BYTES - 1);
 }
-/* False: there is no room in the region. What is in it is zeros. */
+/* Allocates a zeroed blob. Returns false if the region is full. */
 bool runtime_blob_take(struct runtime *runtime, uint32_t length_bytes, struct blob *ret_blob);
-/* `used_bytes`: behind them it is zeros still. */
+/* Discards a blob, which must still be zero after its first `used_bytes`. */
 void runtime_blob_drop(struct runtime *runtime, const struct blob *blob, uint32_t used_bytes);
 const void *runtime_blob_at(const struct runtime *runtime, const struct blob *blob);
 
-/* What a table has is given up: no rows, no segments. Its number may be another's from here on. */
+/* Discards a table's rows and segments, so that its number can be reused. */
 void runtime_table_clear(struct runtime *runtime, uint32_t number);
 
-/* A run of pages whose first `used_pages` may hold anything. */
+/* Discards a run of pages, of which only the first `used_pages` need zeroing. */
 void runtime_waste(struct runtime *runtime, uint32_t page, uint32_t order, uint64_t used_pages);
-/* After an epoch: some more of the waste becomes zeros. */
+/* After an epoch: zeroes some of the waste. */
 void runtime_waste_clean(struct runtime *runtime);
 bool runtime_waste_remains(const struct runtime *runtime);
 

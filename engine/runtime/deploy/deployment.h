@@ -20,10 +20,10 @@ struct staged_rows {
 
 /* A version that may be activated next. */
 struct staged_version {
-    uint32_t code;    /* place + 1; 0: none */
+    uint32_t code;    /* module slot + 1; 0: none */
     bool prune;       /* the active version, without the leftovers of older ones */
-    uint64_t keeping; /* a bit for each code whose indexes stay */
-    uint32_t level;   /* by whose rules it was staged */
+    uint64_t keeping; /* a bit for each module whose indexes are kept */
+    uint32_t level;   /* the level at which it was staged */
     char refused[RUNTIME_OUTCOME_TEXT_BYTES]; /* why it cannot be activated; "": it can */
     struct schema_stored made;
     struct schema *stored;
@@ -33,7 +33,7 @@ struct staged_version {
 
 struct deployed_application {
     struct schema *stored;                   /* the newest layout; NULL: no version is active */
-    struct schema *layouts[GENERATIONS_MAX]; /* all that there are, by place; that one, too */
+    struct schema *layouts[GENERATIONS_MAX]; /* all layouts by slot, including the newest */
     const struct mrn_application *described; /* the newest */
     struct row_application rows;
     struct staged_version staged;
@@ -58,14 +58,14 @@ struct expiring_table {
 
 struct deployment {
     struct known_turn turns[KNOWN_TURNS];
-    struct row_application *views[RUNTIME_CODES_MAX]; /* older code, for calls that go on with it */
-    struct task_step *step; /* of the call under way, when it is durable (runtime/tasks/) */
-    bool task_stuck;        /* what had to be done for the call under way could not be */
-    bool ready;             /* all that is active has machine code */
-    bool settled;           /* all rows lie by the newest layouts */
-    uint32_t awaited;       /* code for whose activation the next epoch waits: place + 1; 0: none */
+    struct row_application *views[RUNTIME_CODES_MAX]; /* older versions that calls still run in */
+    struct task_step *step;      /* of the running call, if it is durable (runtime/tasks/) */
+    bool task_stuck;             /* tasks_transact_turn has failed in this turn */
+    bool ready;                  /* every active module is compiled */
+    bool settled;                /* all rows have the newest layouts */
+    uint32_t awaited;            /* the module that the next epoch waits for: slot + 1; 0: none */
     struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy.c) */
-    struct schema *codes[RUNTIME_CODES_MAX + 1]; /* of complete code; the last is the system's */
+    struct schema *codes[RUNTIME_CODES_MAX + 1]; /* of complete modules; last: the system's */
     struct deployed_application applications[RUNTIME_APPLICATIONS_MAX];
     uint32_t expiring_count;
     struct expiring_table expiring[ROWS_TABLES_MAX];
@@ -73,22 +73,23 @@ struct deployment {
 
 /* ---- deployment.c ---- */
 
-/* Of the state as it is; the catalogue holds. CORRUPT, NO_MEMORY. */
+/* Derives the deployment from a validated catalogue. CORRUPT, NO_MEMORY. */
 int runtime_deployment_open(struct runtime *runtime);
 void runtime_deployment_close(struct rows *rows, struct deployment *deployment);
 
-/* Number of the application's table at this place of the newest schema; REGION_TABLES_MAX: none. */
+/* Returns the number of the table at index `place` of the application's newest schema, or
+ * REGION_TABLES_MAX if there is none. */
 uint32_t runtime_deployed_table(const struct runtime *runtime, uint32_t application, uint32_t place,
                                 uint32_t generation);
 
-/* Its rows. There are those of all tables that the newest schema has. */
+/* Returns that table's rows. Valid for every table of the newest schema. */
 struct row_table *runtime_deployed_rows(const struct deployed_application *application,
                                         uint32_t place);
 
 /* Switches to the staged version, after the catalogue record has been updated. NO_MEMORY. */
 int runtime_deployment_switch(struct runtime *runtime, uint32_t application);
 
-/* Asks for machine code that is missing. False: some active code has none yet. */
+/* Looks up missing machine code. Returns false if an active module is not compiled yet. */
 bool runtime_deployment_ready(struct runtime *runtime);
 
 /* ---- row_migration.c ---- */
@@ -176,7 +177,7 @@ void runtime_staged_check(const struct runtime *runtime, uint32_t code,
 
 /* ---- activate.c ---- */
 
-/* The state has the application `maroon` from here on, without rows. NO_MEMORY. */
+/* Creates the system application `maroon`, with empty tables. NO_MEMORY. */
 int runtime_system_begin(struct runtime *runtime);
 /* From level 8 on, gives `maroon` its current schema, unless it has it. The step to a level cannot be
  * refused, so if table numbers are short this does nothing, and is tried again after every order.

@@ -1,66 +1,69 @@
-/* module: what the functions share that an application with a schema calls (maroon/module.h). They
- * are for the call under way. */
+/* module: internals shared by the functions that applications call (maroon/module.h). They act
+ * on the running call, module_current.
+ *
+ * Threads: as the runtime.
+ * Errors: a function that stops the call does not return; see module_stop. */
 #ifndef MAROON_RUNTIME_MODULE_H
 #define MAROON_RUNTIME_MODULE_H
 
 #include "runtime/internal.h"
 #include "schema/spans.h"
 
-/* Where a row lay when the call read it: mostly it is written next. */
+/* The location of a recently read row, cached because a write usually follows. */
 struct module_seen {
     const struct table *rows;
     uint64_t place;
-    uint32_t erased_count; /* of the table then */
-    const uint64_t *key;   /* of the index by which it was read; NULL: it was not read so */
-    uint64_t changes;      /* of the btree then: it lies there until the next one */
+    uint32_t erased_count; /* the table's count at the time of the read */
+    const uint64_t *key;   /* the index key through which it was read, or NULL */
+    uint64_t changes;      /* btree.changes at that time; a change invalidates `key` */
 };
 #define MODULE_SEEN_MAX 4U
 
-#define MODULE_OUT_WORDS 5 /* of what __builtin_setjmp writes: a fifth of the steps of setjmp */
+#define MODULE_OUT_WORDS 5 /* for __builtin_setjmp, which costs a fifth of setjmp */
 
-/* One call. It is stopped by a jump out of the author's code, which holds nothing that would need to
- * be given back: memory is the call's, and writes are undone. */
+/* The running call. Stopping it jumps out of the application's code. That leaks nothing, because
+ * the call owns all of its memory, and its writes are rolled back. */
 struct module_call {
     struct mrn_context *context;
     struct runtime *runtime;
     const struct row_application *application;
     const struct schema_method *method;
-    struct task_step *step; /* NULL: it may not wait */
-    uint64_t arena_bytes;   /* of the context's, in use when the method began */
-    uint64_t writes_below;  /* so long is the log of the state while it may write; 0: it may not */
+    struct task_step *step; /* NULL: the method may not wait */
+    uint64_t arena_bytes;   /* arena usage when the method started */
+    uint64_t writes_below;  /* the undo log size at which writes become limited; 0: read-only */
     enum mrn_code stopped;
-    const struct table *
-        changes; /* of the application whose change numbers lie at change_place; NULL: of none yet */
+    const struct table *changes; /* the table that change_place refers to, or NULL */
     uint64_t change_place;
-    uint32_t seen_count; /* the last MODULE_SEEN_MAX of them are known */
+    uint32_t seen_count; /* only the last MODULE_SEEN_MAX are kept */
     uint32_t seen_next;  /* where to look first */
     struct module_seen *seen;
     void **out;
 };
-/* By the model that needs no call: each function that an application calls begins with it. */
+/* Every function that an application calls reads this, so it uses a TLS model without a call. */
 extern _Thread_local struct module_call *module_current __attribute__((tls_model("initial-exec")));
 
-/* What the runtime does by itself with the rows of `maroon` (runtime/tasks/), as a call does. Returns OK,
- * or the code of what stopped it. */
+/* Runs `function` as a call of the system application `maroon` (runtime/tasks/). Returns OK, or
+ * the code with which it was stopped. */
 enum mrn_code module_system(struct mrn_context *context, void (*function)(void *user), void *user);
 
-/* Within a call: tables are those of this application from here on. Returns the one before. */
+/* Switches the running call to this application's tables. Returns the previous application. */
 const struct row_application *module_enter(const struct row_application *application);
 
-/* The work that the method under way has taken so far (runtime_machine.spent). */
+/* Returns the fuel that the running method has used (runtime_machine.spent). */
 uint64_t module_spent(void);
 
-/* Within a call of a method that may not change anything: ends it. */
+/* Stops the call if it is read-only, or has reached its write limit. */
 void module_may_write(void);
 
 /* Stops the call if inserting this new row would violate a unique index. Writes only scratch memory. */
 void module_check_unique(const struct row_table *table, const void *row);
 
-/* Of a row as code has it: the row as it lies, or zeros and the key. False: there is none. */
+/* Looks up the key of `row`, which has the running version's layout, and copies the row in its
+ * stored layout. If there is none, returns false and writes a zeroed row with that key. */
 bool module_read_stored(const struct row_table *table, const void *row, uint64_t *ret_stored);
 uint64_t module_change_of(const struct schema_table *table, const void *row);
 
-/* A message as protobuf's bytes, in the memory of the call. */
+/* Encodes a message as protobuf, in the call's memory. */
 const uint8_t *module_encode(const struct schema_message *type, const void *from,
                              uint32_t *ret_length_bytes);
 
@@ -82,8 +85,8 @@ static inline void module_scratch_release(uint64_t mark) {
 /* For spans that only the runtime reads. */
 extern const struct schema_memory module_scratch_memory;
 
-/* As module_encode, for a message whose spans lie in `memory`. The result is in scratch memory, and
- * takes at most SCHEMA_VALUE_MAX_BYTES. */
+/* Like module_encode, for a message whose spans are in `memory`. The result is in scratch
+ * memory, and takes at most SCHEMA_VALUE_MAX_BYTES. */
 const uint8_t *module_encode_spans(const struct schema_message *type, const void *from,
                                    const struct schema_memory *memory, uint32_t *ret_length_bytes);
 /* Decodes any message for the running method. The struct need not be zeroed. */
@@ -96,22 +99,22 @@ bool module_decode(const struct schema_message *type, const uint8_t *bytes, uint
 enum mrn_code runtime_fail_relayed(struct mrn_context *context, enum mrn_code code,
                                    const char *message);
 
-/* Ends the call: nothing of it stays. */
+/* Stops the call with an error. Its writes are rolled back. */
 _Noreturn void module_stop(enum mrn_code code, const char *message);
-/* The same when the call's arena is exhausted, and when the state is full. For other errors that
- * are new at level 8, see module_stop_reason in proto/reasons.h. */
+/* These stop the call because its arena or the state is full. For other errors that are new at
+ * level 8, see module_stop_reason in proto/reasons.h. */
 _Noreturn void module_stop_memory(void);
 _Noreturn void module_stop_full(void);
 
-/* mrn_task_wait, for what runs methods. True: it is over already, and *ret_place is what it returns.
- * False: the method is to be suspended (runtime_machine.save), and goes on later. */
+/* Implements mrn_task_wait for engines. Returns true if the wait is already complete, with its
+ * result in *ret_place. Otherwise the engine must suspend the method (runtime_machine.save). */
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place);
 
-/* What mrn_task_answer writes for this place; the call ends when nothing was asked there. For engines,
- * which check where it is to go. */
+/* Returns the type that mrn_task_answer writes for this place, so that an engine can check the
+ * destination. Stops the call if the place has no request. */
 const struct schema_message *module_task_response(uint32_t place);
 
-/* By its place in the schema; the call ends when there is none. */
+/* Returns the table with this index in the schema. Stops the call if there is none. */
 static inline const struct row_table *module_table(uint32_t number) {
     const struct row_application *application = module_current->application;
     if (number >= application->schema->table_count)
@@ -123,8 +126,8 @@ static inline struct rows *module_rows(void) {
     return &module_current->runtime->rows;
 }
 
-/* Remembers where a row lies in the newest generation, as it is mostly written next; 0: it does not. `key`,
- * `btree`: by which it was read, or NULL. */
+/* Caches a row's offset in the newest generation; a `place` of 0 is ignored. `key` and `btree`
+ * identify the index entry through which the row was read, or are NULL. */
 static inline void module_see(const struct row_table *table, uint64_t place, const uint64_t *key,
                               const struct btree *btree) {
     const struct table *rows = table->rows.list[0].rows;
@@ -134,8 +137,8 @@ static inline void module_see(const struct row_table *table, uint64_t place, con
             rows, place, rows->erased_count, key, btree != NULL ? btree->changes : 0};
 }
 
-/* A stored row for the code that runs, which may be of an older version: then a value can be too
- * large for it, and the call ends. */
+/* Converts a stored row to the running version's layout. Stops the call if a value is too large
+ * for that version, which may be an older one. */
 void module_give_row(const struct row_table *table, const void *stored, void *ret_row);
 
 #endif

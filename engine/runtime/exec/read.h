@@ -1,6 +1,6 @@
-/* read: methods that change nothing, answered from the state as it is: no place in the order, no id,
- * no trace in the state. What makes it one is NO_SIDE_EFFECTS in the schema; a method that writes all
- * the same fails, as it does as a transaction.
+/* read: runs read-only methods directly on the current state. A read has no position in the log
+ * and no id, and leaves the state unchanged. The schema must mark the method NO_SIDE_EFFECTS. If
+ * it writes anyway, it fails, as it would in a transaction.
  *
  * Threads: as runtime_execute_epoch, between epochs. */
 #ifndef MAROON_RUNTIME_READ_H
@@ -8,10 +8,13 @@
 
 #include "runtime/runtime.h"
 
-/* `service`, `method`: wire_name_id of each. 0 and *ret_result: epoch and logical time are the
- * state's, id and owner 0; the bytes live until the runtime is called again. UNSUPPORTED: only the
- * order answers this (no such method, it may write, or the request is too large). AGAIN: this node
- * still makes the machine code of an application. CLOSED: the runtime is stopped.
+/* `service` and `method` are wire_name_id values. On success, *ret_result has the state's epoch
+ * and logical time, an id and owner of 0, and bytes that are valid until the runtime's next
+ * call. Errors:
+ *   UNSUPPORTED  it needs a transaction: the method is unknown or may write, or the request
+ *                is too large
+ *   AGAIN        this node is still compiling an application
+ *   CLOSED       the runtime has stopped
  *
  * Random numbers follow from the epoch and `nonce`, so all attempts of one read give the same response
  * in the same epoch. A watch passes 0, which stands for the method, caller and request, so that its
@@ -28,21 +31,21 @@ int runtime_read_as(struct runtime *runtime, uint64_t nonce, const char *caller,
 int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, const void *request,
                  size_t request_bytes, struct runtime_result *ret_result);
 
-/* A method that the clock calls, for operators. */
+/* Describes a scheduled method for operators. */
 struct runtime_clock_method {
     char name[200];    /* "shop.v1.Shop/Close" */
-    char every[104];   /* as its .proto says it */
+    char every[104];   /* the schedule, as written in the .proto */
     uint64_t next_us;  /* logical time of its next run; 0: calls are paused */
-    uint64_t running;  /* the call that it began last, if that goes on; 0: it does not */
-    uint64_t left_out; /* runs: the one before went on, or the state was full */
+    uint64_t running;  /* the id of its last call, if still running; otherwise 0 */
+    uint64_t left_out; /* runs skipped because of an overlap or a full state */
 };
 
-/* At most `max` of them, the next one first; returns how many. */
+/* Lists up to `max` scheduled methods, soonest first. Returns their number. */
 uint32_t runtime_clock_methods(struct runtime *runtime, struct runtime_clock_method *ret_methods,
                                uint32_t max, uint64_t *ret_logical_time_us);
 
-/* For whoever looks at rows of the system's table Outside: "payments.v1.Payments/Pay", by two of their columns.
- * Also within an epoch. */
+/* Writes a name such as "payments.v1.Payments/Pay", given two columns of the system table
+ * Outside. May be called within an epoch. */
 #define RUNTIME_OUTSIDE_NAME_BYTES 302
 void runtime_outside_name(const struct runtime *runtime, uint64_t text, uint32_t names_bytes,
                           char ret_name[RUNTIME_OUTSIDE_NAME_BYTES]);

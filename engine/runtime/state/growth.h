@@ -1,14 +1,15 @@
-/* growth: a state without a plan. Its tables grow into pages behind the first layout, and what was
- * fixed when the cluster was made is a setting: a number in the state that an epoch can change.
+/* growth: lets the state grow on demand. Tables extend into pages after the initial layout, and
+ * the limits that were fixed at bootstrap become settings: values in the state that an epoch can
+ * change.
  *
- *   page 0:  header | heads of tables | struct growth        (zeros until the state grows)
- *   region:  first layout | lists of segments | runs of pages (runtime/state/pages.h)
+ *   page 0:  header | table heads | struct growth        (zeros until growth is enabled)
+ *   region:  initial layout | segment lists | runs of pages (runtime/state/pages.h)
  *
- * The state begins to grow at a step of its level. The step converts nothing: what lies in the first
- * layout stays there, as the first segment of each table.
+ * A level upgrade enables growth. It moves no data: each table's part of the initial layout
+ * becomes its first segment.
  *
- * What a runtime derives from this (segments, rules, places of rings) is loaded anew whenever the
- * state is another one: runtime_growth_load.
+ * The runtime caches segments, settings and ring offsets. Whenever the state is replaced,
+ * runtime_growth_load must rebuild them.
  *
  * Threads: as the runtime. */
 #ifndef MAROON_RUNTIME_GROWTH_H
@@ -20,22 +21,22 @@
 #include "runtime/state/table.h"
 
 #define SETTINGS_MAX 32
-#define RUNTIME_ENTRIES_MAX (UINT32_MAX - 8) /* of a table */
-#define RUNTIME_TABLE_PAGES_LEAST 16 /* that each table may take, whatever state-bytes says */
+#define RUNTIME_ENTRIES_MAX (UINT32_MAX - 8) /* per table */
+#define RUNTIME_TABLE_PAGES_LEAST 16         /* allowed for each table, regardless of state-bytes */
 
-/* Values that rule now: of the config until the state grows, then of the state. */
+/* The settings in effect: from the configuration until growth is enabled, then from the state. */
 struct runtime_rules {
 #define WIRE_SETTING(number, field, name, least, greatest) uint64_t field;
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
 };
 
-/* Elements that counters number without end lie at counter % length. When the length changes, the
- * counters from then on have a ring of their own, and the old one goes with its last element. */
+/* A ring stores each element at counter % length, where the counter only increases. Resizing
+ * starts a second ring for new elements. The old ring is freed after its last element. */
 struct ring { /* in the state */
     uint64_t from, length;
-    uint32_t page;    /* 0: where the first layout has it */
-    uint32_t cleaned; /* pages, once its last element is gone */
+    uint32_t page;    /* 0: in the initial layout */
+    uint32_t cleaned; /* pages zeroed since it became empty */
 };
 struct ring_pair {
     struct ring rings[2]; /* the second has length 0 unless both are in use */
@@ -53,26 +54,26 @@ struct expired_ranges {    /* in the state */
 
 struct growth { /* in the state */
     struct pages_head pages;
-    uint32_t lists_page; /* first of the pages with the tables' segment_lists; 0: does not grow */
-    uint32_t imported_ranges;        /* imported rows may have ids of the ranges below it */
+    uint32_t lists_page;      /* first page of the tables' segment lists; 0: growth is disabled */
+    uint32_t imported_ranges; /* imported rows may have ids of the ranges below it */
     uint64_t settings[SETTINGS_MAX]; /* by number */
     struct ring_pair keys, key_bytes;
     struct expired_ranges expired;
 };
 
-/* The same rings with their places, derived. */
+/* The offsets of a ring_pair, derived from the state. */
 struct ring_places {
-    uint64_t from; /* of the second; UINT64_MAX: there is one only */
+    uint64_t from; /* the second ring's first counter; UINT64_MAX: there is one ring */
     uint64_t offsets[2], lengths[2];
 };
 
-/* Where element `counter` of `element_bytes` lies. */
+/* Returns the offset of element `counter`. */
 static inline uint64_t runtime_ring_at(const struct ring_places *places, uint64_t counter,
                                        uint32_t element_bytes) {
     uint32_t ring = counter >= places->from;
     return places->offsets[ring] + counter % places->lengths[ring] * element_bytes;
 }
-/* Elements from this one to the end of its ring. */
+/* Returns the number of elements from this one to the end of its ring. */
 static inline uint64_t runtime_ring_run(const struct ring_places *places, uint64_t counter) {
     uint64_t length = places->lengths[counter >= places->from];
     return length - counter % length;
@@ -80,47 +81,47 @@ static inline uint64_t runtime_ring_run(const struct ring_places *places, uint64
 
 /* ---- growth.c ---- */
 
-/* The state grows from here on. NO_MEMORY: the system refuses memory, or the region gets too long. */
+/* Enables growth. Returns NO_MEMORY if allocation fails, or the region would exceed its limit. */
 int runtime_growth_begin(struct runtime *runtime);
 
-/* What the rest relies on, in a state that may come from outside. */
+/* Validates struct growth in an untrusted state. */
 bool runtime_growth_holds(const struct runtime *runtime);
 
-/* Derives segments, rules and rings from the state as it is. CORRUPT: they cannot be of this state.
- */
+/* Derives segments, settings and rings from the state. Returns CORRUPT if they are invalid. */
 int runtime_growth_load(struct runtime *runtime);
 
-/* After an epoch: segments and rings that nothing needs any more are free for others. */
+/* After an epoch: frees unused segments and rings. */
 void runtime_growth_trim(struct runtime *runtime);
 
-/* The region may become longer by so many pages than it is now. */
+/* Raises the page limit, if necessary, so that the region can grow by `pages`. */
 void runtime_growth_allow(struct runtime *runtime, uint64_t pages);
 
-/* The same for this table, which may come to hold so many entries. */
+/* Raises the page limit so that this table can grow to `entries`. */
 void runtime_growth_allow_entries(struct runtime *runtime, const struct table *table,
                                   uint64_t entries);
 
-/* Pages that segments may come to take when entries take `state_bytes`. */
+/* Returns the maximum number of pages that segments need for `state_bytes` of entries. */
 uint64_t runtime_growth_pages(const struct runtime *runtime, uint64_t state_bytes);
 
-/* What the applications' entries take. O(tables). */
+/* Returns the size of the applications' entries. O(tables). */
 uint64_t runtime_growth_used_bytes(const struct runtime *runtime);
 
-/* NULL, or what is broken: every page behind the first layout is somebody's, and only his. */
+/* Checks that every page after the initial layout has exactly one owner. Returns NULL, or what
+ * is broken. */
 const char *runtime_growth_check(const struct runtime *runtime);
 
-/* ---- rings.c: of idempotency keys, and of their results' bytes ---- */
+/* ---- rings.c: idempotency keys and, with `bytes`, their results ---- */
 
 void runtime_rings_begin(struct runtime *runtime);
 void runtime_rings_load(struct runtime *runtime);
 void runtime_rings_trim(struct runtime *runtime);
-/* Whether the last change of their lengths is still under way. */
+/* Whether the last resize is still in progress. */
 bool runtime_rings_busy(const struct runtime *runtime, bool bytes);
-/* Another length from the next counter on. NO_MEMORY as above. */
+/* Resizes the ring, starting at the next counter. Errors as for runtime_growth_begin. */
 int runtime_rings_change(struct runtime *runtime, bool bytes, uint64_t length);
-/* Whether they can be of this state. */
+/* Validates the rings of an untrusted state. */
 bool runtime_rings_hold(const struct runtime *runtime);
-/* Calls back for each run of pages that they have. */
+/* Calls `take` for each run of pages that the rings own. */
 void runtime_rings_runs(const struct runtime *runtime,
                         void (*take)(void *user, uint32_t page, uint32_t order), void *user);
 
@@ -135,7 +136,7 @@ bool runtime_range_expired(const struct runtime *runtime, uint64_t range);
 /* Calls back for each range in the ring, oldest first. */
 void runtime_expired_each(const struct runtime *runtime, runtime_range_callback callback,
                           void *user);
-/* Validates the ring of a state that may come from outside. */
+/* Validates the ring of an untrusted state. */
 bool runtime_expired_valid(const struct runtime *runtime);
 
 #endif

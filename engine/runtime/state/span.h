@@ -1,12 +1,12 @@
-/* span: an array in address space of its own, which becomes longer at its end.
+/* span: an array that grows at its end, within its own reserved address space.
  *
- *   at ... usable ... | reserved, cannot be touched |
+ *   at ... usable ... | reserved, inaccessible |
  *
- * It is made of zeros, and resident as it is used. What is reserved costs address space only; a
- * system that promises no more memory than it has (vm.overcommit_memory = 2) counts what is usable.
+ * Memory starts as zeros, and becomes resident on first use. The reservation costs only address
+ * space: strict overcommit (vm.overcommit_memory = 2) counts just the usable part.
  *
  * Threads: one at a time.
- * Errors: NO_MEMORY, the span is then as it was. */
+ * Errors: NO_MEMORY, which leaves the span unchanged. */
 #ifndef MAROON_RUNTIME_SPAN_H
 #define MAROON_RUNTIME_SPAN_H
 
@@ -19,19 +19,18 @@ struct span {
     uint64_t reserved_bytes; /* of address space, from `at` on */
 };
 
-/* `reserve_bytes`: how long it may become without a move; as much of it as can be had. */
+/* Reserves as much of `reserve_bytes` as possible, so that the span can grow without moving. */
 int runtime_span_open(struct span *span, uint64_t length_bytes, uint64_t reserve_bytes);
 void runtime_span_close(struct span *span);
 
-/* More becomes usable, where it is; never less. */
+/* Extends the usable part in place. Never shrinks it. */
 int runtime_span_extend(struct span *span, uint64_t length_bytes);
-/* Gives up to so many bytes at its end back to the system. False: nothing is left of it. */
+/* Releases up to `length_bytes` from the end. Returns false if nothing remains. */
 bool runtime_span_cut(struct span *span, uint64_t length_bytes);
-/* More can become usable. Moves it when the room behind it is too short: 3 ms for each GiB that is
- * resident. */
+/* Enlarges the reservation. This may move the span, which takes 3 ms per resident GiB. */
 int runtime_span_reserve(struct span *span, uint64_t reserve_bytes);
 
-/* What is about to be used, all of it: by pages of this size where the system has them. It may say no. */
+/* Requests huge pages for a range that is about to be used in full. The kernel may decline. */
 #define SPAN_LARGE_BYTES (UINT64_C(2) << 20)
 void runtime_span_large(void *at, uint64_t length_bytes);
 

@@ -1,17 +1,15 @@
-/* rows: tables of applications with a schema. Rows lie in hashed tables of the state, like all
- * tables; their indexes in plain memory.
+/* rows: the tables of applications that have a schema. Rows are stored in the state's hash
+ * tables, and their indexes in ordinary memory.
  *
  *   state:   table Order: key -> rest of the row ...      table changes: the number of the last change
  *   derived: a btree for each index, of the rows' index keys
  *
- * What a scan gives follows from the rows alone, so indexes are not hashed and not in snapshots.
- * They are built anew when the state is another one, and undone with the transaction by a list of
- * what it changed.
+ * Scan results depend only on the rows, so indexes are neither hashed nor included in snapshots.
+ * They are rebuilt when the state is replaced, and have their own undo log for rollbacks.
  *
- * An index has a number: that of its table, and its place among the table's indexes. Those that are
- * made for a staged version of an application (runtime/deploy/deployment.h) have numbers from
- * ROWS_STAGED on. Such an index may lack rows, and a unique one have keys with equal values: it knows
- * them.
+ * An index's number combines its table's number with its position in that table. Indexes of a
+ * staged version (runtime/deploy/deployment.h) are numbered from ROWS_STAGED. A staged index may
+ * be incomplete. If it is unique, it may contain duplicates, which `doubles` tracks.
  *
  * Threads: as the runtime. */
 #ifndef MAROON_RUNTIME_ROWS_H
@@ -36,49 +34,48 @@
 #define ROW_WORDS (KEY_WORDS + MRN_TABLE_VALUE_MAX_BYTES / sizeof(uint64_t) + 1)
 
 struct row_table {
-    const struct schema_table *schema; /* as rows lie */
-    const struct schema_table *code;   /* as the application's code has them; NULL: hidden */
-    struct schema_conversion *to_code, *to_rows; /* NULL: that is the same */
+    const struct schema_table *schema;           /* the stored layout */
+    const struct schema_table *code;             /* the module's layout; NULL: hidden from it */
+    struct schema_conversion *to_code, *to_rows; /* NULL: the layouts are equal */
     struct generations rows;
-    uint32_t first_index;     /* number */
+    uint32_t first_index;     /* the number of its first index */
     struct row_table *staged; /* the same rows in the staged version, or NULL */
-    uint32_t *index_places; /* of the code's indexes among the schema's; NULL: they are the same */
-    uint32_t lasting;       /* the same number for all that becomes of the table */
+    uint32_t *index_places;   /* maps the module's indexes to stored ones; NULL: identity */
+    uint32_t lasting;         /* a stable id across versions */
 };
 
 struct row_application {
     const struct schema *schema;
-    struct row_table *tables; /* as the schema numbers them; behind them those that are hidden */
-    uint32_t table_count;     /* with those */
-    struct table *changes;    /* of one entry: the last number given to a row */
+    struct row_table *tables; /* in schema order, followed by the hidden tables */
+    uint32_t table_count;     /* including hidden tables */
+    struct table *changes;    /* its only entry is the last change number */
     bool narrow;              /* runtime_rows_narrow */
-    uint32_t code;            /* place in the catalogue + 1; 0: it is of the config */
+    uint32_t code;            /* module slot + 1; 0: a built-in application */
     void *instance; /* the first argument of the functions of `machine`; NULL: not compiled yet */
     struct runtime_machine machine; /* runs its methods */
-    struct schema *stored;          /* of an application of the config with ABI 2; otherwise NULL */
+    struct schema *stored;          /* only for a built-in application with ABI 2 */
 };
 
 struct row_index {
-    const struct schema_index *schema; /* NULL: there is none of this number */
+    const struct schema_index *schema; /* NULL: this number is unused */
     const struct row_table *table;
 };
 
 struct rows {
     struct state *state;
-    struct row_application *applications; /* those of the config with a schema */
+    struct row_application *applications; /* built-in applications that have a schema */
     uint32_t application_count;
-    struct row_table *tables;  /* theirs */
-    struct row_index *indexes; /* by number */
-    struct btree *btrees;      /* by number; of key_words 0: not made yet */
-    struct btree
-        *doubles; /* of number ROWS_STAGED + i: keys whose values another has, or do not fit */
+    struct row_table *tables;    /* their tables */
+    struct row_index *indexes;   /* by number */
+    struct btree *btrees;        /* by number; key_words is 0 until built */
+    struct btree *doubles;       /* per staged index: keys that are duplicates, or do not fit */
     const struct table *watches; /* rows for which calls wait (runtime/tasks/); NULL: none can */
-    struct span dropped; /* what a btree had; it begins with that of the next one, or zeros */
-    uint8_t *undo;       /* changes of btrees in this transaction */
+    struct span dropped;         /* a linked list of dropped btrees' memory */
+    uint8_t *undo;               /* changes of btrees in this transaction */
     uint64_t undo_used_bytes, undo_room_bytes;
     uint64_t grown_tables;      /* runtime_table_bit of those with index entries added in it */
     struct scan_visits *visits; /* of its scans (runtime/exec/scan_visits.h), or NULL */
-    struct prefetch prefetch;   /* of the scan under way */
+    struct prefetch prefetch;   /* for the current scan */
     struct readahead readahead;
     struct row_blobs blobs;
     struct read_set *read_set;       /* of the current tracked read, or NULL (runtime/watch/) */
@@ -89,11 +86,11 @@ struct runtime;
 struct runtime_config;
 struct runtime_epoch;
 
-/* After the tables were placed; before methods are looked for. NO_MEMORY. */
+/* Call after the tables are placed, and before any method is looked up. NO_MEMORY. */
 int runtime_rows_open(struct runtime *runtime);
 void runtime_rows_close(struct rows *rows);
 
-/* NULL: it has no schema. */
+/* Returns NULL if the application has no schema. */
 struct row_application *runtime_rows_application(const struct runtime *runtime,
                                                  const struct mrn_application *application);
 
@@ -102,40 +99,41 @@ struct row_application *runtime_rows_application(const struct runtime *runtime,
  * repeated when `schema` changes. */
 void runtime_rows_bind_schema(struct row_application *application);
 
-/* What indexes come to take at most when rows take `state_bytes`. */
+/* Returns the maximum size of the indexes when rows fill `state_bytes`. */
 uint64_t runtime_rows_memory(const struct runtime_config *config);
 
-/* Whether its code can meet a stored value that is too wide for it, or an index that is gone. */
+/* Whether the module can encounter a stored value that is too wide for it, or a dropped index. */
 bool runtime_rows_narrow(const struct row_application *application);
 
 /* Opens the conversions between `schema` and `code`, if they are needed. False: no memory. */
 bool runtime_row_table_convert(struct row_table *table);
 
-/* Conversions, and which generations there are. */
+/* Frees the conversions and the list of generations. */
 void runtime_row_table_close(struct row_table *table);
 
 /* ---- indexes.c ---- */
 
-/* There is an index of this number, without a btree. */
+/* Registers an index under this number, without building its btree. */
 void runtime_index_declare(struct rows *rows, uint32_t number, const struct schema_index *schema,
                            const struct row_table *table);
-/* There is none any more. */
+/* Unregisters an index. */
 void runtime_index_drop(struct rows *rows, uint32_t number);
-/* Nobody needs this btree, or there is none: its memory goes in steps. */
+/* Queues a btree's memory, if it has any, to be freed gradually. */
 void runtime_index_forget(struct rows *rows, struct btree *btree);
-/* One of them. False: none is left over. */
+/* Frees some of that memory. Returns false if none remains. */
 bool runtime_indexes_trim(struct rows *rows);
 
-/* Room for what a transaction can change. Between transactions. NO_MEMORY. */
+/* Sizes the undo log for the largest transaction. Call between transactions. NO_MEMORY. */
 int runtime_indexes_fit(struct runtime *runtime);
 
-/* Makes the btrees that are missing, by the crew (NULL: the caller). NO_MEMORY. */
+/* Builds the missing btrees in the thread pool `crew` or, if it is NULL, on this thread.
+ * NO_MEMORY. */
 int runtime_indexes_build(struct runtime *runtime, const struct runtime_crew *crew);
 
 /* Whether both have the same keys. */
 bool runtime_index_same(const struct schema_index *a, const struct schema_index *b);
 
-/* NULL, or what is broken: every row is in each index, and nothing else. */
+/* Checks that each index has exactly its table's rows. Returns NULL, or what is broken. */
 const char *runtime_rows_check(const struct runtime *runtime);
 
 /* As schema_index_key, for a stored row. Its blobs must not have been discarded. */
@@ -148,11 +146,11 @@ static inline void runtime_index_key(const struct rows *rows, const struct schem
         schema_index_key(index, row, count, 0, ret_key);
 }
 
-/* A key goes into the index, or out of it. When the system has no memory for it the state has
- * failed. In a transaction it can be undone. */
+/* Inserts (`in`) or removes a key; a transaction can roll this back. If memory runs out, the
+ * state is marked as failed. */
 void runtime_index_change(struct rows *rows, uint32_t number, const uint64_t *key, bool in);
 
-/* Puts the indexes back; a transaction ends with it or with runtime_index_keep. */
+/* Rolls back the indexes. Every transaction ends with this or with runtime_index_keep. */
 void runtime_index_undo(struct rows *rows);
 static inline void runtime_index_keep(struct rows *rows) {
     rows->undo_used_bytes = rows->grown_tables = 0;
@@ -177,7 +175,7 @@ struct index_change runtime_index_change_before(const struct rows *rows, uint64_
 /* The handler of all methods with a schema. */
 enum mrn_code runtime_module_call(struct mrn_context *context, const void *request,
                                   size_t request_bytes);
-/* The same for a method that goes on: mrn_task_wait returns `woken`. */
+/* Resumes a saved method, whose mrn_task_wait returns `woken`. */
 enum mrn_code runtime_module_resume(struct mrn_context *context, const void *saved,
                                     uint32_t saved_bytes, uint32_t woken);
 

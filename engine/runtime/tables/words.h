@@ -1,5 +1,5 @@
-/* words: numbers of several 64-bit words, the highest first. Most have two or three; these are compared without
- * a branch: in a search it would be guessed wrong every other time. */
+/* words: compares numbers of several 64-bit words, most significant first. The common sizes, two
+ * and three words, are compared without branches, which a search would mispredict half the time. */
 #ifndef MAROON_RUNTIME_WORDS_H
 #define MAROON_RUNTIME_WORDS_H
 

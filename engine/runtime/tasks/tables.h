@@ -1,6 +1,6 @@
-/* tables: rows of durable calls and messages of maroon.v1.Tasks, with the functions that
- * protoc-gen-maroon makes of tables.proto and proto/tasks.proto. They are for code that runs within
- * module_system or module_enter (runtime/exec/module.h), and end it when they fail. */
+/* tables: the rows of durable calls and the messages of maroon.v1.Tasks, with the functions that
+ * protoc-gen-maroon generates from tables.proto and proto/tasks.proto. The functions must run
+ * within module_system or module_enter (runtime/exec/module.h), and stop the call on failure. */
 #ifndef MAROON_RUNTIME_TASKS_TABLES_H
 #define MAROON_RUNTIME_TASKS_TABLES_H
 
@@ -12,11 +12,11 @@
 #include <maroon/application.h>
 #include <maroon/module.h>
 
-#define MAROON_APP_H /* it has the names of maroon/application.h, too */
+#define MAROON_APP_H /* its names clash with those of maroon/application.h */
 #include "runtime/maroon.h"
 #undef MAROON_APP_H
 
-/* Places of the tables that are read without these functions. */
+/* Schema indexes of the tables, for direct access. */
 enum {
     TASKS_TABLE_TASK = 0,
     TASKS_TABLE_PIECE = 1,

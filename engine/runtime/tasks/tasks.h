@@ -1,22 +1,29 @@
-/* tasks: durable calls. A method that waits is not in memory: its call is a row, and goes on when its
- * turn comes, at one place of the order, by whatever node executes that.
+/* tasks: durable calls. A waiting call is stored as a row, not kept in memory. Every node
+ * resumes it at the same point in the log.
  *
- *   transaction of a durable method --it ends--> an ordinary result
- *        |--it waits--> row --its turn: a step--> row ... --it ends--> a result of its own, remembered
- *                                        |--it fails--> undo steps --> the same
+ *   transaction of a durable method --returns--> ordinary result
+ *        '--waits--> row --step--> row ... --returns--> stored result
+ *                                    '--fails--> compensations --> stored result
  *
- * A step is a transaction: what it wrote stays when the method waits again or succeeds, and not when it
- * fails. Steps run in the code with which their call began.
+ * Terms:
+ *   step   a transaction that runs the method up to its next wait. Its writes commit if the
+ *          method waits or succeeds, and are rolled back if it fails
+ *   turn   a call's entry in the scheduler's index, and the steps that run when it is due
+ *   place  the number by which a wait identifies a watched row, external call or child
+ *   ask    the stored row of an external call
  *
- * Order in an epoch: controls; expired rows; what is due by the clock; transactions; what was woken. Of steps by the clock
- * there is a portion in each epoch, and another one of those that were woken, so that others get their turns,
- * too. What a step wakes goes on in the same portion, behind all that was woken before. So does a call that
- * only ended a step, when it has had its turn for long enough.
+ * Every step runs in the version in which its call started.
+ *
+ * An epoch executes controls, row expiry, steps whose timers have expired, transactions, and
+ * steps that an event has woken, in that order. It runs a limited number of each kind of step,
+ * so a backlog cannot starve transactions. A call that a step wakes joins the end of the queue,
+ * and may run in the same epoch. So does a call that ends a step without waiting, once it has
+ * used up its turn.
  *
  * The functions that lower layers call are in runtime/upcalls.h.
  *
- * Threads, determinism: as the runtime. All is undone with the transaction. Limits and portions are part of the
- * cluster's level: nodes with others would have other states. */
+ * Threads, determinism: as the runtime. All writes roll back with their transaction. The limits
+ * are part of the cluster's level, because nodes with different limits would diverge. */
 #ifndef MAROON_RUNTIME_TASKS_H
 #define MAROON_RUNTIME_TASKS_H
 
@@ -26,11 +33,10 @@
 #include "runtime/tasks/tables.h"
 #include "runtime/upcalls.h"
 
-#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* memory of a call that waits; ABI 1 */
+#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* saved memory of a waiting call in ABI 1 */
 #define TASKS_WAIT_PLACES (UINT32_C(1) << 24)      /* MRN_WAIT_FOR keeps a place modulo this */
-#define TASKS_WATCHES_MAX 100                      /* rows for which one wait waits */
-#define TASKS_SCHEDULE \
-    100 /* in place of a stage: the row stands for a method that runs by the clock */
+#define TASKS_WATCHES_MAX 100                      /* watched rows per wait */
+#define TASKS_SCHEDULE 100 /* a pseudo-stage: the row represents a scheduled method */
 
 /* The bits of Task.children. The layout of a stored call is frozen, so newer levels share this word. */
 #define TASKS_OPEN_CHILDREN_MASK UINT32_C(0xffff) /* children.h */
@@ -47,7 +53,7 @@
 struct task_watch {
     struct maroon_watch row; /* as it will be stored */
     const struct row_table *table;
-    uint64_t seen; /* change of the method's copy */
+    uint64_t seen; /* the change number in the method's copy of the row */
     uint64_t key[KEY_WORDS];
 };
 
@@ -57,27 +63,27 @@ struct deferred_call {
     struct deferred_call *next;
     const struct schema_method *method;
     bool outside, undoes, child;
-    uint32_t outside_place; /* in the schema */
+    uint32_t outside_place; /* the method's index in schema.outside */
     uint32_t place;         /* of an external or child call: the value that a wait returns */
     uint32_t names_bytes, request_bytes;
     uint8_t
         bytes[]; /* if external, the service and method names with their NULs; then the request */
 };
 
-/* A step under way, or a transaction that may become a durable call. */
+/* The running step, or a transaction that may become a durable call. */
 struct task_step {
     struct maroon_task task;               /* as it will be stored */
-    bool stored;                           /* it has a row */
-    uint64_t place;                        /* of that, as tasks_find says it; 0: not known */
-    bool plain;                            /* which stays right while the call keeps its turn */
-    uint32_t in_turn;                      /* steps that have ended in it */
-    struct runtime_step *made;             /* what others will hear of the one under way */
-    const void *request;                   /* of a transaction */
-    uint32_t woken;                        /* what ends the wait with which the step begins */
-    const struct wire_body_extension *key; /* of its transaction; NULL: none */
-    uint64_t limit_us;                     /* of the wait that suspends it */
+    bool stored;                           /* the call has a row */
+    uint64_t place;                        /* the row's offset, from tasks_find; 0: unknown */
+    bool plain;                            /* the row needs no update between inline steps */
+    uint32_t in_turn;                      /* steps completed in this turn */
+    struct runtime_step *made;             /* the report of the running step */
+    const void *request;                   /* set only for a transaction */
+    uint32_t woken;                        /* the result of the wait that this step resumes */
+    const struct wire_body_extension *key; /* the transaction's idempotency key, or NULL */
+    uint64_t limit_us;                     /* time limit of the wait that suspends the call */
     uint32_t flags;
-    uint32_t ready;        /* what that wait returns if it is over already; else MRN_WAIT_OVER */
+    uint32_t ready;        /* that wait's result if it is already complete; else MRN_WAIT_OVER */
     uint32_t quiet_below;  /* no external call at a lower place can end a wait for any event */
     const uint8_t *loaded; /* a large saved call as the step found it; otherwise NULL */
     uint64_t origin;       /* for the calls that this turn starts (restored.h); 0 between turns */
@@ -96,16 +102,17 @@ static inline bool tasks_has_large_calls(const struct runtime *runtime) {
 /* ---- system.c ---- */
 
 const struct tasks_head *tasks_head(const struct runtime *runtime);
-/* To be undone with the transaction. */
+/* Returns the head for writing. The write rolls back with the transaction. */
 struct tasks_head *tasks_head_write(struct runtime *runtime);
-/* Logical time without its jumps. */
+/* Returns the service time: logical time, excluding its jumps. */
 uint64_t tasks_service_us(const struct runtime *runtime);
-/* Place in the queue of all that waits for its turn. */
+/* Allocates the next position in the scheduler's queue. */
 uint64_t tasks_queue(struct runtime *runtime);
-/* Of a call that nobody sent. */
+/* Allocates an id for a call that no client submitted. */
 uint64_t tasks_id(struct runtime *runtime);
-/* Stores a call's row, whoever changed it since. Within module_system or module_enter: ends that when there is
- * no room for a new one. Each step does this: maroon_task_save takes three times as long. */
+/* Stores a call's row, even if the row has changed since it was read. Runs within module_system
+ * or module_enter, and stops the transaction if a new row does not fit. Steps use this because
+ * maroon_task_save takes three times as long. */
 void tasks_store(struct runtime *runtime, const struct maroon_task *task);
 /* Like tasks_read, and also returns the row's offset, which is valid until a call is deleted; 0: the
  * row is not in the newest generation. */
@@ -113,7 +120,7 @@ bool tasks_find(const struct runtime *runtime, uint64_t id, struct maroon_task *
                 uint64_t *ret_place);
 /* Returns a call that must exist. */
 struct maroon_task tasks_get(const struct runtime *runtime, uint64_t id);
-/* As tasks_store, for who knows that place. */
+/* Like tasks_store, with the offset that tasks_find returned. */
 void tasks_store_at(struct runtime *runtime, const struct maroon_task *task, uint64_t place);
 
 /* ---- legacy.c ---- */
@@ -141,15 +148,16 @@ uint32_t tasks_copy_message(char *ret_text, size_t room_bytes, const void *bytes
 
 #define PIECE_KIND_SHIFT 24 /* in struct maroon_piece.place */
 enum piece_kind {
-    PIECE_TASK,    /* request, then memory, or the answer */
+    PIECE_TASK,    /* the request followed by the saved memory; or the result */
     PIECE_ASK,     /* the bytes of a deferred call */
-    PIECE_ANSWER,  /* of an outside call */
+    PIECE_ANSWER,  /* the response of an external call */
     PIECE_BLOCKED, /* why the runtime paused a call (blocked.h) */
     PIECE_CALLER,  /* callers.h */
     PIECE_ORIGIN   /* restored.h */
 };
 
-/* `of` is a number that nobody else has with this kind. Stops the call when the state is full. */
+/* Writes part of the byte string that `of` and `kind` identify. Stops the call if the state is
+ * full. */
 void pieces_write(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const void *bytes,
                   uint32_t length_bytes);
 /* Like pieces_write, where `before` is stored from the same offset on: skips what is unchanged. */
@@ -157,9 +165,9 @@ void pieces_update(uint64_t of, enum piece_kind kind, uint32_t from_bytes, const
                    uint32_t before_bytes, const uint8_t *bytes, uint32_t length_bytes);
 void pieces_read(const struct runtime *runtime, uint64_t of, enum piece_kind kind,
                  uint32_t from_bytes, void *ret_bytes, uint32_t length_bytes);
-/* What was `length_bytes` long is `left_bytes` long. */
+/* Truncates a byte string from `length_bytes` to `left_bytes`. */
 void pieces_cut(uint64_t of, enum piece_kind kind, uint32_t length_bytes, uint32_t left_bytes);
-/* Of the state, that so many bytes take. */
+/* Returns the bytes of state that a string of this length occupies. */
 uint32_t pieces_room(uint32_t length_bytes);
 
 /* ---- parts.c: within a method of maroon.v1.Tasks, except tasks_part_bytes ---- */
@@ -176,31 +184,33 @@ void tasks_parts_drop(struct maroon_outside *ask);
 
 /* ---- steps.c ---- */
 
-/* One step of a stored call; `woken`: what its wait returns. Leaves its caller in the context. */
+/* Runs one step of a stored call, whose wait returns `woken`. Leaves the call's caller in the
+ * context. */
 void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
                 struct runtime_step *ret_step);
-/* The method that a call goes on with, in its own code. False: it is gone. */
+/* Finds the call's method in the call's own version. Returns false if it no longer exists. */
 bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
                   struct method_entry *ret_method);
-/* Within module_system, after the undo steps: the call ends with the code and the bytes that are in its
- * pieces from request_bytes on, `saved_bytes` of them. */
+/* Ends the call with `code`, after any compensations. The `saved_bytes` bytes of its result must
+ * already be in its pieces. Within module_system. */
 void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code);
 /* Returns the turn at which a call that ends now is deleted. */
 uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_task *task);
-/* A transaction of the runtime's own: `function` within module_system. False: nothing has happened. */
+/* Runs `function` within module_system, as an internal transaction. Returns false if it was
+ * rolled back. */
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user);
-/* One that cannot fail, as it only removes. */
+/* Like tasks_try, for a transaction that only deletes, and so cannot fail. */
 void tasks_transact(struct runtime *runtime, void (*function)(void *user), void *user);
-/* One for the call whose turn it is. It has room for what it does; should it fail all the same, the call is
- * set aside. */
+/* Like tasks_try, for the call whose turn it is. Space is reserved for the transaction; if it
+ * still fails, tasks_set_aside pauses the call. */
 void tasks_transact_turn(struct runtime *runtime, void (*function)(void *user), void *user);
-/* After each turn: a call for which that happened is paused, and all others go on. An operator can resume
- * it, perhaps with a later build. */
+/* Call after each turn. If tasks_transact_turn has failed, this pauses the call so that the
+ * others can continue. An operator can resume it, perhaps after an upgrade. */
 void tasks_set_aside(struct runtime *runtime, uint64_t id);
-/* Tells who may wait for it. */
+/* If the call has ended, adds its result to the epoch's digest and reports it. */
 void tasks_tell(struct execution *execution, uint64_t id);
 
-/* While a step runs it may take what was kept for its end. */
+/* Lets a running step use the space that is reserved for its call's end. */
 static inline void tasks_lend(struct runtime *runtime, const struct maroon_task *task) {
     runtime->state.budget_left_bytes += task->reserved_bytes;
 }
@@ -208,15 +218,15 @@ static inline void tasks_take_back(struct runtime *runtime, const struct maroon_
     runtime->state.budget_left_bytes -= task->reserved_bytes;
 }
 
-/* So much of the state is kept for what the call needs to end, in place of what was. */
+/* Sets the bytes of state that are reserved so that the call can end. */
 void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t bytes);
-/* Within a step: it ends when the state is full, and it takes more of it than its call had. */
+/* Stops the running step if the state is over its budget and the step has made it grow. */
 void tasks_check_room(const struct runtime *runtime);
-/* Of the cluster that this is: with a call's id it is like no other. */
+/* Returns the cluster's id. Together with it, a call's id is globally unique. */
 uint64_t tasks_cluster(const struct runtime *runtime);
 
-/* A call that begins by itself, within module_enter or module_system. It inherits the context's
- * caller. Returns its id. */
+/* Starts a call that no client submitted, and returns its id. The call inherits the context's
+ * caller. Within module_enter or module_system. */
 uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method, uint32_t code,
                      const void *request, uint32_t request_bytes, uint64_t turn);
 
@@ -228,22 +238,22 @@ bool tasks_step_inline(struct task_step *step);
 
 /* ---- wait.c, wake.c ---- */
 
-/* Of the call under way, which ends if it may not wait. */
+/* Returns the running step. Stops the call if its method may not wait. */
 struct task_step *tasks_waiting_step(void);
 /* Whether this place ends a wait with these flags (MRN_WAIT_FOR). */
 bool tasks_waits_for(uint32_t flags, uint32_t place);
 static inline bool tasks_waits_for_any(uint32_t flags) {
     return (flags & MRN_WAIT_FOR(0)) == 0;
 }
-/* What of the wait is over already. */
+/* Whether a watched row has already changed, and so completes a wait with these flags. */
 bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *ret_place);
-/* Hash of table and key of a row as it lies. */
+/* Returns the hash of a stored row's table and key. */
 uint64_t tasks_row_hash(const struct row_table *table, const void *stored);
 /* Returns the place of the first watched row that changed before this position in the queue, or
  * `otherwise`. Anywhere. */
 uint32_t tasks_first_change(const struct runtime *runtime, const struct maroon_task *task,
                             uint64_t before, uint32_t otherwise);
-/* Nothing ends its wait any more. */
+/* Deletes the call's watches. */
 void tasks_unwatch(struct maroon_task *task);
 
 /* ---- scheduler.c ---- */
@@ -262,7 +272,7 @@ uint64_t tasks_expiry_us(const struct runtime *runtime);
 
 /* ---- schedules.c ---- */
 
-/* Its time has come. */
+/* Starts a scheduled method that is due. The run is skipped if the state is full. */
 void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task);
 
 /* ---- deferred_calls.c ---- */
@@ -367,12 +377,13 @@ void tasks_external_resolve(uint64_t task, const struct maroon_resolution *resol
 /* Deletes an external call of a call that has failed or ended. Compensations start after the last. */
 void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask);
 
-/* Time of service at which a gateway can take the next one that none can take now, or should have
- * taken one; UINT64_MAX: never. */
+/* Returns the next service time at which an external call becomes claimable, or has been
+ * unclaimed for too long. UINT64_MAX: never. */
 uint64_t tasks_externals_free_us(const struct runtime *runtime);
-/* Calls of this service wait, and no gateway takes them: none that runs has it in its file. Names it. */
+/* Whether this service's calls have been unclaimed for too long, as when no running gateway
+ * lists it in its outside-file. If so, writes its name. */
 bool tasks_untaken(const struct runtime *runtime, uint64_t service, char ret_name[200]);
-/* The first such service; false: there is none. */
+/* Writes the name of the first such service. Returns false if there is none. */
 bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]);
 
 /* ---- list.c ---- */
@@ -403,16 +414,16 @@ void tasks_selector_check(const struct runtime *runtime, const char *selector,
 
 /* ---- change.c ---- */
 
-/* In place of a code: the call is to begin anew, in the active version. */
+/* A pseudo result code: the call restarts in the active version. */
 #define TASKS_MOVED UINT32_MAX
 
-/* Sets its next turn, also of one that is paused: for when it is resumed. */
+/* Sets the call's next turn. For a paused call, it takes effect on resumption. */
 void tasks_turn(struct maroon_task *task, uint64_t turn);
-/* It was woken, and has not gone on yet. */
+/* Whether the call has been woken, but has not run yet. */
 bool tasks_woken(const struct maroon_task *task);
-/* It failed, and its undo steps run, or do so once it is resumed. */
+/* Whether the call has failed and is compensating, even if it is paused. */
 bool tasks_is_compensating(const struct maroon_task *task);
-/* What ends its wait is there: it goes on, or does so once it is resumed. */
+/* Completes the call's wait with `woken`. A paused call runs only after it is resumed. */
 void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken);
 
 /* A watched row of a paused call has changed. */
@@ -421,9 +432,9 @@ void tasks_wake_paused(struct runtime *runtime, struct maroon_task *task, uint32
 /* Cancels a child of a failed call. False: it has failed or was canceled already. */
 bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task);
 
-/* ---- the check ---- */
+/* ---- validation ---- */
 
-/* What a state from outside must keep to. O(calls). */
+/* These validate an untrusted state. They return NULL, or what is broken. O(calls). */
 const char *tasks_check_head(const struct runtime *runtime);
 const char *tasks_check(const struct runtime *runtime);
 
