@@ -98,7 +98,8 @@ class Script:
 
 
 def awkward_values(script):
-    texts = ["", "\\N", "\\.", "\n\\.\n", "a\tb\r\n\\", "'); drop table maroon_sink; --", '"$$ %I %s', "é😀\x1b\b\f/", "\\u0000", "a\0b"]
+    texts = ["", "\\N", "\\.", "\n\\.\n", "a\tb\r\n\\", "'); drop table maroon_sink; --", '"$$ %I %s', "é😀\x1b\b\f/", "\\u0000", "a\0b",
+             "\x010"]
     tables = [table(1, "a.Text", field(1, "id", "string"), field(2, "text", "string"), field(3, "map", "map", message=0)),
               table(2, "a.Number", field(1, "id", "uint64"), field(2, "f", "float"), field(3, "d", "double"), field(4, "b", "bytes"),
                     field(5, "at", "timestamp"), field(6, "span", "duration"))]
@@ -115,6 +116,9 @@ def awkward_values(script):
         [2**64 - 1, "3.4028235e+38", "0.1", "\\x00", "2026-12-27T04:20:53.25+00:00", "0.000001"]]
     script.changes(*(delete("a.Text", id=text) for text in texts[1:]))
     assert script.rows("a_text") == [["", "", {"": ""}]]
+    deepest = '{"k": [' * 1024 + "null, true, false, 0.1234567890123456789012" + "]}" * 1024
+    script.changes(json.dumps(put("a.Text", id="", text="", map=None)).replace("null", deepest))
+    assert script.rows("a_text", "id, map::text") == [["", deepest]]
 
 
 def awkward_names(script):
