@@ -12,7 +12,7 @@ task_legacy_set = custom_target('task_legacy_set', input: 'tasks/legacy.proto', 
   command: [find_program('protoc'), '--descriptor_set_out=@OUTPUT@', '-I@CURRENT_SOURCE_DIR@/tasks',
     '-I' + meson.project_source_root() / 'include', '@INPUT@'])
 task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task_legacy_set.c', capture: true,
-  command: [wasm_embed_py, 'task_legacy_set', '@INPUT@'])
+  command: [embed_py, 'task_legacy_set', '@INPUT@'])
 
 runtime_lib = static_library('runtime',
   'derive.c', 'legacy.c', 'level.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',

@@ -31,7 +31,7 @@ foreach version : [['first', '/second$/d'], ['second', '']]
   notes_proto = custom_target(name + '_proto', input: 'notes.proto', output: name + '.proto', capture: true, command: ['sed', version[1] + ';', '@INPUT@'])
   notes_set = custom_target(name + '_set', input: notes_proto, output: name + '.set', depend_files: '../../include/maroon/options.proto',
     command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@OUTDIR@', '@INPUT@'])
-  sim_sources += custom_target(name, input: notes_set, output: name + '.c', capture: true, command: [wasm_embed_py, name, '@INPUT@'])
+  sim_sources += custom_target(name, input: notes_set, output: name + '.c', capture: true, command: [embed_py, name, '@INPUT@'])
 endforeach
 # A failure names the commit that it was found with.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty'], input: 'sim_commit.h.in', output: 'sim_commit.h',

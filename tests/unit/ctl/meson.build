@@ -23,6 +23,6 @@ import_set = custom_target('import_set', input: 'import.proto', output: 'import.
   command: [find_program('protoc'), '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include',
     '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 import_embedded = custom_target('import_embedded', input: import_set, output: 'import_set.c', capture: true,
-  command: [wasm_embed_py, 'import_set', '@INPUT@'])
+  command: [embed_py, 'import_set', '@INPUT@'])
 test('ctl_import', executable('test_ctl_import', 'test_import.c', ctl_import_file_sources, import_embedded,
   dependencies: [common_dep, transcode_dep, csv_dep, cmocka_dep]), suite: 'unit', timeout: 60)
