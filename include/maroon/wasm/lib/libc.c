@@ -55,6 +55,7 @@ WEAK char *strcat(char *restrict to, const char *restrict from) {
 
 static size_t span(const char *text, const char *set, bool inside) {
     size_t length_bytes = 0;
+    /* NOLINTNEXTLINE(clang-analyzer-core.NullDereference): strtok must first be given a text */
     while (text[length_bytes] != '\0' && (strchr(set, text[length_bytes]) != NULL) == inside)
         length_bytes++;
     return length_bytes;
