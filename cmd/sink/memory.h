@@ -6,23 +6,25 @@
 #define MAROON_SINK_MEMORY_H
 
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "common/log.h"
 
-static inline void *sink_reallocate(void *memory, size_t bytes) {
-    void *moved = realloc(memory, bytes > 0 ? bytes : 1);
-    if (moved == NULL) {
+static inline void *sink_must(void *memory, size_t bytes) {
+    if (memory == NULL) {
         mrn_log_error("out_of_memory", "bytes=%zu", bytes);
         _exit(1);
     }
-    return moved;
+    return memory;
 }
 
 /* Returns zeroed memory. */
 static inline void *sink_allocate(size_t bytes) {
-    return memset(sink_reallocate(NULL, bytes), 0, bytes);
+    return sink_must(calloc(1, bytes > 0 ? bytes : 1), bytes);
+}
+
+static inline void *sink_reallocate(void *memory, size_t bytes) {
+    return sink_must(realloc(memory, bytes), bytes);
 }
 
 #endif

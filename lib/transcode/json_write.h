@@ -11,8 +11,10 @@
 /* Starts with room for a typical message. A zeroed struct is valid too. */
 static inline void json_write_begin(struct buffer *w) {
     enum { INITIAL_BYTES = 256 };
-    char *text = malloc(INITIAL_BYTES);
-    *w = (struct buffer){.text = text, .capacity_bytes = text ? INITIAL_BYTES : 0, .failed = !text};
+    w->text = malloc(INITIAL_BYTES);
+    w->length_bytes = 0;
+    w->capacity_bytes = w->text ? INITIAL_BYTES : 0;
+    w->failed = !w->text;
 }
 
 void json_write_integer(struct buffer *w, uint64_t magnitude, bool negative, bool quoted);
