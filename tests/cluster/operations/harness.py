@@ -8,7 +8,7 @@ import time
 
 from helpers import responder as responder_program
 from lib import network, scenario
-from lib.cluster import LOAD, Load
+from lib.cluster import LOAD, ROOT, Load
 from lib.etcd import Etcd
 from lib.process import Process, wait_until
 
@@ -16,7 +16,7 @@ ECHO_PORT = 7000
 
 
 def responder(cluster, host, *arguments):
-    process = Process(f"{host}-{arguments[0]}-{arguments[1]}", [sys.executable, c.ROOT / "tests/cluster/helpers/responder.py", *arguments],
+    process = Process(f"{host}-{arguments[0]}-{arguments[1]}", [sys.executable, ROOT / "tests/cluster/helpers/responder.py", *arguments],
                       cluster.workdir, cluster.network.namespace(host)).start()
     cluster.others.append(process)
     wait_until(lambda: "ready" in process.tail(), 60, f"{process.name} is ready", alive=[process])
@@ -131,7 +131,7 @@ def check_cleanup(cluster):
     child.wait()
     names = [name for name in network.leftovers(own["MRN_PREFIX"]) if f"-{child.pid}-" in name]
     assert len(names) == 3, names
-    subprocess.run([sys.executable, c.ROOT / "tests/cluster/cleanup.py"], check=True, stdout=subprocess.DEVNULL, env=own)
+    subprocess.run([sys.executable, ROOT / "tests/cluster/cleanup.py"], check=True, stdout=subprocess.DEVNULL, env=own)
     assert not [name for name in network.leftovers(own["MRN_PREFIX"]) if f"-{child.pid}-" in name]
     assert not list(cluster.workdir.parent.glob(f"maroon-cluster-{child.pid}-*"))
     assert subprocess.run(["pgrep", "-f", f"sleep 86{child.pid}"], stdout=subprocess.DEVNULL).returncode == 1
