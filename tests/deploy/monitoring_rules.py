@@ -81,7 +81,8 @@ def read_rules():
 
 def check_alarms(rules):
     """Returns {alarm's label: its alert}."""
-    labels = {text: label for label, text in re.findall(r'^ALARM\((\w+), \w+, "(.*)"\)', (ROOT / "lib/common/alarms.def").read_text(), re.M)}
+    alarms = (ROOT / "lib/common/alarms.def").read_text()
+    labels = {text: label for label, text in re.findall(r'^ALARM\((\w+), \w+, "(.*)"\)', alarms, re.M)}
     documented = {re.match(r" `([^`(]+)", row[0]).group(1).strip() for row in table_rows(section("docs/reference/alarms.md", "Alarms"))}
     assert documented == set(labels), f"alarms.md and lib/common/alarms.def differ: {documented ^ set(labels)}"
     alerts = {label: "Maroon" + label.title().replace("_", "") for label in labels.values()}

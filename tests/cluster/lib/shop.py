@@ -61,7 +61,7 @@ def state(cluster, order):
 def check_out(cluster, customer, count):
     """Returns the id of the order, which waits."""
     answer = http.call(cluster.gateway_addresses[0], SHOP, "Checkout", {"customer": customer, "sku": "tea", "count": count},
-                         headers={"Prefer": "respond-async"})
+                       headers={"Prefer": "respond-async"})
     assert answer.status == 202, answer
     order = answer.json()["id"]
     wait_until(lambda: state(cluster, order).get("state") == "waiting", 60, "the checkout waits", alive=cluster.nodes)
