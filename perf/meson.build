@@ -2,14 +2,16 @@
 perf_jansson_dep = dependency('jansson', include_type: 'system')
 perf_link_args = export_api + ['-Wl,--wrap=clock_gettime'] # virtual time for counting instructions: clock.h
 tpcc_sources = files('tpcc/generator.c', 'tpcc/record.c')
-perf_sources = ['probe.c', 'probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', tpcc_sources, 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
+perf_sources = ['probe_inproc.c', 'probe_floor.c', 'probe_http.c', 'probe_json.c', 'probe_redis.c', 'probe_state.c', 'probe_growth.c', 'cluster.c', 'client.c', 'load.c', tpcc_sources, 'recovery.c', 'hops.c', 'stalls.c', 'histogram.c', 'clock.c', 'stream.c', 'http2_client.c']
 perf_deps = [config_dep, stages_dep, gateway_core_dep, runtime_dep, sodium_dep, perf_jansson_dep, microhttpd_dep, gnutls_dep, nghttp2_dep, uring_dep, dependency('threads')]
 
 # The cluster on one thread without DPDK: fabric.h.
-maroon_perf_probe = executable('maroon-perf-probe', perf_sources + ['fabric_memory.c', 'probe_dump.c'], c_args: '-DPERF_DUMP',
+maroon_perf_probe = executable('maroon-perf-probe', 'probe.c', perf_sources, 'fabric_memory.c', 'probe_dump.c', c_args: '-DPERF_DUMP',
   include_directories: root_inc, dependencies: perf_deps + [controlplane_dep, transcode_dep], link_args: perf_link_args)
+perf_cluster_objects = maroon_perf_probe.extract_objects('cluster.c', 'client.c', 'clock.c', 'fabric_memory.c') # for tests
 # The same over rings, and what speaks to other processes.
-maroon_perf_net = executable('maroon-perf-net', perf_sources + ['fabric_ring.c', 'probe_net.c', 'probe_client.c', 'probe_echo.c'],
+maroon_perf_net = executable('maroon-perf-net', 'probe.c', 'fabric_ring.c', 'probe_net.c', 'probe_client.c', 'probe_echo.c',
+  objects: maroon_perf_probe.extract_objects(perf_sources),
   c_args: '-DPERF_NET', include_directories: root_inc, dependencies: perf_deps + [net_dep, net_config_dep, transcode_dep], link_args: perf_link_args)
 executable('perf-reads', 'reads.c', include_directories: root_inc, link_with: maroon_lib)
 perf_tpcc = executable('perf-tpcc', 'tpcc/driver.c', tpcc_sources, 'tpcc/transport_client.c', 'tpcc/transport_http.c',
@@ -23,7 +25,8 @@ if not build_tests
 endif
 
 # What figures go through.
-test('perf_measure', executable('test_perf_measure', 'test_measure.c', 'histogram.c', 'load.c', tpcc_sources, 'recovery.c', 'clock.c', include_directories: root_inc,
+test('perf_measure', executable('test_perf_measure', 'test_measure.c', include_directories: root_inc,
+  objects: maroon_perf_probe.extract_objects('histogram.c', 'load.c', tpcc_sources, 'recovery.c', 'clock.c'),
   implicit_include_directories: false, link_args: '-Wl,--wrap=clock_gettime',
   dependencies: [proto_dep, perf_jansson_dep, dependency('cmocka'), cc.find_library('m')]), suite: 'unit')
 

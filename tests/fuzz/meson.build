@@ -53,9 +53,8 @@ if clang.found() and has_libfuzzer and get_option('b_sanitize') == 'none'
 endif
 
 # A whole node, in one process: no privileges, no DPDK ports.
-fuzz_node_packets = executable('node_packets', 'node_packets.c', 'mutate.c', '../../perf/cluster.c', '../../perf/client.c',
-  '../../perf/clock.c', '../../perf/fabric_memory.c', include_directories: root_inc, dependencies: perf_deps,
-  link_args: perf_link_args)
+fuzz_node_packets = executable('node_packets', 'node_packets.c', 'mutate.c', objects: perf_cluster_objects,
+  include_directories: root_inc, dependencies: perf_deps, link_args: perf_link_args)
 test('node_packets', fuzz_node_packets, suite: ['fuzz', 'asan', 'long'], timeout: 240,
   args: get_option('b_sanitize') == 'none' ? ['10000000'] : ['500000'])
 

@@ -24,5 +24,5 @@ import_set = custom_target('import_set', input: 'import.proto', output: 'import.
     '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 import_embedded = custom_target('import_embedded', input: import_set, output: 'import_set.c', capture: true,
   command: [embed_py, 'import_set', '@INPUT@'])
-test('ctl_import', executable('test_ctl_import', 'test_import.c', ctl_import_file_sources, import_embedded,
+test('ctl_import', executable('test_ctl_import', 'test_import.c', import_embedded, objects: maroonctl_exe.extract_objects(ctl_import_file_sources),
   dependencies: [common_dep, transcode_dep, csv_dep, cmocka_dep]), suite: 'unit', timeout: 60)

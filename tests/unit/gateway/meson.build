@@ -1,17 +1,8 @@
-test('gateway_core', executable('test_gateway_core', 'test_core.c', 'fixture.c', include_directories: root_inc,
-  dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_core_watch', executable('test_gateway_core_watch', 'test_core_watch.c', 'fixture.c',
-  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_core_alone', executable('test_gateway_core_alone', 'test_core_alone.c', 'fixture.c',
-  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_core_system', executable('test_gateway_core_system', 'test_core_system.c', 'fixture.c',
-  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_core_results', executable('test_gateway_core_results', 'test_core_results.c', 'fixture.c',
-  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_core_callers', executable('test_gateway_core_callers', 'test_core_callers.c', 'fixture.c',
-  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_core_members', executable('test_gateway_core_members', 'test_core_members.c', 'fixture.c',
-  include_directories: root_inc, dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+gateway_fixture = static_library('gateway_fixture', 'fixture.c', dependencies: [gateway_core_dep, cmocka_dep])
+foreach name : ['core', 'core_watch', 'core_alone', 'core_system', 'core_results', 'core_callers', 'core_members']
+  test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', link_with: gateway_fixture,
+    dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+endforeach
 shapes_protos = []
 foreach name : ['shapes', 'known', 'presence']
   shapes_protos += custom_target(name + '_proto', input: name + '.proto', output: [name + '.pb-c.c', name + '.pb-c.h'],
@@ -34,25 +25,27 @@ test('gateway_tasks', executable('test_gateway_tasks', 'test_tasks.c', include_d
   dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_client', executable('test_gateway_client', 'test_client.c', include_directories: root_inc,
   link_with: maroon_lib, dependencies: [cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_http_text', executable('test_gateway_http_text', 'test_http_text.c', gateway_text_sources, include_directories: root_inc,
-  dependencies: [common_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_auth', executable('test_gateway_auth', 'test_auth.c', gateway_auth_check_sources,
-  files('../../../gateway/ini/ini.c', '../../../gateway/outside/secrets.c'), include_directories: root_inc,
+test('gateway_http_text', executable('test_gateway_http_text', 'test_http_text.c', include_directories: root_inc,
+  objects: maroon_gateway.extract_objects(gateway_text_sources), dependencies: [common_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('gateway_auth', executable('test_gateway_auth', 'test_auth.c', include_directories: root_inc,
+  objects: maroon_gateway.extract_objects(gateway_auth_check_sources, 'gateway/ini/ini.c', 'gateway/outside/secrets.c'),
   dependencies: [common_dep, proto_dep, schema_dep, cjose_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_transport', executable('test_gateway_transport', 'test_transport.c', '../../../gateway/server/buffers.c',
-  '../../../gateway/server/tls_hello.c', include_directories: root_inc, dependencies: [gnutls_dep, cmocka_dep]), suite: 'unit', timeout: 60)
-test('gateway_learn', executable('test_gateway_learn', 'test_learn.c', gateway_learn_sources, include_directories: root_inc,
-  dependencies: [common_dep, port_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('gateway_transport', executable('test_gateway_transport', 'test_transport.c', include_directories: root_inc,
+  objects: maroon_gateway.extract_objects('gateway/server/buffers.c', 'gateway/server/tls_hello.c'),
+  dependencies: [gnutls_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+test('gateway_learn', executable('test_gateway_learn', 'test_learn.c', include_directories: root_inc,
+  objects: maroon_gateway.extract_objects(gateway_learn_sources), dependencies: [common_dep, port_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 foreach name : ['outside_table', 'outside_text']
-  test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', gateway_outside_text_sources,
+  test('gateway_' + name, executable('test_gateway_' + name, 'test_' + name + '.c', objects: maroon_gateway.extract_objects(gateway_outside_text_sources),
     include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 endforeach
 outside_rest_set = custom_target('outside_rest_set', input: 'outside_rest.proto', output: 'outside_rest.pb',
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '--proto_path=@CURRENT_SOURCE_DIR@',
             '--proto_path=' + meson.project_source_root() / 'include', '@INPUT@'])
-test('gateway_outside_rest', executable('test_gateway_outside_rest', 'test_outside_rest.c', gateway_outside_rest_sources,
+test('gateway_outside_rest', executable('test_gateway_outside_rest', 'test_outside_rest.c',
   custom_target('outside_rest_set_c', input: outside_rest_set, output: 'outside_rest_set.c', capture: true,
                 command: [embed_py, 'outside_rest_set', '@INPUT@']),
+  objects: maroon_gateway.extract_objects(gateway_outside_rest_sources),
   include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 outside_embedded = []
 foreach name : ['outside', 'outside_older']
@@ -62,12 +55,14 @@ foreach name : ['outside', 'outside_older']
   outside_embedded += custom_target(name + '_set_c', input: set, output: name + '_set.c', capture: true,
     command: [embed_py, name + '_set', '@INPUT@'])
 endforeach
-test('gateway_outside', executable('test_gateway_outside', 'test_outside.c', outside_embedded, gateway_outside_sources, include_directories: root_inc,
+test('gateway_outside', executable('test_gateway_outside', 'test_outside.c', outside_embedded, include_directories: root_inc,
+  objects: maroon_gateway.extract_objects(gateway_outside_sources),
   dependencies: [common_dep, http_client_dep, tasks_proto_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 120)
 
 rest_set = custom_target('rest_set', input: 'rest.proto', output: 'rest.pb',
   command: [protoc_c, '--descriptor_set_out=@OUTPUT@', '--include_imports', '--proto_path=@CURRENT_SOURCE_DIR@',
             '--proto_path=' + meson.project_source_root() / 'include', '@INPUT@'])
 rest_embedded = custom_target('rest_set_c', input: rest_set, output: 'rest_set.c', capture: true, command: [embed_py, 'rest_set', '@INPUT@'])
-test('gateway_rest', executable('test_gateway_rest', 'test_rest.c', rest_embedded, gateway_rest_table_sources, gateway_rest_fill_sources,
+test('gateway_rest', executable('test_gateway_rest', 'test_rest.c', rest_embedded,
+  objects: maroon_gateway.extract_objects(gateway_rest_table_sources, gateway_rest_fill_sources),
   include_directories: root_inc, dependencies: [common_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)

@@ -1,22 +1,22 @@
-test('stages_learn', executable('test_learn', 'test_learn.c', '../replica/follower.c', dependencies: [stages_dep, config_dep, cmocka_dep]),
+test('stages_learn', executable('test_learn', 'test_learn.c', link_with: replica_follower, dependencies: [stages_dep, config_dep, cmocka_dep]),
   suite: 'unit', timeout: 60)
 test('stages_lacking', executable('test_lacking', 'test_lacking.c', dependencies: [stages_dep, config_dep, cmocka_dep],
   link_args: '-Wl,--wrap=replica_leads'), suite: 'unit')
-test('stages_fresh', executable('test_fresh', 'test_fresh.c', '../../../dataplane/stages/fresh.c', include_directories: root_inc,
+test('stages_fresh', executable('test_fresh', 'test_fresh.c', objects: stages_lib.extract_objects('fresh.c'), include_directories: root_inc,
   dependencies: [replica_dep, cmocka_dep]), suite: 'unit')
-test('stages_reads', executable('test_reads', 'test_reads.c', '../../../dataplane/stages/reads.c', include_directories: root_inc,
+test('stages_reads', executable('test_reads', 'test_reads.c', objects: stages_lib.extract_objects('reads.c'), include_directories: root_inc,
   dependencies: [common_dep, cmocka_dep]), suite: 'unit')
-test('stages_served', executable('test_served', 'test_served.c', '../../../dataplane/stages/served.c', include_directories: root_inc,
+test('stages_served', executable('test_served', 'test_served.c', objects: stages_lib.extract_objects('served.c'), include_directories: root_inc,
   link_with: deployed_test_lib, dependencies: runtime_test_dep), suite: 'unit')
 test('stages_replay_plan', executable('test_replay_plan', 'test_replay_plan.c', dependencies: [replay_plan_dep, cmocka_dep]),
   suite: 'unit')
-test('stages_trail', executable('test_trail', 'test_trail.c', '../../../dataplane/stages/trail.c', '../../../dataplane/stages/trail_record.c',
-    '../../../dataplane/stages/snapshots.c', include_directories: root_inc, dependencies: [controlplane_dep, cmocka_dep, threads_dep]),
+test('stages_trail', executable('test_trail', 'test_trail.c', objects: stages_lib.extract_objects('trail.c', 'trail_record.c', 'snapshots.c'),
+    include_directories: root_inc, dependencies: [controlplane_dep, cmocka_dep, threads_dep]),
   suite: 'unit', timeout: 60)
-test('stages_machines', executable('test_machines', 'test_machines.c', '../../../dataplane/stages/machines.c', include_directories: root_inc,
+test('stages_machines', executable('test_machines', 'test_machines.c', objects: stages_lib.extract_objects('machines.c'), include_directories: root_inc,
     dependencies: [common_dep, cmocka_dep, threads_dep]),
   suite: 'unit', timeout: 60)
-test('stages_long_calls', executable('test_long_calls', 'test_long_calls.c', '../../../perf/cluster.c', '../../../perf/client.c',
-    '../../../perf/clock.c', '../../../perf/fabric_memory.c', include_directories: root_inc, dependencies: [perf_deps, cmocka_dep],
+test('stages_long_calls', executable('test_long_calls', 'test_long_calls.c', objects: perf_cluster_objects,
+    include_directories: root_inc, dependencies: [perf_deps, cmocka_dep],
     link_args: perf_link_args + ['-Wl,--wrap=mrn_respond']),
   suite: 'unit', timeout: 60)
