@@ -1,5 +1,6 @@
 """Style as a program: what the compiler does not see. Each complaint says what to do instead.
 check.py [ROOT]; exit status 1 when there are complaints, 77 when clang-format is missing and all else is well."""
+import hashlib
 import pathlib
 import re
 import subprocess
@@ -215,10 +216,13 @@ def check_links():
 
 
 def check_format(paths):
-    """Complaints of clang-format, one a file; None when CI's version is not installed."""
+    """Complaints of clang-format, one a file; None when CI's version is not installed. Files that passed before are skipped."""
     program = llvm.find("clang-format")
     if not program:
         return None
+    settings, passed = f"{program}\0".encode() + (ROOT / ".clang-format").read_bytes(), repository.passed_checks()
+    marks = {path: passed / hashlib.sha256(settings + f"{path.name}\0".encode() + path.read_bytes()).hexdigest() for path in paths}
+    paths = [path for path in paths if not marks[path].exists()]
     complaints = {}
     for begin in range(0, len(paths), 64):
         done = subprocess.run([program, "--dry-run", "-Werror", *map(str, paths[begin:begin + 64])],
@@ -227,6 +231,8 @@ def check_format(paths):
             complaints.setdefault(path, f"{pathlib.Path(path).relative_to(ROOT)}:{line}: not formatted; run make format")
         if done.returncode != 0 and not complaints:
             complaints[""] = f"clang-format: {done.stderr.strip()[:200]}"
+    for mark in [] if complaints else marks.values():
+        mark.touch()
     return list(complaints.values())
 
 
