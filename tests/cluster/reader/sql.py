@@ -8,12 +8,14 @@ import os
 import pathlib
 import random
 import resource
+import signal
 import subprocess
 import sys
 import tarfile
+from concurrent import futures
 
 from lib import cluster as c
-from lib import http, local, maroonctl
+from lib import asan, http, local, maroonctl
 from lib.cases import SharedCluster
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -151,7 +153,19 @@ class Lab:
         return self.solo.call(SERVICE, method, message, headers).expect(status)
 
     def post(self, sql, **members):
-        self.connection.request("POST", "/v1/sql", json.dumps({"sql": sql, **members}))
+        """Repeats the query only if its process is seen to have deadlocked in ASan (lib/asan.py)."""
+        deadlocked = []
+        with futures.ThreadPoolExecutor(1) as pool:
+            answer = pool.submit(self.post_once, json.dumps({"sql": sql, **members}))
+            while not futures.wait([answer], timeout=1).done:
+                for pid in filter(asan.waits_for_lock, self.children()):
+                    print(f"process {pid} inherited a lock of ASan", flush=True)
+                    os.kill(pid, signal.SIGKILL)
+                    deadlocked.append(pid)
+        return self.post(sql, **members) if deadlocked else answer.result()
+
+    def post_once(self, body):
+        self.connection.request("POST", "/v1/sql", body)
         response = self.connection.getresponse()
         return http.Answer(response.status, {key.lower(): value for key, value in response.getheaders()}, response.read())
 
