@@ -28,7 +28,7 @@ comma := ,
 # Given on the command line (make run-local PORT=3001) these reach the programs through the environment.
 export BUILD BUILD_ASAN NODE GATEWAY CTL
 
-.PHONY: help deps deps-test deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
+.PHONY: help deps deps-test deps-long deps-compose build build-test build-mn demo run-local run-gateway cluster stop-cluster \
   run-compose stop-compose compose-logs test-compose image test-kubernetes package test-package test check test-long test-fresh test-pci sim sim-mutants model soak trained bench bench-peers bench-page bench-check \
   docs format tidy clean
 
@@ -111,10 +111,12 @@ test: deps-test ## unit tests, a short simulation and real clusters; SUITES=styl
 check: build-test ## lints what changed, and runs the tests of one folder or subject: ONLY=sink
 	@python3 -B tests/check.py $(BUILD) $(or $(ONLY),$(error name a folder or subject, as in: make check ONLY=sink))
 
-test-long: deps-test ## all other tests that CI runs: linters, sanitizers, fuzzers, upgrades, size sweeps
+deps-long: deps-test
 	-@$(MAKE) --no-print-directory -k rust typescript # after a failure, the other tests still run
 	-@sh deploy/install-deps.sh browser
 	-@sh deploy/install-deps.sh servers
+
+test-long: deps-long ## all other tests that CI runs: sanitizers, fuzzers, SDKs, upgrades and most scenarios
 	@sh tests/run.sh --long $(subst $(comma), ,$(SUITES))
 
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie
@@ -147,7 +149,7 @@ sim-mutants: build-test ## checks that the simulator catches every planted bug
 model: ## model-checks the protocol's core; takes up to 30 minutes and 6 GB
 	@sh tests/model/run.sh $(MODEL) $(abspath $(BUILD))/model
 
-soak: build-test ## runs the scenarios at full size: ROUNDS (root); takes hours
+soak: build-test deps-long ## runs the slowest tests, and the scenarios at full size: ROUNDS (root); takes hours
 	@sh tests/soak.sh $(ROUNDS)
 
 trained: deps-test ## builds with profile-guided optimization, as for the packages, into build-trained

@@ -1,9 +1,9 @@
 """Builds and runs meson's tests from one queue, longest first. Unlike `meson test`, it mixes the tests of two build directories, measures
 CPU time, and fails a scenario if any of its processes wrote a sanitizer report. The logs of failed tests stay in BUILD/failed-tests.
 
-usage: runner.py BUILD [--sanitized BUILD_ASAN] [SUITE-OR-TEST...]
-Without --sanitized, it runs the tests of `make test`, or those named. With it, it runs the tests of `make test-long`, or those of them
-that are named."""
+usage: runner.py BUILD [--sanitized BUILD_ASAN [--soak]] [SUITE-OR-TEST...]
+Without --sanitized, it runs the tests of `make test`, or those named. With it, it runs the long tests: those named, or else all that
+soak-only.txt does not list. With --soak, it runs those that the file lists."""
 import argparse
 import contextlib
 import json
@@ -24,6 +24,7 @@ POLL_S = 0.02
 SKIP_STATUS = 77
 CACHE = pathlib.Path(os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon")
 DURATIONS = CACHE / "test-durations.json"
+SOAK_ONLY = pathlib.Path(__file__).with_name("soak-only.txt")
 
 
 def introspect(build, kind):
@@ -86,11 +87,18 @@ class Test:
         return {"name": self.name, "result": result, "output": output, "wall_s": duration_s, "cpu_s": usage.ru_utime + usage.ru_stime}
 
 
-def select(build, sanitized_build, names):
+def soak_only(tests):
+    names = {line for line in SOAK_ONLY.read_text().splitlines() if line and not line.startswith("#")}
+    return [test for test in tests if test.name in names]
+
+
+def select(build, sanitized_build, soak, names):
     tests = [Test(build, definition, False) for definition in introspect(build, "tests")]
     if sanitized_build:
         sanitized = [Test(sanitized_build, definition, True) for definition in introspect(sanitized_build, "tests")]
         tests = [test for test in tests if test.belongs("long")] + [test for test in sanitized if test.belongs("unit", "asan")]
+        deferred = soak_only(tests)
+        tests = [test for test in tests if names or (test in deferred) == soak]
     elif not names:
         tests = [test for test in tests if not test.belongs("long", "slow", "asan")]
     return [test for test in tests if not names or test.belongs(*names)]
@@ -142,11 +150,12 @@ def main(arguments=None):
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("build", type=lambda path: pathlib.Path(path).resolve())
     parser.add_argument("--sanitized", type=lambda path: pathlib.Path(path).resolve())
+    parser.add_argument("--soak", action="store_true")
     parser.add_argument("names", nargs="*")
     options = parser.parse_intermixed_args(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     signal.signal(signal.SIGINT, lambda *_: sys.exit(130))
-    tests = select(options.build, options.sanitized, options.names)
+    tests = select(options.build, options.sanitized, options.soak, options.names)
     for name in options.names:
         if not any(test.belongs(name) for test in tests):
             sys.exit(f"there is no test or suite {name}; `meson test -C {options.build} --list` names them")

@@ -32,6 +32,7 @@ soak() { # name, scenario and its arguments
     try "$name" python3 "$here/cluster" "$@"
 }
 
+try long_tests sh "$here/run.sh" --long --soak
 soak crash_disk crash --durability disk --rounds "$rounds" --seed 101 --p50-ms 500 --max-ms 2000
 soak crash_memory crash --durability memory --rounds "$rounds" --seed 102 --p50-ms 500 --max-ms 2000
 soak handover_memory handover --count 20 --most-ms 10

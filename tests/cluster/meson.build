@@ -8,14 +8,15 @@ if is_variable('proto_dep')
 endif
 cluster_programs += executable('cluster-hello-sender', 'helpers/hello_sender.c', dependencies: [proto_dep, gnutls_dep],
   include_directories: root_inc, implicit_include_directories: false)
+node_objects = maroon_node.extract_all_objects(recursive: false)
 # A node whose bank is wrong, for the quarantine. The symbol of an object file goes before the library's.
-cluster_programs += executable('cluster-node-diverging', node_sources, 'helpers/diverging_bank.c',
+cluster_programs += executable('cluster-node-diverging', 'helpers/diverging_bank.c', objects: node_objects,
   include_directories: root_inc, dependencies: node_deps)
-cluster_programs += executable('cluster-node-parts', node_sources, 'helpers/parts.c',
+cluster_programs += executable('cluster-node-parts', 'helpers/parts.c', objects: node_objects,
   include_directories: root_inc, dependencies: node_deps, link_args: '-Wl,--wrap=parts_start')
 # A node and maroonctl with the planted bugs that revocation.py must find. `make sim-mutants` builds them.
 revocation_mutant_sources = files('helpers/revocation_mutant.c', '../../controlplane/revocation/revocation_etcd.c')
-executable('cluster-node-mutant', revocation_mutant_sources, objects: maroon_node.extract_all_objects(recursive: false),
+executable('cluster-node-mutant', revocation_mutant_sources, objects: node_objects,
   c_args: '-DMAROON_MUTANTS', include_directories: root_inc, dependencies: node_deps, link_args: export_api, build_by_default: false)
 executable('cluster-ctl-mutant', revocation_mutant_sources, '../../controlplane/restore/restore_revocations.c',
   objects: maroonctl_exe.extract_all_objects(recursive: false), c_args: '-DMAROON_MUTANTS', include_directories: root_inc,
@@ -111,7 +112,7 @@ foreach name, scenario : {
   'large_calls': ['workflows/large_calls.py', 600, []],
   'large_calls_released': ['workflows/large_calls.py', 900, ['--released']],
   'saga': ['consensus/workloads.py', 500, '--workloads Saga --faults KillGateways KillLeader KillAllNodes'.split()],
-  'workloads': ['consensus/workloads.py', 900, []],
+  'workloads': ['consensus/workloads.py', 900, '--faults KillLeader ReplaceMember'.split()],
   'refusal_cost': ['gateway/refusal_cost.py', 600, []],
   'rest_routes': ['gateway/rest_routes.py', 600, []],
   'reader_disk': ['reader/reader_follow.py', 600, ['disk']],

@@ -8,7 +8,7 @@ foreach version : ['1', '2']
 endforeach
 foreach level, seeds : {'newest': '200', '8': '150', 'upgrade': '40'}
   test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
-    suite: 'sim', timeout: 300, env: cluster_environment, depends: durable_model)
+    suite: level == '8' ? ['sim', 'long'] : 'sim', timeout: 300, env: cluster_environment, depends: durable_model)
 endforeach
 foreach name, words : {'agreement_c': ['c'], 'agreement_rust': ['rust'], 'agreement_ts': ['ts'], 'reconcile': []}
   test('durable_' + name, python, args: [files(name.split('_')[0] + '.py'), words], suite: ['cluster', 'long'], timeout: 400,

@@ -14,7 +14,7 @@ from . import cluster as c
 from . import scenario
 from .process import Process, wait_until
 
-SINK = c.BUILD / "sink/maroon-sink"
+SINK = c.BUILD / "cmd/sink/maroon-sink"
 PASSWORD = "s3cret-of-the-sink"
 
 
