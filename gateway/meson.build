@@ -18,11 +18,11 @@ cjose_dep = dependency('cjose', include_type: 'system')
 wslay_dep = cc.find_library('wslay', has_headers: 'wslay/wslay.h')
 md_dep = dependency('libmd', include_type: 'system')
 gateway_text_sources = files('server/origins.c')
-gateway_server_sources = gateway_text_sources + files(
+gateway_transport_sources = files('server/buffers.c', 'server/tls_hello.c')
+gateway_server_sources = gateway_text_sources + gateway_transport_sources + files(
   'server/accept.c',
   'server/answers.c',
   'server/body.c',
-  'server/buffers.c',
   'server/calls.c',
   'server/connections.c',
   'server/facts.c',
@@ -52,7 +52,6 @@ gateway_server_sources = gateway_text_sources + files(
   'server/tasks.c',
   'server/telemetry.c',
   'server/tls.c',
-  'server/tls_hello.c',
   'server/waits.c',
 )
 gateway_learn_sources = files('server/learn.c', 'server/catalog.c')

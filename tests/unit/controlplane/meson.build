@@ -12,8 +12,7 @@ foreach name : ['mailbox', 'etcd', 'etcd_hostile', 'etcd_members', 'etcd_tls', '
 endforeach
 test('controlplane-control',
   executable('test_controlplane_control', 'test_control.c',
-    objects: maroonctl_exe.extract_objects('cmd/ctl/ctl_http.c', 'cmd/ctl/ctl_tls.c', 'cmd/ctl/ctl_progress.c', 'cmd/ctl/ctl_tables.c',
-      'cmd/ctl/ctl_terminal.c'),
+    objects: maroonctl_exe.extract_objects(ctl_client_sources),
     link_with: controlplane_fixture, include_directories: root_inc,
     dependencies: [controlplane_dep, runtime_dep, cmocka_dep, threads_dep]),
   env: {'MAROONCTL': maroonctl_exe.full_path()}, depends: maroonctl_exe, suite: 'unit', timeout: 120)

@@ -28,10 +28,10 @@ test('gateway_client', executable('test_gateway_client', 'test_client.c', includ
 test('gateway_http_text', executable('test_gateway_http_text', 'test_http_text.c', include_directories: root_inc,
   objects: maroon_gateway.extract_objects(gateway_text_sources), dependencies: [common_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_auth', executable('test_gateway_auth', 'test_auth.c', include_directories: root_inc,
-  objects: maroon_gateway.extract_objects(gateway_auth_check_sources, 'gateway/ini/ini.c', 'gateway/outside/secrets.c'),
+  objects: maroon_gateway.extract_objects(gateway_auth_check_sources, gateway_outside_text_sources),
   dependencies: [common_dep, proto_dep, schema_dep, cjose_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_transport', executable('test_gateway_transport', 'test_transport.c', include_directories: root_inc,
-  objects: maroon_gateway.extract_objects('gateway/server/buffers.c', 'gateway/server/tls_hello.c'),
+  objects: maroon_gateway.extract_objects(gateway_transport_sources),
   dependencies: [gnutls_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_learn', executable('test_gateway_learn', 'test_learn.c', include_directories: root_inc,
   objects: maroon_gateway.extract_objects(gateway_learn_sources), dependencies: [common_dep, port_dep, transcode_dep, cmocka_dep]), suite: 'unit', timeout: 60)
