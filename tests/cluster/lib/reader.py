@@ -4,11 +4,14 @@
     reader.wait_current()                    # it has executed all that the nodes have committed
     reader.request("/v1/status").json()      # with the admin identity or the token, where one is needed
     solo.ctl("sql", "--reader", reader.address, "select 1")"""
+import os
 import pathlib
+import signal
 import socket
+from concurrent import futures
 
+from . import asan, http
 from . import cluster as c
-from . import http
 from .process import Process, wait_until
 
 READER = c.BUILD / "maroon-reader"
@@ -66,7 +69,32 @@ class Reader:
         self.start()
 
     def request(self, path, method="GET", body=None, headers=None, timeout=120, tls=None):
-        return http.request(self.address, path, method, body, {**self.headers, **(headers or {})}, timeout, tls)
+        arguments = (self.address, path, method, body, {**self.headers, **(headers or {})}, timeout, tls)
+        return self.query(http.request, *arguments) if path.startswith(("/v1/sql", "/v1/tables")) else http.request(*arguments)
+
+    def children(self):
+        """The query processes that have not exited."""
+        found = []
+        for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
+            try:
+                pid, name, state, parent = path.read_text().split()[:4]
+            except OSError:
+                continue
+            if name == "(maroon-query)" and state != "Z" and int(parent) == self.process.pid:
+                found.append(int(pid))
+        return found
+
+    def query(self, send, *arguments, **options):
+        """Returns the result of `send`. Repeats it only if the query's process is seen to have deadlocked in ASan (asan.py)."""
+        deadlocked = []
+        with futures.ThreadPoolExecutor(1) as pool:
+            result = pool.submit(send, *arguments, **options)
+            while not futures.wait([result], timeout=1).done:
+                for pid in filter(asan.waits_for_lock, self.children()):
+                    print(f"process {pid} inherited a lock of ASan", flush=True)
+                    os.kill(pid, signal.SIGKILL)
+                    deadlocked.append(pid)
+        return self.query(send, *arguments, **options) if deadlocked else result.result()
 
     def open(self, path, timeout=120):
         """Starts a GET and returns its http.client.HTTPResponse, for a stream. The caller closes it."""

@@ -8,14 +8,12 @@ import os
 import pathlib
 import random
 import resource
-import signal
 import subprocess
 import sys
 import tarfile
-from concurrent import futures
 
 from lib import cluster as c
-from lib import asan, http, local, maroonctl
+from lib import http, local, maroonctl
 from lib.cases import SharedCluster
 from lib.process import wait_until
 from lib.reader import READER, Reader
@@ -153,16 +151,7 @@ class Lab:
         return self.solo.call(SERVICE, method, message, headers).expect(status)
 
     def post(self, sql, **members):
-        """Repeats the query only if its process is seen to have deadlocked in ASan (lib/asan.py)."""
-        deadlocked = []
-        with futures.ThreadPoolExecutor(1) as pool:
-            answer = pool.submit(self.post_once, json.dumps({"sql": sql, **members}))
-            while not futures.wait([answer], timeout=1).done:
-                for pid in filter(asan.waits_for_lock, self.children()):
-                    print(f"process {pid} inherited a lock of ASan", flush=True)
-                    os.kill(pid, signal.SIGKILL)
-                    deadlocked.append(pid)
-        return self.post(sql, **members) if deadlocked else answer.result()
+        return self.reader.query(self.post_once, json.dumps({"sql": sql, **members}))
 
     def post_once(self, body):
         self.connection.request("POST", "/v1/sql", body)
@@ -182,20 +171,8 @@ class Lab:
         return [c.absolute(c.CTL), "--admin", self.solo.admin, "sql", *map(str, words)]
 
     def ctl(self, *words, status=0, stdin=b""):
-        done = maroonctl.run("sql", *words, admin=self.solo.admin, status=status, input=stdin, text=False)
+        done = self.reader.query(maroonctl.run, "sql", *words, admin=self.solo.admin, status=status, input=stdin, text=False)
         return (done.stderr if status else done.stdout).decode()
-
-    def children(self):
-        """The reader's query processes that have not exited."""
-        found = []
-        for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
-            try:
-                pid, name, state, parent = path.read_text().split()[:4]
-            except OSError:
-                continue
-            if name == "(maroon-query)" and state != "Z" and int(parent) == self.reader.process.pid:
-                found.append(int(pid))
-        return found
 
     def begin(self, sql):
         connection = http.connect(self.reader.address, PATIENCE_S)
@@ -466,19 +443,19 @@ class Sql(SharedCluster):
             assert "error" in json.loads(error.__cause__.partial), error
 
         runaway = lab.begin(ENDLESS + "select count(*) from n")
-        [pid] = wait_until(lab.children, PATIENCE_S, "the query runs")
+        [pid] = wait_until(lab.reader.children, PATIENCE_S, "the query runs")
         wait_until(lambda: sorted(os.listdir(f"/proc/{pid}/fd")) == ["0", "1", "2"], PATIENCE_S, "it has closed the reader's descriptors")
         lab.call("Put", {"samples": [{"site": "live", "small": -7}]})
-        assert lab.rows("select small from lab_sample where site = 'live'") == [[-7]] and pid in lab.children()
+        assert lab.rows("select small from lab_sample where site = 'live'") == [[-7]] and pid in lab.reader.children()
         runaway.close()
-        wait_until(lambda: not lab.children(), 25, "the query has died with its client")
+        wait_until(lambda: not lab.reader.children(), 25, "the query has died with its client")
 
         unread = [lab.begin(ENDLESS + "select printf('%1000d', i) from n") for _ in range(2)]
-        wait_until(lambda: len(lab.children()) == 2, PATIENCE_S, "two queries wait for their clients")
+        wait_until(lambda: len(lab.reader.children()) == 2, PATIENCE_S, "two queries wait for their clients")
         lab.refused("select 1", "already running 2", 429)
         for connection in unread:
             connection.close()
-        wait_until(lambda: not lab.children(), PATIENCE_S, "both have died with their clients")
+        wait_until(lambda: not lab.reader.children(), PATIENCE_S, "both have died with their clients")
 
     def test_durable_calls(self):
         lab = self.lab
@@ -530,7 +507,7 @@ class Sql(SharedCluster):
         lab.refused("select 1", "might be stale", 412, allowStale=False, waitMs=1)
         for flags, status, text in ((["--wait-s", 1], 1, b"pass --allow-stale"), (["--allow-stale"], 0, b"may be stale")):
             command = lab.command("--reader", lab.reader.address, *flags, "select 1")
-            done = subprocess.run(command, capture_output=True, timeout=600, check=False)
+            done = lab.reader.query(subprocess.run, command, capture_output=True, timeout=600, check=False)
             assert (done.returncode, bool(done.stdout)) == (status, not status) and text in done.stderr, done
         patient = subprocess.Popen(lab.command("--reader", lab.reader.address, "--wait-s", 60, "select 1"), stdout=subprocess.DEVNULL)
         lab.solo.node.start()
