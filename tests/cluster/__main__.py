@@ -1,4 +1,5 @@
-"""Runs one scenario by its file name: python3 tests/cluster NAME [ARGUMENT...]"""
+"""Runs one scenario by its file name: python3 tests/cluster NAME [ARGUMENT...]
+tests/cluster/meson.build has the file and the arguments of each test."""
 import os
 import pathlib
 import sys

@@ -35,6 +35,11 @@ class Result(unittest.TestResult):
 
     addFailure = addError
 
+    def addSubTest(self, test, subtest, error):
+        if error:
+            subtest.cluster = test.cluster
+            self.addError(subtest, error)
+
 
 class SharedCluster(unittest.TestCase):
     """A subclass defines the class method `start`, which starts processes in `cls.cluster`, and methods named test_*."""
@@ -42,8 +47,13 @@ class SharedCluster(unittest.TestCase):
     @classmethod
     def main(cls, *arguments, **options):
         """Runs the cases that the command line names, or else all. `arguments` go to `start`, and `options` to scenario.application."""
-        names = [name for name in vars(cls) if name.startswith("test_")]
-        chosen = {word for word in sys.argv[1:] if word.startswith("test_")} or set(names)
+        names = list(dict.fromkeys(name for kind in reversed(cls.__mro__) for name in vars(kind) if name.startswith("test_")))
+        if not names:
+            sys.exit(f"{cls.__name__} has no methods named test_*")
+        if {"-h", "--help"} & set(sys.argv):
+            print("Name any of these cases to run only those:", *names, sep="\n  ")
+            return
+        chosen = {word for word in sys.argv[1:] if word.startswith("test_") or f"test_{word}" in names} or set(names)
         if unknown := chosen - set(names):
             sys.exit(f"unknown case {', '.join(sorted(unknown))}; the cases are {', '.join(names)}")
 

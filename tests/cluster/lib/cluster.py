@@ -303,7 +303,7 @@ class Cluster:
         """Index of the node that leads."""
         def found():
             leaders = [index for index, node in enumerate(self.nodes)
-                       if node.alive() and self.status(index)["role"] == "leader"]
+                       if node.running() and self.status(index)["role"] == "leader"]
             return leaders if len(leaders) == 1 else None
         return wait_until(found, seconds, "one node leads")[0]
 

@@ -72,6 +72,10 @@ class Process:
         if self.alive():
             os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
+    def running(self):
+        """Whether it is alive and not paused."""
+        return self.alive() and not os.waitid(os.P_PID, self.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT | os.WNOHANG)
+
     def resume(self):
         self.signal(signal.SIGCONT)
 

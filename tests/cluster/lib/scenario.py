@@ -24,7 +24,7 @@ def need_root():
 def need_programs(*paths):
     missing = [str(path) for path in paths if not os.access(cluster.absolute(path), os.X_OK)]
     if missing:  # not a reason to skip: a build that lacks a program would pass everything
-        sys.exit("not built: " + ", ".join(missing))
+        sys.exit(f"not built: {', '.join(missing)}; run `make build-test`")
 
 
 def main(scenario, programs=(cluster.NODE, cluster.GATEWAY), root=True, **settings):

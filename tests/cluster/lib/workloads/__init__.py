@@ -16,6 +16,7 @@ from ..reader import READER, Reader
 
 PATIENCE_S = 300
 STEP_PAUSE_S = 0.3
+REPORTED_ATTEMPT = 100  # a misspelled method would otherwise look like a hang
 
 
 class Part:
@@ -118,6 +119,8 @@ class Site:
             answer = http.call(self.cluster.gateway_addresses[0], service, method, message, 120, headers)
             # A gateway responds with 400, 404 or 501 until it has learned of a deployment.
             if answer.status in (400, 404, 501, 503, 504) and answer.headers.get("maroon-outcome") != "refused":
+                if attempts == REPORTED_ATTEMPT:
+                    print(f"still retrying {service}/{method}: {answer}", flush=True)
                 raise ValueError(answer)
             return answer
         answer = wait_until(final, PATIENCE_S, f"{method} has a result")
