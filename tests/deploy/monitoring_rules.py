@@ -67,7 +67,7 @@ CASES = {
 
 
 def section(page, heading):
-    return re.search(rf"^## {heading}$(.*?)^## ", (ROOT / page).read_text(), re.M | re.S).group(1)
+    return re.search(rf"^## {heading}$(.*?)(^## |\Z)", (ROOT / page).read_text(), re.M | re.S).group(1)
 
 
 def table_rows(text):
