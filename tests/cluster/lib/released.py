@@ -36,7 +36,7 @@ def build(commit, place, options, targets, change=None):
         if change:
             change(source)
         with open(log, "wb") as lines:
-            for command in (["meson", "setup", "-Dwerror=false", "-Ddebug=false", "-Doptimization=0", *options, output, source],
+            for command in (["meson", "setup", "-Dwerror=false", "-Ddebug=false", "-Doptimization=1", *options, output, source],
                             ["ninja", "-C", output, *targets]):
                 if subprocess.run(command, stdin=subprocess.DEVNULL, stdout=lines, stderr=lines).returncode:
                     raise RuntimeError(f"{commit} does not build here: {log.read_text(errors='replace')[-4000:]}")
