@@ -152,7 +152,8 @@ def die():
         cluster.others.append(Process("sleep", ["sleep", f"86{os.getpid()}"], cluster.workdir,
                                       cluster.network.namespace("x")).start())
         print("up", flush=True)
-        time.sleep(600)
+        for _ in range(6000):  # Python handles a signal that arrives just before a sleep only after that sleep
+            time.sleep(0.1)
 
 
 def harness(cluster):
