@@ -1,6 +1,6 @@
 """Recognizes a deadlock that is AddressSanitizer's own.
 
-Before GCC 14, its runtime does not take its locks around fork, as glibc's allocator does. A child can therefore inherit a lock that
+Unlike glibc's allocator, the runtime of GCC 12 does not take its locks around fork. A child can therefore inherit a lock that
 another thread of the parent held, and wait for it forever."""
 import contextlib
 import os

@@ -142,7 +142,7 @@ def old_gateway(cluster, mock, services):
     site.result(produced)
     site.wait(lambda: http.request(f"127.0.0.1:{port}", f"/v1/tx/{produced}").json()["state"] == "waiting", "it is shown as waiting")
     relayed = site.begin("Relay", {"count": LONGEST})
-    site.wait(lambda: http.request(site.address, f"/v1/tx/{relayed}").json()["state"] == "waiting", "the node has executed the call")
+    site.wait(lambda: site.state(relayed)["state"] == "waiting", "the node has executed the call")
     site.wait(lambda: "no gateway may call" in site.ctl("task", "show", relayed), "the old gateway leaves the call alone")
     assert not mock.lengths
     site.configure(services)
