@@ -86,11 +86,11 @@ class Reader:
 
     def query(self, send, *arguments, **options):
         """Returns the result of `send`. Repeats it only if the query's process is seen to have deadlocked in ASan (asan.py)."""
-        deadlocked = []
+        deadlocked, earlier = [], set(self.children())
         with futures.ThreadPoolExecutor(1) as pool:
             result = pool.submit(send, *arguments, **options)
             while not futures.wait([result], timeout=1).done:
-                for pid in filter(asan.waits_for_lock, self.children()):
+                for pid in filter(asan.waits_for_lock, set(self.children()) - earlier):
                     print(f"process {pid} inherited a lock of ASan", flush=True)
                     os.kill(pid, signal.SIGKILL)
                     deadlocked.append(pid)

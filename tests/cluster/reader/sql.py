@@ -11,6 +11,7 @@ import resource
 import subprocess
 import sys
 import tarfile
+from concurrent import futures
 
 from lib import cluster as c
 from lib import http, local, maroonctl
@@ -509,9 +510,10 @@ class Sql(SharedCluster):
             command = lab.command("--reader", lab.reader.address, *flags, "select 1")
             done = lab.reader.query(subprocess.run, command, capture_output=True, timeout=600, check=False)
             assert (done.returncode, bool(done.stdout)) == (status, not status) and text in done.stderr, done
-        patient = subprocess.Popen(lab.command("--reader", lab.reader.address, "--wait-s", 60, "select 1"), stdout=subprocess.DEVNULL)
-        lab.solo.node.start()
-        assert patient.wait(PATIENCE_S) == 0
+        with futures.ThreadPoolExecutor(1) as pool:
+            patient = pool.submit(lab.ctl, "--reader", lab.reader.address, "--wait-s", 60, "select 1")
+            lab.solo.node.start()
+            patient.result()
         check_added_index(lab)
 
     def test_joins(self):
