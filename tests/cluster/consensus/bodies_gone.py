@@ -100,13 +100,14 @@ def leader(cluster, disk):
     old = cluster.leader()
     victim, other = (old + 1) % 3, (old + 2) % 3
     status, helped = miss_bodies(cluster, victim)
+    committed = cluster.status(old)["commitSeq"]
     cluster.network.isolate(f"n{other}", "tcp")  # it cannot take the key, nor give of its journal
     cluster.nodes[old].kill()
     cluster.network.heal_ports()
     wait_until(lambda: cluster.status(victim)["role"] == "leader", 60, "who lacks the bodies leads", alive=[cluster.nodes[victim]])
     assert cluster.status(victim)["execSeq"] < status["lastSeq"] - 100, cluster.status(victim)
     cluster.network.heal()
-    wait_until(lambda: cluster.status(victim)["execSeq"] >= status["lastSeq"] + EPOCHS // 4, 60, "it executes what it lacked",
+    wait_until(lambda: cluster.status(victim)["execSeq"] >= committed, 60, "it executes what it lacked",
                alive=[cluster.nodes[victim], cluster.nodes[other]])
     how = helped.check(disk)
     cluster.load(count=100, connections=1, seed=1, first_account=900000)
