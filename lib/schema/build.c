@@ -83,6 +83,15 @@ const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t n
     return NULL;
 }
 
+uint32_t build_option_number(const void *options, uint32_t number) {
+    const ProtobufCMessageUnknownField *option =
+        build_option(options, number, PROTOBUF_C_WIRE_TYPE_VARINT);
+    uint32_t value = 0;
+    for (size_t i = 0; option != NULL && i < option->len && 7 * i < 32; i++)
+        value |= (uint32_t)(option->data[i] & 0x7f) << 7 * i;
+    return value;
+}
+
 /* ---- what is declared ---- */
 
 char *build_name_in(struct build *build, const char *scope, const char *name) {
@@ -240,6 +249,7 @@ static void build_name(struct build *build, const Schema__File *file) {
     schema->package = package;
     schema->version =
         file->options != NULL && file->options->version != 0 ? file->options->version : 1;
+    schema->semantics = build_option_number(file->options, OPTION_SEMANTICS) >= 2 ? 2 : 1;
 }
 
 static void build_all(struct build *build, const Schema__FileSet *set) {

@@ -103,6 +103,9 @@ bool build_in_cycle(struct build *build, struct build_message *outer, struct bui
  * Returns the last one with this number and wire type, or NULL. `options` may be NULL. */
 const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t number,
                                                  ProtobufCWireType wire);
+/* The same for a uint32 option. Returns 0 if it is not set. */
+uint32_t build_option_number(const void *options, uint32_t number);
+enum { OPTION_SEMANTICS = 50703, OPTION_IDEMPOTENCY_SPAN = 50706 };
 struct build_message *build_find_message(struct build *build, const char *type_name);
 struct build_message *build_lookup_message(struct build *build,
                                            const char *type_name);              /* or NULL */

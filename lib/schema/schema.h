@@ -220,6 +220,8 @@ struct schema_table {
     const struct schema_field *expires; /* that field, or NULL */
 };
 
+#define SCHEMA_IDEMPOTENCY_SPAN_MAX_S 31536000
+
 struct schema_method {
     const char *service, *name; /* `service` is fully qualified */
     const struct schema_message *request, *response;
@@ -227,6 +229,7 @@ struct schema_method {
     bool durable, internal;                                /* maroon/options.proto */
     const char *every;                                     /* its schedule; "": none */
     uint32_t (*call)(const void *request, void *response); /* NULL until it is bound */
+    uint32_t idempotency_span_s;                           /* 0: the cluster's setting */
     struct schema_access allow; /* (maroon.allow), in either ABI; levels below 8 ignore it */
 };
 
@@ -234,8 +237,9 @@ struct schema {
     const char *file, *package; /* of the main file, which is the last in the set */
     char name[64];              /* of the application: the package without its version */
     uint32_t version;
-    uint32_t abi;   /* 1 or 2 */
-    bool has_rules; /* if so, every method that is not internal has an access rule */
+    uint32_t abi;       /* 1 or 2 */
+    uint32_t semantics; /* (maroon.semantics); 1 if the file does not set it */
+    bool has_rules;     /* if so, every method that is not internal has an access rule */
     /* The messages in use. Each follows those that it embeds, but not necessarily those that its
      * spans refer to. */
     const struct schema_message **messages;

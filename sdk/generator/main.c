@@ -110,9 +110,7 @@ static bool has_watch_option(const Schema__File *file) {
 /* C stays on ABI 1 for as long as it can, so that it deploys to clusters below level 8. */
 static uint32_t choose_abi(struct plugin_report *report, const struct language *language) {
     const Schema__File *file = report->files[report->file_count - 1];
-    const ProtobufCMessageUnknownField *option =
-        build_option(file->options, ABI_OPTION, PROTOBUF_C_WIRE_TYPE_VARINT);
-    uint32_t declared = option != NULL ? option->data[0] : 0;
+    uint32_t declared = build_option_number(file->options, ABI_OPTION);
     if (declared > 2)
         plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
     if (!language->has_abi_1 || declared >= 2)
@@ -212,6 +210,23 @@ static struct schema *open_schema(struct plugin_report *report, uint32_t abi, ui
     return schema;
 }
 
+/* Nodes accept any value of these options, because older ones ignore them. */
+static void check_option_ranges(struct plugin_report *report) {
+    const Schema__File *file = report->files[report->file_count - 1];
+    if (build_option_number(file->options, OPTION_SEMANTICS) > 2)
+        plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.semantics) must be 1 or 2");
+    for (size_t s = 0; s < file->n_service; s++)
+        for (size_t m = 0; m < file->service[s]->n_method; m++) {
+            const Schema__Method *method = file->service[s]->method[m];
+            if (build_option_number(method->options, OPTION_IDEMPOTENCY_SPAN) >
+                SCHEMA_IDEMPOTENCY_SPAN_MAX_S)
+                plugin_diagnose(report, PLUGIN_ERROR, "",
+                                "%s.%s: (maroon.idempotency_span_s) must be at most %d",
+                                file->service[s]->name, method->name,
+                                SCHEMA_IDEMPOTENCY_SPAN_MAX_S);
+        }
+}
+
 static void check_size(struct plugin_report *report, uint32_t abi, size_t set_bytes) {
     if (set_bytes > LARGE_SCHEMA_MAX_BYTES)
         plugin_diagnose(report, PLUGIN_ERROR, "",
@@ -250,6 +265,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     uint8_t *set;
     struct schema *schema = open_schema(&report, abi, &set, &set_bytes);
     check_size(&report, abi, set_bytes);
+    check_option_ranges(&report);
     plugin_check_routes(&report, set, set_bytes);
     if (schema != NULL) {
         plugin_check_proto2(&report, schema);
