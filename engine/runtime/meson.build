@@ -15,7 +15,7 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
   command: [embed_py, 'task_legacy_set', '@INPUT@'])
 
 runtime_lib = static_library('runtime',
-  'derive.c', 'legacy.c', 'level.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
+  'capacity.c', 'derive.c', 'legacy.c', 'level.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
   'deploy/pruned_values.c', 'deploy/remove.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c',
   'exec/callers.c', 'exec/context.c', 'exec/digests.c', 'exec/execute.c', 'exec/failures.c', 'exec/flat.c', 'exec/methods.c', 'exec/module.c',

@@ -29,7 +29,7 @@ RUNTIME_INTERFACES = ("runtime.h", "deployed.h", "upcalls.h")
 RUNTIME_UPWARD_CALLS = {
     # The layout and growth of the region account for everything that is stored in it.
     "state/growth.c": ("runtime_catalogue", "runtime_catalogue_bytes", "runtime_catalogue_holds", "runtime_catalogue_runs",
-                       "runtime_context_fit", "runtime_indexes_trim", "runtime_waste_clean"),
+                       "runtime_context_fit", "runtime_indexes_bytes", "runtime_indexes_trim", "runtime_waste_clean"),
     "state/layout.c": ("runtime_methods_make", "runtime_rows_open"),
     # Watches depend on the entries of indexes.
     "tables/indexes.c": ("change_ring_add_entry",),

@@ -79,6 +79,13 @@ struct tasks_head {
     uint64_t callers_since_us; /* service time of the first call with a caller, + 1; 0: none */
     uint64_t restores;         /* since level 9 */
     uint64_t resumed_us;       /* logical time of the resume after a restore; UINT64_MAX: not yet */
+    /* Since level 9 (runtime/tasks/room.h): */
+    uint64_t claimed_bytes;    /* the part of reserved_bytes that claimed external calls hold */
+    uint64_t finished_bytes;   /* of finished calls, which are deleted when room is short */
+    uint64_t parked;           /* calls whose next step waits for room */
+    uint64_t favored;          /* the call that may use the second headroom; 0: none yet */
+    uint64_t favored_begun_us; /* when it started */
+    uint64_t favored_until_us; /* service time */
 };
 
 struct catalogue {

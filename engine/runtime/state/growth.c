@@ -86,7 +86,7 @@ static uint32_t entries_most(const struct runtime *runtime, uint32_t number) {
 }
 
 uint64_t runtime_growth_used_bytes(const struct runtime *runtime) {
-    uint64_t used_bytes = runtime_catalogue_bytes(runtime);
+    uint64_t used_bytes = runtime_catalogue_bytes(runtime) + runtime_indexes_bytes(runtime);
     for (uint32_t i = 0; i < REGION_TABLES_MAX; i++)
         if (runtime->tables[i].state != NULL)
             used_bytes += runtime_table_owned_bytes(&runtime->tables[i]);

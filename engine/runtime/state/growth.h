@@ -79,6 +79,12 @@ static inline uint64_t runtime_ring_run(const struct ring_places *places, uint64
     return length - counter % length;
 }
 
+/* Returns the size of a headroom: the space above a limit that only accepted work may use. */
+static inline uint64_t runtime_headroom_bytes(uint64_t limit_bytes) {
+    const uint64_t least_bytes = UINT64_C(16) << 20;
+    return limit_bytes / 8 > least_bytes ? limit_bytes / 8 : least_bytes;
+}
+
 /* ---- growth.c ---- */
 
 /* Enables growth. Returns NO_MEMORY if allocation fails, or the region would exceed its limit. */

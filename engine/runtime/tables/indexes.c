@@ -47,6 +47,11 @@ void runtime_index_drop(struct rows *rows, uint32_t number) {
         runtime_index_forget(rows, &rows->doubles[number - ROWS_STAGED]);
 }
 
+uint64_t runtime_indexes_bytes(const struct runtime *runtime) {
+    (void)runtime;
+    return 0;
+}
+
 bool runtime_index_same(const struct schema_index *a, const struct schema_index *b) {
     bool same = a->part_count == b->part_count && a->named_count == b->named_count;
     for (uint32_t i = 0; same && i < a->part_count; i++) {

@@ -108,15 +108,20 @@ void runtime_row_blobs_collect(const struct row_blobs *blobs, uint64_t extra_chu
     head->written_chunks = 0;
 }
 
+bool runtime_row_blobs_free_garbage(const struct row_blobs *blobs, const struct state *state,
+                                    int64_t wanted_bytes) {
+    while (state->budget_left_bytes < wanted_bytes && runtime_row_blobs_have_garbage(state))
+        (void)free_first(blobs);
+    return state->budget_left_bytes >= wanted_bytes;
+}
+
 /* Frees at most about as much as is needed, which bounds the undo log. Returns whether the blob may be
  * written: it has room, or takes no more than was freed for it. */
 static bool make_room(const struct row_blobs *blobs, int64_t cost_bytes) {
     const struct state *state = blobs->large->state;
     const int64_t before_bytes = state->budget_left_bytes;
-    const int64_t wanted_bytes = before_bytes < 0 ? before_bytes + cost_bytes : cost_bytes;
-    while (state->budget_left_bytes < wanted_bytes && runtime_row_blobs_have_garbage(state))
-        (void)free_first(blobs);
-    return state->budget_left_bytes >= wanted_bytes;
+    return runtime_row_blobs_free_garbage(
+        blobs, state, before_bytes < 0 ? before_bytes + cost_bytes : cost_bytes);
 }
 
 /* ---- values ---- */

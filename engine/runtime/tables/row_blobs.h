@@ -60,6 +60,10 @@ bool runtime_row_blob_equals(const struct row_blobs *blobs, struct row_blob blob
                              const uint8_t *bytes);
 void runtime_row_blob_discard(const struct row_blobs *blobs, struct row_blob blob);
 
+/* Frees garbage until the state's budget_left_bytes is at least `wanted_bytes`. Returns whether it is. */
+bool runtime_row_blobs_free_garbage(const struct row_blobs *blobs, const struct state *state,
+                                    int64_t wanted_bytes);
+
 /* After an epoch: frees as many chunks of garbage as the epoch wrote, and `extra_chunks` more. It
  * always finishes the last blob. */
 void runtime_row_blobs_collect(const struct row_blobs *blobs, uint64_t extra_chunks);

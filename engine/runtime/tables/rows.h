@@ -130,6 +130,9 @@ int runtime_indexes_fit(struct runtime *runtime);
  * NO_MEMORY. */
 int runtime_indexes_build(struct runtime *runtime, const struct runtime_crew *crew);
 
+/* Returns what the indexes count against state-bytes. */
+uint64_t runtime_indexes_bytes(const struct runtime *runtime);
+
 /* Whether both have the same keys. */
 bool runtime_index_same(const struct schema_index *a, const struct schema_index *b);
 
