@@ -23,8 +23,11 @@ void runtime_capacity(const struct runtime *runtime, struct runtime_capacity *re
         .state_used_bytes = runtime_growth_used_bytes(runtime),
         .indexes_bytes = runtime_indexes_bytes(runtime),
         .modules_bytes = runtime_catalogue_bytes(runtime),
-        .keys = runtime_idempotency_keys(runtime),
-        .keys_bytes = region(runtime)->key_bytes_next - region(runtime)->key_bytes_first,
+        .keys = runtime_key_store_count(runtime),
+        .keys_bytes = runtime_key_store_bytes(runtime),
+        .keys_added = runtime->keys_added.count,
+        .keys_added_bytes = runtime->keys_added.bytes,
+        .keys_added_byte_seconds = runtime->keys_added.byte_seconds,
     };
     capacity.rows_bytes =
         capacity.state_used_bytes - capacity.indexes_bytes - capacity.modules_bytes;

@@ -14,6 +14,8 @@ int runtime_derive(struct runtime *runtime, const struct table *config_tables) {
         error = runtime_deployment_open(runtime);
     if (error == 0)
         error = runtime_growth_load(runtime);
+    if (error == 0)
+        error = runtime_key_store_open(runtime);
     return error != 0 ? error : runtime_methods_make(runtime);
 }
 
@@ -23,6 +25,8 @@ void runtime_derived_move(struct runtime *to, struct runtime *from) {
     to->deployment = from->deployment;
     to->methods = from->methods;
     to->method_mask = from->method_mask;
+    to->key_indexes = from->key_indexes;
+    from->key_indexes = NULL;
     from->tables = NULL;
     from->rows = (struct rows){0};
     from->deployment = NULL;
@@ -32,6 +36,7 @@ void runtime_derived_move(struct runtime *to, struct runtime *from) {
 void runtime_derived_close(struct runtime *runtime) {
     runtime_deployment_close(&runtime->rows, runtime->deployment);
     runtime_rows_close(&runtime->rows);
+    runtime_key_store_close(runtime);
     free(runtime->tables);
     free(runtime->methods);
     runtime->deployment = NULL;

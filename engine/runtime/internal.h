@@ -177,6 +177,11 @@ struct runtime {
     uint64_t keys_full_count;   /* the same */
     struct runtime_rules rules; /* this, the spans and places below: of the state as it is */
     uint64_t span_us;
+    bool admits;                     /* FEATURE_ADMISSION (runtime/exec/admission.h) */
+    struct key_indexes *key_indexes; /* runtime/state/key_store.h */
+    struct {
+        uint64_t count, bytes, byte_seconds;
+    } keys_added; /* by this process (runtime/capacity.h) */
     struct ring_places key_places, key_bytes_places;
     struct table *tables; /* by number: those of the config's applications, then of deployed ones */
     uint32_t table_count; /* of the config's */
@@ -287,6 +292,8 @@ bool runtime_settings_hold(const struct runtime *runtime);
 /* Executes a control of kind SETTING. What wire_setting_refused refuses changes nothing. INVALID:
  * no such setting; NO_MEMORY: this node cannot have what the others now use. */
 int runtime_setting(struct runtime *runtime, uint16_t number, uint64_t value);
+/* At a step to the next level: raises a limit, which takes effect with runtime_growth_load. */
+void runtime_setting_raise(struct runtime *runtime, enum wire_setting setting, uint64_t value);
 
 /* ---- ranges.c ---- */
 /* Offset of the record of an active range, 0 when there is none. */
@@ -334,7 +341,7 @@ int runtime_results_find(const struct runtime *runtime, const struct range_recor
                          uint32_t *ret_copied);
 const char *runtime_results_check(const struct runtime *runtime);
 
-/* ---- keys.c ---- */
+/* ---- keys.c: the idempotency keys of levels below 9 ---- */
 void runtime_keys_expire(struct runtime *runtime, uint64_t logical_time_us);
 /* The record under the key, or NULL. */
 const struct key_record *runtime_keys_find(const struct runtime *runtime, const uint8_t key[16]);

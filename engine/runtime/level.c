@@ -6,6 +6,16 @@ uint32_t runtime_level(const struct runtime *runtime) {
     return runtime_level_of(region(runtime));
 }
 
+/* Level 9 counts more against the limits, so they rise for a cluster that has used them. */
+static int begin_admission(struct runtime *runtime) {
+    if (region(runtime)->key_next > 0)
+        runtime_setting_raise(runtime, WIRE_SETTING_idempotency_bytes,
+                              runtime_key_store_upgraded_bytes(runtime));
+    int error = runtime_growth_load(runtime);
+    runtime_growth_stay_ahead(runtime);
+    return error;
+}
+
 int runtime_level_raise(struct runtime *runtime, uint64_t level) {
     if (level != (uint64_t)runtime_level(runtime) + 1)
         return MRN_ERR_MISMATCH;
@@ -18,6 +28,8 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level) {
         return runtime_growth_begin(runtime);
     if (level == level_of(FEATURE_SYSTEM_TABLES))
         return runtime_system_upgrade(runtime);
+    if (level == level_of(FEATURE_ADMISSION))
+        return begin_admission(runtime);
     if (level != level_of(FEATURE_DEPLOYMENTS))
         return 0;
     int error = runtime_catalogue_begin(runtime);

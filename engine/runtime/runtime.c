@@ -17,6 +17,8 @@ static int open_parts(struct runtime *runtime) {
         runtime_region_format(runtime);
     if (error == 0)
         error = runtime_growth_load(runtime);
+    if (error == 0)
+        error = runtime_key_store_open(runtime);
     return error != 0 ? error : runtime_indexes_build(runtime, NULL);
 }
 
@@ -105,7 +107,7 @@ void runtime_facts(struct runtime *runtime, struct runtime_facts *ret_facts) {
     facts.result_hash = header->result_hash;
     facts.ranges_active = runtime_table_count(&runtime->ranges);
     facts.ranges_retired = runtime_table_count(&runtime->retired);
-    facts.idempotency_keys = runtime_table_count(&runtime->keys);
+    facts.idempotency_keys = runtime_idempotency_keys(runtime);
     facts.result_chunks_used = header->chunk_used_count;
     facts.result_chunks = runtime->layout.chunk_count;
     facts.results_kept = header->results_kept;
@@ -130,7 +132,8 @@ uint64_t runtime_keys_full(const struct runtime *runtime) {
 }
 
 uint32_t runtime_idempotency_keys(const struct runtime *runtime) {
-    return runtime_table_count(&runtime->keys);
+    uint64_t count = runtime_key_store_count(runtime);
+    return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }
 
 struct wire_hash runtime_result_hash(struct runtime *runtime) {
@@ -252,5 +255,7 @@ const char *runtime_check(const struct runtime *runtime) {
     const char *broken = runtime_check_by(runtime, NULL);
     if (broken == NULL)
         broken = runtime_rows_check(runtime);
+    if (broken == NULL)
+        broken = runtime_key_store_check(runtime);
     return broken != NULL ? broken : tasks_check(runtime);
 }

@@ -45,9 +45,12 @@ void runtime_callers_note(struct runtime *runtime) {
         runtime_catalogue_change(runtime)->tasks.callers_since_us = tasks_key_time_us(runtime) + 1;
 }
 
-static bool is_known(const struct runtime *runtime, const uint8_t key[16]) {
+bool runtime_key_is_known(const struct runtime *runtime, const uint8_t key[16]) {
     struct maroon_joined joined;
-    return runtime_keys_find(runtime, key) != NULL || tasks_joined(runtime, key, &joined) != NULL;
+    struct stored_key stored;
+    return runtime_keys_find(runtime, key) != NULL ||
+           runtime_key_store_find(runtime, key, &stored) ||
+           tasks_joined(runtime, key, &joined) != NULL;
 }
 
 /* Whether the transaction may be the retry of an anonymous call, sent before its client had a
@@ -62,16 +65,22 @@ static bool retries_anonymous_call(const struct runtime *runtime, const struct m
     const struct key_record *record = runtime_keys_find(runtime, extension->idempotency_key);
     struct maroon_joined joined;
     struct maroon_task task;
+    struct stored_key stored;
+    /* Converted to service time, a call from before a jump of the clock seems older. */
+    const uint64_t leaped_us = runtime_catalogue(runtime)->tasks.leaped_us;
     const void *request_hash;
     bool older;
     if (record != NULL) {
         request_hash = record->request_hash;
         older = record->logical_time_us < since_us;
+    } else if (runtime_key_store_find(runtime, extension->idempotency_key, &stored)) {
+        request_hash = stored.request_hash;
+        older = stored.call.id != 0 ? stored.call.begun_us < since_us + leaped_us
+                                    : stored.time_us < since_us;
     } else if (tasks_joined(runtime, extension->idempotency_key, &joined) != NULL &&
                tasks_read(runtime, joined.task, &task)) {
         request_hash = &joined.hash_low;
-        /* Converted to service time, a call from before a jump of the clock seems older. */
-        older = task.begun_us < since_us + runtime_catalogue(runtime)->tasks.leaped_us;
+        older = task.begun_us < since_us + leaped_us;
     } else {
         return false;
     }
@@ -94,7 +103,8 @@ void runtime_callers_scope_key(const struct runtime *runtime, const struct metho
     memcpy(input.key, extension->idempotency_key, sizeof input.key);
     memcpy(input.id, runtime->context.caller, strlen(runtime->context.caller));
     struct wire_hash scoped = wire_hash_blake2b(&input, sizeof input);
-    if (!retries_anonymous_call(runtime, method, extension) || is_known(runtime, scoped.bytes))
+    if (!retries_anonymous_call(runtime, method, extension) ||
+        runtime_key_is_known(runtime, scoped.bytes))
         memcpy(extension->idempotency_key, scoped.bytes, sizeof extension->idempotency_key);
 }
 

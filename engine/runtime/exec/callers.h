@@ -41,6 +41,9 @@ enum mrn_code runtime_rules_refuse(struct mrn_context *context, const struct met
 /* Records when the cluster executed its first such transaction. Not within a transaction. */
 void runtime_callers_note(struct runtime *runtime);
 
+/* Whether a result is stored under this key, or a durable call has it. */
+bool runtime_key_is_known(const struct runtime *runtime, const uint8_t key[16]);
+
 /* Replaces the idempotency key in `extension` by the one under which the context's caller finds its
  * results. `method` may be NULL. */
 void runtime_callers_scope_key(const struct runtime *runtime, const struct method_entry *method,

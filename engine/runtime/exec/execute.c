@@ -5,6 +5,7 @@
 #include "common/cache.h"
 #include "common/mutant.h"
 #include "runtime/exec/callers.h"
+#include "runtime/exec/idempotency.h"
 #include "runtime/exec/import.h"
 #include "runtime/exec/report.h"
 #include "runtime/internal.h"
@@ -188,39 +189,6 @@ enum mrn_code runtime_handle(struct mrn_context *context, const void *request,
     return code;
 }
 
-/* The durable call that has this key goes on, or its end is remembered: the caller joins it. */
-static enum mrn_code join(struct runtime *runtime, const struct maroon_joined *joined,
-                          const struct request *request) {
-    if (memcmp(&joined->hash_low, request->extension.request_hash,
-               sizeof request->extension.request_hash) != 0)
-        return refuse(runtime, MRN_CODE_FAILED_PRECONDITION,
-                      "the idempotency key was used with another request");
-    (void)mrn_respond_bytes(&runtime->context, &joined->task, sizeof joined->task);
-    runtime->counters.idempotent_repeats++;
-    return (enum mrn_code)WIRE_CODE_BEGUN;
-}
-
-/* The first result under this key again, or why not. */
-static enum mrn_code repeat(struct runtime *runtime, const struct key_record *record,
-                            const struct request *request) {
-    if (memcmp(record->request_hash, request->extension.request_hash,
-               sizeof record->request_hash) != 0)
-        return refuse(runtime, MRN_CODE_FAILED_PRECONDITION,
-                      "the idempotency key was used with another request");
-    runtime_keys_copy(runtime, record, runtime->context.response + sizeof(uint32_t));
-    runtime->context.response_bytes = record->length_bytes;
-    runtime->counters.idempotent_repeats++;
-    return (enum mrn_code)record->code;
-}
-
-static const char *keys_full(const struct runtime *runtime) {
-    if (runtime_grows(runtime))
-        return "no more idempotency keys can be remembered until the oldest is idempotency-span-s "
-               "old, or idempotency-keys is raised";
-    return "idempotency-keys of them are remembered, and no more fit until the oldest is "
-           "idempotency-span-s old";
-}
-
 /* Internal methods, and those of maroon.v1.Tasks that change something, are not for clients. */
 static bool door_open(const struct method_entry *method, uint16_t flags) {
     const struct schema_method *schema = method->schema;
@@ -272,22 +240,11 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (method != NULL && runtime_has_rules(method) &&
         !runtime_rules_admit(&runtime->context, method) &&
         !(MUTANT(rule_after_key) && request->keyed &&
-          runtime_keys_find(runtime, request->extension.idempotency_key) != NULL))
+          runtime_key_is_known(runtime, request->extension.idempotency_key)))
         return runtime_rules_refuse(&runtime->context, method);
-    if (request->keyed) {
-        const struct key_record *record =
-            runtime_keys_find(runtime, request->extension.idempotency_key);
-        if (record != NULL)
-            return repeat(runtime, record, request);
-        struct maroon_joined joined;
-        if (runtime->deployment != NULL &&
-            tasks_joined(runtime, request->extension.idempotency_key, &joined))
-            return join(runtime, &joined, request);
-        if (!runtime_keys_have_slot(runtime)) {
-            runtime->keys_full_count++;
-            return refuse(runtime, MRN_CODE_RESOURCE_EXHAUSTED, keys_full(runtime));
-        }
-    }
+    enum mrn_code code;
+    if (request->keyed && runtime_idempotency_answer(runtime, &request->extension, &code))
+        return code;
     if (method == NULL)
         return execute_unlisted(execution, id, request);
     bool tasks = method->schema != NULL && runtime->deployment != NULL;
@@ -297,19 +254,11 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (tasks && method->schema->durable)
         tasks_step_begin(runtime, id, method, request->bytes, request->length_bytes,
                          request->keyed ? &request->extension : NULL);
-    enum mrn_code code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
-    bool waits = (uint32_t)code == WIRE_CODE_BEGUN; /* and has the key itself */
-    bool unremembered = request->keyed && !waits &&
-                        !runtime_keys_have_bytes(runtime, runtime->context.response_bytes);
-    runtime->keys_full_count += unremembered;
-    if (unremembered)
-        code = refuse(runtime, MRN_CODE_RESOURCE_EXHAUSTED,
-                      "the results remembered under idempotency keys fill idempotency-bytes");
+    code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
+    bool stores = request->keyed && runtime_idempotency_admit(runtime, &code);
     transaction_end(runtime, code);
-    if (request->keyed && !unremembered && !waits)
-        runtime_keys_remember(runtime, &request->extension, tasks_key_time_us(runtime),
-                              (uint32_t)code, runtime->context.response + sizeof(uint32_t),
-                              runtime->context.response_bytes);
+    if (stores)
+        runtime_idempotency_store(runtime, &request->extension, code);
     return code;
 }
 
@@ -587,7 +536,9 @@ static int epoch_begin(struct execution *execution) {
     runtime_chain(runtime);
     tasks_clock(runtime, epoch->logical_time_us);
     region_change(runtime)->logical_time_us = epoch->logical_time_us;
-    runtime_keys_expire(runtime, tasks_key_time_us(runtime));
+    const uint64_t key_time_us = tasks_key_time_us(runtime);
+    runtime_keys_expire(runtime, key_time_us);
+    runtime_key_store_expire(runtime, key_time_us);
     return 0;
 }
 

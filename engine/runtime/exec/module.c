@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "runtime/exec/admission.h"
 #include "runtime/exec/callers.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
@@ -163,6 +164,15 @@ uint64_t module_spent(void) {
     return spent(current);
 }
 
+/* The state is over its limit. Steps check their own room, and the system's methods need none. */
+__attribute__((noinline, cold)) static enum mrn_code admit(const struct module_call *call) {
+    if (!call->runtime->admits || call->method->reads ||
+        call->application->code == CATALOGUE_SYSTEM_CODE ||
+        (call->step != NULL && tasks_step_is_stored(call->step)))
+        return MRN_CODE_OK;
+    return runtime_admit(call->context, call->exempt_bytes);
+}
+
 static enum mrn_code call_method(struct module_call *call, const struct going_on *on, void *request,
                                  void *response) {
     struct state *state = &call->context->runtime->state;
@@ -171,7 +181,7 @@ static enum mrn_code call_method(struct module_call *call, const struct going_on
     call->arena_bytes = call->context->arena_used_bytes;
     runtime_prefetch_reset(&module_rows()->prefetch);
     runtime_readahead_reset(&module_rows()->readahead);
-    state->overdraws = call->application->code == CATALOGUE_SYSTEM_CODE;
+    state->overdraws = call->runtime->admits || application->code == CATALOGUE_SYSTEM_CODE;
     uint32_t code = (uint32_t)run(call, on, request, response);
     state->overdraws = false;
     current = NULL;
@@ -182,6 +192,8 @@ static enum mrn_code call_method(struct module_call *call, const struct going_on
         return tasks_suspend(call->context, call->application);
     if (code == MRN_CODE_OK && call->step != NULL)
         code = (uint32_t)tasks_deferred_commit(call->context);
+    if (state->budget_left_bytes < 0 && code == MRN_CODE_OK)
+        code = (uint32_t)admit(call);
     if (code != MRN_CODE_OK || call->method->response->spans)
         return (enum mrn_code)code;
     return respond(call->context, call->method->response, response);
@@ -196,6 +208,7 @@ static void call_begin(struct module_call *call, struct mrn_context *context) {
     call->writes_below = call->method->reads ? 0 : call->runtime->state.undo_limit_bytes;
     call->step = call->method->durable ? context->step : NULL; /* also when it begins by itself */
     call->stopped = MRN_CODE_OK;
+    call->exempt_bytes = 0;
     call->changes = NULL;
 }
 
@@ -272,6 +285,7 @@ enum mrn_code module_system(struct mrn_context *context, void (*function)(void *
     call.step = NULL;
     call.arena_bytes = 0;
     call.stopped = MRN_CODE_OK;
+    call.exempt_bytes = 0;
     call.changes = NULL;
     current = &call;
     runtime_prefetch_reset(&module_rows()->prefetch);

@@ -32,6 +32,7 @@ struct module_call {
     uint64_t arena_bytes;   /* arena usage when the method started */
     uint64_t writes_below;  /* the undo log size at which writes become limited; 0: read-only */
     enum mrn_code stopped;
+    int32_t exempt_bytes;        /* growth that only wakes other calls (runtime/exec/admission.h) */
     const struct table *changes; /* the table that change_place refers to, or NULL */
     uint64_t change_place;
     uint32_t seen_count; /* only the last MODULE_SEEN_MAX are kept */

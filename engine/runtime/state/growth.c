@@ -67,6 +67,21 @@ void runtime_growth_allow_entries(struct runtime *runtime, const struct table *t
         runtime_growth_allow(runtime, room + 8 * (bytes >> STATE_PAGE_SHIFT) + 16);
 }
 
+void runtime_growth_stay_ahead(struct runtime *runtime) {
+    const struct runtime_rules *rules = &runtime->rules;
+    if (!runtime->admits)
+        return;
+    const uint64_t state_bytes = rules->state_bytes +
+                                 2 * runtime_headroom_bytes(rules->state_bytes) +
+                                 STATE_UNDO_SLACK_BYTES;
+    const uint64_t keys_bytes =
+        rules->idempotency_bytes + 2 * runtime_headroom_bytes(rules->idempotency_bytes);
+    const uint64_t pages =
+        runtime_growth_pages(runtime, state_bytes) + 2 * (keys_bytes >> STATE_PAGE_SHIFT);
+    if (region_growth(runtime)->pages.page_limit - runtime->state.page_count < pages / 2)
+        runtime_growth_allow(runtime, pages);
+}
+
 /* ---- deriving ---- */
 
 static uint32_t entries_most(const struct runtime *runtime, uint32_t number) {
@@ -162,6 +177,7 @@ int runtime_growth_begin(struct runtime *runtime) {
 void runtime_growth_trim(struct runtime *runtime) {
     if (!runtime_grows(runtime))
         return;
+    runtime_growth_stay_ahead(runtime);
     prepare_again(runtime);
     runtime_rings_trim(runtime);
     if (runtime_catalogue(runtime) != NULL)
@@ -249,6 +265,13 @@ const char *runtime_growth_check(const struct runtime *runtime) {
         claim_segments(&claims, &table->entries);
     }
     runtime_rings_runs(runtime, claim, &claims);
+    for (uint32_t i = 0; i < KEY_STORE_LOGS; i++) {
+        const struct page_log *log = &region_growth(runtime)->key_store.logs[i];
+        uint64_t length_bytes;
+        claims.broken |= !runtime_page_log_valid(&runtime->state, log, &length_bytes);
+        if (!claims.broken)
+            runtime_page_log_runs(&runtime->state, log, claim, &claims);
+    }
     runtime_catalogue_runs(runtime, claim, &claims);
     claim(&claims, region_growth(runtime)->expired.page, runtime_expired_order(runtime));
     claim_free(&claims);

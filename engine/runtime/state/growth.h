@@ -17,6 +17,7 @@
 
 #include "proto/wire_settings.h"
 #include "runtime/runtime.h"
+#include "runtime/state/key_store.h"
 #include "runtime/state/pages.h"
 #include "runtime/state/table.h"
 
@@ -59,6 +60,7 @@ struct growth { /* in the state */
     uint64_t settings[SETTINGS_MAX]; /* by number */
     struct ring_pair keys, key_bytes;
     struct expired_ranges expired;
+    struct key_store_head key_store;
 };
 
 /* The offsets of a ring_pair, derived from the state. */
@@ -102,6 +104,10 @@ void runtime_growth_trim(struct runtime *runtime);
 /* Raises the page limit, if necessary, so that the region can grow by `pages`. */
 void runtime_growth_allow(struct runtime *runtime, uint64_t pages);
 
+/* From level 9 on: raises the page limit so far that no epoch can reach it. Not during an epoch's
+ * transactions, because the state may move. */
+void runtime_growth_stay_ahead(struct runtime *runtime);
+
 /* Raises the page limit so that this table can grow to `entries`. */
 void runtime_growth_allow_entries(struct runtime *runtime, const struct table *table,
                                   uint64_t entries);
@@ -116,7 +122,7 @@ uint64_t runtime_growth_used_bytes(const struct runtime *runtime);
  * is broken. */
 const char *runtime_growth_check(const struct runtime *runtime);
 
-/* ---- rings.c: idempotency keys and, with `bytes`, their results ---- */
+/* ---- rings.c: below level 9, idempotency keys and, with `bytes`, their results ---- */
 
 void runtime_rings_begin(struct runtime *runtime);
 void runtime_rings_load(struct runtime *runtime);

@@ -72,14 +72,10 @@ int runtime_rings_change(struct runtime *runtime, bool bytes, uint64_t length) {
     return 0;
 }
 
-/* A ring whose last element is gone is made of zeros, a little in each epoch, and then free. */
-static void pair_trim(struct runtime *runtime, bool bytes, uint64_t first) {
-    struct ring_pair *pair = pair_change(runtime, bytes);
-    struct ring *old = &pair->rings[0];
+/* Zeroes a part of an empty ring. Returns true, and frees its pages, once all of it is zero. */
+static bool ring_clean(struct runtime *runtime, struct ring *old, bool bytes) {
     uint64_t at = old->page != 0 ? old->page : first_offset(runtime, bytes) >> STATE_PAGE_SHIFT;
     uint64_t left = ring_pages(old, bytes) - old->cleaned;
-    if (first < pair->rings[1].from)
-        return;
     for (uint32_t i = 0; i < CLEANED_PAGES && left > 0; i++, left--) {
         uint64_t page = at + old->cleaned++;
         if (runtime->state.flags[page] & STATE_PAGE_TOUCHED)
@@ -87,13 +83,31 @@ static void pair_trim(struct runtime *runtime, bool bytes, uint64_t first) {
                 runtime_state_change(&runtime->state, page << STATE_PAGE_SHIFT, STATE_PAGE_BYTES),
                 0, STATE_PAGE_BYTES);
     }
-    if (left > 0)
-        return;
-    if (old->page != 0)
+    if (left == 0 && old->page != 0)
         runtime_pages_give_back(&runtime->state, REGION_GROWTH_OFFSET, old->page,
                                 ring_order(old, bytes));
+    return left == 0;
+}
+
+static void pair_trim(struct runtime *runtime, bool bytes, uint64_t first) {
+    struct ring_pair *pair = pair_change(runtime, bytes);
+    if (first < pair->rings[1].from || !ring_clean(runtime, &pair->rings[0], bytes))
+        return;
     pair->rings[0] = pair->rings[1];
     pair->rings[1] = (struct ring){0};
+}
+
+/* The key store has taken over, and the ring is empty. The ring of the initial layout takes its place. */
+static void pair_retire(struct runtime *runtime, bool bytes) {
+    const struct ring *ring = &pair_of(runtime, bytes)->rings[0];
+    if (ring->cleaned == ring_pages(ring, bytes) ||
+        !ring_clean(runtime, &pair_change(runtime, bytes)->rings[0], bytes))
+        return;
+    struct ring initial = {.length = bytes ? runtime->config.idempotency_bytes
+                                           : runtime->config.idempotency_slots};
+    initial.cleaned = (uint32_t)ring_pages(&initial, bytes);
+    pair_change(runtime, bytes)->rings[0] = initial;
+    runtime_rings_load(runtime);
 }
 
 void runtime_rings_trim(struct runtime *runtime) {
@@ -103,8 +117,13 @@ void runtime_rings_trim(struct runtime *runtime) {
         pair_trim(runtime, false, header->key_first);
     if (bytes)
         pair_trim(runtime, true, header->key_bytes_first);
-    if (keys || bytes)
+    if (keys || bytes) {
         runtime_rings_load(runtime);
+    } else if (header->key_next > 0 && header->key_first == header->key_next &&
+               runtime_has(runtime, FEATURE_KEY_LOGS)) {
+        pair_retire(runtime, false);
+        pair_retire(runtime, true);
+    }
 }
 
 static bool ring_holds(const struct runtime *runtime, const struct ring *ring, bool bytes) {

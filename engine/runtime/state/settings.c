@@ -14,6 +14,7 @@ void runtime_settings_load(struct runtime *runtime) {
         .max_transaction_bytes = config->max_transaction_bytes,
     };
     runtime->span_us = config->idempotency_span_us;
+    runtime->admits = runtime_has(runtime, FEATURE_ADMISSION);
     if (!runtime_grows(runtime))
         return;
 #define WIRE_SETTING(number, field, name, least, greatest) \
@@ -49,22 +50,26 @@ static uint64_t retired_in_use(const struct runtime *runtime) {
 
 /* What is in use, below which the setting cannot go. */
 static uint64_t in_use(const struct runtime *runtime, enum wire_setting setting) {
-    const struct region_header *header = region(runtime);
     switch (setting) {
-    case WIRE_SETTING_state_bytes: return runtime_growth_used_bytes(runtime);
+    case WIRE_SETTING_state_bytes:
+        return runtime->admits
+                   ? runtime->rules.state_bytes - (uint64_t)runtime->state.budget_left_bytes
+                   : runtime_growth_used_bytes(runtime);
     case WIRE_SETTING_results_kept:
         return runtime_has(runtime, FEATURE_LOWER_RESULTS_KEPT) ? 0 : runtime->rules.results_kept;
     case WIRE_SETTING_max_transaction_bytes: return runtime->rules.max_transaction_bytes;
     case WIRE_SETTING_ranges_max: return runtime_table_count(&runtime->ranges);
     case WIRE_SETTING_ranges_retired_max: return retired_in_use(runtime);
-    case WIRE_SETTING_idempotency_keys: return header->key_next - header->key_first;
-    case WIRE_SETTING_idempotency_bytes: return header->key_bytes_next - header->key_bytes_first;
+    case WIRE_SETTING_idempotency_keys: return runtime_key_store_count(runtime);
+    case WIRE_SETTING_idempotency_bytes: return runtime_key_store_bytes(runtime);
     case WIRE_SETTING_idempotency_span_s: break;
     }
     return 0;
 }
 
 static bool busy(const struct runtime *runtime, enum wire_setting setting) {
+    if (runtime_has(runtime, FEATURE_KEY_LOGS))
+        return false;
     return (setting == WIRE_SETTING_idempotency_keys && runtime_rings_busy(runtime, false)) ||
            (setting == WIRE_SETTING_idempotency_bytes && runtime_rings_busy(runtime, true));
 }
@@ -98,8 +103,11 @@ static int apply(struct runtime *runtime, enum wire_setting setting, uint64_t va
     case WIRE_SETTING_state_bytes:
         runtime_growth_allow(runtime, runtime_growth_pages(runtime, value));
         break;
-    case WIRE_SETTING_idempotency_keys: return runtime_rings_change(runtime, false, value);
-    case WIRE_SETTING_idempotency_bytes: return runtime_rings_change(runtime, true, value);
+    case WIRE_SETTING_idempotency_keys:
+    case WIRE_SETTING_idempotency_bytes:
+        if (runtime_has(runtime, FEATURE_KEY_LOGS))
+            break;
+        return runtime_rings_change(runtime, setting == WIRE_SETTING_idempotency_bytes, value);
     case WIRE_SETTING_ranges_max:
         runtime_growth_allow_entries(runtime, &runtime->ranges, value);
         break;
@@ -130,5 +138,13 @@ int runtime_setting(struct runtime *runtime, uint16_t number, uint64_t value) {
     if (error != 0)
         return error;
     region_growth_change(runtime)->settings[number] = value;
-    return runtime_growth_load(runtime);
+    error = runtime_growth_load(runtime);
+    runtime_growth_stay_ahead(runtime);
+    return error;
+}
+
+void runtime_setting_raise(struct runtime *runtime, enum wire_setting setting, uint64_t value) {
+    const uint64_t greatest = wire_setting_of_number((uint16_t)setting)->greatest;
+    assert(value >= region_growth(runtime)->settings[setting]);
+    region_growth_change(runtime)->settings[setting] = value < greatest ? value : greatest;
 }

@@ -2,12 +2,13 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/restored.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/room.h"
 
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
-    uint64_t caller_pieces, origins;
+    uint64_t caller_pieces, origins, parked, finished_bytes, claimed_bytes;
     uint32_t codes[RUNTIME_CODES_MAX];
 };
 
@@ -26,7 +27,9 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->pieces += pieces_room(length_bytes) / pieces_room(1);
     sums->caller_pieces += pieces_room(tasks_caller_stored_bytes(task)) / pieces_room(1);
     sums->origins += tasks_is_unreconciled(task);
-    sums->keys += task->key_low != 0 || task->key_high != 0;
+    sums->keys += tasks_has_key(task);
+    sums->parked += turn_is_parked(task->turn);
+    sums->finished_bytes += tasks_finished_bytes(task);
     sums->held += task->stage == MAROON_STAGE_PAUSED;
     sums->blocked += task->turn == TURN_BLOCKED;
     sums->reserved_bytes += task->reserved_bytes;
@@ -112,9 +115,18 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
             return "tasks: a call has an invalid caller";
         add(runtime, sums, &task);
     }
+    const struct generations *asks = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
+    for (uint64_t i = 0; i < runtime_generations_count(asks); i++) {
+        struct maroon_outside ask;
+        runtime_generations_at(asks, i, &ask);
+        sums->claimed_bytes += tasks_claimed_room(&ask);
+    }
     const struct tasks_head *head = tasks_head(runtime);
+    if (sums->parked != head->parked || sums->finished_bytes != head->finished_bytes ||
+        sums->claimed_bytes != head->claimed_bytes)
+        return "tasks: the counts of parked calls, finished calls or claims are wrong";
     if (sums->living != head->living || sums->undoing != head->undoing ||
-        sums->reserved_bytes != head->reserved_bytes || head->paused > 1 ||
+        sums->reserved_bytes + sums->claimed_bytes != head->reserved_bytes || head->paused > 1 ||
         memcmp(sums->codes, head->codes, sizeof sums->codes) != 0)
         return "tasks: the head counts others";
     return NULL;

@@ -7,6 +7,7 @@
 
 #include "common/mutant.h"
 #include "runtime/exec/module.h"
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 

@@ -11,7 +11,7 @@
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/room.h"
 #include "schema/external_routes.h"
 
 #define LEASE_US (10 * UINT64_C(1000000))
@@ -114,8 +114,8 @@ static bool waits_long(const struct runtime *runtime, uint64_t service, char ret
 }
 
 bool tasks_untaken(const struct runtime *runtime, uint64_t service, char ret_name[200]) {
-    return tasks_head(runtime)->paused == 0 && !is_under_way(runtime, service) &&
-           waits_long(runtime, service, ret_name);
+    return tasks_head(runtime)->paused == 0 && tasks_claims_have_room(runtime) &&
+           !is_under_way(runtime, service) && waits_long(runtime, service, ret_name);
 }
 
 bool tasks_untaken_first(const struct runtime *runtime, char ret_name[200]) {
@@ -188,7 +188,8 @@ static void take(const struct maroon_claim_request *request, uint64_t service, u
         struct maroon_outside ask;
         if (!maroon_outside_next(&scan, &ask) || ask.free_us > now_us)
             return;
-        if (!request->long_messages && needs_long_messages(runtime, &ask))
+        if ((!request->long_messages && needs_long_messages(runtime, &ask)) ||
+            !tasks_claim_fits(runtime, &ask))
             continue;
         if (ask.gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
             tasks_claim_ended(&ask, 0, true);
@@ -203,7 +204,7 @@ static void take(const struct maroon_claim_request *request, uint64_t service, u
             response->asks[response->asks_count++].id = ask.id;
             tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, &ask);
         }
-        maroon_outside_save(&ask);
+        tasks_claim_save(&ask);
     }
 }
 
@@ -229,9 +230,10 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
     for (uint32_t i = 0; tasks_head(runtime)->paused == 0 && i < request->services_count; i++) {
         struct maroon_outside_scan scan = maroon_outside_by_service(request->services[i]);
         struct maroon_outside ask;
-        while (response->count < COUNTED_MAX && maroon_outside_next(&scan, &ask) &&
-               ask.free_us <= now_us)
-            response->count++;
+        for (uint64_t seen = response->count;
+             seen < COUNTED_MAX && maroon_outside_next(&scan, &ask) && ask.free_us <= now_us;
+             seen++)
+            response->count += tasks_claim_fits(runtime, &ask);
     }
     (void)tasks_untaken_first(runtime, response->untaken);
     response->level = tasks_is_legacy(runtime) ? 0 : runtime_level(runtime);
@@ -393,9 +395,9 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
     if (!fits)
         answer = misfit_error(method, answer, error, text);
     tasks_hold_forget(ask);
+    const uint32_t room_bytes = tasks_queued_room(ask);
     tasks_reserve(runtime, task,
-                  task->reserved_bytes > ask->room_bytes ? task->reserved_bytes - ask->room_bytes
-                                                         : 0);
+                  task->reserved_bytes > room_bytes ? task->reserved_bytes - room_bytes : 0);
     pieces_write(ask->id, PIECE_ANSWER, 0, answer.bytes, answer.length_bytes);
     if (ask->request_bytes > KEPT_REQUEST_MAX_BYTES && tasks_has_large_calls(runtime)) {
         pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, ask->names_bytes);
@@ -405,7 +407,7 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
     ask->code = answer.code;
     ask->answer_bytes = answer.length_bytes;
     ask->free_us = UINT64_MAX;
-    maroon_outside_save(ask);
+    tasks_claim_save(ask);
     if (tasks_waits_for(task->waits_for, ask->place) && !tasks_woken(task))
         tasks_wake_up(runtime, task, ask->place);
     else
@@ -477,7 +479,7 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
          (task.stage == MAROON_STAGE_ENDED && task.result != MRN_CODE_OK)))
         tasks_external_settled(&task, ask);
     else
-        maroon_outside_save(ask);
+        tasks_claim_save(ask);
 }
 
 /* It may have been done: the same is tried again, with the same key. */
@@ -495,7 +497,7 @@ static void give_back(struct maroon_outside *ask, const struct maroon_answer_req
         tasks_hold(ask, ask->message);
         return;
     }
-    maroon_outside_save(ask);
+    tasks_claim_save(ask);
     tasks_observe_external(runtime_here(),
                            tasks_has_hold_message(ask) ? RUNTIME_EVENT_EXTERNAL_HELD
                                                        : RUNTIME_EVENT_EXTERNAL_UNKNOWN,

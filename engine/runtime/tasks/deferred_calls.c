@@ -8,7 +8,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/restored.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/room.h"
 
 #define REQUEST_MAX_BYTES sizeof(((struct maroon_ask *)0)->request) /* below level 8 */
 #define STEP_REQUESTS_MAX_BYTES (UINT32_C(8) << 20)
@@ -124,7 +124,8 @@ void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool 
 static void keep(void *user) {
     struct mrn_context *context = user;
     tasks_deferred_store(context->runtime, context->step, true);
-    tasks_check_room(context->runtime);
+    if (!context->runtime->admits || !context->step->stored) /* a step is checked at its end */
+        tasks_check_room(context->runtime);
 }
 
 enum mrn_code tasks_deferred_commit(struct mrn_context *context) {

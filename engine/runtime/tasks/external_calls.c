@@ -15,12 +15,11 @@
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/room.h"
 
 /* Per call, counting those whose response is unread; below level 8, and from then on. */
 #define EXTERNAL_CALLS_LEGACY_MAX 50
 #define EXTERNAL_CALLS_MAX 1000
-#define RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
 
 /* The undo log limits what one transaction can delete. A call that ends hands the rest of its external
  * calls to this owner, and later epochs delete them. */
@@ -38,8 +37,9 @@ static struct runtime *runtime_here(void) {
 static uint32_t answer_most_bytes(const struct runtime *runtime,
                                   const struct schema_message *response) {
     uint32_t bytes = response->bytes + response->bytes / 4 + 256;
-    bool capped = response->spans || (bytes > RESERVED_MAX_BYTES && tasks_has_large_calls(runtime));
-    return capped ? RESERVED_MAX_BYTES : bytes;
+    bool capped =
+        response->spans || (bytes > TASKS_RESERVED_MAX_BYTES && tasks_has_large_calls(runtime));
+    return capped ? TASKS_RESERVED_MAX_BYTES : bytes;
 }
 
 void tasks_external_store(const struct runtime *runtime, struct maroon_task *task,
@@ -56,7 +56,8 @@ void tasks_external_store(const struct runtime *runtime, struct maroon_task *tas
         .method = tasks_take_key(task, deferred->outside_place),
         .names_bytes = deferred->names_bytes,
         .request_bytes = deferred->request_bytes,
-        .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)),
+        .room_bytes = pieces_room(answer_most_bytes(runtime, deferred->method->response)) |
+                      (runtime->admits ? ROOM_WHILE_CLAIMED : 0),
         .cluster = task->cluster};
     maroon_outside_insert(&ask);
     tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_REQUESTED, &ask);
@@ -69,6 +70,7 @@ void tasks_external_delete(const struct maroon_outside *ask) {
         pieces_cut(ask->text, PIECE_ASK, ask->names_bytes + ask->request_bytes, 0);
     pieces_cut(ask->id, PIECE_ANSWER, ask->answer_bytes, 0);
     tasks_hold_forget(ask);
+    tasks_claim_release(ask);
     (void)maroon_outside_delete(ask->id);
 }
 
@@ -79,7 +81,7 @@ uint32_t tasks_externals_room(const struct maroon_task *task) {
     struct maroon_outside ask;
     uint32_t bytes = 0;
     while (maroon_outside_next(&scan, &ask))
-        bytes += ask.answered ? 0 : ask.room_bytes;
+        bytes += ask.answered ? 0 : tasks_queued_room(&ask);
     return bytes;
 }
 
@@ -88,7 +90,7 @@ static void discard(struct maroon_outside *ask) {
     ask->task = DISCARDED_OWNER;
     ask->answered = 3;
     ask->free_us = UINT64_MAX;
-    maroon_outside_save(ask);
+    tasks_claim_save(ask);
 }
 
 bool tasks_externals_discarded(const struct runtime *runtime) {

@@ -10,7 +10,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/restored.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/room.h"
 
 #define LOOKED_AT_MAX 2000 /* rows, for one page of Holds */
 
@@ -93,7 +93,7 @@ void tasks_hold(struct maroon_outside *ask, const char *message) {
     ask->gateway = 0;
     ask->taken += ask->taken == 0; /* compensations wait for calls that were taken */
     ask->free_us = UINT64_MAX;
-    maroon_outside_save(ask);
+    tasks_claim_save(ask);
     tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_HELD, ask);
 }
 

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "runtime/exec/module.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/room.h"
 
 /* A call yields to others after this many steps, or this much work (about 0.1 ms). */
 #define TURN_STEPS_MAX 100
@@ -37,8 +37,12 @@ bool tasks_step_inline(struct task_step *step) {
     assert(step == module_current->step);
     if (!is_plain(step) || !keeps_turn(context, step))
         return false;
+    /* The steps after this one cannot park, so they overdraw. */
+    if (runtime->admits && runtime->state.budget_left_bytes < step->task.reserved_bytes)
+        return false;
     tasks_take_back(runtime, &step->task);
-    tasks_check_room(runtime);
+    if (!runtime->admits)
+        tasks_check_room(runtime);
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
     report_step(runtime, step->made);

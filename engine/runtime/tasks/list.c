@@ -7,6 +7,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
@@ -70,6 +71,10 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
     char until[64] = "";
     struct maroon_watch watch;
     enum turn_kind kind = turn_kind(turn);
+    if (turn_is_parked(turn)) {
+        snprintf(text, 200, "room (parked)");
+        return;
+    }
     if (turn != TURN_NEVER && kind == TURN_TIME)
         time_text(turn_at(turn), until);
     if (turn != TURN_NEVER && kind == TURN_SERVICE)
@@ -141,13 +146,42 @@ static void read_message(const struct runtime *runtime, const struct maroon_task
                 task->saved_bytes < room_bytes ? task->saved_bytes : room_bytes - 1);
 }
 
+/* The call's row has been deleted, but its key may still be stored. */
+static void look_at_key(const struct runtime *runtime, struct maroon_task_state *response) {
+    struct stored_key key;
+    if (!runtime_key_store_find_call(runtime, response->id, &key))
+        return;
+    response->has_caller = key.caller != 0;
+    response->withheld = !tasks_key_is_visible(runtime, &key);
+    if (response->withheld)
+        return;
+    response->stage = MAROON_STAGE_ENDED;
+    response->method_key = key.method_key;
+    response->begun_us = key.call.begun_us;
+    response->changed_us = key.call.ended_us;
+    response->code = key.code;
+    if (key.code != MRN_CODE_OK) {
+        const uint32_t most_bytes = sizeof response->message - 1;
+        runtime_key_store_read(runtime, &key, 0, response->message,
+                               key.length_bytes < most_bytes ? key.length_bytes : most_bytes);
+    } else if (key.length_bytes > tasks_part_bytes(runtime)) {
+        response->stage = MAROON_STAGE_WAITING; /* as in tasks_look */
+        response->long_response_bytes = key.length_bytes;
+    } else {
+        response->response_bytes = key.length_bytes;
+        runtime_key_store_read(runtime, &key, 0, response->response, key.length_bytes);
+    }
+}
+
 enum mrn_code tasks_look(const struct maroon_task_key *request,
                          struct maroon_task_state *response) {
     struct runtime *runtime = runtime_here();
     struct maroon_task task;
     response->id = request->id;
-    if (!maroon_task_get(request->id, &task) || !is_call(&task))
+    if (!maroon_task_get(request->id, &task) || !is_call(&task)) {
+        look_at_key(runtime, response);
         return MRN_CODE_OK;
+    }
     if (tasks_caller_bytes(&task) > 0) {
         response->has_caller = true;
         response->withheld = !tasks_is_visible(runtime, &task);

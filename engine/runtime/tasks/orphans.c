@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/restored.h"
 
 #define BATCH_LINKS 100

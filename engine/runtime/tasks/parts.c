@@ -6,7 +6,8 @@
 #include "proto/parts.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/callers.h"
-#include "runtime/tasks/tasks.h"
+#include "runtime/tasks/finished.h"
+#include "runtime/tasks/room.h"
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -22,16 +23,36 @@ uint32_t tasks_part_bytes(const struct runtime *runtime) {
 
 /* ---- to a gateway ---- */
 
+/* Sets the length of the part. False: there is none at this offset. */
+static bool measure_part(uint32_t total_bytes, uint32_t offset_bytes,
+                         struct maroon_part_response *response) {
+    if (offset_bytes > total_bytes)
+        return false;
+    uint32_t left_bytes = total_bytes - offset_bytes, most_bytes = tasks_part_bytes(runtime_here());
+    response->data_bytes = left_bytes < most_bytes ? left_bytes : most_bytes;
+    return true;
+}
+
+static enum mrn_code refuse_offset(void) {
+    return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
+                    "offset_bytes is beyond the end of the message");
+}
+
 static enum mrn_code read_part(uint64_t of, enum piece_kind kind, uint32_t start_bytes,
                                uint32_t total_bytes, uint32_t offset_bytes,
                                struct maroon_part_response *response) {
-    if (offset_bytes > total_bytes)
-        return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
-                        "offset_bytes is beyond the end of the message");
-    uint32_t left_bytes = total_bytes - offset_bytes, most_bytes = tasks_part_bytes(runtime_here());
-    response->data_bytes = left_bytes < most_bytes ? left_bytes : most_bytes;
+    if (!measure_part(total_bytes, offset_bytes, response))
+        return refuse_offset();
     pieces_read(runtime_here(), of, kind, start_bytes + offset_bytes, response->data,
                 response->data_bytes);
+    return MRN_CODE_OK;
+}
+
+static enum mrn_code read_stored_part(const struct stored_key *key, uint32_t offset_bytes,
+                                      struct maroon_part_response *response) {
+    if (!measure_part(key->length_bytes, offset_bytes, response))
+        return refuse_offset();
+    runtime_key_store_read(runtime_here(), key, offset_bytes, response->data, response->data_bytes);
     return MRN_CODE_OK;
 }
 
@@ -39,6 +60,7 @@ enum mrn_code tasks_part(const struct maroon_part_request *request,
                          struct maroon_part_response *response) {
     struct maroon_outside ask;
     struct maroon_task task;
+    struct stored_key key;
     if (request->ask != 0 && maroon_outside_get(request->ask, &ask) && !ask.answered)
         return read_part(ask.text, PIECE_ASK, ask.names_bytes, ask.request_bytes,
                          request->offset_bytes, response);
@@ -46,6 +68,9 @@ enum mrn_code tasks_part(const struct maroon_part_request *request,
         task.stage == MAROON_STAGE_ENDED && task.result == MRN_CODE_OK &&
         tasks_is_visible(runtime_here(), &task))
         return read_part(task.id, PIECE_TASK, 0, task.saved_bytes, request->offset_bytes, response);
+    if (request->ask == 0 && runtime_key_store_find_call(runtime_here(), request->task, &key) &&
+        key.code == MRN_CODE_OK && tasks_key_is_visible(runtime_here(), &key))
+        return read_stored_part(&key, request->offset_bytes, response);
     return mrn_fail(module_current->context, MRN_CODE_NOT_FOUND, "the message is no longer stored");
 }
 
@@ -62,10 +87,10 @@ void tasks_parts_drop(struct maroon_outside *ask) {
 /* The reservation counts, because it is released when the last part arrives. */
 static bool has_room(const struct runtime *runtime, const struct maroon_outside *ask,
                      uint32_t total_bytes) {
-    uint32_t needed_bytes = pieces_room(total_bytes);
-    return needed_bytes <= ask->room_bytes ||
-           runtime->state.budget_left_bytes + pieces_room(ask->answer_bytes) + ask->room_bytes >=
-               needed_bytes;
+    const int64_t more_bytes =
+        (int64_t)pieces_room(total_bytes) - tasks_queued_room(ask) - tasks_claimed_room(ask);
+    return more_bytes <= 0 ||
+           tasks_response_fits(runtime, ask, more_bytes - pieces_room(ask->answer_bytes));
 }
 
 static void refuse_for_room(struct maroon_outside *ask, uint32_t total_bytes) {

@@ -7,16 +7,16 @@
 #include "runtime/exec/module.h"
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/restored.h"
+#include "runtime/tasks/room.h"
 #include "runtime/tasks/tasks.h"
 
 /* An epoch runs at most this many steps for timers, and as many again for woken calls, including
  * calls that those steps wake. The rest is due immediately, in the next epoch. */
 #define STEPS_MAX 250
 #define SPENT_MAX 10000000 /* the same limit on their work: about 5 ms */
-#define FORGOTTEN_MAX 1000 /* results plus their KiB deleted per epoch: more than can be added */
-#define REMEMBERED_LEAST_US (60 * UINT64_C(1000000))
 
 #define LEAP_LEAST_US (30 * UINT64_C(1000000)) /* a shorter gap is idle or slow time */
 #define TICK_US (25 * UINT64_C(1000000))       /* keeps idle time from looking like a jump */
@@ -30,10 +30,6 @@ void tasks_clock(struct runtime *runtime, uint64_t logical_time_us) {
 }
 
 /* ---- timers ---- */
-
-struct turn {
-    uint64_t at, id;
-};
 
 /* Returns the lowest turn that this entry of struct deployment.turns covers. */
 static uint64_t turns_from(uint32_t place) {
@@ -50,6 +46,8 @@ void tasks_turn_change(struct runtime *runtime, uint64_t id, uint64_t before, ui
     uint32_t index = tasks_table(runtime, TASKS_TABLE_TASK)->first_index;
     struct btree *btree = &runtime->rows.btrees[index];
     uint64_t changes = btree->changes, next[2] = {0};
+    if (turn_is_parked(before) != turn_is_parked(after))
+        tasks_head_write(runtime)->parked += turn_is_parked(after) ? 1 : UINT64_MAX;
     runtime_index_change(&runtime->rows, index, old, false);
     const uint64_t *found = runtime_btree_near(btree, 0);
     if (found != NULL)
@@ -100,21 +98,20 @@ bool tasks_turns_known(const struct runtime *runtime) {
     return true;
 }
 
-/* Finds the first turn of a kind at or after `at`, which is 0 or TURN_KEYED. False: there is
- * none. */
-static bool first_from(const struct runtime *runtime, enum turn_kind kind, uint64_t at,
-                       struct turn *ret_turn) {
+bool tasks_first_turn(const struct runtime *runtime, enum turn_kind kind, uint64_t at,
+                      struct turn *ret_turn) {
     assert(at == 0 || (kind == TURN_FORGET && at == TURN_KEYED)); /* only these are cached */
     const struct known_turn *known =
         first_key(runtime, TASKS_TABLE_TASK, (uint32_t)kind + (at != 0), turn_make(kind, at));
-    if (!known->there || turn_kind(known->at) != kind || known->at == TURN_NEVER)
+    if (!known->there || turn_kind(known->at) != kind || known->at == TURN_NEVER ||
+        turn_is_parked(known->at))
         return false;
     *ret_turn = (struct turn){turn_at(known->at), known->id};
     return true;
 }
 
 static bool first_of(const struct runtime *runtime, enum turn_kind kind, struct turn *ret_turn) {
-    return first_from(runtime, kind, 0, ret_turn);
+    return tasks_first_turn(runtime, kind, 0, ret_turn);
 }
 
 /* Finds the earliest timer of either kind, converted to logical time. */
@@ -221,8 +218,17 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
         return now_us;
     if (tasks_externals_discarded(runtime))
         return now_us;
+    if (runtime->admits && (runtime_key_store_has_expired(runtime, tasks_service_us(runtime)) ||
+                            tasks_forget_is_due(runtime)))
+        return now_us;
     if (!paused && first_due(runtime, &turn))
         due_us = turn.at;
+    const bool parked = !paused && tasks_head(runtime)->parked > 0;
+    if (parked) {
+        uint64_t parked_us = tasks_parked_due_us(runtime) + tasks_head(runtime)->leaped_us;
+        if (parked_us < due_us)
+            due_us = parked_us > now_us ? parked_us : now_us;
+    }
     if (runtime->deployment->expiring_count > 0 && !paused && !MUTANT(expiry_causes_no_epoch)) {
         uint64_t expiry_us = tasks_expiry_us(runtime);
         if (expiry_us < due_us)
@@ -231,7 +237,7 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     uint64_t free_us = paused ? UINT64_MAX : tasks_externals_free_us(runtime);
     if (free_us != UINT64_MAX && free_us + tasks_head(runtime)->leaped_us < due_us)
         due_us = free_us + tasks_head(runtime)->leaped_us; /* gateways poll for it with reads */
-    bool counts_service = runtime_table_count(&runtime->keys) > 0 || free_us != UINT64_MAX ||
+    bool counts_service = runtime_key_store_count(runtime) > 0 || parked || free_us != UINT64_MAX ||
                           first_of(runtime, TURN_SERVICE, &turn) ||
                           first_of(runtime, TURN_FORGET, &turn);
     return counts_service && now_us + TICK_US < due_us ? now_us + TICK_US : due_us;
@@ -278,44 +284,6 @@ static bool has_room(const struct execute_progress *progress) {
     return progress->step_count < STEPS_MAX && progress->spent < SPENT_MAX;
 }
 
-/* Deletes a finished call whose retention has expired. */
-static void forget(void *user) {
-    struct maroon_task task;
-    (void)maroon_task_get(*(const uint64_t *)user, &task);
-    pieces_cut(task.id, PIECE_TASK, task.saved_bytes, 0);
-    if (tasks_caller_bytes(&task) > 0)
-        pieces_cut(task.id, PIECE_CALLER, tasks_caller_stored_bytes(&task), 0);
-    if (task.key_low != 0 || task.key_high != 0)
-        (void)maroon_joined_delete(task.key_low, task.key_high);
-    tasks_origin_delete(&task);
-    tasks_child_unlink(module_current->runtime, task.id);
-    (void)maroon_task_delete(task.id);
-}
-
-/* The result of a call without an idempotency key is kept only for a gateway's retries. Once
- * half of the state is in use it is kept for just a minute, so that such results cannot fill the
- * state. */
-static void forget_some(struct runtime *runtime) {
-    struct turn turn;
-    uint64_t now_us = tasks_service_us(runtime), until_us = now_us;
-    int64_t half_bytes = (int64_t)(runtime->rules.state_bytes / 2);
-    if (runtime->state.budget_left_bytes < half_bytes && runtime->span_us > REMEMBERED_LEAST_US)
-        until_us += runtime->span_us - REMEMBERED_LEAST_US;
-    for (uint32_t work = 0; work < FORGOTTEN_MAX;) {
-        struct maroon_task task;
-        bool plain = first_of(runtime, TURN_FORGET, &turn) && turn.at <= until_us;
-        if (!plain && !(first_from(runtime, TURN_FORGET, TURN_KEYED, &turn) &&
-                        turn.at <= TURN_KEYED + now_us))
-            return;
-        (void)tasks_read(runtime, turn.id, &task);
-        /* An epoch must also keep up with the large results that its fuel can produce. */
-        work += 1 + (task.saved_bytes < TASKS_SAVED_MAX_BYTES ? task.saved_bytes
-                                                              : TASKS_SAVED_MAX_BYTES) /
-                        1024;
-        tasks_transact(runtime, forget, &turn.id);
-    }
-}
-
 static bool sleeps(const struct runtime *runtime, uint64_t id) {
     struct maroon_task task;
     return tasks_read(runtime, id, &task) && task.stage == MAROON_STAGE_WAITING &&
@@ -334,7 +302,7 @@ int tasks_run_due(struct execution *execution) {
         if (error != 0)
             return error;
     }
-    forget_some(runtime);
+    tasks_forget_some(runtime);
     tasks_externals_sweep(runtime);
     return 0;
 }
@@ -350,9 +318,12 @@ int tasks_run_woken(struct execution *execution) {
     while (tasks_head(runtime)->paused == 0 && has_room(&execution->progress)) {
         bool is_woken = first_of(runtime, TURN_WOKEN, &woken);
         bool is_changed = first_changed(runtime, &changed);
-        if (!is_woken && !is_changed)
+        uint64_t parked = tasks_head(runtime)->parked > 0 ? tasks_unpark(runtime) : 0;
+        if (!is_woken && !is_changed && parked == 0)
             return 0;
-        if (is_woken && (!is_changed || woken.at < changed.at)) {
+        if (parked != 0) {
+            run_step(execution, parked, tasks_get(runtime, parked).woken);
+        } else if (is_woken && (!is_changed || woken.at < changed.at)) {
             struct maroon_task task;
             (void)tasks_read(runtime, woken.id, &task);
             if (task.stage == MAROON_STAGE_ENDED)

@@ -10,6 +10,7 @@
 #ifndef MAROON_RUNTIME_TASKS_SCHEDULER_H
 #define MAROON_RUNTIME_TASKS_SCHEDULER_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 enum turn_kind { TURN_WOKEN, TURN_TIME, TURN_SERVICE, TURN_FORGET };
@@ -20,6 +21,18 @@ enum turn_kind { TURN_WOKEN, TURN_TIME, TURN_SERVICE, TURN_FORGET };
 /* A flag of TURN_FORGET: the call has an idempotency key. Results without one are deleted early
  * when the state fills up. */
 #define TURN_KEYED (UINT64_C(1) << 61)
+/* Another, from level 9 on: the time is that of the call's end, so a change of the span applies to it. */
+#define TURN_ENDED (UINT64_C(1) << 60)
+/* A flag of TURN_WOKEN: the call waits for room (room.h). */
+#define TURN_PARKED (UINT64_C(1) << 61)
+
+struct turn {
+    uint64_t at, id;
+};
+
+static inline bool turn_is_parked(uint64_t turn) {
+    return (turn & ~(TURN_PARKED - 1)) == TURN_PARKED;
+}
 
 static inline uint64_t turn_make(enum turn_kind kind, uint64_t at) {
     return (uint64_t)kind << TURN_SHIFT | (at < TURN_AT_MAX ? at : TURN_AT_MAX);

@@ -9,10 +9,12 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/finished.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/restored.h"
+#include "runtime/tasks/room.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
 
@@ -147,19 +149,11 @@ static uint32_t to_end(const struct suspension *s, const struct maroon_task *tas
     uint32_t bytes = s->method->response->bytes, has;
     if (bytes > PARTS_PART_BYTES)
         bytes = PARTS_PART_BYTES;
-    if (bytes < MESSAGE_MAX_BYTES)
+    if (bytes < MESSAGE_MAX_BYTES || s->runtime->admits) /* the last step can park */
         bytes = MESSAGE_MAX_BYTES;
     has = pieces_room(task->request_bytes + task->saved_bytes);
     bytes = pieces_room(bytes);
     return bytes > has ? bytes - has : 0;
-}
-
-void tasks_check_room(const struct runtime *runtime) {
-    const struct state *state = &runtime->state;
-    if (state->budget_left_bytes < 0 && state->budget_left_bytes < state->budget_before_bytes)
-        module_stop_reason(REASON_NO_ROOM_TO_WAIT,
-                           "the state has no room for more of durable calls: raise state-bytes",
-                           "%" PRIu64, runtime->rules.state_bytes);
 }
 
 /* Returns the memory of the waiting method, in memory of the call. */
@@ -250,7 +244,7 @@ uint64_t tasks_begin(struct runtime *runtime, uint32_t service, uint32_t method,
     pieces_write(task.id, PIECE_TASK, 0, request, request_bytes);
     count_living(runtime, &task, 1);
     tasks_reserve(runtime, &task, pieces_room(MESSAGE_MAX_BYTES));
-    if (runtime->state.budget_left_bytes < 0)
+    if (runtime->state.budget_left_bytes < 0 && !runtime->admits)
         module_stop_reason(REASON_NO_ROOM_TO_WAIT,
                            "the state has no room for one more durable call: raise state-bytes",
                            "%" PRIu64, runtime->rules.state_bytes);
@@ -278,12 +272,6 @@ static void begin_anew(struct runtime *runtime, struct maroon_task *task) {
     tasks_store(runtime, task);
 }
 
-uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_task *task) {
-    bool keyed = task->key_low != 0 || task->key_high != 0;
-    return turn_make(TURN_FORGET,
-                     (keyed ? TURN_KEYED : 0) + tasks_service_us(runtime) + runtime->span_us);
-}
-
 /* A failed call keeps the external calls that may have been sent if a compensation may follow them. */
 static enum task_end failure_of(const struct runtime *runtime, const struct maroon_task *task) {
     return task->undos > 0 || tasks_has_guardian(runtime, task->id) ? TASK_UNDOES : TASK_FAILS;
@@ -307,6 +295,7 @@ void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code)
     tasks_child_ended(runtime, task);
     if (runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
         tasks_wind_down(runtime, task);
+    tasks_count_finished(runtime, task);
     count_living(runtime, task, -1);
     tasks_reserve(runtime, task, 0);
     tasks_store(runtime, task);
@@ -343,8 +332,11 @@ static void succeed(void *user) {
     keep_answer(e);
     tasks_end(e->runtime, e->task, MRN_CODE_OK);
     const struct schema_message *response = e->runtime->context.method->schema->response;
-    if (e->length_bytes > (response->spans ? MESSAGE_MAX_BYTES : PARTS_PART_BYTES))
-        tasks_check_room(e->runtime); /* no room was reserved for so much */
+    bool unreserved = e->length_bytes > (response->spans ? MESSAGE_MAX_BYTES : PARTS_PART_BYTES);
+    if (unreserved || e->runtime->admits)
+        tasks_check_room(e->runtime);
+    if (tasks_has_key(e->task) && e->runtime->admits)
+        tasks_check_key_room(e->runtime, e->length_bytes);
 }
 
 static void fail(void *user) {
@@ -369,12 +361,11 @@ static void fail(void *user) {
     tasks_store(e->runtime, task);
 }
 
-void tasks_tell(struct execution *execution, uint64_t id) {
+/* Leaves the result in the context's response. */
+static void report_end(struct execution *execution, struct maroon_task task) {
     struct runtime *runtime = execution->runtime;
     struct mrn_context *context = &runtime->context;
-    struct maroon_task task;
-    if (!tasks_read(runtime, id, &task) || task.stage != MAROON_STAGE_ENDED)
-        return;
+    const uint64_t id = task.id;
     uint8_t *bytes = context->response + sizeof task.result;
     pieces_read(runtime, id, PIECE_TASK, 0, bytes, task.saved_bytes);
     memcpy(context->response, &task.result, sizeof task.result);
@@ -403,6 +394,17 @@ void tasks_tell(struct execution *execution, uint64_t id) {
             result.owner = 0; /* a pinned range has passed to another gateway */
     }
     execution->callback(execution->user, &result);
+}
+
+void tasks_tell(struct execution *execution, uint64_t id) {
+    struct runtime *runtime = execution->runtime;
+    struct maroon_task task;
+    if (!tasks_read(runtime, id, &task) || task.stage != MAROON_STAGE_ENDED)
+        return;
+    report_end(execution, task);
+    if (tasks_head(runtime)->favored == id)
+        tasks_head_write(runtime)->favored_until_us = 0;
+    tasks_store_key(runtime, &task, runtime->context.response + sizeof task.result);
 }
 
 /* ---- a step ---- */
@@ -574,6 +576,7 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     if (step_other(execution, &step->task, woken))
         return;
     context->response_bytes = 0;
+    step->parks = 0;
     enum mrn_code code = MRN_CODE_UNIMPLEMENTED;
     runtime_state_transaction_begin(&runtime->state);
     if (tasks_method(runtime, &step->task, &method)) {
@@ -610,7 +613,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     }
     runtime_index_keep(&runtime->rows);
     runtime_state_transaction_end(&runtime->state);
-    if (!waits && code != MRN_CODE_OK && !tasks_block(runtime, step, code))
+    if (!waits && code != MRN_CODE_OK && !tasks_park(runtime, step, code) &&
+        !tasks_block(runtime, step, code))
         failed(execution, code);
     if (!waits)
         tasks_tell(execution, id);

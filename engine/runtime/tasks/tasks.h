@@ -33,9 +33,10 @@
 #include "runtime/tasks/tables.h"
 #include "runtime/upcalls.h"
 
-#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10) /* saved memory of a waiting call in ABI 1 */
-#define TASKS_WAIT_PLACES (UINT32_C(1) << 24)      /* MRN_WAIT_FOR keeps a place modulo this */
-#define TASKS_WATCHES_MAX 100                      /* watched rows per wait */
+#define TASKS_SAVED_MAX_BYTES (UINT32_C(64) << 10)    /* saved memory of a waiting call in ABI 1 */
+#define TASKS_WAIT_PLACES (UINT32_C(1) << 24)         /* MRN_WAIT_FOR keeps a place modulo this */
+#define TASKS_WATCHES_MAX 100                         /* watched rows per wait */
+#define TASKS_RESERVED_MAX_BYTES (UINT32_C(64) << 10) /* for a response, from level 8 on */
 #define TASKS_SCHEDULE 100 /* a pseudo-stage: the row represents a scheduled method */
 
 /* The bits of Task.children. The layout of a stored call is frozen, so newer levels share this word. */
@@ -46,6 +47,8 @@
 #define TASKS_ADOPTS (UINT64_C(1) << 33)       /* it may have orphans (orphans.h) */
 #define TASKS_UNRECONCILED (UINT64_C(1) << 34) /* restored.h */
 #define TASKS_RACES (UINT64_C(1) << 35)
+#define TASKS_FINISHED (UINT64_C(1) << 36)   /* it counts in tasks_head.finished_bytes */
+#define TASKS_KEY_STORED (UINT64_C(1) << 37) /* its key has moved to the key store */
 #define TASKS_RECONCILED_SHIFT 38
 #define TASKS_RECONCILED_MASK (UINT64_C(0x3ff) << TASKS_RECONCILED_SHIFT)
 #define TASKS_CALLER_SHIFT 48 /* the length of the encoded caller (callers.h) */
@@ -87,6 +90,7 @@ struct task_step {
     uint32_t quiet_below;  /* no external call at a lower place can end a wait for any event */
     const uint8_t *loaded; /* a large saved call as the step found it; otherwise NULL */
     uint64_t origin;       /* for the calls that this turn starts (restored.h); 0 between turns */
+    uint64_t parks;        /* it has no room: the turn with which its call parks (room.h); or 0 */
     uint32_t deferred_bytes;
     struct deferred_call *first_deferred, **last_deferred;
     uint32_t compensation_count, compensation_bytes;
@@ -97,6 +101,11 @@ struct task_step {
 /* Whether the limits of level 8 apply to saved calls, requests and responses. */
 static inline bool tasks_has_large_calls(const struct runtime *runtime) {
     return !tasks_is_legacy(runtime) && runtime_has(runtime, FEATURE_LARGE_CALLS);
+}
+
+/* Whether the call has a row of Joined. */
+static inline bool tasks_has_key(const struct maroon_task *task) {
+    return task->key_low != 0 || task->key_high != 0;
 }
 
 /* ---- system.c ---- */
@@ -194,8 +203,6 @@ bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
 /* Ends the call with `code`, after any compensations. The `saved_bytes` bytes of its result must
  * already be in its pieces. Within module_system. */
 void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code);
-/* Returns the turn at which a call that ends now is deleted. */
-uint64_t tasks_forget_turn(const struct runtime *runtime, const struct maroon_task *task);
 /* Runs `function` within module_system, as an internal transaction. Returns false if it was
  * rolled back. */
 bool tasks_try(struct runtime *runtime, void (*function)(void *user), void *user);
@@ -220,8 +227,6 @@ static inline void tasks_take_back(struct runtime *runtime, const struct maroon_
 
 /* Sets the bytes of state that are reserved so that the call can end. */
 void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t bytes);
-/* Stops the running step if the state is over its budget and the step has made it grow. */
-void tasks_check_room(const struct runtime *runtime);
 /* Returns the cluster's id. Together with it, a call's id is globally unique. */
 uint64_t tasks_cluster(const struct runtime *runtime);
 
@@ -260,6 +265,10 @@ void tasks_unwatch(struct maroon_task *task);
 
 /* Changes a call's turn in the index, and updates the cached first turns. */
 void tasks_turn_change(struct runtime *runtime, uint64_t id, uint64_t before, uint64_t after);
+/* Finds the first turn of a kind at or after `at`, which is 0 or TURN_KEYED. Parked calls don't count.
+ * False: there is none. */
+bool tasks_first_turn(const struct runtime *runtime, enum turn_kind kind, uint64_t at,
+                      struct turn *ret_turn);
 /* For checks: whether the cached first turns match the index. */
 bool tasks_turns_known(const struct runtime *runtime);
 /* The state was restored into a new cluster: pauses durable calls until an operator resumes them. */
@@ -272,7 +281,7 @@ uint64_t tasks_expiry_us(const struct runtime *runtime);
 
 /* ---- schedules.c ---- */
 
-/* Starts a scheduled method that is due. The run is skipped if the state is full. */
+/* Starts a scheduled method that is due. Below level 9, the run is skipped if the state is full. */
 void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task);
 
 /* ---- deferred_calls.c ---- */

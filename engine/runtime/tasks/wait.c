@@ -1,6 +1,7 @@
 /* What durable methods call: include/maroon/module.h. */
 #include <string.h>
 
+#include "runtime/exec/admission.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/restored.h"
@@ -135,6 +136,8 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
     uint64_t id = tasks_begin(runtime, wire_name_id(called->service, strlen(called->service)),
                               wire_name_id(called->name, strlen(called->name)), code, bytes,
                               length_bytes, turn);
+    if (runtime->admits)
+        runtime_admit_call(context);
     (void)module_enter(application);
     module_scratch_release(mark);
     return id;

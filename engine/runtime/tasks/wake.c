@@ -67,7 +67,9 @@ void tasks_wake(struct runtime *runtime, const struct row_table *table, const vo
     /* Otherwise a full state would refuse to delete a row that a call waits for. */
     bool overdrew = runtime->state.overdraws;
     runtime->state.overdraws |= runtime_has(runtime, FEATURE_FULL_STATE_RECOVERY);
+    const int64_t before_bytes = runtime->state.budget_left_bytes;
     maroon_changed_save(&changed);
+    module_current->exempt_bytes += (int32_t)(before_bytes - runtime->state.budget_left_bytes);
     runtime->state.overdraws = overdrew;
     (void)module_enter(before);
 }

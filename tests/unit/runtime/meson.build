@@ -5,7 +5,7 @@ foreach name : ['bank', 'btree', 'execute', 'flat', 'growth', 'level', 'pauses',
     link_args: name == 'growth' ? '-Wl,--wrap=mremap' : []), suite: name == 'growth' ? slow_unit + ['long'] : 'unit', timeout: 120)
 endforeach
 deployed_test_lib = static_library('deployed_test', 'orders.c', 'versions.c', dependencies: runtime_test_dep)
-foreach name : ['accepted', 'deployed', 'deployed_random', 'histories', 'schema_size']
+foreach name : ['accepted', 'key_store', 'deployed', 'deployed_random', 'histories', 'schema_size']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
     suite: name == 'deployed_random' ? slow_unit : 'unit', timeout: 120)
 endforeach
@@ -17,7 +17,7 @@ script = custom_target('script_maroon', input: 'script.proto', output: ['script.
 script_set = custom_target('script_set', input: 'script.proto', output: 'script.set', depend_files: '../../../include/maroon/options.proto',
   command: [protoc, '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 steps_test_lib = static_library('steps_test', 'steps.c', 'steps_cluster.c', 'steps_machine.c', script[0], dependencies: runtime_test_dep)
-foreach name : ['tasks', 'tasks_operated', 'tasks_random']
+foreach name : ['room', 'tasks', 'tasks_operated', 'tasks_random']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: [runtime_test_dep, tasks_proto_dep],
     link_with: [steps_test_lib, deployed_test_lib]), args: script_set, suite: name == 'tasks_random' ? slow_unit : 'unit', timeout: 120)
 endforeach
@@ -81,6 +81,8 @@ test_runtime_outside = executable('test_runtime_outside', 'test_outside.c', trip
   link_with: [agency_test_lib, deployed_test_lib])
 test('runtime_outside', test_runtime_outside, args: [trips_wasm, trips_backwards], suite: 'unit', timeout: 120)
 test('runtime_holds', executable('test_runtime_holds', 'test_holds.c', trips[0], dependencies: runtime_test_dep,
+  link_with: [agency_test_lib, deployed_test_lib]), args: trips_wasm, suite: 'unit', timeout: 120)
+test('runtime_claim_room', executable('test_runtime_claim_room', 'test_claim_room.c', trips[0], dependencies: runtime_test_dep,
   link_with: [agency_test_lib, deployed_test_lib]), args: trips_wasm, suite: 'unit', timeout: 120)
 test('runtime_system_tables', executable('test_runtime_system_tables', 'test_system_tables.c', dependencies: runtime_test_dep,
   link_with: deployed_test_lib), suite: 'unit', timeout: 120)

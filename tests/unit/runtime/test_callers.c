@@ -4,6 +4,7 @@
 #include "orders.h"
 #include "proto/tasks.pb-c.h"
 #include "runtime/exec/read.h"
+#include "runtime/internal.h"
 #include "vault_machine.h"
 
 #define SECOND UINT64_C(1000000)
@@ -59,8 +60,10 @@ static struct feed *feed_at(uint32_t level) {
     return feed;
 }
 
+static uint32_t tested_level;
+
 static int begin(void **state) {
-    *state = feed_at(level_of(FEATURE_CALLERS));
+    *state = feed_at(tested_level);
     vault_deploy(run_order, *state);
     vault_steps = vault_wrong_callers = 0;
     return 0;
@@ -302,6 +305,34 @@ static void test_durable_calls_are_withheld(void **state) {
         }
 }
 
+static void test_stored_results_are_withheld(void **state) {
+    struct feed *feed = *state;
+    const struct mrn_gateway_caller *viewers[] = {&ann, &ops, &bob, &anonymous};
+    if (!runtime_has(feed->runtime, FEATURE_KEY_LOGS))
+        return;
+    uint64_t id = begun(call(feed, &ann_staff, "Keep", 1));
+    feed->runtime->state.budget_left_bytes -= 3 << 20; /* the state is more than half full */
+    pass(feed, 3);
+    assert_int_equal(ask(feed, &ann, "Show", id).code, MRN_CODE_NOT_FOUND);
+    for (uint32_t i = 0; i < 4; i++) {
+        struct runtime_result result = ask(feed, viewers[i], "Look", id);
+        Maroon__V1__TaskState *look =
+            maroon__v1__task_state__unpack(NULL, result.length_bytes, result.bytes);
+        assert_int_equal(look->withheld, i >= 2);
+        assert_int_equal(look->response.len > 0, i < 2);
+        maroon__v1__task_state__free_unpacked(look, NULL);
+        assert_int_equal(ask(feed, viewers[i], "Part", id).code == MRN_CODE_OK, i < 2);
+    }
+}
+
+static void test_one_caller_cannot_take_all_keys(void **state) {
+    struct feed *feed = *state;
+    for (uint32_t key = 1; key <= 64; key++)
+        (void)call(feed, &ann, "Open", key);
+    assert_int_equal(call(feed, &bob, "Open", 1)->code == MRN_CODE_OK,
+                     runtime_has(feed->runtime, FEATURE_KEY_LOGS));
+}
+
 static void note_owner(void *user, const struct runtime_result *result) {
     if (result->ended)
         ((uint64_t *)user)[result->has_caller] = result->owner;
@@ -370,9 +401,15 @@ int main(void) {
         VAULT_TEST(test_durable_calls_keep_their_caller),
         VAULT_TEST(test_results_are_withheld),
         VAULT_TEST(test_durable_calls_are_withheld),
+        VAULT_TEST(test_stored_results_are_withheld),
+        VAULT_TEST(test_one_caller_cannot_take_all_keys),
         VAULT_TEST(test_a_later_owner_of_the_range_is_not_told),
         VAULT_TEST(test_invalid_callers),
         cmocka_unit_test(test_level_7_refuses_callers),
     };
-    return cmocka_run_group_tests(tests, make_callers, NULL);
+    int failed = 0;
+    for (tested_level = level_of(FEATURE_CALLERS); tested_level <= wire_level_newest;
+         tested_level++)
+        failed += cmocka_run_group_tests(tests, make_callers, NULL);
+    return failed;
 }

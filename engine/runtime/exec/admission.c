@@ -1,0 +1,50 @@
+#include "runtime/exec/admission.h"
+
+#include <inttypes.h>
+
+#include "runtime/exec/module.h"
+
+#define FREEING_UNDO_BYTES (UINT64_C(36) << 20) /* leaves room for the end of a durable call */
+
+bool runtime_fits(struct runtime *runtime, int64_t floor_bytes, int64_t exempt_bytes) {
+    const struct state *state = &runtime->state;
+    const int64_t unchanged_bytes = state->budget_before_bytes - exempt_bytes;
+    const int64_t wanted_bytes = floor_bytes < unchanged_bytes ? floor_bytes : unchanged_bytes;
+    while (state->budget_left_bytes < wanted_bytes)
+        if (state->undo_used_bytes > state->undo_limit_bytes + FREEING_UNDO_BYTES ||
+            !runtime_row_blobs_free_garbage(&runtime->rows.blobs, state,
+                                            state->budget_left_bytes + 1))
+            return false;
+    return true;
+}
+
+/* Only steps and compensations count their work. */
+static bool is_accepted(const struct mrn_context *context) {
+    return context->counts_work;
+}
+
+enum mrn_code runtime_admit(struct mrn_context *context, int64_t exempt_bytes) {
+    struct runtime *runtime = context->runtime;
+    const int64_t floor_bytes = is_accepted(context) ? -2 * runtime_state_headroom(runtime) : 0;
+    if (runtime_fits(runtime, floor_bytes, exempt_bytes))
+        return MRN_CODE_OK;
+    runtime->full_count++;
+    return runtime_fail_reason(context, REASON_NO_ROOM_FOR_ROWS, NULL, "%" PRIu64,
+                               runtime->rules.state_bytes);
+}
+
+void runtime_admit_call(struct mrn_context *context) {
+    struct runtime *runtime = context->runtime;
+    if (is_accepted(context) ||
+        runtime_fits(runtime, (int64_t)(runtime->rules.state_bytes / 10), 0))
+        return;
+    runtime->full_count++;
+    module_stop_reason(REASON_NO_ROOM_FOR_CALL, NULL, "%" PRIu64, runtime->rules.state_bytes);
+}
+
+bool runtime_is_refusal(const struct mrn_context *context, enum mrn_code code) {
+    if (code != MRN_CODE_RESOURCE_EXHAUSTED || !context->runtime->admits)
+        return false;
+    uint32_t reason = reason_number(context->response + sizeof(uint32_t), context->response_bytes);
+    return reason == REASON_NO_ROOM_FOR_ROWS || reason == REASON_NO_ROOM_FOR_CALL;
+}
