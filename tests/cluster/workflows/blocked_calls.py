@@ -145,8 +145,8 @@ def full_state(solo):
     for count in (500, 50, 1):
         while (answer := solo.call(SERVICE, "Put", {"from": first, "count": count})).status == 200:
             first += count
-    assert (answer.status, answer.json()["code"]) == (422, "resource_exhausted") and "retry-after" not in answer.headers, answer
-    assert answer.json()["message"].startswith(f"Row id {first} has no room: the state is full: state-bytes is {8 * MIB};"), answer
+    assert (answer.status, answer.json()["code"]) == (429, "resource_exhausted") and "retry-after" in answer.headers, answer
+    assert answer.json()["message"].startswith(f"the state is full: state-bytes is {8 * MIB};"), answer
     rows = number(solo, "Put", 0, 0)
     solo.ctl("app", "activate", "depot", small, "--yes")
     solo.ctl("app", "prune", "depot", "--yes")
