@@ -131,6 +131,8 @@ foreach name, scenario : {
   'versions': ['workflows/versions.py', 240, []],
   'plan': ['applications/plan.py', 900, []],
   'blocked_calls': ['workflows/blocked_calls.py', 300, []],
+  'full_state': ['workflows/full_state.py', 300, []],
+  'full_upgrade': ['upgrades/full_upgrade.py', 900, []],
   'bulk_import': ['applications/bulk_import.py', 600, []],
   'row_limits': ['applications/row_limits.py', 300, []],
   'value_sizes': ['applications/value_sizes.py', 900, []],
