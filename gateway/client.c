@@ -212,7 +212,7 @@ static void measure_room(struct mrn_gateway *g, const struct gateway_core_facts 
     uint32_t most = atomic_load_explicit(&g->outstanding_max, memory_order_relaxed);
     uint32_t places = most > c->outstanding_parts ? most - c->outstanding_parts : 0;
     uint32_t room = c->range == WIRE_RANGE_NONE ? 0 : open < places ? open : places;
-    room = room > g->waiting.count ? room - g->waiting.count : 0;
+    room = room > g->waiting.count && !g->pacer.draining ? room - g->waiting.count : 0;
     atomic_store_explicit(&g->room, room, memory_order_relaxed);
 }
 

@@ -12,12 +12,10 @@
 #include "gateway/client_system.h"
 #include "proto/reasons.h"
 #include "proto/retired.h"
+#include <maroon/code.h>
 #include <maroon/error.h>
 
 #define QUEUE_MAX 65536
-#define BATCH_FROM_CALLS 4
-#define BATCH_FULL_CALLS 128
-#define BATCH_WAIT_US 2000
 #define QUERY_TIMEOUT_US 3000000
 #define QUERY_REPEAT_US 100000
 
@@ -66,13 +64,15 @@ static void put_ready(struct mrn_gateway *g, const struct mrn_gateway_answer *an
     pthread_mutex_unlock(&g->mutex);
 }
 
-/* The three flags took the place of padding, so programs built before it keep working. */
+/* The four flags took the place of padding, so programs built before it keep working. */
 static_assert(offsetof(struct mrn_gateway_answer, epoch_seq) == 24, "the layout is public");
 
 void gateway_format_message(struct mrn_gateway_answer *answer, struct reason_message *buffer) {
     if (answer->code == 0 ||
         !reason_format(answer->code, answer->bytes, answer->length_bytes, buffer))
         return;
+    answer->no_room = answer->code == MRN_CODE_RESOURCE_EXHAUSTED && !buffer->permanent &&
+                      reason_number(answer->bytes, answer->length_bytes) != 0;
     answer->bytes = (const uint8_t *)buffer->text;
     answer->length_bytes = buffer->length_bytes;
     answer->permanent = buffer->permanent;
@@ -157,9 +157,8 @@ uint32_t mrn_gateway_poll(struct mrn_gateway *g, struct mrn_gateway_answer *ret_
 
 int gateway_call_enqueue(struct mrn_gateway *g, struct call *call) {
     pthread_mutex_lock(&g->mutex);
-    int error = g->closing                                          ? MRN_ERR_CLOSED
-                : g->incoming.count + g->waiting_count >= QUEUE_MAX ? MRN_ERR_FULL
-                                                                    : 0;
+    bool full = !call->system && g->incoming.count + g->waiting_count >= QUEUE_MAX;
+    int error = g->closing ? MRN_ERR_CLOSED : full ? MRN_ERR_FULL : 0;
     if (!error)
         gateway_list_push(&g->incoming, call);
     pthread_mutex_unlock(&g->mutex);
@@ -282,65 +281,6 @@ void gateway_calls_take(struct mrn_gateway *g) {
     }
 }
 
-/* Of those that found no room. Calls of the system stay: they end the work of others. */
-static void shed_late(struct mrn_gateway *g) {
-    g->shed.after_us = atomic_load_explicit(&g->shed_after_us, memory_order_relaxed);
-    if (!g->shed.after_us)
-        return;
-    int error = g->waiting_error == MRN_ERR_UNAVAILABLE ? MRN_ERR_UNAVAILABLE : MRN_ERR_FULL;
-    for (struct call *call = g->waiting.first, *next; call; call = next) {
-        next = call->next;
-        if (call->system)
-            continue;
-        if (call->queued_us > g->now_us ||
-            !gateway_shed_is_late(&g->shed, g->now_us - call->queued_us))
-            return;
-        gateway_call_fail(g, gateway_list_remove(&g->waiting, call), error);
-        gateway_call_free(call);
-    }
-}
-
-static int submit_to_core(struct mrn_gateway *g, struct call *call) {
-    if (call->system)
-        return gateway_core_submit_system(g->core, g->now_us, call->service, call->method,
-                                          call->bytes, call->length_bytes, call, &call->id);
-    int error = call->caller ? gateway_callers_error(g) : 0;
-    if (error)
-        return error;
-    return gateway_core_submit_as(g->core, g->now_us, call->caller, call->service, call->method,
-                                  call->bytes, call->length_bytes, call->has_key ? call->key : NULL,
-                                  call->hash, call, &call->id);
-}
-
-static void submit_waiting(struct mrn_gateway *g) {
-    while (g->waiting.first) {
-        struct call *call = g->waiting.first;
-        struct gateway_core_done refused;
-        if (gateway_core_refuse(g->core, call->length_bytes + caller_prefix_bytes(call->caller),
-                                call->has_key, &refused)) {
-            refused.id = MRN_GATEWAY_ID_NONE;
-            refused.user = call;
-            gateway_list_push(&g->outstanding, gateway_list_remove(&g->waiting, call));
-            gateway_calls_done(g, &refused);
-            continue;
-        }
-        int error = submit_to_core(g, call);
-        g->waiting_error = error;
-        if (error == MRN_ERR_FULL || error == MRN_ERR_UNAVAILABLE)
-            return;
-        gateway_list_remove(&g->waiting, call);
-        if (!g->waiting.first)
-            gateway_shed_drained(&g->shed);
-        if (!error) {
-            call->id = MRN_GATEWAY_ID_NONE; /* until it is sent */
-            gateway_list_push(&g->outstanding, call);
-            continue;
-        }
-        gateway_call_fail(g, call, error);
-        gateway_call_free(call);
-    }
-}
-
 static void run_queries(struct mrn_gateway *g) {
     struct call *call = g->queries.first;
     if (!call || g->now_us < call->repeat_us)
@@ -361,19 +301,8 @@ static void run_queries(struct mrn_gateway *g) {
     gateway_core_query_as(g->core, g->now_us, call->caller, call->id, call->owner_mark);
 }
 
-/* Each batch costs the nodes an epoch and a sync. As in Nagle's algorithm, new calls therefore wait until they are as many as
- * those in flight. */
-static bool is_collecting(const struct mrn_gateway *g) {
-    return g->waiting.first && g->waiting.count < g->outstanding.count &&
-           g->outstanding.count >= BATCH_FROM_CALLS && g->waiting.count < BATCH_FULL_CALLS &&
-           g->now_us < g->waiting.first->queued_us + BATCH_WAIT_US;
-}
-
 void gateway_calls_run(struct mrn_gateway *g, bool batches) {
-    if (!batches || !is_collecting(g)) {
-        submit_waiting(g);
-        shed_late(g);
-    }
+    gateway_schedule_run(g, batches);
     run_queries(g);
 }
 
@@ -381,10 +310,8 @@ void gateway_calls_expire(struct mrn_gateway *g) {
     struct call *next;
     for (struct call *call = g->waiting.first; call; call = next) {
         next = call->next;
-        if (g->now_us < call->since_us + call->timeout_us)
-            continue;
-        gateway_call_fail(g, gateway_list_remove(&g->waiting, call), g->waiting_error);
-        gateway_call_free(call);
+        if (g->now_us >= call->since_us + call->timeout_us)
+            gateway_schedule_fail(g, call, g->waiting_error);
     }
     for (struct call *call = g->queries.first; call; call = next) {
         next = call->next; /* who has his turn is told in run_queries */
@@ -444,6 +371,7 @@ void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *d
         observe(g, &event);
     }
     struct call *call = done->user;
+    gateway_schedule_done(g, call, done);
     if (call->answered && (g->late || g->late_as) && !call->system)
         tell_late(g, call, &answer);
     if (done->code == WIRE_CODE_BEGUN) {
@@ -487,7 +415,10 @@ void gateway_calls_event(struct mrn_gateway *g, const struct gateway_core_event 
         told.kind = MRN_GATEWAY_SENT;
         call->id = event->id;
         break;
-    case GATEWAY_CORE_COMMITTED: told.kind = MRN_GATEWAY_COMMITTED; break;
+    case GATEWAY_CORE_COMMITTED:
+        told.kind = MRN_GATEWAY_COMMITTED;
+        gateway_schedule_committed(g, call);
+        break;
     case GATEWAY_CORE_SEALED:
         told.kind = MRN_GATEWAY_SEALED;
         call->id = MRN_GATEWAY_ID_NONE;
@@ -511,7 +442,7 @@ void gateway_calls_open(struct mrn_gateway *g) {
     pthread_cond_init(&g->ready_cond, &attributes);
     pthread_condattr_destroy(&attributes);
     g->ready_last = &g->ready_first;
-    g->waiting_error = MRN_ERR_UNAVAILABLE;
+    gateway_schedule_open(g);
 }
 
 static void end_all(struct mrn_gateway *g, struct calls *calls) {
@@ -532,7 +463,8 @@ static void free_ready(struct ready *ready) {
 void gateway_calls_end(struct mrn_gateway *g) {
     gateway_calls_take(g); /* no more come in */
     end_all(g, &g->outstanding);
-    end_all(g, &g->waiting);
+    while (g->waiting.first)
+        gateway_schedule_fail(g, g->waiting.first, MRN_ERR_CLOSED);
     end_all(g, &g->queries);
     end_all(g, &g->reading);
     end_all(g, &g->lasting);

@@ -28,6 +28,8 @@
 #include "gateway/core/gateway_shed.h"
 #include "gateway/core/gateway_tasks.h"
 #include "gateway/core/gateway_watches.h"
+#include "gateway/schedule/fair_queue.h"
+#include "gateway/schedule/pacer.h"
 #include "proto/reasons.h"
 #include <maroon/gateway.h>
 
@@ -41,6 +43,9 @@ struct call {
     uint32_t owner_mark;       /* of a query, or of a durable call that goes on */
     uint64_t since_us, timeout_us, repeat_us;
     uint64_t queued_us; /* since then it waits to be sent */
+    struct fair_item item;
+    struct pacer_method *paced; /* of an outstanding call; NULL: the pacer does not know it */
+    uint64_t submitted_us;      /* of such a call: when the core took it */
     uint32_t service, method, length_bytes;
     uint8_t key[16], hash[16];
     mrn_gateway_callback callback;
@@ -142,6 +147,11 @@ struct mrn_gateway {
     _Atomic bool heard_newer; /* gateway_heard_newer */
     _Atomic uint32_t room;    /* bodies that could be sent now, less those that wait */
     uint64_t latency_count, latency_sum_us, latency[MRN_GATEWAY_BUCKETS];
+
+    _Atomic bool fair; /* gateway_schedule_fairly */
+    uint8_t caller_secret[16];
+    struct pacer pacer;
+    struct fair_queue queue;
 };
 
 void gateway_list_push(struct calls *calls, struct call *call);
@@ -155,6 +165,17 @@ void gateway_call_fail(struct mrn_gateway *g, struct call *call, int error);
 void gateway_call_free(struct call *call);
 /* Takes the call to the thread, or frees it. */
 int gateway_call_enqueue(struct mrn_gateway *g, struct call *call);
+
+/* ---- client_schedule.c: the calls of `waiting` ---- */
+void gateway_schedule_open(struct mrn_gateway *g);
+/* Each pass, after its packets: gives the core what it takes. `batches` as for gateway_calls_run. */
+void gateway_schedule_run(struct mrn_gateway *g, bool batches);
+/* Answers and frees a waiting call. */
+void gateway_schedule_fail(struct mrn_gateway *g, struct call *call, int error);
+/* The progress of an outstanding call. */
+void gateway_schedule_committed(struct mrn_gateway *g, const struct call *call);
+void gateway_schedule_done(struct mrn_gateway *g, const struct call *call,
+                           const struct gateway_core_done *done);
 
 /* ---- client_callers.c ---- */
 /* Like gateway_call_enqueue, and gives the call a copy of the caller, which may be NULL. */

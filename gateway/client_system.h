@@ -11,6 +11,12 @@
 int gateway_submit_system(struct mrn_gateway *gateway, const struct mrn_gateway_request *request,
                           mrn_gateway_callback callback, void *user);
 
+/* From now on, the work in flight is limited (gateway/schedule/pacer.h), and waiting calls are sent in a fair order instead of
+ * that of their submission (gateway/schedule/fair_queue.h). System transactions go first. */
+void gateway_schedule_fairly(struct mrn_gateway *gateway);
+/* The estimated execution time of the calls in flight. Only from a guest. */
+uint64_t gateway_work_us(const struct mrn_gateway *gateway);
+
 /* Waits for the end of a durable call that mrn_gateway_query reported as running. The response
  * is that of a query, or TIMEOUT. Errors as for mrn_gateway_query. */
 int gateway_await(struct mrn_gateway *gateway, uint64_t id, uint64_t timeout_us,

@@ -80,6 +80,7 @@ struct mrn_gateway_answer {
     bool permanent;      /* the call hit a limit or a trap, and a retry would hit it again */
     bool has_caller;     /* of a query: the result or durable call is not an anonymous call's */
     bool withheld;       /* of a query: it is another caller's. The outcome is WIRE_TX_EXPIRED */
+    bool no_room;        /* refused without effect, and not stored under its key: retry later */
     uint64_t epoch_seq, logical_time_us, latency_us;
     int error;        /* 0: see code. MRN_ERR_TIMEOUT with an id: sent, no result yet; it goes on,
                          and mrn_gateway_query tells more. Any other, or no id: never sent */

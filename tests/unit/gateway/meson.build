@@ -25,6 +25,9 @@ test('gateway_tasks', executable('test_gateway_tasks', 'test_tasks.c', include_d
   dependencies: [gateway_core_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_client', executable('test_gateway_client', 'test_client.c', include_directories: root_inc,
   link_with: maroon_lib, dependencies: [cmocka_dep]), suite: 'unit', timeout: 60)
+test('gateway_schedule', executable('test_gateway_schedule', 'test_schedule.c', include_directories: root_inc,
+  objects: gateway_lib.extract_objects(gateway_schedule_sources), dependencies: cmocka_dep), suite: 'unit', timeout: 60)
+test('gateway_refusals', executable('test_gateway_refusals', 'test_refusals.c', dependencies: [gateway_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_http_text', executable('test_gateway_http_text', 'test_http_text.c', include_directories: root_inc,
   objects: maroon_gateway.extract_objects(gateway_text_sources), dependencies: [common_dep, cmocka_dep]), suite: 'unit', timeout: 60)
 test('gateway_auth', executable('test_gateway_auth', 'test_auth.c', include_directories: root_inc,
