@@ -19,7 +19,7 @@ cjose_dep = dependency('cjose', include_type: 'system')
 wslay_dep = cc.find_library('wslay', has_headers: 'wslay/wslay.h')
 md_dep = dependency('libmd', include_type: 'system')
 gateway_text_sources = files('server/origins.c')
-gateway_transport_sources = files('server/buffers.c', 'server/tls_hello.c')
+gateway_transport_sources = files('server/buffers.c', 'server/shares.c', 'server/tls_hello.c')
 gateway_server_sources = gateway_text_sources + gateway_transport_sources + files(
   'server/accept.c',
   'server/answers.c',

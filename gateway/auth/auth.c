@@ -14,7 +14,9 @@
 #include "gateway/auth/cache.h"
 #include "gateway/auth/refresh.h"
 #include "gateway/auth/token.h"
+#include "gateway/server/connections.h"
 #include "gateway/server/server.h"
+#include "gateway/server/shares.h"
 #include "proto/caller.h"
 #include "proto/caller_denial.h"
 #include "proto/wire.h"
@@ -153,6 +155,12 @@ static uint64_t address_key(const struct request *r) {
     return rate_key(&address, sizeof address);
 }
 
+uint16_t auth_holder(const struct request *r) {
+    if (!setup.required)
+        return SHARES_NOBODY;
+    return shares_holder(r->auth.identity ? r->auth.identity->rate_key : address_key(r));
+}
+
 /* ---- the cost of bad signatures ---- */
 
 struct check {
@@ -234,7 +242,9 @@ static const char *check_jwt(struct request *r, const struct jwt *jwt, struct au
     (void)verdict_refuse(verdict, VERDICT_UNAVAILABLE,
                          "the gateway cannot get the current keys of the issuer %s; try again",
                          jwt->issuer->name);
-    return r->auth.refresh == REFRESH_CHANGED && !r->crowded ? jwt->issuer->name : NULL;
+    bool may_wait = r->auth.refresh == REFRESH_CHANGED && !r->crowded &&
+                    connections_claim(r->slot, auth_holder(r));
+    return may_wait ? jwt->issuer->name : NULL;
 }
 
 /* Returns true if the request waits. */
@@ -354,6 +364,20 @@ static bool refuse_excess(struct request *r) {
         "rate_limited", "address=%s caller=%s", address_format(&client, address),
         mrn_log_quote(identity ? caller_id(r->caller->bytes, r->caller->length_bytes) : ""));
     return true;
+}
+
+void auth_refuse_share(struct request *r, const char *limit) {
+    char text[160], address[INET6_ADDRSTRLEN];
+    struct address client = address_of(r);
+    snprintf(text, sizeof text,
+             "this client has used up its share of %s; retry when some of its requests have ended",
+             limit);
+    refuse_for(r, text, 1);
+    r->reason = "SHARE_EXCEEDED";
+    counts.limited_shares++;
+    mrn_log_info(
+        "share_exceeded", "limit=%s address=%s caller=%s", limit, address_format(&client, address),
+        mrn_log_quote(r->caller ? caller_id(r->caller->bytes, r->caller->length_bytes) : ""));
 }
 
 static void refuse_credential(struct request *r, const struct verdict *failure) {

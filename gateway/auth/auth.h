@@ -44,7 +44,7 @@ const char *auth_not_ready(struct mrn_gateway *gateway);
 
 struct auth_facts {
     uint64_t failures[VERDICT_COUNT];
-    uint64_t limited_callers, limited_addresses, signature_checks;
+    uint64_t limited_callers, limited_addresses, limited_shares, signature_checks;
     uint64_t key_fetches, failed_key_fetches, issuers_without_keys;
     bool file_refused;
 };
@@ -58,6 +58,12 @@ void auth_request_free(struct request *r);
 
 /* Whether the caller sent a token or an API key that the auth-file verifies. Anybody can make up a development token. */
 bool auth_has_secret(const struct request *r);
+
+/* Returns the holder (gateway/server/shares.h) for the request's caller, or for its address while it has no caller. Without an
+ * auth-file, it returns SHARES_NOBODY. */
+uint16_t auth_holder(const struct request *r);
+/* Responds that this holder has used up its share of the limit with the given key. */
+void auth_refuse_share(struct request *r, const char *limit);
 
 enum auth_need {
     AUTH_ANYONE,  /* no credential, or a good one */

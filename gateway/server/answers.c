@@ -87,7 +87,8 @@ void server_refuse_for_now(struct request *r, enum mrn_code code, const char *me
 
 /* A transaction that times out in the window has no id yet, and is still sent. */
 bool server_may_have_sent(const struct request *r) {
-    return !r->query && (r->answer.id != MRN_GATEWAY_ID_NONE || r->answer.error == MRN_ERR_TIMEOUT);
+    return !r->query && !r->answer.no_room &&
+           (r->answer.id != MRN_GATEWAY_ID_NONE || r->answer.error == MRN_ERR_TIMEOUT);
 }
 
 /* In every answer: printf would take longer than the header does. */
@@ -241,6 +242,8 @@ static const char *reason_of_result(const struct mrn_gateway_answer *a) {
         return "RESULT_NOT_JSON";
     if (a->code == UINT32_MAX)
         return "RESULT_EXPIRED";
+    if (a->no_room)
+        return "NO_ROOM";
     if (a->code == MRN_CODE_RESOURCE_EXHAUSTED && (a->permanent || !a->epoch_seq))
         return "LIMIT_EXCEEDED";
     if (a->epoch_seq || a->id == MRN_GATEWAY_ID_NONE)
@@ -273,6 +276,8 @@ static bool answer_call(struct request *r) {
     }
     if (r->response.failed)
         r->reason = reason_of_result(a);
+    if (a->no_room)
+        server_header(r, "Retry-After", "1");
     server_add_id(r);
     if (a->code == MRN_CODE_UNKNOWN && !a->epoch_seq) /* in doubt */
         add_location(r);
@@ -324,6 +329,7 @@ static bool answer_query(struct request *r) {
 }
 
 bool server_answer(struct request *r) {
+    buffers_release(&r->body_charge);
     if (r->query && auth_refuse_result(r))
         return false;
     if (r->answer.error)

@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "gateway/server/shares.h"
+
 #define ENVELOPE_BYTES 4096 /* JSON around a base64 payload */
 #define JSON_FACTOR 16
 #define JSON_MAX_BYTES (UINT64_C(32) << 20) /* the largest transaction as fully escaped base64 */
@@ -50,7 +52,7 @@ void server_body_start(struct request *r) {
 }
 
 void server_charge_response(struct request *r) {
-    buffers_force(&r->response_charge, r->response.body_bytes);
+    buffers_force(&r->response_charge, auth_holder(r), r->response.body_bytes);
 }
 
 bool server_next_piece(struct request *r) {
@@ -74,17 +76,24 @@ void server_body_free(struct request *r) {
     r->body_bytes = r->body_room = 0;
 }
 
+static bool reserve(struct request *r, size_t bytes, enum charge_kind kind) {
+    enum buffers_verdict verdict = buffers_reserve(&r->body_charge, auth_holder(r), bytes, kind);
+    r->over_share = verdict == BUFFERS_OVER_SHARE;
+    return verdict == BUFFERS_OK;
+}
+
+/* The credential is checked only when the body is complete, so an upload counts for its address. */
 static bool grow(struct request *r, size_t needed_bytes) {
     size_t room = r->body_room ? r->body_room : 64;
     while (room < needed_bytes)
         room *= 2;
-    if (room > ENVELOPE_BYTES) {
+    if (room > BUFFERS_SMALL_BYTES) {
         size_t usual = usual_bytes(r), most = needed_bytes <= usual ? usual : r->body_max;
         room = room < most ? room : most;
-        if (!buffers_reserve(&r->body_charge, room, room > usual))
+        if (!reserve(r, room, room > usual ? CHARGE_LONG_JSON : CHARGE_TRANSFER))
             return false;
     } else
-        buffers_force(&r->body_charge, room); /* small requests work even when memory is short */
+        buffers_force(&r->body_charge, SHARES_NOBODY, room);
     char *grown = realloc(r->body, room);
     if (!grown)
         return false;
@@ -154,14 +163,29 @@ static void refuse_long_json(struct request *r) {
     server_refuse(r, MRN_CODE_RESOURCE_EXHAUSTED, 413, text);
 }
 
+static void refuse_for_memory(struct request *r) {
+    if (r->over_share)
+        auth_refuse_share(r, limits_name(LIMITS_BUFFERS));
+    else
+        server_refuse_for_now(
+            r, MRN_CODE_UNAVAILABLE,
+            "too many large bodies are being transferred or queued (http-buffer-bytes); try again");
+}
+
+bool server_body_pin(struct request *r, size_t length_bytes) {
+    server_body_free(r);
+    if (reserve(r, length_bytes, CHARGE_PINNED))
+        return true;
+    refuse_for_memory(r);
+    return false;
+}
+
 bool server_refuse_body(struct request *r) {
     if (r->too_large && r->json)
         refuse_long_json(r);
     else if (r->no_memory && !r->too_large)
-        server_refuse_for_now(
-            r, MRN_CODE_UNAVAILABLE,
-            "too many large bodies are being transferred (http-buffer-bytes); try again");
-    else if (r->too_large || (r->body_charge.is_long &&
+        refuse_for_memory(r);
+    else if (r->too_large || (r->body_charge.kind == CHARGE_LONG_JSON &&
                               count_values(r->body, r->body_bytes) >
                                   server_limits(r->server).transaction_bytes + ENVELOPE_BYTES))
         server_refuse_too_large(r);

@@ -226,6 +226,12 @@ static bool refuse_watch(struct request *r) {
     return false;
 }
 
+/* A read with a key always runs as a transaction, but from semantics 2 on without the key. */
+static bool stores_key(const struct request *r, const struct target *target) {
+    const struct catalog_service *service = catalog_find(r->catalog, target->service);
+    return !target->reads || !service || service->semantics < 2;
+}
+
 bool server_start_call(struct request *r, const struct target *target) {
     bool watches = watch_choose(r, target);
     struct mrn_gateway_request call = {.service = target->service, .method = target->method->name};
@@ -246,7 +252,12 @@ bool server_start_call(struct request *r, const struct target *target) {
         server_has_response(r) ? NULL : read_body(r, target->method, &call.length_bytes);
     if (!bytes)
         return r->routes_again;
-    server_body_free(r); /* the request may wait for long */
+    if (!server_body_pin(r, call.length_bytes)) {
+        free(bytes);
+        return false;
+    }
+    if (call.key && !stores_key(r, target))
+        call.key = NULL;
     call.bytes = bytes;
     r->service = target->service;
     r->output = target->method->output;

@@ -73,7 +73,8 @@ static void add_services(struct whole *w, struct part *part,
                                        .set = part->set,
                                        .set_bytes = application->schema_bytes,
                                        .application = part->name,
-                                       .version = application->version};
+                                       .version = application->version,
+                                       .semantics = part->descriptors->semantics};
         for (uint32_t b = 0; application->code && b < 32; b++)
             snprintf(to->code + 2 * b, 3, "%02x", application->code[b]);
     }

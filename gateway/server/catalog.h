@@ -39,7 +39,8 @@ struct catalog_service {
     size_t set_bytes;
     const char *application;
     uint64_t version;
-    char code[65]; /* hexadecimal; "": built in */
+    uint32_t semantics; /* (maroon.semantics) of its application */
+    char code[65];      /* hexadecimal; "": built in */
 
     const struct http_rules *routes;   /* for each method: its REST routes */
     const struct schema_access *allow; /* for each method: its access rules */

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "gateway/server/limits.h"
+#include "gateway/server/shares.h"
 
 #define OTHER_DESCRIPTORS 64 /* of network, log, watchers */
 #define YOUNG_MS 2000        /* a request may be on its way */
@@ -31,6 +32,11 @@ static void unlink_it(struct connection *c) {
     c->previous->next = c->next;
     c->next->previous = c->previous;
     all.counts[c->state]--;
+}
+
+static void drop_claim(struct connection *c) {
+    shares_remove(SHARES_CONNECTIONS, c->holder, 1);
+    c->holder = SHARES_NOBODY;
 }
 
 static void link_it(struct connection *c, enum connections_state state) {
@@ -85,6 +91,10 @@ static uint32_t counted(void) {
     return all.open - all.counts[CONNECTIONS_STREAMING];
 }
 
+static uint32_t served(void) {
+    return all.counts[CONNECTIONS_SERVING] + all.counts[CONNECTIONS_WATCHING];
+}
+
 void connections_start(uint32_t max, uint32_t watches_max) {
     all.max = fitting(max);
     all.streaming_max = fitting_streams(watches_max);
@@ -131,8 +141,9 @@ bool connections_have_space(void) {
     return all.sockets - all.counts[CONNECTIONS_STREAMING] < all.max + CONNECTIONS_RESERVE;
 }
 
-bool connections_may_stream(void) {
-    return all.counts[CONNECTIONS_STREAMING] < all.streaming_max;
+uint32_t connections_streams_left(void) {
+    uint32_t streaming = all.counts[CONNECTIONS_STREAMING];
+    return streaming < all.streaming_max ? all.streaming_max - streaming : 0;
 }
 
 void connections_limit_queue(const struct connection *c) {
@@ -160,6 +171,7 @@ void connections_remove(struct connection *c) {
         unlink_it(c);
         all.open--;
     }
+    drop_claim(c);
     all.sockets--;
     all.by_protocol[c->protocol]--;
 }
@@ -169,13 +181,26 @@ enum connections_verdict connections_move(struct connection *c, enum connections
     if (!c->ended) {
         all.stream_ended |= c->state == CONNECTIONS_STREAMING;
         unlink_it(c);
-        if (state != CONNECTIONS_SERVING) /* those never make room */
-            c->since_ms = clock_now_ms();
+        if (state != CONNECTIONS_SERVING) {
+            c->since_ms = clock_now_ms(); /* only these may have to make room */
+            drop_claim(c);
+        }
         link_it(c, state);
-        uint32_t served = all.counts[CONNECTIONS_SERVING] + all.counts[CONNECTIONS_WATCHING];
-        verdict = served > all.max ? CONNECTIONS_CROWDED : CONNECTIONS_TAKEN;
+        verdict = served() > all.max ? CONNECTIONS_CROWDED : CONNECTIONS_TAKEN;
     }
     return verdict;
+}
+
+bool connections_claim(struct connection *c, uint16_t holder) {
+    if (c->holder != SHARES_NOBODY || c->state != CONNECTIONS_SERVING)
+        return true;
+    if (!shares_allow(SHARES_CONNECTIONS, holder, 1, served() < all.max ? all.max - served() : 0)) {
+        limits_reached(LIMITS_CONNECTIONS, all.max);
+        return false;
+    }
+    c->holder = holder;
+    shares_add(SHARES_CONNECTIONS, holder, 1);
+    return true;
 }
 
 uint32_t connections_count(enum connections_state state) {
@@ -200,8 +225,11 @@ uint32_t connections_end_idle(void) {
 }
 
 void connections_facts(struct connections_facts *ret_facts) {
-    *ret_facts = (struct connections_facts){
-        .open = all.open, .idle = all.counts[CONNECTIONS_IDLE], .closed = all.closed};
+    *ret_facts = (struct connections_facts){.open = all.open,
+                                            .idle = all.counts[CONNECTIONS_IDLE],
+                                            .served = served(),
+                                            .max = all.max,
+                                            .closed = all.closed};
     memcpy(ret_facts->by_protocol, all.by_protocol, sizeof all.by_protocol);
     memcpy(ret_facts->refusals, all.refusals, sizeof all.refusals);
 }

@@ -12,6 +12,8 @@
  *
  * A connection that carries a watch is STREAMING. It does not count against `max`, and is never closed to make room.
  *
+ * While it is SERVING, a connection counts against the share (shares.h) of the first holder that claims it.
+ *
  * An HTTP/2 connection is SERVING while any of its streams is, and is never HALF_CLOSED or ABANDONED.
  *
  * Threads: start: main's, before all else; the rest: the loop's.
@@ -62,11 +64,12 @@ struct connection {
     enum connections_protocol protocol;
     enum connections_state state;
     uint64_t since_ms;
+    uint16_t holder;
     bool ended; /* it was closed here, and is in no list */
 };
 
 struct connections_facts {
-    uint32_t open, idle;
+    uint32_t open, idle, served, max;
     uint64_t closed; /* to make room */
     uint32_t by_protocol[CONNECTIONS_PROTOCOLS];
     uint64_t refusals[CONNECTIONS_REFUSALS];
@@ -77,8 +80,8 @@ void connections_start(uint32_t max, uint32_t watches_max);
 
 /* Whether another socket may be accepted. */
 bool connections_have_space(void);
-/* Whether there is a descriptor for another STREAMING connection. */
-bool connections_may_stream(void);
+/* For how many more STREAMING connections there are descriptors. */
+uint32_t connections_streams_left(void);
 /* Limits what the kernel queues for a connection that carries watches, so that a slow client skips to the newest response. */
 void connections_limit_queue(const struct connection *c);
 /* `c` starts IDLE. Others may be closed to make room. */
@@ -96,6 +99,9 @@ enum connections_verdict {
     CONNECTIONS_ENDED    /* it was closed here, and does not move */
 };
 enum connections_verdict connections_move(struct connection *c, enum connections_state state);
+
+/* Call it before a request waits on `c`. Returns false if the holder has used up its share. */
+bool connections_claim(struct connection *c, uint16_t holder);
 
 uint32_t connections_count(enum connections_state state);
 

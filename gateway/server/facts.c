@@ -92,6 +92,7 @@ static void key_fetches(struct metric metric, const struct auth_facts *f) {
 static void rate_limited(struct metric metric, const struct auth_facts *f) {
     metric_series(metric, "limit", "caller", f->limited_callers);
     metric_series(metric, "limit", "address", f->limited_addresses);
+    metric_series(metric, "limit", "share", f->limited_shares);
 }
 
 void server_metrics(struct request *r) {

@@ -292,6 +292,7 @@ static enum next start_request(struct http1_connection *c) {
     if (c->owes_continue && !send_continue(c))
         return NEXT_CLOSE;
     loop_take_turns();
+    c->request->slot = &c->connection;
     c->request->crowded =
         connections_move(&c->connection, CONNECTIONS_SERVING) == CONNECTIONS_CROWDED;
     c->phase = PHASE_SERVING;

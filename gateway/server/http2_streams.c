@@ -328,7 +328,7 @@ static void advance(struct http2_stream *s) {
 }
 
 bool http2_streams_can_start(const struct http2_connection *c) {
-    return !TAILQ_EMPTY(&c->ready) && c->unsent_bytes <= buffers_share_bytes();
+    return !TAILQ_EMPTY(&c->ready) && c->unsent_bytes <= buffers_connection_bytes();
 }
 
 bool http2_streams_start(struct http2_connection *c) {
@@ -338,6 +338,7 @@ bool http2_streams_start(struct http2_connection *c) {
         started = true;
         c->started_count++;
         c->last_started_id = s->id > c->last_started_id ? s->id : c->last_started_id;
+        s->request->slot = &c->connection;
         s->request->crowded =
             connections_move(&c->connection, CONNECTIONS_SERVING) == CONNECTIONS_CROWDED;
         set_phase(s, PHASE_SERVING);
@@ -388,7 +389,7 @@ void http2_streams_grant(struct http2_connection *c) {
         if (!s->request || !s->ungranted_bytes ||
             !(is_uploading(s) || (s->duplex && s->wants_input)))
             continue;
-        if (s != oldest && !s->duplex && buffered_bytes >= buffers_share_bytes()) {
+        if (s != oldest && !s->duplex && buffered_bytes >= buffers_connection_bytes()) {
             c->owes_window = true;
             continue;
         }

@@ -1,5 +1,6 @@
 #include "gateway/server/import.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "gateway/client_system.h"
@@ -41,12 +42,18 @@ bool import_start(struct request *r, const char *method) {
     struct mrn_gateway_request call = {.service = WIRE_IMPORT_SERVICE, .method = method};
     if (refuse(r, &call.timeout_us))
         return false;
-    call.bytes = r->body;
+    char *body = r->body;
+    call.bytes = body;
     call.length_bytes = r->body_bytes;
+    r->body = NULL;
+    if (!server_body_pin(r, call.length_bytes)) {
+        free(body);
+        return false;
+    }
     r->service = WIRE_IMPORT_SERVICE;
     server_hold(r);
     int error = gateway_submit_system(r->server->gateway, &call, on_answer, r);
-    server_body_free(r);
+    free(body);
     if (error) {
         r->answer.error = error;
         server_resume(r);

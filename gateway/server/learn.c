@@ -54,11 +54,36 @@ static struct {
 static struct mrn_gateway *gateway;
 static void (*resume)(struct request *request);
 static _Atomic bool settled;
-static struct list *current; /* the thread's */
+/* Is held while a catalog is made and put to use. The thread alone changes `current`, so it reads that without the mutex. */
+static pthread_mutex_t catalog_mutex = PTHREAD_MUTEX_INITIALIZER;
+static struct list *current;
+static bool hides_built_in;
 
 /* ---- what is here already ---- */
 
-bool learn_begin(const char *applications, char ret_text[CATALOG_TEXT_BYTES]) {
+/* Nodes don't mark their built-in applications, so these are recognized by their names and services. */
+static bool is_built_in(const struct catalog_application *application) {
+    uint32_t count;
+    const struct mrn_application *const *list = applications_built_in(&count);
+    for (uint32_t i = 0; i < count && !application->code; i++) {
+        const char *service = list[i]->services[0].descriptor->name;
+        if (!strcmp(application->name, list[i]->name) &&
+            application->services[0] == wire_name_id(service, strlen(service)))
+            return true;
+    }
+    return false;
+}
+
+static struct catalog *catalog_of_sources(struct catalog_application *sources, uint32_t count,
+                                          char *ret_text) {
+    uint32_t shown = 0;
+    for (uint32_t i = 0; i < count; i++)
+        if (!hides_built_in || !is_built_in(&sources[i]))
+            sources[shown++] = sources[i];
+    return catalog_make(sources, shown, ret_text);
+}
+
+static struct catalog *local_catalog(char *ret_text) {
     static struct catalog_application sources[APPLICATIONS_MAX];
     static uint32_t services[APPLICATIONS_MAX][WIRE_SERVED_SERVICES_MAX];
     uint32_t count;
@@ -73,7 +98,11 @@ bool learn_begin(const char *applications, char ret_text[CATALOG_TEXT_BYTES]) {
             services[i][to->service_count++] = wire_name_id(name, strlen(name));
         }
     }
-    struct catalog *catalog = catalog_make(sources, count, ret_text);
+    return catalog_of_sources(sources, count, ret_text);
+}
+
+bool learn_begin(const char *applications, char ret_text[CATALOG_TEXT_BYTES]) {
+    struct catalog *catalog = local_catalog(ret_text);
     if (catalog)
         catalog_use(catalog);
     atomic_store(&settled, *applications != '\0');
@@ -200,11 +229,12 @@ static struct catalog *catalog_of(const struct list *list, char *ret_text) {
                services[i][sources[i].service_count])
             sources[i].service_count++;
     }
-    return catalog_make(sources, list->count, ret_text);
+    return catalog_of_sources(sources, list->count, ret_text);
 }
 
 static void use(struct list *list) {
     char text[CATALOG_TEXT_BYTES];
+    pthread_mutex_lock(&catalog_mutex);
     struct catalog *catalog = catalog_of(list, text);
     if (catalog) {
         mrn_log_info("services_learned", "applications=%u services=%u", list->count,
@@ -217,6 +247,20 @@ static void use(struct list *list) {
                         mrn_log_quote(text));
     list_free(current); /* also when it cannot be used: it is not asked for again */
     current = list;
+    pthread_mutex_unlock(&catalog_mutex);
+}
+
+bool learn_hide_built_in(void) {
+    char text[CATALOG_TEXT_BYTES];
+    pthread_mutex_lock(&catalog_mutex);
+    hides_built_in = true;
+    struct catalog *catalog = current ? catalog_of(current, text) : NULL;
+    if (!catalog)
+        catalog = local_catalog(text);
+    if (catalog)
+        catalog_use(catalog);
+    pthread_mutex_unlock(&catalog_mutex);
+    return catalog != NULL;
 }
 
 /* Returns whether a node said what there is. */

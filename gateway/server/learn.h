@@ -17,6 +17,9 @@ struct request;
  * first request. On failure, returns false with a message in ret_text. */
 bool learn_begin(const char *applications, char ret_text[CATALOG_TEXT_BYTES]);
 
+/* Removes the built-in applications from the current catalog and from all later ones. Returns false if there is no memory. */
+bool learn_hide_built_in(void);
+
 /* Starts polling. `resume` is called for each request that learn_request accepted. Returns false
  * if the thread cannot start. */
 bool learn_start(struct mrn_gateway *gateway, void (*resume)(struct request *request));

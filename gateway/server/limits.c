@@ -13,22 +13,22 @@ static const struct {
     const char *name, *advice;
 } kinds[LIMITS_COUNT] = {
     [LIMITS_CONNECTIONS] = {"http-connections-max",
-                            "idle connections are closed to make room, then calls get 503: raise "
-                            "the key, or let clients share connections"},
+                            "idle connections are closed to make room, then calls get 429 or 503: "
+                            "raise the key, or let clients share connections"},
     [LIMITS_WINDOW] =
         {"results-kept",
-         "as many transactions as may be are without an answer, more are pushed back: "
-         "are the nodes slow? Else use more gateways"},
+         "calls wait too long for those in flight, and are refused: look for slow nodes or "
+         "expensive methods, or else use more gateways"},
     [LIMITS_REQUEST] = {"max-transaction-bytes", "a request is larger, and was refused"},
     [LIMITS_RESULTS] =
         {"http-results-bytes",
          "results that were to be fetched later are forgotten before http-results-s"},
     [LIMITS_WATCHERS] = {"monitor-watchers", "more WebSockets of /v1/monitor are refused"},
     [LIMITS_BUFFERS] = {"http-buffer-bytes",
-                        "large requests get 503, and responses that clients do not read are "
-                        "dropped: raise the key if the clients are legitimate"},
-    [LIMITS_WATCHES] = {"watches-max", "more watches get 503: raise the key and the limit on open "
-                                       "files (LimitNOFILE), or add gateways"},
+                        "large requests get 429 or 503, and responses that clients do not read "
+                        "are dropped: raise the key if the clients are legitimate"},
+    [LIMITS_WATCHES] = {"watches-max", "more watches get 429 or 503: raise the key and the limit "
+                                       "on open files (LimitNOFILE), or add gateways"},
 };
 
 static struct { _Atomic uint64_t count, quiet_until_s; } reached[LIMITS_COUNT];

@@ -10,6 +10,7 @@
 #include "gateway/server/connections.h"
 #include "gateway/server/http1.h"
 #include "gateway/server/http2.h"
+#include "gateway/server/learn.h"
 #include "gateway/server/server.h"
 #include "gateway/watch/watch.h"
 
@@ -106,7 +107,10 @@ bool loop_start(struct server *server, int listener, int local_listener) {
     loop.epoll = epoll_create1(EPOLL_CLOEXEC);
     buffers_start(server->config.http_buffer_bytes);
     connections_start(server->config.http_connections_max, server->config.watches_max);
+    gateway_schedule_fairly(loop.gateway);
     http1_start(server);
+    if (server->config.built_in_applications == CONFIG_OFF && !learn_hide_built_in())
+        return false;
     if (loop.epoll < 0 || !watch_start(server) || !http2_start(server) ||
         !accept_start(listener, local_listener))
         return false;

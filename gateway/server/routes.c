@@ -9,6 +9,7 @@
 #include "common/percent.h"
 #include "gateway/grpc/grpc.h"
 #include "gateway/rest/rest.h"
+#include "gateway/server/connections.h"
 #include "gateway/server/import.h"
 #include "gateway/server/learn.h"
 
@@ -42,7 +43,11 @@ bool server_refuse_crowded(struct request *r) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE,
                               "as many connections as may be are served (http-connections-max); "
                               "try again");
-    return r->crowded;
+    else if (!connections_claim(r->slot, auth_holder(r)))
+        auth_refuse_share(r, limits_name(LIMITS_CONNECTIONS));
+    else
+        return false;
+    return true;
 }
 
 void server_add_origin(struct request *r) {
@@ -176,7 +181,7 @@ static bool method_is(struct request *r, const char *method, const char *methods
 }
 
 bool server_look(struct request *r) {
-    if (r->looked)
+    if (r->looked || !connections_claim(r->slot, auth_holder(r)))
         return false;
     r->looked = true;
     server_suspend(r);

@@ -69,6 +69,7 @@ struct request {
     size_t body_bytes, body_room, body_max, discarded_bytes;
     struct charge body_charge, response_charge;
     bool http_2, tls, no_memory;
+    bool over_share; /* with no_memory: only the client's share of http-buffer-bytes is used up */
     bool body_ended; /* for a response's stream: the client has sent everything */
     bool too_large, json, submitted, query, respond_async;
     uint64_t asked_id; /* of a query */
@@ -81,9 +82,10 @@ struct request {
         framed;         /* the request's body is a bare message; the response's has gRPC's frames */
     bool enveloped;     /* it is a Connect stream, whose messages and errors travel in frames */
     const char *reason; /* ErrorInfo.reason of the gateway's error; NULL for a method's */
-    const char *service; /* of the call, in `catalog` */
-    bool connect;        /* asked by a client of Connect or gRPC */
-    bool crowded;        /* http-connections-max others are served */
+    const char *service;     /* of the call, in `catalog` */
+    bool connect;            /* asked by a client of Connect or gRPC */
+    bool crowded;            /* http-connections-max others are served */
+    struct connection *slot; /* what counts against that limit; valid within server_advance */
     enum origins_page page;
     struct catalog *catalog; /* where `output` is */
     const ProtobufCMessageDescriptor *output;
@@ -152,6 +154,9 @@ bool server_refuse_body(struct request *r);
 /* Responds that the request exceeds max-transaction-bytes. */
 void server_refuse_too_large(struct request *r);
 void server_body_free(struct request *r);
+/* Frees r->body, and counts the library's copy of the request in its place until server_answer. Returns false after it has made
+ * an error response. */
+bool server_body_pin(struct request *r, size_t length_bytes);
 /* Replaces r->response.body with the next piece of its stream. Returns false if that is the last. */
 bool server_next_piece(struct request *r);
 /* Counts r->response.body against http-buffer-bytes, until the next call or the end of the request. */
@@ -166,7 +171,7 @@ bool server_route(struct request *r);
 bool server_look(struct request *r);
 /* Answers 403 when a page of another origin, not allowed, asks for what has an effect. */
 bool server_refuse_foreign(struct request *r);
-/* Answers 503 when too many others are served. */
+/* Answers 503 when too many others are served, and 429 when too many of those belong to this client. */
 bool server_refuse_crowded(struct request *r);
 /* What a page of another origin needs to read the answer. */
 void server_add_origin(struct request *r);
@@ -241,7 +246,7 @@ void server_refuse_for_now(struct request *r, enum mrn_code code, const char *me
 void server_header(struct request *r, const char *name, const char *value);
 /* Of what r->answer says. true: later, its connection is suspended. */
 bool server_answer(struct request *r);
-/* Whether the request's transaction may have reached a node, so that a retry could execute the call twice. */
+/* Whether the request's transaction may have had an effect, so that a retry could execute the call twice. */
 bool server_may_have_sent(const struct request *r);
 /* Headers that name the transaction, the epoch and its cluster. */
 void server_add_id(struct request *r);

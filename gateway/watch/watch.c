@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "gateway/server/connections.h"
 #include "gateway/server/learn.h"
+#include "gateway/server/shares.h"
 #include "gateway/watch/events.h"
 #include "proto/wire.h"
 #include "schema/access.h"
@@ -45,6 +46,7 @@ struct watch {
     TAILQ_ENTRY(watch) due_link;
     enum phase phase;
     bool due;
+    uint16_t holder;
     struct failure failure;
     struct query_view view;
     struct auth_lease lease;
@@ -257,16 +259,22 @@ void watch_respond(struct request *r) {
 
 /* ---- opening and closing ---- */
 
+/* Any further watch may need a connection of its own. */
+static uint32_t watches_left(void) {
+    uint32_t left = all.server->config.watches_max - all.count;
+    return left < connections_streams_left() ? left : connections_streams_left();
+}
+
 static bool refuse_at_limit(struct request *r) {
     char text[160];
-    uint32_t max = all.server->config.watches_max;
+    uint32_t max = all.server->config.watches_max, left = watches_left();
     if (atomic_load(&all.server->stopping)) {
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, "the gateway is stopping");
         r->reason = "GATEWAY_STOPPING";
     } else if (!max)
         server_refuse(r, MRN_CODE_UNIMPLEMENTED, 0,
                       "this gateway serves no watches, because watches-max is 0");
-    else if (all.count >= max || !connections_may_stream()) {
+    else if (!left) {
         limits_reached(LIMITS_WATCHES, max);
         snprintf(text, sizeof text,
                  "the gateway has %" PRIu32 " watches, the most that %s allows; try again, or use "
@@ -274,6 +282,9 @@ static bool refuse_at_limit(struct request *r) {
                  all.count, all.count >= max ? "watches-max" : "its limit on open files");
         server_refuse_for_now(r, MRN_CODE_UNAVAILABLE, text);
         r->reason = "TOO_MANY_WATCHES";
+    } else if (!shares_allow(SHARES_WATCHES, auth_holder(r), 1, left - 1)) {
+        limits_reached(LIMITS_WATCHES, max);
+        auth_refuse_share(r, limits_name(LIMITS_WATCHES));
     }
     return server_has_response(r);
 }
@@ -329,6 +340,8 @@ bool watch_open(struct request *r, const struct target *target,
     w->deadline_ms = call->timeout_us ? now_ms + call->timeout_us / 1000 + 1 : UINT64_MAX;
     LIST_INSERT_HEAD(&all.watches, w, link);
     all.count++;
+    w->holder = auth_holder(r);
+    shares_add(SHARES_WATCHES, w->holder, 1);
     take_catalog();
     /* A watch may outlive many versions, so it keeps no catalog of its own. */
     catalog_give(r->catalog);
@@ -344,6 +357,7 @@ bool watch_open(struct request *r, const struct target *target,
 void watch_free(struct watch *w) {
     query_leave(&w->member);
     LIST_REMOVE(w, link);
+    shares_remove(SHARES_WATCHES, w->holder, 1);
     if (w->due)
         TAILQ_REMOVE(&all.due, w, due_link);
     free(w->failure.message);
@@ -438,5 +452,6 @@ void watch_stop(void) {
 }
 
 struct watch_facts watch_facts(void) {
-    return (struct watch_facts){all.count, queries_count(), all.responses};
+    return (struct watch_facts){all.count, all.count + watches_left(), queries_count(),
+                                all.responses};
 }

@@ -46,7 +46,7 @@ bool watch_has_work(void);
 void watch_tick(void);
 
 struct watch_facts {
-    uint32_t open, queries;
+    uint32_t open, max, queries;
     uint64_t responses;
 };
 struct watch_facts watch_facts(void);

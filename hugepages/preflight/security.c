@@ -156,6 +156,10 @@ static void check_store(struct preflight *p) {
 
 static void check_http(struct preflight *p) {
     const struct config *config = p->config;
+    if (config->auth_file[0] && config->built_in_applications == CONFIG_ON)
+        preflight_say(p, PREFLIGHT_WARN, "built-ins",
+                      "every caller can fill the state through the demo bank; set "
+                      "built-in-applications = off");
     if (config->http_ipv4 >> 24 == 127) {
         preflight_say(p, PREFLIGHT_OK, "http", "%s: this machine only", config->http_address);
         return;

@@ -92,6 +92,10 @@ uint32_t build_option_number(const void *options, uint32_t number) {
     return value;
 }
 
+uint32_t build_semantics(const Schema__File *file) {
+    return build_option_number(file->options, OPTION_SEMANTICS) >= 2 ? 2 : 1;
+}
+
 /* ---- what is declared ---- */
 
 char *build_name_in(struct build *build, const char *scope, const char *name) {
@@ -249,7 +253,7 @@ static void build_name(struct build *build, const Schema__File *file) {
     schema->package = package;
     schema->version =
         file->options != NULL && file->options->version != 0 ? file->options->version : 1;
-    schema->semantics = build_option_number(file->options, OPTION_SEMANTICS) >= 2 ? 2 : 1;
+    schema->semantics = build_semantics(file);
 }
 
 static void build_all(struct build *build, const Schema__FileSet *set) {

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/build.h"
 #include "schema/descriptor.pb-c.h"
 #include "schema/places.h"
 #include "schema/schema.h"
@@ -349,8 +350,10 @@ struct descriptors *descriptors_open(const void *set, size_t set_bytes, void *ow
         describe_message(&m, m.message_from[i], m.message_proto3[i], &d->messages[i]);
     if (!m.failed)
         describe_services(&m, read);
-    if (!m.failed)
+    if (!m.failed) {
+        d->semantics = build_semantics(read->file[read->n_file - 1]);
         return d;
+    }
     descriptors_close(d);
     return NULL;
 }

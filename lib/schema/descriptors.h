@@ -38,6 +38,7 @@ struct descriptors {
     uint32_t service_count;
     ProtobufCMessageDescriptor *messages;
     uint32_t message_count;
+    uint32_t semantics; /* as in struct schema */
     void *memory, *set; /* the list of allocations; names point into the set */
 };
 

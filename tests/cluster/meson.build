@@ -152,6 +152,7 @@ foreach name, scenario : {
   'http1_framing': ['gateway/http1_framing.py', 180, []],
   'connect': ['gateway/connect.py', 120, []],
   'http_limits': ['gateway/http_limits.py', 180, []],
+  'shares': ['gateway/shares.py', 600, []],
   'http_versions': ['gateway/http_versions.py', 300, []],
   'http2_limits': ['gateway/http2_limits.py', 300, []],
   'http_sizes': ['gateway/http_sizes.py', 400, []],

@@ -270,7 +270,9 @@ def security(tree):
     public = ["--identity-file", gateway_file, "--http-address", "0.0.0.0"]
     assert list(warned(program=GATEWAY)) == ["udp"] and list(warned(*public, program=GATEWAY)) == ["http", "callers"]
     auth = tree.write("auth.conf", f"[key a]\nsha256 = {'1' * 64}")
-    assert not warned(*public, "--http-certificate-file", node, "--auth-file", auth, program=GATEWAY)
+    guarded = [*public, "--http-certificate-file", node, "--auth-file", auth]
+    assert list(warned(*guarded, program=GATEWAY)) == ["built-ins"]
+    assert not warned(*guarded, "--built-in-applications=off", program=GATEWAY)
 
     for program, flags, cause in ((NODE, [*secured, "--cluster=other"], "is for cluster main, but this process belongs to other"),
                                   (NODE, ["--identity-file", gateway_file], "has the role gateway, but this process needs node"),

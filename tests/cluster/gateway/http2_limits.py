@@ -69,7 +69,8 @@ def check_reset_streams_count(node, gateway):
     with http2.Connection(gateway.address) as connection:
         with paused(node):
             connection.send(b"".join(deposit(stream, 1) for stream in stream_ids(STREAMS)))
-            gateway.wait("outstanding_bodies", lambda count: count == STREAMS)
+            wait_until(lambda: gateway.metric("outstanding_bodies") + gateway.metric("waiting_requests") == STREAMS, 120, "all wait")
+            sent = int(gateway.metric("outstanding_bodies"))
             with paused(gateway.process):  # so that it reads all of this at once
                 connection.send(b"".join(map(http2.reset, stream_ids(STREAMS))) + deposit(1001, 2))
             refusal = connection.until(http2.RST_STREAM)
@@ -80,7 +81,8 @@ def check_reset_streams_count(node, gateway):
                 connection.send(http2.get(stream := next(streams), "/healthz"))
                 return next(found for found in connection.frames() if found.stream == stream).kind == http2.HEADERS
             wait_until(has_room, 20, "the abandoned calls stop waiting, before request-timeout-ms")
-    wait_until(lambda: balance(gateway.address, "1") == str(STREAMS), 120, "the calls that were sent execute")
+            gateway.wait("waiting_requests", lambda count: count == 0)
+    wait_until(lambda: balance(gateway.address, "1") == str(sent), 120, "the calls that were sent execute")
     assert balance(gateway.address, "2") == "0"
 
 

@@ -41,6 +41,10 @@ const struct mrn_application *const *applications_list(uint32_t *ret_count) {
     return NULL;
 }
 
+const struct mrn_application *const *applications_built_in(uint32_t *ret_count) {
+    return applications_list(ret_count);
+}
+
 const void *applications_schema_of(const struct mrn_application *application, size_t *ret_bytes) {
     (void)application;
     *ret_bytes = 0;
