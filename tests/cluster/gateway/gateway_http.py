@@ -120,6 +120,7 @@ def check_full_keys(one, admin, node):
     wait_until(lambda: any("idempotency keys" in alarm for alarm in http.request(admin, "/v1/status").json()["alarms"]), 60, "it is said")
     full = deposit("one more")
     assert full.status == 429 and full.json()["code"] == "resource_exhausted" and "maroon-tx-id" in full.headers, full
+    assert (full.headers["retry-after"], full.headers["maroon-outcome"]) == ("1", "none"), full.headers
     assert "idempotency-keys" in full.json()["message"] and "idempotency-span-s" in full.json()["message"], full
     wait_until(lambda: http.metric_sum(http.metrics(admin), "maroon_idempotency_full_total") == 1, 60, "it is counted")
     assert any("no room for idempotency keys" in alarm for alarm in http.request(admin, "/v1/status").json()["alarms"])
