@@ -23,7 +23,7 @@ struct loop {
     int epoll_fd;
     struct watched *watched; /* by fd */
     int watched_count;
-    struct loop_timer *timers; /* unordered: there are few */
+    struct loop_timer *timers; /* a pairing heap, whose root is due first */
     uint64_t now_ns;
 };
 
@@ -90,6 +90,38 @@ void loop_fd_clear(struct loop *loop, int fd) {
     (void)epoll_ctl(loop->epoll_fd, EPOLL_CTL_DEL, fd, NULL);
 }
 
+/* A timer's children form a list, in which the first one's `previous` is the parent. The sibling links
+ * of a root have no meaning. Either heap may be NULL. */
+static struct loop_timer *merge(struct loop_timer *a, struct loop_timer *b) {
+    if (!a || !b)
+        return a ? a : b;
+    struct loop_timer *root = b->due_ns < a->due_ns ? b : a, *child = root == a ? b : a;
+    child->previous = root;
+    child->next = root->child;
+    if (child->next)
+        child->next->previous = child;
+    root->child = child;
+    return root;
+}
+
+/* Merging them in pairs first keeps the amortized cost logarithmic. */
+static struct loop_timer *merge_siblings(struct loop_timer *first) {
+    struct loop_timer *pairs = NULL, *root = NULL;
+    while (first) {
+        struct loop_timer *rest = first->next ? first->next->next : NULL;
+        struct loop_timer *pair = merge(first, first->next);
+        pair->next = pairs;
+        pairs = pair;
+        first = rest;
+    }
+    while (pairs) {
+        struct loop_timer *rest = pairs->next;
+        root = merge(root, pairs);
+        pairs = rest;
+    }
+    return root;
+}
+
 void loop_timer_set(struct loop *loop, struct loop_timer *timer, uint64_t delay_ms,
                     loop_timer_handler handler, void *context) {
     loop_timer_clear(loop, timer);
@@ -97,44 +129,42 @@ void loop_timer_set(struct loop *loop, struct loop_timer *timer, uint64_t delay_
     timer->handler = handler;
     timer->context = context;
     timer->set = true;
-    timer->next = loop->timers;
-    loop->timers = timer;
+    timer->child = NULL;
+    loop->timers = merge(loop->timers, timer);
 }
 
 void loop_timer_clear(struct loop *loop, struct loop_timer *timer) {
     if (!timer->set)
         return;
-    struct loop_timer **link = &loop->timers;
-    while (*link != timer) {
-        assert(*link);
-        link = &(*link)->next;
-    }
-    *link = timer->next;
     timer->set = false;
+    if (timer == loop->timers)
+        loop->timers = NULL;
+    else {
+        struct loop_timer *previous = timer->previous;
+        struct loop_timer **link = previous->child == timer ? &previous->child : &previous->next;
+        assert(*link == timer);
+        *link = timer->next;
+        if (timer->next)
+            timer->next->previous = previous;
+    }
+    loop->timers = merge(loop->timers, merge_siblings(timer->child));
 }
 
+/* A timer that a handler sets is due later than now_ns, and waits for the next pass. */
 static void run_due_timers(struct loop *loop) {
-    /* A handler may clear any timer, so the list is searched anew after each; a timer set by a
-     * handler is due later than now_ns and waits for the next pass. */
-    for (;;) {
-        struct loop_timer *first = NULL;
-        for (struct loop_timer *timer = loop->timers; timer; timer = timer->next)
-            if (timer->due_ns <= loop->now_ns && (!first || timer->due_ns < first->due_ns))
-                first = timer;
-        if (!first)
-            return;
+    while (loop->timers && loop->timers->due_ns <= loop->now_ns) {
+        struct loop_timer *first = loop->timers;
         loop_timer_clear(loop, first);
         first->handler(first->context);
     }
 }
 
 static int wait_ms(const struct loop *loop, uint64_t max_wait_ms) {
-    uint64_t now_ns = clock_read_ns(CLOCK_MONOTONIC);
     uint64_t wait = max_wait_ms;
-    for (const struct loop_timer *timer = loop->timers; timer; timer = timer->next) {
-        uint64_t left = timer->due_ns > now_ns ? (timer->due_ns - now_ns + 999999) / 1000000 : 0;
-        if (left < wait)
-            wait = left;
+    if (loop->timers) {
+        uint64_t now_ns = clock_read_ns(CLOCK_MONOTONIC), due_ns = loop->timers->due_ns;
+        uint64_t left = due_ns > now_ns ? (due_ns - now_ns + 999999) / 1000000 : 0;
+        wait = left < wait ? left : wait;
     }
     return wait > 60000 ? 60000 : (int)wait;
 }

@@ -19,7 +19,7 @@ struct loop_timer {
     uint64_t due_ns;
     loop_timer_handler handler;
     void *context;
-    struct loop_timer *next;
+    struct loop_timer *child, *next, *previous; /* private */
     bool set;
 };
 

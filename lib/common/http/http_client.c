@@ -12,7 +12,7 @@
 #include "common/http/http_handle.h"
 #include "maroon/error.h"
 
-#define CONNECTIONS_KEPT 128 /* more than the external calls that a gateway has in flight */
+#define CONNECTIONS_KEPT 128
 #define BULK_READ_BYTES 262144
 /* A machine that lost its power is noticed within 5 + 3 x 2 s, also where nothing is sent. */
 #define KEEPALIVE_IDLE_S 5
@@ -26,6 +26,7 @@ struct http_call {
     struct http_handle http;
     char *request_body;
     bool cancelled, send_once;
+    bool finished;         /* `done` is running */
     bool headers_complete; /* of the final response */
     uint32_t sends;        /* times that libcurl was about to send the request */
     bool (*check_server)(void *context, const char *certificate_pem);
@@ -111,6 +112,11 @@ struct http_client *http_client_create(struct loop *loop) {
         return NULL;
     }
     return client;
+}
+
+void http_client_keep_connections(struct http_client *client, uint32_t count) {
+    (void)curl_multi_setopt(client->multi, CURLMOPT_MAXCONNECTS,
+                            (long)(count > CONNECTIONS_KEPT ? count : CONNECTIONS_KEPT));
 }
 
 static void call_free(struct http_call *call) {
@@ -324,8 +330,10 @@ void http_client_cancel(struct http_client *client, struct http_call *call) {
     call->done = NULL;
     if (client->inside)
         loop_timer_set(client->loop, &client->reap_timer, 0, reap_cancelled, client);
-    else
-        reap_cancelled(client);
+    else if (!call->finished) {
+        call_unlink(call);
+        call_free(call);
+    }
 }
 
 /* Whether libcurl failed before any byte of the request could leave. The count covers its own
@@ -376,6 +384,7 @@ static void call_finish(struct http_call *call, CURLcode code) {
     };
     answer.ended_by_close = !answer.error && ended_by_close(&answer);
     call_unlink(call);
+    call->finished = true;
     if (call->done)
         call->done(call->context, &answer);
     call_free(call);

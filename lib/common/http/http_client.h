@@ -71,6 +71,9 @@ struct http_client *http_client_create(struct loop *loop);
 /* Ends all calls without calling `done`. */
 void http_client_destroy(struct http_client *client);
 
+/* Connections are kept for reuse while at most `count` are open. The default and minimum is 128. */
+void http_client_keep_connections(struct http_client *client, uint32_t count);
+
 /* Returns 0 with *ret_call (may be NULL), or MRN_ERR_NO_MEMORY, MRN_ERR_INVALID. `done` is never
  * called before this returns. */
 int http_client_call(struct http_client *client, const struct http_options *options,
