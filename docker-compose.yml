@@ -55,6 +55,7 @@ x-node-environment: &node-environment
 x-gateway: &gateway
   <<: *maroon
   command: [/usr/lib/maroon/packet/maroon-gateway]
+  stop_grace_period: 105s # the default drain-s, plus 15 s
   healthcheck:
     test: [CMD-SHELL, "curl -fsSk -o /dev/null -m 2 http$${MAROON_HTTP_CERTIFICATE_FILE:+s}://127.0.0.1:5000/readyz"]
     interval: 5s

@@ -14,11 +14,11 @@
 #include <maroon/code.h>
 #include <maroon/error.h>
 
-#define LEARN_NS UINT64_C(5000000000) /* gateways look for new versions every second */
-#define PAUSE_KEPT_MAX_MS 3000        /* a longer pause is spent at the nodes, if they support it */
+#define LEARN_NS UINT64_C(5000000000)    /* gateways look for new versions every second */
 #define LOG_GAP_NS UINT64_C(10000000000) /* between two failed requests of a service in the log */
 #define HEADER_BYTES 1024
 #define MISMATCH_PAUSE_MS 3000
+#define WAIT_FOR_DEFAULT_S 3600 /* with (maroon.semantics) = 2 */
 
 static void attempt(void *context);
 
@@ -29,33 +29,61 @@ static void forget_token(struct outside_call *call) {
     call->token = NULL;
 }
 
-void outside_call_end(struct outside_call *call) {
+void outside_call_set_stage(struct outside_call *call, enum outside_stage stage) {
+    call->queue->calls[call->stage]--;
+    call->queue->calls[stage]++;
+    call->stage = stage;
+    if (stage >= OUTSIDE_DECIDED && call->queue->probe == call)
+        call->queue->probe = NULL;
+}
+
+void outside_call_abort(struct outside_call *call) {
     struct outside *o = call->of;
     nodes_forget(call->question);
+    call->question = NULL;
     if (call->http)
         http_client_cancel(o->http, call->http);
+    call->http = NULL;
     loop_timer_clear(o->loop, &call->timer);
     oauth_cancel(&call->token_waiter);
+}
+
+void outside_call_end(struct outside_call *call) {
+    struct outside_queue *queue = call->queue;
+    outside_call_abort(call);
     forget_token(call);
-    *(call->previous ? &call->previous->next : &o->calls) = call->next;
-    if (call->next)
-        call->next->previous = call->previous;
-    o->call_count--;
-    assert((o->call_count == 0) == (o->calls == NULL));
+    outside_leases_remove(call);
+    queue->calls[call->stage]--;
+    if (queue->probe == call)
+        queue->probe = NULL;
     if (call->ask)
         maroon__v1__ask__free_unpacked(call->ask, NULL);
     messages_release(&call->messages);
     free(call->response);
     free(call);
-    outside_call_ended(o);
+    queue->paused_until_ns = 0;     /* a full state may now have room for another claim */
+    outside_claims_wake(queue->of); /* and the method that resumed may have made another call */
+}
+
+static bool may_send(const struct outside_call *call) {
+    return !call->of->draining && outside_call_is_leased(call);
 }
 
 /* Measured by the cluster's clock, so that a gateway whose clock is wrong holds nothing early or late. */
-static uint64_t age_s(const struct outside_call *call) {
-    const Maroon__V1__Ask *ask = call->ask;
-    uint64_t since_us = ask->first_claimed_us ? ask->first_claimed_us : ask->begun_us;
+static uint64_t seconds_since(const struct outside_call *call, uint64_t since_us) {
     uint64_t now_us = call->fetched_us + (loop_now_ns(call->of->loop) - call->fetched_ns) / 1000;
     return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
+}
+
+static void update_age(struct outside_call *call) {
+    const Maroon__V1__Ask *ask = call->ask;
+    call->state.age_s =
+        seconds_since(call, ask->first_claimed_us ? ask->first_claimed_us : ask->begun_us);
+    call->state.waited_s = seconds_since(call, ask->begun_us);
+}
+
+static uint64_t now_ms(const struct outside_call *call) {
+    return loop_now_ns(call->of->loop) / OUTSIDE_NS_PER_MS;
 }
 
 /* ---- after an attempt ---- */
@@ -111,22 +139,35 @@ static void mask(struct outside_call *call, char *text) {
         secrets_hide(all[i], text);
 }
 
+/* Whether the call spends its pause at this gateway, where it takes the place of another. */
+static bool keeps_claim(const struct outside_call *call, uint64_t pause_ms) {
+    if (!may_send(call))
+        return false;
+    return !call->ask->level ||
+           (pause_ms <= JUDGE_PAUSE_KEPT_MAX_MS && !call->queue->outage.probing &&
+            call->state.attempts < call->policy.attempts);
+}
+
 static void decide(struct outside_call *call, const struct judge_verdict *v) {
     memcpy(call->last_failure, v->message, sizeof call->last_failure);
     call->may_be_done |=
         !call->state.reads && (v->class == JUDGE_UNKNOWN || v->class == JUDGE_UNUSABLE);
-    call->state.age_s = age_s(call);
+    update_age(call);
     enum judge_action action = judge_after(&call->state, &call->policy, v->class);
     uint64_t pause_ms = judge_pause_ms(v, call->state.attempts, &call->policy);
     if (action != JUDGE_SEND)
         outside_call_report(call, action, v);
-    else if (pause_ms > PAUSE_KEPT_MAX_MS && call->ask->level)
-        outside_call_postpone(call, v);
-    else
+    else if (keeps_claim(call, pause_ms))
         loop_timer_set(call->of->loop, &call->timer, pause_ms, attempt, call);
+    else
+        outside_call_postpone(call, v);
 }
 
 static void conclude(struct outside_call *call, struct judge_verdict *v) {
+    struct outside_queue *queue = call->queue;
+    judge_outage_add(&queue->outage, &call->policy, v->class, now_ms(call));
+    if (!queue->outage.probing)
+        queue->probe = NULL;
     mask(call, v->message);
     log_service(call, v);
     decide(call, v);
@@ -258,8 +299,8 @@ static bool take_token(struct outside_call *call, const struct services_entry *s
 
 static void send_request(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request) {
-    assert(!outside_leases_expired(call->of)); /* a call is sent only under a claim */
-    assert(!call->http && !call->decided); /* one attempt at a time, and none after the report */
+    assert(may_send(call));
+    assert(!call->http && call->stage == OUTSIDE_SENDING);           /* one attempt at a time */
     assert(judge_before(&call->state, &call->policy) == JUDGE_SEND); /* sending is safe */
     if (outside_request_send(call, service, request, on_reply)) {
         turn_away(call, MRN_CODE_INTERNAL, "the URL is invalid or too long");
@@ -338,6 +379,10 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     call->format = (struct messages_format){
         .proto = service->proto, .rest = rest, .style = {service->form, service->json_names}};
     call->policy = services_policy_of(service, call->ask->method);
+    if (!call->policy.has_wait_for_s && call->messages.semantics >= 2)
+        call->policy.wait_for_s = WAIT_FOR_DEFAULT_S;
+    if (!call->ask->level) /* the nodes would hand out a returned call at once */
+        call->policy.wait_for_s = 0;
     if (is_unread(call)) /* releases a call that an earlier release held */
         call->policy.on_unusable = POLICY_UNUSABLE_EMPTY;
     call->sent_key = *service->key_header;
@@ -345,19 +390,29 @@ static void apply_settings(struct outside_call *call, const struct services_entr
     call->state.keyless = !call->sent_key && verb != HTTP_RULE_PUT && verb != HTTP_RULE_DELETE;
 }
 
+/* The probe is claimed ahead of its time, because the nodes raise an alarm about a service whose calls
+ * no gateway has. */
+static uint64_t probe_delay_ms(const struct outside_call *call) {
+    uint64_t due_ms = call->queue->outage.probe_ms;
+    bool waits = call == call->queue->probe && call->policy.wait_for_s && due_ms > now_ms(call);
+    return waits ? due_ms - now_ms(call) : 0;
+}
+
 static void attempt(void *context) {
     struct outside_call *call = context;
     struct services_entry *service = services_find(call->of->services, call->ask->service);
-    if (!service || (outside_needs_level(service) && !call->ask->level) ||
-        outside_leases_expired(call->of)) {
+    if (!service || (outside_needs_level(service) && !call->ask->level) || !may_send(call)) {
         outside_call_give_back(call);
         return;
     }
+    outside_call_set_stage(call, OUTSIDE_SENDING);
     apply_settings(call, service);
-    call->state.age_s = age_s(call);
+    update_age(call);
     enum judge_action action = judge_before(&call->state, &call->policy);
     if (action != JUDGE_SEND)
         outside_call_report(call, action, NULL);
+    else if (probe_delay_ms(call))
+        loop_timer_set(call->of->loop, &call->timer, probe_delay_ms(call), attempt, call);
     else if (call->format.rest)
         send_rest(call, service);
     else
@@ -529,16 +584,20 @@ static void fetch_ask(void *context) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_ask, call);
 }
 
-void outside_call_begin(struct outside *o, uint64_t id) {
+void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns) {
     struct outside_call *call = calloc(1, sizeof *call);
     if (!call) /* its lease expires, and another gateway claims it */
         return;
-    call->of = o;
+    call->of = queue->of;
+    call->queue = queue;
     call->id = id;
-    call->next = o->calls;
-    if (call->next)
-        call->next->previous = call;
-    o->calls = call;
-    o->call_count++;
-    fetch_ask(call);
+    call->claimed_ns = claimed_ns;
+    queue->calls[OUTSIDE_FETCHING]++;
+    if (queue->outage.probing && !queue->probe)
+        queue->probe = call;
+    outside_leases_add(call);
+    if (may_send(call))
+        fetch_ask(call);
+    else
+        outside_call_give_back(call);
 }

@@ -1,11 +1,15 @@
-/* Shared by outside.c (which calls this gateway has claimed), attempts.c (one call, from its claim to
- * its last attempt), requests.c (the HTTP request of an attempt) and reports.c (what the nodes are told).
+/* Shared by outside.c (the thread and the file), claims.c (which calls to take), leases.c (keeping
+ * them), attempts.c (one call, from its claim to its last attempt), requests.c (the HTTP request of an
+ * attempt) and reports.c (what the nodes are told).
+ *
+ * A gateway may have many thousands of calls. Only the renewal of leases and the shutdown visit them all.
  *
  * Threads: the loop's, except for `counts`. */
 #ifndef MAROON_OUTSIDE_INTERNAL_H
 #define MAROON_OUTSIDE_INTERNAL_H
 
 #include <stdatomic.h>
+#include <sys/queue.h>
 
 #include "common/http/http_client.h"
 #include "common/loop.h"
@@ -17,7 +21,9 @@
 #include "gateway/outside/services.h"
 #include "proto/tasks.pb-c.h"
 
-#define OUTSIDE_CALLS_MAX 100 /* in flight; as many as a ClaimRequest can name */
+#define OUTSIDE_BATCH_CALLS 100 /* as many as one Claim can take or renew */
+#define OUTSIDE_BUCKET_BITS 14
+#define OUTSIDE_NS_PER_MS UINT64_C(1000000)
 #define OUTSIDE_RESEND_MS 100 /* after a node failed to respond */
 /* Escapes, names and indentation make JSON many times longer than the message that it encodes. */
 #define OUTSIDE_BODY_MAX_BYTES (UINT32_C(16) << 20)
@@ -31,11 +37,50 @@ struct outside_report { /* the fields of an AnswerRequest */
     char message[JUDGE_MESSAGE_BYTES + 100];
 };
 
-struct outside_call {
-    struct outside_call *next, *previous;
+enum outside_stage {
+    OUTSIDE_FETCHING, /* its request or its types are being read from the nodes */
+    OUTSIDE_SENDING,  /* an attempt is in flight, or waits for a pause or a token */
+    OUTSIDE_DECIDED,  /* `report` and `response` are being sent to the nodes */
+    /* The whole report is in flight to the nodes, ahead of any later claim. The call no longer counts
+     * against its service's limit, so that the claim for its successor can share an epoch with it. */
+    OUTSIDE_SETTLING,
+    OUTSIDE_STAGE_COUNT
+};
+
+/* This gateway's view of the calls of one service. It outlives reloads of the file. */
+struct outside_queue {
+    SLIST_ENTRY(outside_queue) link;
     struct outside *of;
+    char name[SERVICES_NAME_BYTES];
+    uint32_t id;    /* wire_name_id */
+    uint32_t limit; /* at-once, or what the descriptors allow; 0: the service is no longer listed */
+    bool needs_level;
+    uint32_t calls[OUTSIDE_STAGE_COUNT];
+
+    bool asking;                    /* a Waiting or a Claim is in flight */
+    uint64_t asked_ns;              /* when the last one was sent */
+    uint32_t asked_for;             /* by the last Claim */
+    uint64_t waiting;               /* calls that Waiting reported, less those claimed since */
+    uint64_t counted_ns, active_ns; /* when Waiting last responded, and last reported any */
+    uint32_t pause_ms;              /* after the next Claim that returns nothing */
+    uint64_t paused_until_ns;
+    uint64_t backlog_ns; /* since when more calls have waited than may be claimed; 0: they don't */
+    bool backlog_logged;
+
+    struct judge_outage outage;
+    struct outside_call *probe; /* NULL unless `outage.probing` */
+};
+
+struct outside_call {
+    LIST_ENTRY(outside_call) link, bucket_link;
+    TAILQ_ENTRY(outside_call) report_link;
+    struct outside *of;
+    struct outside_queue *queue;
     uint64_t id;
-    Maroon__V1__Ask *ask;            /* NULL: not fetched yet */
+    enum outside_stage stage;
+    uint64_t claimed_ns;  /* when its Claim was sent; 0: another gateway may have had it since */
+    bool renewed;         /* a renewal has named it */
+    Maroon__V1__Ask *ask; /* NULL: not fetched yet */
     uint64_t fetched_us, fetched_ns; /* when it was, by the cluster's clock and by the loop's */
     struct messages messages;
     uint64_t lookup_ns;              /* when the first lookup of `messages` failed; 0: none has */
@@ -54,9 +99,6 @@ struct outside_call {
     char last_failure[JUDGE_MESSAGE_BYTES]; /* under this claim or an earlier one */
     uint32_t attempts;                      /* under this claim */
     bool may_be_done;                       /* by an attempt under this claim */
-    bool decided;  /* `report` and `response` are being sent to the nodes */
-    bool batched;  /* decided, but waiting for outside_reports_flush */
-    bool settling; /* the whole result is in flight to the nodes, ahead of any later claim */
     struct outside_report report;
     uint8_t *response;
     size_t response_bytes;
@@ -73,28 +115,49 @@ struct outside {
     struct catalog *checked;   /* the catalog that `services` was last compared with */
     char file[SERVICES_PATH_BYTES];
     uint64_t number; /* identifies this gateway to the nodes */
-    struct outside_call *calls;
-    uint32_t call_count;
-    struct loop_timer look_timer, renew_timer, file_timer, batch_timer;
-    struct nodes_question *asks; /* Waiting or Claim, in flight */
-    uint64_t lease_us, active_ns;
-    uint64_t asked_ns, claimed_ns; /* when the last Claim was sent, and the last successful one */
-    uint32_t asked_for;            /* by the last claim */
-    uint64_t backlog;              /* calls that Waiting reported, less those claimed since */
-    uint32_t pause_ms;             /* after claims that returned nothing */
-    bool short_of_room;            /* the last claim was filled, so more calls may be waiting */
-    bool woken;                    /* there was a reason to look while `asks` was in flight */
-    bool nodes_track_doubt;        /* the cluster's level reports every call that is in doubt */
+    uint64_t other_descriptors;
+    bool draining;
+    struct loop_timer look_timer, renew_timer, tick_timer, batch_timer;
+
+    SLIST_HEAD(, outside_queue) queues;
+    bool scanning;        /* a Waiting for the idle services is in flight */
+    uint64_t scanned_ns;  /* when it was sent */
+    uint64_t active_ns;   /* when there last was a reason to expect new calls */
+    uint32_t claim_count; /* in flight */
+
+    LIST_HEAD(outside_calls, outside_call) calls;
+    struct outside_calls buckets[1 << OUTSIDE_BUCKET_BITS]; /* by id */
+    uint64_t lease_ns;                                      /* the length of a lease */
+    uint64_t leased_ns;                                     /* no call's lease began earlier */
+    uint64_t renewing_ns;   /* what `leased_ns` becomes if the renewals in flight succeed */
+    uint64_t lapsed_ns;     /* when a lease was last found overdue */
+    uint32_t renewal_count; /* in flight */
+    bool renewal_failed;
+
+    TAILQ_HEAD(, outside_call) reports; /* waiting to be sent */
+    uint32_t report_count;              /* in flight */
+
+    bool nodes_track_doubt;            /* the cluster's level reports every call that is in doubt */
     char untaken[SERVICES_NAME_BYTES]; /* a service whose calls no gateway claims */
     struct {
         _Atomic uint64_t calls, attempts, answered, not_done, unknown, held, late, services, away;
     } counts;
 };
 
+/* Sets one of the timers of `o`, unless it is due sooner. Steady traffic thus cannot keep postponing it. */
+static inline void outside_run_within(struct outside *o, struct loop_timer *timer, uint64_t ms,
+                                      loop_timer_handler handler) {
+    if (!timer->set || timer->due_ns > loop_now_ns(o->loop) + ms * OUTSIDE_NS_PER_MS)
+        loop_timer_set(o->loop, timer, ms, handler, o);
+}
+
 /* ---- attempts.c ---- */
 
-/* Starts work on a call that this gateway has claimed. */
-void outside_call_begin(struct outside *o, uint64_t id);
+/* Starts work on a call that a Claim sent at `claimed_ns` has returned. */
+void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns);
+void outside_call_set_stage(struct outside_call *call, enum outside_stage stage);
+/* Cancels whatever the call is waiting for. */
+void outside_call_abort(struct outside_call *call);
 /* Frees the call without a report. */
 void outside_call_end(struct outside_call *call);
 
@@ -127,22 +190,38 @@ enum judge_hold outside_hold_of(const Maroon__V1__Ask *ask);
  * is that of the last attempt, or NULL if the action comes from judge_before. */
 void outside_call_report(struct outside_call *call, enum judge_action action,
                          const struct judge_verdict *verdict);
-/* Sends the reports that wait for others to join them. `context` is the struct outside. */
-void outside_reports_flush(void *context);
-/* Returns the call to the nodes for the length of a pause. Needs `nodes_track_doubt`. */
+/* Returns the call to the nodes for the length of a pause, which they ignore below level 8. */
 void outside_call_postpone(struct outside_call *call, const struct judge_verdict *verdict);
-/* Ends the call at once, and tries to spare the next gateway the wait for its lease. */
+/* Aborts an undecided call and returns it to the nodes, so that no gateway waits for its lease. Like
+ * the two functions above, it ends the call only later. */
 void outside_call_give_back(struct outside_call *call);
 
-/* ---- outside.c ---- */
+/* ---- claims.c ---- */
 
+/* Returns the service's queue, which is created at first. NULL: no memory. */
+struct outside_queue *outside_queue_of(struct outside *o, const char *service);
+/* Returns how many calls count against the service's limit, and that limit. */
+uint32_t outside_queue_calls(const struct outside_queue *queue);
+uint32_t outside_queue_limit(const struct outside_queue *queue);
+/* Returns for how long the service has had a backlog. */
+uint64_t outside_queue_backlog_s(const struct outside_queue *queue);
+/* Looks for waiting calls soon, and from then on periodically. */
+void outside_claims_look(struct outside *o);
+/* The same when new calls are likely, so it looks often for a while. `context` is the struct outside. */
+void outside_claims_wake(void *context);
 /* Returns whether calls of this service are safe only from level 8 on. */
 bool outside_needs_level(const struct services_entry *service);
-/* A call has started `settling`, which makes room for another. */
-void outside_call_settling(struct outside *o);
-/* There is room for another call, and the method that resumed may have made one. */
-void outside_call_ended(struct outside *o);
-/* Returns whether other gateways may have claimed this gateway's calls by now. */
-bool outside_leases_expired(const struct outside *o);
+
+/* ---- leases.c ---- */
+
+/* Returns NULL unless this gateway has the call. */
+struct outside_call *outside_leases_find(struct outside *o, uint64_t id);
+/* The lease is renewed from now until outside_leases_remove. */
+void outside_leases_add(struct outside_call *call);
+void outside_leases_remove(struct outside_call *call);
+/* Returns whether other gateways may have claimed some of this gateway's calls by now. */
+bool outside_leases_overdue(const struct outside *o);
+/* Returns whether the call has certainly been this gateway's ever since its claim. */
+bool outside_call_is_leased(const struct outside_call *call);
 
 #endif

@@ -12,6 +12,7 @@
 #include <maroon/error.h>
 
 #define RETRY_AFTER_MAX_S 3600
+#define OUTAGE_ATTEMPTS 5
 
 static void classify(struct judge_verdict *v, enum judge_class class, uint32_t code) {
     v->class = class;
@@ -348,6 +349,8 @@ enum judge_action judge_before(const struct judge_call *call, const struct polic
 enum judge_action judge_after(struct judge_call *call, const struct policy *policy,
                               enum judge_class class) {
     bool last = call->attempts >= policy->attempts;
+    bool waits = class == JUDGE_NOT_STARTED && call->waited_s < policy->wait_for_s;
+    bool fails = (last && !waits) || class == JUDGE_TURNED_AWAY;
     call->held = JUDGE_NOT_HELD;
     call->forced = false;
     if (class == JUDGE_SUCCESS || class == JUDGE_REFUSED)
@@ -355,10 +358,10 @@ enum judge_action judge_after(struct judge_call *call, const struct policy *poli
     if (class == JUDGE_UNUSABLE && policy->on_unusable == POLICY_UNUSABLE_EMPTY)
         return JUDGE_DELIVER_EMPTY;
     if (call->reads)
-        return last || class == JUDGE_TURNED_AWAY ? JUDGE_DELIVER : JUDGE_SEND;
+        return fails ? JUDGE_DELIVER : JUDGE_SEND;
     call->in_doubt |= class == JUDGE_UNKNOWN || class == JUDGE_UNUSABLE;
     if (!call->in_doubt)
-        return last || class == JUDGE_TURNED_AWAY ? JUDGE_FAIL_IF_UNSENT : JUDGE_SEND;
+        return fails ? JUDGE_FAIL_IF_UNSENT : JUDGE_SEND;
     enum judge_action next = judge_before(call, policy);
     if (class == JUDGE_UNUSABLE &&
         (policy->on_unusable != POLICY_UNUSABLE_RETRY || next != JUDGE_SEND))
@@ -372,4 +375,23 @@ uint64_t judge_pause_ms(const struct judge_verdict *v, uint32_t attempts,
     uint64_t pause_ms = (uint64_t)policy->pause_ms << (doublings < 24 ? doublings : 24);
     pause_ms = pause_ms < policy->pause_max_ms ? pause_ms : policy->pause_max_ms;
     return v->retry_after_ms > pause_ms ? v->retry_after_ms : pause_ms;
+}
+
+/* ---- the service ---- */
+
+/* The pause between probes equals the length of the outage so far, so it doubles. */
+void judge_outage_add(struct judge_outage *outage, const struct policy *policy,
+                      enum judge_class class, uint64_t now_ms) {
+    if (class != JUDGE_NOT_STARTED) {
+        *outage = (struct judge_outage){0};
+        return;
+    }
+    if (outage->attempts++ == 0)
+        outage->since_ms = now_ms;
+    uint64_t length_ms = now_ms - outage->since_ms;
+    uint64_t pause_ms = length_ms > policy->pause_ms ? length_ms : policy->pause_ms;
+    pause_ms = pause_ms < policy->pause_max_ms ? pause_ms : policy->pause_max_ms;
+    pause_ms = pause_ms < JUDGE_PAUSE_KEPT_MAX_MS ? pause_ms : JUDGE_PAUSE_KEPT_MAX_MS;
+    outage->probing = outage->attempts >= OUTAGE_ATTEMPTS && length_ms / 1000 < policy->wait_for_s;
+    outage->probe_ms = now_ms + pause_ms;
 }

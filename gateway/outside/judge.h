@@ -18,6 +18,7 @@
 #include "gateway/outside/policy.h"
 
 #define JUDGE_MESSAGE_BYTES 512
+#define JUDGE_PAUSE_KEPT_MAX_MS 3000 /* a call spends a longer pause at the nodes */
 
 /* ---- one attempt ---- */
 
@@ -76,7 +77,8 @@ struct judge_call {
     enum judge_hold held; /* as the nodes handed the call out */
     bool forced;          /* an operator has asked for one more attempt */
     uint32_t attempts;    /* made so far */
-    uint64_t age_s;
+    uint64_t age_s;       /* since the service may have seen its key */
+    uint64_t waited_s;    /* since the method made the call */
 };
 
 enum judge_action {
@@ -101,5 +103,19 @@ enum judge_action judge_after(struct judge_call *call, const struct policy *poli
 /* Returns the pause that follows `attempts` attempts: exponential backoff, or a longer Retry-After. */
 uint64_t judge_pause_ms(const struct judge_verdict *verdict, uint32_t attempts,
                         const struct policy *policy);
+
+/* ---- the service ---- */
+
+/* A series of attempts that did not start. All zeros: the last attempt started. */
+struct judge_outage {
+    uint64_t attempts, since_ms;
+    bool probing;      /* calls stay at the nodes, except for one probe at a time */
+    uint64_t probe_ms; /* the earliest time for the next probe */
+};
+
+/* Records an attempt. A few in a row that do not start begin the probing. It ends with any attempt that
+ * starts, or after `wait-for-s`: from then on calls must use up their attempts, so that they can fail. */
+void judge_outage_add(struct judge_outage *outage, const struct policy *policy,
+                      enum judge_class class, uint64_t now_ms);
 
 #endif

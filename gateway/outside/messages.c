@@ -67,12 +67,14 @@ bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
         best = match;
         size_t index = (size_t)(method - service->descriptor->methods);
         const struct http_rules *routes = &service->routes[index];
-        *ret_messages = (struct messages){.catalog = catalog,
-                                          .method = method,
-                                          .bounds = task ? bounds_of(service->schema, ask) : NULL,
-                                          .reads = service->reads[index],
-                                          .route = routes->count ? routes->list : NULL,
-                                          .exact = match == MATCH_VERSION};
+        *ret_messages =
+            (struct messages){.catalog = catalog,
+                              .method = method,
+                              .bounds = task ? bounds_of(service->schema, ask) : NULL,
+                              .reads = service->reads[index],
+                              .route = routes->count ? routes->list : NULL,
+                              .semantics = service->schema ? service->schema->semantics : 0,
+                              .exact = match == MATCH_VERSION};
     }
     if (best == MATCH_NONE)
         catalog_give(catalog);

@@ -17,6 +17,7 @@ struct messages {
     const struct schema_message *bounds;     /* of the response; NULL if no method will read it */
     bool reads;                              /* the method is NO_SIDE_EFFECTS */
     const struct http_rule *route;           /* in `catalog`; NULL if the method has none */
+    uint32_t semantics;                      /* of the application; 0: unknown */
     bool exact;                              /* the types are those of the call's own version */
 };
 

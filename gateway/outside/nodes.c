@@ -15,8 +15,9 @@
 #include <maroon/error.h>
 
 #define READ_US 1000000
-#define CALL_US 5000000
-#define ANSWER_US 60000000 /* it is sent on until it arrives */
+/* A transaction still executes after its timeout. The calls of a Claim whose response is ignored
+ * would be in doubt, although nothing was sent. */
+#define CALL_US 60000000
 #define SERVICE "maroon.v1.Tasks"
 #define BESIDE_BYTES 100 /* what else an Answer has, when it has a response */
 
@@ -174,12 +175,11 @@ static struct nodes_question *ask(struct nodes *n, bool reads, const char *metho
                                               .length_bytes = length,
                                               .timeout_us = READ_US,
                                               .never_ordered = true};
-        const struct mrn_gateway_request call = {
-            .service = SERVICE,
-            .method = method,
-            .bytes = bytes,
-            .length_bytes = length,
-            .timeout_us = strcmp(method, "Answer") ? CALL_US : ANSWER_US};
+        const struct mrn_gateway_request call = {.service = SERVICE,
+                                                 .method = method,
+                                                 .bytes = bytes,
+                                                 .length_bytes = length,
+                                                 .timeout_us = CALL_US};
         error = reads ? read_as_operator(n, &read, q)
                       : gateway_submit_system(n->gateway, &call, on_answer, q);
     }

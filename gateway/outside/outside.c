@@ -1,314 +1,122 @@
-/* Which outside calls this gateway has: looks for those that wait, claims some, keeps their leases. */
+/* The thread of external calls: its outside-file, limits and gauges, and its start and stop. */
 #include "gateway/outside/internal.h"
 
-#include <assert.h>
+#include <inttypes.h>
 #include <pthread.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
 
 #include "common/log.h"
 #include "gateway/server/catalog.h"
-#include "proto/wire.h"
 
-#define LOOK_BUSY_MS 5 /* while there is work, and for a moment after */
-#define LOOK_IDLE_MS 100
-#define LOOK_RARELY_MS 5000 /* no application calls anybody */
-#define LOOK_FAILED_MS 500
-#define BUSY_NS UINT64_C(2000000000)
-#define PAUSE_LEAST_MS 10 /* others were faster, or what waits is of a service that was left out */
-#define PAUSE_MOST_MS 1000
-#define FILE_MS 1000
-#define LEASE_LEAST_US 1000000
-#define LOOP_MS 1000
+#define TICK_MS 1000
+#define STOP_MS 1000
+#define BACKLOG_LOGGED_S 60
+#define CALLS_LEAST 100       /* are allowed however short descriptors are */
+#define SPARE_DESCRIPTORS 512 /* for name lookups, token requests and secrets */
+
+_Static_assert(CALLS_LEAST >= SERVICES_MAX, "every service gets a call");
 
 static struct outside outside;
 static pthread_t thread;
-static _Atomic bool runs, ends;
+static _Atomic bool runs, drains, drained, ends;
 
-static void look(void *context);
+static struct {
+    pthread_mutex_t mutex;
+    uint32_t count;
+    struct {
+        char label[SERVICES_NAME_BYTES];
+        uint64_t values[OUTSIDE_GAUGE_COUNT];
+    } services[SERVICES_MAX];
+} gauges = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
-static void look_in(struct outside *o, uint64_t ms) {
-    loop_timer_set(o->loop, &o->look_timer, ms, look, o);
+/* ---- limits ---- */
+
+/* Raises the soft limit on descriptors, and returns how many of the wanted calls it allows. */
+static uint32_t fit_descriptors(const struct outside *o, uint32_t wanted) {
+    struct rlimit limit;
+    rlim_t others = o->other_descriptors + SPARE_DESCRIPTORS, needed = others + wanted;
+    if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur >= needed)
+        return wanted;
+    const struct rlimit raised = {needed < limit.rlim_max ? needed : limit.rlim_max,
+                                  limit.rlim_max};
+    rlim_t allowed = setrlimit(RLIMIT_NOFILE, &raised) ? limit.rlim_cur : raised.rlim_cur;
+    uint32_t fitting = allowed > others + CALLS_LEAST ? (uint32_t)(allowed - others) : CALLS_LEAST;
+    if (fitting >= wanted)
+        return wanted;
+    mrn_log_warning("few_descriptors_for_external_calls",
+                    "at_once=%u used=%u do=\"let this process open %" PRIu64
+                    " files (ulimit -n, LimitNOFILE), or lower watches-max\"",
+                    wanted, fitting, (uint64_t)needed);
+    return fitting;
 }
 
-static bool is_needed(const struct outside *o) {
-    struct catalog *catalog = catalog_take();
-    bool needed = o->call_count || (catalog && catalog->outside_count);
-    catalog_give(catalog);
-    return needed;
+static uint32_t capped(const struct services_entry *service, uint32_t cap) {
+    return service->at_once < cap ? service->at_once : cap;
 }
 
-/* ---- which services have enough ---- */
-
-/* With those whose service is not known yet. A settling call does not count, so that the claim for
- * its successor can share an epoch with its result. */
-static uint32_t count_calls(const struct outside *o, const char *service) {
-    uint32_t count = 0;
-    for (const struct outside_call *call = o->calls; call; call = call->next)
-        count += !call->settling && (!call->ask || !strcmp(call->ask->service, service));
-    return count;
+static uint32_t total_calls(const struct services *services, uint32_t cap) {
+    uint32_t total = 0;
+    for (uint32_t i = 0; i < services->count; i++)
+        total += capped(services->entries[i], cap);
+    return total;
 }
 
-/* Together they leave room for each other. */
-static uint32_t limit_of(const struct outside *o, const struct services_entry *service) {
-    uint32_t share = OUTSIDE_CALLS_MAX / o->services->count;
-    share = share ? share : 1;
-    return service->at_once < share ? service->at_once : share;
-}
-
-/* Without keys, a call that another gateway may have sent must not be sent again, and only the nodes
- * know of a gateway that crashed. Only the nodes can keep a REST call from a gateway of an earlier
- * release, which would send it to the wrong path and report the 404 as a refusal. */
-bool outside_needs_level(const struct services_entry *service) {
-    return !*service->key_header || service->protocol == SERVICES_REST;
-}
-
-static bool may_call(const struct outside *o, const struct services_entry *service) {
-    return !outside_needs_level(service) || o->nodes_track_doubt;
-}
-
-/* Returns how many more calls of this service may be claimed. */
-static uint32_t room_for(const struct outside *o, const struct services_entry *service) {
-    if (!may_call(o, service))
-        return 0;
-    uint32_t limit = limit_of(o, service), calls = count_calls(o, service->name);
-    return limit > calls ? limit - calls : 0;
-}
-
-/* None of them is to get more calls before one has ended. */
-static bool is_full(const struct outside *o) {
-    uint32_t i = 0, listed = o->services ? o->services->count : 0;
-    while (i < listed && !room_for(o, o->services->entries[i]))
-        i++;
-    return listed && i == listed;
-}
-
-static uint32_t id_of(const struct services_entry *service) {
-    return wire_name_id(service->name, strlen(service->name));
-}
-
-/* Lists services of which more are wanted. All that are given may be of one of them, so the one with least
- * room says how many. When so many were given the last time, that one is left out for once: else it would
- * hold up the others. */
-static size_t list_wanted(const struct outside *o, uint32_t wanted[SERVICES_MAX],
-                          uint32_t *ret_room) {
-    size_t count = 0;
-    uint32_t most = 0, listed = o->services ? o->services->count : 0;
-    for (uint32_t i = 0; i < listed && o->short_of_room; i++) {
-        uint32_t room = room_for(o, o->services->entries[i]);
-        most = room > most ? room : most;
+/* If descriptors are short, the highest limits are lowered first. */
+static void set_limits(struct outside *o) {
+    const struct services *services = o->services;
+    uint32_t cap = SERVICES_AT_ONCE_MAX, fitting = fit_descriptors(o, total_calls(services, cap));
+    while (total_calls(services, cap) > fitting)
+        cap--;
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link)) {
+        const struct services_entry *service = services_find(services, q->name);
+        q->limit = service ? capped(service, cap) : 0;
+        q->needs_level = service && outside_needs_level(service);
+        if (!service)
+            q->waiting = q->backlog_ns = 0;
     }
-    *ret_room = OUTSIDE_CALLS_MAX - o->call_count;
-    for (uint32_t i = 0; i < listed; i++) {
-        const struct services_entry *service = o->services->entries[i];
-        uint32_t room = room_for(o, service);
-        if (!room || room < most / 2)
-            continue;
-        wanted[count++] = id_of(service);
-        if (room < *ret_room)
-            *ret_room = room;
+    http_client_keep_connections(o->http, fitting);
+}
+
+/* ---- gauges ---- */
+
+static void log_backlog(struct outside_queue *queue) {
+    bool lasts = outside_queue_backlog_s(queue) >= BACKLOG_LOGGED_S;
+    if (lasts && !queue->backlog_logged && !queue->outage.probing) {
+        mrn_log_warning("outside_backlog",
+                        "service=%s limit=%u why=\"calls have been queuing for %d s\" "
+                        "do=\"raise at-once if the service can take more, or add gateways\"",
+                        queue->name, queue->limit, BACKLOG_LOGGED_S);
+        queue->backlog_logged = true;
     }
-    return count;
+    queue->backlog_logged &= lasts;
 }
 
-/* ---- claiming ---- */
-
-static struct outside_call *find_call(const struct outside *o, uint64_t id) {
-    struct outside_call *call = o->calls;
-    while (call && call->id != id)
-        call = call->next;
-    return call;
-}
-
-static void renew(void *context);
-
-static void take_claim(struct outside *o, const Maroon__V1__ClaimResponse *response) {
-    o->claimed_ns = o->asked_ns;
-    o->lease_us = response->lease_us > LEASE_LEAST_US ? response->lease_us : LEASE_LEAST_US;
-    for (size_t i = 0; i < response->n_over; i++) {
-        struct outside_call *call = find_call(o, response->over[i]);
-        if (call && !call->decided) /* an answer that is on its way is told to be late */
-            outside_call_end(call);
+static void publish_gauges(const struct services *services) {
+    pthread_mutex_lock(&gauges.mutex);
+    gauges.count = services ? services->count : 0;
+    for (uint32_t i = 0; i < gauges.count; i++) {
+        const struct outside_queue *queue = services->entries[i]->queue;
+        uint64_t *values = gauges.services[i].values;
+        char *label = memcpy(gauges.services[i].label, queue->name, sizeof queue->name);
+        for (char *at = strpbrk(label, "\"\\"); at; at = strpbrk(at, "\"\\"))
+            *at = '_';
+        values[OUTSIDE_GAUGE_CALLS] = outside_queue_calls(queue);
+        values[OUTSIDE_GAUGE_CALLS_MAX] = outside_queue_limit(queue);
+        values[OUTSIDE_GAUGE_BACKLOG_S] = outside_queue_backlog_s(queue);
     }
-    for (size_t i = 0; i < response->n_asks && o->call_count < OUTSIDE_CALLS_MAX; i++)
-        if (!find_call(o, response->asks[i]->id))
-            outside_call_begin(o, response->asks[i]->id);
-    o->pause_ms = response->n_asks                  ? 0
-                  : o->pause_ms * 2 > PAUSE_MOST_MS ? PAUSE_MOST_MS
-                  : o->pause_ms                     ? o->pause_ms * 2
-                                                    : PAUSE_LEAST_MS;
-    if (o->asked_for)
-        o->backlog = response->n_asks == o->asked_for && o->backlog > o->asked_for
-                         ? o->backlog - o->asked_for
-                         : 0;
-    o->short_of_room = response->n_asks && response->n_asks == o->asked_for && !o->short_of_room;
-    if (response->n_asks)
-        o->active_ns = loop_now_ns(o->loop);
-    if (o->call_count)
-        loop_timer_set(o->loop, &o->renew_timer, o->lease_us / 3000, renew, o);
+    pthread_mutex_unlock(&gauges.mutex);
 }
 
-static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
-    struct outside *o = context;
-    o->asks = NULL;
-    Maroon__V1__ClaimResponse *response =
-        a->error || a->code ? NULL
-                            : maroon__v1__claim_response__unpack(NULL, a->length_bytes, a->bytes);
-    if (!response) {
-        o->backlog = 0;
-        look_in(o, LOOK_FAILED_MS);
-        loop_timer_set(o->loop, &o->renew_timer, LOOK_FAILED_MS, renew, o);
-        return;
-    }
-    take_claim(o, response);
-    maroon__v1__claim_response__free_unpacked(response, NULL);
-    look_in(o, o->woken ? 0 : o->pause_ms);
-    o->woken = false;
-}
-
-/* Claims some that wait, if `more`, and renews the leases of those that it has. False: there is no room
- * for more. */
-static bool claim(struct outside *o, bool more) {
-    assert(!o->asks); /* `asked_ns` dates the lease, so claims must not overlap */
-    assert(o->call_count <= OUTSIDE_CALLS_MAX); /* one request renews every lease */
-    uint32_t wanted[SERVICES_MAX], room;
-    size_t wanted_count = list_wanted(o, wanted, &room);
-    if (more && (!room || !wanted_count))
-        return false;
-    uint64_t held[OUTSIDE_CALLS_MAX];
-    Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
-    for (const struct outside_call *call = o->calls; call; call = call->next)
-        held[request.n_held++] = call->id;
-    request.gateway = o->number;
-    request.max = o->asked_for = more ? room : 0;
-    request.held = held;
-    request.long_messages = o->nodes_track_doubt;
-    request.services = wanted;
-    request.n_services = more ? wanted_count : 0;
-    o->asked_ns = loop_now_ns(o->loop);
-    o->asks = nodes_call(o->nodes, "Claim", &request, on_claimed, o);
-    if (!o->asks)
-        look_in(o, LOOK_FAILED_MS);
-    return true;
-}
-
-bool outside_leases_expired(const struct outside *o) {
-    return loop_now_ns(o->loop) - o->claimed_ns > o->lease_us * 1000;
-}
-
-/* Other gateways make the calls now. Outcomes that are already known are still reported. */
-static void end_leases(struct outside *o) {
-    if (!outside_leases_expired(o))
-        return;
-    for (struct outside_call *call = o->calls, *next; call; call = next) {
-        next = call->next;
-        if (!call->decided)
-            outside_call_end(call);
-    }
-}
-
-static void renew(void *context) {
-    struct outside *o = context;
-    if (o->asks) /* a claim renews them, too */
-        loop_timer_set(o->loop, &o->renew_timer, LOOK_IDLE_MS, renew, o);
-    else if (o->call_count)
-        (void)claim(o, false);
-}
-
-/* ---- looking ---- */
-
-/* No gateway takes what is asked of this service. Said once, and once more after it was over. */
-static void log_untaken(struct outside *o, const char *service) {
-    if (!strcmp(service, o->untaken))
-        return;
-    snprintf(o->untaken, sizeof o->untaken, "%s", service);
-    const struct services_entry *listed = services_find(o->services, service);
-    if (listed && !may_call(o, listed))
-        mrn_log_warning("outside_needs_level",
-                        "service=%s why=\"%s is not safe at the cluster's "
-                        "level, so its calls wait\" do=\"raise the level: see maroonctl level\"",
-                        service,
-                        *listed->key_header ? "protocol = rest" : "idempotency-header = none");
-    if (*service && !listed)
-        mrn_log_warning("outside_not_listed",
-                        "service=%s why=\"calls wait for it, and no gateway has it in its "
-                        "outside-file\" do=\"add [%s] with its url there, at all gateways\"",
-                        service, service);
-}
-
-/* A method may make its next call after a short wait. Polling adds about a quarter to that wait. */
-static uint64_t busy_pause_ms(const struct outside *o) {
-    uint64_t pause_ms = 1 + (loop_now_ns(o->loop) - o->active_ns) / 1000000 / 4;
-    return pause_ms < LOOK_BUSY_MS ? pause_ms : LOOK_BUSY_MS;
-}
-
-static void on_waiting(void *context, const struct mrn_gateway_answer *a) {
-    struct outside *o = context;
-    o->asks = NULL;
-    Maroon__V1__WaitingResponse *response =
-        a->error || a->code ? NULL
-                            : maroon__v1__waiting_response__unpack(NULL, a->length_bytes, a->bytes);
-    uint64_t count = response ? response->count : 0;
-    bool failed = !response;
-    if (response) {
-        o->nodes_track_doubt = response->level != 0;
-        log_untaken(o, response->untaken);
-        maroon__v1__waiting_response__free_unpacked(response, NULL);
-    }
-    if (count)
-        o->backlog = count;
-    if (count && claim(o, true))
-        return;
-    bool busy = o->call_count || loop_now_ns(o->loop) - o->active_ns < BUSY_NS;
-    bool full = is_full(o);
-    o->pause_ms = full ? PAUSE_MOST_MS : 0; /* the end of a call looks again */
-    look_in(o, failed         ? (is_needed(o) ? LOOK_FAILED_MS : LOOK_RARELY_MS)
-               : o->woken     ? 0
-               : full         ? PAUSE_MOST_MS
-               : busy         ? busy_pause_ms(o)
-               : is_needed(o) ? LOOK_IDLE_MS
-                              : LOOK_RARELY_MS);
-    o->woken = false;
-}
-
-/* Asks only for services of which there may be more calls: what waits for the others cannot be claimed. */
-static void look(void *context) {
-    struct outside *o = context;
-    Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
-    uint32_t services[SERVICES_MAX], listed = o->services ? o->services->count : 0;
-    end_leases(o);
-    if (o->asks || (o->backlog && claim(o, true)))
-        return; /* its answer looks again */
-    request.services = services;
-    for (uint32_t i = 0; i < listed; i++)
-        if (room_for(o, o->services->entries[i]))
-            services[request.n_services++] = id_of(o->services->entries[i]);
-    o->asks = nodes_read(o->nodes, "Waiting", &request, on_waiting, o);
-    if (!o->asks)
-        look_in(o, LOOK_FAILED_MS);
-}
-
-/* Looks as soon as no Waiting or Claim is in flight. */
-static void look_soon(void *context) {
-    struct outside *o = context;
-    o->active_ns = loop_now_ns(o->loop);
-    if (o->asks)
-        o->woken = true;
-    else
-        look_in(o, 0);
-}
-
-void outside_call_settling(struct outside *o) {
-    if (o->backlog)
-        look_soon(o);
-}
-
-void outside_call_ended(struct outside *o) {
-    atomic_store(&o->counts.calls, o->call_count);
-    o->pause_ms = 0;
-    look_soon(o);
+void outside_write_gauge(struct metric metric, enum outside_gauge gauge) {
+    pthread_mutex_lock(&gauges.mutex);
+    for (uint32_t i = 0; i < gauges.count; i++)
+        metric_series(metric, "service", gauges.services[i].label,
+                      gauges.services[i].values[gauge]);
+    pthread_mutex_unlock(&gauges.mutex);
 }
 
 /* ---- the file ---- */
@@ -327,10 +135,10 @@ static struct services *open_file(struct outside *o, char ret_text[SERVICES_TEXT
     struct services *services = services_open(o->file, ret_text);
     for (uint32_t i = 0; services && i < services->count; i++) {
         struct services_entry *service = services->entries[i];
-        if (!service->oauth.token_url)
-            continue;
-        service->tokens = oauth_open(o->loop, o->http, service, &services->secrets);
-        if (!service->tokens) {
+        service->queue = outside_queue_of(o, service->name);
+        if (service->oauth.token_url)
+            service->tokens = oauth_open(o->loop, o->http, service, &services->secrets);
+        if (!service->queue || (service->oauth.token_url && !service->tokens)) {
             snprintf(ret_text, SERVICES_TEXT_BYTES, "the gateway is out of memory");
             close_tokens(services, NULL);
             services_close(services);
@@ -345,6 +153,8 @@ static void use(struct outside *o, struct services *services) {
     for (size_t i = 0; before && i < before->secrets.count; i++)
         (void)secrets_add(&services->secrets, before->secrets.texts[i]);
     o->services = services;
+    set_limits(o);
+    publish_gauges(services);
     atomic_store(&o->counts.away, 0);
     close_tokens(before, services);
     services_close(before);
@@ -387,6 +197,7 @@ static void check_sections(struct outside *o) {
     o->checked = catalog;
     if (!changed || !catalog || !catalog->outside_count)
         return;
+    outside_claims_look(o); /* it looks rarely while no application has external services */
     for (uint32_t i = 0; i < o->services->count; i++) {
         const struct services_entry *service = o->services->entries[i];
         if (!is_declared(catalog, service->name, NULL)) {
@@ -399,11 +210,9 @@ static void check_sections(struct outside *o) {
     }
 }
 
-static void look_at_file(void *context) {
-    struct outside *o = context;
+static void look_at_file(struct outside *o) {
     static char told[SERVICES_TEXT_BYTES];
     char text[SERVICES_TEXT_BYTES];
-    loop_timer_set(o->loop, &o->file_timer, FILE_MS, look_at_file, o);
     check_sections(o);
     if (!services_changed(o->services))
         return;
@@ -420,7 +229,16 @@ static void look_at_file(void *context) {
     }
 }
 
-/* ---- start and end ---- */
+static void tick(void *context) {
+    struct outside *o = context;
+    loop_timer_set(o->loop, &o->tick_timer, TICK_MS, tick, o);
+    look_at_file(o);
+    for (uint32_t i = 0; i < o->services->count; i++)
+        log_backlog(o->services->entries[i]->queue);
+    publish_gauges(o->services);
+}
+
+/* ---- start and stop ---- */
 
 bool outside_check(const char *file, char ret_text[OUTSIDE_TEXT_BYTES]) {
     _Static_assert((int)OUTSIDE_TEXT_BYTES == SERVICES_TEXT_BYTES, "a sentence fits");
@@ -431,24 +249,64 @@ bool outside_check(const char *file, char ret_text[OUTSIDE_TEXT_BYTES]) {
     return services != NULL;
 }
 
+static bool is_idle(const struct outside *o) {
+    return LIST_EMPTY(&o->calls) && !o->claim_count;
+}
+
+/* Returns how many requests remain in flight. */
+static uint32_t give_back_calls(struct outside *o, bool aborts) {
+    uint32_t sent = 0;
+    o->draining = true;
+    for (struct outside_call *call = LIST_FIRST(&o->calls); call; call = LIST_NEXT(call, link)) {
+        if (call->http && !aborts)
+            sent++;
+        else if (call->stage < OUTSIDE_DECIDED)
+            outside_call_give_back(call);
+    }
+    return sent;
+}
+
+static void drain(struct outside *o) {
+    uint32_t sent = give_back_calls(o, false);
+    if (sent)
+        mrn_log_info("outside_draining", "requests=%u", sent);
+    while (!atomic_load(&ends) && !is_idle(o))
+        loop_run_once(o->loop, TICK_MS);
+    atomic_store(&drained, is_idle(o));
+}
+
+static void abandon_calls(struct outside *o) {
+    uint64_t until_ns = loop_now_ns(o->loop) + STOP_MS * OUTSIDE_NS_PER_MS;
+    if (!LIST_EMPTY(&o->calls))
+        mrn_log_warning("outside_abandoned",
+                        "calls=%" PRIu64 " why=\"the gateway stops before they have finished, so "
+                        "they are in doubt\" do=\"raise drain-s\"",
+                        atomic_load(&o->counts.calls));
+    (void)give_back_calls(o, true);
+    while (!is_idle(o) && loop_now_ns(o->loop) < until_ns)
+        loop_run_once(o->loop, STOP_MS / 10);
+    for (struct outside_call *call = LIST_FIRST(&o->calls), *next; call; call = next) {
+        next = LIST_NEXT(call, link);
+        outside_call_end(call); /* its lease expires */
+    }
+}
+
 static void *run(void *context) {
     struct outside *o = context;
-    look_in(o, 0);
+    outside_claims_look(o);
     if (o->services)
-        look_at_file(o);
-    while (!atomic_load(&ends))
-        loop_run_once(o->loop, LOOP_MS);
-    outside_reports_flush(o);
-    while (o->calls)
-        outside_call_give_back(o->calls);
-    nodes_forget(o->asks);
+        tick(o);
+    while (!atomic_load(&drains) && !atomic_load(&ends))
+        loop_run_once(o->loop, TICK_MS);
+    drain(o);
+    abandon_calls(o);
     close_tokens(o->services, NULL);
     http_client_destroy(o->http);
     o->http = NULL;
     return NULL;
 }
 
-bool outside_start(struct mrn_gateway *gateway, const char *file) {
+bool outside_start(struct mrn_gateway *gateway, const char *file, uint64_t other_descriptors) {
     struct outside *o = &outside;
     char text[SERVICES_TEXT_BYTES];
     if (!strcmp(file, "off"))
@@ -457,11 +315,14 @@ bool outside_start(struct mrn_gateway *gateway, const char *file) {
     do
         randombytes_buf(&o->number, sizeof o->number);
     while (!o->number);
+    atomic_store(&drains, false);
+    atomic_store(&drained, false);
     atomic_store(&ends, false);
-    o->lease_us = LEASE_LEAST_US;
+    o->other_descriptors = other_descriptors;
+    TAILQ_INIT(&o->reports);
     o->loop = loop_create();
     o->http = o->loop ? http_client_create(o->loop) : NULL;
-    o->nodes = o->http ? nodes_open(o->loop, gateway, look_soon, o) : NULL;
+    o->nodes = o->http ? nodes_open(o->loop, gateway, outside_claims_wake, o) : NULL;
     if (!o->nodes)
         return false;
     struct services *services = *file ? open_file(o, text) : NULL;
@@ -471,6 +332,16 @@ bool outside_start(struct mrn_gateway *gateway, const char *file) {
         mrn_log_warning("outside_file_refused", "why=%s", mrn_log_quote(text));
     atomic_store(&runs, !pthread_create(&thread, NULL, run, o));
     return atomic_load(&runs);
+}
+
+void outside_drain(void) {
+    atomic_store(&drains, true);
+    if (atomic_load(&runs))
+        nodes_wake(outside.nodes);
+}
+
+bool outside_is_drained(void) {
+    return !atomic_load(&runs) || atomic_load(&drained);
 }
 
 void outside_stop(void) {
@@ -486,16 +357,14 @@ void outside_free(void) {
     nodes_free(o->nodes);
     services_close(o->services);
     catalog_give(o->checked);
-    o->checked = NULL;
-    o->nodes_track_doubt = false;
-    o->backlog = 0;
-    if (o->loop)
-        loop_destroy(o->loop);
-    o->nodes = NULL;
-    o->services = NULL;
-    o->loop = NULL;
-    o->asks = NULL;
-    o->look_timer = o->renew_timer = o->file_timer = (struct loop_timer){0};
+    publish_gauges(NULL);
+    while (!SLIST_EMPTY(&o->queues)) {
+        struct outside_queue *queue = SLIST_FIRST(&o->queues);
+        SLIST_REMOVE_HEAD(&o->queues, link);
+        free(queue);
+    }
+    loop_destroy(o->loop);
+    memset(o, 0, sizeof *o);
 }
 
 void outside_facts(struct outside_facts *f) {

@@ -19,8 +19,11 @@
 #define RETURN_PAUSE_MIN_MS 1000
 #define NO_ROOM_PAUSE_MS 1000
 #define BATCH_MS 1
+/* In flight. Renewals of leases queue behind reports, so a burst of responses must not delay them for long. */
+#define REPORTS_MAX 256
 
-static void send_report(void *context);
+static void resend_report(void *context);
+static void flush_reports(void *context);
 
 static bool starts_with(const char *text, const char *prefix) {
     return !strncmp(text, prefix, strlen(prefix));
@@ -93,8 +96,8 @@ static void count_late(const struct outside_call *call) {
  * that a retry fetches it again: held as unusable, it could be released as a success. */
 static void on_refused(struct outside_call *call, const char *why) {
     struct outside_report *report = &call->report;
-    mrn_log_warning("outside_answer_refused", "call=%" PRIu64 " service=%s why=%s", call->ask->task,
-                    call->ask->service, mrn_log_quote(why));
+    mrn_log_warning("outside_answer_refused", "call=%" PRIu64 " service=%s why=%s",
+                    call->ask ? call->ask->task : 0, call->queue->name, mrn_log_quote(why));
     if (report->outcome != MAROON__V1__OUTCOME__OUTCOME_ANSWERED) {
         outside_call_end(call); /* its lease expires */
         return;
@@ -104,7 +107,7 @@ static void on_refused(struct outside_call *call, const char *why) {
     else
         describe(call, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN, MRN_CODE_UNKNOWN,
                  "the nodes refused the service's error: ", why);
-    send_report(call);
+    resend_report(call);
 }
 
 /* The gateway keeps the response and the claim until the state has room, so that the service is not
@@ -119,18 +122,15 @@ static void send_next_part(struct outside_call *call, const Maroon__V1__AnswerRe
                         call->response_bytes);
     call->waits_for_room |= response->no_room;
     if (response->no_room)
-        loop_timer_set(call->of->loop, &call->timer, NO_ROOM_PAUSE_MS, send_report, call);
+        loop_timer_set(call->of->loop, &call->timer, NO_ROOM_PAUSE_MS, resend_report, call);
     else
-        send_report(call);
+        resend_report(call);
 }
 
-static void on_reported(void *context, const struct mrn_gateway_answer *a) {
-    struct outside_call *call = context;
-    call->question = NULL;
-    call->settling = false;
+static void take_response(struct outside_call *call, const struct mrn_gateway_answer *a) {
     if (a->error || a->code == UINT32_MAX || (a->code == MRN_CODE_UNKNOWN && !a->epoch_seq)) {
         call->report.again = true; /* the nodes accept only one copy */
-        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, send_report, call);
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, resend_report, call);
         return;
     }
     if (a->code) {
@@ -152,6 +152,16 @@ static void on_reported(void *context, const struct mrn_gateway_answer *a) {
         maroon__v1__answer_response__free_unpacked(response, NULL);
     if (!incomplete)
         outside_call_end(call);
+}
+
+static void on_reported(void *context, const struct mrn_gateway_answer *a) {
+    struct outside_call *call = context;
+    struct outside *o = call->of;
+    call->question = NULL;
+    outside_call_set_stage(call, OUTSIDE_DECIDED);
+    if (o->report_count-- == REPORTS_MAX)
+        outside_run_within(o, &o->batch_timer, 0, flush_reports);
+    take_response(call, a);
 }
 
 static struct messages_limits limits_of(const struct outside_call *call) {
@@ -195,54 +205,63 @@ static struct nodes_question *submit(struct outside_call *call) {
     return nodes_call(call->of->nodes, "Answer", &request, on_reported, call);
 }
 
-static void send_report(void *context) {
-    struct outside_call *call = context;
+/* Whether the report ends the claim, and the next Claim cannot return the same call. */
+static bool settles(const struct outside_call *call) {
+    return call->report.outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED
+               ? call->response_bytes <= limits_of(call).part_bytes
+               : call->report.retry_after_ms && call->ask->level;
+}
+
+static void send_report(struct outside_call *call) {
+    struct outside *o = call->of;
     assert(!call->http && !call->question); /* no attempt or earlier report is in flight */
-    call->decided = true;
     if (call->response_bytes > limits_of(call).response_bytes) {
         on_refused(call, "max-transaction-bytes was lowered");
         return;
     }
     call->question = submit(call);
-    call->settling = call->question &&
-                     call->report.outcome == MAROON__V1__OUTCOME__OUTCOME_ANSWERED &&
-                     call->response_bytes <= limits_of(call).part_bytes;
-    if (call->settling)
-        outside_call_settling(call->of);
-    if (!call->question)
-        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, send_report, call);
+    if (!call->question) {
+        loop_timer_set(o->loop, &call->timer, OUTSIDE_RESEND_MS, resend_report, call);
+        return;
+    }
+    o->report_count++;
+    if (!settles(call))
+        return;
+    outside_call_set_stage(call, OUTSIDE_SETTLING);
+    if (call->queue->waiting)
+        outside_claims_wake(o);
 }
 
-/* ---- batching ---- */
+/* ---- the queue of reports ---- */
 
-void outside_reports_flush(void *context) {
+static void flush_reports(void *context) {
     struct outside *o = context;
-    loop_timer_clear(o->loop, &o->batch_timer);
-    for (struct outside_call *call = o->calls, *next; call; call = next) {
-        next = call->next;
-        if (call->batched) {
-            call->batched = false;
-            send_report(call);
-        }
+    while (!TAILQ_EMPTY(&o->reports) && o->report_count < REPORTS_MAX) {
+        struct outside_call *call = TAILQ_FIRST(&o->reports);
+        TAILQ_REMOVE(&o->reports, call, report_link);
+        send_report(call);
     }
 }
 
-static bool all_decided(const struct outside *o) {
-    const struct outside_call *call = o->calls;
-    while (call && call->decided)
-        call = call->next;
-    return !call;
+/* It goes first, so that few long responses are partly stored at any time. */
+static void resend_report(void *context) {
+    struct outside_call *call = context;
+    struct outside *o = call->of;
+    TAILQ_INSERT_HEAD(&o->reports, call, report_link);
+    outside_run_within(o, &o->batch_timer, 0, flush_reports);
 }
 
 /* Reports that are sent one by one each cost an epoch, and a disk sync on every node. While calls
- * are queuing, a report therefore waits briefly for those of the other calls in flight. */
-static void batch_report(struct outside_call *call) {
+ * are queuing, a report therefore waits briefly for those of the service's other calls in flight. */
+static void queue_report(struct outside_call *call) {
     struct outside *o = call->of;
-    call->decided = call->batched = true;
-    if (!o->backlog || all_decided(o))
-        outside_reports_flush(o);
-    else if (!o->batch_timer.set)
-        loop_timer_set(o->loop, &o->batch_timer, BATCH_MS, outside_reports_flush, o);
+    const struct outside_queue *queue = call->queue;
+    assert(call->stage < OUTSIDE_DECIDED);
+    outside_call_set_stage(call, OUTSIDE_DECIDED);
+    TAILQ_INSERT_TAIL(&o->reports, call, report_link);
+    bool waits =
+        queue->waiting && (queue->calls[OUTSIDE_FETCHING] || queue->calls[OUTSIDE_SENDING]);
+    outside_run_within(o, &o->batch_timer, waits ? BATCH_MS : 0, flush_reports);
 }
 
 /* ---- the interface ---- */
@@ -277,7 +296,7 @@ void outside_call_report(struct outside_call *call, enum judge_action action,
         break;
     case JUDGE_KEEP_HELD: describe_hold(call, "", call->ask->message); break;
     }
-    batch_report(call);
+    queue_report(call);
 }
 
 void outside_call_postpone(struct outside_call *call, const struct judge_verdict *v) {
@@ -286,17 +305,16 @@ void outside_call_postpone(struct outside_call *call, const struct judge_verdict
                                      : MAROON__V1__OUTCOME__OUTCOME_LEFT,
                    v);
     call->report.retry_after_ms = judge_pause_ms(v, call->state.attempts, &call->policy);
-    send_report(call);
+    queue_report(call);
 }
 
 void outside_call_give_back(struct outside_call *call) {
-    if (!call->decided) {
-        if (call->may_be_done || (call->http && !call->state.reads))
-            describe(call, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE, "",
-                     "the gateway stopped working on the call");
-        else
-            describe(call, MAROON__V1__OUTCOME__OUTCOME_LEFT, MRN_CODE_UNAVAILABLE, "", "");
-        nodes_forget(submit(call));
-    }
-    outside_call_end(call);
+    call->may_be_done |= call->http && !call->state.reads;
+    outside_call_abort(call);
+    if (call->may_be_done)
+        describe(call, MAROON__V1__OUTCOME__OUTCOME_UNKNOWN, MRN_CODE_UNAVAILABLE, "",
+                 "the gateway stopped working on the call");
+    else
+        describe(call, MAROON__V1__OUTCOME__OUTCOME_LEFT, MRN_CODE_UNAVAILABLE, "", "");
+    queue_report(call);
 }

@@ -11,9 +11,9 @@
 #define BLANKS " \t"
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
 #define KEY_HEADER "Idempotency-Key"
-#define POLICY_KEYS                                                                    \
-    "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, on-unusable, status, " \
-    "error-message"
+#define POLICY_KEYS                                                           \
+    "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, wait-for-s, " \
+    "on-unusable, status, error-message"
 
 struct reading {
     struct services *services;
@@ -219,6 +219,10 @@ static bool take_policy(struct reading *r, const char *key, const char *value, b
         if (!strcmp(numbers[i].key, key))
             return ini_number(&r->ini, key, value, numbers[i].least, numbers[i].greatest,
                               (uint32_t *)((char *)policy + numbers[i].offset));
+    if (!strcmp(key, "wait-for-s")) {
+        policy->has_wait_for_s = true;
+        return ini_number(&r->ini, key, value, 0, 1000000000, &policy->wait_for_s);
+    }
     if (!strcmp(key, "on-unusable"))
         return take_on_unusable(r, value, policy);
     if (!strcmp(key, "status"))
@@ -248,7 +252,7 @@ static bool take_value(struct reading *r, const char *key, const char *value) {
     if (!strcmp(key, "idempotency-header"))
         return take_key_header(r, value);
     if (!strcmp(key, "at-once"))
-        return ini_number(&r->ini, key, value, 1, 100, &r->service->at_once);
+        return ini_number(&r->ini, key, value, 1, SERVICES_AT_ONCE_MAX, &r->service->at_once);
     if (!strcmp(key, "ca-file"))
         return ini_path(&r->ini, value, r->service->ca_file);
     if (!strcmp(key, "certificate-file"))
@@ -458,6 +462,10 @@ static void fill_unset(struct policy *policy, const struct policy *from) {
         uint32_t *to = (uint32_t *)((char *)policy + numbers[i].offset);
         if (!*to)
             memcpy(to, (const char *)from + numbers[i].offset, sizeof *to);
+    }
+    if (!policy->has_wait_for_s) {
+        policy->has_wait_for_s = from->has_wait_for_s;
+        policy->wait_for_s = from->wait_for_s;
     }
     if (!policy->on_unusable)
         policy->on_unusable = from->on_unusable;

@@ -23,6 +23,7 @@
 #include "gateway/outside/secrets.h"
 
 #define SERVICES_MAX 100
+#define SERVICES_AT_ONCE_MAX 10000
 #define SERVICES_HEADERS_MAX 10
 #define SERVICES_TEXT_BYTES INI_TEXT_BYTES
 #define SERVICES_NAME_BYTES 201
@@ -67,9 +68,10 @@ struct services_entry {
     uint32_t at_once;
     struct policy policy;
     struct services_method *methods;
-    bool away;               /* the caller's: its last attempt failed, and the log says so */
-    struct oauth *tokens;    /* the caller's; NULL without OAuth2 */
-    uint64_t quiet_until_ns; /* the caller's: until then, the log omits failed requests */
+    bool away;                   /* the caller's: its last attempt failed, and the log says so */
+    struct outside_queue *queue; /* the caller's */
+    struct oauth *tokens;        /* the caller's; NULL without OAuth2 */
+    uint64_t quiet_until_ns;     /* the caller's: until then, the log omits failed requests */
     bool told_protocol; /* the caller's: the log says that `protocol` does not fit the .proto */
 };
 

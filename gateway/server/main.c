@@ -38,11 +38,12 @@
 #include <maroon/error.h>
 #include <rte_log.h>
 
-/* At the end: how long requests may wait for their results, and then for a client to read its
- * answer. Less than the 10 s after which Docker kills. */
+/* At the end, after the external calls: how long requests may wait for their results, and then for a
+ * client to read its answer. Less than the 10 s after which Docker kills. */
 #define STOP_MS 5000
 #define STOP_ANSWERS_MS 1000
 #define STOP_STEP_MS 5
+#define OWN_DESCRIPTORS 128 /* beside those of clients and external calls */
 
 static struct server server;
 static int local_listener = -1; /* http-socket */
@@ -239,6 +240,18 @@ static bool wait_for_end(void) {
     }
 }
 
+/* Waits at most drain-s for the external calls in flight. Returns false after a second signal. */
+static bool wait_drained(void) {
+    struct pollfd fd = {.fd = wake_pipe[0], .events = POLLIN};
+    uint64_t until_ms = clock_now_ms() + UINT64_C(1000) * server.config.drain_s;
+    char first_signal;
+    (void)!read(wake_pipe[0], &first_signal, 1);
+    while (!outside_is_drained() && clock_now_ms() < until_ms)
+        if (poll(&fd, 1, STOP_STEP_MS) > 0)
+            return false;
+    return true;
+}
+
 /* Until every request that was taken has its answer, but no longer than this, nor than until
  * another signal. stopped: the gateway has, so this thread sends the answers. */
 static void wait_answered(uint32_t most_ms, bool stopped) {
@@ -309,7 +322,8 @@ static int serve(struct net *net, int listener, unsigned port) {
     mrn_gateway_shed(server.gateway, (uint64_t)g->shed_after_ms * 1000);
     if (!learn_start(server.gateway, server_resume))
         mrn_log_warning("services_not_learned", "why=\"no thread for it\"");
-    if (!outside_start(server.gateway, g->outside_file))
+    if (!outside_start(server.gateway, g->outside_file,
+                       (uint64_t)g->http_connections_max + g->watches_max + OWN_DESCRIPTORS))
         mrn_log_warning("outside_not_started", "why=\"no memory or thread for it\"");
     if (!loop_start(&server, listener, local_listener)) {
         mrn_log_error("http_refused", "why=\"no memory, thread or descriptor for it\"");
@@ -331,14 +345,17 @@ static int serve(struct net *net, int listener, unsigned port) {
         mrn_log_warning("telemetry", "error=%s", mrn_error_name(error));
     bool taken = wait_for_end();
     atomic_store(&server.stopping, true);
+    outside_drain();
     waits_run(true);
     auth_stop();
     learn_stop();
-    outside_stop();
     (void)loop_drain();
     shutdown(listener, SHUT_RDWR); /* the next gateway may have the port */
     server_close_local(&server.config, local_listener);
-    if (!taken) /* else nothing of ours is executed any more */
+    bool waits =
+        !taken && wait_drained(); /* without a range, nothing of ours is executed any more */
+    outside_stop();
+    if (waits)
         wait_answered(STOP_MS, false);
     net_telemetry_stop();
     mrn_gateway_stop(server.gateway); /* calls every waiting request back */

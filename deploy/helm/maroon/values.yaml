@@ -129,6 +129,7 @@ gateways:
   # A Secret with outside.conf (docs/how-to/call-external-services.md) and the files that it names, mounted at /etc/maroon/outside.
   outsideSecret: ""
   # How long a terminating gateway keeps accepting calls, while load balancers remove it.
+  # It then waits for its external calls, for at most `drain-s` in `config`. The pod's grace period covers both.
   drainSeconds: 5
   resources:
     requests:

@@ -175,7 +175,6 @@ class Test:
         self.site = Site(cluster, self.file(), node, edit_proto=(lambda proto: add_routes(proto, abi)) if REST else None)
 
     def file(self, remote="", age="retry-for-s = 2", protocol=PROTOCOL):
-        """Lists one service, so that it gets all 100 calls that a gateway can have in flight."""
         return (f"[courier.v1.Remote]\nurl = http://127.0.0.1:{self.service.port}\nat-once = 100\nattempts = {ATTEMPTS}\npause-ms = 10\n"
                 f"timeout-ms = 300000\n{protocol}{remote}\n[courier.v1.Remote/Do]\nstatus = 410 ok, 423 already_exists\n"
                 f"[courier.v1.Remote/Hurry]\ntimeout-ms = 500\n[courier.v1.Remote/Age]\npause-max-ms = 200\n{age}\n")

@@ -13,6 +13,7 @@
 #include <arpa/inet.h>
 #include <netinet/in.h>
 #include <pthread.h>
+#include <stdatomic.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
@@ -60,7 +61,9 @@ static struct {
     bool full;              /* they refuse responses and errors */
     bool older;             /* requests are of outside_older.proto */
     bool names_owner;       /* an Ask has task_method */
-    uint32_t shows;
+    bool no_room;           /* claims return nothing */
+    bool unreachable;       /* renewals fail */
+    uint32_t shows, failed_renewals;
     bool delays; /* the response to the next Answer is left to the test */
     mrn_gateway_callback delayed;
     void *delayed_user;
@@ -92,9 +95,16 @@ static int claim(const Maroon__V1__ClaimRequest *request, mrn_gateway_callback c
     response.asks = places;
     response.over = over;
     nodes.claims += request->max > 0;
+    pthread_cond_broadcast(&nodes.cond);
+    if (nodes.unreachable && request->n_held) {
+        nodes.failed_renewals++;
+        callback(user, &(struct mrn_gateway_answer){.error = MRN_ERR_TIMEOUT});
+        return 0;
+    }
     for (uint32_t i = 0; i < nodes.count && response.n_asks < request->max; i++) {
         struct ask *ask = &nodes.asks[i];
-        if (ask->claimed || !is_named(request->services, request->n_services, ask->service))
+        if (ask->claimed || nodes.no_room ||
+            !is_named(request->services, request->n_services, ask->service))
             continue;
         ask->claimed = true;
         maroon__v1__ask_key__init(&keys[response.n_asks]);
@@ -250,8 +260,9 @@ struct shelf {
     int listener;
     pthread_t thread;
     const char *const
-        *script;    /* what each request is answered; "": the connection ends; NULL: the end */
-    uint32_t count; /* of requests */
+        *script;       /* what each request is answered; "": the connection ends; NULL: the end */
+    uint32_t count;    /* of requests */
+    _Atomic bool slow; /* it does not respond yet */
     char first[REQUEST_BYTES], keys[8][32];
 };
 
@@ -281,6 +292,8 @@ static void *serve(void *context) {
                      (int)strcspn(key + strlen(KEY), "\r"), key + strlen(KEY));
         if (!s->count)
             memcpy(s->first, request, sizeof s->first);
+        while (atomic_load(&s->slow))
+            usleep(1000);
         if (!strcmp(answer, "silence"))
             (void)recv(connection, request, 1, 0); /* until the other side has enough */
         else
@@ -310,6 +323,9 @@ static void shelf_close(struct shelf *s) {
 
 #define OK "HTTP/1.1 200 OK\r\nContent-Type: application/json\r\nConnection: close\r\n\r\n"
 #define BUSY "HTTP/1.1 503 Busy\r\nRetry-After: 0\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+
+/* The gateway reads Waiting for an idle service whenever it looks. */
+#define IDLE "[outside.v1.Attic]\nurl = http://127.0.0.1:9\n"
 
 static char path[64];
 
@@ -355,7 +371,7 @@ static void start(uint16_t port, const char *more) {
     nodes.count = nodes.looks = nodes.claims = nodes.shows = 0;
     nodes.late = nodes.full = nodes.older = nodes.names_owner = false;
     transaction_bytes = 1048576;
-    assert_true(outside_start(NULL, path));
+    assert_true(outside_start(NULL, path, 0));
 }
 
 static void stop(void) {
@@ -664,7 +680,8 @@ static void test_no_claim_without_room(void **state) {
     (void)state;
     static const char *const script[] = {"silence", OK "{}", NULL};
     struct shelf shelf;
-    start(shelf_open(&shelf, script), "at-once = 1\n[outside.v1.Shelf/Get]\ntimeout-ms = 600000\n");
+    start(shelf_open(&shelf, script),
+          "at-once = 1\n[outside.v1.Shelf/Get]\ntimeout-ms = 600000\n" IDLE);
     uint32_t first = ask("outside.v1.Shelf", 0), second = ask("outside.v1.Shelf", 0);
     look(20);
     pthread_mutex_lock(&nodes.mutex);
@@ -673,6 +690,56 @@ static void test_no_claim_without_room(void **state) {
     nodes.asks[first].over = true; /* then there is room */
     pthread_mutex_unlock(&nodes.mutex);
     assert_int_equal(answer_of(second)->code, MRN_CODE_OK);
+    shelf_close(&shelf);
+    stop();
+}
+
+static void test_claims_that_return_nothing_back_off(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{}", NULL};
+    struct shelf shelf;
+    time_t began_s = time(NULL);
+    nodes.no_room = true;
+    start(shelf_open(&shelf, script), IDLE);
+    uint32_t place = ask("outside.v1.Shelf", 0);
+    look(200);
+    pthread_mutex_lock(&nodes.mutex);
+    assert_in_range(nodes.claims, 1, 10 + time(NULL) - began_s);
+    nodes.no_room = false;
+    pthread_mutex_unlock(&nodes.mutex);
+    assert_int_equal(answer_of(place)->code, MRN_CODE_OK);
+    shelf_close(&shelf);
+    stop();
+}
+
+/* Even if another gateway has claimed the call meanwhile. */
+static void test_a_request_outlasts_its_lease(void **state) {
+    (void)state;
+    static const char *const script[] = {OK "{\"text\":\"slow\"}", OK "{}", NULL};
+    struct shelf shelf;
+    struct outside_facts facts;
+    start(shelf_open(&shelf, script), "timeout-ms = 600000\n" IDLE);
+    atomic_store(&shelf.slow, true);
+    uint32_t sent = ask("outside.v1.Shelf", 0);
+    for (outside_facts(&facts); !facts.attempts; outside_facts(&facts))
+        usleep(1000);
+    pthread_mutex_lock(&nodes.mutex);
+    nodes.unreachable = true;
+    while (nodes.failed_renewals < 4) /* they are half a lease apart */
+        pthread_cond_wait(&nodes.cond, &nodes.mutex);
+    pthread_mutex_unlock(&nodes.mutex);
+    uint32_t unsent = ask("outside.v1.Shelf", 0);
+    look(20);
+    pthread_mutex_lock(&nodes.mutex);
+    assert_false(nodes.asks[unsent].claimed);
+    nodes.asks[sent].over = true;
+    nodes.unreachable = false;
+    while (!nodes.asks[unsent].claimed)
+        pthread_cond_wait(&nodes.cond, &nodes.mutex);
+    pthread_mutex_unlock(&nodes.mutex);
+    atomic_store(&shelf.slow, false);
+    assert_string_equal(answer_of(sent)->text, "slow");
+    assert_int_equal(answer_of(unsent)->code, MRN_CODE_OK);
     shelf_close(&shelf);
     stop();
 }
@@ -790,6 +857,8 @@ int main(void) {
         cmocka_unit_test(test_what_is_no_longer_listed),
         cmocka_unit_test(test_a_silent_service_holds_up_no_others),
         cmocka_unit_test(test_no_claim_without_room),
+        cmocka_unit_test(test_claims_that_return_nothing_back_off),
+        cmocka_unit_test(test_a_request_outlasts_its_lease),
         cmocka_unit_test(test_a_claim_does_not_wait_for_the_previous_result_to_commit),
         cmocka_unit_test(test_a_batch_of_reports_does_not_wait_for_a_silent_call),
         cmocka_unit_test(test_an_ask_that_names_its_version_needs_no_show),

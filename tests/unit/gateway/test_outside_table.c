@@ -407,6 +407,41 @@ static void test_holds_and_releases(void **state) {
     assert_int_equal(after((struct judge_call){.keyless = true}, JUDGE_NOT_STARTED), JUDGE_SEND);
 }
 
+static void test_waiting_for_a_service(void **state) {
+    (void)state;
+    struct policy policy = defaults;
+    policy.wait_for_s = 60;
+    for (int reads = 0; reads < 2; reads++) {
+        enum judge_action fails = reads ? JUDGE_DELIVER : JUDGE_FAIL_IF_UNSENT;
+        struct judge_call call = {.reads = reads, .attempts = policy.attempts, .waited_s = 59};
+        assert_int_equal(judge_after(&call, &policy, JUDGE_NOT_STARTED), JUDGE_SEND);
+        assert_int_equal(judge_after(&call, &policy, JUDGE_TURNED_AWAY), fails);
+        call.waited_s++;
+        assert_int_equal(judge_after(&call, &policy, JUDGE_NOT_STARTED), fails);
+        call.attempts--;
+        assert_int_equal(judge_after(&call, &policy, JUDGE_NOT_STARTED), JUDGE_SEND);
+    }
+}
+
+static void test_probes_during_an_outage(void **state) {
+    (void)state;
+    static const struct {
+        enum judge_class class;
+        uint64_t now_ms, probe_ms; /* 0: it is not probing */
+    } rows[] = {{JUDGE_NOT_STARTED, 1000, 0},      {JUDGE_UNKNOWN, 1000, 0},
+                {JUDGE_NOT_STARTED, 2000, 0},      {JUDGE_NOT_STARTED, 2000, 0},
+                {JUDGE_NOT_STARTED, 2000, 0},      {JUDGE_NOT_STARTED, 2000, 0},
+                {JUDGE_NOT_STARTED, 2000, 2500},   {JUDGE_NOT_STARTED, 3000, 4000},
+                {JUDGE_NOT_STARTED, 61999, 64999}, {JUDGE_NOT_STARTED, 62000, 0}};
+    struct policy policy = defaults;
+    struct judge_outage outage = {0};
+    policy.wait_for_s = 60;
+    for (size_t i = 0; i < COUNT(rows); i++) {
+        judge_outage_add(&outage, &policy, rows[i].class, rows[i].now_ms);
+        assert_int_equal(outage.probing ? outage.probe_ms : 0, rows[i].probe_ms);
+    }
+}
+
 /* No sequence of four attempts fails a call after one that may have done the work, or repeats that
  * one without a key. */
 static void test_no_sequence_loses_doubt(void **state) {
@@ -447,6 +482,8 @@ int main(void) {
         cmocka_unit_test(test_backoff),
         cmocka_unit_test(test_every_cell),
         cmocka_unit_test(test_holds_and_releases),
+        cmocka_unit_test(test_waiting_for_a_service),
+        cmocka_unit_test(test_probes_during_an_outage),
         cmocka_unit_test(test_no_sequence_loses_doubt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

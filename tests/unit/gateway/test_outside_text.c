@@ -208,6 +208,18 @@ static void test_keys_that_release_calls(void **state) {
     services_close(s);
 }
 
+static void test_wait_for_s_may_be_zero(void **state) {
+    (void)state;
+    struct services *s =
+        open_text("[a.B]\nurl = http://a\nwait-for-s = 7\n[a.B/C]\nwait-for-s = 0\n"
+                  "[a.B/D]\nattempts = 1\n[a.E]\nurl = http://a\n");
+    struct policy c = services_policy_of(s->entries[0], "C");
+    assert_true(c.has_wait_for_s && c.wait_for_s == 0);
+    assert_int_equal(services_policy_of(s->entries[0], "D").wait_for_s, 7);
+    assert_false(services_policy_of(s->entries[1], "C").has_wait_for_s);
+    services_close(s);
+}
+
 static void test_what_is_refused(void **state) {
     (void)state;
     static const struct {
@@ -235,6 +247,7 @@ static void test_what_is_refused(void **state) {
         {"[a.B]\nidempotency-header =\n", ":2: idempotency-header is none, or a header"},
         {"[a.B]\nurl = http://a\nheader = x-id: 1\nidempotency-header = X-Id\n",
          "X-Id is its idempotency-header"},
+        {"[a.B]\nat-once = 10001\n", ":2: at-once is a number from 1 to 10000"},
         {"[a.B]\nretries = 3\n", ":2: unknown key \"retries\""},
         {"[a.B]\nattempts = 0\n", ":2: attempts is a number from 1 to 1000"},
         {"[a.B]\nattempts = 3 times\n", ":2: attempts is a number"},
@@ -313,6 +326,7 @@ int main(void) {
         cmocka_unit_test(test_semicolons),
         cmocka_unit_test(test_every_key_takes_variables),
         cmocka_unit_test(test_keys_that_release_calls),
+        cmocka_unit_test(test_wait_for_s_may_be_zero),
         cmocka_unit_test(test_what_is_refused),
     };
     return cmocka_run_group_tests(tests, make_names, remove_files);

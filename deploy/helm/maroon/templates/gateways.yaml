@@ -22,7 +22,7 @@ spec:
     spec:
       {{- include "maroon.podSettings" $gateway | nindent 6 }}
       {{- include "maroon.placement" $gateway | nindent 6 }}
-      terminationGracePeriodSeconds: {{ add .Values.gateways.drainSeconds 25 }}
+      terminationGracePeriodSeconds: {{ add .Values.gateways.drainSeconds (dig "drain-s" 90 (.Values.gateways.config | default dict)) 25 }}
       {{- include "maroon.zoneContainer" $gateway | nindent 6 }}
       containers:
         - name: gateway

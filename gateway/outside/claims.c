@@ -1,0 +1,307 @@
+/* Finds waiting calls with Tasks/Waiting, and takes them with Tasks/Claim.
+ *
+ * Neither response names a service, so each request is for one. Every service thus has its own
+ * pipeline, and none can delay another. Only the idle services share a single Waiting. */
+#include "gateway/outside/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/log.h"
+#include "gateway/server/catalog.h"
+#include "proto/wire.h"
+
+#define LOOK_BUSY_MS 5 /* while there is work, and for a moment after */
+#define LOOK_IDLE_MS 100
+#define LOOK_RARELY_MS 5000 /* no application has an external service */
+#define LOOK_FAILED_MS 500
+#define BUSY_NS UINT64_C(2000000000)
+#define RECOUNT_NS UINT64_C(1000000000)
+#define PAUSE_LEAST_MS 10
+#define PAUSE_MOST_MS 1000
+#define LEASE_LEAST_US 1000000
+
+static void look(void *context);
+
+/* ---- queues ---- */
+
+struct outside_queue *outside_queue_of(struct outside *o, const char *service) {
+    struct outside_queue *queue = SLIST_FIRST(&o->queues);
+    while (queue && strcmp(queue->name, service) != 0)
+        queue = SLIST_NEXT(queue, link);
+    if (queue)
+        return queue;
+    queue = calloc(1, sizeof *queue);
+    if (!queue)
+        return NULL;
+    queue->of = o;
+    snprintf(queue->name, sizeof queue->name, "%s", service);
+    queue->id = wire_name_id(service, strlen(service));
+    SLIST_INSERT_HEAD(&o->queues, queue, link);
+    return queue;
+}
+
+uint32_t outside_queue_calls(const struct outside_queue *queue) {
+    return queue->calls[OUTSIDE_FETCHING] + queue->calls[OUTSIDE_SENDING] +
+           queue->calls[OUTSIDE_DECIDED];
+}
+
+uint32_t outside_queue_limit(const struct outside_queue *queue) {
+    return queue->outage.probing ? 1 : queue->limit;
+}
+
+uint64_t outside_queue_backlog_s(const struct outside_queue *queue) {
+    return queue->backlog_ns ? (loop_now_ns(queue->of->loop) - queue->backlog_ns) / 1000000000 : 0;
+}
+
+/* Without keys, a call that another gateway may have sent must not be sent again, and only the nodes
+ * know of a gateway that crashed. Only the nodes can keep a REST call from a gateway of an earlier
+ * release, which would send it to the wrong path and report the 404 as a refusal. */
+bool outside_needs_level(const struct services_entry *service) {
+    return !*service->key_header || service->protocol == SERVICES_REST;
+}
+
+static bool may_call(const struct outside_queue *queue) {
+    return queue->limit && (!queue->needs_level || queue->of->nodes_track_doubt);
+}
+
+/* Returns how many more calls the service may have. A probe does not wait for earlier requests. */
+static uint32_t room_of(const struct outside_queue *queue) {
+    uint32_t calls = outside_queue_calls(queue);
+    uint32_t room = queue->limit > calls ? queue->limit - calls : 0;
+    return queue->outage.probing ? room && !queue->probe : room;
+}
+
+/* Returns how many calls to claim now. Fetching them shares the gateway's window of reads with its
+ * clients, so claims stay at most one batch ahead of it. */
+static uint32_t claimable(const struct outside_queue *queue) {
+    uint32_t room = room_of(queue);
+    if (queue->calls[OUTSIDE_FETCHING] > OUTSIDE_BATCH_CALLS || outside_leases_overdue(queue->of))
+        return 0;
+    return room < OUTSIDE_BATCH_CALLS ? room : OUTSIDE_BATCH_CALLS;
+}
+
+static bool is_active(const struct outside_queue *queue) {
+    return queue->asking || queue->waiting ||
+           (queue->active_ns && loop_now_ns(queue->of->loop) - queue->active_ns < BUSY_NS);
+}
+
+/* ---- when to look ---- */
+
+static void look_in(struct outside *o, uint64_t ms) {
+    loop_timer_set(o->loop, &o->look_timer, ms, look, o);
+}
+
+void outside_claims_look(struct outside *o) {
+    outside_run_within(o, &o->look_timer, 0, look);
+}
+
+void outside_claims_wake(void *context) {
+    struct outside *o = context;
+    o->active_ns = loop_now_ns(o->loop);
+    outside_claims_look(o);
+}
+
+static bool has_external_services(void) {
+    struct catalog *catalog = catalog_take();
+    bool any = catalog && catalog->outside_count;
+    catalog_give(catalog);
+    return any;
+}
+
+/* A method may make its next call after a short wait. Polling adds about a quarter to that wait. */
+static uint64_t look_pause_ms(const struct outside *o) {
+    uint64_t quiet_ns = loop_now_ns(o->loop) - o->active_ns;
+    uint64_t pause_ms = 1 + quiet_ns / OUTSIDE_NS_PER_MS / 4;
+    if (!LIST_EMPTY(&o->calls) || quiet_ns < BUSY_NS)
+        return pause_ms < LOOK_BUSY_MS ? pause_ms : LOOK_BUSY_MS;
+    return has_external_services() ? LOOK_IDLE_MS : LOOK_RARELY_MS;
+}
+
+/* ---- Waiting ---- */
+
+/* No gateway claims the calls of this service. It is logged once each time that this begins. */
+static void log_untaken(struct outside *o, const char *service) {
+    if (!strcmp(service, o->untaken))
+        return;
+    snprintf(o->untaken, sizeof o->untaken, "%s", service);
+    const struct services_entry *listed = services_find(o->services, service);
+    if (listed && !may_call(listed->queue))
+        mrn_log_warning("outside_needs_level",
+                        "service=%s why=\"%s is not safe at the cluster's "
+                        "level, so its calls wait\" do=\"raise the level: see maroonctl level\"",
+                        service,
+                        *listed->key_header ? "protocol = rest" : "idempotency-header = none");
+    if (*service && !listed)
+        mrn_log_warning("outside_not_listed",
+                        "service=%s why=\"calls wait for it, and no gateway has it in its "
+                        "outside-file\" do=\"add [%s] with its url there, at all gateways\"",
+                        service, service);
+}
+
+/* Returns false if the read failed. */
+static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a,
+                         uint64_t *ret_count) {
+    Maroon__V1__WaitingResponse *response =
+        a->error || a->code ? NULL
+                            : maroon__v1__waiting_response__unpack(NULL, a->length_bytes, a->bytes);
+    if (!response) {
+        look_in(o, has_external_services() ? LOOK_FAILED_MS : LOOK_RARELY_MS);
+        return false;
+    }
+    *ret_count = response->count;
+    o->nodes_track_doubt = response->level != 0;
+    log_untaken(o, response->untaken);
+    maroon__v1__waiting_response__free_unpacked(response, NULL);
+    return true;
+}
+
+static void poll_queue(struct outside_queue *queue);
+
+static void on_counted(void *context, const struct mrn_gateway_answer *a) {
+    struct outside_queue *queue = context;
+    struct outside *o = queue->of;
+    uint64_t now_ns = loop_now_ns(o->loop);
+    queue->asking = false;
+    if (!read_waiting(o, a, &queue->waiting))
+        return;
+    queue->counted_ns = now_ns;
+    if (queue->waiting <= room_of(queue))
+        queue->backlog_ns = 0;
+    else if (!queue->backlog_ns)
+        queue->backlog_ns = now_ns;
+    if (queue->waiting)
+        queue->active_ns = now_ns;
+    else
+        queue->pause_ms = 0;
+    if (queue->waiting || o->active_ns > queue->asked_ns)
+        poll_queue(queue);
+}
+
+static void count_waiting(struct outside_queue *queue) {
+    struct outside *o = queue->of;
+    Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
+    request.services = &queue->id;
+    request.n_services = 1;
+    queue->asked_ns = loop_now_ns(o->loop);
+    queue->asking = nodes_read(o->nodes, "Waiting", &request, on_counted, queue) != NULL;
+}
+
+/* ---- Claim ---- */
+
+static void take_calls(struct outside_queue *queue, const Maroon__V1__ClaimResponse *response) {
+    struct outside *o = queue->of;
+    o->lease_ns =
+        1000 * (response->lease_us > LEASE_LEAST_US ? response->lease_us : LEASE_LEAST_US);
+    for (size_t i = 0; i < response->n_asks; i++) {
+        struct outside_call *call = outside_leases_find(o, response->asks[i]->id);
+        if (call) /* its earlier lease was lost */
+            call->claimed_ns = 0;
+        else
+            outside_call_begin(queue, response->asks[i]->id, queue->asked_ns);
+    }
+}
+
+/* Another gateway was faster, or the state has no room for the responses. Waiting may keep reporting
+ * the calls, and a claim costs the whole cluster an epoch. */
+static void back_off(struct outside_queue *queue) {
+    uint32_t next_ms = queue->pause_ms ? 2 * queue->pause_ms : PAUSE_LEAST_MS;
+    queue->paused_until_ns = loop_now_ns(queue->of->loop) + queue->pause_ms * OUTSIDE_NS_PER_MS;
+    queue->pause_ms = next_ms < PAUSE_MOST_MS ? next_ms : PAUSE_MOST_MS;
+}
+
+static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
+    struct outside_queue *queue = context;
+    struct outside *o = queue->of;
+    queue->asking = false;
+    o->claim_count--;
+    Maroon__V1__ClaimResponse *response =
+        a->error || a->code ? NULL
+                            : maroon__v1__claim_response__unpack(NULL, a->length_bytes, a->bytes);
+    size_t count = response ? response->n_asks : 0;
+    queue->waiting =
+        count == queue->asked_for && queue->waiting > count ? queue->waiting - count : 0;
+    if (count) {
+        take_calls(queue, response);
+        queue->pause_ms = 0;
+        outside_claims_wake(o);
+    } else
+        back_off(queue);
+    if (response)
+        maroon__v1__claim_response__free_unpacked(response, NULL);
+}
+
+static void claim(struct outside_queue *queue, uint32_t count) {
+    struct outside *o = queue->of;
+    Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
+    request.gateway = o->number;
+    request.max = queue->asked_for = count;
+    request.long_messages = o->nodes_track_doubt;
+    request.services = &queue->id;
+    request.n_services = 1;
+    queue->asked_ns = loop_now_ns(o->loop);
+    queue->asking = nodes_call(o->nodes, "Claim", &request, on_claimed, queue) != NULL;
+    o->claim_count += queue->asking;
+}
+
+/* ---- looking ---- */
+
+static bool may_ask(const struct outside_queue *queue) {
+    return !queue->asking && may_call(queue) && !queue->of->draining;
+}
+
+/* Sends the service's next request, if one is due. Without room, its calls are only counted now and then. */
+static void poll_queue(struct outside_queue *queue) {
+    uint64_t now_ns = loop_now_ns(queue->of->loop);
+    if (!may_ask(queue) || now_ns < queue->paused_until_ns)
+        return;
+    uint32_t count = claimable(queue);
+    if (now_ns - queue->counted_ns >= RECOUNT_NS || (count && !queue->waiting))
+        count_waiting(queue);
+    else if (count)
+        claim(queue, count);
+}
+
+static void on_scanned(void *context, const struct mrn_gateway_answer *a) {
+    struct outside *o = context;
+    uint64_t count;
+    o->scanning = false;
+    if (!read_waiting(o, a, &count))
+        return;
+    for (uint32_t i = 0; count && o->services && i < o->services->count; i++) {
+        struct outside_queue *queue = o->services->entries[i]->queue;
+        if (!is_active(queue) && may_ask(queue))
+            count_waiting(queue);
+    }
+    if (o->active_ns > o->scanned_ns)
+        outside_claims_look(o);
+}
+
+/* Even a Waiting for no service reports the cluster's level, and calls that no gateway claims. */
+static void look(void *context) {
+    struct outside *o = context;
+    uint32_t idle[SERVICES_MAX];
+    Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
+    bool any_active = false;
+    if (o->draining)
+        return;
+    look_in(o, look_pause_ms(o));
+    request.services = idle;
+    for (uint32_t i = 0; o->services && i < o->services->count; i++) {
+        struct outside_queue *queue = o->services->entries[i]->queue;
+        if (!may_call(queue))
+            continue;
+        if (is_active(queue)) {
+            any_active = true;
+            poll_queue(queue);
+        } else {
+            queue->backlog_ns = 0;
+            idle[request.n_services++] = queue->id;
+        }
+    }
+    if (o->scanning || (any_active && !request.n_services))
+        return;
+    o->scanned_ns = loop_now_ns(o->loop);
+    o->scanning = nodes_read(o->nodes, "Waiting", &request, on_scanned, o) != NULL;
+}
