@@ -16,7 +16,7 @@ from lib.courier import Site
 from lib.process import Process, wait_until
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--calls", type=int, default=350, help="in flight at each gateway")
+parser.add_argument("--calls", type=int, default=350, help="in flight at each gateway; more than 100")
 parser.add_argument("--call-s", type=int, default=12, help="how long they take; a lease lasts 10 s")
 parser.add_argument("--flood", type=int, default=300, help="expensive calls of another method")
 parser.add_argument("--queued", type=int, default=300, help="calls that wait during the outage")
@@ -70,13 +70,13 @@ class Partner:
 
 
 class Gateway:
-    """Another gateway of the site's node."""
+    """Another gateway of the site's node. `descriptors` is its limit on open files, as SOFT:HARD."""
 
-    def __init__(self, test, name, *flags):
+    def __init__(self, test, name, *flags, descriptors="1024:"):
         port, command = local.free_port(), list(test.site.gateway.command)
         command[command.index("--http-port") + 1] = port
         self.address = f"127.0.0.1:{port}"
-        self.process = Process(name, [*command, *flags], test.site.gateway.workdir)
+        self.process = Process(name, ["prlimit", f"--nofile={descriptors}", *command, *flags], test.site.gateway.workdir)
         test.cluster.others.append(self.process.start())
         test.wait(lambda: http.call(self.address, test.site.service, "Look", {}).status == 200, f"{name} serves")
 
@@ -141,19 +141,17 @@ def flood(test, gateway):
 
 def rolling_restart(test):
     """Each gateway starts with too few descriptors, and is stopped while it has a full load of calls. Returns the last successor."""
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     draining, count = {}, arguments.calls
     for batch in (FIRST, SECOND):
-        resource.setrlimit(resource.RLIMIT_NOFILE, (256, hard))
-        gateway = Gateway(test, f"g{batch}", "--http-connections-max", 128, "--watches-max", 0)
-        resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
+        gateway = Gateway(test, f"g{batch}", "--http-connections-max", 128, "--watches-max", 0, descriptors="256:")
         test.dial_and_hold(gateway, batch, count)
         draining[batch] = gateway, time.monotonic() + arguments.call_s
         test.wait(lambda: gateway.gauge("service_calls") == gateway.gauge("service_calls_max") == count, "the gauges show the calls")
         flood(test, gateway)
         gateway.process.signal(signal.SIGTERM)
         test.wait(lambda: gateway.logged(f"outside_draining requests={count}"), "the gateway drains")
-    successor = Gateway(test, "successor")  # it would claim any call whose lease expires
+    successor = Gateway(test, "successor", descriptors="2048:2048")  # it would claim any call whose lease expires
+    assert successor.logged("few_descriptors_for_external_calls") and successor.gauge("service_calls_max") == 100
     for batch, (gateway, due) in draining.items():
         time.sleep(max(0, due - time.monotonic()))
         assert gateway.process.alive() and not test.held()
@@ -210,6 +208,8 @@ def impatient_stops(test):
 
 
 def outside_scale(cluster):
+    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
     test = Test(cluster)
     gateway = rolling_restart(test)
     outage(test, gateway)
