@@ -101,6 +101,7 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         .send_once = true,
         /* A reused connection may turn out to be dead, which would put the call in doubt. */
         .fresh_connection = !*service->key_header,
+        .cache_authorities = true,
         .tls = &tls,
         .done = done,
         .context = call};

@@ -107,6 +107,7 @@ foreach name, scenario : {
   'outside_table_released': ['workflows/outside_table.py', 900, ['--released']],
   'outside_table_rest': ['workflows/outside_table.py', 400, ['--rest']],
   'outside_rest': ['workflows/outside_rest.py', 400, []],
+  'outside_authorities': ['workflows/outside_authorities.py', 240, []],
   'outside_scale': ['workflows/outside_scale.py', 400, []],
   'outside_sizes': ['workflows/outside_sizes.py', 300, []],
   'child_calls': ['workflows/child_calls.py', 300, []],

@@ -13,6 +13,7 @@
 #include "maroon/error.h"
 
 #define CONNECTIONS_KEPT 128
+#define AUTHORITIES_KEPT_S 600
 #define BULK_READ_BYTES 262144
 /* A machine that lost its power is noticed within 5 + 3 x 2 s, also where nothing is sent. */
 #define KEEPALIVE_IDLE_S 5
@@ -26,6 +27,7 @@ struct http_call {
     struct http_handle http;
     char *request_body;
     bool cancelled, send_once;
+    bool cached_authorities;
     bool finished;         /* `done` is running */
     bool headers_complete; /* of the final response */
     uint32_t sends;        /* times that libcurl was about to send the request */
@@ -232,6 +234,18 @@ static int on_socket_made(void *context, curl_socket_t fd, curlsocktype purpose)
     return CURL_SOCKOPT_OK;
 }
 
+/* libcurl caches the system's bundle only if it has no directory of authorities as well. The second
+ * option fails only with TLS libraries that have no cache. */
+static void use_cached_authorities(struct http_call *call, bool cached) {
+    char *directory = NULL;
+    if (!cached)
+        (void)curl_easy_getinfo(call->http.easy, CURLINFO_CAPATH, &directory);
+    (void)curl_easy_setopt(call->http.easy, CURLOPT_CAPATH, directory);
+    (void)curl_easy_setopt(call->http.easy, CURLOPT_CA_CACHE_TIMEOUT,
+                           cached ? (long)AUTHORITIES_KEPT_S : 0L);
+    call->cached_authorities = cached;
+}
+
 static int call_configure(struct http_call *call, const struct http_options *options) {
     if (http_handle_open(&call->http,
                          options->answer_max_bytes ? options->answer_max_bytes : 65536))
@@ -276,6 +290,8 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     const struct http_tls *tls = options->tls;
     if (tls && tls->ca_file && *tls->ca_file)
         bad |= http_handle_trust_only(&call->http, tls->ca_file);
+    else if (options->cache_authorities)
+        use_cached_authorities(call, true);
     if (tls && tls->certificate_file && *tls->certificate_file)
         bad |= curl_easy_setopt(easy, CURLOPT_SSLCERT, tls->certificate_file);
     if (tls && tls->key_file && *tls->key_file)
@@ -400,6 +416,17 @@ char *http_answer_take_body(const struct http_answer *answer) {
     return body;
 }
 
+/* The server's authority may be new, or only in the directory. Returns whether the call has restarted. */
+static bool retry_uncached(struct http_call *call, CURLcode code) {
+    CURLM *multi = call->client->multi;
+    if (code != CURLE_PEER_FAILED_VERIFICATION || !call->cached_authorities || !never_sent(call) ||
+        call->cancelled)
+        return false;
+    curl_multi_remove_handle(multi, call->http.easy);
+    use_cached_authorities(call, false);
+    return curl_multi_add_handle(multi, call->http.easy) == CURLM_OK;
+}
+
 static void collect_finished(struct http_client *client) {
     int left;
     CURLMsg *message;
@@ -409,6 +436,8 @@ static void collect_finished(struct http_client *client) {
         struct http_call *call = NULL;
         CURLcode code = message->data.result;
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&call);
+        if (retry_uncached(call, code))
+            continue;
         if (code != CURLE_OK && never_sent(call))
             client->names_doubted_ns = loop_now_ns(client->loop) + NAMES_KEPT_NS;
         call_finish(call, code);

@@ -55,6 +55,9 @@ struct http_options {
     bool bulk;                             /* megabytes are to come: larger reads */
     bool send_once; /* fails with _UNKNOWN_OUTCOME where libcurl would send the request again */
     bool fresh_connection; /* opens a connection for this request alone */
+    /* Without a ca_file: keeps the system's authorities in memory for ten minutes. Loading them takes
+     * about 50 ms of CPU time, which every connection would otherwise spend. */
+    bool cache_authorities;
     const struct http_tls *tls;
     const struct http_identity *identity; /* its PEM stays the caller's until `done` */
     /* With `identity` and `fresh_connection`: sees the server's verified certificate, or NULL if
