@@ -14,6 +14,7 @@
 
 #define TICK_MS 1000
 #define STOP_MS 1000
+#define LEASE_USUAL_NS UINT64_C(10000000000) /* until a Claim reports it */
 #define BACKLOG_LOGGED_S 60
 #define CALLS_LEAST 100       /* are allowed however short descriptors are */
 #define SPARE_DESCRIPTORS 512 /* for name lookups, token requests and secrets */
@@ -266,13 +267,24 @@ static uint32_t give_back_calls(struct outside *o, bool aborts) {
     return sent;
 }
 
+/* Whether a response may still come from a service, or has yet to reach the nodes. */
+static bool awaits_responses(const struct outside *o) {
+    const struct outside_call *call = LIST_FIRST(&o->calls);
+    while (call && !call->http && call->report.outcome != MAROON__V1__OUTCOME__OUTCOME_ANSWERED)
+        call = LIST_NEXT(call, link);
+    return call != NULL;
+}
+
+/* If the nodes are unreachable, returning a call is worth only the length of its lease. */
 static void drain(struct outside *o) {
+    uint64_t until_ns = loop_now_ns(o->loop) + o->lease_ns;
     uint32_t sent = give_back_calls(o, false);
     if (sent)
         mrn_log_info("outside_draining", "requests=%u", sent);
-    while (!atomic_load(&ends) && !is_idle(o))
+    while (!atomic_load(&ends) && !is_idle(o) &&
+           (loop_now_ns(o->loop) < until_ns || awaits_responses(o)))
         loop_run_once(o->loop, TICK_MS);
-    atomic_store(&drained, is_idle(o));
+    atomic_store(&drained, true);
 }
 
 static void abandon_calls(struct outside *o) {
@@ -280,7 +292,7 @@ static void abandon_calls(struct outside *o) {
     if (!LIST_EMPTY(&o->calls))
         mrn_log_warning("outside_abandoned",
                         "calls=%" PRIu64 " why=\"the gateway stops before they have finished, so "
-                        "they are in doubt\" do=\"raise drain-s\"",
+                        "they are in doubt\" do=\"raise drain-s, and stop gateways before nodes\"",
                         atomic_load(&o->counts.calls));
     (void)give_back_calls(o, true);
     while (!is_idle(o) && loop_now_ns(o->loop) < until_ns)
@@ -319,6 +331,7 @@ bool outside_start(struct mrn_gateway *gateway, const char *file, uint64_t other
     atomic_store(&drained, false);
     atomic_store(&ends, false);
     o->other_descriptors = other_descriptors;
+    o->lease_ns = LEASE_USUAL_NS;
     TAILQ_INIT(&o->reports);
     o->loop = loop_create();
     o->http = o->loop ? http_client_create(o->loop) : NULL;

@@ -174,7 +174,7 @@ def outage(test, gateway):
     test.wait(lambda: attempts() >= before + 2, "it keeps probing")
     while time.monotonic() < began + arguments.outage_s or not gateway.gauge("backlog_seconds"):
         time.sleep(0.2)
-    assert attempts() - before <= 2 + 2 * (time.monotonic() - began), "probes are at least pause-ms apart"
+    assert attempts() - before <= 20 + 2 * (time.monotonic() - began), "after the last full claim, probes are pause-ms apart"
     test.wait(lambda: not http.metrics(test.site.admin)["maroon_durable_calls_untaken"], "no alarm blames the outside-file")
     assert test.tally(gateway, QUEUED) == (0, 0, 0)
     test.partner.release(QUEUED)

@@ -744,6 +744,23 @@ static void test_a_request_outlasts_its_lease(void **state) {
     stop();
 }
 
+static void test_a_drain_returns_unsent_calls_and_outlasts_silent_nodes(void **state) {
+    (void)state;
+    static const char *const script[] = {BUSY, NULL};
+    struct shelf shelf;
+    nodes.delays = true;
+    start(shelf_open(&shelf, script), "pause-ms = 600000\n");
+    uint32_t place = ask("outside.v1.Shelf", 0);
+    shelf_close(&shelf);
+    outside_drain();
+    assert_int_equal(answer_of(place)->outcome, MAROON__V1__OUTCOME__OUTCOME_LEFT);
+    while (!outside_is_drained())
+        usleep(1000);
+    outside_stop();
+    nodes.delayed(nodes.delayed_user, &(struct mrn_gateway_answer){.error = MRN_ERR_CLOSED});
+    outside_free();
+}
+
 static void test_a_claim_does_not_wait_for_the_previous_result_to_commit(void **state) {
     (void)state;
     static const char *const script[] = {OK "{}", OK "{}", NULL};
@@ -859,6 +876,7 @@ int main(void) {
         cmocka_unit_test(test_no_claim_without_room),
         cmocka_unit_test(test_claims_that_return_nothing_back_off),
         cmocka_unit_test(test_a_request_outlasts_its_lease),
+        cmocka_unit_test(test_a_drain_returns_unsent_calls_and_outlasts_silent_nodes),
         cmocka_unit_test(test_a_claim_does_not_wait_for_the_previous_result_to_commit),
         cmocka_unit_test(test_a_batch_of_reports_does_not_wait_for_a_silent_call),
         cmocka_unit_test(test_an_ask_that_names_its_version_needs_no_show),
