@@ -21,6 +21,7 @@
 #include "controlplane/admin/admin_standby.h"
 #include "controlplane/arbiter/arbiter.h"
 #include "controlplane/arbiter/arbiter_import.h"
+#include "controlplane/arbiter/initial_settings.h"
 #include "controlplane/arbiter/nodes_differ.h"
 #include "controlplane/arbiter/publisher.h"
 #include "controlplane/catchup/snapshot.h"
@@ -30,6 +31,7 @@
 #include "controlplane/control_log.h"
 #include "controlplane/deploy/upload.h"
 #include "controlplane/dump/dump_manifest.h"
+#include "controlplane/dump/dump_retention.h"
 #include "controlplane/dump/dump_turns.h"
 #include "controlplane/failure_log.h"
 #include "controlplane/membership.h"
@@ -61,6 +63,8 @@ struct control {
     struct snapshot *snapshot;
     struct stretches *stretches;
     struct dump_turns dumps; /* dumps.dumper NULL: no store is configured */
+    struct dump_retention retention;
+    struct initial_settings initial;
     struct upload *upload;
     struct revoker *revoker;
     struct admin *admin;
@@ -711,11 +715,13 @@ static int use_mailbox(void *context) {
     membership_start(&control->membership);
     nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
     send_down(control, &level); /* first: a new cluster takes no transaction at a lower one */
+    initial_settings_start(&control->initial, control->arbiter, control->mailbox);
     on_leader(control, arbiter_leader(control->arbiter));
     return 0;
 }
 
 static void let_go_of_mailbox(void *context) {
+    initial_settings_stop(&((struct control *)context)->initial);
     membership_stop(&((struct control *)context)->membership);
     ((struct control *)context)->mailbox = NULL; /* its owner may destroy it from now on */
 }
@@ -724,6 +730,8 @@ static int start_turns(void *context) {
     struct control *control = context;
     if (control->dumps.dumper)
         dump_turns_start(&control->dumps);
+    dump_retention_start(&control->retention, control->arbiter, control->dumps.dumper,
+                         control->mailbox);
     return 0;
 }
 
@@ -731,6 +739,7 @@ static void stop_turns(void *context) {
     struct control *control = context;
     if (control->dumps.dumper)
         dump_turns_stop(&control->dumps);
+    dump_retention_stop(&control->retention);
 }
 
 static int start_publisher(void *context) {
@@ -790,6 +799,7 @@ static int start_admin(void *context) {
         .snapshot = control->snapshot,
         .stretches = control->stretches,
         .dumps = control->dumps.dumper ? &control->dumps : NULL,
+        .retention = &control->retention,
         .upload = control->upload,
         .revoker = control->revoker,
         .membership = &control->membership,

@@ -63,6 +63,15 @@ struct control_limits {
 #undef CONTROL_LIMIT
 };
 
+/* A node's memory. Nodes whose pools have the same id share those bytes; 0 is unknown. */
+enum { CONTROL_POOL_HOST, CONTROL_POOL_CGROUP, CONTROL_POOLS };
+struct control_memory {
+    struct control_pool {
+        uint64_t id, bytes;
+    } pools[CONTROL_POOLS];
+    uint64_t budget_bytes; /* memory-budget; 0: auto */
+};
+
 /* All strings are NUL-terminated; "" means not set. */
 
 struct control_config {
@@ -71,10 +80,12 @@ struct control_config {
     bool joins;           /* it never creates a cluster; node_count and quorum are placeholders */
     bool durability_auto; /* the cluster's durability may replace `durable` */
     char zone[WIRE_ZONE_BYTES];
-    bool durable;                    /* durability = disk: the incarnation is kept in data_dir */
-    uint64_t retain_bytes;           /* limits the catch-up log for readers */
-    struct control_limits limits;    /* of a cluster that this node founds */
-    char data_dir[MAILBOX_PATH_MAX]; /* exists, writable; holds control.lock, incarnation,
+    bool durable;                 /* durability = disk: the incarnation is kept in data_dir */
+    uint64_t retain_bytes;        /* limits the catch-up log for readers */
+    struct control_limits limits; /* of a cluster that this node founds */
+    struct control_memory memory;
+    bool is_default[WIRE_SETTINGS_COUNT]; /* not configured, so a new cluster chooses the value */
+    char data_dir[MAILBOX_PATH_MAX];      /* exists, writable; holds control.lock, incarnation,
                                         embedded.json, tmp/ */
     /* Public key of each member, by index. All zero: derived from (cluster, index), which is enough
      * as long as packets are not sealed. The same on every node. */
@@ -103,8 +114,9 @@ struct control_config {
     /* Dumps; its strings stay the caller's and must outlive control_destroy. url "" or NULL: none
      */
     struct object_store_config store;
-    const char *dump_key_file;                         /* NULL or "": objects are not sealed */
-    uint32_t dump_interval_s;                          /* 0: only when asked */
+    const char *dump_key_file; /* NULL or "": objects are not sealed */
+    uint32_t dump_interval_s;  /* 0: only when asked */
+    uint32_t dump_keep;        /* of a cluster that this node founds; 0: all */
     const struct mrn_application *const *applications; /* of the node, to be named in dumps */
     uint32_t application_count;
     uint8_t dump_key[CONTROL_KEY_BYTES]; /* public; control_prepare fills it */

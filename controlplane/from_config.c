@@ -6,6 +6,7 @@
 
 #include "common/log.h"
 #include "controlplane/store/from_config.h"
+#include "hugepages/preflight/groups.h"
 #include "maroon/error.h"
 
 bool etcd_from_config(const struct config *config, struct etcd_config *ret_etcd) {
@@ -41,6 +42,23 @@ static void advertise(const struct config *config, struct control_config *c) {
         snprintf(c->admin_advertise, sizeof c->admin_advertise, "%s", config->admin_advertise);
 }
 
+static void size_from_config(const struct config *config, struct control_config *c) {
+    static const enum wire_setting chosen[] = {
+        WIRE_SETTING_state_bytes, WIRE_SETTING_idempotency_bytes, WIRE_SETTING_idempotency_keys,
+        WIRE_SETTING_DUMP_KEEP};
+    struct groups_memory memory;
+    groups_read_memory(&(struct system){""}, &memory);
+    c->memory = (struct control_memory){
+        .pools = {[CONTROL_POOL_HOST] = {memory.host_id, memory.host_bytes},
+                  [CONTROL_POOL_CGROUP] = {memory.group_id, memory.group_bytes}},
+        .budget_bytes = config->memory_budget};
+    for (size_t i = 0; i < sizeof chosen / sizeof chosen[0]; i++) {
+        uint32_t index = wire_setting_index(chosen[i]);
+        c->is_default[index] =
+            config_source_of(config, wire_setting_at(index)->name) == CONFIG_SOURCE_DEFAULT;
+    }
+}
+
 void control_from_config(const struct config *config, struct control_config *ret_control) {
     struct control_config *c = ret_control;
     control_cluster_from_config(config, c);
@@ -54,6 +72,7 @@ void control_from_config(const struct config *config, struct control_config *ret
 #define CONTROL_LIMIT(field, name, key) c->limits.field = config->field;
 #include "controlplane/control_limits.def"
 #undef CONTROL_LIMIT
+    size_from_config(config, c);
     snprintf(c->data_dir, sizeof c->data_dir, "%s", config->data_dir);
     c->arbiter_import = config->arbiter_import == CONFIG_ON;
     c->retain_bytes = config->retain_bytes;
@@ -72,6 +91,7 @@ void control_from_config(const struct config *config, struct control_config *ret
     (void)store_from_config(config, &c->store);
     c->dump_key_file = config->dump_key_file;
     c->dump_interval_s = config->dump_interval_s;
+    c->dump_keep = config->dump_keep;
 }
 
 static int limit_to_config(const char *key, uint64_t ours, uint64_t cluster, struct config *config,

@@ -12,16 +12,21 @@ static const struct wire_setting_spec SPECS[] = {
     {WIRE_SETTING_##field, name, UINT64_C(least), UINT64_C(greatest)},
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
+    {WIRE_SETTING_DUMP_KEEP, "dump-keep", 0, UINT32_MAX},
 };
 
 const struct wire_setting_spec *wire_setting_at(uint32_t place) {
     return place < sizeof SPECS / sizeof SPECS[0] ? &SPECS[place] : NULL;
 }
 
+uint32_t wire_setting_index(enum wire_setting setting) {
+    return (uint32_t)(wire_setting_of_number((uint16_t)setting) - SPECS);
+}
+
 const struct wire_setting_spec *wire_setting_of_number(uint16_t number) {
     const struct wire_setting_spec *spec;
     for (uint32_t i = 0; (spec = wire_setting_at(i)) != NULL; i++)
-        if ((uint32_t)spec->setting == number)
+        if ((uint32_t)spec->setting == (number & ~WIRE_SETTING_INITIAL))
             return spec;
     return NULL;
 }
@@ -61,18 +66,20 @@ bool wire_setting_only_grows(enum wire_setting setting) {
 bool wire_setting_refused(const struct wire_setting_spec *spec,
                           const struct wire_setting_fact *fact, uint64_t value,
                           char ret_text[WIRE_SETTING_TEXT_BYTES]) {
-    if (fact->fixed && !level_has(wire_level_newest, FEATURE_SETTINGS))
+    enum level_feature feature =
+        spec->setting == WIRE_SETTING_DUMP_KEEP ? FEATURE_MEMORY_BUDGET : FEATURE_SETTINGS;
+    if (fact->fixed && !level_has(wire_level_newest, feature))
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES,
                  "%s stays %" PRIu64
                  ", as this cluster was made with it: changing it needs cluster "
                  "level %" PRIu32 ", and this version knows level %" PRIu32,
-                 spec->name, fact->value, level_of(FEATURE_SETTINGS), wire_level_newest);
+                 spec->name, fact->value, level_of(feature), wire_level_newest);
     else if (fact->fixed)
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES,
                  "%s can be changed from cluster level %" PRIu32
                  " on: once all nodes run this version, "
                  "`maroonctl upgrade` raises the level",
-                 spec->name, level_of(FEATURE_SETTINGS));
+                 spec->name, level_of(feature));
     else if (value < spec->least || value > spec->greatest)
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES, "%s is from %" PRIu64 " to %" PRIu64,
                  spec->name, spec->least, spec->greatest);

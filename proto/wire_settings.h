@@ -11,6 +11,13 @@ enum wire_setting {
 #undef WIRE_SETTING
 };
 
+/* No rule of execution depends on dump-keep: the state only stores it, from FEATURE_MEMORY_BUDGET on. */
+#define WIRE_SETTING_DUMP_KEEP ((enum wire_setting)9)
+
+/* Added to a setting's number, it marks the initial value of a new cluster. The state takes that
+ * only if the setting has never been set, and only if it is higher. From FEATURE_MEMORY_BUDGET on. */
+#define WIRE_SETTING_INITIAL 0x8000u
+
 struct wire_setting_spec {
     enum wire_setting setting;
     const char *name; /* also its configuration key */
@@ -19,7 +26,7 @@ struct wire_setting_spec {
 
 enum {
 #define WIRE_SETTING(number, field, name, least, greatest) +1
-    WIRE_SETTINGS_COUNT = 0
+    WIRE_SETTINGS_COUNT = 1 /* dump-keep */
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
 };
@@ -31,6 +38,7 @@ struct wire_setting_fact {
     uint64_t most;   /* this cluster's maximum; 0: that of the spec */
     uint64_t busy_s; /* maximum time until the last change completes; 0: complete */
     bool fixed;      /* the cluster's level does not allow a change */
+    bool was_set;    /* by a control, from FEATURE_MEMORY_BUDGET on */
 };
 
 #define WIRE_SETTING_TEXT_BYTES 256
@@ -64,5 +72,7 @@ const struct wire_setting_spec *wire_setting_of_number(uint16_t number);
 const struct wire_setting_spec *wire_setting_of_name(const char *name);
 /* Returns the setting at this index, or NULL past the end. */
 const struct wire_setting_spec *wire_setting_at(uint32_t place);
+/* The inverse of wire_setting_at. */
+uint32_t wire_setting_index(enum wire_setting setting);
 
 #endif

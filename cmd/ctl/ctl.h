@@ -118,6 +118,8 @@ int ctl_upgrade(const struct ctl_options *options);
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]);
 int ctl_settings(const struct ctl_options *options);
 int ctl_set(const struct ctl_options *options);
+/* One line for the `usage` of /v1/status or /v1/settings, if `answer` has it. */
+void ctl_usage_print(const json_t *answer);
 /* A line for each alarm of a node; status may be NULL. */
 void ctl_alarms_print(const json_t *status);
 int ctl_key_new(const struct ctl_options *options);

@@ -459,9 +459,11 @@ const struct ctl_command ctl_commands[] = {
     {.name = "set",
      ARGUMENTS("KEY VALUE", 2, 2),
      .summary = "Change a cluster setting",
-     .description = "Changes a setting on all nodes, if the cluster's level and every node allow "
-                    "the value. VALUE is written as in a configuration file.",
-     .examples = {"set state-bytes 4G"},
+     .description =
+         "Changes a setting on all nodes, if the cluster's level and every node allow "
+         "the value. VALUE is written as in a configuration file. memory-budget sets state-bytes "
+         "and idempotency-bytes to half of VALUE each, and lifts the cap idempotency-keys.",
+     .examples = {"set state-bytes 4G", "set memory-budget auto"},
      .sets = CTL_SET_NODES,
      .follows = CTL_FOLLOWS_READY,
      .run = ctl_set},

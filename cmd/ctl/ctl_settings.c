@@ -6,7 +6,9 @@
 #include <unistd.h>
 
 #include "common/text.h"
+#include "controlplane/arbiter/budget.h"
 #include "ctl/ctl.h"
+#include "ctl/ctl_task.h"
 
 #define TRIES 100
 #define PAUSE_US 100000
@@ -53,6 +55,35 @@ static void table_print(const json_t *answer) {
     ctl_table_print(&table, stdout);
 }
 
+static void kinds_print(const json_t *answer) {
+    const json_t *kinds = json_object_get(json_object_get(answer, "usage"), "stateBytes");
+    struct ctl_table table = {0};
+    if (!kinds)
+        return;
+    ctl_table_row(&table, 2, "IN THE STATE", "BYTES");
+#define STATE_KIND(label, description) \
+    ctl_table_row(&table, 2, description, ctl_text(kinds, #label));
+#include "common/state_kinds.def"
+    printf("\n");
+    ctl_table_print(&table, stdout);
+    printf("\n");
+}
+
+void ctl_usage_print(const json_t *answer) {
+    const json_t *limits = json_object_get(json_object_get(answer, "usage"), "limits"), *limit;
+    char span[CTL_SPAN_BYTES];
+    size_t place;
+    json_array_foreach(limits, place, limit) {
+        uint64_t max = ctl_number(limit, "max"), full_in_s = ctl_number(limit, "fullInS");
+        printf("%s%s %" PRIu64 "%%", place ? ", " : "usage: ", ctl_text(limit, "name"),
+               max ? ctl_number(limit, "used") * 100 / max : 0);
+        if (full_in_s)
+            printf(" (full in %s)", ctl_task_span(full_in_s * 1000000, span));
+    }
+    if (json_array_size(limits))
+        printf("\n");
+}
+
 int ctl_settings(const struct ctl_options *options) {
     json_t *answers = json_array();
     for (int i = 0; i < options->node_count; i++) {
@@ -67,6 +98,8 @@ int ctl_settings(const struct ctl_options *options) {
         printf("\n");
     } else if (count) {
         table_print(json_array_get(answers, 0));
+        kinds_print(json_array_get(answers, 0));
+        ctl_usage_print(json_array_get(answers, 0));
         json_array_foreach(answers, place, answer) others_print(answer);
     }
     json_decref(answers);
@@ -129,15 +162,8 @@ static bool has_value(const char *node, const char *name, uint64_t value) {
     return has;
 }
 
-int ctl_set(const struct ctl_options *options) {
-    char text[CONFIG_ERROR_BYTES];
-    const char *name = options->words[1];
-    uint64_t value;
-    if (config_number_read(name, options->words[2], &value, text)) {
-        (void)fprintf(stderr, "maroonctl: %s\n", text);
-        return 2;
-    }
-    if (!all_can(options, name, value) || !order(options, name, value))
+static int change(const struct ctl_options *options, const char *name, uint64_t value) {
+    if (!order(options, name, value))
         return 1;
     int have = 0;
     for (int i = 0; i < TRIES && have < options->node_count; i++) {
@@ -153,4 +179,68 @@ int ctl_set(const struct ctl_options *options) {
     else
         printf("%s is %" PRIu64 " now\n", name, value);
     return have < options->node_count;
+}
+
+/* Checks the budget against the cluster, and replaces 0 by the budget for its smallest node. */
+static bool resolve_budget(const struct ctl_options *options, uint64_t *budget_bytes) {
+    json_t *answer = settings_of(options->nodes[0]);
+    if (!answer)
+        return false;
+    uint64_t node_bytes = ctl_number(answer, "smallestNodeBytes");
+    uint32_t level = (uint32_t)ctl_number(answer, "level");
+    json_decref(answer);
+    if (!level_has(level, FEATURE_MEMORY_BUDGET))
+        (void)fprintf(stderr,
+                      "maroonctl: memory-budget needs cluster level %" PRIu32
+                      ": upgrade all nodes, then run `maroonctl upgrade`\n",
+                      level_of(FEATURE_MEMORY_BUDGET));
+    else if (!*budget_bytes && !node_bytes)
+        (void)fprintf(
+            stderr, "maroonctl: the nodes do not know their memory: give a size instead of auto\n");
+    else if (*budget_bytes && node_bytes && budget_memory_needed(*budget_bytes) > node_bytes)
+        (void)fprintf(stderr,
+                      "maroonctl: this budget needs %" PRIu64
+                      " MiB on each node, because a snapshot can copy the state, "
+                      "but the smallest node has %" PRIu64 " MiB\n",
+                      budget_memory_needed(*budget_bytes) >> 20, node_bytes >> 20);
+    else {
+        *budget_bytes = *budget_bytes ? *budget_bytes : budget_of_memory(node_bytes);
+        return true;
+    }
+    return false;
+}
+
+/* Changes nothing unless the cluster can have all three values. */
+static int set_budget(const struct ctl_options *options, uint64_t budget_bytes) {
+    if (!resolve_budget(options, &budget_bytes))
+        return 1;
+    const struct wire_setting_spec *keys = wire_setting_of_number(WIRE_SETTING_idempotency_keys);
+    const struct {
+        const char *name;
+        uint64_t value;
+    } parts[] = {{"state-bytes", budget_part_bytes(budget_bytes, 0)},
+                 {"idempotency-bytes", budget_part_bytes(budget_bytes, 0)},
+                 {keys->name, keys->greatest}};
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        if (!all_can(options, parts[i].name, parts[i].value))
+            return 1;
+    for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
+        if (change(options, parts[i].name, parts[i].value))
+            return 1;
+    return 0;
+}
+
+int ctl_set(const struct ctl_options *options) {
+    char text[CONFIG_ERROR_BYTES];
+    const char *name = options->words[1];
+    bool is_budget = strcmp(name, "memory-budget") == 0;
+    uint64_t value = 0;
+    if (!(is_budget && strcmp(options->words[2], "auto") == 0) &&
+        config_number_read(name, options->words[2], &value, text)) {
+        (void)fprintf(stderr, "maroonctl: %s\n", text);
+        return 2;
+    }
+    if (is_budget)
+        return set_budget(options, value);
+    return all_can(options, name, value) ? change(options, name, value) : 1;
 }

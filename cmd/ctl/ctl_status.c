@@ -87,6 +87,19 @@ static void fetches_print(const json_t *status) {
         fetch_print(status, sources[i].shown, json_object_get(fetches, sources[i].key));
 }
 
+/* As the node that has executed the most sees it. */
+static void usage_print(json_t *statuses[CTL_NODES_MAX]) {
+    const json_t *newest = NULL;
+    for (int i = 0; i < CTL_NODES_MAX; i++)
+        if (json_object_get(statuses[i], "usage") &&
+            ctl_number(statuses[i], "execSeq") >= ctl_number(newest, "execSeq"))
+            newest = statuses[i];
+    ctl_usage_print(newest);
+    uint64_t parked = ctl_number(json_object_get(newest, "durableCalls"), "parked");
+    if (parked)
+        printf("durable calls parked for lack of room: %" PRIu64 "\n", parked);
+}
+
 int ctl_status(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
     int answered = ctl_statuses(options, statuses);
@@ -118,6 +131,7 @@ int ctl_status(const struct ctl_options *options) {
     ctl_member_print_missing(statuses);
     ctl_level_print(statuses);
     ctl_security_mode_print(statuses);
+    usage_print(statuses);
     for (int i = 0; i < options->node_count; i++) {
         const char *why = statuses[i] ? ctl_text(statuses[i], "notReady") : "";
         if (*why && strcmp(why, "-") != 0)

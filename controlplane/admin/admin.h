@@ -41,6 +41,7 @@
 struct admin;
 struct admin_audit;
 struct admin_readers;
+struct dump_retention;
 struct membership;
 
 struct admin_setup {
@@ -49,11 +50,12 @@ struct admin_setup {
     const struct control_identity *identity;
     struct mailbox *mailbox;
     struct snapshot *snapshot;
-    struct stretches *stretches;         /* NULL: no log ranges are served */
-    struct dump_turns *dumps;            /* NULL: no store is configured */
-    struct upload *upload;               /* of applications */
-    struct revoker *revoker;             /* NULL: security is off, and no name is revoked */
-    const struct membership *membership; /* NULL: no alarm depends on its timers */
+    struct stretches *stretches;            /* NULL: no log ranges are served */
+    struct dump_turns *dumps;               /* NULL: no store is configured */
+    const struct dump_retention *retention; /* started if `dumps` is set */
+    struct upload *upload;                  /* of applications */
+    struct revoker *revoker;                /* NULL: security is off, and no name is revoked */
+    const struct membership *membership;    /* NULL: no alarm depends on its timers */
     struct admin_audit *audit;     /* admin_start sets it in its copy; NULL: security is off */
     struct admin_readers *readers; /* admin_start sets it in its copy */
     void (*send_down)(void *context, const struct mailbox_down *message);
@@ -101,6 +103,8 @@ json_t *admin_bootstrap_json(const struct admin_setup *setup);
 #define ADMIN_ALARM_BYTES 512
 /* Whether something stands in the way of dumps; in words. */
 bool admin_dumps_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
+bool admin_dumps_overdue_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
+bool admin_dumps_prune_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]);
 void admin_dumps_metrics(const struct admin_setup *setup, FILE *out);
 void admin_bootstrap_metrics(const struct admin_setup *setup, FILE *out);
 /* A member that is a number, as a string: it may be above 2^53. */

@@ -1,9 +1,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/clock.h"
 #include "common/metrics.h"
 #include "common/text.h"
 #include "controlplane/admin/admin.h"
+#include "controlplane/dump/dump_retention.h"
 #include "maroon/error.h"
 
 json_t *admin_dumps_json(const struct admin_setup *setup) {
@@ -80,4 +82,27 @@ bool admin_dumps_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALAR
     if (status.error || hole || lie)
         text_clean_string(ret_text); /* JSON has no half characters */
     return status.error || hole || lie;
+}
+
+bool admin_dumps_overdue_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
+    uint64_t waited_s =
+        setup->dumps ? dump_retention_overdue_s(setup->retention, clock_read_ns(CLOCK_MONOTONIC))
+                     : 0;
+    if (waited_s)
+        snprintf(ret_text, ADMIN_ALARM_BYTES,
+                 "dumps are overdue: no dump has finished for %" PRIu64
+                 " min; run maroonctl dump now to see why",
+                 waited_s / 60);
+    return waited_s != 0;
+}
+
+bool admin_dumps_prune_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
+    if (!setup->dumps || !setup->retention->error)
+        return false;
+    snprintf(ret_text, ADMIN_ALARM_BYTES,
+             "old dumps cannot be pruned (%s): %.320s; fix the cause, or keep all dumps with "
+             "maroonctl set dump-keep 0",
+             mrn_error_name(setup->retention->error), setup->retention->text);
+    text_clean_string(ret_text);
+    return true;
 }

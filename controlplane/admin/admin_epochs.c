@@ -12,6 +12,7 @@
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_security.h"
+#include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/revocation/revoker.h"
 #include "proto/reasons.h"
@@ -103,6 +104,10 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
     char dumps[ADMIN_ALARM_BYTES];
     if (admin_dumps_alarm(setup, dumps))
         add(array, dumps);
+    if (admin_dumps_overdue_alarm(setup, dumps))
+        add(array, dumps);
+    if (admin_dumps_prune_alarm(setup, dumps))
+        add(array, dumps);
     static_assert(REVOKER_TEXT_BYTES <= ADMIN_ALARM_BYTES, "the alarm fits");
     if (revoker_alarm(setup->revoker, dumps))
         add(array, dumps);
@@ -113,12 +118,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
     if (admin_deploy_alarm(setup, dumps))
         add(array, dumps);
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
-    if (atomic_load(&status->idempotency_keys) * 10 >=
-            atomic_load(&status->idempotency_keys_max) * 9 &&
-        atomic_load(&status->idempotency_keys_max))
-        add(array,
-            "nearly all idempotency keys are taken: at the limit, requests with a new key get HTTP "
-            "429; raise idempotency-keys with maroonctl set, or send fewer requests with a key");
+    admin_usage_alarms(setup, array);
     if (lately(&status->keys_full_ns))
         add(array, "no room for idempotency keys or their results: requests with a new key get "
                    "HTTP 429 until the oldest key expires; raise idempotency-keys or "

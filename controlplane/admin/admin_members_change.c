@@ -7,7 +7,9 @@
 #include "common/decimal.h"
 #include "common/log.h"
 #include "config/config.h"
+#include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/arbiter/budget.h"
 #include "controlplane/membership.h"
 
 #define TIMEOUT_MS 10000
@@ -226,6 +228,20 @@ static void guard_voters(const struct admin_setup *setup, const struct wire_memb
                gateways);
 }
 
+static void guard_memory(const struct admin_setup *setup, uint8_t promoted,
+                         struct refusal *refusal) {
+    uint64_t needed_bytes = admin_usage_memory_bytes(setup);
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++) {
+        uint64_t node_bytes = budget_node_bytes(arbiter_members(setup->arbiter), i, 0);
+        if (wire_nodes_have(promoted, i) && node_bytes && node_bytes < needed_bytes)
+            REFUSE(refusal, "memory", wire_node_bit(i),
+                   "node %" PRIu32 " has %" PRIu64
+                   " MiB of memory, but the cluster's data needs %" PRIu64
+                   " MiB: restart it with more memory, or use --force",
+                   i, node_bytes >> 20, needed_bytes >> 20);
+    }
+}
+
 /* ---- POST /v1/members ---- */
 
 static bool parse_change(const struct admin_request *request,
@@ -278,6 +294,9 @@ enum MHD_Result admin_members_change(struct admin *admin, struct admin_request *
         guard_admission(&admin->setup, &facts.members, &message.change, &refusal);
     if (!refusal.reason && joint && !force)
         guard_voters(&admin->setup, &message.change, &refusal);
+    if (!refusal.reason && !force)
+        guard_memory(&admin->setup, (uint8_t)(message.change.voters & ~facts.members.voters),
+                     &refusal);
     if (refusal.reason)
         return reply_refusal(request, &refusal);
     struct admin_change *change = start_waiting(admin, request);

@@ -4,12 +4,15 @@
 #include <string.h>
 
 #include "controlplane/admin/admin.h"
+#include "controlplane/admin/admin_usage.h"
+#include "controlplane/arbiter/budget.h"
+#include "controlplane/arbiter/initial_settings.h"
 
 static struct wire_setting_fact fact_of(const struct mailbox_status *status, uint32_t place) {
     return (struct wire_setting_fact){.value = atomic_load(&status->settings[place].value),
                                       .least = atomic_load(&status->settings[place].least),
                                       .busy_s = atomic_load(&status->settings[place].busy_s),
-                                      .fixed = atomic_load(&status->settings_fixed)};
+                                      .fixed = atomic_load(&status->settings[place].fixed)};
 }
 
 static uint32_t place_of(const char *name) {
@@ -21,36 +24,49 @@ static uint32_t place_of(const char *name) {
 }
 
 /* A value that can be changed is the state's, once there is one; the others are those of genesis. */
-static json_t *setting_json(const struct mailbox_status *status, const char *name,
-                            uint64_t founding, uint64_t configured) {
+static json_t *setting_json(const struct admin_setup *setup, const char *name, uint64_t founding,
+                            uint64_t configured) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
     json_t *one = json_object();
     uint32_t place = place_of(name);
-    struct wire_setting_fact fact = {.value = founding};
+    uint64_t value = founding, initial = 0;
     if (place < WIRE_SETTINGS_COUNT && atomic_load(&status->settings[place].value)) {
-        fact = fact_of(status, place);
+        value = atomic_load(&status->settings[place].value);
         if (wire_setting_is_room(wire_setting_at(place)->setting))
-            admin_number(one, "inUse", fact.least);
+            admin_number(one, "inUse", atomic_load(&status->usage[place].used));
+    }
+    if (place < WIRE_SETTINGS_COUNT) {
+        initial = arbiter_genesis(setup->arbiter)->initial_settings[place];
+        if (setup->config->is_default[place])
+            configured = value; /* the node leaves it to the cluster */
     }
     (void)json_object_set_new(one, "name", json_string(name));
-    admin_number(one, "value", fact.value);
-    (void)json_object_set_new(one, "source",
-                              json_string(fact.value == founding ? "founding" : "set"));
+    admin_number(one, "value", value);
+    bool pending = initial && !atomic_load(&status->settings[place].was_set);
+    bool original = value == (initial && !pending ? initial : founding);
+    (void)json_object_set_new(one, "source", json_string(original ? "founding" : "set"));
     admin_number(one, "configured", configured);
     return one;
 }
 
 char *admin_settings_json(const struct admin_setup *setup) {
-    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
     const struct control_limits *founding = &arbiter_genesis(setup->arbiter)->limits;
     const struct control_limits *configured = &setup->config->limits;
     json_t *root = json_object(), *list = json_array();
     (void)json_object_set_new(root, "node", json_integer(setup->config->node_index));
 #define CONTROL_LIMIT(field, name, key) \
-    (void)json_array_append_new(list,   \
-                                setting_json(status, key, founding->field, configured->field));
+    (void)json_array_append_new(list, setting_json(setup, key, founding->field, configured->field));
 #include "controlplane/control_limits.def"
 #undef CONTROL_LIMIT
+    (void)json_array_append_new(list,
+                                setting_json(setup, "dump-keep", 0, setup->config->dump_keep));
     (void)json_object_set_new(root, "settings", list);
+    (void)json_object_set_new(root, "usage", admin_usage_json(setup));
+    (void)json_object_set_new(root, "level", json_integer(facts.level));
+    admin_number(root, "smallestNodeBytes",
+                 budget_smallest_node_bytes(arbiter_members(setup->arbiter)));
     char *text = json_dumps(root, JSON_COMPACT);
     json_decref(root);
     return text;
@@ -80,7 +96,14 @@ bool admin_setting_refused(const struct admin_setup *setup, const char *name, ui
                                 : "is no setting of a cluster; maroonctl settings lists them");
         return true;
     }
-    struct wire_setting_fact fact = fact_of(mailbox_status(setup->mailbox), place);
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    if (initial_settings_next(arbiter_genesis(setup->arbiter), status) && ret_soon) {
+        snprintf(ret_why, CONTROL_WHY_BYTES,
+                 "the new cluster is still applying its initial settings: retry");
+        *ret_soon = true;
+        return true;
+    }
+    struct wire_setting_fact fact = fact_of(status, place);
     const struct wire_setting_spec *spec = wire_setting_at(place);
     return wire_setting_refused(spec, &fact, value, ret_why) ||
            (value > fact.value && config->setting_fits &&

@@ -17,6 +17,7 @@
 #include "controlplane/admin/admin_calls.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_readers.h"
+#include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/membership.h"
 #include "security/security.h"
@@ -221,6 +222,7 @@ static json_t *calls_json(const struct mailbox_status *page) {
     admin_number(calls, "living", atomic_load(&page->calls.living));
     admin_number(calls, "undoing", atomic_load(&page->calls.undoing));
     admin_number(calls, "held", atomic_load(&page->calls.held));
+    admin_number(calls, "parked", atomic_load(&page->calls.parked));
     admin_number(calls, "lateUs", atomic_load(&page->calls.late_us));
     char service[MAILBOX_SERVICE_BYTES];
     (void)mailbox_untaken(page, service);
@@ -281,6 +283,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     admin_number(journal, "cutSeq", atomic_load(&page->log_cut_seq));
     set(root, "journal", journal);
     set(root, "durableCalls", calls_json(page));
+    set(root, "usage", admin_usage_json(setup));
     admin_number(root, "termBase", arbiter_health(setup->arbiter)->term_base);
     admin_number(root, "termFloor", arbiter_health(setup->arbiter)->term_floor);
     admin_number(root, "termCeiling", arbiter_health(setup->arbiter)->term_ceiling);
@@ -430,6 +433,7 @@ char *admin_metrics_text(const struct admin_setup *setup) {
     if (!out)
         return NULL;
     write_metrics(setup, out);
+    admin_usage_metrics(setup, out);
     admin_calls_metrics(setup, out);
     admin_bootstrap_metrics(setup, out);
     admin_dumps_metrics(setup, out);

@@ -64,6 +64,7 @@ void arbiter_own_member(const struct arbiter *arbiter, struct arbiter_member *re
         .protocol_version = WIRE_VERSION,
         .level = wire_level_newest,
         .limits = config->limits,
+        .memory = config->memory,
     };
     memcpy(member.dump_key, config->dump_key, sizeof member.dump_key);
     memcpy(member.zone, config->zone, sizeof member.zone);

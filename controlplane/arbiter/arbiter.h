@@ -49,6 +49,7 @@ struct arbiter_member {
     uint32_t protocol_version;
     uint32_t level; /* the newest that its program knows */
     struct control_limits limits;
+    struct control_memory memory;
     uint8_t dump_key[CONTROL_KEY_BYTES]; /* public, that signs its dumps; zeros: makes none */
     char nodes[ARBITER_NODES_MAX];       /* its `nodes`, as configured; "": not told */
 };
@@ -76,6 +77,9 @@ struct arbiter_genesis {
     uint8_t member_keys[WIRE_NODES_MAX][CONTROL_KEY_BYTES];
     uint64_t incarnations[WIRE_NODES_MAX]; /* 0: not listed */
     struct arbiter_restored restored;
+    /* By the setting's index; 0: none. `limits` determine the state's first layout and the cluster's
+     * identity, so these are applied later, as settings (initial_settings.h). */
+    uint64_t initial_settings[WIRE_SETTINGS_COUNT];
 };
 
 struct arbiter_leader {

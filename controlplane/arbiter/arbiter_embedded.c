@@ -17,6 +17,7 @@
 
 #include "common/files.h"
 #include "common/log.h"
+#include "controlplane/arbiter/budget.h"
 #include "maroon/error.h"
 #include "proto/retired.h"
 
@@ -147,6 +148,8 @@ static int begin_cluster(struct embedded *embedded) {
     base->incarnation = 1;
     base->store_token = arbiter_random();
     base->genesis.incarnations[0] = 1;
+    arbiter_own_member(base, &base->members[0]);
+    budget_plan_cluster(base->setup.config, base->members, &base->genesis);
     embedded->revision = 0;
     embedded->next_range = 1;
     embedded->range_count = 0;

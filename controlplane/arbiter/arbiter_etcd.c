@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "common/log.h"
+#include "controlplane/arbiter/budget.h"
 #include "maroon/error.h"
 
 /* Opening, each step begun anew from `read` when its outcome is not clear:
@@ -98,6 +99,7 @@ static void genesis_write(struct arbiter_etcd *arbiter) {
     uint32_t count = 0;
     arbiter_make_genesis(&arbiter->base.setup, &genesis);
     genesis.protocol_version = founders_level(arbiter, genesis.node_count);
+    budget_plan_cluster(arbiter->base.setup.config, arbiter->base.members, &genesis);
     arbiter_etcd_key(arbiter, "genesis", keys[0]);
     arbiter_etcd_key(arbiter, "config", keys[1]);
     arbiter_etcd_key(arbiter, "term_base", keys[2]);

@@ -96,6 +96,55 @@ static int limits_of_json(const json_t *root, struct control_limits *limits) {
     return 0;
 }
 
+/* ---- memory and initial settings: 0 is left out, so older values stay as they are ---- */
+
+static int put_nonzero(json_t *object, const char *name, uint64_t number) {
+    return number ? json_object_set_new(object, name, arbiter_json_number(number)) : 0;
+}
+
+static const struct {
+    const char *id, *bytes;
+} POOL_NAMES[CONTROL_POOLS] = {{"hostId", "hostBytes"}, {"cgroupId", "cgroupBytes"}};
+
+static void put_memory(json_t *root, const struct control_memory *memory) {
+    for (int i = 0; i < CONTROL_POOLS; i++) {
+        (void)put_nonzero(root, POOL_NAMES[i].id, memory->pools[i].id);
+        (void)put_nonzero(root, POOL_NAMES[i].bytes, memory->pools[i].bytes);
+    }
+    (void)put_nonzero(root, "memoryBudget", memory->budget_bytes);
+}
+
+static int memory_of_json(const json_t *root, struct control_memory *memory) {
+    for (int i = 0; i < CONTROL_POOLS; i++)
+        if (arbiter_json_u64(root, POOL_NAMES[i].id, UINT64_MAX, &memory->pools[i].id) ||
+            arbiter_json_u64(root, POOL_NAMES[i].bytes, UINT64_MAX, &memory->pools[i].bytes))
+            return MRN_ERR_MALFORMED;
+    return arbiter_json_u64(root, "memoryBudget", UINT64_MAX, &memory->budget_bytes);
+}
+
+static int put_initial_settings(json_t *root, const struct arbiter_genesis *genesis) {
+    json_t *settings = json_object();
+    int failed = !settings;
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
+        failed |= put_nonzero(settings, wire_setting_at(i)->name, genesis->initial_settings[i]);
+    if (json_object_size(settings))
+        failed |= json_object_set(root, "initialSettings", settings);
+    json_decref(settings);
+    return failed;
+}
+
+static int initial_settings_of_json(const json_t *root, struct arbiter_genesis *genesis) {
+    const json_t *settings = json_object_get(root, "initialSettings");
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++) {
+        const struct wire_setting_spec *spec = wire_setting_at(i);
+        uint64_t *value = &genesis->initial_settings[i];
+        if (arbiter_json_u64(settings, spec->name, spec->greatest, value) ||
+            (*value && *value < spec->least))
+            return MRN_ERR_MALFORMED;
+    }
+    return 0;
+}
+
 /* ---- a node's registration ---- */
 
 char *arbiter_encode_member(uint8_t index, const char *cluster, const uint8_t *public_key,
@@ -110,8 +159,10 @@ char *arbiter_encode_member(uint8_t index, const char *cluster, const uint8_t *p
                   arbiter_json_number(member->process_token), "nodeCount", (int)member->node_count,
                   "quorum", (int)member->quorum, "durable", (int)member->durable, "protocolVersion",
                   (int)member->protocol_version);
-    if (root)
+    if (root) {
         put_limits(root, &member->limits);
+        put_memory(root, &member->memory);
+    }
     /* Left out while it says nothing new: what the release wrote, byte for byte. */
     if (root && member->level > WIRE_LEVEL_FIRST)
         (void)json_object_set_new(root, "level", json_integer((json_int_t)member->level));
@@ -134,7 +185,7 @@ char *arbiter_encode_member(uint8_t index, const char *cluster, const uint8_t *p
 
 static int member_of_json(const json_t *root, struct arbiter_member *member) {
     uint64_t node_count, quorum, version, level;
-    if (limits_of_json(root, &member->limits) ||
+    if (limits_of_json(root, &member->limits) || memory_of_json(root, &member->memory) ||
         arbiter_json_u64(root, "level", UINT32_MAX, &level) ||
         arbiter_json_u64(root, "clusterId", UINT64_MAX, &member->cluster_id) ||
         arbiter_json_u64(root, "incarnation", UINT64_MAX, &member->incarnation) ||
@@ -372,8 +423,9 @@ char *arbiter_encode_genesis(const struct arbiter_genesis *genesis) {
     json_t *root =
         json_pack("{s:o, s:o, s:o}", "clusterId", arbiter_json_number(genesis->cluster_id),
                   "digestKey", hex_of(genesis->digest_key.bytes, 16), "incarnations", incarnations);
-    if (root && genesis->restored.seq &&
-        json_object_set_new(root, "restored", json_of_restored(&genesis->restored))) {
+    if (root && (put_initial_settings(root, genesis) ||
+                 (genesis->restored.seq &&
+                  json_object_set_new(root, "restored", json_of_restored(&genesis->restored))))) {
         json_decref(root);
         return NULL;
     }
@@ -428,6 +480,7 @@ static int genesis_of_json(const json_t *root, struct arbiter_genesis *genesis) 
     const json_t *incarnations = json_object_get(root, "incarnations");
     if (arbiter_json_u64(root, "clusterId", UINT64_MAX, &genesis->cluster_id) ||
         genesis->cluster_id == 0 || !json_is_object(incarnations) ||
+        initial_settings_of_json(root, genesis) ||
         bytes_of_hex(json_object_get(root, "digestKey"), genesis->digest_key.bytes, 16))
         return MRN_ERR_MALFORMED;
     for (int i = 0; i < WIRE_NODES_MAX; i++) {

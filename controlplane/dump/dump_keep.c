@@ -112,33 +112,53 @@ static int compare_names(const void *left, const void *right) {
     return memcmp(left, right, sizeof(struct wire_hash));
 }
 
+static void names_sort(struct names *names) {
+    size_t unique = 0;
+    if (names->count)
+        qsort(names->names, names->count, sizeof *names->names, compare_names);
+    for (size_t i = 0; i < names->count; i++)
+        if (!unique || compare_names(&names->names[unique - 1], &names->names[i]) != 0)
+            names->names[unique++] = names->names[i];
+    names->count = unique;
+}
+
+/* Successive manifests name mostly the same chunks, so duplicates go before the array grows. */
 static bool names_add(struct names *names, const struct wire_hash *name) {
     if (names->count == names->room) {
-        size_t room = names->room ? 2 * names->room : 1024;
-        struct wire_hash *grown = realloc(names->names, room * sizeof *grown);
-        if (!grown)
-            return false;
-        names->names = grown;
-        names->room = room;
+        names_sort(names);
+        if (2 * names->count >= names->room) {
+            size_t room = names->room ? 2 * names->room : 1024;
+            struct wire_hash *grown = realloc(names->names, room * sizeof *grown);
+            if (!grown)
+                return false;
+            names->names = grown;
+            names->room = room;
+        }
     }
     names->names[names->count++] = *name;
     return true;
 }
 
-static int use_manifest(struct dump_store *store, const struct dump_key *key, const char *path,
-                        struct names *used, char *text) {
+/* `used` is NULL for a manifest that is about to be removed. `cluster_id` 0 allows any cluster. */
+static int use_manifest(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
+                        const char *path, struct names *used, char *text) {
     struct dump_manifest manifest;
     int error = dump_manifest_get(store, key, path, &manifest, text);
     if (error)
-        return error;
+        return !used && error == MRN_ERR_NOT_FOUND ? 0 : error; /* another prune was faster */
     bool kept = true;
-    for (uint32_t i = 0; kept && i < manifest.chunk_count; i++)
+    for (uint32_t i = 0; used && kept && i < manifest.chunk_count; i++)
         kept =
             names_add(used, &manifest.chunks[i].name) && names_add(used, &manifest.chunks[i].index);
-    for (uint32_t i = 0; kept && i < manifest.stretch_count; i++)
+    for (uint32_t i = 0; used && kept && i < manifest.stretch_count; i++)
         kept = names_add(used, &manifest.stretches[i].name);
+    error = kept ? 0 : MRN_ERR_NO_MEMORY;
+    if (cluster_id && manifest.cluster_id != cluster_id) {
+        snprintf(text, DUMP_TEXT_BYTES, "%.127s is a dump of another cluster", path);
+        error = MRN_ERR_MISMATCH;
+    }
     dump_manifest_free(&manifest);
-    return kept ? 0 : MRN_ERR_NO_MEMORY;
+    return error;
 }
 
 static void on_object(void *context, const struct object_store_entry *entry) {
@@ -211,6 +231,12 @@ static int remove_unused(struct dump_store *store, const struct found *found,
 
 int dump_prune(struct dump_store *store, const struct dump_key *key, uint32_t keep,
                uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned, char *text) {
+    return dump_prune_own(store, key, 0, keep, grace_s, named, ret_pruned, text);
+}
+
+int dump_prune_own(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
+                   uint32_t keep, uint64_t grace_s, const char *named,
+                   struct dump_pruned *ret_pruned, char *text) {
     struct dump_listed *list = NULL;
     struct found found = {0};
     struct names used = {0};
@@ -232,10 +258,11 @@ int dump_prune(struct dump_store *store, const struct dump_key *key, uint32_t ke
     uint32_t old = count > keep ? count - keep : 0;
     for (uint32_t i = 0; !error && i < count; i++)
         if (i >= old || strcmp(list[i].path, latest) == 0 || strcmp(list[i].path, named) == 0)
-            error = use_manifest(store, key, list[i].path, &used, text);
+            error = use_manifest(store, key, cluster_id, list[i].path, &used, text);
+        else if (cluster_id)
+            error = use_manifest(store, key, cluster_id, list[i].path, NULL, text);
     if (!error) {
-        if (used.count)
-            qsort(used.names, used.count, sizeof *used.names, compare_names);
+        names_sort(&used);
         words = false;
         error = list_objects(store, &found);
     }

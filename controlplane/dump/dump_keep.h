@@ -39,4 +39,10 @@ struct dump_pruned {
 int dump_prune(struct dump_store *store, const struct dump_key *key, uint32_t keep,
                uint64_t grace_s, const char *named, struct dump_pruned *ret_pruned, char *text);
 
+/* The same, but removes nothing unless every manifest can be read and belongs to `cluster_id`.
+ * Returns MRN_ERR_MISMATCH for another cluster's. */
+int dump_prune_own(struct dump_store *store, const struct dump_key *key, uint64_t cluster_id,
+                   uint32_t keep, uint64_t grace_s, const char *named,
+                   struct dump_pruned *ret_pruned, char *text);
+
 #endif

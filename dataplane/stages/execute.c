@@ -76,12 +76,14 @@ void stage_settings_tell(struct stage *s) {
     struct execute *x = &s->execute;
     const struct wire_setting_spec *spec;
     struct wire_setting_fact fact;
+    usage_publish(&x->usage, x->runtime, x->worker->now_ns, s->status);
     for (uint32_t i = 0; (spec = wire_setting_at(i)) != NULL; i++) {
         runtime_setting_fact(x->runtime, spec->setting, &fact);
         atomic_store_explicit(&s->status->settings[i].value, fact.value, memory_order_relaxed);
         atomic_store_explicit(&s->status->settings[i].least, fact.least, memory_order_relaxed);
         atomic_store_explicit(&s->status->settings[i].busy_s, fact.busy_s, memory_order_relaxed);
-        atomic_store_explicit(&s->status->settings_fixed, fact.fixed, memory_order_relaxed);
+        atomic_store_explicit(&s->status->settings[i].fixed, fact.fixed, memory_order_relaxed);
+        atomic_store_explicit(&s->status->settings[i].was_set, fact.was_set, memory_order_release);
         if (spec->setting == WIRE_SETTING_idempotency_keys)
             atomic_store_explicit(&s->status->idempotency_keys_max, fact.value,
                                   memory_order_relaxed);

@@ -45,6 +45,7 @@
 #include "dataplane/stages/stage.h"
 #include "dataplane/stages/storage.h"
 #include "dataplane/stages/trail.h"
+#include "dataplane/stages/usage.h"
 #include "proto/caller.h"
 #include "proto/retired.h"
 #include "proto/wire_digest.h"
@@ -368,6 +369,7 @@ struct execute {
     uint8_t *pieces;
     struct reads reads;
     struct served served;
+    struct usage usage;
 };
 
 struct delivery {

@@ -59,11 +59,20 @@ void stage_runtime_limits(const struct config *g, struct runtime_config *ret_con
     ret_config->max_result_bytes = g->max_transaction_bytes + 4096;
 }
 
+/* The greatest idempotency-keys is no cap, and takes no memory. The plan then has enough slots to
+ * stand for the index of a full key store. */
+static void planned_limits(const struct config *g, struct runtime_config *ret_config) {
+    uint64_t no_cap = wire_setting_of_number(WIRE_SETTING_idempotency_keys)->greatest;
+    stage_runtime_limits(g, ret_config);
+    if (g->idempotency_keys == no_cap && g->idempotency_bytes / 1024 < no_cap)
+        ret_config->idempotency_slots = (uint32_t)(g->idempotency_bytes / 1024);
+}
+
 void stage_memory_plan(const struct config *g, struct stage_memory *ret_memory) {
     struct replica_config replica;
     struct runtime_config runtime;
     stage_replica_limits(g, &replica);
-    stage_runtime_limits(g, &runtime);
+    planned_limits(g, &runtime);
     *ret_memory = (struct stage_memory){
         .body_count = stage_body_count(g),
         .body_bytes = sizeof(struct body) + sizeof(uint64_t) + sizeof(uint32_t) + sizeof(uint8_t),
@@ -86,7 +95,7 @@ void stage_memory_indexes(struct stage_memory *memory, const struct config *g,
                           const struct mrn_application *const *applications, uint32_t count) {
     struct runtime_config runtime;
     struct runtime_memory with;
-    stage_runtime_limits(g, &runtime);
+    planned_limits(g, &runtime);
     runtime.applications = applications;
     runtime.application_count = count;
     if (runtime_memory_plan(&runtime, &with))

@@ -43,6 +43,20 @@ groups:
         annotations:
           summary: Dumps to the object store fail
           runbook: docs/how-to/runbooks.md#errors-from-etcd-and-the-object-store
+      - alert: MaroonDumpsOverdue
+        expr: maroon_alarm{alarm="dumps_overdue"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Dumps are overdue
+          runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonDumpsNotPruned
+        expr: maroon_alarm{alarm="dumps_not_pruned"} == 1
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Old dumps cannot be pruned
+          runbook: docs/reference/alarms.md#dumps-and-the-journal
       - alert: MaroonObjectCorrupted
         expr: maroon_alarm{alarm="object_corrupted"} == 1
         labels: {severity: warning}
@@ -75,18 +89,46 @@ groups:
         annotations:
           summary: An application table is full
           runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonStateLow
+        expr: maroon_alarm{alarm="state_low"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The state is 80% full, or will be full within a day
+          runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonDurableCallsParked
+        expr: maroon_alarm{alarm="durable_calls_parked"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Durable calls wait for room in the state
+          runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonNodeTooSmall
+        expr: maroon_alarm{alarm="node_too_small"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: The node has too little memory for the cluster's limits
+          runbook: docs/reference/alarms.md#capacity
       - alert: MaroonIdempotencyKeysLow
         expr: maroon_alarm{alarm="idempotency_keys_low"} == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: 90% of the idempotency keys are in use
+          summary: The store of idempotency keys is 80% full, or will be full within a day
           runbook: docs/reference/alarms.md#capacity
       - alert: MaroonIdempotencyKeysFull
         expr: maroon_alarm{alarm="idempotency_keys_full"} == 1
         labels: {severity: critical}
         annotations:
           summary: Requests with a new idempotency key get HTTP 429
+          runbook: docs/reference/alarms.md#capacity
+      - alert: MaroonKeyRangesLow
+        expr: maroon_alarm{alarm="key_ranges_low"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: 80% of the key ranges are in use, or all will be within a day
           runbook: docs/reference/alarms.md#capacity
       - alert: MaroonKeyRangesFull
         expr: maroon_alarm{alarm="key_ranges_full"} == 1

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #define TEXT_BYTES 65536
 #define PATH_BYTES 256
@@ -71,12 +72,22 @@ static uint64_t number(const struct system *system, const char *dir, const char 
     return strtoull(text, NULL, 10);
 }
 
+static uint64_t inode_of(const struct system *system, const char *dir) {
+    char path[SYSTEM_PATH_BYTES];
+    struct stat facts;
+    return stat(system_path(system, path, "%s", dir), &facts) ? 0 : facts.st_ino;
+}
+
 static void look_memory(const struct system *system, const char *dir, bool two,
                         struct groups *ret) {
     static char text[8192];
     uint64_t most = number(system, dir, two ? "memory.max" : "memory.limit_in_bytes"), used = 0;
     if (most >= UINT64_C(1) << 60) /* version 1 writes no limit as a very large one */
         return;
+    if (most <= ret->limit_bytes) { /* of equal limits, the outer one is shared by more processes */
+        ret->limit_bytes = most;
+        ret->limit_inode = inode_of(system, dir);
+    }
     if (!system_read(system, text, sizeof text, "%s/memory.stat", dir))
         (void)system_field(text, two ? "anon " : "total_rss ", &used);
     uint64_t left = most > used ? most - used : 0;
@@ -130,10 +141,40 @@ static void climb(const struct system *system, const char *controller,
 }
 
 void groups_read(const struct system *system, struct groups *ret_groups) {
-    *ret_groups =
-        (struct groups){.memory_bytes = GROUPS_NO_LIMIT, .cpu_thousandths = GROUPS_NO_LIMIT};
+    *ret_groups = (struct groups){.memory_bytes = GROUPS_NO_LIMIT,
+                                  .cpu_thousandths = GROUPS_NO_LIMIT,
+                                  .limit_bytes = GROUPS_NO_LIMIT};
     climb(system, "", look_memory, ret_groups);
     climb(system, "memory", look_memory, ret_groups);
     climb(system, "", look_cpu, ret_groups);
     climb(system, "cpu", look_cpu, ret_groups);
+}
+
+/* Containers on one kernel see the same boot id, which is a random UUID. */
+static uint64_t host_id(const struct system *system) {
+    char text[64];
+    uint64_t id = 0;
+    if (!system_read(system, text, sizeof text, "proc/sys/kernel/random/boot_id"))
+        for (const char *at = text; *at; at++)
+            id = id * 131 + (uint8_t)*at;
+    return id;
+}
+
+void groups_read_memory(const struct system *system, struct groups_memory *ret_memory) {
+    char text[8192];
+    uint64_t total_kb = 0, huge_kb = 0;
+    struct groups groups;
+    if (!system_read(system, text, sizeof text, "proc/meminfo")) {
+        (void)system_field(text, "MemTotal:", &total_kb);
+        (void)system_field(text, "Hugetlb:", &huge_kb);
+    }
+    *ret_memory =
+        (struct groups_memory){.host_id = host_id(system),
+                               .host_bytes = total_kb > huge_kb ? (total_kb - huge_kb) << 10 : 0};
+    groups_read(system, &groups);
+    if (groups.limit_bytes == GROUPS_NO_LIMIT)
+        return;
+    ret_memory->group_bytes = groups.limit_bytes;
+    if (ret_memory->host_id)
+        ret_memory->group_id = ret_memory->host_id + groups.limit_inode;
 }

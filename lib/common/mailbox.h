@@ -338,6 +338,14 @@ static inline uint32_t mailbox_wait_place(uint64_t method) {
     return (uint32_t)(method * UINT64_C(0x9e3779b97f4a7c15) >> 56);
 }
 
+/* Of a setting that is a capacity. */
+struct mailbox_usage {
+    _Atomic uint64_t limit; /* 0: there is none, or no state yet */
+    _Atomic uint64_t used;
+    _Atomic uint64_t needed;    /* without what is deleted when room is short */
+    _Atomic uint64_t full_in_s; /* or FORECAST_NEVER */
+};
+
 struct mailbox_status {
     _Atomic uint64_t epochs_committed, transactions_committed, transactions_executed, takeovers,
         divergence;
@@ -351,6 +359,7 @@ struct mailbox_status {
         _Atomic uint64_t late_us;      /* the first that is due waits for its turn for so long */
         _Atomic bool paused;           /* all of them */
         _Atomic uint64_t steps, undo_steps;
+        _Atomic uint64_t parked, parked_since_ns; /* for lack of room; CLOCK_MONOTONIC */
         /* Of services outside, since the start; CLOCK_MONOTONIC when the last was seen. */
         _Atomic uint64_t late_answers, late_answer_ns;
         _Atomic uint64_t runs_left_out; /* of methods that run by the clock, since the start */
@@ -378,8 +387,13 @@ struct mailbox_status {
     _Atomic uint64_t keys_full, keys_full_ns;     /* transactions, for want of room for their key */
     struct {                                      /* wire_setting_fact, by place */
         _Atomic uint64_t value, least, busy_s;
+        _Atomic bool fixed, was_set;
     } settings[WIRE_SETTINGS_COUNT];
-    _Atomic bool settings_fixed;
+    struct mailbox_usage usage[WIRE_SETTINGS_COUNT];
+    struct {
+#define STATE_KIND(label, description) _Atomic uint64_t label;
+#include "common/state_kinds.def"
+    } state_bytes;
     /* CLOCK_MONOTONIC: since then execution waits for machine code; 0: it does not */
     _Atomic uint64_t code_waits_ns;
     struct mailbox_gateway gateways[MAILBOX_GATEWAYS_MAX];

@@ -29,6 +29,7 @@ void metrics_print_markdown(FILE *out) {
           out);
 #define METRICS_NODE
 #define METRICS_CALLS
+#define METRICS_USAGE
 #define METRICS_BOOTSTRAP
 #define METRICS_DUMPS
 #define METRICS_GATEWAY

@@ -139,4 +139,11 @@ int config_number_parse(const char *text, uint64_t *ret_number);
  * 1; 0 at the end; MRN_ERR_INVALID for an empty or too long entry. */
 int config_list_next(const char **cursor, char *entry, size_t room);
 
+/* The word that stands for the default of a number, if that is outside its range; otherwise NULL. */
+static inline const char *config_number_word(const struct config_key *key) {
+    if (key->default_number == UINT64_MAX)
+        return "none";
+    return key->default_number < key->least ? "auto" : NULL;
+}
+
 #endif

@@ -63,8 +63,8 @@ static const char *unit_shown(const struct config_key *key) {
 const char *config_default_text(const struct config_key *key, char *text) {
     if (key->kind != CONFIG_KIND_NUMBER)
         return key->default_text[0] != '\0' ? key->default_text : "empty";
-    if (key->default_number == UINT64_MAX)
-        return "none";
+    if (config_number_word(key) != NULL)
+        return config_number_word(key);
     const char *unit = unit_shown(key);
     snprintf(text, 64, "%" PRIu64 "%s%s", key->default_number, *unit != '\0' ? " " : "", unit);
     return text;
@@ -82,8 +82,9 @@ const char *config_values_label(const struct config_key *key) {
 const char *config_values_text(const struct config_key *key, char *text) {
     if (key->kind != CONFIG_KIND_NUMBER)
         return config_value_allowed(key, text);
-    snprintf(text, CONFIG_VALUE_TEXT_BYTES, "%" PRIu64 "-%" PRIu64 "%s", key->least, key->greatest,
-             key->default_number == UINT64_MAX ? ", or none" : "");
+    snprintf(text, CONFIG_VALUE_TEXT_BYTES, "%" PRIu64 "-%" PRIu64 "%s%s", key->least,
+             key->greatest, config_number_word(key) ? ", or " : "",
+             config_number_word(key) ? config_number_word(key) : "");
     return text;
 }
 

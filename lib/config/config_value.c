@@ -136,8 +136,9 @@ int config_number_read(const char *name, const char *text, uint64_t *ret_number,
 
 static int number_from_text(struct config *config, const struct config_key *key, const char *text) {
     uint64_t number;
-    if (key->default_number == UINT64_MAX && strcmp(text, "none") == 0) {
-        number_set(config, key, UINT64_MAX);
+    const char *word = config_number_word(key);
+    if (word != NULL && strcmp(text, word) == 0) {
+        number_set(config, key, key->default_number);
         return 0;
     }
     if (number_parse(key, text, &number) != 0 || number < key->least || number > key->greatest)
@@ -320,8 +321,8 @@ const char *config_value_text(const struct config *config, const struct config_k
     switch (key->kind) {
     case CONFIG_KIND_NUMBER:
         number = number_of(config, key);
-        if (number == UINT64_MAX)
-            return strcpy(text, "none");
+        if (number == key->default_number && config_number_word(key) != NULL)
+            return strcpy(text, config_number_word(key));
         snprintf(text, CONFIG_VALUE_TEXT_BYTES, "%" PRIu64, number);
         return text;
     case CONFIG_KIND_WORD:
@@ -358,9 +359,10 @@ static const char *form_words(enum config_form form) {
 const char *config_value_allowed(const struct config_key *key, char *text) {
     switch (key->kind) {
     case CONFIG_KIND_NUMBER:
-        snprintf(text, CONFIG_VALUE_TEXT_BYTES, "%" PRIu64 " to %" PRIu64 "%s%s%s", key->least,
+        snprintf(text, CONFIG_VALUE_TEXT_BYTES, "%" PRIu64 " to %" PRIu64 "%s%s%s%s", key->least,
                  key->greatest, *key->unit != '\0' ? " " : "", key->unit,
-                 key->default_number == UINT64_MAX ? ", or none" : "");
+                 config_number_word(key) ? ", or " : "",
+                 config_number_word(key) ? config_number_word(key) : "");
         return text;
     case CONFIG_KIND_WORD: snprintf(text, CONFIG_VALUE_TEXT_BYTES, "%s", key->words); return text;
     case CONFIG_KIND_TEXT: break;

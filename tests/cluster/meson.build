@@ -207,6 +207,8 @@ foreach name, scenario : {
   'arbiter_import': ['membership/arbiter_import.py', 600, []],
   'grow': ['storage/grow.py', 300, []],
   'settings': ['operations/settings.py', 240, []],
+  'budget': ['operations/budget.py', 400, []],
+  'retention': ['storage/retention.py', 300, []],
   'starts': ['operations/starts.py', 180, []],
   'security_status': ['security/security_status.py', 600, []],
   'parts': ['operations/parts.py', 180, []],

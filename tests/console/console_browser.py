@@ -76,7 +76,8 @@ class Stage:
         services = cluster.workdir / "services"
         services.write_text(f"[shop.v1.Payments]\nurl = {payments.url}\ntimeout-ms = 600000\n")
         cluster.compilers = dict.fromkeys(range(4), "tcc") if shutil.which("tcc") else {}
-        self.node_keys = {**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data", "zone": "east"}
+        self.node_keys = {**c.CALM, **QUIET, "admin-token-file": self.token_file, "admin-token-for": "data", "zone": "east",
+                          "memory-budget": "128M"}
         cluster.start_rest(nodes=3, etcd=1, gateway_keys={"outside-file": services}, node_keys=self.node_keys)
         self.reader = Reader(cluster)
 

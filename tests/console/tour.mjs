@@ -388,6 +388,7 @@ await step("cluster", async () => {
   await see("Healthy", labeled("Status"));
   await see(/[1-9][\d.]* tx\/s.*[1-9][\d.]* epochs\/s/, labeled("Flows"));
   await see(/\d [µm]?s/, labeled("Commit latency"));
+  await see(/state-bytes[\d.]+ [KM]iB64 MiB/, rows("Capacity"));
   if (settings.shots)
     await page.locator(".chart").first().locator(".readout").nth(12).waitFor({ state: "attached", timeout: 120_000 });
   await shot("cluster");

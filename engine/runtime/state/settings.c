@@ -1,6 +1,8 @@
 /* Settings of the cluster, in the state. */
 #include "runtime/internal.h"
 
+#define WAS_SET 0 /* no setting has this number; its slot has a bit for each one that was set */
+
 void runtime_settings_load(struct runtime *runtime) {
     const struct runtime_config *config = &runtime->config;
     runtime->rules = (struct runtime_rules){
@@ -82,7 +84,7 @@ static uint64_t value_of(const struct runtime *runtime, enum wire_setting settin
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
     }
-    return 0;
+    return region_growth(runtime)->settings[setting];
 }
 
 void runtime_setting_fact(const struct runtime *runtime, enum wire_setting setting,
@@ -95,7 +97,9 @@ void runtime_setting_fact(const struct runtime *runtime, enum wire_setting setti
                     ? runtime_context_transaction_most(runtime)
                     : 0,
         .busy_s = grows && busy(runtime, setting) ? runtime->rules.idempotency_span_s : 0,
-        .fixed = !grows};
+        .fixed = setting == WIRE_SETTING_DUMP_KEEP ? !runtime_has(runtime, FEATURE_MEMORY_BUDGET)
+                                                   : !grows,
+        .was_set = region_growth(runtime)->settings[WAS_SET] >> setting & 1};
 }
 
 static int apply(struct runtime *runtime, enum wire_setting setting, uint64_t value) {
@@ -128,6 +132,12 @@ int runtime_setting(struct runtime *runtime, uint16_t number, uint64_t value) {
     if (spec == NULL)
         return MRN_ERR_INVALID;
     runtime_setting_fact(runtime, spec->setting, &fact);
+    bool marks = runtime_has(runtime, FEATURE_MEMORY_BUDGET);
+    if (marks)
+        region_growth_change(runtime)->settings[WAS_SET] |= UINT64_C(1) << spec->setting;
+    if (number & WIRE_SETTING_INITIAL && (!marks || fact.was_set || value < fact.value))
+        return 0;
+    number = (uint16_t)spec->setting;
     if (wire_setting_refused(spec, &fact, value, text)) { /* it was looked at before: a race */
         runtime->counters.controls_ignored++;
         return 0;

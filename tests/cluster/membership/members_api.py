@@ -117,7 +117,7 @@ def check_moving_the_leader(cluster):
 def run(cluster):
     cluster.start(nodes=0, gateways=0, etcd=1)
     cluster.node_addresses = [cluster.network.add_host(f"n{index}", 10 + index) for index in FOUNDERS]
-    cluster.nodes = [cluster._node(index, {**c.CALM, "zone": "abc"[index]}).start() for index in FOUNDERS]
+    cluster.nodes = [cluster._node(index, {**c.CALM, "zone": "abc"[index], "memory-budget": "128M"}).start() for index in FOUNDERS]
     for index in FOUNDERS:
         cluster.wait_node_ready(index)
     wait_until(lambda: cluster.status(cluster.leader())["level"] == c.LEVEL, 60, "the cluster is at the newest level")

@@ -156,21 +156,21 @@ def check_membership(cluster):
 def check_settings(cluster, run):
     """A node that is started with other values works with those of its cluster, and everybody can see it."""
     table = run("settings")
-    assert re.search(r"^state-bytes +67108864 +[1-9]\d* +cluster creation$", table, re.M), table
+    assert re.search(r"^state-bytes +\d+ +[1-9]\d* +cluster creation$", table, re.M), table
     assert "was started with" not in table, table
     usual = cluster.nodes[2]
     usual.kill()
-    cluster.nodes[2] = start_on(cluster, "n2", 2, {"state-bytes": "128M", "results-kept": 17})
+    cluster.nodes[2] = start_on(cluster, "n2", 2, {"state-bytes": "63M", "results-kept": 17})
     cluster.wait_node_ready(2)
     log = cluster.nodes[2].log_path.read_text()
-    assert "cluster_value_rules what=state-bytes ours=134217728 cluster=67108864 " in log, log
+    assert "cluster_value_rules what=state-bytes ours=66060288 cluster=67108864 " in log, log
     cluster.load(count=500, connections=4)
     cluster.wait_equal()
     shown = run("settings")
-    for key, ours in (("state-bytes", 134217728), ("results-kept", 17)):
+    for key, ours in (("state-bytes", 66060288), ("results-kept", 17)):
         assert f"node 2 was started with {key} = {ours}; the cluster's value applies" in shown, shown
     values = [{each["name"]: each["value"] for each in node["settings"]} for node in json.loads(run("settings", "--json"))]
-    assert len(values) == 3 and values[0] == values[1] == values[2] and len(values[0]) == 8, values
+    assert len(values) == 3 and values[0] == values[1] == values[2] and len(values[0]) == 9, values
     assert "gateways rely on it: it can only be raised" in run("set", "max-transaction-bytes", "2048", status=1)
     assert "ranges-max = 1500 is not a power of two" in run("set", "ranges-max", "1500", status=1)
     assert run("set", "ranges-max", "2048") == "ranges-max is 2048 now\n"

@@ -1,7 +1,7 @@
 # Tests that need etcd start their own on free loopback ports; without etcd they are skipped (77).
 controlplane_fixture = static_library('controlplane-fixture', ['fixture.c', 'arbiter_node.c'], dependencies: [controlplane_dep, threads_dep])
 foreach name : ['mailbox', 'etcd', 'etcd_hostile', 'etcd_members', 'etcd_tls', 'arbiter_etcd', 'arbiter_publish', 'arbiter_embedded', 'snapshot',
-                'etcd_tokens', 'etcd_silent', 'store_identity', 'identity', 'level', 'members', 'admin_members', 'forgotten', 'log', 'control_log', 'admin_server', 'upload']
+                'etcd_tokens', 'etcd_silent', 'store_identity', 'identity', 'level', 'members', 'admin_members', 'budget', 'forgotten', 'log', 'control_log', 'admin_server', 'upload']
   if not fs.exists('test_' + name + '.c')
     continue
   endif

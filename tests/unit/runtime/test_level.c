@@ -122,10 +122,37 @@ static void test_a_setting_is_an_epoch(void **state) {
     feed_free(feed);
 }
 
+static uint64_t propose(struct feed *feed, uint32_t number, uint64_t value) {
+    struct wire_setting_fact fact;
+    feed->controls[feed->control_count++] = (struct wire_control){
+        WIRE_CONTROL_SETTING, WIRE_RANGE_NONE, wire_setting_pack(number, value)};
+    assert_int_equal(feed_try(feed), 0);
+    runtime_setting_fact(feed->runtime, number & ~WIRE_SETTING_INITIAL, &fact);
+    return fact.value;
+}
+
+static void test_an_initial_value_never_replaces_one_that_was_set(void **state) {
+    (void)state;
+    const uint32_t keep = WIRE_SETTING_DUMP_KEEP, span = WIRE_SETTING_idempotency_span_s;
+    struct runtime_config config = small_config();
+    struct feed *feed = feed_new(&config);
+    for (uint32_t level = WIRE_LEVEL_FIRST + 1; level < level_of(FEATURE_MEMORY_BUDGET); level++)
+        assert_int_equal(step(feed, level), 0);
+    assert_int_equal(propose(feed, keep, 3), 0);
+    assert_int_equal(step(feed, level_of(FEATURE_MEMORY_BUDGET)), 0);
+    assert_int_equal(propose(feed, keep | WIRE_SETTING_INITIAL, 100), 100);
+    assert_int_equal(propose(feed, keep, 0), 0);
+    assert_int_equal(propose(feed, keep | WIRE_SETTING_INITIAL, 100), 0);
+    assert_int_equal(propose(feed, span, 5), 5);
+    assert_int_equal(propose(feed, span | WIRE_SETTING_INITIAL, 100), 5);
+    feed_free(feed);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_a_step_is_part_of_the_state),
         cmocka_unit_test(test_a_setting_is_an_epoch),
+        cmocka_unit_test(test_an_initial_value_never_replaces_one_that_was_set),
         cmocka_unit_test(test_steps_follow_each_other_as_far_as_they_are_known),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

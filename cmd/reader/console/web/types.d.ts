@@ -139,7 +139,8 @@ export interface NodeStatus {
   execSeq: string;
   transactionsCommitted: string;
   journal: { bytes: string };
-  durableCalls: { living: string; undoing: string; held: string; paused: boolean };
+  durableCalls: { living: string; undoing: string; held: string; parked?: string; paused: boolean };
+  usage?: { limits: Limit[]; stateBytes: Record<string, string> };
   ranges: { range: string; received: number; committed: number }[];
   peers: { node: number; admin: string; delayNs?: string }[];
   alarms: string[];
@@ -151,6 +152,13 @@ export interface Epoch {
   term: string;
   logicalTimeUs: string;
   resultHash: string;
+}
+
+export interface Limit {
+  name: string;
+  used: string;
+  max: string;
+  fullInS: string | null;
 }
 
 export interface Setting {

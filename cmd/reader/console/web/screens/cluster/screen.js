@@ -8,6 +8,7 @@ import { lineChart } from "../../ui/chart.js";
 import { live } from "../../ui/live.js";
 import { badge, card, meter, pageHead, quiet, table } from "../../ui/widgets.js";
 import { alarmNotice, findAlarms } from "./alarms.js";
+import { capacityTable } from "./capacity.js";
 import { MEMBER_TONES, isNonVoter, quorumText, readyCount } from "./members.js";
 import { observe } from "./samples.js";
 import { nodeName, nodeRole, topology } from "./topology.js";
@@ -55,7 +56,10 @@ function tiles(sample, point, alarmed) {
     tile(
       "Durable calls",
       calls ? h("a", { href: href(["calls"]) }, integer(calls.living)) : "–",
-      calls && `${integer(calls.undoing)} compensating, ${integer(calls.held)} held`,
+      calls && [
+        `${integer(calls.undoing)} compensating, ${integer(calls.held)} held`,
+        Number(calls.parked) > 0 && `, ${integer(calls.parked ?? 0)} parked`,
+      ],
     ),
     tile(
       "State",
@@ -236,6 +240,7 @@ export function clusterScreen({ signal }) {
         charts(points),
         memberTable(sample),
         nodeTable(sample),
+        capacityTable(sample),
         h("div.columns", { "data-key": "positions" }, rangeTable(sample), epochTable(sample)),
         notes.length > 0 &&
           h("section.stack.tight", { "aria-label": "Notes", "data-key": "notes" }, notes.map(alarmNotice)),

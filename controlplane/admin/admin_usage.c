@@ -1,0 +1,169 @@
+#include "controlplane/admin/admin_usage.h"
+
+#include <inttypes.h>
+
+#include "common/clock.h"
+#include "common/forecast.h"
+#include "common/metrics.h"
+#include "controlplane/arbiter/arbiter_values.h"
+#include "controlplane/arbiter/budget.h"
+
+#define ALARM_PERCENT 80
+#define ALARM_AHEAD_S 86400
+#define PARKED_ALARM_MS 10000
+
+struct limit {
+    const char *name;
+    uint64_t max, used, needed, full_in_s; /* as in struct mailbox_usage */
+};
+
+/* Returns false if the setting at this index limits nothing. */
+static bool read_limit(const struct mailbox_status *status, uint32_t index,
+                       struct limit *ret_limit) {
+    const struct mailbox_usage *usage = &status->usage[index];
+    ret_limit->name = wire_setting_at(index)->name;
+    ret_limit->max = atomic_load(&usage->limit); /* first, because it is written last */
+    ret_limit->used = atomic_load(&usage->used);
+    ret_limit->needed = atomic_load(&usage->needed);
+    ret_limit->full_in_s = atomic_load(&usage->full_in_s);
+    return ret_limit->max != 0;
+}
+
+static struct limit limit_of(const struct mailbox_status *status, enum wire_setting setting) {
+    struct limit limit;
+    (void)read_limit(status, wire_setting_index(setting), &limit);
+    return limit;
+}
+
+json_t *admin_usage_json(const struct admin_setup *setup) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    json_t *limits = json_array(), *kinds = json_object();
+    struct limit limit;
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
+        if (read_limit(status, i, &limit))
+            (void)json_array_append_new(limits,
+                                        json_pack("{ss so so so}", "name", limit.name, "used",
+                                                  arbiter_json_number(limit.used), "max",
+                                                  arbiter_json_number(limit.max), "fullInS",
+                                                  limit.full_in_s == FORECAST_NEVER
+                                                      ? json_null()
+                                                      : arbiter_json_number(limit.full_in_s)));
+#define STATE_KIND(label, description) \
+    admin_number(kinds, #label, atomic_load(&status->state_bytes.label));
+#include "common/state_kinds.def"
+    return json_pack("{so so}", "limits", limits, "stateBytes", kinds);
+}
+
+uint64_t admin_usage_memory_bytes(const struct admin_setup *setup) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    return budget_memory_needed(limit_of(status, WIRE_SETTING_state_bytes).used +
+                                limit_of(status, WIRE_SETTING_idempotency_bytes).used);
+}
+
+/* ---- metrics ---- */
+
+enum figure { FIGURE_USED, FIGURE_MAX, FIGURE_FULL_IN };
+
+static void by_limit(struct metric metric, const struct mailbox_status *status,
+                     enum figure figure) {
+    struct limit limit;
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++) {
+        if (!read_limit(status, i, &limit))
+            continue;
+        const uint64_t figures[] = {limit.used, limit.max, limit.full_in_s};
+        if (figures[figure] == FORECAST_NEVER)
+            fprintf(metric.out, "maroon_%s{setting=\"%s\"} +Inf\n", metric.name, limit.name);
+        else
+            metric_series(metric, "setting", limit.name, figures[figure]);
+    }
+}
+
+static void by_kind(struct metric metric, const struct mailbox_status *status) {
+#define STATE_KIND(label, description) \
+    metric_series(metric, "kind", #label, atomic_load(&status->state_bytes.label));
+#include "common/state_kinds.def"
+}
+
+static uint64_t own_memory_bytes(const struct admin_setup *setup) {
+    return budget_node_bytes(arbiter_members(setup->arbiter), setup->config->node_index, 0);
+}
+
+void admin_usage_metrics(const struct admin_setup *setup, FILE *out) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+#define METRICS_USAGE
+#include "common/metrics.def"
+}
+
+/* ---- alarms ---- */
+
+static void add(json_t *alarms, const char *title, const char *cause, const char *fix) {
+    (void)json_array_append_new(alarms, json_sprintf("%s: %s; %s", title, cause, fix));
+}
+
+static bool is_low(const struct mailbox_status *status, enum wire_setting setting,
+                   char ret_cause[ADMIN_ALARM_BYTES]) {
+    struct limit limit = limit_of(status, setting);
+    if (!limit.max)
+        return false;
+    uint64_t percent = limit.needed * 100 / limit.max;
+    bool full_soon = limit.full_in_s < ALARM_AHEAD_S;
+    if (full_soon && percent < 100)
+        snprintf(ret_cause, ADMIN_ALARM_BYTES,
+                 "%" PRIu64 "%% of %s is in use, and it will be full within %" PRIu64 " h", percent,
+                 limit.name, limit.full_in_s / 3600 + 1);
+    else
+        snprintf(ret_cause, ADMIN_ALARM_BYTES, "%" PRIu64 "%% of %s is in use", percent,
+                 limit.name);
+    return full_soon || percent >= ALARM_PERCENT;
+}
+
+static void limit_alarms(const struct mailbox_status *status, json_t *alarms) {
+    char cause[ADMIN_ALARM_BYTES];
+    if (is_low(status, WIRE_SETTING_state_bytes, cause))
+        add(alarms, "the state is filling up", cause,
+            "delete rows, or raise state-bytes with maroonctl set");
+    if (is_low(status, WIRE_SETTING_idempotency_bytes, cause) ||
+        is_low(status, WIRE_SETTING_idempotency_keys, cause))
+        add(alarms, "the store of idempotency keys is filling up", cause,
+            "raise that setting or lower idempotency-span-s with maroonctl set, or requests with a "
+            "new key will get HTTP 429");
+    if (is_low(status, WIRE_SETTING_ranges_max, cause) ||
+        is_low(status, WIRE_SETTING_ranges_retired_max, cause))
+        add(alarms, "key ranges are running out", cause,
+            "stop unused gateways, or raise that setting with maroonctl set");
+}
+
+static void parked_alarm(const struct mailbox_status *status, json_t *alarms) {
+    uint64_t parked = atomic_load(&status->calls.parked);
+    char cause[ADMIN_ALARM_BYTES];
+    if (!parked ||
+        clock_now_ms() < atomic_load(&status->calls.parked_since_ns) / 1000000 + PARKED_ALARM_MS)
+        return;
+    snprintf(cause, sizeof cause, "the state has no room for the next step of %" PRIu64 " of them",
+             parked);
+    add(alarms, "durable calls are parked", cause,
+        "delete rows, cancel calls, or raise state-bytes with maroonctl set");
+}
+
+static void memory_alarm(const struct admin_setup *setup, json_t *alarms) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    uint64_t limits_bytes = limit_of(status, WIRE_SETTING_state_bytes).max +
+                            limit_of(status, WIRE_SETTING_idempotency_bytes).max;
+    uint64_t needed_bytes = budget_memory_needed(limits_bytes), own_bytes = own_memory_bytes(setup);
+    char cause[ADMIN_ALARM_BYTES];
+    if (!limits_bytes || !own_bytes || own_bytes >= needed_bytes)
+        return;
+    snprintf(cause, sizeof cause,
+             "it has %" PRIu64 " MiB of memory, and needs %" PRIu64
+             " MiB once state-bytes and idempotency-bytes are full",
+             own_bytes >> 20, needed_bytes >> 20);
+    add(alarms, "this node is too small for the cluster's limits", cause,
+        "restart it with more memory, or run maroonctl set memory-budget auto");
+}
+
+void admin_usage_alarms(const struct admin_setup *setup, json_t *alarms) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    limit_alarms(status, alarms);
+    parked_alarm(status, alarms);
+    memory_alarm(setup, alarms);
+}

@@ -1,0 +1,18 @@
+/* The usage of the cluster's limits in /v1/status, in /metrics and as alarms.
+ *
+ * Threads: the loop's. Everything comes from the status page and the nodes' registrations. */
+#ifndef MAROON_ADMIN_USAGE_H
+#define MAROON_ADMIN_USAGE_H
+
+#include "controlplane/admin/admin.h"
+
+/* Returns a new object with the members `limits` and `stateBytes`. */
+json_t *admin_usage_json(const struct admin_setup *setup);
+void admin_usage_metrics(const struct admin_setup *setup, FILE *out);
+/* Appends to the array `alarms`. */
+void admin_usage_alarms(const struct admin_setup *setup, json_t *alarms);
+
+/* The memory that a node needs for the current state and idempotency keys. */
+uint64_t admin_usage_memory_bytes(const struct admin_setup *setup);
+
+#endif

@@ -1,0 +1,66 @@
+#include "dataplane/stages/usage.h"
+
+#include "runtime/runtime.h"
+
+static bool keys_level_off(const struct usage *usage, const struct runtime_capacity *capacity,
+                           enum wire_setting setting, uint64_t limit) {
+    double plateau = forecast_rate(&usage->key_byte_seconds);
+    if (setting == WIRE_SETTING_idempotency_keys && capacity->keys_bytes)
+        plateau *= (double)capacity->keys / (double)capacity->keys_bytes;
+    return plateau < (double)limit;
+}
+
+/* Older levels don't count new keys. There, growth counts only if it fills the store within one span. */
+static bool keys_expire_first(const struct usage *usage, const struct runtime *runtime,
+                              const struct runtime_capacity *capacity, enum wire_setting setting,
+                              uint64_t limit, uint64_t full_in_s) {
+    struct wire_setting_fact span;
+    if (capacity->keys_added)
+        return keys_level_off(usage, capacity, setting, limit);
+    runtime_setting_fact(runtime, WIRE_SETTING_idempotency_span_s, &span);
+    return full_in_s > span.value;
+}
+
+static void publish_limit(struct usage *usage, const struct runtime *runtime,
+                          const struct runtime_capacity *capacity, uint32_t index,
+                          struct mailbox_usage *page) {
+    const struct wire_setting_spec *spec = wire_setting_at(index);
+    bool is_state = spec->setting == WIRE_SETTING_state_bytes;
+    bool is_key_count = spec->setting == WIRE_SETTING_idempotency_keys;
+    struct wire_setting_fact fact;
+    runtime_setting_fact(runtime, spec->setting, &fact);
+    uint64_t used = is_state ? capacity->state_used_bytes : fact.least;
+    uint64_t needed = is_state ? used - capacity->finished_bytes : used;
+    forecast_observe(&usage->limits[index], capacity->service_time_us, needed);
+    uint64_t full_in_s = forecast_full_in_s(&usage->limits[index], needed, fact.value);
+    if ((is_key_count || spec->setting == WIRE_SETTING_idempotency_bytes) && needed < fact.value &&
+        keys_expire_first(usage, runtime, capacity, spec->setting, fact.value, full_in_s))
+        full_in_s = FORECAST_NEVER;
+    bool uncapped =
+        is_key_count && fact.value == spec->greatest && runtime_has(runtime, FEATURE_KEY_LOGS);
+    atomic_store(&page->used, used);
+    atomic_store(&page->needed, needed);
+    atomic_store(&page->full_in_s, full_in_s);
+    atomic_store(&page->limit, uncapped ? 0 : fact.value);
+}
+
+static void publish_parked(uint64_t parked, uint64_t now_ns, struct mailbox_status *status) {
+    if (parked && !atomic_load(&status->calls.parked))
+        atomic_store(&status->calls.parked_since_ns, now_ns);
+    atomic_store(&status->calls.parked, parked);
+}
+
+void usage_publish(struct usage *usage, const struct runtime *runtime, uint64_t now_ns,
+                   struct mailbox_status *status) {
+    struct runtime_capacity capacity;
+    runtime_capacity(runtime, &capacity);
+    forecast_observe(&usage->key_byte_seconds, capacity.service_time_us,
+                     capacity.keys_added_byte_seconds);
+    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
+        if (wire_setting_is_room(wire_setting_at(i)->setting))
+            publish_limit(usage, runtime, &capacity, i, &status->usage[i]);
+#define STATE_KIND(label, description) \
+    atomic_store(&status->state_bytes.label, capacity.label##_bytes);
+#include "common/state_kinds.def"
+    publish_parked(capacity.parked_calls, now_ns, status);
+}
