@@ -445,6 +445,12 @@ groups:
         annotations:
           summary: An external service does not respond
           runbook: docs/how-to/monitor.md#applications
+      - alert: MaroonExternalCallsQueue
+        expr: maroon_outside_backlog_seconds > 600
+        labels: {severity: warning}
+        annotations:
+          summary: External calls have been queuing for ten minutes
+          runbook: docs/how-to/call-external-services.md#slow-services
 
   - name: maroon-security
     rules:

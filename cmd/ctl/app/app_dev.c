@@ -257,10 +257,10 @@ static bool serve(struct dev *dev, char *of_node, char *of_gateway) {
     char tokens[24], import[24];
     snprintf(import, sizeof import, "--http-import=%s", exposed && !*auth ? "off" : "on");
     snprintf(tokens, sizeof tokens, "--auth-dev-tokens=%s", exposed ? "off" : "on");
-    dev->gateway = start((char *[]){gateway, "--applications", of_gateway, "--node-urls", url,
-                                    "--key-range=1", "--http-port", dev->http_port,
-                                    "--log-level=warn", "--outside-file", outside, "--auth-file",
-                                    auth, tokens, import, "--address=127.0.0.1", NULL});
+    dev->gateway = start((char *[]){
+        gateway, "--applications", of_gateway, "--node-urls", url, "--key-range=1", "--http-port",
+        dev->http_port, "--log-level=warn", "--outside-file", outside, "--auth-file", auth, tokens,
+        import, "--address=127.0.0.1", "--drain-s=0", NULL});
     if (dev->gateway < 0 || !ready(http, dev->gateway))
         return false;
     start_reader(dev, of_node, http);
