@@ -5,6 +5,7 @@
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
 #include "runtime/exec/import.h"
+#include "runtime/reclaim.h"
 #include "runtime/reporting.h"
 #include "runtime/tables/row_values.h"
 #include <rte_cycles.h>
@@ -462,6 +463,16 @@ static bool hash_state(struct stage *s) {
     return false;
 }
 
+/* One step in each pass, under load too. Returns whether the sweep continues. */
+static bool reclaim_memory(struct execute *x) {
+    if (x->worker->now_ns < x->reclaim_at_ns || x->handed_over)
+        return false;
+    if (runtime_reclaim(x->runtime))
+        return true;
+    x->reclaim_at_ns = x->worker->now_ns + RUNTIME_RECLAIM_INTERVAL_NS;
+    return false;
+}
+
 void stage_execute_snapshot(struct stage *s) {
     struct execute *x = &s->execute;
     struct path path;
@@ -558,5 +569,6 @@ uint32_t stage_execute_poll(struct stage *s) {
         finish_epoch(s);
     work += stage_state_poll(s);
     work += stage_deployed_poll(s);
+    work += reclaim_memory(x);
     return work ? work : hash_state(s);
 }

@@ -362,6 +362,7 @@ struct execute {
     uint64_t hash_retry_ns, hash_transactions; /* see hash_is_postponed */
     uint64_t hash_ns;                          /* that this turn of hashing took so far */
     uint32_t hash_pages;                   /* that may be hashed ahead in it; 0: it has not begun */
+    uint64_t reclaim_at_ns;                /* when the next sweep starts */
     uint64_t settings_at_ns, settings_seq; /* as told last */
     uint64_t untaken_at_ns; /* when a service without a gateway is reported; 0: there is none */
     uint8_t teller;         /* of the epoch under way */

@@ -15,7 +15,7 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
   command: [embed_py, 'task_legacy_set', '@INPUT@'])
 
 runtime_lib = static_library('runtime',
-  'capacity.c', 'derive.c', 'legacy.c', 'level.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
+  'capacity.c', 'derive.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
   'deploy/pruned_values.c', 'deploy/remove.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c',
   'exec/admission.c', 'exec/idempotency.c',
@@ -25,7 +25,7 @@ runtime_lib = static_library('runtime',
   'snapshot/found.c', 'snapshot/restore.c', 'snapshot/restore_file.c', 'snapshot/snapshot.c',
   'state/expired_ranges.c', 'state/growth.c', 'state/keys.c', 'state/layout.c', 'state/members.c', 'state/pages.c', 'state/ranges.c', 'state/results.c',
   'state/key_index.c', 'state/key_store.c', 'state/page_log.c',
-  'state/rings.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c',
+  'state/rings.c', 'state/segments.c', 'state/settings.c', 'state/span.c', 'state/state.c', 'state/table.c', 'state/zero_pages.c',
   'tables/btree.c', 'tables/generations.c', 'tables/indexes.c', 'tables/prefetch.c', 'tables/readahead.c',
   'tables/row_blobs.c', 'tables/row_values.c', 'tables/rows.c',
   'tasks/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',

@@ -133,3 +133,17 @@ void runtime_span_large(void *at, uint64_t length_bytes) {
     length_bytes = (length_bytes - before_bytes) / SPAN_LARGE_BYTES * SPAN_LARGE_BYTES;
     (void)madvise((uint8_t *)at + before_bytes, length_bytes, MADV_HUGEPAGE);
 }
+
+void runtime_span_small(void *at, uint64_t length_bytes) {
+    (void)madvise(at, length_bytes, MADV_NOHUGEPAGE);
+#ifdef MADV_COLD /* a huge page that is merely unmapped in part is freed only under memory pressure */
+    (void)madvise(at, 1, MADV_COLD);
+#endif
+}
+
+void runtime_span_discard(void *at, uint64_t length_bytes) {
+    const uint64_t page_bytes = whole_pages(1), before_bytes = -(uintptr_t)at % page_bytes;
+    if (length_bytes >= before_bytes + page_bytes)
+        (void)madvise((uint8_t *)at + before_bytes,
+                      (length_bytes - before_bytes) / page_bytes * page_bytes, MADV_DONTNEED);
+}

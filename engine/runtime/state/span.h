@@ -33,5 +33,9 @@ int runtime_span_reserve(struct span *span, uint64_t reserve_bytes);
 /* Requests huge pages for a range that is about to be used in full. The kernel may decline. */
 #define SPAN_LARGE_BYTES (UINT64_C(2) << 20)
 void runtime_span_large(void *at, uint64_t length_bytes);
+/* Forbids huge pages in a page-aligned range, and splits the one at its start. */
+void runtime_span_small(void *at, uint64_t length_bytes);
+/* Releases the memory of the whole system pages within a range. They then read as zeros. */
+void runtime_span_discard(void *at, uint64_t length_bytes);
 
 #endif

@@ -1,6 +1,7 @@
 #include "runtime/state/state.h"
 
 #include <assert.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
@@ -217,6 +218,7 @@ void runtime_state_close(struct state *state) {
     runtime_span_close(&state->flags_span);
     runtime_span_close(&state->dirty_span);
     runtime_state_tree_close(&state->tree);
+    free(state->sweep.split);
     memset(state, 0, sizeof *state);
 }
 
@@ -273,6 +275,7 @@ void runtime_state_touch_page(struct state *state, uint64_t page) {
         state->touched_count++;
     if (!(flags & STATE_PAGE_DIRTY))
         state->dirty[state->dirty_count++] = (uint32_t)page;
+    flags &= (uint8_t) ~(STATE_PAGE_IDLE | STATE_PAGE_EXAMINED | STATE_PAGE_ZERO);
     state->flags[page] = flags | STATE_PAGE_TOUCHED | STATE_PAGE_DIRTY;
 }
 

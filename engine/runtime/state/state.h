@@ -38,7 +38,17 @@ enum state_page_flag {
     STATE_PAGE_TOUCHED = 1, /* may hold other bytes than zeros */
     STATE_PAGE_DIRTY = 2,   /* its hash in the tree is old; it is in the dirty list */
     STATE_PAGE_PENDING = 4, /* the snapshot under way still needs it as it is */
-    STATE_PAGE_SAVED = 8    /* its bytes for the snapshot are in the shadow */
+    STATE_PAGE_SAVED = 8,   /* its bytes for the snapshot are in the shadow */
+    /* Sweeps set these (runtime/state/zero_pages.h), and a write clears them. */
+    STATE_PAGE_IDLE = 16,
+    STATE_PAGE_EXAMINED = 32,
+    STATE_PAGE_ZERO = 64
+};
+
+struct state_sweep {
+    uint64_t next_page;
+    bool *split; /* per block: it is partly released, and must not get a huge page */
+    uint64_t block_count, split_count;
 };
 
 /* Hashes of pages (level 0) and above them of 64 nodes each, up to one. All zeros hash to zeros. */
@@ -75,6 +85,7 @@ struct state {
         overdraws; /* what is written now is for calls that have begun: they may take more than that,
                        and nobody else gets anything until it is made up for */
     uint8_t *shadow; /* while a snapshot is under way: saved pages, at their places */
+    struct state_sweep sweep;
 };
 
 int runtime_state_open(struct state *state, uint64_t length_bytes, uint64_t undo_bytes);

@@ -15,6 +15,8 @@
 #define NODE_LEAST_KEYS 16 /* long keys get larger nodes, so that BTREE_LEVELS_MAX is enough */
 #define STEP_BYTES (UINT64_C(1) << 20)      /* least that it grows by */
 #define RESERVED_BYTES (UINT64_C(64) << 30) /* of address space: so far it grows without a move */
+#define SPARE_BYTES (UINT64_C(256) << 10)   /* of free nodes that are not worth releasing */
+#define SHRINK_NODES 256                    /* per step */
 
 /* Where a key was sought or added. They lie in the first nodes, which are no others. */
 struct met {
@@ -246,8 +248,15 @@ static uint32_t node_take(struct btree *btree, uint32_t level) {
     return number;
 }
 
+/* The predecessor of a free node in the list. The first one has none, and any value here. */
+static uint32_t *previous_free(const struct btree *btree, uint32_t number) {
+    return child_at(btree, node_at(btree, number), 0);
+}
+
 static void node_give(struct btree *btree, uint32_t number) {
     *node_at(btree, number) = (struct node){.next = btree->free}; /* and nothing is met there */
+    if (btree->free != 0)
+        *previous_free(btree, btree->free) = number;
     btree->free = number;
     btree->free_count++;
 }
@@ -534,6 +543,56 @@ int runtime_btree_remove(struct btree *btree, const uint64_t *key) {
         node_give(btree, old);
     }
     return 1;
+}
+
+/* ---- returning memory ---- */
+
+static void free_unlink(struct btree *btree, uint32_t number) {
+    const uint32_t next = node_at(btree, number)->next, previous = *previous_free(btree, number);
+    *(btree->free == number ? &btree->free : &node_at(btree, previous)->next) = next;
+    if (next != 0)
+        *previous_free(btree, next) = previous;
+    btree->free_count--;
+}
+
+/* Moves a node to a free one. The path to any key under it leads through its parent. */
+static void node_move(struct btree *btree, uint32_t number) {
+    struct node *node = node_at(btree, number), *leaf = node;
+    uint32_t *link = &btree->root;
+    if (number != btree->root) {
+        struct btree_path path;
+        while (leaf->level > 0)
+            leaf = node_at(btree, *child_at(btree, leaf, 0));
+        descend(btree, key_at(btree, leaf, 0), &path);
+        link = child_at(btree, node_at(btree, path.steps[node->level + 1].node),
+                        path.steps[node->level + 1].place);
+    }
+    assert(*link == number && btree->free != 0);
+    *link = node_take(btree, 0);
+    memcpy(node_at(btree, *link), node, btree->node_bytes);
+    *node = (struct node){0}; /* so that no cached position matches it */
+}
+
+bool runtime_btree_shrink(struct btree *btree) {
+    if ((uint64_t)btree->free_count * btree->node_bytes <= SPARE_BYTES ||
+        btree->free_count <= btree->node_count / 8)
+        return false;
+    /* The rest of the last huge page is resident too. */
+    uint64_t end_bytes = (uint64_t)btree->node_count * btree->node_bytes + SPAN_LARGE_BYTES;
+    if (end_bytes > btree->nodes.length_bytes)
+        end_bytes = btree->nodes.length_bytes;
+    for (uint32_t i = 0; i < SHRINK_NODES && btree->free_count > 0; i++) {
+        const uint32_t last = --btree->node_count;
+        if (node_at(btree, last)->count == 0 && last != btree->root)
+            free_unlink(btree, last);
+        else
+            node_move(btree, last);
+    }
+    btree->changes++;
+    btree->last.node = btree->edge = 0;
+    runtime_span_discard(node_at(btree, btree->node_count),
+                         end_bytes - (uint64_t)btree->node_count * btree->node_bytes);
+    return true;
 }
 
 /* ---- reading ---- */

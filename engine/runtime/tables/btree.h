@@ -34,7 +34,7 @@ struct btree {
     uint32_t node_bytes;
     uint32_t leaf_max, inner_max; /* keys, children */
     uint32_t root, level_count;
-    uint32_t node_count; /* ever used; the first nodes cache recent positions */
+    uint32_t node_count; /* including free ones; the first nodes cache recent positions */
     uint32_t free, free_count;
     uint64_t key_count;
     uint32_t edge;    /* the last leaf; 0: it is not known */
@@ -67,6 +67,10 @@ void runtime_btree_seek(struct btree *btree, const uint64_t *key);
 int runtime_btree_add(struct btree *btree, const uint64_t *key);
 /* Returns 1 if the key was removed, or 0 if it did not exist. */
 int runtime_btree_remove(struct btree *btree, const uint64_t *key);
+
+/* If many nodes are free, moves some of the last nodes into them and releases the memory that this
+ * vacates. That counts as a change. Returns false if it did nothing. O(log keys). */
+bool runtime_btree_shrink(struct btree *btree);
 
 /* These return the next greater or smaller key, or NULL. If `with` is set, an equal key matches
  * too. Usually O(1) when starting from the key that was read last. */

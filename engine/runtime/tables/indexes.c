@@ -40,6 +40,13 @@ bool runtime_indexes_trim(struct rows *rows) {
     return rows->dropped.at != NULL;
 }
 
+bool runtime_indexes_shrink(struct rows *rows) {
+    for (uint32_t i = 0; i < ROWS_INDEXES_MAX; i++)
+        if (rows->indexes[i].schema != NULL && runtime_btree_shrink(&rows->btrees[i]))
+            return true;
+    return false;
+}
+
 void runtime_index_drop(struct rows *rows, uint32_t number) {
     rows->indexes[number] = (struct row_index){0};
     runtime_index_forget(rows, &rows->btrees[number]);

@@ -122,6 +122,9 @@ void runtime_index_drop(struct rows *rows, uint32_t number);
 void runtime_index_forget(struct rows *rows, struct btree *btree);
 /* Frees some of that memory. Returns false if none remains. */
 bool runtime_indexes_trim(struct rows *rows);
+/* Between transactions: runtime_btree_shrink for the first index that needs it. Returns false if
+ * none does. */
+bool runtime_indexes_shrink(struct rows *rows);
 
 /* Sizes the undo log for the largest transaction. Call between transactions. NO_MEMORY. */
 int runtime_indexes_fit(struct runtime *runtime);

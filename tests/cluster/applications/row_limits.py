@@ -1,6 +1,11 @@
 """Sweeps the limits of rows and calls in ABI 1 through a node and a gateway: row, key and index sizes around each power of two and up to
-the limit, 16 indexes, and changes, work and memory per call. Rows are compared with a model before and after a crash."""
+the limit, 16 indexes, and changes, work and memory per call. Rows are compared with a model before and after a crash.
+An idle node returns the memory of deleted rows."""
+import pathlib
+import re
+
 from lib import local, scenario
+from lib.process import wait_until
 from lib.solo import Solo
 
 SERVICE = "sizes.v1.Sizes"
@@ -240,6 +245,22 @@ def call_limits(solo, tables):
         assert call(solo, "Allocate", count=size) == [1], size
 
 
+def resident_bytes(process):
+    return 1024 * int(re.search(r"RssAnon:\s*(\d+)", pathlib.Path(f"/proc/{process.pid}/status").read_text()).group(1))
+
+
+def memory_is_returned(solo, table):
+    """Other memory of the node may grow meanwhile, so this expects only half of the rows' size."""
+    batches = range(1000, 13000, 1000)
+    for first in batches:
+        call(solo, "Put", table=table, from_=first, count=1000)
+    full = resident_bytes(solo.node)
+    for first in batches:
+        call(solo, "Delete", table=table, from_=first, count=1000)
+    wait_until(lambda: full - resident_bytes(solo.node) > len(batches) * 1000 * ROW_BYTES / 2, 120, "the node returns memory",
+               alive=[solo.node])
+
+
 def run(cluster):
     solo = Solo(cluster, local.free_port(), "--max-transaction-bytes", "64K")
     past_the_schema_limits(solo)
@@ -254,6 +275,7 @@ def run(cluster):
     response_limit(solo, len(tables) - 1)
     compare(solo, tables)
     call_limits(solo, tables)
+    memory_is_returned(solo, len(tables) - 1)
     change(solo, tables, 5)
     solo.restart()
     compare(solo, tables)

@@ -1,6 +1,6 @@
 runtime_test_lib = static_library('runtime_test', 'support.c', dependencies: [runtime_dep, cmocka_dep])
 runtime_test_dep = declare_dependency(link_with: runtime_test_lib, dependencies: [runtime_dep, cmocka_dep])
-foreach name : ['bank', 'btree', 'execute', 'flat', 'growth', 'level', 'pauses', 'results', 'snapshot', 'table']
+foreach name : ['bank', 'btree', 'execute', 'flat', 'growth', 'level', 'pauses', 'results', 'snapshot', 'table', 'zero_pages']
   test('runtime_' + name, executable('test_runtime_' + name, 'test_' + name + '.c', dependencies: runtime_test_dep,
     link_args: name == 'growth' ? '-Wl,--wrap=mremap' : []), suite: name == 'growth' ? slow_unit + ['long'] : 'unit', timeout: 120)
 endforeach
@@ -42,6 +42,11 @@ foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new'
 endforeach
 test('runtime_blobs', executable('test_runtime_blobs', 'test_blobs.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 300)
+# By hand, for the figures in docs/how-to/size.md: build/tests/unit/runtime/test_runtime_density build/tests/unit/runtime/density.set 1000000
+density_set = custom_target('density_set', input: 'density.proto', output: 'density.set', depend_files: '../../../include/maroon/options.proto',
+  command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
+test('runtime_density', executable('test_runtime_density', 'test_density.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
+  args: [density_set, '50000'], suite: 'unit', timeout: 300)
 test('runtime_random', executable('test_runtime_random', 'test_random.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 120)
 test('runtime_import', executable('test_runtime_import', 'test_import.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),

@@ -236,6 +236,35 @@ static void test_filled_at_sizes_beyond_the_first_mapping(void **state) {
     free(keys);
 }
 
+/* Nodes move while keys come and go, until little more than the root is left. */
+static void test_shrinking(void **state) {
+    (void)state;
+    const uint32_t words[] = {6, 9, BTREE_KEY_WORDS_MAX};
+    for (uint32_t w = 0; w < 3; w++) {
+        struct model *model = calloc(1, sizeof *model);
+        uint64_t seed = 99, shrunk = 0;
+        assert_non_null(model);
+        assert_int_equal(runtime_btree_open(&model->btree, words[w]), 0);
+        for (uint32_t i = 0; i < KEYS; i++)
+            change(model, i * 7919 % KEYS, true);
+        for (uint32_t i = 0; i < KEYS; i++) {
+            change(model, i * 4999 % KEYS, false);
+            if (i % 500 != 499)
+                continue;
+            const uint32_t other = (uint32_t)(draw(&seed) % KEYS);
+            look(model, other);
+            shrunk += runtime_btree_shrink(&model->btree);
+            look(model, other);
+            change(model, other, true);
+            check(model);
+        }
+        assert_true(shrunk > 0);
+        assert_true((uint64_t)model->btree.node_count * model->btree.node_bytes < 320 << 10);
+        runtime_btree_close(&model->btree);
+        free(model);
+    }
+}
+
 static void test_a_span_goes_from_its_end(void **state) {
     (void)state;
     const uint64_t step_bytes = 1 << 20;
@@ -256,8 +285,10 @@ static void test_a_span_goes_from_its_end(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_random_changes), cmocka_unit_test(test_in_order),
+        cmocka_unit_test(test_random_changes),
+        cmocka_unit_test(test_in_order),
         cmocka_unit_test(test_filled),
+        cmocka_unit_test(test_shrinking),
         cmocka_unit_test(test_filled_at_sizes_beyond_the_first_mapping),
         cmocka_unit_test(test_a_span_goes_from_its_end)};
     return cmocka_run_group_tests(tests, NULL, NULL);
