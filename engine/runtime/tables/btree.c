@@ -5,69 +5,27 @@
 
 #include <maroon/error.h>
 
+#include "runtime/tables/btree_nodes.h"
 #include "runtime/tables/words.h"
 #include "schema/struct_copy.h"
 
-#define NODE_LEAST_BYTES 512
-#define NODE_MOST_BYTES 4096
 #define CACHE_LINE_BYTES 64
-#define NODE_KEYS 32       /* wanted of a node */
-#define NODE_LEAST_KEYS 16 /* long keys get larger nodes, so that BTREE_LEVELS_MAX is enough */
-#define STEP_BYTES (UINT64_C(1) << 20)      /* least that it grows by */
-#define RESERVED_BYTES (UINT64_C(64) << 30) /* of address space: so far it grows without a move */
-#define SPARE_BYTES (UINT64_C(256) << 10)   /* of free nodes that are not worth releasing */
-#define SHRINK_NODES 256                    /* per step */
 
 /* Where a key was sought or added. They lie in the first nodes, which are no others. */
 struct met {
     uint32_t node, place; /* 0: nowhere */
 };
 #define MET_SHIFT 10
-#define MET_BYTES ((uint32_t)sizeof(struct met) << MET_SHIFT)
+static_assert(sizeof(struct met) << MET_SHIFT == MET_BYTES, "they fill the first nodes");
 
-struct node {
-    uint16_t count; /* of keys in a leaf, of children in another */
-    uint16_t level; /* 0: leaf */
-    uint32_t next;  /* of free ones */
-};
+/* A packed tree adds no positions, and keeps the keys that it returns in their place. */
+enum copy { COPY_FOUND, COPY_NEAR, COPY_COUNT };
+static_assert(COPY_COUNT * sizeof(struct btree_copy) <= MET_BYTES, "they fit");
 
-static uint32_t node_bytes_for(uint32_t key_words) {
-    uint32_t bytes = NODE_LEAST_BYTES;
-    while ((bytes < NODE_KEYS * key_words * sizeof(uint64_t) && bytes < NODE_MOST_BYTES) ||
-           bytes < NODE_LEAST_KEYS * key_words * sizeof(uint64_t))
-        bytes *= 2;
-    return bytes;
-}
-static uint32_t leaf_max_for(uint32_t key_words) {
-    return (node_bytes_for(key_words) - (uint32_t)sizeof(struct node)) /
-           (key_words * (uint32_t)sizeof(uint64_t));
-}
-static uint32_t inner_max_for(uint32_t key_words) {
-    return (node_bytes_for(key_words) - (uint32_t)sizeof(struct node)) /
-           (key_words * (uint32_t)sizeof(uint64_t) + (uint32_t)sizeof(uint32_t));
-}
-
-static inline struct node *node_at(const struct btree *btree, uint32_t number) {
-    return (void *)((uint8_t *)btree->nodes.at + (uint64_t)number * btree->node_bytes);
-}
-static inline uint64_t *key_at(const struct btree *btree, struct node *node, uint32_t place) {
-    return (uint64_t *)(void *)(node + 1) + (uint64_t)place * btree->key_words;
-}
-/* At the node's end, behind room for all keys. */
-static inline uint32_t *child_at(const struct btree *btree, struct node *node, uint32_t place) {
-    return (uint32_t *)(void *)((uint8_t *)node + btree->node_bytes) - btree->inner_max + place;
-}
-static inline uint32_t count_max(const struct btree *btree, const struct node *node) {
-    return node->level == 0 ? btree->leaf_max : btree->inner_max;
-}
-
-/* Mostly the first words tell. */
-static inline int compare(const struct btree *btree, const uint64_t *a, const uint64_t *b) {
-    uint32_t i = 0;
-    while (a[i] == b[i])
-        if (++i == btree->key_words)
-            return 0;
-    return a[i] < b[i] ? -1 : 1;
+static inline bool is_half_full(const struct btree *btree, struct node *node) {
+    return is_packed(btree, node)
+               ? runtime_packed_used_bytes(btree, node) >= runtime_packed_room_bytes(btree) / 2
+               : node->count >= count_max(btree, node) / 2;
 }
 
 /* How many of the first `count` keys are below this one, or equal to it where `with` is set. */
@@ -116,9 +74,9 @@ static inline void fetch_node(const struct btree *btree, uint32_t number) {
         __builtin_prefetch(bytes + at);
 }
 
-/* To the leaf where the key is or would be, and its place there. Separator 0 is no key: it counts as
- * the least. */
-static void descend(struct btree *btree, const uint64_t *key, struct btree_path *path) {
+/* Returns the leaf where the key is or would be. Separator 0 is no key: it counts as the least. */
+static inline __attribute__((always_inline)) struct node *
+find_leaf(struct btree *btree, const uint64_t *key, struct btree_path *path) {
     uint32_t number = btree->root;
     bool edge = true;
     for (uint32_t level = btree->level_count - 1; level > 0; level--) {
@@ -130,11 +88,28 @@ static void descend(struct btree *btree, const uint64_t *key, struct btree_path 
         edge &= place + 1 == node->count;
         fetch_node(btree, number);
     }
-    struct node *leaf = node_at(btree, number);
     path->steps[0].node = number;
-    path->steps[0].place = rank(btree, key_at(btree, leaf, 0), leaf->count, key, false);
     if (edge)
         btree->edge = number;
+    return node_at(btree, number);
+}
+
+void runtime_btree_find_leaf(struct btree *btree, const uint64_t *key, struct btree_path *path) {
+    (void)find_leaf(btree, key, path);
+}
+
+/* Also finds the key's place in that leaf. */
+static void descend(struct btree *btree, const uint64_t *key, struct btree_path *path) {
+    struct node *leaf = find_leaf(btree, key, path);
+    path->steps[0].place = rank(btree, key_at(btree, leaf, 0), leaf->count, key, false);
+}
+
+/* The same in a packed tree. Returns whether the key is there. */
+static bool descend_packed(struct btree *btree, const uint64_t *key, struct btree_path *path,
+                           struct packed_key *ret_packed) {
+    struct node *leaf = find_leaf(btree, key, path);
+    runtime_packed_key(btree, key, ret_packed);
+    return runtime_packed_find(btree, leaf, ret_packed, &path->steps[0].place);
 }
 
 /* ---- places that were met ---- */
@@ -210,89 +185,6 @@ static struct met *meet_added(const struct btree *btree, const uint64_t *key, bo
     return met;
 }
 
-/* ---- nodes ---- */
-
-/* Room for so many bytes of nodes; all but the last of those that there are hold something. */
-static int nodes_room(struct btree *btree, uint64_t wanted_bytes) {
-    uint64_t length_bytes = btree->nodes.length_bytes + btree->nodes.length_bytes / 8 + STEP_BYTES;
-    int error = 0;
-    if (length_bytes < wanted_bytes)
-        length_bytes = wanted_bytes;
-    if (length_bytes > btree->nodes.reserved_bytes)
-        error = runtime_span_reserve(&btree->nodes, 2 * length_bytes);
-    if (error == 0)
-        error = runtime_span_extend(&btree->nodes, length_bytes);
-    if (error == 0)
-        runtime_span_large(btree->nodes.at, length_bytes);
-    return error;
-}
-
-/* There are so many free ones. */
-static int nodes_ready(struct btree *btree, uint32_t count) {
-    uint64_t wanted_bytes = (uint64_t)(btree->node_count + count) * btree->node_bytes;
-    if (btree->free_count >= count || wanted_bytes <= btree->nodes.length_bytes)
-        return 0;
-    return nodes_room(btree, wanted_bytes);
-}
-
-static uint32_t node_take(struct btree *btree, uint32_t level) {
-    uint32_t number = btree->free;
-    if (number != 0) {
-        btree->free = node_at(btree, number)->next;
-        btree->free_count--;
-    } else {
-        number = btree->node_count++;
-        assert((uint64_t)btree->node_count * btree->node_bytes <= btree->nodes.length_bytes);
-    }
-    *node_at(btree, number) = (struct node){.level = (uint16_t)level};
-    return number;
-}
-
-/* The predecessor of a free node in the list. The first one has none, and any value here. */
-static uint32_t *previous_free(const struct btree *btree, uint32_t number) {
-    return child_at(btree, node_at(btree, number), 0);
-}
-
-static void node_give(struct btree *btree, uint32_t number) {
-    *node_at(btree, number) = (struct node){.next = btree->free}; /* and nothing is met there */
-    if (btree->free != 0)
-        *previous_free(btree, btree->free) = number;
-    btree->free = number;
-    btree->free_count++;
-}
-
-int runtime_btree_open(struct btree *btree, uint32_t key_words) {
-    assert(key_words > 0 && key_words <= BTREE_KEY_WORDS_MAX);
-    *btree = (struct btree){.key_words = key_words,
-                            .node_bytes = node_bytes_for(key_words),
-                            .leaf_max = leaf_max_for(key_words),
-                            .inner_max = inner_max_for(key_words),
-                            .level_count = 1,
-                            .node_count = MET_BYTES / node_bytes_for(key_words)};
-    int error = runtime_span_open(&btree->nodes, STEP_BYTES, RESERVED_BYTES);
-    if (error == 0)
-        btree->root = node_take(btree, 0);
-    return error;
-}
-
-void runtime_btree_close(struct btree *btree) {
-    runtime_span_close(&btree->nodes);
-    memset(btree, 0, sizeof *btree);
-}
-
-/* Half full, and at each level one node at the edge; then what it grows by ahead of need. */
-uint64_t runtime_btree_bytes(uint32_t key_words, uint64_t key_count) {
-    uint64_t nodes = BTREE_LEVELS_MAX + 2, level_count = key_count;
-    uint32_t least = leaf_max_for(key_words) / 2;
-    do {
-        level_count /= least;
-        nodes += level_count;
-        least = inner_max_for(key_words) / 2;
-    } while (level_count > 0);
-    uint64_t bytes = MET_BYTES + nodes * node_bytes_for(key_words);
-    return bytes + bytes / 8 + 2 * STEP_BYTES;
-}
-
 /* ---- all at once ---- */
 
 /* Above `count` nodes from `first` on. Returns how many it took. */
@@ -300,18 +192,17 @@ static uint32_t fill_above(struct btree *btree, uint32_t first, uint32_t count, 
     uint32_t taken = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (i % btree->inner_max == 0) {
-            (void)node_take(btree, level);
+            (void)runtime_btree_node_take(btree, level);
             taken++;
         }
         struct node *node = node_at(btree, btree->node_count - 1);
-        memcpy(key_at(btree, node, node->count), key_at(btree, node_at(btree, first + i), 0),
-               btree->key_words * sizeof(uint64_t));
+        key_copy(btree, node_at(btree, first + i), 0, key_at(btree, node, node->count));
         *child_at(btree, node, node->count++) = first + i;
     }
     return taken;
 }
 
-/* The exact number of nodes that runtime_btree_fill takes. */
+/* The number of nodes that runtime_btree_fill takes; in a packed tree, an upper bound. */
 static uint64_t nodes_when_dense(const struct btree *btree, uint64_t key_count) {
     uint64_t level_nodes = (key_count + btree->leaf_max - 1) / btree->leaf_max;
     uint64_t nodes = level_nodes;
@@ -322,27 +213,44 @@ static uint64_t nodes_when_dense(const struct btree *btree, uint64_t key_count) 
     return nodes;
 }
 
+/* Fills an empty leaf, and returns how many of the keys it took. */
+static uint64_t fill_leaf(struct btree *btree, struct node *leaf, const uint64_t *keys,
+                          uint64_t count) {
+    struct packed_key packed;
+    if (!runtime_btree_is_packed(btree)) {
+        leaf->count = (uint16_t)(count < btree->leaf_max ? count : btree->leaf_max);
+        const size_t length_bytes = (size_t)leaf->count * btree->key_words * sizeof keys[0];
+        memcpy(key_at(btree, leaf, 0), keys, length_bytes);
+        btree->key_bytes += length_bytes;
+        return leaf->count;
+    }
+    for (; leaf->count < count; keys += btree->key_words) {
+        runtime_packed_key(btree, keys, &packed);
+        if (!runtime_packed_fits(btree, leaf, &packed))
+            break;
+        runtime_packed_put(btree, leaf, leaf->count, &packed);
+    }
+    btree->key_bytes += runtime_packed_used_bytes(btree, leaf);
+    return leaf->count;
+}
+
 int runtime_btree_fill(struct btree *btree, const uint64_t *keys, uint64_t count) {
     assert(btree->key_count == 0 && btree->level_count == 1 && btree->free_count == 0);
     uint64_t nodes = btree->root + nodes_when_dense(btree, count);
-    int error = nodes_room(btree, nodes * btree->node_bytes);
+    int error = runtime_btree_nodes_room(btree, nodes * btree->node_bytes);
     if (error != 0 || count == 0)
         return error;
     btree->node_count = btree->root; /* which is empty, and the only one */
     uint32_t first = btree->root;
-    for (uint64_t done = 0, some; done < count; done += some) {
-        struct node *node = node_at(btree, node_take(btree, 0));
-        some = count - done < btree->leaf_max ? count - done : btree->leaf_max;
-        memcpy(key_at(btree, node, 0), &keys[done * btree->key_words],
-               some * btree->key_words * sizeof(uint64_t));
-        node->count = (uint16_t)some;
-    }
+    for (uint64_t done = 0; done < count;)
+        done += fill_leaf(btree, node_at(btree, runtime_btree_node_take(btree, 0)),
+                          &keys[done * btree->key_words], count - done);
     for (uint32_t level_count = btree->node_count - first; level_count > 1;) {
         uint32_t above = btree->node_count;
         level_count = fill_above(btree, first, level_count, btree->level_count++);
         first = above;
     }
-    assert(btree->node_count == nodes);
+    assert(btree->node_count <= nodes);
     btree->root = first;
     btree->key_count = count;
     btree->changes++;
@@ -380,7 +288,7 @@ static void entry_drop(const struct btree *btree, struct node *node, uint32_t pl
  * put at the end of all leaves the old one full: ascending keys make a dense tree. */
 static uint32_t split(struct btree *btree, uint32_t number, uint32_t place, bool last,
                       const uint64_t *key, uint32_t child) {
-    uint32_t fresh = node_take(btree, node_at(btree, number)->level);
+    uint32_t fresh = runtime_btree_node_take(btree, node_at(btree, number)->level);
     struct node *left = node_at(btree, number), *right = node_at(btree, fresh);
     uint32_t keep = last && place == left->count ? left->count : left->count / 2u;
     right->count = (uint16_t)(left->count - keep);
@@ -394,6 +302,8 @@ static uint32_t split(struct btree *btree, uint32_t number, uint32_t place, bool
 }
 
 void runtime_btree_seek(struct btree *btree, const uint64_t *key) {
+    if (runtime_btree_is_packed(btree))
+        return;
     struct met *met = met_by(btree, key, 1);
     btree->sought.leaf_only = true;
     if (is_behind(btree, key)) {
@@ -410,37 +320,83 @@ void runtime_btree_seek(struct btree *btree, const uint64_t *key) {
     struct_copy(btree->sought.key, key, btree->key_words * sizeof key[0]);
 }
 
-/* Into a leaf that is full, and from there up. Returns 1. */
-static int add_above(struct btree *btree, const struct btree_path *path, const uint64_t *new_key) {
+static bool is_right_edge(const struct btree *btree, const struct btree_path *path) {
+    bool edge = true;
+    for (uint32_t level = 1; level < btree->level_count; level++)
+        edge &= path->steps[level].place + 1u == node_at(btree, path->steps[level].node)->count;
+    return edge;
+}
+
+/* Puts an entry into the path's node at `level`, and splits full nodes from there up. */
+static void add_above(struct btree *btree, const struct btree_path *path, uint32_t level,
+                      const uint64_t *new_key, uint32_t child) {
     uint64_t key[BTREE_KEY_WORDS_MAX];
-    uint32_t child = 0;
-    btree->key_count++;
-    btree->changes++;
+    const bool last = is_right_edge(btree, path);
     btree->last.node = btree->edge = 0;
     memcpy(key, new_key, btree->key_words * sizeof key[0]);
-    bool last = true; /* whether the path is the right edge */
-    for (uint32_t level = 1; level < btree->level_count; level++)
-        last &= path->steps[level].place + 1u == node_at(btree, path->steps[level].node)->count;
-    for (uint32_t level = 0; level < btree->level_count; level++) {
+    for (; level < btree->level_count; level++) {
         uint32_t number = path->steps[level].node;
         struct node *node = node_at(btree, number);
         uint32_t place = path->steps[level].place + (level > 0);
         if (node->count < count_max(btree, node)) {
             entry_put(btree, node, place, key, child);
-            return 1;
+            return;
         }
         child = split(btree, number, place, last, key, child);
         memcpy(key, key_at(btree, node_at(btree, child), 0), btree->key_words * sizeof key[0]);
     }
     assert(btree->level_count < BTREE_LEVELS_MAX);
-    uint32_t root = node_take(btree, btree->level_count++);
+    uint32_t root = runtime_btree_node_take(btree, btree->level_count++);
     entry_put(btree, node_at(btree, root), 0, key, btree->root);
     entry_put(btree, node_at(btree, root), 1, key, child);
     btree->root = root;
+}
+
+/* Records that a key of this size was added or, if it is negative, removed. Returns 1. */
+static inline int count_change(struct btree *btree, int64_t key_bytes) {
+    btree->key_count += key_bytes > 0 ? 1 : UINT64_MAX;
+    btree->key_bytes += (uint64_t)key_bytes;
+    btree->changes++;
     return 1;
 }
 
+/* As split and add_above, for a packed leaf. */
+static void split_packed(struct btree *btree, const struct btree_path *path,
+                         const struct packed_key *packed) {
+    uint64_t separator[BTREE_KEY_WORDS_MAX];
+    const uint32_t fresh = runtime_btree_node_take(btree, 0), place = path->steps[0].place;
+    struct node *left = node_at(btree, path->steps[0].node), *right = node_at(btree, fresh);
+    if (place < left->count || !is_right_edge(btree, path))
+        runtime_packed_balance(btree, left, right);
+    if (place < left->count)
+        runtime_packed_put(btree, left, place, packed);
+    else
+        runtime_packed_put(btree, right, place - left->count, packed);
+    key_copy(btree, right, 0, separator);
+    add_above(btree, path, 1, separator, fresh);
+}
+
+__attribute__((noinline)) static int add_packed(struct btree *btree, const uint64_t *key) {
+    struct btree_path path;
+    struct packed_key packed;
+    if (descend_packed(btree, key, &path, &packed))
+        return 0;
+    struct node *leaf = node_at(btree, path.steps[0].node);
+    if (runtime_packed_fits(btree, leaf, &packed)) {
+        runtime_packed_put(btree, leaf, path.steps[0].place, &packed);
+    } else {
+        int error = runtime_btree_nodes_ready(btree, btree->level_count + 1);
+        if (error != 0)
+            return error;
+        split_packed(btree, &path, &packed);
+    }
+    btree->last.node = 0;
+    return count_change(btree, runtime_packed_key_bytes(&packed));
+}
+
 int runtime_btree_add(struct btree *btree, const uint64_t *key) {
+    if (runtime_btree_is_packed(btree))
+        return add_packed(btree, key);
     if (btree->sought.changes != btree->changes + 1 || compare(btree, btree->sought.key, key) != 0)
         runtime_btree_seek(btree, key);
     uint32_t number = btree->sought.path.steps[0].node, place = btree->sought.path.steps[0].place;
@@ -448,38 +404,32 @@ int runtime_btree_add(struct btree *btree, const uint64_t *key) {
     if (place < node->count && compare(btree, key_at(btree, node, place), key) == 0)
         return 0;
     if (node->count == btree->leaf_max) {
-        int error = nodes_ready(btree, btree->level_count + 1);
+        int error = runtime_btree_nodes_ready(btree, btree->level_count + 1);
         if (error != 0)
             return error;
         if (btree->sought.leaf_only)
             descend(btree, key, &btree->sought.path);
-        return add_above(btree, &btree->sought.path, key);
+        add_above(btree, &btree->sought.path, 0, key, 0);
+        return count_change(btree, plain_bytes(btree));
     }
     entry_put(btree, node, place, key, 0);
     btree->last.place += number == btree->last.node && place <= btree->last.place;
     *met_by(btree, key, 1) = (struct met){number, place};
-    btree->key_count++;
-    btree->changes++;
-    return 1;
+    return count_change(btree, plain_bytes(btree));
 }
 
-/* Child `place` of the node and the one before it become one, or share what they have. */
-static void even_out(struct btree *btree, struct node *parent, uint32_t place) {
-    uint32_t number = *child_at(btree, parent, place);
-    struct node *left = node_at(btree, *child_at(btree, parent, place - 1));
-    struct node *right = node_at(btree, number);
-    uint64_t *separator = key_at(btree, parent, place);
-    size_t key_bytes = btree->key_words * sizeof separator[0];
-    uint32_t sum = (uint32_t)left->count + right->count;
-    memcpy(key_at(btree, right, 0), right->level > 0 ? separator : key_at(btree, right, 0),
-           key_bytes);
-    if (sum <= count_max(btree, left)) {
-        entries_copy(btree, left, left->count, right, 0, right->count);
-        left->count = (uint16_t)sum;
-        entry_drop(btree, parent, place);
-        node_give(btree, number);
-        return;
-    }
+/* As runtime_packed_merge and runtime_packed_balance, for other nodes. */
+static bool merge(const struct btree *btree, struct node *left, struct node *right) {
+    const uint32_t sum = (uint32_t)left->count + right->count;
+    if (sum > count_max(btree, left))
+        return false;
+    entries_copy(btree, left, left->count, right, 0, right->count);
+    left->count = (uint16_t)sum;
+    return true;
+}
+
+static void balance(const struct btree *btree, struct node *left, struct node *right) {
+    const uint32_t sum = (uint32_t)left->count + right->count;
     uint32_t keep = sum / 2;
     if (left->count > keep) {
         uint32_t more = left->count - keep;
@@ -492,7 +442,23 @@ static void even_out(struct btree *btree, struct node *parent, uint32_t place) {
     }
     left->count = (uint16_t)keep;
     right->count = (uint16_t)(sum - keep);
-    memcpy(separator, key_at(btree, right, 0), key_bytes);
+}
+
+/* Child `place` of the node and the one before it become one, or share what they have. */
+static void even_out(struct btree *btree, struct node *parent, uint32_t place) {
+    uint32_t number = *child_at(btree, parent, place);
+    struct node *left = node_at(btree, *child_at(btree, parent, place - 1));
+    struct node *right = node_at(btree, number);
+    const bool packed = is_packed(btree, right);
+    if (right->level > 0)
+        key_copy(btree, parent, place, key_at(btree, right, 0));
+    if ((packed ? runtime_packed_merge : merge)(btree, left, right)) {
+        entry_drop(btree, parent, place);
+        runtime_btree_node_give(btree, number);
+        return;
+    }
+    (packed ? runtime_packed_balance : balance)(btree, left, right);
+    key_copy(btree, right, 0, key_at(btree, parent, place));
 }
 
 /* The leaf of the key that was read last, if it is this one; NULL: it is another. */
@@ -503,15 +469,50 @@ static struct node *last_leaf(const struct btree *btree, const uint64_t *key) {
     return node;
 }
 
+/* After a key was dropped from the path's leaf. */
+static void rebalance(struct btree *btree, const struct btree_path *path) {
+    btree->last.node = btree->edge = 0;
+    for (uint32_t level = 1; level < btree->level_count; level++) {
+        struct node *node = node_at(btree, path->steps[level - 1].node);
+        struct node *parent = node_at(btree, path->steps[level].node);
+        const uint32_t place = path->steps[level].place;
+        if (is_half_full(btree, node))
+            break;
+        if (parent->count > 1) {
+            even_out(btree, parent, place > 0 ? place : 1);
+        } else if (node->count == 0) { /* the only child, at the right edge */
+            entry_drop(btree, parent, 0);
+            runtime_btree_node_give(btree, path->steps[level - 1].node);
+        }
+    }
+    for (struct node *root = node_at(btree, btree->root); root->level > 0 && root->count == 1;
+         root = node_at(btree, btree->root)) {
+        uint32_t old = btree->root;
+        btree->root = *child_at(btree, root, 0);
+        btree->level_count--;
+        runtime_btree_node_give(btree, old);
+    }
+}
+
+__attribute__((noinline)) static int remove_packed(struct btree *btree, const uint64_t *key) {
+    struct btree_path path;
+    struct packed_key packed;
+    if (!descend_packed(btree, key, &path, &packed))
+        return 0;
+    runtime_packed_drop(btree, node_at(btree, path.steps[0].node), path.steps[0].place, 1);
+    rebalance(btree, &path);
+    return count_change(btree, -(int64_t)runtime_packed_key_bytes(&packed));
+}
+
 int runtime_btree_remove(struct btree *btree, const uint64_t *key) {
     struct btree_path path;
+    if (runtime_btree_is_packed(btree))
+        return remove_packed(btree, key);
     struct node *last = last_leaf(btree, key);
     if (last != NULL && last->count > btree->leaf_max / 2) { /* it stays half full */
         entry_drop(btree, last, btree->last.place);
         btree->last.node = btree->last.place < last->count ? btree->last.node : 0;
-        btree->key_count--;
-        btree->changes++;
-        return 1;
+        return count_change(btree, -plain_bytes(btree));
     }
     descend(btree, key, &path);
     struct node *node = node_at(btree, path.steps[0].node);
@@ -519,80 +520,8 @@ int runtime_btree_remove(struct btree *btree, const uint64_t *key) {
     if (place == node->count || compare(btree, key_at(btree, node, place), key) != 0)
         return 0;
     entry_drop(btree, node, place);
-    btree->key_count--;
-    btree->last.node = btree->edge = 0;
-    btree->changes++;
-    for (uint32_t level = 1; level < btree->level_count; level++) {
-        node = node_at(btree, path.steps[level - 1].node);
-        struct node *parent = node_at(btree, path.steps[level].node);
-        place = path.steps[level].place;
-        if (node->count >= count_max(btree, node) / 2)
-            break;
-        if (parent->count > 1) {
-            even_out(btree, parent, place > 0 ? place : 1);
-        } else if (node->count == 0) { /* the only child, at the right edge */
-            entry_drop(btree, parent, 0);
-            node_give(btree, path.steps[level - 1].node);
-        }
-    }
-    for (node = node_at(btree, btree->root); node->level > 0 && node->count == 1;
-         node = node_at(btree, btree->root)) {
-        uint32_t old = btree->root;
-        btree->root = *child_at(btree, node, 0);
-        btree->level_count--;
-        node_give(btree, old);
-    }
-    return 1;
-}
-
-/* ---- returning memory ---- */
-
-static void free_unlink(struct btree *btree, uint32_t number) {
-    const uint32_t next = node_at(btree, number)->next, previous = *previous_free(btree, number);
-    *(btree->free == number ? &btree->free : &node_at(btree, previous)->next) = next;
-    if (next != 0)
-        *previous_free(btree, next) = previous;
-    btree->free_count--;
-}
-
-/* Moves a node to a free one. The path to any key under it leads through its parent. */
-static void node_move(struct btree *btree, uint32_t number) {
-    struct node *node = node_at(btree, number), *leaf = node;
-    uint32_t *link = &btree->root;
-    if (number != btree->root) {
-        struct btree_path path;
-        while (leaf->level > 0)
-            leaf = node_at(btree, *child_at(btree, leaf, 0));
-        descend(btree, key_at(btree, leaf, 0), &path);
-        link = child_at(btree, node_at(btree, path.steps[node->level + 1].node),
-                        path.steps[node->level + 1].place);
-    }
-    assert(*link == number && btree->free != 0);
-    *link = node_take(btree, 0);
-    memcpy(node_at(btree, *link), node, btree->node_bytes);
-    *node = (struct node){0}; /* so that no cached position matches it */
-}
-
-bool runtime_btree_shrink(struct btree *btree) {
-    if ((uint64_t)btree->free_count * btree->node_bytes <= SPARE_BYTES ||
-        btree->free_count <= btree->node_count / 8)
-        return false;
-    /* The rest of the last huge page is resident too. */
-    uint64_t end_bytes = (uint64_t)btree->node_count * btree->node_bytes + SPAN_LARGE_BYTES;
-    if (end_bytes > btree->nodes.length_bytes)
-        end_bytes = btree->nodes.length_bytes;
-    for (uint32_t i = 0; i < SHRINK_NODES && btree->free_count > 0; i++) {
-        const uint32_t last = --btree->node_count;
-        if (node_at(btree, last)->count == 0 && last != btree->root)
-            free_unlink(btree, last);
-        else
-            node_move(btree, last);
-    }
-    btree->changes++;
-    btree->last.node = btree->edge = 0;
-    runtime_span_discard(node_at(btree, btree->node_count),
-                         end_bytes - (uint64_t)btree->node_count * btree->node_bytes);
-    return true;
+    rebalance(btree, &path);
+    return count_change(btree, -plain_bytes(btree));
 }
 
 /* ---- reading ---- */
@@ -602,6 +531,7 @@ struct leaf {
     uint32_t number, parent, nth;
 };
 
+/* In a packed tree, only btree->last is of use afterwards. */
 static const uint64_t *read_key(struct btree *btree, struct leaf leaf, uint32_t place) {
     btree->last.node = leaf.number;
     btree->last.place = place;
@@ -672,13 +602,76 @@ near_any(struct btree *btree, const uint64_t *key, bool with, bool before) {
     switch (btree->key_words) {
     case 2: return near_key(btree, 2, key, with, before);
     case 3: return near_key(btree, 3, key, with, before);
-    default: return near_key(btree, btree->key_words, key, with, before); /* any other */
+    default: /* any other */
+        return runtime_btree_is_packed(btree)
+                   ? NULL
+                   : near_key(btree, btree->key_words, key, with, before);
     }
+}
+
+/* Reads the key at `place` of the path's leaf, or else the first one after that leaf. */
+static inline const uint64_t *read_from(struct btree *btree, const struct btree_path *path,
+                                        uint32_t place) {
+    const struct node *node = node_at(btree, path->steps[0].node);
+    uint32_t level = 0;
+    if (place < node->count)
+        return read_key(btree, path_leaf(btree, path), place);
+    do { /* up to where there is a next one, then down to its first */
+        if (++level >= btree->level_count)
+            return NULL;
+        node = node_at(btree, path->steps[level].node);
+        place = path->steps[level].place + 1;
+    } while (place == node->count);
+    return read_key(btree, edge_leaf(btree, path->steps[level].node, place, false), 0);
+}
+
+/* Reads the key before `place` of the path's leaf. */
+static inline const uint64_t *read_before(struct btree *btree, const struct btree_path *path,
+                                          uint32_t place) {
+    uint32_t level = 0;
+    if (place > 0)
+        return read_key(btree, path_leaf(btree, path), place - 1);
+    do {
+        if (++level >= btree->level_count)
+            return NULL;
+        place = path->steps[level].place;
+    } while (place == 0);
+    const struct leaf leaf = edge_leaf(btree, path->steps[level].node, place - 1, true);
+    return read_key(btree, leaf, node_at(btree, leaf.number)->count - 1u);
+}
+
+static const uint64_t *unpack(const struct btree *btree, struct node *leaf, uint32_t place,
+                              enum copy which) {
+    struct btree_copy *copy = (struct btree_copy *)btree->nodes.at + which;
+    copy->stored = runtime_packed_read(btree, leaf, place, copy->key);
+    return copy->key;
+}
+
+/* `key` may be the copy that this returned last. */
+__attribute__((noinline)) static const uint64_t *
+find_packed(struct btree *btree, const uint64_t *key, bool with, bool before) {
+    const struct btree_copy *last = (const struct btree_copy *)btree->nodes.at + COPY_FOUND;
+    const bool continues = !with && btree->last.node != 0 && compare(btree, last->key, key) == 0;
+    const uint32_t next = btree->last.place + (before ? UINT32_MAX : 1);
+    btree->last.run = continues ? btree->last.run + 1 : 0;
+    if (continues && next < node_at(btree, btree->last.node)->count) {
+        btree->last.place = next;
+    } else {
+        struct btree_path path;
+        struct packed_key packed;
+        const bool found = descend_packed(btree, key, &path, &packed);
+        const uint32_t place = path.steps[0].place + (found && with == before);
+        if ((before ? read_before(btree, &path, place) : read_from(btree, &path, place)) == NULL)
+            return NULL;
+    }
+    return unpack(btree, node_at(btree, btree->last.node), btree->last.place, COPY_FOUND);
 }
 
 __attribute__((noinline)) static const uint64_t *find_above(struct btree *btree,
                                                             const uint64_t *key, bool with) {
     struct btree_path path;
+    if (runtime_btree_is_packed(btree))
+        return find_packed(btree, key, with, false);
     struct node *last = with ? NULL : last_leaf(btree, key);
     btree->last.run = last != NULL ? btree->last.run + 1 : 0;
     struct leaf next = last != NULL ? beside(btree, false) : (struct leaf){0};
@@ -689,20 +682,12 @@ __attribute__((noinline)) static const uint64_t *find_above(struct btree *btree,
         return read_key(btree, (struct leaf){.number = met->node}, met->place);
     descend(btree, key, &path);
     struct node *node = node_at(btree, path.steps[0].node);
-    uint32_t place = path.steps[0].place, level = 0;
+    uint32_t place = path.steps[0].place;
     if (with)
         *met_by(btree, key, btree->key_words) = (struct met){path.steps[0].node, place};
     else if (place < node->count && compare(btree, key_at(btree, node, place), key) == 0)
         place++;
-    if (place < node->count)
-        return read_key(btree, path_leaf(btree, &path), place);
-    do { /* up to where there is a next one, then down to its first */
-        if (++level >= btree->level_count)
-            return NULL;
-        node = node_at(btree, path.steps[level].node);
-        place = path.steps[level].place + 1;
-    } while (place == node->count);
-    return read_key(btree, edge_leaf(btree, path.steps[level].node, place, false), 0);
+    return read_from(btree, &path, place);
 }
 
 const uint64_t *runtime_btree_above(struct btree *btree, const uint64_t *key, bool with) {
@@ -713,6 +698,8 @@ const uint64_t *runtime_btree_above(struct btree *btree, const uint64_t *key, bo
 __attribute__((noinline)) static const uint64_t *find_below(struct btree *btree,
                                                             const uint64_t *key, bool with) {
     struct btree_path path;
+    if (runtime_btree_is_packed(btree))
+        return find_packed(btree, key, with, true);
     struct node *last = with ? NULL : last_leaf(btree, key);
     btree->last.run = last != NULL ? btree->last.run + 1 : 0;
     struct leaf next = last != NULL ? beside(btree, true) : (struct leaf){0};
@@ -723,20 +710,12 @@ __attribute__((noinline)) static const uint64_t *find_below(struct btree *btree,
         return read_key(btree, (struct leaf){.number = met->node}, met->place - 1);
     descend(btree, key, &path);
     struct node *node = node_at(btree, path.steps[0].node);
-    uint32_t place = path.steps[0].place, level = 0; /* exclusive */
+    uint32_t place = path.steps[0].place; /* exclusive */
     if (with && place < node->count && compare(btree, key_at(btree, node, place), key) == 0)
         place++;
     if (with)
         *met_by(btree, key, btree->key_words) = (struct met){path.steps[0].node, place};
-    if (place > 0)
-        return read_key(btree, path_leaf(btree, &path), place - 1);
-    do {
-        if (++level >= btree->level_count)
-            return NULL;
-        place = path.steps[level].place;
-    } while (place == 0);
-    next = edge_leaf(btree, path.steps[level].node, place - 1, true);
-    return read_key(btree, next, node_at(btree, next.number)->count - 1u);
+    return read_before(btree, &path, place);
 }
 
 const uint64_t *runtime_btree_below(struct btree *btree, const uint64_t *key, bool with) {
@@ -766,49 +745,8 @@ const uint64_t *runtime_btree_near(const struct btree *btree, int32_t places) {
         node = node_at(btree, next.number);
         place += place < 0 ? node->count : -count;
     }
-    return place >= 0 && place < node->count ? key_at(btree, node, (uint32_t)place) : NULL;
-}
-
-/* ---- the check ---- */
-
-struct checking {
-    const struct btree *btree;
-    const uint64_t *last; /* key before */
-    uint64_t key_count, node_count;
-};
-
-static const char *check_node(struct checking *c, uint32_t number, uint32_t level, bool edge,
-                              const uint64_t *least) {
-    struct node *node = node_at(c->btree, number);
-    c->node_count++;
-    if (node->level != level || node->count > count_max(c->btree, node))
-        return "btree: a node of another level, or with too much in it";
-    if (!edge && node->count < count_max(c->btree, node) / 2)
-        return "btree: a node is less than half full";
-    for (uint32_t i = 0; i < node->count; i++) {
-        uint64_t *key = key_at(c->btree, node, i);
-        if (level > 0) { /* NOLINTNEXTLINE(misc-no-recursion): at most BTREE_LEVELS_MAX deep */
-            const char *broken = check_node(c, *child_at(c->btree, node, i), level - 1,
-                                            edge && i + 1u == node->count, i > 0 ? key : least);
-            if (broken != NULL)
-                return broken;
-            continue;
-        }
-        if ((c->last != NULL && compare(c->btree, c->last, key) >= 0) ||
-            (least != NULL && compare(c->btree, least, key) > 0))
-            return "btree: keys do not ascend";
-        c->last = key;
-        c->key_count++;
-    }
-    return NULL;
-}
-
-const char *runtime_btree_check(const struct btree *btree) {
-    struct checking c = {.btree = btree, .node_count = MET_BYTES / btree->node_bytes};
-    const char *broken = check_node(&c, btree->root, btree->level_count - 1, true, NULL);
-    if (broken != NULL)
-        return broken;
-    if (c.key_count != btree->key_count || c.node_count + btree->free_count != btree->node_count)
-        return "btree: keys or nodes are lost";
-    return NULL;
+    if (place < 0 || place >= node->count)
+        return NULL;
+    return runtime_btree_is_packed(btree) ? unpack(btree, node, (uint32_t)place, COPY_NEAR)
+                                          : key_at(btree, node, (uint32_t)place);
 }

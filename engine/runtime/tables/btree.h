@@ -3,23 +3,29 @@
  *   inner node:  child 0 | separator 1, child 1 | separator 2, child 2 ...      leaf:  key, key ...
  *
  * A key is a sequence of 64-bit words, most significant first. The tree's shape may differ
- * between nodes, but query results depend only on the keys.
+ * between nodes, but query results depend only on the keys. Wide keys consist mostly of the padding
+ * of strings, so their leaves are packed (runtime/tables/packed_leaf.h).
  *
  * Purity: memory only.
  * Threads: one at a time.
- * Ownership: a key that is returned lives until the next change.
+ * Ownership: a key that is returned lives until the next change. A packed tree returns a copy, which
+ * the next search also overwrites; runtime_btree_near has a copy of its own.
  * Errors: NO_MEMORY, which leaves the tree unchanged.
  * Invariants (runtime_btree_check): keys ascend; every node but those at the right edge is at least
- * half full, so runtime_btree_bytes holds for every order of changes. */
+ * half full (a packed leaf may lack two keys for that), so runtime_btree_bytes holds for every order of changes. */
 #ifndef MAROON_RUNTIME_BTREE_H
 #define MAROON_RUNTIME_BTREE_H
 
 #include <stdbool.h>
+#include <stddef.h>
 
 #include "runtime/state/span.h"
 
 #define BTREE_KEY_WORDS_MAX 64
 #define BTREE_LEVELS_MAX 16
+/* Wider keys are packed. This determines what indexes count against state-bytes, so a change needs a
+ * new level. */
+#define BTREE_PLAIN_WORDS_MAX 6
 
 /* From the root (at level_count - 1) to a leaf (at 0). */
 struct btree_path {
@@ -32,13 +38,14 @@ struct btree {
     struct span nodes;
     uint32_t key_words;
     uint32_t node_bytes;
-    uint32_t leaf_max, inner_max; /* keys, children */
+    uint32_t leaf_max, inner_max; /* keys, children; a packed leaf holds at least leaf_max */
     uint32_t root, level_count;
     uint32_t node_count; /* including free ones; the first nodes cache recent positions */
     uint32_t free, free_count;
     uint64_t key_count;
-    uint32_t edge;    /* the last leaf; 0: it is not known */
-    uint64_t changes; /* incremented by every modification */
+    uint64_t key_bytes; /* that the keys take in the leaves; independent of the tree's shape */
+    uint32_t edge;      /* the last leaf; 0: it is not known */
+    uint64_t changes;   /* incremented by every modification */
     struct {
         uint32_t node, place; /* of the key that was read last; node 0: it is not known */
         uint32_t parent, nth; /* that node is the parent's nth child; parent 0: the root */
@@ -51,6 +58,10 @@ struct btree {
         uint64_t key[BTREE_KEY_WORDS_MAX];
     } sought;
 };
+
+static inline bool runtime_btree_is_packed(const struct btree *btree) {
+    return btree->key_words > BTREE_PLAIN_WORDS_MAX;
+}
 
 int runtime_btree_open(struct btree *btree, uint32_t key_words);
 void runtime_btree_close(struct btree *btree);
@@ -80,6 +91,21 @@ const uint64_t *runtime_btree_below(struct btree *btree, const uint64_t *key, bo
 /* Returns the key at distance `places` from the one that was read last, or NULL if it is not
  * nearby. If that key was removed, the distance counts from its successor. O(1). */
 const uint64_t *runtime_btree_near(const struct btree *btree, int32_t places);
+
+/* How a packed tree returns a key. */
+struct btree_copy {
+    const void *stored;
+    uint64_t key[BTREE_KEY_WORDS_MAX];
+};
+
+/* Returns an address that identifies a returned key until the next change. */
+static inline const void *runtime_btree_identity(const struct btree *btree, const uint64_t *key) {
+    if (!runtime_btree_is_packed(btree))
+        return key;
+    return ((const struct btree_copy *)(const void *)((const uint8_t *)key -
+                                                      offsetof(struct btree_copy, key)))
+        ->stored;
+}
 
 /* NULL, or what is broken. O(keys). */
 const char *runtime_btree_check(const struct btree *btree);

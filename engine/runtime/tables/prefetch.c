@@ -13,7 +13,8 @@ static struct prefetch_row *row_at(struct prefetch *prefetch, uint32_t number) {
 /* Advances to the next row of the same scan, or restarts for another scan. */
 static void turn_to(struct prefetch *prefetch, const struct btree *btree, const uint64_t *found) {
     if (prefetch->btree == btree && prefetch->changes == btree->changes &&
-        prefetch->at + 1 < prefetch->buckets && row_at(prefetch, prefetch->at + 1)->from == found) {
+        prefetch->at + 1 < prefetch->buckets &&
+        row_at(prefetch, prefetch->at + 1)->from == runtime_btree_identity(btree, found)) {
         prefetch->at++;
         return;
     }
@@ -46,7 +47,7 @@ const struct prefetch_row *runtime_prefetch(struct prefetch *prefetch,
         if (index->key_bytes > MRN_TABLE_KEY_MAX_BYTES)
             memset(row->key, 0, sizeof row->key);
         schema_index_row(index, key, row->key);
-        row->from = key;
+        row->from = runtime_btree_identity(btree, key);
         runtime_table_find_bucket(rows, row->key, &row->finding);
     }
     for (end = least(prefetch->buckets, at + FIRST_DISTANCE + 1); prefetch->firsts < end;

@@ -16,7 +16,7 @@
 #define PREFETCH_ROWS 16 /* a power of two */
 
 struct prefetch_row {
-    const uint64_t *from; /* the index key */
+    const void *from; /* runtime_btree_identity of the index key */
     uint64_t key[SCHEMA_LONG_KEY_MAX_BYTES / sizeof(uint64_t)];
     struct table_finding finding;
 };

@@ -26,9 +26,16 @@ static uint64_t draw(uint64_t *seed) {
     return *seed ^= *seed << 17;
 }
 
-/* Ascends with i, in all words or in the last only. */
+/* Ascends with i, in all words or in the last only. Packed keys have every length, up to the longest. */
 static void key_of(const struct btree *btree, uint32_t i, uint64_t *key) {
     memset(key, 0, btree->key_words * sizeof key[0]);
+    if (runtime_btree_is_packed(btree)) {
+        key[0] = i;
+        for (uint32_t w = 1; w <= i * 7 % btree->key_words && i / 500 % 3 != 0; w++)
+            key[w] = i % 2 ? UINT64_C(0x0001000100010001) : UINT64_MAX;
+        key[btree->key_words - 1] |= i % 5;
+        return;
+    }
     key[0] = btree->key_words > 2 ? 7 : (uint64_t)(i / 100) << 40;
     key[btree->key_words - 1] += i + 1;
 }
@@ -123,8 +130,8 @@ static void check(const struct model *model) {
 /* Grows and shrinks by turns, down to nothing. */
 static void test_random_changes(void **state) {
     (void)state;
-    const uint32_t words[] = {1, 2, 9, BTREE_KEY_WORDS_MAX};
-    for (uint32_t w = 0; w < 4; w++) {
+    const uint32_t words[] = {1, 2, 6, 7, 32, BTREE_KEY_WORDS_MAX};
+    for (uint32_t w = 0; w < sizeof words / sizeof words[0]; w++) {
         struct model *model = calloc(1, sizeof *model);
         uint64_t seed = 4711 + w;
         assert_non_null(model);
@@ -152,10 +159,9 @@ static void test_random_changes(void **state) {
 
 /* What comes in order leaves full nodes behind; ends and middles are taken out again. */
 static void test_in_order(void **state) {
-    (void)state;
     struct model *model = calloc(1, sizeof *model);
     assert_non_null(model);
-    assert_int_equal(runtime_btree_open(&model->btree, 2), 0);
+    assert_int_equal(runtime_btree_open(&model->btree, *(const uint32_t *)*state), 0);
     for (uint32_t i = 0; i < KEYS; i++) {
         change(model, i, true);
         if (i % 1000 == 7)
@@ -265,6 +271,49 @@ static void test_shrinking(void **state) {
     }
 }
 
+static int compare_keys(const void *a, const void *b) {
+    const uint64_t *one = a, *other = b;
+    for (uint32_t i = 0; i < BTREE_KEY_WORDS_MAX; i++)
+        if (one[i] != other[i])
+            return one[i] < other[i] ? -1 : 1;
+    return 0;
+}
+
+/* Keys with up to two nonzero bytes have runs of zeros of every length. Each step of a scan starts from
+ * the copy that the previous one returned. */
+static void test_packed_keys_keep_their_order(void **state) {
+    (void)state;
+    enum { COUNT = 5000 };
+    static uint64_t keys[COUNT][BTREE_KEY_WORDS_MAX];
+    struct btree btree, filled;
+    uint64_t seed = 5, count = 1;
+    assert_int_equal(runtime_btree_open(&btree, BTREE_KEY_WORDS_MAX), 0);
+    assert_int_equal(runtime_btree_add(&btree, keys[0]), 1);
+    while (count < COUNT) {
+        memset(keys[count], 0, sizeof keys[0]);
+        for (uint64_t left = 1 + draw(&seed) % 2; left > 0; left--)
+            ((uint8_t *)keys[count])[draw(&seed) % sizeof keys[0]] = draw(&seed) % 2 ? 1 : 255;
+        count += (uint64_t)runtime_btree_add(&btree, keys[count]);
+    }
+    qsort(keys, COUNT, sizeof keys[0], compare_keys);
+    const uint64_t *found = runtime_btree_above(&btree, keys[0], true);
+    for (uint32_t i = 0; i < COUNT; i++) {
+        const uint64_t *next = runtime_btree_near(&btree, 1);
+        const void *identity = next != NULL ? runtime_btree_identity(&btree, next) : NULL;
+        assert_memory_equal(found, keys[i], sizeof keys[0]);
+        assert_ptr_not_equal(runtime_btree_identity(&btree, found), identity);
+        found = runtime_btree_above(&btree, found, false);
+        assert_true(identity == NULL || runtime_btree_identity(&btree, found) == identity);
+    }
+    assert_null(found);
+    assert_true(btree.key_bytes < COUNT * 12);
+    assert_int_equal(runtime_btree_open(&filled, BTREE_KEY_WORDS_MAX), 0);
+    assert_int_equal(runtime_btree_fill(&filled, keys[0], COUNT), 0);
+    assert_int_equal(filled.key_bytes, btree.key_bytes);
+    runtime_btree_close(&filled);
+    runtime_btree_close(&btree);
+}
+
 static void test_a_span_goes_from_its_end(void **state) {
     (void)state;
     const uint64_t step_bytes = 1 << 20;
@@ -286,9 +335,11 @@ static void test_a_span_goes_from_its_end(void **state) {
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_random_changes),
-        cmocka_unit_test(test_in_order),
+        cmocka_unit_test_prestate(test_in_order, &(uint32_t){2}),
+        cmocka_unit_test_prestate(test_in_order, &(uint32_t){9}),
         cmocka_unit_test(test_filled),
         cmocka_unit_test(test_shrinking),
+        cmocka_unit_test(test_packed_keys_keep_their_order),
         cmocka_unit_test(test_filled_at_sizes_beyond_the_first_mapping),
         cmocka_unit_test(test_a_span_goes_from_its_end)};
     return cmocka_run_group_tests(tests, NULL, NULL);
