@@ -134,10 +134,10 @@ static int rows_open(struct runtime *runtime, uint32_t place, const struct schem
         if (!shown[stored])
             error = row_table_open(runtime, place, stored, NULL, &rows->tables[hidden++]);
     rows->narrow = error == 0 && runtime_rows_narrow(rows);
-    if (error == 0 && place == CATALOGUE_SYSTEM && active->table_count > TASKS_TABLE_SMALL_CHUNK)
-        runtime->rows.blobs =
-            (struct row_blobs){rows->tables[TASKS_TABLE_LARGE_CHUNK].rows.list[0].rows,
-                               rows->tables[TASKS_TABLE_SMALL_CHUNK].rows.list[0].rows};
+    if (error == 0 && place == CATALOGUE_SYSTEM && active->table_count > TASKS_TABLE_SMALL_CHUNK) {
+        runtime->rows.blobs.large = rows->tables[TASKS_TABLE_LARGE_CHUNK].rows.list[0].rows;
+        runtime->rows.blobs.small = rows->tables[TASKS_TABLE_SMALL_CHUNK].rows.list[0].rows;
+    }
     return error;
 }
 
