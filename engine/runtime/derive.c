@@ -5,7 +5,7 @@
 #include "runtime/internal.h"
 
 int runtime_derive(struct runtime *runtime, const struct table *config_tables) {
-    runtime->tables = calloc(REGION_TABLES_MAX, sizeof runtime->tables[0]);
+    runtime->tables = calloc(REGION_TABLES_ALL, sizeof runtime->tables[0]);
     if (runtime->tables == NULL)
         return MRN_ERR_NO_MEMORY;
     memcpy(runtime->tables, config_tables, runtime->table_count * sizeof runtime->tables[0]);

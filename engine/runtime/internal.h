@@ -32,6 +32,8 @@
 #define SNAPSHOT_BUFFER_BYTES (64 * (STATE_PAGE_BYTES + 8))
 #define RESULT_CHUNK_BYTES 1024
 #define RESULT_CHUNK_ROOM (RESULT_CHUNK_BYTES - sizeof(uint32_t)) /* after the link */
+/* The tail tables of blobs follow the applications' tables. */
+#define REGION_TABLES_ALL (REGION_TABLES_MAX + ROW_BLOBS_TAIL_TABLES)
 
 struct region_header {
     uint8_t magic[8];
@@ -50,7 +52,7 @@ struct region_header {
     uint32_t reserved;
 };
 static_assert(sizeof(struct region_header) <= REGION_TABLES_OFFSET, "heads follow the header");
-static_assert(REGION_TABLES_OFFSET + (REGION_TABLES_MAX + 3) * sizeof(struct table_head) <=
+static_assert(REGION_TABLES_OFFSET + (REGION_TABLES_ALL + 3) * sizeof(struct table_head) <=
                   REGION_GROWTH_OFFSET,
               "header, heads and growth share page 0");
 static_assert(REGION_GROWTH_OFFSET + sizeof(struct growth) <= REGION_DEPLOYED_OFFSET, "so they do");

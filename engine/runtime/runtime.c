@@ -233,7 +233,7 @@ const char *runtime_check_by(const struct runtime *runtime, const struct runtime
         if (broken != NULL)
             return broken;
     }
-    for (uint32_t i = 0; i < REGION_TABLES_MAX; i++) {
+    for (uint32_t i = 0; i < REGION_TABLES_ALL; i++) {
         const struct table *table = &runtime->tables[i];
         const char *broken = table->state != NULL ? runtime_table_check(table, crew) : NULL;
         if (broken != NULL)

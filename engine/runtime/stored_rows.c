@@ -125,7 +125,7 @@ static void add_blob(void *user, const struct schema_field *field, uint32_t offs
     const struct schema_slot slot = schema_slot_read(sum->row + offset);
     (void)field;
     if (slot.bytes == NULL)
-        sum->bytes += runtime_row_blob_cost_bytes(slot.length_bytes);
+        sum->bytes += runtime_row_blob_bytes(runtime_row_blob_of(slot));
 }
 
 uint64_t stored_blob_bytes(const struct stored_table *table) {

@@ -5,7 +5,7 @@
 #define TABLES_FIXED 3 /* ranges, retired, keys; then the applications' */
 #define LISTS_BYTES (2 * sizeof(struct segment_list))
 #define LISTS_ORDER 4 /* pages, as an order: for 256 tables */
-static_assert((TABLES_FIXED + REGION_TABLES_MAX) * LISTS_BYTES <= STATE_PAGE_BYTES << LISTS_ORDER,
+static_assert((TABLES_FIXED + REGION_TABLES_ALL) * LISTS_BYTES <= STATE_PAGE_BYTES << LISTS_ORDER,
               "each table has its lists");
 
 #define PAGES_MAX (UINT32_MAX - 1)
@@ -16,6 +16,8 @@ static struct table *table_at(struct runtime *runtime, uint32_t number) {
 }
 /* There can be so many; a number without a table has none of its state. */
 static uint32_t tables_count(const struct runtime *runtime) {
+    if (runtime_has(runtime, FEATURE_DENSE_ROWS))
+        return TABLES_FIXED + REGION_TABLES_ALL;
     return TABLES_FIXED +
            (runtime_catalogue(runtime) != NULL ? REGION_TABLES_MAX : runtime->table_count);
 }
@@ -102,7 +104,7 @@ static uint32_t entries_most(const struct runtime *runtime, uint32_t number) {
 
 uint64_t runtime_growth_used_bytes(const struct runtime *runtime) {
     uint64_t used_bytes = runtime_catalogue_bytes(runtime) + runtime_indexes_bytes(runtime);
-    for (uint32_t i = 0; i < REGION_TABLES_MAX; i++)
+    for (uint32_t i = 0; i < REGION_TABLES_ALL; i++)
         if (runtime->tables[i].state != NULL)
             used_bytes += runtime_table_owned_bytes(&runtime->tables[i]);
     return used_bytes;

@@ -198,7 +198,7 @@ static int application_tables_place(struct runtime *runtime, uint64_t *offset) {
     uint32_t count;
     if (!tables_survey(config, &fixed_bytes, &shares, &count))
         return MRN_ERR_INVALID;
-    runtime->tables = calloc(REGION_TABLES_MAX, sizeof runtime->tables[0]);
+    runtime->tables = calloc(REGION_TABLES_ALL, sizeof runtime->tables[0]);
     if (runtime->tables == NULL)
         return MRN_ERR_NO_MEMORY;
     for (uint32_t a = 0; a < config->application_count; a++) {

@@ -1,36 +1,81 @@
 #include "runtime/tables/row_blobs.h"
 
 #include "common/mutant.h"
+#include "runtime/state/growth.h"
 
-/* LargeChunk and SmallChunk in tasks/tables.proto: the value starts with the length of `data`. */
-#define DATA_OFFSET sizeof(uint32_t)
-#define LARGE_COST_BYTES 3076 /* an entry and its bucket */
-#define SMALL_COST_BYTES 260
+enum size { LARGE, SMALL, TAIL_128, TAIL_64 };
 
-enum { LARGE, SMALL };
+static const struct {
+    uint32_t room_bytes;
+    /* The values of LargeChunk and SmallChunk (tasks/tables.proto) start with the length of `data`. */
+    uint32_t data_offset;
+    uint32_t cost_bytes; /* an entry and its bucket */
+} SIZES[ROW_BLOBS_TABLES] = {[LARGE] = {ROW_BLOBS_LARGE_BYTES, sizeof(uint32_t), 3076},
+                             [SMALL] = {ROW_BLOBS_SMALL_BYTES, sizeof(uint32_t), 260},
+                             [TAIL_128] = {116, 0, 132},
+                             [TAIL_64] = {52, 0, 68}};
+
+static struct table *table_of(const struct row_blobs *blobs, enum size size) {
+    return size == LARGE   ? blobs->large
+           : size == SMALL ? blobs->small
+                           : &blobs->tails[size - TAIL_128];
+}
+
+void runtime_row_blobs_open(struct row_blobs *blobs, struct table *tails) {
+    *blobs = (struct row_blobs){.tails = tails};
+    for (enum size size = TAIL_128; size <= TAIL_64; size++) {
+        struct table *table = table_of(blobs, size);
+        runtime_table_shape(table, sizeof(uint64_t), SIZES[size].room_bytes, 0);
+        runtime_table_place_nowhere(table);
+        table->entries_max = RUNTIME_ENTRIES_MAX;
+    }
+}
+
+void runtime_row_blobs_upgrade(struct state *state) {
+    struct row_blobs_head *head = runtime_state_change(state, ROW_BLOBS_HEAD_OFFSET, sizeof *head);
+    head->last_number = ROW_BLOBS_DENSE_FIRST - 1;
+}
+
+/* ---- the chunks of a blob ---- */
 
 struct shape {
     uint64_t large_count, count;
+    enum size last; /* of the last chunk, unless that is large */
 };
 
-static struct shape shape_of(uint64_t length_bytes) {
-    uint64_t large_count = length_bytes / ROW_BLOBS_LARGE_BYTES;
-    uint64_t small_count =
-        (length_bytes % ROW_BLOBS_LARGE_BYTES + ROW_BLOBS_SMALL_BYTES - 1) / ROW_BLOBS_SMALL_BYTES;
-    if (small_count * SMALL_COST_BYTES >= LARGE_COST_BYTES)
-        return (struct shape){large_count + 1, large_count + 1};
-    return (struct shape){large_count, large_count + small_count};
+static struct shape shape_of(struct row_blob blob) {
+    const uint64_t large_count = blob.length_bytes / ROW_BLOBS_LARGE_BYTES;
+    const uint64_t rest_bytes = blob.length_bytes % ROW_BLOBS_LARGE_BYTES;
+    const uint64_t small_count = (rest_bytes + ROW_BLOBS_SMALL_BYTES - 1) / ROW_BLOBS_SMALL_BYTES;
+    if (small_count * SIZES[SMALL].cost_bytes >= SIZES[LARGE].cost_bytes)
+        return (struct shape){large_count + 1, large_count + 1, SMALL};
+    const uint64_t tail_bytes = rest_bytes % ROW_BLOBS_SMALL_BYTES;
+    enum size last = SMALL;
+    if (blob.id >= ROW_BLOBS_DENSE_FIRST && tail_bytes > 0 &&
+        tail_bytes <= SIZES[TAIL_128].room_bytes)
+        last = tail_bytes <= SIZES[TAIL_64].room_bytes ? TAIL_64 : TAIL_128;
+    return (struct shape){large_count, large_count + small_count, last};
+}
+
+static enum size size_at(struct shape shape, uint64_t nth) {
+    return nth < shape.large_count ? LARGE : nth + 1 < shape.count ? SMALL : shape.last;
+}
+
+uint64_t runtime_row_blob_bytes(struct row_blob blob) {
+    const struct shape shape = shape_of(blob);
+    return shape.large_count * SIZES[LARGE].cost_bytes +
+           (shape.count - shape.large_count) * SIZES[SMALL].cost_bytes -
+           (SIZES[SMALL].cost_bytes - SIZES[shape.last].cost_bytes);
 }
 
 uint64_t runtime_row_blob_cost_bytes(uint64_t length_bytes) {
-    struct shape shape = shape_of(length_bytes);
-    return shape.large_count * LARGE_COST_BYTES +
-           (shape.count - shape.large_count) * SMALL_COST_BYTES;
+    return runtime_row_blob_bytes((struct row_blob){1, length_bytes});
 }
 
 /* One chunk of a blob, and the part of the value that it holds. */
 struct chunk {
     struct table *table;
+    enum size size;
     uint64_t number, offset;
     uint32_t length_bytes;
 };
@@ -41,10 +86,10 @@ static bool next_chunk(const struct row_blobs *blobs, struct row_blob blob, stru
     if (chunk->offset >= blob.length_bytes)
         return false;
     chunk->number = chunk->table == NULL ? blob.id : chunk->number + 1;
-    bool large = chunk->number - blob.id < shape_of(blob.length_bytes).large_count;
-    uint64_t room_bytes = large ? ROW_BLOBS_LARGE_BYTES : ROW_BLOBS_SMALL_BYTES;
+    chunk->size = size_at(shape_of(blob), chunk->number - blob.id);
+    uint64_t room_bytes = SIZES[chunk->size].room_bytes;
     uint64_t left_bytes = blob.length_bytes - chunk->offset;
-    chunk->table = large ? blobs->large : blobs->small;
+    chunk->table = table_of(blobs, chunk->size);
     chunk->length_bytes = (uint32_t)(left_bytes < room_bytes ? left_bytes : room_bytes);
     return true;
 }
@@ -52,7 +97,7 @@ static bool next_chunk(const struct row_blobs *blobs, struct row_blob blob, stru
 static const uint8_t *data_of(const struct chunk *chunk) {
     uint64_t place = runtime_table_find(chunk->table, &chunk->number);
     assert(place != 0);
-    return runtime_state_at(chunk->table->state, place + DATA_OFFSET);
+    return runtime_state_at(chunk->table->state, place + SIZES[chunk->size].data_offset);
 }
 
 static struct row_blobs_head *head_write(const struct row_blobs *blobs) {
@@ -67,7 +112,7 @@ static uint64_t link_offset(const struct row_blobs *blobs, struct row_blob blob)
     struct chunk first = {0};
     uint64_t place =
         next_chunk(blobs, blob, &first) ? runtime_table_find(first.table, &blob.id) : 0;
-    return place != 0 ? place + DATA_OFFSET : 0;
+    return place != 0 ? place + SIZES[first.size].data_offset : 0;
 }
 
 void runtime_row_blob_discard(const struct row_blobs *blobs, struct row_blob blob) {
@@ -131,24 +176,25 @@ static bool write_chunk(const struct chunk *chunk, const uint8_t *bytes) {
     uint64_t place = runtime_table_add_moved(chunk->table, &chunk->number, true);
     if (place == 0)
         return false;
+    assert(chunk->table->entry_bytes + sizeof(uint32_t) == SIZES[chunk->size].cost_bytes);
+    const uint32_t data_offset = SIZES[chunk->size].data_offset;
     uint8_t *value =
-        runtime_state_change(chunk->table->state, place, DATA_OFFSET + chunk->length_bytes);
-    memcpy(value, &chunk->length_bytes, sizeof chunk->length_bytes);
-    memcpy(value + DATA_OFFSET, bytes + chunk->offset, chunk->length_bytes);
+        runtime_state_change(chunk->table->state, place, data_offset + chunk->length_bytes);
+    if (data_offset > 0)
+        memcpy(value, &chunk->length_bytes, sizeof chunk->length_bytes);
+    memcpy(value + data_offset, bytes + chunk->offset, chunk->length_bytes);
     return true;
 }
 
 uint64_t runtime_row_blob_write(const struct row_blobs *blobs, const uint8_t *bytes,
                                 uint32_t length_bytes) {
     const struct state *state = blobs->large->state;
-    const struct shape shape = shape_of(length_bytes);
+    const struct row_blob blob = {runtime_row_blobs_head(state)->last_number + 1, length_bytes};
+    const struct shape shape = shape_of(blob);
     const uint64_t entries_bytes = /* freeing a chunk does not return its bucket */
-        runtime_row_blob_cost_bytes(length_bytes) - shape.count * sizeof(uint32_t);
-    assert(blobs->large->entry_bytes + sizeof(uint32_t) == LARGE_COST_BYTES &&
-           blobs->small->entry_bytes + sizeof(uint32_t) == SMALL_COST_BYTES);
+        runtime_row_blob_bytes(blob) - shape.count * sizeof(uint32_t);
     if (!state->overdraws && !make_room(blobs, (int64_t)entries_bytes))
         return 0;
-    const struct row_blob blob = {runtime_row_blobs_head(state)->last_number + 1, length_bytes};
     for (struct chunk chunk = {0}; next_chunk(blobs, blob, &chunk);)
         if (!write_chunk(&chunk, bytes)) {
             (void)erase_chunks(blobs, blob);
@@ -188,15 +234,16 @@ bool runtime_row_blob_equals(const struct row_blobs *blobs, struct row_blob blob
 }
 
 uint64_t runtime_row_blobs_bytes(const struct row_blobs *blobs) {
-    if (blobs->large == NULL)
-        return 0;
-    return runtime_table_owned_bytes(blobs->large) + runtime_table_owned_bytes(blobs->small);
+    uint64_t bytes = 0;
+    for (enum size size = LARGE; blobs->large != NULL && size < ROW_BLOBS_TABLES; size++)
+        bytes += runtime_table_owned_bytes(table_of(blobs, size));
+    return bytes;
 }
 
 /* ---- the check ---- */
 
 /* The finalizer of SplitMix64. */
-static void tally_chunk(struct row_blobs_tally *tally, uint32_t size, uint64_t number) {
+static void tally_chunk(struct row_blobs_tally *tally, enum size size, uint64_t number) {
     number = (number ^ number >> 30) * UINT64_C(0xbf58476d1ce4e5b9);
     number = (number ^ number >> 27) * UINT64_C(0x94d049bb133111eb);
     tally->counts[size]++;
@@ -204,9 +251,9 @@ static void tally_chunk(struct row_blobs_tally *tally, uint32_t size, uint64_t n
 }
 
 void runtime_row_blobs_tally(struct row_blobs_tally *tally, struct row_blob blob) {
-    const struct shape shape = shape_of(blob.length_bytes);
+    const struct shape shape = shape_of(blob);
     for (uint64_t i = 0; i < shape.count; i++)
-        tally_chunk(tally, i < shape.large_count ? LARGE : SMALL, blob.id + i);
+        tally_chunk(tally, size_at(shape, i), blob.id + i);
 }
 
 static const char *tally_garbage(const struct state *state, const struct row_blobs *blobs,
@@ -217,8 +264,10 @@ static const char *tally_garbage(const struct state *state, const struct row_blo
         if (offset == 0)
             return "blobs: the garbage list refers to a missing chunk";
         runtime_row_blobs_tally(tally, blob);
-        if (tally->counts[LARGE] > all->counts[LARGE] || tally->counts[SMALL] > all->counts[SMALL])
-            return "blobs: a chunk is missing, or is both owned and garbage, or is garbage twice";
+        for (enum size size = LARGE; size < ROW_BLOBS_TABLES; size++)
+            if (tally->counts[size] > all->counts[size])
+                return "blobs: a chunk is missing, or is both owned and garbage, or is garbage "
+                       "twice";
         memcpy(&blob, runtime_state_at(state, offset), sizeof blob);
     }
     return NULL;
@@ -227,9 +276,9 @@ static const char *tally_garbage(const struct state *state, const struct row_blo
 const char *runtime_row_blobs_check(const struct state *state, const struct row_blobs *blobs,
                                     struct row_blobs_tally owned) {
     struct row_blobs_tally all = {{0}, {0}};
-    for (uint32_t size = LARGE; blobs->large != NULL && size <= SMALL; size++) {
-        const struct table *table = size == LARGE ? blobs->large : blobs->small;
-        for (uint32_t i = 0; i < runtime_table_count(table); i++) {
+    for (enum size size = LARGE; size < ROW_BLOBS_TABLES; size++) {
+        const struct table *table = table_of(blobs, size);
+        for (uint32_t i = 0; table != NULL && i < runtime_table_count(table); i++) {
             uint64_t number;
             memcpy(&number, runtime_table_at(table, i), sizeof number);
             if (number == 0 || number > runtime_row_blobs_head(state)->last_number)

@@ -4,6 +4,10 @@
  * Its id is the number of its first chunk, and its length determines the others. Chunks are entries of
  * two system tables, so they are hashed, undone and counted against state-bytes like rows.
  *
+ * Blobs that are numbered from ROW_BLOBS_DENSE_FIRST, as all new ones are from level 9 on, put a short
+ * last chunk into one of two tail tables, whose entries take 64 and 128 bytes. These tables have fixed
+ * numbers after those of the applications, so they need neither a schema nor a free table number.
+ *
  * A blob never changes, and belongs to one slot. A discarded blob joins the garbage list, whose links
  * overwrite the start of each blob, so discarding needs no room.
  *
@@ -17,6 +21,9 @@
 #define ROW_BLOBS_HEAD_OFFSET 3584 /* in page 0 */
 #define ROW_BLOBS_LARGE_BYTES 3040
 #define ROW_BLOBS_SMALL_BYTES 224
+#define ROW_BLOBS_TAIL_TABLES 2
+#define ROW_BLOBS_TABLES (2 + ROW_BLOBS_TAIL_TABLES)
+#define ROW_BLOBS_DENSE_FIRST (UINT64_C(1) << 62)
 
 struct row_blob {
     uint64_t id; /* 0: none */
@@ -31,7 +38,13 @@ struct row_blobs_head { /* in the state; zeros until the first blob */
 
 struct row_blobs {
     struct table *large, *small; /* NULL: the cluster has no such tables yet */
+    struct table *tails;         /* ROW_BLOBS_TAIL_TABLES; empty below level 9 */
 };
+
+/* Shapes the tail tables, which the caller has numbered. */
+void runtime_row_blobs_open(struct row_blobs *blobs, struct table *tails);
+/* At the step to level 9: later blobs use the tail tables. */
+void runtime_row_blobs_upgrade(struct state *state);
 
 static inline const struct row_blobs_head *runtime_row_blobs_head(const struct state *state) {
     return runtime_state_at(state, ROW_BLOBS_HEAD_OFFSET);
@@ -45,7 +58,9 @@ static inline struct row_blob runtime_row_blob_of(struct schema_slot slot) {
     return (struct row_blob){slot.reference, slot.length_bytes};
 }
 
-/* What a blob of this length counts against state-bytes. */
+/* What a blob counts against state-bytes. */
+uint64_t runtime_row_blob_bytes(struct row_blob blob);
+/* The same for a blob of this length without a tail: exact up to level 8, and an upper bound after. */
 uint64_t runtime_row_blob_cost_bytes(uint64_t length_bytes);
 
 /* Returns the new blob's id. Frees garbage first if the state is short of room. Returns 0, and leaves
@@ -75,7 +90,7 @@ uint64_t runtime_row_blobs_bytes(const struct row_blobs *blobs);
 
 /* Sums over a set of chunks. Equal sums mean equal sets, but for one case in 2^64. */
 struct row_blobs_tally {
-    uint64_t counts[2], hashes[2]; /* large, small */
+    uint64_t counts[ROW_BLOBS_TABLES], hashes[ROW_BLOBS_TABLES];
 };
 void runtime_row_blobs_tally(struct row_blobs_tally *tally, struct row_blob blob);
 

@@ -87,6 +87,9 @@ int runtime_rows_open(struct runtime *runtime) {
     if (rows->applications == NULL || rows->tables == NULL || rows->indexes == NULL ||
         rows->btrees == NULL || rows->doubles == NULL)
         return MRN_ERR_NO_MEMORY;
+    for (uint32_t i = REGION_TABLES_MAX; i < REGION_TABLES_ALL; i++)
+        runtime_table_number(runtime, &runtime->tables[i], 3 + i);
+    runtime_row_blobs_open(&rows->blobs, &runtime->tables[REGION_TABLES_MAX]);
     struct table *tables = runtime->tables;
     int error = 0;
     for (uint32_t a = 0; a < config->application_count && error == 0; a++) {
@@ -97,6 +100,11 @@ int runtime_rows_open(struct runtime *runtime) {
         tables += application->table_count;
     }
     return error;
+}
+
+int runtime_rows_upgrade(struct runtime *runtime) {
+    runtime_row_blobs_upgrade(&runtime->state);
+    return runtime_growth_load(runtime);
 }
 
 bool runtime_rows_narrow(const struct row_application *application) {

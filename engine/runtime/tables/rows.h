@@ -90,6 +90,9 @@ struct runtime_epoch;
 int runtime_rows_open(struct runtime *runtime);
 void runtime_rows_close(struct rows *rows);
 
+/* The step to level 9. Errors as for runtime_growth_load. */
+int runtime_rows_upgrade(struct runtime *runtime);
+
 /* Returns NULL if the application has no schema. */
 struct row_application *runtime_rows_application(const struct runtime *runtime,
                                                  const struct mrn_application *application);

@@ -9,7 +9,7 @@ from lib.sweep import PATIENCE_S, Sweep
 
 MIB = 1 << 20
 SOURCE = c.ROOT / "tests/cluster/apps/pages"
-SIZES = sorted({0, MIB - 1, MIB} | {edge + step for edge in (28, 224, 448, 2464, 3040, 3264, 6080, 65536) for step in (-1, 0, 1)})
+SIZES = sorted({0, MIB - 1, MIB} | {edge + step for edge in (28, 52, 116, 224, 448, 2464, 3040, 3264, 6080, 65536) for step in (-1, 0, 1)})
 FIRST_ID = 100  # of the pages with those sizes
 
 

@@ -54,7 +54,12 @@ static void deploy(enum documents_version version) {
 
 static uint64_t chunk_count(void) {
     const struct row_blobs *blobs = &documents_feed->runtime->rows.blobs;
-    return runtime_table_count(blobs->large) + runtime_table_count(blobs->small);
+    return runtime_table_count(blobs->large) + runtime_table_count(blobs->small) +
+           runtime_table_count(&blobs->tails[0]) + runtime_table_count(&blobs->tails[1]);
+}
+
+static void raise_to_dense_rows(void) {
+    orders_raise_level(documents_feed, level_of(FEATURE_DENSE_ROWS));
 }
 
 static uint64_t chunks_ever_written(void) {
@@ -94,6 +99,40 @@ static void values_take_their_real_size(void **state) {
         .id = 1, .item_count = 2, .items = {{.name = {MIB / 2, 0}}, {.name = {MIB / 2, 0}}}};
     assert_reason(documents_run(save_job, &large), REASON_VALUE_LIMIT);
     assert_stored(&(struct document){.id = 1, .text = {MIB, 0}});
+    documents_close();
+}
+
+/* What the chunks take, without their buckets. */
+static uint64_t chunk_bytes(void) {
+    const struct row_blobs *blobs = &documents_feed->runtime->rows.blobs;
+    const struct table *tables[] = {blobs->large, blobs->small, &blobs->tails[0], &blobs->tails[1]};
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < ROW_BLOBS_TABLES; i++)
+        bytes += (uint64_t)runtime_table_count(tables[i]) * tables[i]->entry_bytes;
+    return bytes;
+}
+
+static void new_values_end_in_the_smallest_chunk_from_level_9(void **state) {
+    static const uint32_t CASES[][2] = {
+        {29, 64},   {52, 64},   {53, 128},    {116, 128},   {117, 256},   {224, 256},   {225, 320},
+        {340, 384}, {341, 512}, {2241, 2624}, {2465, 3072}, {3040, 3072}, {3041, 3136}, {0, 0}};
+    const struct document old = {.id = 2, .text = {29, 0}};
+    (void)state;
+    documents_open(DOCUMENTS_OLD, 16 * MIB);
+    save(&old);
+    raise_to_dense_rows();
+    for (size_t i = 0; i < sizeof CASES / sizeof CASES[0]; i++) {
+        const struct document document = {.id = 1, .text = {CASES[i][0], 0}};
+        save(&document);
+        (void)idle();
+        if (i % 4 == 0)
+            documents_restart();
+        assert_stored(&document);
+        assert_stored(&old);
+        assert_int_equal(chunk_bytes(), 256 + CASES[i][1]);
+    }
+    save(&(struct document){.id = 2, .text = {29, 1}});
+    assert_int_equal(chunk_bytes(), 64);
     documents_close();
 }
 
@@ -502,7 +541,8 @@ static uint32_t below(uint32_t limit) {
 }
 
 static struct value random_value(uint32_t max_bytes) {
-    static const uint32_t EDGES[] = {1, 1, 28, 28, 40, 224, 300, 448, 2464, 3040, 3264, 6080};
+    static const uint32_t EDGES[] = {1,   1,   28,  28,   40,   52,   116,
+                                     224, 300, 448, 2464, 3040, 3264, 6080};
     uint32_t length_bytes = EDGES[below(sizeof EDGES / sizeof EDGES[0])] + below(3) - 1;
     if (below(60) == 0)
         length_bytes = MIB - below(2);
@@ -693,6 +733,8 @@ static void random_history(uint64_t seed) {
     assert_int_equal(documents_run(fill_job, NULL)->code, MRN_CODE_OK);
     for (uint32_t step = 0; step < STEPS; step++) {
         uint32_t chance = below(200);
+        if (step == STEPS / 3 && seed % 2 == 0)
+            raise_to_dense_rows();
         if (chance < 20)
             deploy((enum documents_version)((below(5) + 1) / 2));
         if (chance % 40 == 0)
@@ -723,6 +765,7 @@ static void random_histories_agree_with_the_model(void **state) {
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(values_take_their_real_size),
+        cmocka_unit_test(new_values_end_in_the_smallest_chunk_from_level_9),
         cmocka_unit_test(a_call_writes_16_mib_and_idle_epochs_free_it),
         cmocka_unit_test(a_full_state_can_be_changed_and_emptied),
         cmocka_unit_test(an_application_of_the_configuration_stores_values),

@@ -3,6 +3,7 @@
  *   test_runtime_density density.set ROWS [LEVEL] */
 #include <inttypes.h>
 #include <stdio.h>
+#include <sys/prctl.h>
 #include <time.h>
 
 #include "orders.h"
@@ -149,6 +150,8 @@ static void orders_are_dense_and_their_memory_is_returned(void **state) {
            " of those for indexes; %.0f ns to insert\n",
            (uint64_t)full_bytes / row_count, used_bytes / row_count,
            runtime_indexes_bytes(feed->runtime) / row_count, 1e6 * insert_ms / (double)row_count);
+    assert_true(!MEASURES || !level_has(level, FEATURE_DENSE_ROWS) ||
+                (uint64_t)full_bytes <= 650 * row_count);
 
     for_each_row(delete_order);
     const struct wire_hash hash = runtime_state_hash(feed->runtime);
@@ -171,5 +174,7 @@ int main(int argc, char **argv) {
     set_path = argv[1];
     row_count = strtoull(argv[2], NULL, 10);
     level = argc > 3 ? strtoull(argv[3], NULL, 10) : LEVEL_NEWEST;
+    if (row_count < 200000) /* the unused ends of huge pages would distort the figures */
+        (void)prctl(PR_SET_THP_DISABLE, 1, 0, 0, 0);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
