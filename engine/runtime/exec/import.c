@@ -81,7 +81,10 @@ static enum mrn_code describe(struct mrn_context *context, const void *bytes, si
         .table = search.table,
         .abi = search.application->schema->abi,
         .schema_bytes = (uint32_t)schema_bytes,
-        .row_bytes = rows->list[0].rows->entry_bytes + (uint32_t)sizeof(uint32_t),
+        .row_bytes =
+            rows->list[0].rows->entry_bytes + (uint32_t)sizeof(uint32_t) +
+            (runtime_has(runtime, FEATURE_MEMORY_BUDGET) ? runtime_indexes_row_bytes(rows->schema)
+                                                         : 0),
         .rows = runtime_generations_count(rows),
         .max_rows = rows->list[0].rows->entries_max,
         .state_bytes = runtime->rules.state_bytes,

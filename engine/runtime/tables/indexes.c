@@ -54,11 +54,6 @@ void runtime_index_drop(struct rows *rows, uint32_t number) {
         runtime_index_forget(rows, &rows->doubles[number - ROWS_STAGED]);
 }
 
-uint64_t runtime_indexes_bytes(const struct runtime *runtime) {
-    (void)runtime;
-    return 0;
-}
-
 bool runtime_index_same(const struct schema_index *a, const struct schema_index *b) {
     bool same = a->part_count == b->part_count && a->named_count == b->named_count;
     for (uint32_t i = 0; same && i < a->part_count; i++) {
@@ -102,6 +97,37 @@ int runtime_indexes_fit(struct runtime *runtime) {
     return 0;
 }
 
+/* ---- the charge against state-bytes ---- */
+
+/* Leaves are about two thirds full. Their real number differs among nodes. */
+static inline uint64_t charge_bytes(uint64_t key_bytes) {
+    return key_bytes + key_bytes / 2;
+}
+
+static inline bool charges(const struct state *state) {
+    const struct region_header *header = runtime_state_at(state, 0);
+    return level_has(header->level, FEATURE_MEMORY_BUDGET);
+}
+
+uint64_t runtime_indexes_bytes(const struct runtime *runtime) {
+    const struct rows *rows = &runtime->rows;
+    uint64_t bytes = 0;
+    for (uint32_t first = 0; charges(&runtime->state) && first < ROWS_STAGED;
+         first += SCHEMA_INDEXES_MAX)
+        for (uint32_t i = first; i < first + SCHEMA_INDEXES_MAX && rows->indexes[i].schema != NULL;
+             i++)
+            bytes += charge_bytes(rows->btrees[i].key_bytes);
+    return bytes;
+}
+
+uint32_t runtime_indexes_row_bytes(const struct schema_table *table) {
+    uint64_t words = 0;
+    for (uint32_t i = 0; i < table->index_count; i++)
+        words += table->indexes[i].words < BTREE_PLAIN_WORDS_MAX ? table->indexes[i].words
+                                                                 : BTREE_PLAIN_WORDS_MAX;
+    return (uint32_t)charge_bytes(words * sizeof(uint64_t));
+}
+
 /* ---- changes ---- */
 
 /* Of the keys with the same values all but the first are doubles, so what is in there follows from
@@ -139,10 +165,16 @@ static bool btree_change(struct rows *rows, uint32_t number, const uint64_t *key
 
 void runtime_index_change(struct rows *rows, uint32_t number, const uint64_t *key, bool in) {
     size_t key_bytes = rows->btrees[number].key_words * sizeof key[0];
+    const uint64_t before_bytes = rows->btrees[number].key_bytes;
     struct change change = {number, in};
     if (WATCH_ACTIVE(rows->change_ring))
         change_ring_add_entry(rows->change_ring, number, rows->indexes[number].schema, key);
-    if (!btree_change(rows, number, key, in) || !rows->state->undo_on)
+    if (!btree_change(rows, number, key, in))
+        return;
+    if (number < ROWS_STAGED && charges(rows->state)) /* runtime_state_undo restores the budget */
+        rows->state->budget_left_bytes +=
+            (int64_t)(charge_bytes(before_bytes) - charge_bytes(rows->btrees[number].key_bytes));
+    if (!rows->state->undo_on)
         return;
     assert(rows->undo_used_bytes + key_bytes + sizeof change <= rows->undo_room_bytes);
     memcpy(rows->undo + rows->undo_used_bytes, key, key_bytes);
@@ -298,12 +330,14 @@ static void indexes_build(void *context) {
 
 int runtime_indexes_build(struct runtime *runtime, const struct runtime_crew *crew) {
     struct building building = {.rows = &runtime->rows};
+    const uint64_t before_bytes = runtime_indexes_bytes(runtime);
     uint32_t missing = 0;
     for (uint32_t i = 0; i < ROWS_STAGED; i++)
         missing +=
             runtime->rows.indexes[i].schema != NULL && runtime->rows.btrees[i].key_words == 0;
     if (missing > 0)
         runtime_crew_run(missing > 1 ? crew : NULL, indexes_build, &building);
+    runtime->state.budget_left_bytes -= (int64_t)(runtime_indexes_bytes(runtime) - before_bytes);
     return building.error != 0 ? building.error : runtime_indexes_fit(runtime);
 }
 

@@ -11,6 +11,10 @@
  * staged version (runtime/deploy/deployment.h) are numbered from ROWS_STAGED. A staged index may
  * be incomplete. If it is unique, it may contain duplicates, which `doubles` tracks.
  *
+ * From level 9 on, each index counts 1.5 times the size of its keys against state-bytes. That follows
+ * from the rows alone. A staged index counts only once its version is active, because nodes build it
+ * at their own pace. A change of an index is never refused: it can overdraw the budget.
+ *
  * Threads: as the runtime. */
 #ifndef MAROON_RUNTIME_ROWS_H
 #define MAROON_RUNTIME_ROWS_H
@@ -90,7 +94,8 @@ struct runtime_epoch;
 int runtime_rows_open(struct runtime *runtime);
 void runtime_rows_close(struct rows *rows);
 
-/* The step to level 9. Errors as for runtime_growth_load. */
+/* The step to level 9. It raises state-bytes by what the indexes now count, so the free room stays the
+ * same. Errors as for runtime_growth_load. */
 int runtime_rows_upgrade(struct runtime *runtime);
 
 /* Returns NULL if the application has no schema. */
@@ -136,8 +141,11 @@ int runtime_indexes_fit(struct runtime *runtime);
  * NO_MEMORY. */
 int runtime_indexes_build(struct runtime *runtime, const struct runtime_crew *crew);
 
-/* Returns what the indexes count against state-bytes. */
+/* Returns what the indexes count against state-bytes. O(tables + indexes). */
 uint64_t runtime_indexes_bytes(const struct runtime *runtime);
+/* Returns what one row adds to that at level 9. The size of a packed key depends on its values, so this
+ * assumes that of the widest plain key. */
+uint32_t runtime_indexes_row_bytes(const struct schema_table *table);
 
 /* Whether both have the same keys. */
 bool runtime_index_same(const struct schema_index *a, const struct schema_index *b);

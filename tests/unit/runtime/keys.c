@@ -91,6 +91,10 @@ void keys_close(void) {
     orders_end(keys_feed, versions);
 }
 
+void keys_offer(enum keys_version version) {
+    assert_int_equal(orders_offer(keys_feed, versions[version]).code, MRN_CODE_OK);
+}
+
 struct runtime_order_outcome keys_try_deploy(enum keys_version version) {
     struct runtime_order_outcome outcome = orders_activate(keys_feed, versions[version], active);
     if (outcome.code == MRN_CODE_OK)

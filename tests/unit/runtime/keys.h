@@ -24,6 +24,8 @@ extern char **keys_sets;
 
 void keys_open(enum keys_version version, uint64_t state_bytes);
 void keys_close(void);
+/* Makes it the version that runtime_prepare stages. */
+void keys_offer(enum keys_version version);
 struct runtime_order_outcome keys_try_deploy(enum keys_version version);
 void keys_deploy(enum keys_version version);
 /* Replaces the runtime with one restored from its snapshot. */

@@ -1,4 +1,5 @@
-/* Scans of long keys and of the index kinds of ABI 2, against a model that compares the fields. */
+/* Scans of long keys and of the index kinds of ABI 2, against a model that compares the fields,
+ * and what these indexes count against state-bytes. */
 #include <float.h>
 #include <math.h>
 
@@ -296,12 +297,74 @@ static void a_unique_lookup_without_a_value_finds_no_row(void **state) {
     keys_close();
 }
 
+static int64_t free_bytes(void) {
+    return keys_feed->runtime->state.budget_left_bytes;
+}
+
+/* A restored runtime has built its indexes anew, with other shapes and without a staged version. */
+static void assert_charge_follows_from_the_rows(void) {
+    const int64_t running_bytes = free_bytes();
+    keys_restart();
+    assert_int_equal(free_bytes(), running_bytes);
+}
+
+static uint32_t insert_token(void *user) {
+    struct row row = {{1}};
+    (void)user;
+    mrn_row_insert(KEYS_TOKEN, &row);
+    return MRN_CODE_OK;
+}
+
+static void indexes_count_against_state_bytes_from_level_9(void **state) {
+    (void)state;
+    keys_open(KEYS_PLAIN, 64 << 20);
+    write_all(UINT32_MAX);
+    assert_int_equal(runtime_indexes_bytes(keys_feed->runtime), 0);
+    const int64_t level_8_bytes = free_bytes();
+    orders_raise_level(keys_feed, level_of(FEATURE_MEMORY_BUDGET));
+    assert_true(runtime_indexes_bytes(keys_feed->runtime) > 0);
+    assert_int_equal(keys_feed->runtime->rules.state_bytes,
+                     (64 << 20) + runtime_indexes_bytes(keys_feed->runtime));
+    assert_int_equal(free_bytes(), level_8_bytes);
+
+    keys_offer(KEYS_FULL);
+    while (runtime_prepare(keys_feed->runtime, 1000) > 0)
+        ;
+    assert_true(keys_feed->runtime->deployment->applications[0].staged.code != 0);
+    assert_int_equal(free_bytes(), level_8_bytes);
+    write_all(UINT32_MAX);
+    assert_charge_follows_from_the_rows();
+
+    keys_deploy(KEYS_FULL);
+    write_all(UINT32_MAX);
+    assert_charge_follows_from_the_rows();
+    const uint64_t full_bytes = runtime_indexes_bytes(keys_feed->runtime);
+    keys_do(insert_token, NULL); /* a key of by_expiry has three words */
+    assert_int_equal(runtime_indexes_bytes(keys_feed->runtime), full_bytes + 36);
+
+    keys_deploy(KEYS_PLAIN);
+    assert_int_equal(orders_prune(keys_feed, "keys").code, MRN_CODE_OK);
+    assert_true(runtime_indexes_bytes(keys_feed->runtime) < full_bytes / 2);
+    assert_charge_follows_from_the_rows();
+    keys_close();
+}
+
+static void an_empty_cluster_keeps_its_state_bytes(void **state) {
+    (void)state;
+    keys_open(KEYS_FULL, 64 << 20);
+    orders_raise_level(keys_feed, level_of(FEATURE_MEMORY_BUDGET));
+    assert_int_equal(keys_feed->runtime->rules.state_bytes, 64 << 20);
+    keys_close();
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(scans_follow_the_fields_at_the_limits),
         cmocka_unit_test(a_deployment_builds_the_indexes),
         cmocka_unit_test(a_narrower_version_scans_wider_indexes),
         cmocka_unit_test(a_unique_lookup_without_a_value_finds_no_row),
+        cmocka_unit_test(indexes_count_against_state_bytes_from_level_9),
+        cmocka_unit_test(an_empty_cluster_keeps_its_state_bytes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
