@@ -11,8 +11,10 @@
 
 _Static_assert(SCHEMA_SLOT_BYTES == 32 && SCHEMA_SLOT_INLINE_BYTES == 28, "as the notes say");
 
-static uint32_t index_bytes(const struct schema_table *table) {
+static uint32_t index_bytes(const struct changes *c, const struct schema_table *table) {
     uint32_t bytes = 0;
+    if (c->basis->indexes_bytes != NULL)
+        return c->basis->indexes_bytes(table);
     for (uint32_t i = 0; i < table->index_count; i++)
         bytes += table->indexes[i].words * (uint32_t)sizeof(uint64_t);
     return bytes;
@@ -23,16 +25,23 @@ bool changes_table_size(struct changes *c, const struct changes_table *t, bool c
     char note[128];
     if (row_bytes == NULL)
         return false;
-    uint32_t state_bytes = row_bytes(t->after), indexes_bytes = index_bytes(t->after);
+    uint32_t state_bytes = row_bytes(t->after), indexes_bytes = index_bytes(c, t->after);
     uint32_t after_bytes = state_bytes + indexes_bytes, before_bytes = after_bytes;
     if (t->before != NULL)
-        before_bytes = row_bytes(t->before) + index_bytes(t->before);
+        before_bytes = row_bytes(t->before) + index_bytes(c, t->before);
     snprintf(note, sizeof note, "%u in the state, %u in indexes%s", state_bytes, indexes_bytes,
              t->after->message->spans ? ", plus unbounded values of more than 28 bytes" : "");
     if (before_bytes != after_bytes)
         changes_add(c, 0, t->name, note, "%u -> %u bytes per row", before_bytes, after_bytes);
     else if (changed)
         changes_add(c, 0, t->name, note, "%u bytes per row", after_bytes);
+    if (t->before != NULL && c->basis->indexes_bytes != NULL) {
+        /* Sizes of string keys are estimates, so this can exceed what a dropped index took. */
+        const uint64_t dropped_bytes = t->rows * index_bytes(c, t->before);
+        c->plan->after_bytes += t->rows * indexes_bytes;
+        c->plan->after_bytes -=
+            dropped_bytes < c->plan->after_bytes ? dropped_bytes : c->plan->after_bytes;
+    }
     if (t->before == NULL || schema_message_same(t->before->message, t->after->message))
         return false;
     c->plan->after_bytes += t->rows * state_bytes - t->settled_bytes;

@@ -52,6 +52,8 @@ struct schema_plan_basis {
 
     /* Returns what one row adds to the state. NULL: the plan has no sizes or row counts. */
     uint32_t (*row_bytes)(const struct schema_table *table);
+    /* The same for its index entries. NULL: indexes do not count against state-bytes. */
+    uint32_t (*indexes_bytes)(const struct schema_table *table);
     struct {
         uint64_t rows, settled_bytes;
     } tables[SCHEMA_TABLES_MAX]; /* by position in `stored` */

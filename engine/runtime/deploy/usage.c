@@ -63,6 +63,8 @@ const void *runtime_stored_schema(const struct runtime *runtime, uint32_t place,
 void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
                          struct schema_plan_basis *basis) {
     basis->row_bytes = row_bytes;
+    basis->indexes_bytes =
+        level_has(usage->level, FEATURE_MEMORY_BUDGET) ? runtime_indexes_row_bytes : NULL;
     basis->state_bytes = usage->state_bytes;
     basis->used_bytes = usage->used_bytes;
     basis->settled_bytes = usage->settled_bytes;

@@ -202,7 +202,7 @@ def at_newest_level(shop):
     has(shop.deploy(1, note=16), r"^! Order note string 8 -> string 16 waiting calls are paused .*: 1 call\]")
     has(shop.deploy(0, "--allow=waiting-calls", note=16), "warning: accepting changes that need --allow waiting-calls")
     has(shop.deploy(0, index="", more="uint64 cents = 5;", json="key"), "^ Order index by_customer stays",
-        "^! Key id json_name orderID -> key", r"^ Order \d+ -> \d+ bytes per row \d+ in the state, 16 in indexes")
+        "^! Key id json_name orderID -> key", r"^ Order \d+ -> \d+ bytes per row \d+ in the state, 24 in indexes")
     shop.finish(103)
 
 
