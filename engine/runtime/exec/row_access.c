@@ -631,7 +631,8 @@ static bool delete_seen(const struct row_table *table, const void *key) {
     struct table *rows = table->rows.list[0].rows;
     const struct btree *btree = &module_rows()->btrees[table->first_index];
     uint64_t index_key[BTREE_KEY_WORDS_MAX];
-    if (!is_plain(table) || table->schema->index_count != 1)
+    /* A packed tree may have overwritten the key that it returned. */
+    if (!is_plain(table) || table->schema->index_count != 1 || runtime_btree_is_packed(btree))
         return false;
     const struct module_seen *seen = seen_row(rows, key, table->schema->key_bytes);
     if (seen == NULL || seen->key == NULL || seen->changes != btree->changes)

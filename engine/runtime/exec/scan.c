@@ -200,7 +200,7 @@ static uint32_t next_plain(struct scan *scan, const struct row_table *table,
         uint64_t place = runtime_table_find(rows, ret_row);
         assert(place != 0);
         struct_copy(ret_row + key_bytes, runtime_state_at(rows->state, place), rows->value_bytes);
-        module_see(table, place, runtime_btree_is_packed(btree) ? NULL : found, btree);
+        module_see(table, place, found, btree);
     } else {
         bool there = scan_read(scan, table, index, btree, found, fixed_bytes, ret_row);
         assert(there);

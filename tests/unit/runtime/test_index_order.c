@@ -297,6 +297,25 @@ static void a_unique_lookup_without_a_value_finds_no_row(void **state) {
     keys_close();
 }
 
+static uint32_t delete_the_previous_page(void *user) {
+    uint64_t scan[2 + BTREE_KEY_WORDS_MAX];
+    struct row first, second;
+    (void)user;
+    mrn_scan_begin(KEYS_PAGE, 0, 0, 0, 0, NULL, scan);
+    assert_true(mrn_scan_next(scan, &first) && mrn_scan_next(scan, &second));
+    assert_true(mrn_row_delete(KEYS_PAGE, &first));
+    return MRN_CODE_OK;
+}
+
+/* The check after the epoch compares the index with the rows. */
+static void a_row_is_deleted_after_the_scan_has_moved_on(void **state) {
+    (void)state;
+    keys_open(KEYS_PLAIN, 64 << 20);
+    write_all(UINT32_MAX);
+    keys_do(delete_the_previous_page, NULL);
+    keys_close();
+}
+
 static int64_t free_bytes(void) {
     return keys_feed->runtime->state.budget_left_bytes;
 }
@@ -363,6 +382,7 @@ int main(void) {
         cmocka_unit_test(a_deployment_builds_the_indexes),
         cmocka_unit_test(a_narrower_version_scans_wider_indexes),
         cmocka_unit_test(a_unique_lookup_without_a_value_finds_no_row),
+        cmocka_unit_test(a_row_is_deleted_after_the_scan_has_moved_on),
         cmocka_unit_test(indexes_count_against_state_bytes_from_level_9),
         cmocka_unit_test(an_empty_cluster_keeps_its_state_bytes),
     };
