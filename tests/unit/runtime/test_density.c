@@ -123,7 +123,8 @@ static struct schema *open_schema(void) {
     struct schema *schema = schema_open_abi(set, set_bytes, 2, &error);
     if (schema == NULL)
         fail_msg("%s", error.text);
-    schema->call = call;
+    else
+        schema->call = call;
     return schema;
 }
 
@@ -145,6 +146,7 @@ static void orders_are_dense_and_their_memory_is_returned(void **state) {
     for_each_row(insert_order);
     const double insert_ms = thread_ms() - begin_ms;
     const int64_t full_bytes = resident_bytes() - empty_bytes;
+    assert(row_count > 0 && full_bytes > 0);
     const uint64_t used_bytes = runtime_growth_used_bytes(feed->runtime);
     printf("per row: %" PRIu64 " bytes resident, %" PRIu64 " charged, %" PRIu64
            " of those for indexes; %.0f ns to insert\n",
