@@ -7,11 +7,11 @@ uint32_t runtime_level(const struct runtime *runtime) {
 }
 
 /* Level 9 counts more against the limits, so they rise for a cluster that has used them. */
-static int begin_admission(struct runtime *runtime) {
+static int begin_level_9(struct runtime *runtime) {
     if (region(runtime)->key_next > 0)
         runtime_setting_raise(runtime, WIRE_SETTING_idempotency_bytes,
                               runtime_key_store_upgraded_bytes(runtime));
-    int error = runtime_growth_load(runtime);
+    int error = runtime_rows_upgrade(runtime);
     runtime_growth_stay_ahead(runtime);
     return error;
 }
@@ -24,14 +24,12 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level) {
     region_change(runtime)->level = (uint32_t)level;
     if (level == level_of(FEATURE_KEPT_INDEXES) && runtime_restore_kept_indexes(runtime) != 0)
         return MRN_ERR_NO_MEMORY;
-    if (level == level_of(FEATURE_DENSE_ROWS))
-        return runtime_rows_upgrade(runtime);
     if (level == level_of(FEATURE_STATE_GROWTH))
         return runtime_growth_begin(runtime);
     if (level == level_of(FEATURE_SYSTEM_TABLES))
         return runtime_system_upgrade(runtime);
     if (level == level_of(FEATURE_ADMISSION))
-        return begin_admission(runtime);
+        return begin_level_9(runtime);
     if (level != level_of(FEATURE_DEPLOYMENTS))
         return 0;
     int error = runtime_catalogue_begin(runtime);

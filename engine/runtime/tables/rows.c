@@ -103,13 +103,8 @@ int runtime_rows_open(struct runtime *runtime) {
 }
 
 int runtime_rows_upgrade(struct runtime *runtime) {
-    const uint64_t indexes_bytes = runtime_indexes_bytes(runtime);
-    const uint64_t max_bytes = wire_setting_of_number(WIRE_SETTING_state_bytes)->greatest;
-    uint64_t *state_bytes = &region_growth_change(runtime)->settings[WIRE_SETTING_state_bytes];
-    *state_bytes =
-        *state_bytes + indexes_bytes < max_bytes ? *state_bytes + indexes_bytes : max_bytes;
-    if (indexes_bytes > 0) /* rows may later take their place */
-        runtime_growth_allow(runtime, runtime_growth_pages(runtime, *state_bytes));
+    runtime_setting_raise(runtime, WIRE_SETTING_state_bytes,
+                          runtime->rules.state_bytes + runtime_indexes_bytes(runtime));
     runtime_row_blobs_upgrade(&runtime->state);
     return runtime_growth_load(runtime);
 }
