@@ -25,10 +25,9 @@
 #define PAUSE_US 20000
 #define READY_PAUSE_US 20000
 #define PREPARE_EVERY 50
-#define READY_TRIES 15000 /* five minutes: machine code, rows that move, indexes */
-#define SERVED_TRIES 500  /* ten seconds: an epoch */
+#define SILENT_READY_S 300 /* for nodes of older releases, which report no progress */
+#define SERVED_TRIES 500   /* ten seconds: an epoch */
 #define PLAN_TRIES 1500
-#define UPLOAD_TRIES 3000
 #define SHORT_DIGITS 12 /* of a hash, for people */
 
 /* ---- upload ---- */
@@ -116,9 +115,11 @@ static int uploaded(const struct ctl_options *options, const struct ctl_listed *
 static bool upload(const struct ctl_options *options, const struct file *file) {
     bool sent = false;
     int there = 0;
-    for (int i = 0; i < UPLOAD_TRIES && there == 0; i++) {
+    struct ctl_stall stall = {0};
+    for (bool stalled = false; !stalled && there == 0;) {
         struct ctl_listed listed;
         ctl_list(options, &listed);
+        stalled = ctl_stalled_s(&stall, &listed) >= CTL_STALL_S;
         if (!listed.answered) {
             fprintf(stderr, "maroonctl: %s: %s\n", options->nodes[0],
                     ctl_http_no_node("no node answers"));
@@ -132,9 +133,9 @@ static bool upload(const struct ctl_options *options, const struct file *file) {
     }
     if (there == 0)
         fprintf(stderr,
-                "maroonctl: the upload did not finish in %d s; check that --admin includes the "
+                "maroonctl: the upload made no progress for %d s; check that --admin includes the "
                 "leader\n",
-                UPLOAD_TRIES * PAUSE_US / 1000000);
+                CTL_STALL_S);
     return there > 0;
 }
 
@@ -163,14 +164,21 @@ static void prepare(const struct ctl_options *options, const struct ctl_listed *
 static bool wait_ready(const struct ctl_options *options, const char *code) {
     uint64_t nonce = ctl_nonce();
     int ready = 0, wanted = 1, place;
-    for (int i = 0; i < READY_TRIES && ready < wanted; i++) {
+    struct ctl_stall stall = {0};
+    uint64_t stalled_s = 0, limit_s = CTL_STALL_S;
+    for (int i = 0; stalled_s < limit_s && ready < wanted; i++) {
         struct ctl_listed listed;
         ctl_list(options, &listed);
+        stalled_s = ctl_stalled_s(&stall, &listed);
         wanted = options->quorum == UINT64_MAX ? listed.answered : (int)options->quorum;
         wanted = wanted ? wanted : 1;
         ready = 0;
-        for (int n = 0; n < listed.count; n++)
-            ready += json_is_true(json_object_get(ctl_list_code(listed.nodes[n], code), "ready"));
+        for (int n = 0; n < listed.count; n++) {
+            const json_t *version = ctl_list_code(listed.nodes[n], code);
+            ready += json_is_true(json_object_get(version, "ready"));
+            if (version && !json_object_get(version, "progress"))
+                limit_s = SILENT_READY_S;
+        }
         ctl_progress("Compiling and preparing", (uint64_t)ready, (uint64_t)wanted, "nodes");
         const char *error = ready < wanted ? error_of(&listed, code, &place) : "";
         if (error[0])
@@ -186,8 +194,9 @@ static bool wait_ready(const struct ctl_options *options, const char *code) {
     }
     if (ready < wanted)
         fprintf(stderr,
-                "maroonctl: only %d of %d nodes are ready after %d s; nothing was changed\n", ready,
-                wanted, (int)(READY_TRIES * (uint64_t)READY_PAUSE_US / 1000000));
+                "maroonctl: only %d of %d nodes are ready, and none has made progress for %d s; "
+                "nothing was changed\n",
+                ready, wanted, (int)limit_s);
     return ready >= wanted;
 }
 
@@ -554,7 +563,11 @@ int ctl_prune(const struct ctl_options *options, const char *name) {
     if (!ctl_agreed(options, question))
         return 1;
     snprintf(path, sizeof path, "/v1/applications/prune?name=%s&nonce=%" PRIu64, name, nonce);
-    if (ctl_order(options, path, nonce) != CTL_DONE)
+    ctl_progress("Pruning", 0, 0, NULL);
+    enum ctl_ordered ordered = ctl_order(options, path, nonce);
+    if (ordered == CTL_NOT_YET)
+        fprintf(stderr, "maroonctl: rows are still moving to a new layout; prune again later\n");
+    if (ordered != CTL_DONE)
         return 1;
     print_pruned(options, name, nonce);
     return 0;

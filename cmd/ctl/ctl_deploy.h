@@ -36,6 +36,14 @@ const char *ctl_said(const json_t *object, const char *name);
 /* Whether the module is completely uploaded. */
 bool ctl_list_complete(const json_t *version);
 
+/* Times a wait for uploads, compilers, indexes or a prune. Starts as zeros. */
+#define CTL_STALL_S 60
+struct ctl_stall {
+    uint64_t since_ms, progress;
+};
+/* Returns for how many seconds no node has reported any progress. */
+uint64_t ctl_stalled_s(struct ctl_stall *stall, const struct ctl_listed *listed);
+
 enum ctl_ordered {
     CTL_DONE,
     CTL_NOT_YET, /* a retry may succeed */

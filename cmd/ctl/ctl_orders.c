@@ -5,11 +5,12 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/clock.h"
 #include "ctl/ctl_deploy.h"
 
 #define PAUSE_LEAST_US 2000
 #define PAUSE_US 50000
-#define WAIT_US 30000000
+#define NO_LEADER_S 30
 #define ASK_US 1000000
 
 void ctl_list(const struct ctl_options *options, struct ctl_listed *ret_listed) {
@@ -62,6 +63,19 @@ bool ctl_list_complete(const json_t *version) {
     return version && strcmp(ctl_text(version, "status"), "coming") != 0;
 }
 
+uint64_t ctl_stalled_s(struct ctl_stall *stall, const struct ctl_listed *listed) {
+    uint64_t progress = 0;
+    for (int i = 0; i < listed->count; i++) {
+        size_t place;
+        const json_t *version;
+        json_array_foreach(json_object_get(listed->nodes[i], "applications"), place, version)
+            progress += ctl_number(version, "progress") + ctl_number(version, "receivedBytes");
+    }
+    if (!stall->since_ms || progress != stall->progress)
+        *stall = (struct ctl_stall){clock_now_ms(), progress};
+    return (clock_now_ms() - stall->since_ms) / 1000;
+}
+
 uint64_t ctl_nonce(void) {
     uint64_t nonce;
     randombytes_buf(&nonce, sizeof nonce);
@@ -102,9 +116,12 @@ enum ctl_ordered ctl_order_told(const struct ctl_options *options, const char *p
     json_t *outcome = NULL;
     useconds_t pause_us = PAUSE_LEAST_US; /* most are done at once */
     uint64_t waited_us = 0, asked_us = 0;
-    for (bool first = true; waited_us < WAIT_US && !outcome; first = false) {
+    struct ctl_stall stall = {0};
+    for (bool first = true, stalled = false; !stalled && !outcome; first = false) {
         struct ctl_listed listed;
         ctl_list(options, &listed);
+        stalled =
+            ctl_stalled_s(&stall, &listed) >= (listed.leader >= 0 ? CTL_STALL_S : NO_LEADER_S);
         outcome = outcome_of(&listed, nonce);
         bool asks = !outcome && listed.leader >= 0 && (first || waited_us >= asked_us + ASK_US);
         bool goes_on = !asks || ask(options, listed.leader, path);
@@ -121,9 +138,8 @@ enum ctl_ordered ctl_order_told(const struct ctl_options *options, const char *p
     bool later = outcome && !strcmp(ctl_said(outcome, "code"), "unavailable");
     if (!outcome)
         fprintf(stderr,
-                "maroonctl: the command has no result after %d s; check that --admin includes the "
-                "leader\n",
-                WAIT_US / 1000000);
+                "maroonctl: the command has no result, and makes no progress; check that --admin "
+                "includes the leader\n");
     else if (!done && !later)
         fprintf(stderr, "maroonctl: refused: %s\n", ctl_said(outcome, "message"));
     if (done && ret_message)

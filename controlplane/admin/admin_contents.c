@@ -8,15 +8,14 @@
 #include "schema/stored.h"
 
 /* Returns false without memory. */
-static bool add_tables(json_t *tables, const struct codes_copy *copy, uint32_t position) {
-    const struct codes_schema *bytes = &copy->schemas[position];
-    const struct codes_usage *usage = &copy->page.usage;
+static bool add_tables(json_t *tables, const struct codes_page *page, uint32_t position) {
+    const struct codes_schema *bytes = &page->entries[position].schema;
+    const struct codes_usage *usage = &page->usage;
     struct schema *stored =
         bytes->stored ? schema_stored_open(bytes->stored, bytes->stored_bytes, NULL) : NULL;
     for (uint32_t i = 0; stored && i < usage->table_count; i++) {
         const struct codes_table *table = &usage->tables[i];
-        if (table->active != copy->page.entries[position].place ||
-            table->place >= stored->table_count)
+        if (table->active != page->entries[position].place || table->place >= stored->table_count)
             continue;
         json_t *object = json_object();
         (void)json_object_set_new(
@@ -29,20 +28,20 @@ static bool add_tables(json_t *tables, const struct codes_copy *copy, uint32_t p
     return done;
 }
 
-static unsigned answer(const struct codes_copy *copy, const char *name, char **ret_body) {
+static unsigned answer(const struct codes_page *page, const char *name, char **ret_body) {
     json_t *root = json_object(), *tables = json_array();
     uint64_t versions = 0, calls = 0;
     bool done = true;
-    for (uint32_t i = 0; i < copy->page.count; i++) {
-        const struct codes_entry *entry = &copy->page.entries[i];
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct codes_entry *entry = &page->entries[i];
         if (strcmp(entry->application, name) != 0)
             continue;
         versions++;
         calls += entry->calls;
         if (entry->status == CODES_ACTIVE)
-            done = add_tables(tables, copy, i);
+            done = add_tables(tables, page, i);
     }
-    admin_number(root, "execSeq", copy->page.usage.exec_seq);
+    admin_number(root, "execSeq", page->usage.exec_seq);
     admin_number(root, "versions", versions);
     admin_number(root, "waitingCalls", calls);
     (void)json_object_set_new(root, "tables", tables);
@@ -54,24 +53,16 @@ static unsigned answer(const struct codes_copy *copy, const char *name, char **r
 unsigned admin_deploy_contents(const struct admin_setup *setup, const char *name, char **ret_body) {
     if (!name || !*name)
         return admin_say(MHD_HTTP_BAD_REQUEST, "the argument `name` is missing", ret_body);
-    struct codes_copy *copy = malloc(sizeof *copy);
-    if (!copy)
-        return admin_say(MHD_HTTP_SERVICE_UNAVAILABLE, "no memory", ret_body);
+    const struct codes_page *page = codes_lock(mailbox_codes(setup->mailbox));
     uint32_t i = 0;
-    unsigned status;
-    codes_read(mailbox_codes(setup->mailbox), &copy->page);
-    while (i < copy->page.count && strcmp(copy->page.entries[i].application, name) != 0)
+    while (i < page->count && strcmp(page->entries[i].application, name) != 0)
         i++;
-    if (i < copy->page.count) {
-        const struct wire_hash code = copy->page.entries[i].hash;
-        codes_copy_open(mailbox_codes(setup->mailbox), &code, copy);
-        status = answer(copy, name, ret_body);
-        codes_copy_close(copy);
-    } else {
-        status = admin_say(MHD_HTTP_NOT_FOUND,
-                           "no deployed application has this name; see `maroonctl app versions`",
-                           ret_body);
-    }
-    free(copy);
+    unsigned status =
+        i < page->count
+            ? answer(page, name, ret_body)
+            : admin_say(MHD_HTTP_NOT_FOUND,
+                        "no deployed application has this name; see `maroonctl app versions`",
+                        ret_body);
+    codes_unlock(mailbox_codes(setup->mailbox));
     return status;
 }

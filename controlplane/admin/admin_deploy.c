@@ -61,6 +61,7 @@ static json_t *entry_json(const struct codes_entry *entry) {
     admin_number(object, "receivedBytes", entry->received_bytes);
     admin_number(object, "changedUs", entry->changed_us);
     admin_number(object, "calls", entry->calls);
+    admin_number(object, "progress", entry->progress);
     (void)json_object_set_new(object, "error",
                               entry->error[0] ? admin_text(entry->error) : json_null());
     return object;
@@ -95,10 +96,8 @@ static uint64_t waits_ms(const struct admin_setup *setup) {
 }
 
 unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body) {
-    struct codes_page page;
     struct mailbox_facts facts;
     struct wire_hash code;
-    codes_read(mailbox_codes(setup->mailbox), &page);
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
     json_t *root = json_object(), *list = json_array(), *orders = json_array();
     (void)json_object_set_new(root, "node", json_integer(setup->config->node_index));
@@ -106,10 +105,12 @@ unsigned admin_deploy_list(const struct admin_setup *setup, char **ret_body) {
     (void)json_object_set_new(root, "level", json_integer(facts.level));
     admin_number(root, "execSeq", mailbox_executing_seq(mailbox_status(setup->mailbox)));
     admin_number(root, "waitsForMachineCodeMs", waits_ms(setup));
-    for (uint32_t i = 0; i < page.count; i++)
-        (void)json_array_append_new(list, entry_json(&page.entries[i]));
-    for (uint32_t i = 0; i < page.outcome_count; i++)
-        (void)json_array_append_new(orders, outcome_json(&page.outcomes[i]));
+    const struct codes_page *page = codes_lock(mailbox_codes(setup->mailbox));
+    for (uint32_t i = 0; i < page->count; i++)
+        (void)json_array_append_new(list, entry_json(&page->entries[i]));
+    for (uint32_t i = 0; i < page->outcome_count; i++)
+        (void)json_array_append_new(orders, outcome_json(&page->outcomes[i]));
+    codes_unlock(mailbox_codes(setup->mailbox));
     (void)json_object_set_new(root, "applications", list);
     (void)json_object_set_new(root, "orders", orders);
     if (upload_runs(setup->upload, &code))
@@ -135,14 +136,12 @@ json_t *admin_descriptor_set_json(const void *set, size_t set_bytes) {
 
 unsigned admin_deploy_schema(const struct admin_setup *setup, const char *code, char **ret_body) {
     struct wire_hash hash;
-    struct codes_copy copy;
     if (!code || !dump_name_of_text(code, &hash))
         return admin_say(MHD_HTTP_BAD_REQUEST, "code is missing, or not 64 hex digits", ret_body);
-    codes_copy_open(mailbox_codes(setup->mailbox), &hash, &copy);
-    const struct codes_entry *entry = codes_find(&copy.page, &hash);
-    const struct codes_schema *set = entry ? &copy.schemas[entry - copy.page.entries] : NULL;
-    json_t *root = set ? admin_descriptor_set_json(set->bytes, set->length_bytes) : NULL;
-    codes_copy_close(&copy);
+    const struct codes_entry *entry = codes_find(codes_lock(mailbox_codes(setup->mailbox)), &hash);
+    json_t *root =
+        entry ? admin_descriptor_set_json(entry->schema.bytes, entry->schema.length_bytes) : NULL;
+    codes_unlock(mailbox_codes(setup->mailbox));
     if (!root)
         return admin_say(MHD_HTTP_NOT_FOUND, "this node does not have that code", ret_body);
     *ret_body = text_of(root);
@@ -150,16 +149,16 @@ unsigned admin_deploy_schema(const struct admin_setup *setup, const char *code, 
 }
 
 bool admin_deploy_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALARM_BYTES]) {
-    struct codes_page page;
     if (waits_ms(setup) < WAITS_LONG_MS)
         return false;
-    codes_read(mailbox_codes(setup->mailbox), &page);
+    const struct codes_page *page = codes_lock(mailbox_codes(setup->mailbox));
     const char *why = "";
-    for (uint32_t i = 0; i < page.count && !why[0]; i++)
-        why = page.entries[i].error;
+    for (uint32_t i = 0; i < page->count && !why[0]; i++)
+        why = page->entries[i].error;
     snprintf(ret_text, ADMIN_ALARM_BYTES,
              "execution is stalled on this node: a deployed module is not compiled yet%s%.300s",
              why[0] ? ": " : "", why);
+    codes_unlock(mailbox_codes(setup->mailbox));
     return true;
 }
 
@@ -240,7 +239,6 @@ unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
     const char *nonce_text = argument(context, "nonce"), *code_text = argument(context, "code");
     const char *replaces_text = argument(context, "replaces");
     struct wire_hash code, replaces = {{0}};
-    struct codes_page page;
     uint64_t nonce = 0;
     unsigned status;
     const char *why = admin_orders_refused(setup, &status);
@@ -256,25 +254,24 @@ unsigned admin_deploy_order(const struct admin_setup *setup, const char *what,
     if (!code_text || !dump_name_of_text(code_text, &code) ||
         (replaces_text && !dump_name_of_text(replaces_text, &replaces)))
         return admin_say(MHD_HTTP_BAD_REQUEST, "code or replaces is not 64 hex digits", ret_body);
-    codes_read(mailbox_codes(setup->mailbox), &page);
-    const struct codes_entry *entry = codes_find(&page, &code);
-    if (!entry || entry->status == CODES_COMING)
+    const struct codes_entry *found = codes_find(codes_lock(mailbox_codes(setup->mailbox)), &code);
+    const struct codes_entry entry = found ? *found : (struct codes_entry){.status = CODES_COMING};
+    codes_unlock(mailbox_codes(setup->mailbox));
+    if (entry.status == CODES_COMING)
         return admin_say(MHD_HTTP_NOT_FOUND, "the cluster does not have that code", ret_body);
     if (!strcmp(what, "prepare")) {
-        const struct wire_order_offer offer = {
-            {WIRE_ORDER_OFFER, nonce}, code, entry->length_bytes};
+        const struct wire_order_offer offer = {{WIRE_ORDER_OFFER, nonce}, code, entry.length_bytes};
         return admin_orders_give(setup, &offer, sizeof offer, ret_body);
     }
-    if (!entry->ready) /* all would wait for this node */
+    if (!entry.ready) /* all would wait for this node */
         return admin_say(
             MHD_HTTP_SERVICE_UNAVAILABLE,
-            entry->error[0]
-                ? entry->error
-                : "this node leads, and is not ready for that code: POST "
-                  "/v1/applications/prepare, and wait until /v1/applications says ready",
+            entry.error[0] ? entry.error
+                           : "this node leads, and is not ready for that code: POST "
+                             "/v1/applications/prepare, and wait until /v1/applications says ready",
             ret_body);
     const struct wire_order_activate activate = {{WIRE_ORDER_ACTIVATE, nonce}, code, replaces};
     mrn_log_warning("activation_asked", "application=%s code=%.16s",
-                    mrn_log_quote(entry->application), code_text);
+                    mrn_log_quote(entry.application), code_text);
     return admin_orders_give(setup, &activate, sizeof activate, ret_body);
 }

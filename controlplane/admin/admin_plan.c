@@ -10,27 +10,52 @@
 #include "schema/plan.h"
 #include "schema/stored.h"
 
-static_assert(CODES_MAX <= SCHEMA_PLAN_VERSIONS_MAX, "a plan sees every version");
-
 struct planning {
-    struct codes_copy copy;
-    struct schema *schemas[CODES_MAX], *stored; /* by position on the page */
+    const struct codes_page *page;
+    struct schema **schemas, *stored;  /* by position on the page */
+    const struct codes_entry **listed; /* the entry of each of basis.versions */
     struct schema_plan_basis basis;
     const struct codes_entry *next, *active;
     uint64_t waiting_calls;
 };
 
+static bool is_former(const struct planning *p, const struct codes_entry *entry) {
+    return entry->status == CODES_REPLACED && entry != p->next;
+}
+
+/* Most deployments change only code. Former versions with the same schema count as one, so that
+ * planning takes no longer with each of them. */
+static bool merge_version(struct planning *p, const struct codes_entry *entry) {
+    for (uint32_t i = 0; is_former(p, entry) && i < p->basis.version_count; i++) {
+        const struct codes_entry *other = p->listed[i];
+        struct schema_plan_version *version = &p->basis.versions[i];
+        if (!is_former(p, other) || other->child_calls != entry->child_calls ||
+            other->schema.length_bytes != entry->schema.length_bytes ||
+            memcmp(other->schema.bytes, entry->schema.bytes, entry->schema.length_bytes) != 0)
+            continue;
+        version->calls += entry->calls;
+        version->number = version->number > entry->version ? version->number : entry->version;
+        return true;
+    }
+    return false;
+}
+
 /* Returns false without memory. The node has accepted these schemas, so nothing else can fail. */
 static bool open_version(struct planning *p, uint32_t i) {
-    const struct codes_entry *entry = &p->copy.page.entries[i];
-    const struct codes_schema *bytes = &p->copy.schemas[i];
+    const struct codes_entry *entry = &p->page->entries[i];
+    const struct codes_schema *bytes = &entry->schema;
     struct schema_error error;
-    if (bytes->bytes)
-        p->schemas[i] = schema_open(bytes->bytes, bytes->length_bytes, &error);
-    if (entry->version > 0)
+    if (!bytes->bytes)
+        return false;
+    p->waiting_calls += entry->calls;
+    if (merge_version(p, entry))
+        return true;
+    p->schemas[i] = schema_open(bytes->bytes, bytes->length_bytes, &error);
+    if (entry->version > 0) {
+        p->listed[p->basis.version_count] = entry;
         p->basis.versions[p->basis.version_count++] = (struct schema_plan_version){
             p->schemas[i], entry->version, entry->calls, entry->child_calls};
-    p->waiting_calls += entry->calls;
+    }
     if (entry->status != CODES_ACTIVE)
         return p->schemas[i] != NULL;
     if (bytes->stored)
@@ -43,7 +68,7 @@ static bool open_version(struct planning *p, uint32_t i) {
 
 /* Opens the active version of another application. Returns false without memory. */
 static bool open_other(struct planning *p, uint32_t i) {
-    const struct codes_schema *bytes = &p->copy.schemas[i];
+    const struct codes_schema *bytes = &p->page->entries[i].schema;
     struct schema_error error;
     if (bytes->bytes)
         p->schemas[i] = schema_open(bytes->bytes, bytes->length_bytes, &error);
@@ -54,7 +79,12 @@ static bool open_other(struct planning *p, uint32_t i) {
 
 /* NULL without memory. */
 static struct schema_plan *make_plan(struct planning *p) {
-    const struct codes_page *page = &p->copy.page;
+    const struct codes_page *page = p->page;
+    p->schemas = calloc(page->count, sizeof(struct schema *));
+    p->listed = calloc(page->count, sizeof(struct codes_entry *));
+    p->basis.versions = calloc(page->count, sizeof *p->basis.versions);
+    if (!p->schemas || !p->listed || !p->basis.versions)
+        return NULL;
     for (uint32_t i = 0; i < page->count; i++) {
         const struct codes_entry *entry = &page->entries[i];
         bool needed = entry == p->next ||
@@ -62,7 +92,7 @@ static struct schema_plan *make_plan(struct planning *p) {
         if (needed ? !open_version(p, i) : entry->status == CODES_ACTIVE && !open_other(p, i))
             return NULL;
     }
-    runtime_usage_basis(&page->usage, p->active ? p->active->place : CODES_MAX, &p->basis);
+    runtime_usage_basis(&page->usage, p->active ? p->active->place : UINT32_MAX, &p->basis);
     return schema_plan_open(&p->basis, p->schemas[p->next - page->entries]);
 }
 
@@ -95,7 +125,7 @@ static char *plan_body(const struct planning *p, const struct schema_plan *plan,
               : NULL;
     if (!root)
         return NULL;
-    admin_number(root, "execSeq", p->copy.page.usage.exec_seq);
+    admin_number(root, "execSeq", p->page->usage.exec_seq);
     admin_number(root, "waitingCalls", p->waiting_calls);
     admin_number(root, "stateBytesAfter", plan->after_bytes);
     if (plan->marks & SCHEMA_WIDENS_ACCESS)
@@ -111,7 +141,7 @@ static char *plan_body(const struct planning *p, const struct schema_plan *plan,
 
 static unsigned answer(struct planning *p, const struct wire_hash *code, uint32_t allowed,
                        char **ret_body) {
-    p->next = codes_find(&p->copy.page, code);
+    p->next = codes_find(p->page, code);
     if (!p->next || p->next->status == CODES_COMING)
         return admin_say(MHD_HTTP_NOT_FOUND, "this node does not have that code", ret_body);
     struct schema_plan *plan = make_plan(p);
@@ -133,15 +163,14 @@ unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, co
                          "allow must be a comma-separated list of package, stored-values and "
                          "waiting-calls",
                          ret_body);
-    struct planning *p = calloc(1, sizeof *p);
-    if (!p)
-        return admin_say(MHD_HTTP_SERVICE_UNAVAILABLE, "no memory for the plan", ret_body);
-    codes_copy_open(mailbox_codes(setup->mailbox), &hash, &p->copy);
-    unsigned status = answer(p, &hash, allowed, ret_body);
-    for (uint32_t i = 0; i < CODES_MAX; i++)
-        schema_close(p->schemas[i]);
-    schema_close(p->stored);
-    codes_copy_close(&p->copy);
-    free(p);
+    struct planning p = {.page = codes_lock(mailbox_codes(setup->mailbox))};
+    unsigned status = answer(&p, &hash, allowed, ret_body);
+    for (uint32_t i = 0; p.schemas && i < p.page->count; i++)
+        schema_close(p.schemas[i]);
+    codes_unlock(mailbox_codes(setup->mailbox));
+    schema_close(p.stored);
+    free((void *)p.schemas);
+    free((void *)p.listed);
+    free(p.basis.versions);
     return status;
 }

@@ -401,20 +401,15 @@ static bool has_service(const void *set, size_t set_bytes, const char *service) 
 
 /* Versions are numbered per application, so several codes may have this number. */
 static json_t *deployed_set_json(struct codes *codes, const char *service, uint64_t version) {
-    struct codes_page page;
-    struct codes_copy copy;
+    const struct codes_page *page = codes_lock(codes);
     json_t *root = NULL;
-    codes_read(codes, &page);
-    for (const struct codes_entry *e = page.entries; e < page.entries + page.count && !root; e++) {
-        if (e->version != version)
-            continue;
-        codes_copy_open(codes, &e->hash, &copy);
-        const struct codes_entry *found = codes_find(&copy.page, &e->hash);
-        const struct codes_schema *set = found ? &copy.schemas[found - copy.page.entries] : NULL;
-        if (set && has_service(set->bytes, set->length_bytes, service))
+    for (uint32_t i = 0; i < page->count && !root; i++) {
+        const struct codes_schema *set = &page->entries[i].schema;
+        if (page->entries[i].version == version &&
+            has_service(set->bytes, set->length_bytes, service))
             root = admin_descriptor_set_json(set->bytes, set->length_bytes);
-        codes_copy_close(&copy);
     }
+    codes_unlock(codes);
     return root;
 }
 

@@ -118,14 +118,6 @@ static bool piece(struct upload *upload) {
     return true;
 }
 
-static const struct codes_entry *entry_of(const struct upload *upload,
-                                          const struct codes_page *page) {
-    for (uint32_t i = 0; i < page->count; i++)
-        if (!memcmp(&page->entries[i].hash, &upload->code, sizeof upload->code))
-            return &page->entries[i];
-    return NULL;
-}
-
 /* A refusal of ours: of the OFFER (no room, too many), or of the last piece (it is no application). */
 static const char *refusal(const struct upload *upload, const struct codes_page *page) {
     for (uint32_t i = 0; i < page->outcome_count; i++)
@@ -138,11 +130,10 @@ static const char *refusal(const struct upload *upload, const struct codes_page 
 /* Takes up what the state says. False: it is over. */
 static bool look(struct upload *upload, uint64_t now_ns) {
     struct mailbox_facts facts;
-    struct codes_page page;
-    codes_read(mailbox_codes(upload->mailbox), &page);
+    const struct codes_page *page = codes_lock(mailbox_codes(upload->mailbox));
     mailbox_facts_read(mailbox_status(upload->mailbox), &facts);
-    const struct codes_entry *entry = entry_of(upload, &page);
-    const char *why = refusal(upload, &page);
+    const struct codes_entry *entry = codes_find(page, &upload->code);
+    const char *why = refusal(upload, page);
     if (entry && entry->status != CODES_COMING)
         end(upload, "");
     else if (facts.role != MAILBOX_ROLE_LEADER)
@@ -156,6 +147,7 @@ static bool look(struct upload *upload, uint64_t now_ns) {
         upload->received = entry->received_bytes;
         upload->moved_ns = upload->again_ns = now_ns;
     }
+    codes_unlock(mailbox_codes(upload->mailbox));
     return upload->file != NULL;
 }
 

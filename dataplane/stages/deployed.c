@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/clock.h"
 #include "common/codes.h"
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/machines.h"
@@ -17,13 +18,14 @@
 #define PREPARED_ROWS 256 /* between two epochs: some 100 us */
 #define HANDOVER_AFTER_NS UINT64_C(200000000)
 
-static_assert(CODES_MAX == RUNTIME_CODES_MAX && CODES_MAX == MACHINES_MAX, "a place for each");
+static_assert(MACHINES_MAX >= RUNTIME_CODES_NEEDED_MAX + RUNTIME_CODES_MAX,
+              "and for those that close");
 static_assert(CODES_TEXT_BYTES >= RUNTIME_OUTCOME_TEXT_BYTES, "told as it is");
 
 struct deployed {
     struct machines *machines;
     uint32_t machines_news;
-    struct codes_page page;
+    bool has_modules;
     uint64_t nonces[CODES_OUTCOMES_MAX]; /* of the last orders */
     uint32_t nonce_next;
     uint64_t look_at_ns, waits_since_ns;
@@ -88,6 +90,7 @@ static void want_machines(struct stage *s) {
     uint32_t file_bytes, count = 0;
     for (; runtime_code_wanted(s->execute.runtime, count, &code, &file, &file_bytes); count++)
         machines_want(s->execute.deployed->machines, &code, file, file_bytes);
+    machines_keep_only(s->execute.deployed->machines, NULL, 0); /* all needed ones were looked up */
     if (!count)
         machines_clean(s->execute.deployed->machines);
 }
@@ -104,44 +107,53 @@ static enum codes_status status_of(const struct runtime_code *code) {
     return CODES_COMING;
 }
 
-static void list_codes(struct stage *s, struct codes_schema schemas[CODES_MAX]) {
-    struct deployed *d = s->execute.deployed;
-    struct wire_hash codes[CODES_MAX];
-    struct runtime_code code;
-    d->page.count = 0;
-    for (uint32_t place = 0; place < RUNTIME_CODES_MAX; place++) {
-        if (!runtime_code_at(s->execute.runtime, place, &code))
-            continue;
-        struct codes_entry *entry = &d->page.entries[d->page.count];
-        struct codes_schema *schema = &schemas[d->page.count];
-        *schema = (struct codes_schema){.bytes = code.schema, .length_bytes = code.schema_bytes};
-        schema->stored = runtime_stored_schema(s->execute.runtime, place, &schema->stored_bytes);
-        codes[d->page.count++] = code.hash;
-        *entry = (struct codes_entry){.hash = code.hash,
-                                      .version = code.version,
-                                      .changed_us = code.changed_us,
-                                      .length_bytes = code.length_bytes,
-                                      .received_bytes = code.received_bytes,
-                                      .place = place,
-                                      .calls = code.calls,
-                                      .status = status_of(&code),
-                                      .ready = code.ready};
-        entry->child_calls =
-            code.bytes != NULL && wasm_calls_children(code.bytes, code.length_bytes);
-        snprintf(entry->application, sizeof entry->application, "%s", code.application);
-        snprintf(entry->error, sizeof entry->error, "%s", machines_error(d->machines, &code.hash));
-    }
-    machines_keep_only(d->machines, codes, d->page.count);
+static void list_code(struct stage *s, uint32_t place, const struct runtime_code *code) {
+    const struct machines *machines = s->execute.deployed->machines;
+    struct codes_entry entry = {.hash = code->hash,
+                                .version = code->version,
+                                .changed_us = code->changed_us,
+                                .progress = code->progress,
+                                .schema = {code->schema, code->schema_bytes},
+                                .length_bytes = code->length_bytes,
+                                .received_bytes = code->received_bytes,
+                                .place = place,
+                                .calls = code->calls,
+                                .status = status_of(code),
+                                .child_calls = code->child_calls,
+                                .ready = code->ready};
+    entry.schema.stored =
+        runtime_stored_schema(s->execute.runtime, place, &entry.schema.stored_bytes);
+    if (machines_busy(machines, &code->hash)) /* compilers have time limits of their own */
+        entry.progress += s->execute.worker->now_ns / LOOK_INTERVAL_NS;
+    snprintf(entry.application, sizeof entry.application, "%s", code->application);
+    snprintf(entry.error, sizeof entry.error, "%s", machines_error(machines, &code->hash));
+    codes_write_entry(mailbox_codes(s->setup.mailbox), &entry);
 }
 
-static void list_outcomes(struct stage *s) {
+/* Machine code stays on disk for as long as a version that was loaded after it may be needed again. */
+static void list_codes(struct stage *s) {
+    const uint64_t now_s = (uint64_t)clock_read(CLOCK_REALTIME).tv_sec;
+    uint64_t unloaded_s = now_s;
+    struct runtime_code code;
+    for (uint32_t place = 0; place < runtime_code_slots(s->execute.runtime); place++) {
+        if (!runtime_code_at(s->execute.runtime, place, &code))
+            continue;
+        list_code(s, place, &code);
+        if (code.calls && code.status == RUNTIME_CODE_REPLACED && !code.loaded &&
+            code.changed_us / 1000000 < unloaded_s)
+            unloaded_s = code.changed_us / 1000000;
+    }
+    machines_keep_files(s->execute.deployed->machines, now_s - unloaded_s);
+}
+
+static void list_outcomes(struct stage *s, struct codes_page *page) {
     struct deployed *d = s->execute.deployed;
     struct runtime_order_outcome outcome;
-    d->page.outcome_count = 0;
+    page->outcome_count = 0;
     for (uint32_t i = 0; i < CODES_OUTCOMES_MAX; i++) {
         if (!d->nonces[i] || !runtime_order_outcome(s->execute.runtime, d->nonces[i], &outcome))
             continue;
-        struct codes_outcome *to = &d->page.outcomes[d->page.outcome_count++];
+        struct codes_outcome *to = &page->outcomes[page->outcome_count++];
         *to = (struct codes_outcome){
             .nonce = outcome.nonce, .seq = outcome.seq, .code = outcome.code};
         struct reason_message reason;
@@ -152,14 +164,19 @@ static void list_outcomes(struct stage *s) {
 
 static void look(struct stage *s) {
     struct deployed *d = s->execute.deployed;
-    struct codes_schema schemas[CODES_MAX] = {0};
+    struct codes *codes = mailbox_codes(s->setup.mailbox);
+    struct codes_page *page = codes_write_begin(codes, runtime_code_slots(s->execute.runtime));
+    d->changed = !page;
+    if (!page)
+        return;
     d->look_at_ns = s->execute.worker->now_ns + LOOK_INTERVAL_NS;
     d->machines_news = machines_news(d->machines);
+    list_codes(s);
     want_machines(s);
-    list_codes(s, schemas);
-    list_outcomes(s);
-    runtime_usage(s->execute.runtime, &d->page.usage);
-    d->changed = !codes_write(mailbox_codes(s->setup.mailbox), &d->page, schemas);
+    list_outcomes(s, page);
+    runtime_usage(s->execute.runtime, &page->usage);
+    d->has_modules = page->count > 0;
+    codes_write_end(codes);
 }
 
 void stage_deployed_changed(struct stage *s) {
@@ -183,7 +200,7 @@ uint32_t stage_deployed_poll(struct stage *s) {
     if (s->execute.handed_over || !runtime_has(s->execute.runtime, FEATURE_DEPLOYMENTS))
         return 0;
     if (d->changed || d->machines_news != machines_news(d->machines) ||
-        (d->page.count && s->execute.worker->now_ns >= d->look_at_ns))
+        (d->has_modules && s->execute.worker->now_ns >= d->look_at_ns))
         look(s);
     if (!d->prepares)
         return 0;

@@ -28,6 +28,7 @@ struct machine {
     uint32_t file_bytes;
     void *made;
     bool refused; /* of one that FAILED */
+    bool used;    /* since machines_keep_only; always the stage's */
     char error[MACHINES_ERROR_BYTES];
     time_t again_s;
 };
@@ -39,7 +40,9 @@ struct machines {
     sem_t work;
     _Atomic bool stop, clean;
     _Atomic uint32_t news;
+    _Atomic uint64_t files_extra_s;
     time_t clean_at_s;
+    uint32_t end; /* the stage's: all places from here on are EMPTY */
     struct machine all[MACHINES_MAX];
 };
 
@@ -106,7 +109,7 @@ static void *run(void *argument) {
                 end(machines, &machines->all[i]);
         }
         if (atomic_exchange(&machines->clean, false))
-            machines->maker.clean(machines->directory);
+            machines->maker.clean(machines->directory, atomic_load(&machines->files_extra_s));
         while (sem_wait(&machines->work)) {
         } /* a signal */
     }
@@ -116,7 +119,7 @@ static void *run(void *argument) {
 /* ---- the stage ---- */
 
 static struct machine *find(const struct machines *machines, const struct wire_hash *code) {
-    for (uint32_t i = 0; i < MACHINES_MAX; i++) {
+    for (uint32_t i = 0; i < machines->end; i++) {
         const struct machine *m = &machines->all[i];
         enum state state = state_of(m);
         if (state != EMPTY && state != OVER && !memcmp(&m->code, code, sizeof *code))
@@ -146,12 +149,16 @@ void machines_want(struct machines *machines, const struct wire_hash *code, cons
     memcpy(m->file, file, file_bytes);
     m->file_bytes = file_bytes;
     m->code = *code;
+    m->used = true;
+    machines->end += m == &machines->all[machines->end];
     m->error[0] = '\0';
     want(machines, m);
 }
 
 void *machines_find(void *user, const struct wire_hash *code) {
-    const struct machine *m = find(user, code);
+    struct machine *m = find(user, code);
+    if (m)
+        m->used = true;
     return m && state_of(m) == READY ? m->made : NULL;
 }
 
@@ -165,11 +172,17 @@ const char *machines_error(const struct machines *machines, const struct wire_ha
     return m && state_of(m) == FAILED ? m->error : "";
 }
 
+bool machines_busy(const struct machines *machines, const struct wire_hash *code) {
+    const struct machine *m = find(machines, code);
+    return m && state_of(m) == WANTED;
+}
+
 void machines_keep_only(struct machines *machines, const struct wire_hash *codes, uint32_t count) {
-    for (uint32_t i = 0; i < MACHINES_MAX; i++) {
+    for (uint32_t i = 0; i < machines->end; i++) {
         struct machine *m = &machines->all[i];
         enum state state = state_of(m);
-        bool kept = state != READY && state != FAILED;
+        bool kept = m->used || (state != READY && state != FAILED);
+        m->used = false;
         for (uint32_t c = 0; !kept && c < count; c++)
             kept = !memcmp(&m->code, &codes[c], sizeof m->code);
         if (kept)
@@ -177,6 +190,10 @@ void machines_keep_only(struct machines *machines, const struct wire_hash *codes
         hand_over(m, OVER);
         sem_post(&machines->work);
     }
+}
+
+void machines_keep_files(struct machines *machines, uint64_t extra_s) {
+    atomic_store(&machines->files_extra_s, extra_s);
 }
 
 void machines_clean(struct machines *machines) {

@@ -15,7 +15,7 @@
 
 #include "proto/wire_hash.h"
 
-#define MACHINES_MAX 64
+#define MACHINES_MAX 384
 #define MACHINES_ERROR_BYTES 512
 
 enum machines_verdict {
@@ -31,7 +31,7 @@ struct machines_maker {
     void *(*open)(const void *file, size_t file_bytes, const char *directory,
                   char ret_error[MACHINES_ERROR_BYTES]);
     void (*close)(void *machine);
-    void (*clean)(const char *directory);
+    void (*clean)(const char *directory, uint64_t extra_s);
 };
 
 struct machines;
@@ -51,8 +51,13 @@ void *machines_find(void *user, const struct wire_hash *code);
 bool machines_refused(void *user, const struct wire_hash *code);
 /* Returns why the module has failed to compile, or "". */
 const char *machines_error(const struct machines *machines, const struct wire_hash *code);
-/* Closes all other machines, which must no longer be in use. */
+/* Whether the module is queued, or is being compiled. */
+bool machines_busy(const struct machines *machines, const struct wire_hash *code);
+/* Closes every machine that is not listed, and that machines_find has not looked up since the last
+ * call. Those must no longer be in use. */
 void machines_keep_only(struct machines *machines, const struct wire_hash *codes, uint32_t count);
+/* From now on, unused cache files are kept this much longer, for versions that may be loaded again. */
+void machines_keep_files(struct machines *machines, uint64_t extra_s);
 /* Deletes unused cache files, at most once an hour. Call when every wanted module is ready. */
 void machines_clean(struct machines *machines);
 /* Returns a counter that increases whenever a compilation succeeds or fails. */

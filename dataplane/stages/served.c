@@ -32,14 +32,20 @@ static void name_services(const struct mrn_application *application, struct wire
     }
 }
 
-/* One that was deployed: from place 0 on those that are active, then older ones with which calls go on. Its
- * code names its descriptor set. */
+/* Deployed versions are listed in three passes over their slots: the active ones, then older ones with
+ * durable calls, of which those that ran recently come first, because the list may not hold them all. */
+enum { PASS_ACTIVE, PASS_LOADED, PASS_OTHERS, PASSES };
+
+/* Its code names its descriptor set. */
 static bool deployed_at(const struct served *served, uint32_t place, struct wire_served *ret_entry,
                         const void **ret_schema) {
     struct runtime_code code;
-    bool older = place >= RUNTIME_CODES_MAX;
-    if (!runtime_code_at(served->runtime, place % RUNTIME_CODES_MAX, &code) ||
-        (code.status == RUNTIME_CODE_ACTIVE) == older || (older && !code.calls))
+    const uint32_t slots = runtime_code_slots(served->runtime);
+    if (!runtime_code_at(served->runtime, place % slots, &code))
+        return false;
+    const bool older = code.status != RUNTIME_CODE_ACTIVE;
+    const uint32_t pass = !older ? PASS_ACTIVE : code.loaded ? PASS_LOADED : PASS_OTHERS;
+    if (pass != place / slots || (older && !code.calls))
         return false;
     *ret_entry = (struct wire_served){.schema = code.hash,
                                       .code = code.hash,
@@ -56,7 +62,7 @@ static bool deployed_at(const struct served *served, uint32_t place, struct wire
 static bool served_next(const struct served *served, uint32_t *place, struct wire_served *ret_entry,
                         const void **ret_schema) {
     for (; *place >= served->application_count; ++*place) {
-        if (*place - served->application_count >= 2 * RUNTIME_CODES_MAX)
+        if (*place - served->application_count >= PASSES * runtime_code_slots(served->runtime))
             return false;
         if (deployed_at(served, *place - served->application_count, ret_entry, ret_schema)) {
             ++*place;

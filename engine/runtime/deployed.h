@@ -28,9 +28,8 @@ struct schema_span_calls;
  * if all its members are NULL, this process cannot run any. The runtime makes one for each other
  * application (runtime_rows_bind_schema), and never calls `find` or `refused` on those. */
 struct runtime_machine {
-    /* Returns the compiled module, or NULL if it is not ready. The result must stay valid while
-     * runtime_code_at lists the module, and for one more call of the runtime. Called only
-     * between epochs. */
+    /* Returns the compiled module, or NULL if it is not ready. The result must stay valid until a
+     * full iteration of runtime_code_wanted no longer looks the module up. */
     void *(*find)(void *user, const struct wire_hash *code);
     /* Whether the module is invalid on every node of this level. An epoch that activates a
      * module waits (MRN_ERR_AGAIN) until it is found or refused. If NULL, no module is refused. */
@@ -59,7 +58,13 @@ struct runtime_machine {
     void *user;
 };
 
+/* The number of applications, and below level 9 of modules. */
 #define RUNTIME_CODES_MAX 64
+/* A slot that never holds a module. The slots of level 9 follow it. */
+#define RUNTIME_CODE_NONE RUNTIME_CODES_MAX
+/* A node needs the machine code of at most this many modules: each application's active, previous
+ * and next version, those with durable calls, and the one that an epoch waits for. */
+#define RUNTIME_CODES_NEEDED_MAX (4 * RUNTIME_CODES_MAX + 1)
 
 enum runtime_code_status {
     RUNTIME_CODE_OFFERED, /* pieces are missing */
@@ -75,25 +80,30 @@ struct runtime_code {
     const char *application; /* its name; "" until the upload is complete */
     uint64_t version;        /* numbered from 1 at activation; 0: never active */
     uint64_t changed_us;     /* logical time at which it got this status */
-    const void *bytes;       /* the file; NULL until it is complete */
     uint32_t length_bytes;
     uint32_t received_bytes;
     const void *schema; /* the descriptor set in the file */
     size_t schema_bytes;
-    uint32_t calls; /* durable calls that still run in this version */
-    bool ready;     /* this node has the machine code and indexes to activate it */
+    uint32_t calls;    /* durable calls that still run in this version */
+    uint64_t progress; /* grows while this node builds its indexes, or prunes its application */
+    bool ready;        /* this node has the machine code and indexes to activate it */
+    bool loaded;      /* it is not active, and its durable calls can run without loading it first */
+    bool child_calls; /* it can make child calls */
 };
 
-/* Describes the module in a slot below RUNTIME_CODES_MAX. Returns false if the slot is empty. */
+/* Returns the number of slots for modules, which never decreases. */
+uint32_t runtime_code_slots(const struct runtime *runtime);
+
+/* Describes the module in a slot. Returns false if the slot is empty, or does not exist. */
 bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runtime_code *ret_code);
 
-/* Finds the `nth` complete module that this node has neither compiled nor refused. Returns false
- * if there are no more. */
+/* Finds the `nth` module that this node needs, and has neither compiled nor refused. Returns false
+ * if there are no more. The bytes are valid until the next call. */
 bool runtime_code_wanted(const struct runtime *runtime, uint32_t nth, struct wire_hash *ret_hash,
                          const void **ret_bytes, uint32_t *ret_length_bytes);
 
 /* Between epochs: adds up to `rows_max` rows to the indexes that the most recently offered
- * module needs. Writes keep those indexes current, and the activating epoch waits until they are
+ * module, or a prune, needs. Writes keep those indexes current, and the activating epoch waits until they are
  * complete. Also frees the memory of dropped indexes. Returns 1 if work remains, otherwise 0. */
 int runtime_prepare(struct runtime *runtime, uint32_t rows_max);
 

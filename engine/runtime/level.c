@@ -24,6 +24,8 @@ int runtime_level_raise(struct runtime *runtime, uint64_t level) {
     region_change(runtime)->level = (uint32_t)level;
     if (level == level_of(FEATURE_KEPT_INDEXES) && runtime_restore_kept_indexes(runtime) != 0)
         return MRN_ERR_NO_MEMORY;
+    if (level == level_of(FEATURE_MANY_VERSIONS))
+        runtime_versions_begin(runtime);
     if (level == level_of(FEATURE_STATE_GROWTH))
         return runtime_growth_begin(runtime);
     if (level == level_of(FEATURE_SYSTEM_TABLES))

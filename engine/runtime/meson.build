@@ -17,6 +17,7 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
 runtime_lib = static_library('runtime',
   'capacity.c', 'derive.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
+  'deploy/collection.c', 'deploy/engines.c', 'deploy/loaded_versions.c', 'deploy/prune_job.c',
   'deploy/pruned_values.c', 'deploy/remove.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c',
   'exec/admission.c', 'exec/idempotency.c',
   'exec/callers.c', 'exec/context.c', 'exec/digests.c', 'exec/execute.c', 'exec/failures.c', 'exec/flat.c', 'exec/methods.c', 'exec/module.c',

@@ -77,7 +77,7 @@ void runtime_visit_methods(const struct runtime *runtime, runtime_method_callbac
                            void *user);
 
 /* Lists the schemas of a deployed application's versions that the state still has: the active one, then
- * the others, newest first. Returns their number. They live as long as a `struct stored_table`. */
+ * the others, newest first, as many as fit. Returns their number. They live as long as a `struct stored_table`. */
 uint32_t runtime_version_schemas(const struct runtime *runtime, const char *application,
                                  const struct schema *ret_schemas[RUNTIME_CODES_MAX]);
 

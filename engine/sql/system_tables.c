@@ -375,7 +375,7 @@ static const struct sql_column VERSION_COLUMNS[] = {
 };
 
 static int next_version(struct cursor *cursor) {
-    while (cursor->next < RUNTIME_CODES_MAX)
+    while (cursor->next < runtime_code_slots(cursor->catalog->runtime))
         if (runtime_code_at(cursor->catalog->runtime, cursor->next++, &cursor->code))
             return SQLITE_ROW;
     return SQLITE_DONE;

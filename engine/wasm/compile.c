@@ -500,7 +500,7 @@ static bool is_ours(const char *name) {
            ends_with(name, ".failed");
 }
 
-void wasm_clean(const char *directory) {
+void wasm_clean(const char *directory, uint64_t extra_s) {
     char path[PATH_BYTES];
     time_t now = time(NULL);
     DIR *all = opendir(directory);
@@ -508,10 +508,16 @@ void wasm_clean(const char *directory) {
         return;
     for (const struct dirent *entry; (entry = readdir(all)) != NULL;) {
         struct stat file;
-        time_t before = now - (ends_with(entry->d_name, ".failed") ? FAILURE_KEPT_S : KEPT_S);
+        const bool object = ends_with(entry->d_name, ".so");
+        time_t before = now - (ends_with(entry->d_name, ".failed") ? FAILURE_KEPT_S : KEPT_S) -
+                        (object ? (time_t)extra_s : 0);
         snprintf(path, sizeof path, "%.700s/%.255s", directory, entry->d_name);
-        if (is_ours(entry->d_name) && lstat(path, &file) == 0 && S_ISREG(file.st_mode) &&
-            file.st_mtime < before && !is_loaded(path))
+        if (!is_ours(entry->d_name) || lstat(path, &file) != 0 || !S_ISREG(file.st_mode))
+            continue;
+        const bool stale = file.st_mtime < now - KEPT_S / 2; /* so it is not being written */
+        if (object && stale && is_loaded(path))
+            (void)utimensat(AT_FDCWD, path, NULL, 0);
+        else if (file.st_mtime < before)
             (void)unlink(path);
     }
     closedir(all);

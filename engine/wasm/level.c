@@ -1,4 +1,4 @@
-/* The cluster level that a module needs because of its ABI and its imports. */
+/* Facts that a module's sections give without validation, such as the cluster level that it needs. */
 #include <string.h>
 
 #include "proto/levels.h"
@@ -8,6 +8,7 @@
 
 #define IMPORT_SECTION 2
 #define EXPORT_SECTION 7
+#define CODE_SECTION 10
 #define IMPORT_KIND_FUNCTION 0 /* and of an export */
 
 static bool is_named(const uint8_t *name, uint32_t name_bytes, const char *wanted) {
@@ -53,6 +54,19 @@ uint32_t wasm_abi(const void *file, size_t file_bytes) {
         if (section.id == EXPORT_SECTION)
             return exported_abi(&section.body);
     return 1;
+}
+
+struct wasm_extent wasm_code_section(const void *file, size_t file_bytes) {
+    struct reader reader = reader_open(file, file_bytes);
+    struct reader_section section;
+    const uint8_t *start = reader.at;
+    for (uint32_t i = 0; i < WASM_SECTIONS_MAX && reader_section(&reader, &section); i++) {
+        if (section.id == CODE_SECTION)
+            return (struct wasm_extent){(uint32_t)(start - (const uint8_t *)file),
+                                        (uint32_t)(reader.at - start)};
+        start = reader.at;
+    }
+    return (struct wasm_extent){0};
 }
 
 static bool file_imports(const void *file, size_t file_bytes, const char *name) {

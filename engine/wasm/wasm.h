@@ -39,6 +39,14 @@ struct wasm_machine;
 const void *wasm_schema(const void *file, size_t file_bytes, size_t *ret_schema_bytes,
                         char ret_error[WASM_ERROR_BYTES]);
 
+struct wasm_extent {
+    uint32_t offset_bytes, length_bytes;
+};
+#define WASM_EMPTY_SECTION_BYTES 2 /* its id, and the length 0 */
+
+/* Returns the file's first code section, including its id and length, or zeros if it has none. */
+struct wasm_extent wasm_code_section(const void *file, size_t file_bytes);
+
 /* 2 if the file exports the function call_v2 and no function call, otherwise 1. Reads only the export
  * section. */
 uint32_t wasm_abi(const void *file, size_t file_bytes);
@@ -94,9 +102,9 @@ struct wasm_machine *wasm_open_as(const void *file, size_t file_bytes, const cha
 
 void wasm_close(struct wasm_machine *machine); /* accepts NULL */
 
-/* Deletes cached files that are more than a day old, unless a machine of this process uses them.
- * Any thread. */
-void wasm_clean(const char *directory);
+/* Deletes cached files that have not been used for a day, and machine code `extra_s` later. Code
+ * counts as used when it is compiled, and whenever this function finds it loaded. Any thread. */
+void wasm_clean(const char *directory, uint64_t extra_s);
 
 /* Runs the method with this index in the schema. `request` and `response` are its structs, and
  * the response must be zeroed. A stop (mrn_call_stop, or another function of maroon/module.h)

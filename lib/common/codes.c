@@ -1,28 +1,31 @@
 #include "common/codes.h"
 
+#include <assert.h>
 #include <pthread.h>
 #include <stdlib.h>
+
+struct copy {
+    void *bytes;
+    size_t length_bytes;
+};
+
+struct slot { /* the copies for one codes_entry.place */
+    struct wire_hash hash;
+    struct copy schema, stored;
+    bool listed;
+};
 
 struct codes {
     pthread_mutex_t lock;
     struct codes_page page;
-    struct codes_schema schemas[CODES_MAX]; /* copies, by place on the page */
+    uint32_t slot_count; /* and the capacity of page.entries */
+    struct slot *slots;
 };
 
-static const void *duplicate(const void *bytes, size_t length_bytes) {
-    void *copy = bytes ? malloc(length_bytes ? length_bytes : 1) : NULL;
-    return copy ? memcpy(copy, bytes, length_bytes) : NULL;
-}
-
-static void schema_free(struct codes_schema *schema) {
-    free((void *)schema->bytes);
-    free((void *)schema->stored);
-    *schema = (struct codes_schema){0};
-}
-
-static struct codes_schema schema_duplicate(const struct codes_schema *from) {
-    return (struct codes_schema){duplicate(from->bytes, from->length_bytes), from->length_bytes,
-                                 duplicate(from->stored, from->stored_bytes), from->stored_bytes};
+static void slot_clear(struct slot *slot) {
+    free(slot->schema.bytes);
+    free(slot->stored.bytes);
+    *slot = (struct slot){0};
 }
 
 struct codes *codes_create(void) {
@@ -35,8 +38,10 @@ struct codes *codes_create(void) {
 void codes_destroy(struct codes *codes) {
     if (!codes)
         return;
-    for (uint32_t i = 0; i < CODES_MAX; i++)
-        schema_free(&codes->schemas[i]);
+    for (uint32_t i = 0; i < codes->slot_count; i++)
+        slot_clear(&codes->slots[i]);
+    free(codes->slots);
+    free(codes->page.entries);
     pthread_mutex_destroy(&codes->lock);
     free(codes);
 }
@@ -45,34 +50,75 @@ static bool same(const struct wire_hash *a, const struct wire_hash *b) {
     return memcmp(a, b, sizeof *a) == 0;
 }
 
-/* A code's own schema never changes; the stored schema changes with a prune, too. */
-static bool is_current(const struct codes_schema *kept, const struct codes_schema *schema) {
-    if (!kept->bytes || !kept->stored != !schema->stored)
-        return false;
-    return !kept->stored || (kept->stored_bytes == schema->stored_bytes &&
-                             memcmp(kept->stored, schema->stored, kept->stored_bytes) == 0);
-}
+/* ---- writing ---- */
 
-bool codes_write(struct codes *codes, const struct codes_page *page,
-                 const struct codes_schema *schemas) {
-    if (pthread_mutex_trylock(&codes->lock))
+static bool grow(struct codes *codes, uint32_t count) {
+    struct codes_entry *entries = realloc(codes->page.entries, count * sizeof *entries);
+    if (!entries)
         return false;
-    for (uint32_t i = 0; i < CODES_MAX; i++) {
-        if (i < page->count && same(&codes->page.entries[i].hash, &page->entries[i].hash) &&
-            is_current(&codes->schemas[i], &schemas[i]))
-            continue;
-        schema_free(&codes->schemas[i]);
-        if (i < page->count)
-            codes->schemas[i] = schema_duplicate(&schemas[i]);
-    }
-    codes->page = *page;
-    pthread_mutex_unlock(&codes->lock);
+    codes->page.entries = entries;
+    struct slot *slots = realloc(codes->slots, count * sizeof *slots);
+    if (!slots)
+        return false;
+    memset(slots + codes->slot_count, 0, (count - codes->slot_count) * sizeof *slots);
+    codes->slots = slots;
+    codes->slot_count = count;
     return true;
 }
 
-void codes_read(struct codes *codes, struct codes_page *ret_page) {
+struct codes_page *codes_write_begin(struct codes *codes, uint32_t slot_count) {
+    if (pthread_mutex_trylock(&codes->lock))
+        return NULL;
+    if (slot_count > codes->slot_count && !grow(codes, slot_count)) {
+        pthread_mutex_unlock(&codes->lock);
+        return NULL;
+    }
+    codes->page.count = 0;
+    return &codes->page;
+}
+
+static void copy_set(struct copy *copy, const void *bytes, size_t length_bytes) {
+    free(copy->bytes);
+    *copy = (struct copy){bytes ? malloc(length_bytes + 1) : NULL, length_bytes};
+    if (copy->bytes)
+        memcpy(copy->bytes, bytes, length_bytes);
+}
+
+void codes_write_entry(struct codes *codes, const struct codes_entry *entry) {
+    assert(entry->place < codes->slot_count && !codes->slots[entry->place].listed);
+    const struct codes_schema *from = &entry->schema;
+    struct slot *slot = &codes->slots[entry->place];
+    /* A module's own schema never changes; the stored schema changes with a prune, too. */
+    if (!slot->schema.bytes || !same(&slot->hash, &entry->hash))
+        copy_set(&slot->schema, from->bytes, from->length_bytes);
+    if (!slot->stored.bytes || !from->stored || slot->stored.length_bytes != from->stored_bytes ||
+        memcmp(slot->stored.bytes, from->stored, from->stored_bytes) != 0)
+        copy_set(&slot->stored, from->stored, from->stored_bytes);
+    slot->hash = entry->hash;
+    slot->listed = true;
+    struct codes_entry *to = &codes->page.entries[codes->page.count++];
+    *to = *entry;
+    to->schema.bytes = slot->schema.bytes;
+    to->schema.stored = slot->stored.bytes;
+}
+
+void codes_write_end(struct codes *codes) {
+    for (uint32_t i = 0; i < codes->slot_count; i++) {
+        if (!codes->slots[i].listed)
+            slot_clear(&codes->slots[i]);
+        codes->slots[i].listed = false;
+    }
+    pthread_mutex_unlock(&codes->lock);
+}
+
+/* ---- reading ---- */
+
+const struct codes_page *codes_lock(struct codes *codes) {
     pthread_mutex_lock(&codes->lock);
-    *ret_page = codes->page;
+    return &codes->page;
+}
+
+void codes_unlock(struct codes *codes) {
     pthread_mutex_unlock(&codes->lock);
 }
 
@@ -81,22 +127,4 @@ const struct codes_entry *codes_find(const struct codes_page *page, const struct
         if (same(&page->entries[i].hash, code))
             return &page->entries[i];
     return NULL;
-}
-
-void codes_copy_open(struct codes *codes, const struct wire_hash *code,
-                     struct codes_copy *ret_copy) {
-    memset(ret_copy->schemas, 0, sizeof ret_copy->schemas);
-    pthread_mutex_lock(&codes->lock);
-    ret_copy->page = codes->page;
-    const struct codes_entry *entry = codes_find(&codes->page, code);
-    for (uint32_t i = 0; entry && i < codes->page.count; i++)
-        if (strcmp(codes->page.entries[i].application, entry->application) == 0 ||
-            codes->page.entries[i].status == CODES_ACTIVE)
-            ret_copy->schemas[i] = schema_duplicate(&codes->schemas[i]);
-    pthread_mutex_unlock(&codes->lock);
-}
-
-void codes_copy_close(struct codes_copy *copy) {
-    for (uint32_t i = 0; i < CODES_MAX; i++)
-        schema_free(&copy->schemas[i]);
 }

@@ -2,8 +2,8 @@
  * exist, whether this node has compiled them, and the outcomes of admin commands.
  *
  * Threads: one writer, which never blocks: if a reader is active, it retries on its next pass.
- * Any thread may read, which takes microseconds.
- * Ownership: schemas are copied in and out. */
+ * Any thread may read, between codes_lock and codes_unlock.
+ * Ownership: schemas are copied in. A reader's pointers are valid until it unlocks. */
 #ifndef MAROON_CODES_H
 #define MAROON_CODES_H
 
@@ -13,7 +13,6 @@
 
 #include "proto/wire_orders.h"
 
-#define CODES_MAX 64
 #define CODES_OUTCOMES_MAX 16
 #define CODES_TEXT_BYTES 512
 
@@ -24,11 +23,21 @@ enum codes_status {
     CODES_REPLACED /* was active, and can be again */
 };
 
+struct codes_schema {  /* a pointer is NULL if there is no such schema, or no memory for it */
+    const void *bytes; /* the module's descriptor set */
+    size_t length_bytes;
+    const void *stored; /* of an active version: its application's stored schema */
+    size_t stored_bytes;
+};
+
 struct codes_entry {
     struct wire_hash hash;
     char application[WIRE_APPLICATION_NAME_BYTES]; /* "" until the upload is complete */
     uint64_t version;                              /* 0: never active */
     uint64_t changed_us;                           /* logical time of its status */
+    uint64_t
+        progress; /* changes while this node compiles or indexes it, or prunes its application */
+    struct codes_schema schema;
     uint32_t length_bytes, received_bytes;
     uint32_t place; /* in the runtime's catalogue */
     uint32_t calls; /* unfinished durable calls that belong to it */
@@ -65,7 +74,7 @@ struct codes_usage {
 
 struct codes_page {
     uint32_t count, outcome_count;
-    struct codes_entry entries[CODES_MAX];
+    struct codes_entry *entries;
     struct codes_outcome outcomes[CODES_OUTCOMES_MAX];
     struct codes_usage usage;
 };
@@ -75,30 +84,18 @@ struct codes;
 struct codes *codes_create(void); /* NULL: no memory */
 void codes_destroy(struct codes *codes);
 
-/* For the writer. A new schema is copied, and kept while the page lists its module. If
- * codes_write returns false, retry on the next pass. */
-struct codes_schema {
-    const void *bytes;
-    size_t length_bytes;
-    const void *stored; /* of an active version: its application's stored schema; otherwise NULL */
-    size_t stored_bytes;
-};
-bool codes_write(struct codes *codes, const struct codes_page *page,
-                 const struct codes_schema *schemas);
+/* Locks the page and empties its entries, whose places will be below `slot_count`. Returns NULL if a
+ * reader is active or memory is short: retry on the next pass. */
+struct codes_page *codes_write_begin(struct codes *codes, uint32_t slot_count);
+/* Adds an entry. A new schema is copied, and kept while the page lists its module. */
+void codes_write_entry(struct codes *codes, const struct codes_entry *entry);
+void codes_write_end(struct codes *codes);
 
-void codes_read(struct codes *codes, struct codes_page *ret_page);
+/* The lock is not recursive. */
+const struct codes_page *codes_lock(struct codes *codes);
+void codes_unlock(struct codes *codes);
 
 /* Returns NULL if the page does not list this code. */
 const struct codes_entry *codes_find(const struct codes_page *page, const struct wire_hash *code);
-
-/* The page, and from the same moment some of the schemas, by position on the page. */
-struct codes_copy {
-    struct codes_page page;
-    struct codes_schema schemas[CODES_MAX]; /* NULL bytes: not copied, or no memory */
-};
-/* Copies those of the application that `code` belongs to, and of every active version. */
-void codes_copy_open(struct codes *codes, const struct wire_hash *code,
-                     struct codes_copy *ret_copy);
-void codes_copy_close(struct codes_copy *copy);
 
 #endif

@@ -17,23 +17,29 @@ static struct schema_change *find_or_append(struct changes *c, const struct sche
     if (plan->count == c->capacity) {
         uint32_t capacity = 2 * c->capacity + 16;
         struct schema_change *more = realloc(plan->changes, capacity * sizeof more[0]);
-        if (more == NULL) {
+        bool *counted = realloc(c->counted, (size_t)capacity * c->basis->version_count + 1);
+        plan->changes = more != NULL ? more : plan->changes;
+        c->counted = counted != NULL ? counted : c->counted;
+        if (more == NULL || counted == NULL) {
             c->failed = true;
             return NULL;
         }
-        plan->changes = more;
         c->capacity = capacity;
     }
+    memset(c->counted + (size_t)plan->count * c->basis->version_count, 0, c->basis->version_count);
     plan->changes[plan->count] = *like;
     return &plan->changes[plan->count++];
 }
 
 static void count_calls(const struct changes *c, struct schema_change *change) {
     assert(c->old != NULL);
-    uint64_t bit = UINT64_C(1) << (c->old - c->basis->versions);
-    if ((change->versions & bit) == 0)
+    const size_t version = (size_t)(c->old - c->basis->versions);
+    bool *counted =
+        &c->counted[(size_t)(change - c->plan->changes) * c->basis->version_count + version];
+    if (!*counted)
         change->calls += c->old->calls;
-    change->versions |= bit;
+    *counted = true;
+    change->versions |= UINT64_C(1) << version % 64;
 }
 
 struct schema_change *changes_add(struct changes *c, uint32_t marks, const char *subject,

@@ -28,6 +28,7 @@ struct changes_seen {
 struct changes {
     struct schema_plan *plan;
     uint32_t capacity;
+    bool *counted; /* for each change and version: its `calls` include that version's */
     bool failed;
     const struct schema_plan_basis *basis;
     const struct schema *active, *next;

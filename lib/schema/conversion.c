@@ -31,6 +31,7 @@ struct step {
     uint32_t from_bytes, to_bytes; /* of an element */
     uint32_t inner;                /* so many steps behind it are for what it holds */
     bool knows_less;               /* `to` has what `from` cannot say */
+    bool spills;                   /* schema_conversion_spill */
     const struct schema_field *from_field, *to_field;
     struct schema_value value; /* of STEP_GIVE and STEP_TAKE */
 };
@@ -301,6 +302,12 @@ bool schema_conversion_resizes(const struct schema_conversion *conversion) {
     return false;
 }
 
+void schema_conversion_spill(struct schema_conversion *conversion, bool spills) {
+    for (struct step *step = conversion->steps; step < conversion->steps + conversion->count;
+         step++)
+        step->spills = spills && step->kind == STEP_TAKE && step->value.code->kind == SCHEMA_SPAN;
+}
+
 /* ---- rows ---- */
 
 static uint64_t load(enum schema_kind kind, const uint8_t *at) {
@@ -404,10 +411,26 @@ static bool take_value(const struct schema_value *value, const uint8_t *from, ui
     return put_slot(value->stored, to, slot);
 }
 
+static bool take_value_narrow(const struct schema_value *value, const uint8_t *from, uint8_t *to,
+                              const struct schema_values *values) {
+    struct schema_field field = *value->stored;
+    struct schema_value narrow = *value;
+    field.value_bytes = SCHEMA_SLOT_BYTES;
+    narrow.stored = &field;
+    const bool taken = take_value(&narrow, from, to, values);
+    const struct schema_slot slot = schema_slot_read(to + field.offset);
+    if (slot.flags != 0 || slot.length_bytes <= SCHEMA_SLOT_INLINE_BYTES) /* else it is unchanged */
+        memset(to + field.offset + SCHEMA_SLOT_BYTES, 0,
+               value->stored->value_bytes - SCHEMA_SLOT_BYTES);
+    return taken;
+}
+
 __attribute__((noinline)) static bool put_value(const struct step *step, const uint8_t *from,
                                                 uint8_t *to, const struct schema_values *values) {
     if (step->kind == STEP_SLOT)
         return put_slot(step->to_field, to, schema_slot_read(from + step->from_field->offset));
+    if (step->spills)
+        return take_value_narrow(&step->value, from, to, values);
     return (step->kind == STEP_GIVE ? give_value : take_value)(&step->value, from, to, values);
 }
 

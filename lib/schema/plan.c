@@ -55,13 +55,18 @@ static bool check_table(struct changes *c, uint32_t place) {
 
 /* Works out c->made as the nodes will. */
 static bool make_stored(struct changes *c, struct schema_error *ret_error) {
-    const struct schema *keeping[SCHEMA_PLAN_VERSIONS_MAX];
+    const struct schema **keeping = calloc(c->basis->version_count + 1, sizeof(struct schema *));
     uint32_t count = 0;
+    *ret_error = (struct schema_error){.text = "no memory", .no_memory = true};
+    if (keeping == NULL)
+        return false;
     for (uint32_t i = 0; i < c->basis->version_count; i++)
         if (changes_keeps_indexes(c, c->basis->versions[i].schema))
             keeping[count++] = c->basis->versions[i].schema;
-    return schema_stored_next_keeping(c->before, c->next, keeping, count, c->basis->indexes_slots,
-                                      &c->made, ret_error);
+    bool made = schema_stored_next_keeping(c->before, c->next, keeping, count,
+                                           c->basis->indexes_slots, &c->made, ret_error);
+    free((void *)keeping);
+    return made;
 }
 
 static void check_tables(struct changes *c) {
@@ -112,7 +117,6 @@ static void check_all(struct changes *c) {
 
 struct schema_plan *schema_plan_open(const struct schema_plan_basis *basis,
                                      const struct schema *next) {
-    assert(basis->version_count <= SCHEMA_PLAN_VERSIONS_MAX);
     struct changes c = {.plan = calloc(1, sizeof *c.plan),
                         .basis = basis,
                         .active = basis->active,
@@ -128,6 +132,7 @@ struct schema_plan *schema_plan_open(const struct schema_plan_basis *basis,
     }
     schema_close(derived);
     free(c.seen);
+    free(c.counted);
     if (!c.failed)
         return c.plan;
     schema_plan_close(c.plan);

@@ -27,7 +27,7 @@ enum schema_mark {
 
 /* ---- the cluster, as far as a plan needs it ---- */
 
-#define SCHEMA_PLAN_VERSIONS_MAX 64
+#define SCHEMA_PLAN_OTHERS_MAX 64
 #define SCHEMA_PLAN_FULL_PERCENT 90 /* of state-bytes, which larger rows may fill */
 
 struct schema_plan_version {
@@ -43,10 +43,10 @@ struct schema_plan_basis {
 
     /* Versions that are or were active. If the next version is one of them (the same pointer), the
      * plan is for a rollback. With none, the plan assumes that nothing is stored. */
-    struct schema_plan_version versions[SCHEMA_PLAN_VERSIONS_MAX];
+    struct schema_plan_version *versions;
     uint32_t version_count;
     /* The active versions of the other applications, whose REST routes must not clash. */
-    const struct schema *others[SCHEMA_PLAN_VERSIONS_MAX];
+    const struct schema *others[SCHEMA_PLAN_OTHERS_MAX];
     uint32_t other_count;
     uint64_t external_calls; /* unfinished, in the cluster; they can outlive their callers */
 
@@ -80,7 +80,7 @@ struct schema_change {
     char what[SCHEMA_WHAT_BYTES];       /* "+ note string 64" */
     char note[SCHEMA_ERROR_BYTES];      /* the consequence or the fix; may be empty */
     uint64_t rows;                      /* that are moved or read for it, or SCHEMA_NO_ROWS */
-    uint64_t versions; /* bit i: it endangers the waiting calls of basis->versions[i] */
+    uint64_t versions; /* bit i % 64: it endangers the waiting calls of basis->versions[i] */
     uint64_t calls;    /* their number */
 };
 

@@ -86,6 +86,10 @@ void schema_conversion_close(struct schema_conversion *conversion);
  * row fits. */
 bool schema_conversion_resizes(const struct schema_conversion *conversion);
 
+/* For a conversion from a version's row to a stored one: while `spills`, an unbounded value that it
+ * writes treats its slot as the narrowest one, so a longer value goes into a blob. */
+void schema_conversion_spill(struct schema_conversion *conversion, bool spills);
+
 /* Converts into a zeroed row, so new fields have their defaults. `from` must be canonical
  * (schema_copy), and so is the result. Never truncates: returns the first field whose value does
  * not fit, or NULL. */

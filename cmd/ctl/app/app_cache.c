@@ -97,7 +97,7 @@ const struct mrn_application *app_cache_load(const char *module,
     if (lock >= 0)
         close(lock);
     if (prepared)
-        wasm_clean(directory);
+        wasm_clean(directory, 0);
     /* The cache may be full, or on a file system that does not allow execution. */
     return prepared || applications_prepare(NULL, ret_error) ? application : NULL;
 }

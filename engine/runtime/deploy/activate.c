@@ -79,9 +79,7 @@ static uint32_t layout_add(struct runtime *runtime, uint32_t application,
     struct application_record *record =
         &runtime_catalogue_change(runtime)->applications[application];
     uint32_t layout = 0;
-    memcpy(runtime_state_change(&runtime->state, (uint64_t)blob->page << STATE_PAGE_SHIFT,
-                                made->length_bytes),
-           made->bytes, made->length_bytes);
+    memcpy(runtime_blob_change(runtime, blob), made->bytes, made->length_bytes);
     while (layout < GENERATIONS_MAX && record->layouts[layout].page != 0)
         layout++;
     if (layout ==
@@ -94,10 +92,12 @@ static uint32_t layout_add(struct runtime *runtime, uint32_t application,
     return layout;
 }
 
-/* A rollback or a prune is how an operator empties a full state, so it may exceed state-bytes. */
+/* A rollback or a prune is how an operator empties a full state, so it may exceed state-bytes.
+ * Since level 9, any deployment may. */
 static bool has_room(const struct runtime *runtime, const struct staged_version *staged) {
-    bool was_active = runtime_catalogue(runtime)->codes[staged->code - 1].version != 0;
-    return (was_active && runtime_has(runtime, FEATURE_FULL_STATE_RECOVERY)) ||
+    bool was_active = runtime_code_record(runtime, staged->code - 1)->version != 0;
+    return runtime_has(runtime, FEATURE_MANY_VERSIONS) ||
+           (was_active && runtime_has(runtime, FEATURE_FULL_STATE_RECOVERY)) ||
            runtime->state.budget_left_bytes >=
                (int64_t)runtime_blob_bytes((uint32_t)staged->made.length_bytes);
 }
@@ -115,7 +115,8 @@ static int come(struct runtime *runtime, uint32_t application,
                              "the state has no room for its schema: raise state-bytes");
         return 0;
     }
-    if (runtime->deployment->applications[application].staged.prune)
+    if (runtime->deployment->applications[application].staged.prune &&
+        runtime_prune_job(runtime, application) == NULL)
         runtime_prune_discard_values(runtime, application);
     uint32_t layout = layout_add(runtime, application, made, &blob);
     tables_last(runtime, application, made, lasting);
@@ -180,8 +181,8 @@ uint32_t runtime_system_tables_short(const struct runtime *runtime) {
 static int system_switch(struct runtime *runtime, struct schema *schema,
                          const struct schema_stored *made) {
     struct deployment *deployment = runtime->deployment;
-    struct schema *before = deployment->codes[RUNTIME_CODES_MAX];
-    deployment->codes[RUNTIME_CODES_MAX] = schema;
+    struct schema *before = deployment->codes[RUNTIME_CODE_NONE];
+    deployment->codes[RUNTIME_CODE_NONE] = schema;
     deployment->applications[CATALOGUE_SYSTEM].staged.made = *made;
     int error = runtime_deployment_switch(runtime, CATALOGUE_SYSTEM);
     schema_close(before);
@@ -218,23 +219,26 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
                      uint64_t logical_time_us, struct runtime_order_outcome *outcome) {
     uint32_t place;
     int error = runtime_activation_check(runtime, order, UINT32_MAX, outcome, &place);
-    if (error != 0 || place == RUNTIME_CODES_MAX)
+    if (error != 0 || place == RUNTIME_CODE_NONE)
         return error;
     if (runtime_code_refused(runtime, &order->code)) { /* after what the state says: on each node */
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT, RUNTIME_NO_APPLICATION);
         return 0;
     }
     struct catalogue *catalogue = runtime_catalogue_change(runtime);
-    struct code_record *code = &catalogue->codes[place];
+    struct code_record *code = runtime_code_record_change(runtime, place);
     struct application_record *application = &catalogue->applications[code->application - 1];
     error = come(runtime, code->application - 1, outcome);
     if (error != 0 || outcome->code != MRN_CODE_OK)
         return error;
-    if (application->active != 0) {
-        catalogue->codes[application->active - 1].status = RUNTIME_CODE_REPLACED;
-        catalogue->codes[application->active - 1].changed_us = logical_time_us;
-    }
+    runtime_prune_job_cancel(runtime, code->application - 1);
     code->status = RUNTIME_CODE_ACTIVE;
+    if (application->active != 0) {
+        struct code_record *replaced = runtime_code_record_change(runtime, application->active - 1);
+        replaced->status = RUNTIME_CODE_REPLACED;
+        replaced->changed_us = logical_time_us;
+        runtime_version_keep_loaded(runtime, application->active - 1);
+    }
     code->changed_us = logical_time_us;
     code->offered = ++catalogue->offers; /* what is offered from here on may come next */
     if (code->version == 0)
@@ -304,35 +308,75 @@ int runtime_restore_kept_indexes(struct runtime *runtime) {
 /* Older versions have durable calls, whose tables and fields must not go. */
 static bool calls_go_on(const struct runtime *runtime, uint32_t application,
                         struct runtime_order_outcome *outcome) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
-        uint32_t calls = catalogue->tasks.codes[i];
-        if (calls == 0 || catalogue->codes[i].application != application + 1 ||
-            catalogue->applications[application].active == i + 1)
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
+        const struct code_record *record = runtime_code_record(runtime, i);
+        const uint32_t calls = runtime_code_calls(runtime, i);
+        if (calls == 0 || record->application != application + 1 ||
+            record->status == RUNTIME_CODE_ACTIVE)
             continue;
         runtime_order_refuse(outcome, MRN_CODE_FAILED_PRECONDITION,
                              "%u durable calls still go on with version %llu: wait for their end, "
-                             "move them to the active version, or cancel them",
-                             calls, (unsigned long long)catalogue->codes[i].version);
+                             "move them to the active version, or cancel them%s",
+                             calls, (unsigned long long)record->version,
+                             runtime_has(runtime, FEATURE_MANY_VERSIONS)
+                                 ? "; versions without calls were deleted, but no tables or fields"
+                                 : "");
         return true;
     }
     return false;
+}
+
+/* Spares versions with calls, and those that were offered after the last activation. */
+static void drop_versions(struct runtime *runtime, uint32_t application) {
+    const uint32_t active = runtime_catalogue(runtime)->applications[application].active;
+    const uint64_t offered =
+        active != 0 ? runtime_code_record(runtime, active - 1)->offered : UINT64_MAX;
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
+        const struct code_record *record = runtime_code_record(runtime, i);
+        if (record->application == application + 1 && record->offered < offered &&
+            runtime_code_calls(runtime, i) == 0)
+            runtime_code_drop(runtime, i);
+    }
+}
+
+void runtime_prune_refuse_full(const struct runtime *runtime,
+                               struct runtime_order_outcome *outcome) {
+    char reason[REASON_STORED_BYTES];
+    reason_print(reason, REASON_STATE_FULL, "%" PRIu64, runtime->rules.state_bytes);
+    runtime_order_refuse(outcome, MRN_CODE_RESOURCE_EXHAUSTED, "%s", reason);
 }
 
 /* Values leave their slots first, because new indexes read the rows in the next layout. */
 static int stage_prune(struct runtime *runtime, uint32_t application, uint32_t code,
                        struct runtime_order_outcome *outcome) {
     int error = runtime_staged_open(runtime, code, true);
-    if (error == 0 && !runtime_prune_spill_values(runtime, application)) {
-        char reason[REASON_STORED_BYTES];
-        reason_print(reason, REASON_STATE_FULL, "%" PRIu64, runtime->rules.state_bytes);
-        runtime_order_refuse(outcome, MRN_CODE_RESOURCE_EXHAUSTED, "%s", reason);
+    if (error == 0 && runtime_prune_job(runtime, application) == NULL &&
+        !runtime_prune_spill_values(runtime, application)) {
+        runtime_prune_refuse_full(runtime, outcome);
         return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
     }
     if (error == 0)
         error = runtime_staged_ready(runtime, code, true, UINT32_MAX);
     if (error == 0)
         runtime_staged_check(runtime, code, outcome);
+    return error;
+}
+
+int runtime_prune_schema(struct runtime *runtime, uint32_t place,
+                         struct runtime_order_outcome *outcome) {
+    struct deployed_application *application = &runtime->deployment->applications[place];
+    int error = stage_prune(runtime, place, application->rows.code - 1, outcome);
+    if (error == 0 && outcome->code == MRN_CODE_OK)
+        error = come(runtime, place, outcome);
+    if (runtime_prune_job(runtime, place) != NULL)
+        runtime_prune_job_end(runtime, place);
+    if (error != 0 || outcome->code != MRN_CODE_OK) {
+        runtime_staged_close(&runtime->rows, application);
+        return error;
+    }
+    error = runtime_deployment_switch(runtime, place);
+    if (error == 0)
+        runtime_layouts_trim(runtime, place);
     return error;
 }
 
@@ -349,28 +393,26 @@ uint32_t runtime_application_find(const struct runtime *runtime,
 
 int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
                   struct runtime_order_outcome *outcome) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    uint32_t place = runtime_application_find(runtime, order->name, outcome);
+    const bool incremental = runtime_has(runtime, FEATURE_MANY_VERSIONS);
+    const uint32_t place = runtime_application_find(runtime, order->name, outcome);
     if (place == RUNTIME_CODES_MAX)
         return 0;
-    uint32_t active = catalogue->applications[place].active;
+    if (runtime_prune_job(runtime, place) != NULL) {
+        runtime_prune_job_adopt(runtime, place, outcome->nonce);
+        outcome->seq = 0;
+        return 0;
+    }
+    if (incremental)
+        drop_versions(runtime, place);
     if (calls_go_on(runtime, place, outcome))
         return 0;
-    uint64_t offered = active != 0 ? catalogue->codes[active - 1].offered : UINT64_MAX;
-    int error = active != 0 ? stage_prune(runtime, place, active - 1, outcome) : 0;
-    if (error == 0 && active != 0 && outcome->code == MRN_CODE_OK)
-        error = come(runtime, place, outcome);
-    if (error != 0 || outcome->code != MRN_CODE_OK) {
-        runtime_staged_close(&runtime->rows, &runtime->deployment->applications[place]);
-        return error;
+    if (incremental && runtime_prune_job_start(runtime, place, outcome->nonce)) {
+        outcome->seq = 0;
+        return 0;
     }
-    if (active != 0)
-        error = runtime_deployment_switch(runtime, place);
-    if (active != 0 && error == 0)
-        runtime_layouts_trim(runtime, place);
-    catalogue = runtime_catalogue(runtime); /* it may have moved */
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (catalogue->codes[i].application == place + 1 && catalogue->codes[i].offered < offered)
-            runtime_code_drop(runtime, i);
+    const bool has_schema = runtime_catalogue(runtime)->applications[place].active != 0;
+    int error = has_schema ? runtime_prune_schema(runtime, place, outcome) : 0;
+    if (error == 0 && outcome->code == MRN_CODE_OK && !incremental)
+        drop_versions(runtime, place);
     return error;
 }

@@ -19,17 +19,12 @@ void runtime_order_refuse(struct runtime_order_outcome *outcome, enum mrn_code c
     va_end(arguments);
 }
 
-static void *machine_of(const struct runtime *runtime, const struct wire_hash *code) {
-    const struct runtime_machine *machine = &runtime->config.machine;
-    return machine->find != NULL ? machine->find(machine->user, code) : NULL;
-}
-
 bool runtime_code_refused(const struct runtime *runtime, const struct wire_hash *code) {
     const struct runtime_machine *machine = &runtime->config.machine;
-    uint32_t index = runtime_code_find(runtime, code);
-    const struct code_record *record = &runtime_catalogue(runtime)->codes[index];
+    const struct code_record *record =
+        runtime_code_record(runtime, runtime_code_find(runtime, code));
     /* Never cached, unlike the machine's verdict: the next level may accept the file. */
-    if (index < RUNTIME_CODES_MAX && record->application != 0 &&
+    if (record->application != 0 &&
         wasm_needs_upgrade(runtime_blob_at(runtime, &record->file), record->file.length_bytes,
                            runtime_level(runtime)))
         return true;
@@ -69,12 +64,12 @@ int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epo
     struct wire_order_activate order;
     struct runtime_order_outcome outcome;
     if (kind_of(epoch) != WIRE_ORDER_ACTIVATE || ended_before(runtime, epoch, &outcome))
-        return 0;
+        return runtime_prune_job_ready(runtime, epoch, ROWS_AT_ONCE);
     memset(&outcome, 0, sizeof outcome);
     uint32_t code;
     memcpy(&order, epoch->order, sizeof order);
     int error = runtime_activation_check(runtime, &order, ROWS_AT_ONCE, &outcome, &code);
-    if (error == 0 && code != RUNTIME_CODES_MAX && machine_of(runtime, &order.code) == NULL &&
+    if (error == 0 && code != RUNTIME_CODE_NONE && runtime_code_machine(runtime, code) == NULL &&
         !runtime_code_refused(runtime, &order.code))
         error = MRN_ERR_AGAIN;
     if (error == MRN_ERR_AGAIN)
@@ -107,8 +102,8 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
 }
 
 /* Replaces the outcome with the same nonce, or else the oldest one. */
-static void outcome_keep(struct runtime_order_outcome *outcomes,
-                         const struct runtime_order_outcome *outcome) {
+void runtime_outcome_keep(struct runtime *runtime, const struct runtime_order_outcome *outcome) {
+    struct runtime_order_outcome *outcomes = runtime_catalogue_change(runtime)->outcomes;
     struct runtime_order_outcome *place = outcomes;
     for (uint32_t i = 0; i < CATALOGUE_OUTCOMES; i++) {
         if (outcomes[i].seq != 0 && outcomes[i].nonce == outcome->nonce) {
@@ -136,12 +131,30 @@ int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
     ret_outcome->seq = epoch->seq;
     ret_outcome->kind = kind;
     int error = execute(runtime, epoch, kind, ret_outcome);
+    if (error == 0 && runtime->state.failed)
+        error = MRN_ERR_NO_MEMORY;
     if (error == 0)
         error = runtime_system_upgrade(runtime); /* a prune may have made room */
-    if (error != 0)
-        return error;
-    outcome_keep(runtime_catalogue_change(runtime)->outcomes, ret_outcome);
-    return 0;
+    if (error == 0 && ret_outcome->seq != 0)
+        runtime_outcome_keep(runtime, ret_outcome);
+    return error;
+}
+
+/* ---- work without a command ---- */
+
+bool runtime_deployment_due(const struct runtime *runtime) {
+    return runtime_has(runtime, FEATURE_MANY_VERSIONS) &&
+           (runtime_versions_head(runtime)->pruning != 0 || runtime_collection_due(runtime));
+}
+
+int runtime_deployment_work(struct runtime *runtime, const struct runtime_epoch *epoch) {
+    if (!runtime_deployment_due(runtime))
+        return 0;
+    const bool collects = runtime_collection_due(runtime);
+    if (collects)
+        runtime_collect(runtime);
+    int changed = runtime_prune_job_step(runtime, epoch);
+    return changed != 0 ? changed : collects;
 }
 
 /* ---- reading ---- */
@@ -158,91 +171,87 @@ bool runtime_order_outcome(const struct runtime *runtime, uint64_t nonce,
     return false;
 }
 
-/* Whether the module is compiled and its indexes are built. */
-static bool is_ready(const struct runtime *runtime, uint32_t place,
-                     const struct code_record *record) {
-    const struct staged_version *staged =
-        &runtime->deployment->applications[record->application - 1].staged;
-    bool ready = record->status == RUNTIME_CODE_ACTIVE;
-    if (staged->code == place + 1 && !staged->prune)
-        ready = runtime_staged_complete(staged);
-    return ready && machine_of(runtime, &record->hash) != NULL;
-}
-
 bool runtime_code_at(const struct runtime *runtime, uint32_t place, struct runtime_code *ret_code) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    if (catalogue == NULL || place >= RUNTIME_CODES_MAX || catalogue->codes[place].file.page == 0)
+    if (place >= runtime_code_slots(runtime))
         return false;
-    const struct code_record *record = &catalogue->codes[place];
+    const struct code_record *record = runtime_code_record(runtime, place);
+    if (!runtime_code_is_module(record))
+        return false;
+    const uint32_t shared_bytes = runtime_engine_bytes(runtime, record);
     *ret_code = (struct runtime_code){.hash = record->hash,
                                       .status = (enum runtime_code_status)record->status,
                                       .application = "",
                                       .version = record->version,
                                       .changed_us = record->changed_us,
-                                      .calls = catalogue->tasks.codes[place],
-                                      .length_bytes = record->file.length_bytes,
-                                      .received_bytes = record->received_bytes};
+                                      .calls = runtime_code_calls(runtime, place),
+                                      .length_bytes = record->file.length_bytes + shared_bytes,
+                                      .received_bytes = record->received_bytes + shared_bytes};
     if (record->application == 0)
         return true;
-    char text[WASM_ERROR_BYTES];
-    ret_code->application = catalogue->applications[record->application - 1].name;
-    ret_code->bytes = runtime_blob_at(runtime, &record->file);
+    const uint32_t application = record->application - 1;
+    const struct module_facts *facts = &runtime->deployment->facts[place];
+    const struct staged_version *staged = &runtime->deployment->applications[application].staged;
+    const struct prune_job *job = runtime_prune_job(runtime, application);
+    ret_code->application = runtime_catalogue(runtime)->applications[application].name;
     ret_code->schema =
-        wasm_schema(ret_code->bytes, ret_code->length_bytes, &ret_code->schema_bytes, text);
-    ret_code->ready = is_ready(runtime, place, record);
+        (const uint8_t *)runtime_blob_at(runtime, &record->file) + facts->schema_offset;
+    ret_code->schema_bytes = facts->schema_bytes;
+    ret_code->child_calls = facts->child_calls;
+    ret_code->loaded = runtime_version_is_loaded(runtime, place);
+    if (staged->code == place + 1)
+        ret_code->progress = staged->indexed_rows;
+    if (job != NULL && record->status == RUNTIME_CODE_ACTIVE)
+        ret_code->progress += job->visited_rows;
+    const bool indexed = staged->code == place + 1 && !staged->prune
+                             ? runtime_staged_complete(staged)
+                             : record->status == RUNTIME_CODE_ACTIVE;
+    ret_code->ready = indexed && runtime_code_machine(runtime, place) != NULL;
     return true;
-}
-
-bool runtime_code_wanted(const struct runtime *runtime, uint32_t nth, struct wire_hash *ret_hash,
-                         const void **ret_bytes, uint32_t *ret_length_bytes) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    for (uint32_t i = 0; catalogue != NULL && i < RUNTIME_CODES_MAX; i++) {
-        const struct code_record *record = &catalogue->codes[i];
-        if (record->file.page == 0 || record->application == 0 ||
-            machine_of(runtime, &record->hash) != NULL ||
-            runtime_code_refused(runtime, &record->hash) || nth-- > 0)
-            continue;
-        *ret_hash = record->hash;
-        *ret_bytes = runtime_blob_at(runtime, &record->file);
-        *ret_length_bytes = record->file.length_bytes;
-        return true;
-    }
-    return false;
 }
 
 /* ---- between epochs ---- */
 
-/* Returns the module to stage: the one that the next epoch activates, or else the one offered
- * most recently after the active one, or else RUNTIME_CODES_MAX. */
-static uint32_t next_code(const struct runtime *runtime, uint32_t application) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    uint32_t awaited = runtime->deployment->awaited;
-    if (awaited != 0 && catalogue->codes[awaited - 1].application == application + 1)
-        return awaited - 1;
-    uint32_t active = catalogue->applications[application].active, next = RUNTIME_CODES_MAX;
-    uint64_t offered = active != 0 ? catalogue->codes[active - 1].offered : 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (catalogue->codes[i].application == application + 1 &&
-            catalogue->codes[i].offered > offered) {
-            offered = catalogue->codes[i].offered;
-            next = i;
+void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME_CODES_MAX]) {
+    const struct application_record *applications = runtime_catalogue(runtime)->applications;
+    uint64_t offered[RUNTIME_CODES_MAX];
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+        const uint32_t active = applications[i].active;
+        offered[i] = active != 0 ? runtime_code_record(runtime, active - 1)->offered : 0;
+        ret_next[i] = 0;
+    }
+    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++) {
+        const struct code_record *record = runtime_code_record(runtime, i);
+        if (record->application != 0 && record->offered > offered[record->application - 1]) {
+            offered[record->application - 1] = record->offered;
+            ret_next[record->application - 1] = i + 1;
         }
-    return next;
+    }
 }
 
+/* Stages the module that the next epoch activates, or else a running prune, or else the module offered
+ * most recently. */
 int runtime_prepare(struct runtime *runtime, uint32_t rows_max) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    for (uint32_t i = 0; catalogue != NULL && i < RUNTIME_CODES_MAX; i++) {
-        uint32_t code = RUNTIME_CODES_MAX;
-        if (catalogue->applications[i].name[0] != '\0')
-            code = next_code(runtime, i);
-        if (code == RUNTIME_CODES_MAX)
+    struct deployment *deployment = runtime->deployment;
+    uint32_t next[RUNTIME_CODES_MAX];
+    if (deployment == NULL)
+        return 0;
+    runtime_next_codes(runtime, next);
+    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+        const struct prune_job *job = runtime_prune_job(runtime, i);
+        if (deployment->awaited != 0 &&
+            runtime_code_record(runtime, deployment->awaited - 1)->application == i + 1) {
+            next[i] = deployment->awaited;
+            job = NULL;
+        } else if (job != NULL) {
+            next[i] = job->phase >= PRUNE_INDEX ? deployment->applications[i].rows.code : 0;
+        }
+        if (next[i] == 0)
             continue;
-        int error = runtime_staged_open(runtime, code, false);
+        int error = runtime_staged_open(runtime, next[i] - 1, job != NULL);
         if (error != 0)
             return error;
-        if (runtime_staged_step(runtime, &runtime->deployment->applications[i], rows_max))
+        if (runtime_staged_step(runtime, &deployment->applications[i], rows_max))
             return 1;
     }
-    return catalogue != NULL && runtime_indexes_trim(&runtime->rows);
+    return runtime_indexes_trim(&runtime->rows);
 }

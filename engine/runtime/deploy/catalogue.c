@@ -3,10 +3,13 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "wasm/wasm.h"
 
 #define CLEANED_PAGES 256 /* in one epoch */
 #define CATALOGUE_ORDER 3 /* pages, as an order */
-static_assert(sizeof(struct catalogue) <= STATE_PAGE_BYTES << CATALOGUE_ORDER, "it fits its pages");
+#define VERSIONS_HEAD_OFFSET ((STATE_PAGE_BYTES << CATALOGUE_ORDER) - sizeof(struct versions_head))
+#define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
+static_assert(sizeof(struct catalogue) <= VERSIONS_HEAD_OFFSET, "both fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
 
 /* In the first bytes of a run that is waste. */
@@ -35,6 +38,19 @@ struct catalogue *runtime_catalogue_change(struct runtime *runtime) {
                                 sizeof(struct catalogue));
 }
 
+static uint64_t versions_head_offset(const struct runtime *runtime) {
+    return ((uint64_t)head_of(runtime)->page << STATE_PAGE_SHIFT) + VERSIONS_HEAD_OFFSET;
+}
+
+const struct versions_head *runtime_versions_head(const struct runtime *runtime) {
+    return runtime_state_at(&runtime->state, versions_head_offset(runtime));
+}
+
+struct versions_head *runtime_versions_head_change(struct runtime *runtime) {
+    return runtime_state_change(&runtime->state, versions_head_offset(runtime),
+                                sizeof(struct versions_head));
+}
+
 int runtime_catalogue_begin(struct runtime *runtime) {
     /* Behind what the others may take, which stays theirs: now there can be all tables. */
     uint64_t room = region_growth(runtime)->pages.page_limit - runtime->state.page_count;
@@ -45,6 +61,91 @@ int runtime_catalogue_begin(struct runtime *runtime) {
         return MRN_ERR_NO_MEMORY;
     head_change(runtime)->page = page;
     return 0;
+}
+
+/* ---- modules ---- */
+
+static uint32_t later_count(const struct runtime *runtime) {
+    return runtime_versions_head(runtime)->later.length_bytes / sizeof(struct later_code);
+}
+
+static uint64_t later_offset(const struct runtime *runtime, uint32_t code) {
+    assert(code - LATER_FIRST < later_count(runtime));
+    return ((uint64_t)runtime_versions_head(runtime)->later.page << STATE_PAGE_SHIFT) +
+           (code - LATER_FIRST) * sizeof(struct later_code);
+}
+
+static const struct later_code *later_at(const struct runtime *runtime, uint32_t code) {
+    static const struct later_code NONE;
+    return code == RUNTIME_CODE_NONE
+               ? &NONE
+               : runtime_state_at(&runtime->state, later_offset(runtime, code));
+}
+
+uint32_t runtime_code_slots(const struct runtime *runtime) {
+    if (head_of(runtime)->page == 0)
+        return 0;
+    return later_count(runtime) > 0 ? LATER_FIRST + later_count(runtime) : RUNTIME_CODES_MAX;
+}
+
+const struct code_record *runtime_code_record(const struct runtime *runtime, uint32_t code) {
+    return code < RUNTIME_CODES_MAX ? &runtime_catalogue(runtime)->codes[code]
+                                    : &later_at(runtime, code)->record;
+}
+
+struct code_record *runtime_code_record_change(struct runtime *runtime, uint32_t code) {
+    runtime->deployment->unused_counted = false;
+    if (code < RUNTIME_CODES_MAX)
+        return &runtime_catalogue_change(runtime)->codes[code];
+    return runtime_state_change(&runtime->state, later_offset(runtime, code),
+                                sizeof(struct code_record));
+}
+
+bool runtime_code_slots_add(struct runtime *runtime) {
+    const struct blob old = runtime_versions_head(runtime)->later;
+    struct blob larger;
+    if (!runtime_blob_take(runtime, old.page != 0 ? 2 * old.length_bytes : STATE_PAGE_BYTES,
+                           &larger))
+        return false;
+    memcpy(runtime_blob_change(runtime, &larger), runtime_blob_at(runtime, &old), old.length_bytes);
+    runtime_blob_drop(runtime, &old, old.length_bytes);
+    runtime_versions_head_change(runtime)->later = larger;
+    return true;
+}
+
+bool runtime_code_number_valid(const struct runtime *runtime, uint32_t number) {
+    return number <= runtime_code_slots(runtime) && number != CATALOGUE_SYSTEM_CODE;
+}
+
+uint32_t runtime_code_calls(const struct runtime *runtime, uint32_t code) {
+    return code < RUNTIME_CODES_MAX ? runtime_catalogue(runtime)->tasks.codes[code]
+                                    : later_at(runtime, code)->calls;
+}
+
+void runtime_code_calls_add(struct runtime *runtime, struct tasks_head *head, uint32_t code,
+                            int32_t more) {
+    uint32_t *calls =
+        code < RUNTIME_CODES_MAX
+            ? &head->codes[code]
+            : runtime_state_write(&runtime->state,
+                                  later_offset(runtime, code) + offsetof(struct later_code, calls),
+                                  sizeof *calls);
+    *calls += (uint32_t)more;
+    if (*calls == 0 && runtime_code_record(runtime, code)->status != RUNTIME_CODE_ACTIVE)
+        runtime->deployment->unused_counted = false;
+}
+
+/* Nonlinear, so that moving calls between modules changes the sum. */
+uint64_t runtime_code_digest(uint32_t code) {
+    uint64_t digest = (code + UINT64_C(1)) * UINT64_C(0x9e3779b97f4a7c15);
+    return (digest ^ digest >> 29) * UINT64_C(0xbf58476d1ce4e5b9);
+}
+
+uint64_t runtime_code_calls_digest(const struct runtime *runtime) {
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+        sum += runtime_code_calls(runtime, i) * runtime_code_digest(i);
+    return sum;
 }
 
 /* ---- blobs ---- */
@@ -68,6 +169,11 @@ void runtime_blob_drop(struct runtime *runtime, const struct blob *blob, uint32_
 
 const void *runtime_blob_at(const struct runtime *runtime, const struct blob *blob) {
     return runtime_state_at(&runtime->state, (uint64_t)blob->page << STATE_PAGE_SHIFT);
+}
+
+void *runtime_blob_change(struct runtime *runtime, const struct blob *blob) {
+    return runtime_state_change(&runtime->state, (uint64_t)blob->page << STATE_PAGE_SHIFT,
+                                blob->length_bytes);
 }
 
 /* ---- waste ---- */
@@ -153,37 +259,66 @@ static bool blob_fits(const struct runtime *runtime, const struct blob *blob, ui
            run_fits(runtime, blob->page, runtime_pages_order(blob->length_bytes));
 }
 
+static bool engine_holds(const struct runtime *runtime, const struct code_record *code) {
+    if (code->application == 0 || !runtime_code_number_valid(runtime, code->engine))
+        return false;
+    const struct code_record *engine = runtime_code_record(runtime, code->engine - 1);
+    return engine->file.page != 0 && engine->status == CATALOGUE_ENGINE &&
+           wasm_code_section(runtime_blob_at(runtime, &code->file), code->file.length_bytes)
+                   .length_bytes == WASM_EMPTY_SECTION_BYTES;
+}
+
 static bool code_holds(const struct runtime *runtime, const struct code_record *code) {
     bool complete = code->application != 0;
-    return code->file.page == 0 ||
-           (blob_fits(runtime, &code->file, code->received_bytes) &&
-            code->application <= RUNTIME_CODES_MAX && code->status <= RUNTIME_CODE_REPLACED &&
-            complete == (code->received_bytes == code->file.length_bytes) &&
-            complete == (code->status != RUNTIME_CODE_OFFERED));
+    if (code->file.page == 0)
+        return !complete && code->status == RUNTIME_CODE_OFFERED && code->engine == 0;
+    if (!blob_fits(runtime, &code->file, code->received_bytes) ||
+        (code->engine != 0 && !engine_holds(runtime, code)))
+        return false;
+    if (code->status == CATALOGUE_ENGINE)
+        return !complete && code->file.length_bytes >= WASM_EMPTY_SECTION_BYTES;
+    return code->application <= RUNTIME_CODES_MAX && code->status <= RUNTIME_CODE_REPLACED &&
+           complete == (code->received_bytes == code->file.length_bytes) &&
+           complete == (code->status != RUNTIME_CODE_OFFERED);
+}
+
+static bool versions_head_holds(const struct runtime *runtime) {
+    const struct versions_head *head = runtime_versions_head(runtime);
+    bool holds = (head->later.page != 0) == (later_count(runtime) > 0) &&
+                 run_fits(runtime, head->later.page, runtime_pages_order(head->later.length_bytes));
+    holds &= head->later.page == 0 || runtime_has(runtime, FEATURE_MANY_VERSIONS);
+    for (uint32_t i = 0; holds && i < CATALOGUE_LOADED_MAX; i++)
+        holds = runtime_code_number_valid(runtime, head->loaded[i].code);
+    for (uint32_t i = 0; holds && i < RUNTIME_CODES_MAX; i++)
+        holds =
+            !(head->pruning >> i & 1) || (runtime_catalogue(runtime)->applications[i].active != 0 &&
+                                          head->prunes[i].phase <= PRUNE_SWITCH &&
+                                          head->prunes[i].generation <= GENERATIONS_MAX);
+    return holds;
 }
 
 /* 0, or of code that this application has. */
-static bool version_holds(const struct catalogue *catalogue, uint32_t application, uint32_t code) {
+static bool version_holds(const struct runtime *runtime, uint32_t application, uint32_t code) {
     if (application == CATALOGUE_SYSTEM)
         return code == 0 || code == CATALOGUE_SYSTEM_CODE;
-    return code == 0 ||
-           (code <= RUNTIME_CODES_MAX && catalogue->codes[code - 1].application == application + 1);
+    return code == 0 || (runtime_code_number_valid(runtime, code) &&
+                         runtime_code_record(runtime, code - 1)->application == application + 1);
 }
 
 static bool application_holds(const struct runtime *runtime, const struct catalogue *catalogue,
                               uint32_t place) {
     const struct application_record *application = &catalogue->applications[place];
     uint32_t codes = 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        codes += catalogue->codes[i].application == place + 1;
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+        codes += runtime_code_record(runtime, i)->application == place + 1;
     bool blobs_fit = application->newest < GENERATIONS_MAX;
     for (uint32_t i = 0; i < GENERATIONS_MAX; i++)
         blobs_fit &= blob_fits(runtime, &application->layouts[i], 0);
     codes += place == CATALOGUE_SYSTEM;
     return blobs_fit && (codes > 0) == (application->name[0] != '\0') &&
            memchr(application->name, '\0', sizeof application->name) != NULL &&
-           version_holds(catalogue, place, application->active) &&
-           version_holds(catalogue, place, application->before) &&
+           version_holds(runtime, place, application->active) &&
+           version_holds(runtime, place, application->before) &&
            (application->active != 0) == (application->layouts[application->newest].page != 0);
 }
 
@@ -207,9 +342,9 @@ bool runtime_catalogue_holds(const struct runtime *runtime) {
     if (!deploys || !run_fits(runtime, head_of(runtime)->page, CATALOGUE_ORDER))
         return !deploys && head_of(runtime)->page == 0;
     const struct catalogue *catalogue = runtime_catalogue(runtime);
-    bool holds = catalogue != NULL && waste_holds(runtime);
-    for (uint32_t i = 0; holds && i < RUNTIME_CODES_MAX; i++)
-        holds = code_holds(runtime, &catalogue->codes[i]);
+    bool holds = catalogue != NULL && waste_holds(runtime) && versions_head_holds(runtime);
+    for (uint32_t i = 0; holds && i < runtime_code_slots(runtime); i++)
+        holds = code_holds(runtime, runtime_code_record(runtime, i));
     for (uint32_t i = 0; holds && i < RUNTIME_APPLICATIONS_MAX; i++)
         holds = application_holds(runtime, catalogue, i);
     for (uint32_t i = 0; holds && i < REGION_TABLES_MAX; i++)
@@ -223,15 +358,20 @@ bool runtime_catalogue_holds(const struct runtime *runtime) {
 }
 
 /* Each blob that there is. */
-static void blobs_each(const struct catalogue *catalogue,
+static void blobs_each(const struct runtime *runtime,
                        void (*callback)(void *user, const struct blob *blob), void *user) {
-    for (uint32_t i = 0; catalogue != NULL && i < RUNTIME_APPLICATIONS_MAX; i++) {
-        if (i < RUNTIME_CODES_MAX && catalogue->codes[i].file.page != 0)
-            callback(user, &catalogue->codes[i].file);
+    const struct catalogue *catalogue = runtime_catalogue(runtime);
+    if (catalogue == NULL)
+        return;
+    if (later_count(runtime) > 0)
+        callback(user, &runtime_versions_head(runtime)->later);
+    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++)
+        if (runtime_code_record(runtime, i)->file.page != 0)
+            callback(user, &runtime_code_record(runtime, i)->file);
+    for (uint32_t i = 0; i < RUNTIME_APPLICATIONS_MAX; i++)
         for (uint32_t k = 0; k < GENERATIONS_MAX; k++)
             if (catalogue->applications[i].layouts[k].page != 0)
                 callback(user, &catalogue->applications[i].layouts[k]);
-    }
 }
 
 struct taking {
@@ -250,7 +390,7 @@ void runtime_catalogue_runs(const struct runtime *runtime,
     if (runtime_catalogue(runtime) == NULL)
         return;
     take(user, head_of(runtime)->page, CATALOGUE_ORDER);
-    blobs_each(runtime_catalogue(runtime), take_blob, &taking);
+    blobs_each(runtime, take_blob, &taking);
     for (uint32_t page = head_of(runtime)->waste; page != 0;) {
         const struct waste *waste =
             runtime_state_at(&runtime->state, (uint64_t)page << STATE_PAGE_SHIFT);
@@ -265,6 +405,6 @@ static void add_bytes(void *user, const struct blob *blob) {
 
 uint64_t runtime_catalogue_bytes(const struct runtime *runtime) {
     uint64_t bytes = 0;
-    blobs_each(runtime_catalogue(runtime), add_bytes, &bytes);
+    blobs_each(runtime, add_bytes, &bytes);
     return bytes;
 }

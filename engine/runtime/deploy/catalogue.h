@@ -2,7 +2,10 @@
  * owner of each table number, and the outcomes of recent admin commands.
  *
  *   page 0:  header | table heads | struct growth | struct deployed_head
- *   region:  ... | struct catalogue | runs of pages with modules and schemas ...
+ *   region:  ... | struct catalogue, struct versions_head | runs of pages with modules and schemas ...
+ *
+ * A module is known by its slot. The first RUNTIME_CODES_MAX slots are in struct catalogue. Since
+ * level 9, any number more follow RUNTIME_CODE_NONE, in an array that doubles when it is full.
  *
  * Everything here is part of the state. Derived data is in runtime/deploy/deployment.h.
  *
@@ -22,6 +25,8 @@
 #define CATALOGUE_SYSTEM_CODE (RUNTIME_CODES_MAX + 1) /* used instead of a module's slot + 1 */
 #define RUNTIME_APPLICATIONS_MAX (CATALOGUE_SYSTEM + 1)
 #define CATALOGUE_OUTCOMES 16
+#define CATALOGUE_LOADED_MAX 32
+#define CATALOGUE_ENGINE (RUNTIME_CODE_REPLACED + 1) /* a record's status: see engines.c */
 #define CATALOGUE_CHANGES UINT16_MAX /* as a table's `place`: it holds the last change number */
 
 struct deployed_head { /* in the state, page 0 */
@@ -39,8 +44,8 @@ struct code_record {
     struct blob file; /* page 0: the record is free */
     uint32_t received_bytes;
     uint32_t application; /* slot + 1; 0: unknown until the upload is complete */
-    uint32_t status;      /* enum runtime_code_status */
-    uint32_t reserved;
+    uint32_t status;      /* enum runtime_code_status, or CATALOGUE_ENGINE */
+    uint32_t engine;      /* slot + 1 of the code section that `file` lacks; 0: it lacks none */
     uint64_t version, changed_us;
     uint64_t offered; /* sequence number of its latest offer */
 };
@@ -74,7 +79,7 @@ struct tasks_head {
     uint64_t living;                   /* calls that have not ended */
     uint64_t undoing;                  /* living calls that are compensating */
     uint64_t paused;                   /* 1: all calls are paused */
-    uint32_t codes[RUNTIME_CODES_MAX]; /* living calls per module */
+    uint32_t codes[RUNTIME_CODES_MAX]; /* living calls per module; see runtime_code_calls */
     uint64_t held;                     /* external calls; 0 below level 8 */
     uint64_t callers_since_us; /* service time of the first call with a caller, + 1; 0: none */
     uint64_t restores;         /* since level 9 */
@@ -99,11 +104,52 @@ struct catalogue {
     struct tasks_head tasks;
 };
 
+/* ---- level 9; all zeros below it ---- */
+
+struct later_code { /* a slot after RUNTIME_CODE_NONE */
+    struct code_record record;
+    uint32_t calls, reserved;
+};
+
+struct loaded_code { /* an older version whose calls can run (loaded_versions.c) */
+    uint64_t added_us;
+    uint32_t code; /* slot + 1; 0: none */
+    uint32_t reserved;
+};
+
+enum prune_phase { PRUNE_CHECK, PRUNE_SPILL, PRUNE_INDEX, PRUNE_DISCARD, PRUNE_SWITCH };
+
+struct prune_estimate { /* what narrower slots would save, and what their long values would cost */
+    uint64_t saved_bytes, blob_bytes;
+};
+
+struct prune_job { /* prune_job.c */
+    uint64_t nonce;
+    uint64_t narrowing[2];          /* a bit for each table that gets the active version's widths */
+    struct prune_estimate estimate; /* of the current table */
+    uint64_t visited_rows;          /* in all phases */
+    uint32_t phase;                 /* enum prune_phase */
+    uint32_t table, generation;     /* of the pass; `table` indexes row_application.tables */
+    uint32_t left;                  /* the pass has not visited the rows below this */
+};
+
+struct versions_head {
+    struct blob later; /* an array of struct later_code */
+    struct loaded_code loaded[CATALOGUE_LOADED_MAX];
+    uint64_t has_evicted; /* 0: `loaded` has always had every older version with durable calls */
+    uint64_t pruning;     /* a bit for each application that has a job */
+    struct prune_job prunes[RUNTIME_CODES_MAX];
+};
+
 struct runtime;
 
 /* Returns NULL if the cluster's level has no catalogue. */
 const struct catalogue *runtime_catalogue(const struct runtime *runtime);
 struct catalogue *runtime_catalogue_change(struct runtime *runtime);
+
+/* Both require a catalogue. */
+const struct versions_head *runtime_versions_head(const struct runtime *runtime);
+struct versions_head *runtime_versions_head_change(struct runtime *runtime);
 
 /* Creates the catalogue. Errors as for runtime_growth_begin. */
 int runtime_catalogue_begin(struct runtime *runtime);
@@ -118,6 +164,31 @@ void runtime_catalogue_runs(const struct runtime *runtime,
 /* Returns the bytes that count against state-bytes. */
 uint64_t runtime_catalogue_bytes(const struct runtime *runtime);
 
+/* ---- modules ---- */
+
+/* `code` is a slot below runtime_code_slots. The pointers are valid until slots are added. */
+const struct code_record *runtime_code_record(const struct runtime *runtime, uint32_t code);
+struct code_record *runtime_code_record_change(struct runtime *runtime, uint32_t code);
+
+static inline bool runtime_code_is_module(const struct code_record *record) {
+    return record->file.page != 0 && record->status != CATALOGUE_ENGINE;
+}
+
+/* Doubles the slots after RUNTIME_CODE_NONE. Returns false if the region is full. */
+bool runtime_code_slots_add(struct runtime *runtime);
+
+/* Whether this is the slot + 1 of a module, now or in the past, or 0. */
+bool runtime_code_number_valid(const struct runtime *runtime, uint32_t number);
+
+/* Returns the number of a module's living calls. */
+uint32_t runtime_code_calls(const struct runtime *runtime, uint32_t code);
+/* Changes it. `head` comes from tasks_head_write, and the change rolls back with its transaction. */
+void runtime_code_calls_add(struct runtime *runtime, struct tasks_head *head, uint32_t code,
+                            int32_t more);
+/* For checks: the sum of runtime_code_digest over all living calls, according to these counts. */
+uint64_t runtime_code_calls_digest(const struct runtime *runtime);
+uint64_t runtime_code_digest(uint32_t code);
+
 /* ---- blobs ---- */
 
 static inline uint64_t runtime_blob_bytes(uint32_t length_bytes) {
@@ -128,6 +199,7 @@ bool runtime_blob_take(struct runtime *runtime, uint32_t length_bytes, struct bl
 /* Discards a blob, which must still be zero after its first `used_bytes`. */
 void runtime_blob_drop(struct runtime *runtime, const struct blob *blob, uint32_t used_bytes);
 const void *runtime_blob_at(const struct runtime *runtime, const struct blob *blob);
+void *runtime_blob_change(struct runtime *runtime, const struct blob *blob);
 
 /* Discards a table's rows and segments, so that its number can be reused. */
 void runtime_table_clear(struct runtime *runtime, uint32_t number);

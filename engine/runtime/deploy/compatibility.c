@@ -103,7 +103,7 @@ static void check_room(const struct runtime *runtime, uint32_t application,
 }
 
 int runtime_staged_ready(struct runtime *runtime, uint32_t code, bool prune, uint32_t rows_max) {
-    uint32_t place = runtime_catalogue(runtime)->codes[code].application - 1;
+    uint32_t place = runtime_code_record(runtime, code)->application - 1;
     int error = runtime_staged_open(runtime, code, prune);
     if (error != 0)
         return error;
@@ -115,7 +115,7 @@ int runtime_staged_ready(struct runtime *runtime, uint32_t code, bool prune, uin
 
 void runtime_staged_check(const struct runtime *runtime, uint32_t code,
                           struct runtime_order_outcome *outcome) {
-    uint32_t place = runtime_catalogue(runtime)->codes[code].application - 1;
+    uint32_t place = runtime_code_record(runtime, code)->application - 1;
     char text[RUNTIME_OUTCOME_TEXT_BYTES];
     if (runtime_staged_allowed(runtime, &runtime->deployment->applications[place], text))
         check_room(runtime, place, outcome);
@@ -128,23 +128,28 @@ int runtime_activation_check(struct runtime *runtime, const struct wire_order_ac
                              uint32_t *ret_code) {
     const struct catalogue *catalogue = runtime_catalogue(runtime);
     uint32_t code = runtime_code_find(runtime, &order->code);
-    *ret_code = RUNTIME_CODES_MAX;
-    if (code == RUNTIME_CODES_MAX || catalogue->codes[code].application == 0) {
+    *ret_code = RUNTIME_CODE_NONE;
+    if (runtime_code_record(runtime, code)->application == 0) {
         runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND,
                              "the cluster does not have all of this code");
         return 0;
     }
-    uint32_t place = catalogue->codes[code].application - 1;
+    uint32_t place = runtime_code_record(runtime, code)->application - 1;
     uint32_t active = catalogue->applications[place].active;
     struct wire_hash replaces = {{0}};
     if (active == code + 1)
         return 0;
     if (active != 0)
-        replaces = catalogue->codes[active - 1].hash;
+        replaces = runtime_code_record(runtime, active - 1)->hash;
     if (memcmp(&replaces, &order->replaces, sizeof replaces) != 0) {
         runtime_order_refuse(outcome, MRN_CODE_ABORTED,
                              active != 0 ? "another version became active in the meantime"
                                          : "no version is active that it could replace");
+        return 0;
+    }
+    if (runtime_prune_job_deletes(runtime, place)) {
+        runtime_order_refuse(outcome, MRN_CODE_UNAVAILABLE,
+                             "a prune is deleting the application's values: try again later");
         return 0;
     }
     const struct schema *schema = runtime->deployment->codes[code];

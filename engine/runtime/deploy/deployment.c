@@ -143,22 +143,63 @@ static int rows_open(struct runtime *runtime, uint32_t place, const struct schem
 
 /* ---- all of a state ---- */
 
+/* Returns the larger array, whose new elements are zeros. On failure, it returns the old one. */
+static void *extend(void *array, size_t each_bytes, uint32_t count, uint32_t new_count,
+                    bool *done) {
+    uint8_t *larger = realloc(array, new_count * each_bytes);
+    *done &= larger != NULL;
+    if (larger == NULL)
+        return array;
+    memset(larger + count * each_bytes, 0, (new_count - count) * each_bytes);
+    return larger;
+}
+
+bool runtime_deployment_fit(struct runtime *runtime) {
+    struct deployment *d = runtime->deployment;
+    const uint32_t slots = runtime_code_slots(runtime);
+    const uint32_t count = slots > RUNTIME_CODE_NONE ? slots : RUNTIME_CODE_NONE + 1;
+    bool done = true;
+    d->codes = extend((void *)d->codes, sizeof(struct schema *), d->slot_count, count, &done);
+    d->facts = extend(d->facts, sizeof *d->facts, d->slot_count, count, &done);
+    d->views =
+        extend((void *)d->views, sizeof(struct row_application *), d->slot_count, count, &done);
+    if (done)
+        d->slot_count = count;
+    return done;
+}
+
+void runtime_deployment_add(struct runtime *runtime, uint32_t code, struct schema *schema) {
+    const struct blob *blob = &runtime_code_record(runtime, code)->file;
+    const uint8_t *file = runtime_blob_at(runtime, blob);
+    char error[WASM_ERROR_BYTES];
+    size_t schema_bytes = 0;
+    const uint8_t *set = wasm_schema(file, blob->length_bytes, &schema_bytes, error);
+    assert(set != NULL);
+    runtime->deployment->codes[code] = schema;
+    runtime->deployment->facts[code] =
+        (struct module_facts){(uint32_t)(set - file), (uint32_t)schema_bytes,
+                              wasm_calls_children(file, blob->length_bytes)};
+}
+
 static int codes_open(struct runtime *runtime) {
     const struct catalogue *catalogue = runtime_catalogue(runtime);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
-        const struct code_record *code = &catalogue->codes[i];
+    if (!runtime_deployment_fit(runtime))
+        return MRN_ERR_NO_MEMORY;
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++) {
+        const struct code_record *code = runtime_code_record(runtime, i);
         struct schema_error error = {.text = ""};
-        if (code->file.page == 0 || code->status == RUNTIME_CODE_OFFERED)
+        if (code->application == 0)
             continue;
-        runtime->deployment->codes[i] = wasm_schema_open(runtime_blob_at(runtime, &code->file),
-                                                         code->file.length_bytes, &error);
-        if (runtime->deployment->codes[i] == NULL)
+        struct schema *schema = wasm_schema_open(runtime_blob_at(runtime, &code->file),
+                                                 code->file.length_bytes, &error);
+        if (schema == NULL)
             return error.no_memory ? MRN_ERR_NO_MEMORY : MRN_ERR_CORRUPT;
+        runtime_deployment_add(runtime, i, schema);
     }
     bool legacy = catalogue->applications[CATALOGUE_SYSTEM].versions == 1;
-    runtime->deployment->codes[RUNTIME_CODES_MAX] =
+    runtime->deployment->codes[RUNTIME_CODE_NONE] =
         legacy ? tasks_legacy_open(runtime->deployment) : tasks_schema();
-    return runtime->deployment->codes[RUNTIME_CODES_MAX] != NULL ? 0 : MRN_ERR_NO_MEMORY;
+    return runtime->deployment->codes[RUNTIME_CODE_NONE] != NULL ? 0 : MRN_ERR_NO_MEMORY;
 }
 
 static int application_open(struct runtime *runtime, uint32_t place) {
@@ -181,7 +222,11 @@ static int application_open(struct runtime *runtime, uint32_t place) {
     if (active == NULL || !tables_open(runtime, place))
         return MRN_ERR_CORRUPT;
     application->described = schema_application(application->stored);
-    return application->described != NULL ? rows_open(runtime, place, active) : MRN_ERR_NO_MEMORY;
+    int error =
+        application->described != NULL ? rows_open(runtime, place, active) : MRN_ERR_NO_MEMORY;
+    if (error == 0)
+        runtime_prune_job_derive(runtime, place);
+    return error;
 }
 
 static void add_expiring(struct deployment *deployment, const struct row_application *application) {
@@ -231,11 +276,15 @@ void runtime_deployment_close(struct rows *rows, struct deployment *deployment) 
         runtime_staged_close(rows, &deployment->applications[i]);
         application_close(&deployment->applications[i]);
     }
-    for (uint32_t i = 0; deployment != NULL && i <= RUNTIME_CODES_MAX; i++)
+    for (uint32_t i = 0; deployment != NULL && i < deployment->slot_count; i++)
         schema_close(deployment->codes[i]); /* those before refer to them */
     if (deployment != NULL) {
         tasks_legacy_close(deployment);
         free(deployment->step);
+        free((void *)deployment->codes);
+        free(deployment->facts);
+        free((void *)deployment->views);
+        free(deployment->joined);
     }
     free(deployment);
 }
@@ -313,28 +362,4 @@ int runtime_deployment_switch(struct runtime *runtime, uint32_t place) {
     if (error == 0)
         error = runtime_indexes_build(runtime, NULL);
     return error != 0 ? error : runtime_methods_make(runtime);
-}
-
-/* ---- machine code ---- */
-
-bool runtime_deployment_ready(struct runtime *runtime) {
-    const struct runtime_machine *machine = &runtime->config.machine;
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    bool ready = true;
-    if (runtime->deployment == NULL || runtime->deployment->ready)
-        return true;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
-        struct row_application *rows = &runtime->deployment->applications[i].rows;
-        if (rows->schema == NULL || rows->instance != NULL)
-            continue;
-        const struct code_record *code = &catalogue->codes[catalogue->applications[i].active - 1];
-        if (machine->find != NULL)
-            rows->instance = machine->find(machine->user, &code->hash);
-        ready &= rows->instance != NULL;
-    }
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) /* of versions before, for calls that go on */
-        if (catalogue->tasks.codes[i] > 0)
-            ready &= machine->find != NULL &&
-                     machine->find(machine->user, &catalogue->codes[i].hash) != NULL;
-    return runtime->deployment->ready = ready;
 }

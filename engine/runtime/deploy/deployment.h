@@ -22,13 +22,14 @@ struct staged_rows {
 struct staged_version {
     uint32_t code;    /* module slot + 1; 0: none */
     bool prune;       /* the active version, without the leftovers of older ones */
-    uint64_t keeping; /* a bit for each module whose indexes are kept */
+    uint32_t keeping; /* the number of versions whose indexes are kept */
     uint32_t level;   /* the level at which it was staged */
     char refused[RUNTIME_OUTCOME_TEXT_BYTES]; /* why it cannot be activated; "": it can */
     struct schema_stored made;
     struct schema *stored;
     struct row_table *tables; /* numbered as in `stored`; a new table has no schema */
     struct staged_rows *left; /* for each table */
+    uint64_t indexed_rows;    /* so far */
 };
 
 struct deployed_application {
@@ -56,16 +57,29 @@ struct expiring_table {
     const struct row_table *table;
 };
 
+/* What was read from a complete module, besides its schema. */
+struct module_facts {
+    uint32_t schema_offset, schema_bytes; /* of the descriptor set, in the module's blob */
+    bool child_calls;
+};
+
 struct deployment {
     struct known_turn turns[KNOWN_TURNS];
-    struct row_application *views[RUNTIME_CODES_MAX]; /* older versions that calls still run in */
     struct task_step *step;      /* of the running call, if it is durable (runtime/tasks/) */
     bool task_stuck;             /* tasks_transact_turn has failed in this turn */
-    bool ready;                  /* every active module is compiled */
+    bool ready;                  /* every module that an epoch can run is compiled */
     bool settled;                /* all rows have the newest layouts */
     uint32_t awaited;            /* the module that the next epoch waits for: slot + 1; 0: none */
     struct tasks_legacy *legacy; /* NULL: `maroon` has its current schema (tasks/legacy.c) */
-    struct schema *codes[RUNTIME_CODES_MAX + 1]; /* of complete modules; last: the system's */
+    uint32_t slot_count;         /* of the next three arrays */
+    struct schema **codes;       /* of complete modules; at RUNTIME_CODE_NONE: the system's */
+    struct module_facts *facts;
+    struct row_application **views; /* older versions that calls still run in */
+    bool unused_counted;            /* `unused_count` is current */
+    uint32_t unused_count;          /* modules that collection.c may evict */
+    uint64_t pruned_seq;            /* the last epoch in which a prune job ended */
+    void *joined;                   /* the file of the module `joined_hash` (engines.c), or NULL */
+    struct wire_hash joined_hash;
     struct deployed_application applications[RUNTIME_APPLICATIONS_MAX];
     uint32_t expiring_count;
     struct expiring_table expiring[ROWS_TABLES_MAX];
@@ -89,8 +103,26 @@ struct row_table *runtime_deployed_rows(const struct deployed_application *appli
 /* Switches to the staged version, after the catalogue record has been updated. NO_MEMORY. */
 int runtime_deployment_switch(struct runtime *runtime, uint32_t application);
 
-/* Looks up missing machine code. Returns false if an active module is not compiled yet. */
+/* Extends the arrays of modules to runtime_code_slots. Returns false without memory. */
+bool runtime_deployment_fit(struct runtime *runtime);
+/* Takes ownership of a complete module's schema, and reads its facts. */
+void runtime_deployment_add(struct runtime *runtime, uint32_t code, struct schema *schema);
+
+/* ---- loaded_versions.c ---- */
+
+/* Looks up missing machine code. Returns false if the next epoch may need some that is not ready. */
 bool runtime_deployment_ready(struct runtime *runtime);
+/* As runtime_machine.find. */
+void *runtime_code_machine(const struct runtime *runtime, uint32_t code);
+
+/* At the step to level 9: lists the versions that have durable calls. */
+void runtime_versions_begin(struct runtime *runtime);
+/* Lists a version that this epoch could run so far, if it has durable calls and is not active. */
+void runtime_version_keep_loaded(struct runtime *runtime, uint32_t code);
+/* Between transactions: returns whether this epoch can run the version. If not, the next one can. */
+bool runtime_version_load(struct runtime *runtime, uint32_t code);
+/* As runtime_code.loaded. */
+bool runtime_version_is_loaded(const struct runtime *runtime, uint32_t code);
 
 /* ---- row_migration.c ---- */
 
@@ -107,6 +139,19 @@ void runtime_layouts_trim(struct runtime *runtime, uint32_t application);
  * such a field. */
 bool runtime_prune_can_narrow(const struct rows *rows, const struct row_table *table);
 
+/* Whether the active version has other widths than the table's rows. */
+bool runtime_prune_resizes(const struct row_table *table);
+/* Whether rows that the active version writes are sure to fit its widths. They are not if it stores a
+ * bounded value in a blob. */
+bool runtime_prune_writes_fit(const struct row_table *table);
+/* Checks the `nth` row, and adds it to the estimate. Call it for older generations first. */
+bool runtime_prune_row_fits(const struct rows *rows, const struct row_table *table, uint64_t nth,
+                            struct prune_estimate *estimate);
+
+/* Moves the long values of a row of the newest generation out of slots that are wider than the active
+ * version needs. Returns false if the region has no room. */
+bool runtime_prune_spill_row(struct runtime *runtime, const struct row_table *table, uint32_t row);
+
 /* With the prune staged: moves values into blobs where slots become narrower. Rows read the same
  * afterwards, also if it returns false because the region has no room. */
 bool runtime_prune_spill_values(struct runtime *runtime, uint32_t application);
@@ -114,10 +159,43 @@ bool runtime_prune_spill_values(struct runtime *runtime, uint32_t application);
 /* Once the staged prune cannot fail: discards the blobs of the tables and fields that it removes. */
 void runtime_prune_discard_values(struct runtime *runtime, uint32_t application);
 
+/* With the prune staged: whether it removes any slot of this generation. */
+bool runtime_prune_drops_slots(const struct row_table *table, uint32_t generation);
+/* Discards the blobs in those slots of one row, which is the `nth` of all generations. Indexes follow. */
+void runtime_prune_discard_row(struct rows *rows, const struct row_table *table,
+                               uint32_t generation, uint32_t row, uint64_t nth);
+
+/* ---- prune_job.c ---- */
+
+/* Returns NULL if the application has none. */
+const struct prune_job *runtime_prune_job(const struct runtime *runtime, uint32_t application);
+static inline bool runtime_prune_narrows(const struct prune_job *job, uint32_t table) {
+    return job->narrowing[table / 64] >> table % 64 & 1;
+}
+/* Whether a job has begun to delete values, so that a deployment must wait for it. */
+bool runtime_prune_job_deletes(const struct runtime *runtime, uint32_t application);
+
+/* Returns false, and does nothing, if the application has few enough rows to be pruned at once. */
+bool runtime_prune_job_start(struct runtime *runtime, uint32_t application, uint64_t nonce);
+/* The running job will report its outcome under this nonce. */
+void runtime_prune_job_adopt(struct runtime *runtime, uint32_t application, uint64_t nonce);
+/* Ends the job, if there is one, with the outcome ABORTED. */
+void runtime_prune_job_cancel(struct runtime *runtime, uint32_t application);
+/* Ends the job without an outcome. */
+void runtime_prune_job_end(struct runtime *runtime, uint32_t application);
+/* Adapts the active version's writes to the job, or to its absence. */
+void runtime_prune_job_derive(struct runtime *runtime, uint32_t application);
+
+/* As runtime_staged_ready, if this epoch ends a job. */
+int runtime_prune_job_ready(struct runtime *runtime, const struct runtime_epoch *epoch,
+                            uint32_t rows_max);
+/* Advances a job, if there is one. Returns 1 if it has reached its end, 0 or NO_MEMORY. */
+int runtime_prune_job_step(struct runtime *runtime, const struct runtime_epoch *epoch);
+
 /* ---- staged_version.c ---- */
 
 /* Stages this module or, with `prune`, the active one without the leftovers of older versions.
- * Does nothing if it is staged already. The result of a prune holds only for the current rows,
+ * Does nothing if it is staged already. Without a job, a prune holds only for the current rows,
  * so it must be applied or closed before the next write. NO_MEMORY. */
 int runtime_staged_open(struct runtime *runtime, uint32_t code, bool prune);
 void runtime_staged_close(struct rows *rows, struct deployed_application *application);
@@ -146,9 +224,21 @@ bool runtime_staged_allowed(const struct runtime *runtime,
  * indexes are incomplete; each call extends them. NO_MEMORY. */
 int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epoch);
 
-/* Executes a control of kind ORDER. INVALID: there is none, or not at this level. NO_MEMORY. */
+/* Executes a control of kind ORDER. The outcome's `seq` is 0 if a prune job will report it. INVALID: there is none, or not at this level. NO_MEMORY. */
 int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
                   struct runtime_order_outcome *ret_outcome);
+
+/* Stores an outcome under its nonce. */
+void runtime_outcome_keep(struct runtime *runtime, const struct runtime_order_outcome *outcome);
+
+/* After an epoch's controls: evicts an unused module, and advances a prune. Returns 1 if schemas or
+ * tables may have changed, 0 or NO_MEMORY. */
+int runtime_deployment_work(struct runtime *runtime, const struct runtime_epoch *epoch);
+/* Whether there is such work. */
+bool runtime_deployment_due(const struct runtime *runtime);
+
+/* For each application: the slot + 1 of the module offered most recently after its active one, or 0. */
+void runtime_next_codes(const struct runtime *runtime, uint32_t ret_next[RUNTIME_CODES_MAX]);
 
 /* runtime_machine.refused. */
 bool runtime_code_refused(const struct runtime *runtime, const struct wire_hash *code);
@@ -164,7 +254,7 @@ void runtime_order_refuse(struct runtime_order_outcome *outcome, enum mrn_code c
 /* ---- compatibility.c ---- */
 
 /* Checks whether the module can be activated in the current state. *ret_code is its index, or
- * RUNTIME_CODES_MAX if it is refused or already active. Errors as runtime_staged_ready. */
+ * RUNTIME_CODE_NONE if it is refused or already active. Errors as runtime_staged_ready. */
 int runtime_activation_check(struct runtime *runtime, const struct wire_order_activate *order,
                              uint32_t rows_max, struct runtime_order_outcome *outcome,
                              uint32_t *ret_code);
@@ -195,6 +285,13 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
 int runtime_prune(struct runtime *runtime, const struct wire_order_prune *order,
                   struct runtime_order_outcome *outcome);
 
+/* Switches to the pruned schema, and ends the application's job if it has one. NO_MEMORY. */
+int runtime_prune_schema(struct runtime *runtime, uint32_t application,
+                         struct runtime_order_outcome *outcome);
+/* Refuses a prune because the region has no room for its values. */
+void runtime_prune_refuse_full(const struct runtime *runtime,
+                               struct runtime_order_outcome *outcome);
+
 /* Returns the position of the application with this name. If there is none, refuses the command and
  * returns RUNTIME_CODES_MAX. */
 uint32_t runtime_application_find(const struct runtime *runtime,
@@ -207,9 +304,32 @@ uint32_t runtime_application_find(const struct runtime *runtime,
 int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order,
                    struct runtime_order_outcome *outcome);
 
+/* ---- collection.c ---- */
+
+/* Evicts modules until an upload fits, and returns a free slot, or RUNTIME_CODE_NONE. Since level 9,
+ * the upload may exceed state-bytes, and the state may move in memory. */
+uint32_t runtime_code_make_room(struct runtime *runtime, uint32_t length_bytes);
+/* Whether an unused module should go. Usually O(1). */
+bool runtime_collection_due(const struct runtime *runtime);
+/* Requires runtime_collection_due. Evicts one module. */
+void runtime_collect(struct runtime *runtime);
+
+/* ---- engines.c ---- */
+
+/* Moves a large code section out of a complete module. Leaves it whole if the region is full. */
+void runtime_engine_share(struct runtime *runtime, uint32_t code);
+/* Drops the engine in this slot, unless a module still has it. */
+void runtime_engine_release(struct runtime *runtime, uint32_t engine);
+/* Returns how many bytes of the module's file its blob lacks. */
+uint32_t runtime_engine_bytes(const struct runtime *runtime, const struct code_record *record);
+/* Returns the module's whole file, which is valid until the next call. NULL: no memory. */
+const void *runtime_engine_join(const struct runtime *runtime, const struct code_record *record);
+
 /* ---- upload.c ---- */
 
-/* Returns the module's index, or RUNTIME_CODES_MAX. */
+/* Returns a free slot, adding slots if the level allows it, or RUNTIME_CODE_NONE. */
+uint32_t runtime_code_free_slot(struct runtime *runtime);
+/* Returns the module's slot, or RUNTIME_CODE_NONE. */
 uint32_t runtime_code_find(const struct runtime *runtime, const struct wire_hash *hash);
 void runtime_code_drop(struct runtime *runtime, uint32_t code);
 void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *order,

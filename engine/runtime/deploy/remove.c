@@ -6,14 +6,14 @@
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
 
-static bool has_code(const struct catalogue *catalogue, uint32_t application, uint32_t code) {
-    return catalogue->codes[code].application == application + 1;
+static bool has_code(const struct runtime *runtime, uint32_t application, uint32_t code) {
+    return runtime_code_record(runtime, code)->application == application + 1;
 }
 
-static uint64_t count_calls(const struct catalogue *catalogue, uint32_t application) {
+static uint64_t count_calls(const struct runtime *runtime, uint32_t application) {
     uint64_t calls = 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        calls += has_code(catalogue, application, i) ? catalogue->tasks.codes[i] : 0;
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+        calls += has_code(runtime, application, i) ? runtime_code_calls(runtime, i) : 0;
     return calls;
 }
 
@@ -27,8 +27,8 @@ static bool declares_service(const struct schema *schema, uint64_t service) {
 /* A gateway can send an external call with the schema of any version. */
 static bool any_version_declares(const struct runtime *runtime, uint32_t application,
                                  uint64_t service) {
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (has_code(runtime_catalogue(runtime), application, i) &&
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+        if (has_code(runtime, application, i) &&
             declares_service(runtime->deployment->codes[i], service))
             return true;
     return false;
@@ -73,7 +73,7 @@ static bool refuses(const struct runtime *runtime, uint32_t application,
                     struct runtime_order_outcome *outcome) {
     char reason[REASON_STORED_BYTES];
     const struct catalogue *catalogue = runtime_catalogue(runtime);
-    const uint64_t calls = count_calls(catalogue, application);
+    const uint64_t calls = count_calls(runtime, application);
     const uint64_t caller = calls == 0 ? find_external_call(runtime, application) : 0;
     if (calls > 0)
         reason_print(reason, REASON_REMOVE_CALLS, "%" PRIu64 "|%s", calls,
@@ -110,12 +110,13 @@ int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order
     const uint32_t application = runtime_application_find(runtime, order->name, outcome);
     if (application == RUNTIME_CODES_MAX || refuses(runtime, application, outcome))
         return 0;
+    runtime_prune_job_cancel(runtime, application);
     drop_tables(runtime, application);
     int error = runtime_deployment_switch(runtime, application); /* to no version */
     if (error != 0)
         return error;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (has_code(runtime_catalogue(runtime), application, i))
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+        if (has_code(runtime, application, i))
             runtime_code_drop(runtime, i); /* the last one takes the name with it */
     tasks_schedules_fit(runtime);
     return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;

@@ -121,51 +121,73 @@ static bool has_durable_method(const struct schema *schema) {
     return false;
 }
 
-/* Returns a bit for each version that keeps its indexes when `code` becomes active. It does not
- * depend on which calls wait, or indexes that are being built would be discarded again and again. */
-static uint64_t versions_keeping(const struct runtime *runtime, uint32_t code) {
-    static_assert(RUNTIME_CODES_MAX <= 64, "a bit for each code");
-    const struct code_record *codes = runtime_catalogue(runtime)->codes;
-    uint64_t keeping = 0;
+/* Counts the versions that keep their indexes when `code` becomes active, and lists them unless
+ * `ret_schemas` is NULL. Until the next activation, their set can only shrink. It does not depend on
+ * which calls wait, or indexes that are being built would be discarded again and again. */
+static uint32_t versions_keeping(const struct runtime *runtime, uint32_t code,
+                                 const struct schema **ret_schemas) {
+    const uint32_t application = runtime_code_record(runtime, code)->application;
+    uint32_t count = 0;
     if (!runtime_has(runtime, FEATURE_KEPT_INDEXES))
         return 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (i != code && codes[i].application == codes[code].application && codes[i].version != 0 &&
-            has_durable_method(runtime->deployment->codes[i]))
-            keeping |= UINT64_C(1) << i;
-    return keeping;
+    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++) {
+        const struct code_record *record = runtime_code_record(runtime, i);
+        if (i == code || record->application != application || record->version == 0 ||
+            !has_durable_method(runtime->deployment->codes[i]))
+            continue;
+        if (ret_schemas != NULL)
+            ret_schemas[count] = runtime->deployment->codes[i];
+        count++;
+    }
+    return count;
 }
 
-static bool make_pruned(const struct runtime *runtime, struct deployed_application *application,
-                        const struct schema *active, struct schema_error *ret_error) {
+static bool make_pruned(const struct runtime *runtime, uint32_t place,
+                        struct schema_stored *ret_made, struct schema_error *ret_error) {
+    const struct deployed_application *application = &runtime->deployment->applications[place];
+    const struct prune_job *job = runtime_prune_job(runtime, place);
+    const struct row_application *rows = &application->rows;
     bool narrowing[SCHEMA_TABLES_MAX] = {false};
     if (runtime_has(runtime, FEATURE_FULL_STATE_RECOVERY))
-        for (uint32_t i = 0; i < active->table_count; i++)
-            narrowing[i] = runtime_prune_can_narrow(&runtime->rows, &application->rows.tables[i]);
-    return schema_stored_prune(application->stored, active, narrowing, &application->staged.made,
-                               ret_error);
+        for (uint32_t i = 0; i < rows->schema->table_count; i++)
+            narrowing[i] = job != NULL ? runtime_prune_narrows(job, i)
+                                       : runtime_prune_can_narrow(&runtime->rows, &rows->tables[i]);
+    return schema_stored_prune(application->stored, rows->schema, narrowing, ret_made, ret_error);
 }
 
-static bool make_stored(const struct runtime *runtime, struct deployed_application *application,
-                        const struct schema *next, struct schema_error *ret_error) {
-    struct staged_version *staged = &application->staged;
-    const struct schema *keeping[RUNTIME_CODES_MAX];
-    uint32_t count = 0;
+static bool make_stored(const struct runtime *runtime, const struct staged_version *staged,
+                        struct schema_stored *ret_made, struct schema_error *ret_error) {
+    const uint32_t code = staged->code - 1;
+    const uint32_t place = runtime_code_record(runtime, code)->application - 1;
     if (staged->prune)
-        return make_pruned(runtime, application, next, ret_error);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (staged->keeping >> i & 1)
-            keeping[count++] = runtime->deployment->codes[i];
-    return schema_stored_next_keeping(application->stored, next, keeping, count,
-                                      runtime_has(runtime, FEATURE_INDEXED_STRINGS), &staged->made,
-                                      ret_error);
+        return make_pruned(runtime, place, ret_made, ret_error);
+    const struct schema **keeping = calloc(runtime_code_slots(runtime), sizeof(struct schema *));
+    *ret_error = (struct schema_error){.text = "", .no_memory = true};
+    bool made = keeping != NULL &&
+                schema_stored_next_keeping(runtime->deployment->applications[place].stored,
+                                           runtime->deployment->codes[code], keeping,
+                                           versions_keeping(runtime, code, keeping),
+                                           runtime_has(runtime, FEATURE_INDEXED_STRINGS), ret_made,
+                                           ret_error);
+    free((void *)keeping);
+    return made;
 }
 
-static int staged_begin(struct runtime *runtime, struct deployed_application *application,
-                        const struct schema *next) {
+/* Evicting a version seldom changes the stored schema, and should not discard half-built indexes. */
+static bool is_unchanged(const struct runtime *runtime, const struct staged_version *staged) {
+    struct schema_stored made = {0};
+    struct schema_error error;
+    bool same = staged->stored != NULL && make_stored(runtime, staged, &made, &error) &&
+                made.length_bytes == staged->made.length_bytes &&
+                memcmp(made.bytes, staged->made.bytes, made.length_bytes) == 0;
+    free(made.bytes);
+    return same;
+}
+
+static int staged_begin(struct runtime *runtime, struct deployed_application *application) {
     struct staged_version *staged = &application->staged;
     struct schema_error error;
-    if (!make_stored(runtime, application, next, &error)) {
+    if (!make_stored(runtime, staged, &staged->made, &error)) {
         refuse(staged, error.refusal);
         return error.no_memory ? MRN_ERR_NO_MEMORY : 0;
     }
@@ -179,19 +201,22 @@ static int staged_begin(struct runtime *runtime, struct deployed_application *ap
 }
 
 int runtime_staged_open(struct runtime *runtime, uint32_t code, bool prune) {
-    uint32_t place = runtime_catalogue(runtime)->codes[code].application - 1;
+    uint32_t place = runtime_code_record(runtime, code)->application - 1;
     struct deployed_application *application = &runtime->deployment->applications[place];
     struct staged_version *staged = &application->staged;
-    uint64_t keeping = prune ? 0 : versions_keeping(runtime, code);
-    if (staged->code == code + 1 && staged->prune == prune && staged->keeping == keeping &&
-        staged->level == runtime_level(runtime))
+    uint32_t keeping = prune ? 0 : versions_keeping(runtime, code, NULL);
+    if (staged->code == code + 1 && staged->prune == prune &&
+        staged->level == runtime_level(runtime) &&
+        (staged->keeping == keeping || is_unchanged(runtime, staged))) {
+        staged->keeping = keeping;
         return 0;
+    }
     runtime_staged_close(&runtime->rows, application);
     staged->code = code + 1;
     staged->prune = prune;
     staged->keeping = keeping;
     staged->level = runtime_level(runtime);
-    int error = staged_begin(runtime, application, runtime->deployment->codes[code]);
+    int error = staged_begin(runtime, application);
     if (error != 0) /* discard partial work; the next call starts over */
         runtime_staged_close(&runtime->rows, application);
     return error;
@@ -274,8 +299,10 @@ bool runtime_staged_complete(const struct staged_version *staged) {
 bool runtime_staged_step(struct runtime *runtime, struct deployed_application *application,
                          uint32_t rows_max) {
     struct staged_version *staged = &application->staged;
+    uint32_t budget = rows_max;
     for (uint32_t i = 0; staged->left != NULL && i < staged->made.table_count; i++)
-        table_step(&runtime->rows, &staged->tables[i], &staged->left[i], &rows_max);
+        table_step(&runtime->rows, &staged->tables[i], &staged->left[i], &budget);
+    staged->indexed_rows += rows_max - budget;
     return !runtime_staged_complete(staged);
 }
 

@@ -1,4 +1,4 @@
-/* Stores uploaded modules in the state, and evicts old ones when there is no room. */
+/* Stores uploaded modules in the state, and drops them. */
 #include <string.h>
 
 #include "runtime/internal.h"
@@ -7,30 +7,44 @@
 #include "wasm/wasm.h"
 
 uint32_t runtime_code_find(const struct runtime *runtime, const struct wire_hash *hash) {
-    const struct code_record *codes = runtime_catalogue(runtime)->codes;
-    uint32_t i = 0;
-    while (i < RUNTIME_CODES_MAX &&
-           (codes[i].file.page == 0 || memcmp(&codes[i].hash, hash, sizeof *hash) != 0))
-        i++;
-    return i;
+    for (uint32_t i = 0, slots = runtime_code_slots(runtime); i < slots; i++) {
+        const struct code_record *record = runtime_code_record(runtime, i);
+        if (runtime_code_is_module(record) && memcmp(&record->hash, hash, sizeof *hash) == 0)
+            return i;
+    }
+    return RUNTIME_CODE_NONE;
 }
 
-/* ---- eviction ---- */
+uint32_t runtime_code_free_slot(struct runtime *runtime) {
+    const uint32_t slots = runtime_code_slots(runtime);
+    for (uint32_t i = 0; i < slots; i++)
+        if (i != RUNTIME_CODE_NONE && runtime_code_record(runtime, i)->file.page == 0)
+            return i;
+    if (!runtime_has(runtime, FEATURE_MANY_VERSIONS) || !runtime_code_slots_add(runtime))
+        return RUNTIME_CODE_NONE;
+    if (runtime_deployment_fit(runtime))
+        return slots + (slots == RUNTIME_CODE_NONE);
+    runtime->state.failed = true;
+    return RUNTIME_CODE_NONE;
+}
+
+/* ---- dropping ---- */
 
 /* Frees the application's record if it has no module left. */
 static void application_forget(struct runtime *runtime, uint32_t application) {
-    struct catalogue *catalogue = runtime_catalogue_change(runtime);
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (catalogue->codes[i].application == application + 1)
+    for (uint32_t i = 0; i < runtime_code_slots(runtime); i++)
+        if (runtime_code_record(runtime, i)->application == application + 1)
             return;
-    catalogue->applications[application] = (struct application_record){0};
+    runtime_catalogue_change(runtime)->applications[application] = (struct application_record){0};
 }
 
 void runtime_code_drop(struct runtime *runtime, uint32_t code) {
     struct catalogue *catalogue = runtime_catalogue_change(runtime);
-    struct code_record record = catalogue->codes[code];
+    const struct code_record record = *runtime_code_record(runtime, code);
     runtime_blob_drop(runtime, &record.file, record.received_bytes);
-    catalogue->codes[code] = (struct code_record){0};
+    *runtime_code_record_change(runtime, code) = (struct code_record){0};
+    if (record.engine != 0)
+        runtime_engine_release(runtime, record.engine - 1);
     tasks_views_close(runtime->deployment);
     schema_close(runtime->deployment->codes[code]);
     runtime->deployment->codes[code] = NULL;
@@ -46,58 +60,6 @@ void runtime_code_drop(struct runtime *runtime, uint32_t code) {
     application_forget(runtime, record.application - 1);
 }
 
-/* Modules with a higher rank are evicted first: incomplete uploads, then modules that were never
- * active, then former versions. Rank 0 is never evicted; it includes the active version and its
- * predecessor. */
-static uint32_t eviction_rank(const struct catalogue *catalogue, uint32_t code) {
-    const struct code_record *record = &catalogue->codes[code];
-    if (record->file.page == 0 || record->status == RUNTIME_CODE_ACTIVE ||
-        catalogue->tasks.codes[code] > 0 || /* durable calls still use it */
-        (record->application != 0 &&
-         catalogue->applications[record->application - 1].before == code + 1))
-        return 0;
-    return record->status == RUNTIME_CODE_OFFERED  ? 3
-           : record->status == RUNTIME_CODE_STORED ? 2
-                                                   : 1;
-}
-
-/* Returns the oldest module of the highest rank, or RUNTIME_CODES_MAX if none can be evicted. */
-static uint32_t eviction_victim(const struct catalogue *catalogue) {
-    uint32_t first = RUNTIME_CODES_MAX, most = 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
-        uint32_t rank = eviction_rank(catalogue, i);
-        if (rank > most || (rank > 0 && rank == most &&
-                            catalogue->codes[i].offered < catalogue->codes[first].offered)) {
-            first = i;
-            most = rank;
-        }
-    }
-    return first;
-}
-
-/* Evicts modules until `bytes` fit, and returns a free record. If that is impossible, returns
- * RUNTIME_CODES_MAX and changes nothing. */
-static uint32_t make_room(struct runtime *runtime, uint64_t bytes) {
-    const struct catalogue *catalogue = runtime_catalogue(runtime);
-    int64_t available_bytes = runtime->state.budget_left_bytes;
-    uint32_t slot = 0;
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++)
-        if (eviction_rank(catalogue, i) > 0)
-            available_bytes += (int64_t)runtime_blob_bytes(catalogue->codes[i].file.length_bytes);
-    if (available_bytes < (int64_t)bytes)
-        return RUNTIME_CODES_MAX;
-    for (;;) {
-        for (slot = 0; slot < RUNTIME_CODES_MAX && catalogue->codes[slot].file.page != 0;)
-            slot++;
-        if (slot < RUNTIME_CODES_MAX && runtime->state.budget_left_bytes >= (int64_t)bytes)
-            return slot;
-        uint32_t code = eviction_victim(catalogue);
-        if (code == RUNTIME_CODES_MAX)
-            return RUNTIME_CODES_MAX;
-        runtime_code_drop(runtime, code);
-    }
-}
-
 /* ---- upload ---- */
 
 void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *order,
@@ -110,9 +72,9 @@ void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *
                              WIRE_CODE_MAX_BYTES);
         return;
     }
-    if (code == RUNTIME_CODES_MAX) {
-        code = make_room(runtime, runtime_blob_bytes(order->length_bytes));
-        if (code == RUNTIME_CODES_MAX || !runtime_blob_take(runtime, order->length_bytes, &file)) {
+    if (code == RUNTIME_CODE_NONE) {
+        code = runtime_code_make_room(runtime, order->length_bytes);
+        if (code == RUNTIME_CODE_NONE || !runtime_blob_take(runtime, order->length_bytes, &file)) {
             runtime_order_refuse(
                 outcome, MRN_CODE_RESOURCE_EXHAUSTED,
                 "the state has no room for %u bytes of code: raise state-bytes, or "
@@ -120,20 +82,25 @@ void runtime_code_offer(struct runtime *runtime, const struct wire_order_offer *
                 order->length_bytes);
             return;
         }
-        runtime_catalogue_change(runtime)->codes[code] =
+        *runtime_code_record_change(runtime, code) =
             (struct code_record){.hash = order->code, .file = file};
     }
-    struct catalogue *catalogue = runtime_catalogue_change(runtime);
-    if (catalogue->codes[code].file.length_bytes != order->length_bytes)
+    struct code_record *record = runtime_code_record_change(runtime, code);
+    const uint32_t length_bytes = record->file.length_bytes + runtime_engine_bytes(runtime, record);
+    if (length_bytes != order->length_bytes) {
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT,
                              "code of this hash was offered with %u bytes, not with %u",
-                             catalogue->codes[code].file.length_bytes, order->length_bytes);
-    else if (catalogue->codes[code].status != RUNTIME_CODE_ACTIVE)
-        catalogue->codes[code].offered = ++catalogue->offers;
+                             length_bytes, order->length_bytes);
+    } else if (record->status != RUNTIME_CODE_ACTIVE) {
+        record->offered = ++runtime_catalogue_change(runtime)->offers;
+        if (record->application != 0 &&
+            !runtime_prune_job_deletes(runtime, record->application - 1))
+            runtime_prune_job_cancel(runtime, record->application - 1);
+    }
 }
 
-/* Finds or creates the application's record. There is always room, because there are as many
- * records as modules. */
+/* Finds or creates the application's record. Returns RUNTIME_CODES_MAX if all are in use, which needs
+ * more modules than there can be below level 9. */
 static uint32_t application_record(struct runtime *runtime, const char *name) {
     struct application_record *records = runtime_catalogue_change(runtime)->applications;
     uint32_t free = RUNTIME_CODES_MAX;
@@ -143,7 +110,8 @@ static uint32_t application_record(struct runtime *runtime, const char *name) {
         if (records[i].name[0] == '\0' && free == RUNTIME_CODES_MAX)
             free = i;
     }
-    memcpy(records[free].name, name, strnlen(name, sizeof records[free].name - 1));
+    if (free < RUNTIME_CODES_MAX)
+        memcpy(records[free].name, name, strnlen(name, sizeof records[free].name - 1));
     return free;
 }
 
@@ -151,7 +119,7 @@ static uint32_t application_record(struct runtime *runtime, const char *name) {
  * the background, and a failure to compile matters only at activation. */
 static int complete(struct runtime *runtime, uint32_t code, uint64_t logical_time_us,
                     struct runtime_order_outcome *outcome) {
-    struct code_record *record = &runtime_catalogue_change(runtime)->codes[code];
+    struct code_record *record = runtime_code_record_change(runtime, code);
     const void *file = runtime_blob_at(runtime, &record->file);
     struct wire_hash hash = wire_hash_blake2b(file, record->file.length_bytes);
     struct schema_error error = {.text = ""};
@@ -179,10 +147,21 @@ static int complete(struct runtime *runtime, uint32_t code, uint64_t logical_tim
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT, RUNTIME_NO_APPLICATION);
         return 0;
     }
-    runtime->deployment->codes[code] = made;
-    record->application = application_record(runtime, made->name) + 1;
+    const uint32_t application = application_record(runtime, made->name);
+    if (application == RUNTIME_CODES_MAX) {
+        runtime_order_refuse(outcome, MRN_CODE_RESOURCE_EXHAUSTED,
+                             "the cluster has its limit of %d applications; delete one with "
+                             "`maroonctl app remove`",
+                             RUNTIME_CODES_MAX);
+        schema_close(made);
+        return 0;
+    }
+    record->application = application + 1;
     record->status = RUNTIME_CODE_STORED;
     record->changed_us = logical_time_us;
+    if (runtime_has(runtime, FEATURE_MANY_VERSIONS))
+        runtime_engine_share(runtime, code);
+    runtime_deployment_add(runtime, code, made);
     return 0;
 }
 
@@ -192,16 +171,17 @@ int runtime_code_piece(struct runtime *runtime, const struct runtime_epoch *epoc
     memcpy(&order, epoch->order, sizeof order);
     uint64_t end = (uint64_t)order.offset_bytes + epoch->order_bytes - sizeof order;
     uint32_t code = runtime_code_find(runtime, &order.code);
-    if (code == RUNTIME_CODES_MAX) {
+    if (code == RUNTIME_CODE_NONE) {
         runtime_order_refuse(outcome, MRN_CODE_NOT_FOUND, "this code was not offered");
         return 0;
     }
-    struct code_record *record = &runtime_catalogue_change(runtime)->codes[code];
-    uint32_t from = record->received_bytes;
-    if (end > record->file.length_bytes)
+    struct code_record *record = runtime_code_record_change(runtime, code);
+    const uint32_t shared_bytes = runtime_engine_bytes(runtime, record);
+    const uint32_t from = record->received_bytes + shared_bytes;
+    if (end > record->file.length_bytes + shared_bytes)
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT,
                              "the code has %u bytes, and a piece ends at %llu",
-                             record->file.length_bytes, (unsigned long long)end);
+                             record->file.length_bytes + shared_bytes, (unsigned long long)end);
     else if (order.offset_bytes > from)
         runtime_order_refuse(outcome, MRN_CODE_OUT_OF_RANGE,
                              "bytes from %u on are missing before this piece", from);

@@ -19,7 +19,7 @@ const void *runtime_stored_schema(const struct runtime *runtime, uint32_t place,
                                   size_t *ret_length_bytes);
 
 /* Fills in the sizes and the level's rules for the application whose active version is the code at
- * `place`; CODES_MAX if none is active. Pure. Threads: any. */
+ * `place`; UINT32_MAX if none is active. Pure. Threads: any. */
 void runtime_usage_basis(const struct codes_usage *usage, uint32_t place,
                          struct schema_plan_basis *basis);
 

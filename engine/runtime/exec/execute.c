@@ -474,8 +474,11 @@ static int execute_controls(struct execution *execution) {
         if (error != 0)
             return error;
     }
+    const int changed = runtime_deployment_work(execution->runtime, epoch);
+    if (changed < 0)
+        return changed;
     const struct runtime_observer *observer = execution->runtime->observer;
-    if (epoch->control_count > 0 && observer != NULL)
+    if ((epoch->control_count > 0 || changed) && observer != NULL)
         observer->controlled(observer->user);
     return 0;
 }

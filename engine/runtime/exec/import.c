@@ -68,8 +68,7 @@ static enum mrn_code describe(struct mrn_context *context, const void *bytes, si
 
     char error[WASM_ERROR_BYTES];
     size_t schema_bytes = 0;
-    const struct code_record *code =
-        &runtime_catalogue(runtime)->codes[search.application->code - 1];
+    const struct code_record *code = runtime_code_record(runtime, search.application->code - 1);
     const uint8_t *schema = wasm_schema(runtime_blob_at(runtime, &code->file),
                                         code->file.length_bytes, &schema_bytes, error);
     if (request.schema_offset_bytes > schema_bytes)
@@ -206,11 +205,11 @@ static enum mrn_code write_rows(struct mrn_context *context, const void *bytes,
     struct batch batch = {.at = (const uint8_t *)bytes + sizeof batch.head,
                           .end = (const uint8_t *)bytes + length_bytes};
     memcpy(&batch.head, bytes, sizeof batch.head);
-    const struct code_record *codes = runtime_catalogue(runtime)->codes;
-    const uint32_t place = runtime_code_find(runtime, &batch.head.code);
-    if (place == RUNTIME_CODES_MAX || codes[place].status != RUNTIME_CODE_ACTIVE)
+    const struct code_record *module =
+        runtime_code_record(runtime, runtime_code_find(runtime, &batch.head.code));
+    if (module->status != RUNTIME_CODE_ACTIVE)
         return runtime_fail_reason(context, REASON_IMPORT_VERSION, NULL, "%s", "");
-    batch.application = runtime->deployment->applications[codes[place].application - 1].rows;
+    batch.application = runtime->deployment->applications[module->application - 1].rows;
     batch.application.machine.span_calls = &SPAN_CALLS;
     if (batch.head.table >= batch.application.schema->table_count ||
         batch.head.mode > (WIRE_IMPORT_REPLACE | WIRE_IMPORT_DRY_RUN))

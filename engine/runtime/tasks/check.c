@@ -9,7 +9,7 @@
 struct sums {
     uint64_t living, undoing, reserved_bytes, watches, pieces, keys, held, undos, blocked;
     uint64_t caller_pieces, origins, parked, finished_bytes, claimed_bytes;
-    uint32_t codes[RUNTIME_CODES_MAX];
+    uint64_t codes_digest;
 };
 
 static bool undoes(const struct runtime *runtime, const struct maroon_task *task) {
@@ -40,7 +40,7 @@ static void add(const struct runtime *runtime, struct sums *sums, const struct m
     sums->living++;
     sums->undoing += undoes(runtime, task);
     if (task->code != 0)
-        sums->codes[task->code - 1]++;
+        sums->codes_digest += runtime_code_digest(task->code - 1);
 }
 
 static uint64_t count(const struct runtime *runtime, uint32_t table) {
@@ -109,7 +109,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
     for (uint64_t i = 0; i < runtime_generations_count(tasks); i++) {
         struct maroon_task task;
         runtime_generations_at(tasks, i, &task);
-        if (task.code > RUNTIME_CODES_MAX)
+        if (!runtime_code_number_valid(runtime, task.code))
             return "tasks: a call of no code";
         if (!tasks_caller_is_valid(runtime, &task))
             return "tasks: a call has an invalid caller";
@@ -127,7 +127,7 @@ static const char *sum_up(const struct runtime *runtime, struct sums *sums) {
         return "tasks: the counts of parked calls, finished calls or claims are wrong";
     if (sums->living != head->living || sums->undoing != head->undoing ||
         sums->reserved_bytes + sums->claimed_bytes != head->reserved_bytes || head->paused > 1 ||
-        memcmp(sums->codes, head->codes, sizeof sums->codes) != 0)
+        sums->codes_digest != runtime_code_calls_digest(runtime))
         return "tasks: the head counts others";
     return NULL;
 }

@@ -112,13 +112,16 @@ uint32_t runtime_version_schemas(const struct runtime *runtime, const char *appl
                                  const struct schema *ret_schemas[RUNTIME_CODES_MAX]) {
     uint64_t ranks[RUNTIME_CODES_MAX];
     uint32_t count = 0;
-    for (uint32_t place = 0; runtime->deployment != NULL && place < RUNTIME_CODES_MAX; place++) {
-        const struct code_record *code = &runtime_catalogue(runtime)->codes[place];
+    for (uint32_t place = 0; place < runtime_code_slots(runtime); place++) {
+        const struct code_record *code = runtime_code_record(runtime, place);
         const struct schema *schema = runtime->deployment->codes[place];
         if (schema == NULL || code->version == 0 || strcmp(schema->name, application) != 0)
             continue;
         uint64_t rank = code->status == RUNTIME_CODE_ACTIVE ? UINT64_MAX : code->version;
-        uint32_t at = count++;
+        if (count == RUNTIME_CODES_MAX && ranks[count - 1] > rank)
+            continue;
+        count += count < RUNTIME_CODES_MAX; /* otherwise the oldest is left out */
+        uint32_t at = count - 1;
         for (; at > 0 && ranks[at - 1] < rank; at--) {
             ranks[at] = ranks[at - 1];
             ret_schemas[at] = ret_schemas[at - 1];

@@ -166,6 +166,10 @@ static void postpone_changed(void *user) {
 static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     struct runtime *runtime = execution->runtime;
     struct runtime_step step;
+    if (!tasks_version_load(runtime, id)) {
+        execution->progress.spent = SPENT_MAX; /* the call keeps its turn */
+        return;
+    }
     tasks_step(execution, id, woken, &step);
     runtime->deployment->step->origin = 0;
     runtime_caller_end(&runtime->context);
@@ -210,7 +214,7 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     uint64_t now_us = region(runtime)->logical_time_us, due_us = UINT64_MAX;
     if (runtime->deployment == NULL)
         return UINT64_MAX;
-    if (runtime_row_blobs_have_garbage(&runtime->state) ||
+    if (runtime_row_blobs_have_garbage(&runtime->state) || runtime_deployment_due(runtime) ||
         (runtime_waste_remains(runtime) && runtime_has(runtime, FEATURE_REMOVAL)))
         return now_us;
     bool paused = tasks_head(runtime)->paused != 0;

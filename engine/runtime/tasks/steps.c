@@ -38,7 +38,7 @@ static void count_living(struct runtime *runtime, const struct maroon_task *task
     struct tasks_head *head = tasks_head_write(runtime);
     head->living = (uint64_t)((int64_t)head->living + more);
     if (task->code != 0)
-        head->codes[task->code - 1] = (uint32_t)((int32_t)head->codes[task->code - 1] + more);
+        runtime_code_calls_add(runtime, head, task->code - 1, more);
 }
 
 static void change_code(struct runtime *runtime, struct maroon_task *task, uint32_t code) {

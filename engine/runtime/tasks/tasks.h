@@ -200,6 +200,9 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
 /* Finds the call's method in the call's own version. Returns false if it no longer exists. */
 bool tasks_method(struct runtime *runtime, const struct maroon_task *task,
                   struct method_entry *ret_method);
+/* Precedes tasks_step. Returns false if the call's version must be loaded first, which takes until the
+ * next epoch. */
+bool tasks_version_load(struct runtime *runtime, uint64_t id);
 /* Ends the call with `code`, after any compensations. The `saved_bytes` bytes of its result must
  * already be in its pieces. Within module_system. */
 void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code);

@@ -43,7 +43,7 @@ static void view_close(struct row_application *view) {
 }
 
 void tasks_views_close(struct deployment *deployment) {
-    for (uint32_t i = 0; i < RUNTIME_CODES_MAX; i++) {
+    for (uint32_t i = 0; i < deployment->slot_count; i++) {
         view_close(deployment->views[i]);
         deployment->views[i] = NULL;
     }
@@ -56,7 +56,7 @@ static const struct row_table *table_today(const struct deployed_application *ap
 }
 
 static struct row_application *view_open(const struct runtime *runtime, uint32_t code) {
-    const struct code_record *record = &runtime_catalogue(runtime)->codes[code];
+    const struct code_record *record = runtime_code_record(runtime, code);
     const struct deployed_application *application =
         &runtime->deployment->applications[record->application - 1];
     const struct schema *schema = runtime->deployment->codes[code];
@@ -85,18 +85,22 @@ static struct row_application *view_open(const struct runtime *runtime, uint32_t
 
 /* What changes without another version: generations end, new indexes are made. */
 static void view_refresh(const struct runtime *runtime, struct row_application *view) {
-    const struct runtime_machine *machine = &runtime->config.machine;
-    const struct code_record *record = &runtime_catalogue(runtime)->codes[view->code - 1];
+    const struct code_record *record = runtime_code_record(runtime, view->code - 1);
     const struct deployed_application *application =
         &runtime->deployment->applications[record->application - 1];
-    if (machine->find != NULL)
-        view->instance = machine->find(machine->user, &record->hash);
+    view->instance = runtime_code_machine(runtime, view->code - 1);
     for (uint32_t i = 0; i < view->table_count; i++) {
         const struct row_table *today = table_today(application, view->schema, i);
         view->tables[i].rows = today->rows;
         view->tables[i].first_index = today->first_index;
         view->tables[i].staged = today->staged;
     }
+}
+
+bool tasks_version_load(struct runtime *runtime, uint64_t id) {
+    struct maroon_task task;
+    return runtime_versions_head(runtime)->has_evicted == 0 || !tasks_read(runtime, id, &task) ||
+           task.code == 0 || runtime_version_load(runtime, task.code - 1);
 }
 
 /* ---- a call's method ---- */

@@ -69,7 +69,8 @@ static bool invalidates_everything(const struct runtime_epoch *epoch) {
 
 void change_ring_end_epoch(struct change_ring *ring, const struct runtime *runtime,
                            const struct runtime_epoch *epoch) {
-    if (invalidates_everything(epoch)) {
+    if (invalidates_everything(epoch) ||
+        (runtime->deployment != NULL && runtime->deployment->pruned_seq == epoch->seq)) {
         ring->everything_seq = MUTANT(watch_activation_ignored) ? 0 : epoch->seq;
         find_system_tables(ring, runtime);
     }

@@ -24,6 +24,7 @@ struct state {
     struct mailbox *mailbox;
     struct upload *upload;
     struct codes_page page;
+    struct codes_entry entry;
     uint8_t bytes[FILE_BYTES];
     uint32_t taken, lose_every; /* orders; 0: none gets lost */
 };
@@ -49,6 +50,7 @@ static void lead(struct state *s, bool leads) {
 static int start(void **state) {
     static struct state s;
     s = (struct state){.loop = loop_create(), .mailbox = mailbox_create(16)};
+    s.page.entries = &s.entry;
     s.upload = upload_create(s.loop, s.mailbox, check);
     atomic_store(&may_end, true);
     atomic_store(&is_right, true);
@@ -103,8 +105,14 @@ static void execute(struct state *s) {
             s->page.entries[s->page.count++] =
                 (struct codes_entry){.hash = offer.code, .length_bytes = offer.length_bytes};
     }
-    const struct codes_schema none[CODES_MAX] = {0};
-    assert_true(codes_write(mailbox_codes(s->mailbox), &s->page, none));
+    struct codes *codes = mailbox_codes(s->mailbox);
+    struct codes_page *page = codes_write_begin(codes, 1);
+    assert_non_null(page);
+    if (s->page.count > 0)
+        codes_write_entry(codes, &s->entry);
+    page->outcome_count = s->page.outcome_count;
+    page->outcomes[0] = s->page.outcomes[0];
+    codes_write_end(codes);
 }
 
 static uint8_t *file_make(struct wire_hash *ret_code) {

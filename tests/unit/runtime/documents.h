@@ -10,11 +10,12 @@ enum documents_version {
     DOCUMENTS_BOUNDED,
     DOCUMENTS_OLD,
     DOCUMENTS_NEW,
-    DOCUMENTS_INDEXED,     /* `text` and `data` have bounds and indexes; may follow at level 9 */
-    DOCUMENTS_LIST_BOUND,  /* `items` has a bound */
-    DOCUMENTS_ONEOF_ADDED, /* `score` is in the oneof */
-    DOCUMENTS_NUMBER_USED, /* the number of `note` is a number's */
-    DOCUMENTS_ZIGZAG,      /* `count` has another encoding */
+    DOCUMENTS_INDEXED,      /* `text` and `data` have bounds and indexes; may follow at level 9 */
+    DOCUMENTS_LIST_BOUND,   /* `items` has a bound */
+    DOCUMENTS_ONEOF_ADDED,  /* `score` is in the oneof */
+    DOCUMENTS_NUMBER_USED,  /* the number of `note` is a number's */
+    DOCUMENTS_ZIGZAG,       /* `count` has another encoding */
+    DOCUMENTS_WITHOUT_DATA, /* `data` is gone; it may follow, but cannot save documents */
     DOCUMENTS_VERSIONS
 };
 

@@ -26,6 +26,8 @@ shelf_set = custom_target('shelf_set', input: 'shelf.proto', output: 'shelf.set'
   command: [protoc, '--include_imports', '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 test('runtime_safe_deployments', executable('test_runtime_safe_deployments', 'test_safe_deployments.c', 'shelf.c', task_schema[0],
   dependencies: runtime_test_dep, link_with: deployed_test_lib), args: shelf_set, suite: 'unit', timeout: 120)
+test('runtime_many_versions', executable('test_runtime_many_versions', 'test_many_versions.c', 'shelf.c', task_schema[0],
+  dependencies: runtime_test_dep, link_with: deployed_test_lib), args: shelf_set, suite: 'unit', timeout: 120)
 # Values without a bound. Each version is [name, the version of documents.proto that it changes, the change].
 documents_sets = []
 foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new', ''],
@@ -33,7 +35,8 @@ foreach version : [['bounded', 'bounded', ''], ['old', 'old', ''], ['new', 'new'
       's/fields: ..id..}/& index {name: "by_text" fields: ["text"] unique: true} index {name: "by_data" fields: ["data"]}/'],
     ['list_bound', 'new', 's/items = 4/& [(maroon.max_count) = 4]/'],
     ['oneof_added', 'new', '/double score/d; s/uint32 cash = 7;/& double score = 9;/'],
-    ['number_used', 'new', 's/bytes note/uint32 note/'], ['zigzag', 'new', 's/int64 count/sint64 count/']]
+    ['number_used', 'new', 's/bytes note/uint32 note/'], ['zigzag', 'new', 's/int64 count/sint64 count/'],
+    ['without_data', 'new', '/bytes data/d']]
   documents_proto = custom_target('documents_proto_' + version[0], input: 'documents.proto', output: 'documents_' + version[0] + '.proto',
     capture: true, command: ['sed', '-e', '/ in:/{/ in:.* ' + version[1] + '/!d}', '-e', version[2] + ';', '@INPUT@'])
   documents_sets += custom_target('documents_set_' + version[0], input: documents_proto, output: 'documents_' + version[0] + '.set',
@@ -47,6 +50,8 @@ density_set = custom_target('density_set', input: 'density.proto', output: 'dens
   command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@CURRENT_SOURCE_DIR@', '@INPUT@'])
 test('runtime_density', executable('test_runtime_density', 'test_density.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: [density_set, '50000'], suite: 'unit', timeout: 300)
+test('runtime_prune_jobs', executable('test_runtime_prune_jobs', 'test_prune_jobs.c', 'documents.c', 'shelf.c', task_schema[0],
+  dependencies: runtime_test_dep, link_with: deployed_test_lib), args: [shelf_set, documents_sets], suite: 'unit', timeout: 300)
 test('runtime_random', executable('test_runtime_random', 'test_random.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),
   args: documents_sets, suite: 'unit', timeout: 120)
 test('runtime_import', executable('test_runtime_import', 'test_import.c', 'documents.c', dependencies: runtime_test_dep, link_with: deployed_test_lib),

@@ -6,7 +6,7 @@
 #include "schema/descriptor.pb-c.h"
 
 #define SECOND_US UINT64_C(1000000)
-#define VERSIONS_MAX 8
+#define VERSIONS_MAX 200
 
 enum { TABLE_ROW, TABLE_COUNTER };
 enum { METHOD_NOW, METHOD_LATER };
@@ -219,7 +219,7 @@ static uint32_t later(uint64_t *ret_sum) {
 }
 
 static uint32_t call(void *machine, uint32_t method, const void *request, void *response) {
-    (void)machine;
+    assert_non_null(machine);
     memset(&running, 0, sizeof running);
     memcpy(&running.job, request, sizeof running.job);
     return method == METHOD_NOW ? work(&running.job, response) : later(response);
@@ -233,7 +233,8 @@ static uint32_t save(void *machine, void *buffer, uint32_t room_bytes) {
 
 static uint32_t resume(void *machine, uint32_t method, const void *saved, uint32_t saved_bytes,
                        uint32_t woken, void *response) {
-    (void)machine, (void)method;
+    (void)method;
+    assert_non_null(machine);
     assert_int_equal(saved_bytes, sizeof running);
     memcpy(&running, saved, sizeof running);
     assert_int_equal(woken, running.job.operation == SHELF_WATCH_SUM ? 0 : MRN_WAIT_OVER);

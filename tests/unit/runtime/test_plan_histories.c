@@ -407,7 +407,8 @@ static void pass_time(uint32_t seconds) {
 /* As a node makes it. ret_versions: for each of the basis' versions, its place in the history. */
 static struct schema_plan *make_plan(uint32_t next, uint32_t ret_versions[VERSIONS_MAX]) {
     const struct runtime *runtime = h->feed->runtime;
-    struct schema_plan_basis basis = {.active = h->schemas[h->active]};
+    struct schema_plan_version versions[VERSIONS_MAX];
+    struct schema_plan_basis basis = {.active = h->schemas[h->active], .versions = versions};
     struct codes_usage usage;
     struct runtime_code code;
     size_t stored_bytes;

@@ -10,8 +10,11 @@
 #include "schema/plan.h"
 #include "schema/stored.h"
 
-static struct schema_plan_basis basis;
-static const char *paths[SCHEMA_PLAN_VERSIONS_MAX];
+#define VERSIONS_MAX 200
+
+static struct schema_plan_version versions[VERSIONS_MAX];
+static struct schema_plan_basis basis = {.versions = versions};
+static const char *paths[VERSIONS_MAX];
 
 static void *must(void *made, const char *what) {
     if (made == NULL) {

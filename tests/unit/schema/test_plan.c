@@ -48,7 +48,8 @@ static uint32_t check(const struct schema *stored, const struct schema *active,
                       const struct schema *next, const char *wanted) {
     struct schema_plan_basis basis = {.active = active,
                                       .stored = stored,
-                                      .versions = {{active, 1, 0, false}},
+                                      .versions =
+                                          &(struct schema_plan_version){active, 1, 0, false},
                                       .version_count = active != NULL};
     char *text = NULL;
     size_t length;

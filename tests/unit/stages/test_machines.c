@@ -47,7 +47,8 @@ static void end(void *machine) {
     free(machine);
 }
 
-static void clean(const char *directory) {
+static void clean(const char *directory, uint64_t extra_s) {
+    assert_int_equal(extra_s, 7);
     assert_string_equal(directory, "/here");
     atomic_fetch_add(&cleaned, 1);
 }
@@ -82,11 +83,15 @@ static void test_made_once_and_closed(void **state) {
     assert_int_equal(atomic_load(&made), 2);
 
     machines_keep_only(machines, &b, 1);
+    assert_non_null(machines_find(machines, &a)); /* it was looked up before */
+    machines_keep_only(machines, &b, 1);
+    machines_keep_only(machines, &b, 1);
     assert_null(machines_find(machines, &a));
     wait_for(&closed, 1);
     machines_want(machines, &a, "code", 5); /* it can come back */
     while (!machines_find(machines, &a))
         (void)usleep(100);
+    machines_keep_files(machines, 7);
     machines_clean(machines);
     wait_for(&cleaned, 1);
     machines_clean(machines); /* again only after a while */

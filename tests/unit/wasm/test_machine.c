@@ -243,7 +243,9 @@ static void what_is_left_over(void **state) {
              "touch new-old.c new-old.txt notes && touch -d '2 days ago' * && touch new-young.c",
              directory);
     assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c) */
-    wasm_clean(directory);
+    wasm_clean(directory, 2 * 86400);
+    assert_true(is_there("other.so"));
+    wasm_clean(directory, 0);
     assert_false(is_there("new-old.c") || is_there("new-old.txt") || is_there("other.so"));
     assert_true(is_there("new-young.c") && is_there("notes"));
     snprintf(command, sizeof command, "test $(ls %s/*.so | wc -l) = 1", directory);
