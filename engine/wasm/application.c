@@ -63,14 +63,15 @@ static bool find_schema(struct application *application, const void *file, size_
     return true;
 }
 
-bool application_open(struct application *application, const void *file, size_t file_bytes,
-                      FILE *out) {
+bool application_open(struct application *application, const void *file, size_t file_bytes) {
     *application = (struct application){0};
-    if (!module_open(&application->module, file, file_bytes) || !find_call(application) ||
-        !find_schema(application, file, file_bytes) || !translate(&application->module, out))
+    return module_open(&application->module, file, file_bytes) && find_call(application) &&
+           find_schema(application, file, file_bytes) && translate(&application->module, NULL);
+}
+
+bool application_translate(struct application *application, FILE *out) {
+    if (!translate(&application->module, out))
         return false;
-    if (out == NULL)
-        return true;
     fprintf(out,
             "#ifndef __TINYC__\n__attribute__((visibility(\"default\")))\n#endif\n"
             "u32 maroon_call(M *m, u32 method, u32 request, u32 response) {\n"

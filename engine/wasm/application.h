@@ -15,10 +15,10 @@ struct application {
     uint32_t stack_pointer; /* global index; UINT32_MAX: unknown */
 };
 
-/* Validates the file and, unless `out` is NULL, translates it to C. Close the application even
- * on failure. */
-bool application_open(struct application *application, const void *file, size_t file_bytes,
-                      FILE *out);
+/* Validates the file. Close the application even on failure. */
+bool application_open(struct application *application, const void *file, size_t file_bytes);
+/* Translates a valid application to C, once. Returns false without memory. */
+bool application_translate(struct application *application, FILE *out);
 void application_close(struct application *application);
 
 #endif

@@ -400,42 +400,61 @@ static void *load_code(struct wasm_machine *machine, const struct compile_source
     return object;
 }
 
-static bool make_code(struct wasm_machine *machine, const struct compile_source *source,
+/* Translates the module, and compiles it unless the cache has its code. */
+static void compile_code(struct wasm_machine *machine, struct application *application,
+                         const struct recipe *recipe, char ret_error[WASM_ERROR_BYTES]) {
+    char *text = NULL;
+    size_t text_bytes = 0;
+    FILE *out = open_memstream(&text, &text_bytes);
+    if (out == NULL)
+        return;
+    bool whole = application_translate(application, out) && !ferror(out);
+    if (fclose(out) == 0 && whole) {
+        const struct compile_source source =
+            compile_source_of(&application->module, text, text_bytes);
+        machine->code.object =
+            load_code(machine, &source, recipe, &machine->code.frames_bytes, ret_error);
+    }
+    free(text);
+}
+
+static bool make_code(struct wasm_machine *machine, struct application *application,
                       const struct recipe *recipe, char ret_error[WASM_ERROR_BYTES]) {
-    size_t frames_bytes;
-    machine->object = load_code(machine, source, recipe, &frames_bytes, ret_error);
-    void *call = machine->object != NULL ? dlsym(machine->object, "maroon_call") : NULL;
+    const bool shares = is_large(&application->module);
+    struct wire_hash key;
+    if (shares)
+        key = shared_code_key(application, recipe->compilers, recipe->directory, recipe->start);
+    if (!shares || !shared_code_take(&key, &machine->code, &machine->optimized))
+        compile_code(machine, application, recipe, ret_error);
+    void *call = machine->code.object != NULL ? dlsym(machine->code.object, "maroon_call") : NULL;
     memcpy(&machine->call, &call, sizeof call);
     if (call == NULL)
         return false;
-    if (stack_open(&machine->stack, frames_bytes))
+    if (shares)
+        shared_code_offer(&key, &machine->code, &machine->optimized);
+    if (stack_open(&machine->stack, machine->code.frames_bytes))
         return true;
     snprintf(ret_error, WASM_ERROR_BYTES, "cannot reserve %zu bytes for the methods' stack: %s",
-             frames_bytes, strerror(errno));
+             machine->code.frames_bytes, strerror(errno));
     return false;
 }
 
-static struct wasm_machine *make(struct application *application, const char *text,
-                                 size_t text_bytes, const struct recipe *recipe,
+static struct wasm_machine *make(struct application *application, const struct recipe *recipe,
                                  char ret_error[WASM_ERROR_BYTES]) {
-    const struct compile_source source = compile_source_of(&application->module, text, text_bytes);
     struct wasm_machine *machine = calloc(1, sizeof *machine);
+    snprintf(ret_error, WASM_ERROR_BYTES, "no memory");
     if (machine != NULL) {
         machine->heap_at = application->heap_at;
         machine->names = trap_names_open(&application->module);
     }
     if (machine == NULL || machine->names == NULL || !make_memory(machine, &application->module) ||
-        !make_methods(machine, application->schema) || !make_tables(machine, application->schema)) {
-        snprintf(ret_error, WASM_ERROR_BYTES, "no memory");
+        !make_methods(machine, application->schema) || !make_tables(machine, application->schema) ||
+        !make_code(machine, application, recipe, ret_error)) {
         wasm_close(machine);
         return NULL;
     }
     machine->stack_pointer = application->stack_pointer;
     machine->entry_function = application->call;
-    if (!make_code(machine, &source, recipe, ret_error)) {
-        wasm_close(machine);
-        return NULL;
-    }
     disarm_if_heap_is_outside(machine, application->schema);
     /* Requests and responses are copied without a bounds check. */
     for (uint32_t i = 0; i < application->schema->method_count; i++)
@@ -451,20 +470,11 @@ static struct wasm_machine *open_file(const void *file, size_t file_bytes,
                                       char ret_error[WASM_ERROR_BYTES]) {
     struct application application;
     struct wasm_machine *machine = NULL;
-    char *text = NULL;
-    size_t text_bytes = 0;
-    FILE *out = open_memstream(&text, &text_bytes);
-    snprintf(ret_error, WASM_ERROR_BYTES, "no memory");
-    if (out == NULL)
-        return NULL;
-    bool right = application_open(&application, file, file_bytes, out);
-    if (!right)
+    if (application_open(&application, file, file_bytes))
+        machine = make(&application, recipe, ret_error);
+    else
         memcpy(ret_error, application.module.error, WASM_ERROR_BYTES);
-    bool whole = !ferror(out);
-    if (fclose(out) == 0 && whole && right)
-        machine = make(&application, text, text_bytes, recipe, ret_error);
     application_close(&application);
-    free(text);
     return machine;
 }
 
@@ -495,10 +505,11 @@ struct wasm_machine *wasm_open(const void *file, size_t file_bytes, const char *
 void wasm_close(struct wasm_machine *machine) {
     if (machine == NULL)
         return;
+    shared_code_withdraw(&machine->code);
     optimizer_unsubscribe(&machine->optimized);
     stack_close(&machine->optimized.stack);
-    if (machine->object != NULL)
-        dlclose(machine->object);
+    if (machine->code.object != NULL)
+        dlclose(machine->code.object);
     if (machine->run != NULL)
         munmap(machine->run, machine->run_bytes);
     if (machine->schema != NULL)
@@ -520,7 +531,7 @@ enum wasm_verdict wasm_check(const void *file, size_t file_bytes,
                              char ret_error[WASM_ERROR_BYTES]) {
     struct application application;
     enum wasm_verdict verdict = WASM_RIGHT;
-    if (!application_open(&application, file, file_bytes, NULL)) {
+    if (!application_open(&application, file, file_bytes)) {
         memcpy(ret_error, application.module.error, WASM_ERROR_BYTES);
         verdict = application.module.no_memory ? WASM_NO_MEMORY : WASM_WRONG;
     }

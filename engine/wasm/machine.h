@@ -5,6 +5,7 @@
 #include "wasm/code.h"
 #include "wasm/compile.h"
 #include "wasm/optimizer.h"
+#include "wasm/shared_code.h"
 #include "wasm/stack.h"
 
 struct schema;
@@ -45,7 +46,6 @@ struct wasm_machine {
     uint32_t table_count;
     struct machine_method *methods;
     machine_call call;
-    void *object;
     struct stack stack;                    /* on which `call` runs */
     struct optimizer_subscriber optimized; /* may replace `call` and `stack` between two calls */
     uint32_t entry_function;               /* the index of the exported `call` */
@@ -63,6 +63,7 @@ struct wasm_machine {
     long long fuel;               /* limits.fuel, in the type of run->fuel */
     unsigned long long *kept_end; /* in `words`: the frames of a waiting call end here */
     uint64_t spent;               /* fuel used before the last refuel */
+    struct shared_code code;
 };
 
 /* wasm_open with other compilers. */

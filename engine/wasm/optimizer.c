@@ -151,6 +151,22 @@ static struct optimization *find(const struct compile_source *source, const char
     return NULL;
 }
 
+static void add_subscriber(struct optimization *optimization,
+                           struct optimizer_subscriber *subscriber) {
+    subscriber->optimization = optimization;
+    subscriber->next = optimization->subscribers;
+    optimization->subscribers = subscriber;
+    deliver(optimization, subscriber);
+}
+
+void optimizer_join(struct optimizer_subscriber *subscriber,
+                    const struct optimizer_subscriber *other) {
+    pthread_mutex_lock(&lock);
+    if (other->optimization != NULL)
+        add_subscriber(other->optimization, subscriber);
+    pthread_mutex_unlock(&lock);
+}
+
 void optimizer_subscribe(struct optimizer_subscriber *subscriber,
                          const struct compile_source *source, const char *directory) {
     if (!compile_can_optimize())
@@ -159,12 +175,8 @@ void optimizer_subscribe(struct optimizer_subscriber *subscriber,
     struct optimization *optimization = find(source, directory);
     if (optimization == NULL)
         optimization = start(source, directory);
-    if (optimization != NULL) {
-        subscriber->optimization = optimization;
-        subscriber->next = optimization->subscribers;
-        optimization->subscribers = subscriber;
-        deliver(optimization, subscriber);
-    }
+    if (optimization != NULL)
+        add_subscriber(optimization, subscriber);
     pthread_mutex_unlock(&lock);
     if (optimization == NULL)
         log_failure(source, "out of memory, threads or file descriptors");

@@ -5,7 +5,7 @@
  * in a process, and the newest request goes first. The compiler is killed when its last subscriber
  * leaves or the process dies. A failure is logged, and the machines keep their code.
  *
- * Threads: any. Both functions can wait for a short time, so not the thread that executes calls. */
+ * Threads: any. The functions can wait for a short time, so not the thread that executes calls. */
 #ifndef MAROON_WASM_OPTIMIZER_H
 #define MAROON_WASM_OPTIMIZER_H
 
@@ -29,6 +29,10 @@ struct optimizer_subscriber {
 /* Copies what it needs from `source`. Does nothing if no optimizing compiler is installed. */
 void optimizer_subscribe(struct optimizer_subscriber *subscriber,
                          const struct compile_source *source, const char *directory);
+
+/* Subscribes to the same compilation as `other`, if it has one. It must stay subscribed meanwhile. */
+void optimizer_join(struct optimizer_subscriber *subscriber,
+                    const struct optimizer_subscriber *other);
 
 /* Also accepts a subscriber that never subscribed. */
 void optimizer_unsubscribe(struct optimizer_subscriber *subscriber);

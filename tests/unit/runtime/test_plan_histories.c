@@ -583,13 +583,17 @@ static void roll_back(void) {
 static void prune(void) {
     if (draw(2) == 0)
         pass_time(WAIT_MAX_S + 1);
-    if (orders_prune(h->feed, "shop").code != MRN_CODE_OK)
-        return; /* calls of older versions are waiting, or rows are still moving */
+    /* It is refused while calls of older versions wait, or rows move, but may delete versions. */
+    const bool pruned = orders_prune(h->feed, "shop").code == MRN_CODE_OK;
+    if (!pruned && !runtime_has(h->feed->runtime, FEATURE_MANY_VERSIONS))
+        return;
     if (history_count == 1)
-        printf("pruned\n");
-    counts.prunes++;
-    memset(h->available, 0, sizeof h->available);
-    h->available[h->active] = true;
+        printf(pruned ? "pruned\n" : "deleted unused versions\n");
+    counts.prunes += pruned;
+    for (uint32_t v = 0; v < h->version_count; v++)
+        h->available[v] &= pruned ? v == h->active
+                                  : runtime_code_find(h->feed->runtime, &h->versions[v]->code) !=
+                                        RUNTIME_CODE_NONE;
     for (uint32_t k = 0; k < 2 * DRAFT_NUMBERS; k++) {
         struct draft_field *stored = &h->stored.fields[k / DRAFT_NUMBERS][k % DRAFT_NUMBERS];
         const struct draft_field *active =
@@ -597,7 +601,7 @@ static void prune(void) {
         for (uint32_t number = 1; number < DRAFT_NUMBERS; number++)
             if (stored->values[number].identity != 0 && active->values[number].identity == 0)
                 h->author.reserved[stored->is.identity] |= (uint16_t)(1U << number);
-        if (active->is.identity != 0)
+        if (active->is.identity != 0 || !pruned)
             continue;
         for (uint32_t id = 0; id < ROWS; id++)
             h->values[id][stored->is.identity] = 0;

@@ -4,7 +4,7 @@
  *   wasm_run COMPILER DIRECTORY FILE [CPU_LIMIT_S] one call for each number on standard input
  *
  * COMPILER is a name from COMPILERS, "all" for that whole list, or "quick" or "background" to open the
- * module as `app test` or a node does. Calls are made from a thread with a
+ * module as `app test` or a node does; the module that the variable BESIDE names is open meanwhile. Calls are made from a thread with a
  * tiny stack. Each wait suspends its call, which is saved and resumed. A call prints, between tabs: its
  * value or error, the fuel of its last step, the function that trapped, the number of waits, the stack
  * that calls have touched so far, and the stack's size without the room for imports. */
@@ -105,12 +105,16 @@ int main(int argc, char **argv) {
             next->cpu_limit_s = (uint32_t)strtoul(argv[4], NULL, 10);
         next++;
     }
-    size_t file_bytes = read_file(argv[3]);
     enum wasm_start start =
         strcmp(argv[1], "quick") == 0 ? WASM_START_QUICK : WASM_START_QUICK_THEN_OPTIMIZE;
+    struct wasm_machine *other =
+        getenv("BESIDE") ? wasm_open_as(file, read_file(getenv("BESIDE")), argv[2], start, error)
+                         : NULL;
+    size_t file_bytes = read_file(argv[3]);
     struct wasm_machine *machine = next > chosen
                                        ? machine_open(file, file_bytes, chosen, argv[2], error)
                                        : wasm_open_as(file, file_bytes, argv[2], start, error);
+    wasm_close(other);
     if (machine == NULL) {
         fprintf(stderr, "%s\n", error);
         return 1;

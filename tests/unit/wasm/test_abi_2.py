@@ -177,16 +177,16 @@ class SlowGcc:
 
 
 def large_modules(bench):
-    def version(number):
+    def version(number, last=""):
         return bench.assemble(f"large-{number}", f"""{WAIT} (memory 1) (data (i32.const {8 * number}) "\\0{number}")
 (global $at i32 (i32.const {8 * number})) (func {'nop ' * 17_000})
-(func $run (param i64) (result i64) (drop (call $wait (i64.const 0) (i32.const 0))) (i64.load (global.get $at)))""", abi=2,
+(func $run (param i64) (result i64) (drop (call $wait (i64.const 0) (i32.const 0))) (i64.load (global.get $at)) {last})""", abi=2,
                               names=number == 1, heap_at=1024 * number)
 
-    def start():
+    def start(**variables):
         runs = gcc.runs()
-        process = subprocess.Popen([bench.runner, "background", cache, first], env=gcc.env, text=True, stdin=subprocess.PIPE,
-                                   stdout=subprocess.PIPE)
+        process = subprocess.Popen([bench.runner, "background", cache, first], env={**gcc.env, **variables}, text=True,
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         wait_until(lambda: gcc.runs() > runs)
         return process
 
@@ -213,7 +213,11 @@ def large_modules(bench):
         wait_until(gcc.has_ended)
         assert cached() == ["tcc.so"], cached()
 
-    with start() as process:
+    other = version(3, "(i64.const 4) (i64.add)")  # an open machine lends its code only to a module with the same functions
+    for module, outcome in ((second, "2"), (other, "7")):
+        assert bench.run("quick", module, [0], cache="beside", env={**gcc.env, "BESIDE": first})[0].outcome == outcome
+
+    with start(BESIDE=second) as process:  # the compilation outlives the machine that started it
         before, tcc_stack = call(process)
         gcc.gate.touch()
         wait_until(lambda: call(process)[1] != tcc_stack)
