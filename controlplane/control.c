@@ -527,6 +527,11 @@ static bool speaks(void *context, uint8_t node) {
     return facts.peer_silence_us[node] < SILENT_US;
 }
 
+static struct mailbox_status *status_page(void *context) {
+    struct mailbox *mailbox = ((struct control *)context)->mailbox;
+    return mailbox ? mailbox_status(mailbox) : NULL;
+}
+
 static int start_snapshot(void *context) {
     struct control *control = context;
     struct snapshot_setup setup = {
@@ -536,6 +541,7 @@ static int start_snapshot(void *context) {
         .arbiter = control->arbiter,
         .send_down = send_down,
         .speaks = speaks,
+        .status = status_page,
         .context = control,
     };
     control->snapshot = snapshot_create(&setup);

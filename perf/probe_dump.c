@@ -161,15 +161,16 @@ int probe_dump_make(void) {
     probe_options_end();
     if (access(file, R_OK))
         state_make(file, kind, bytes);
-    int fd = open(file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
+    char culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain;
+    if (snapshot_chain_open(file, &chain, culprit))
         probe_die("%s cannot be read", file);
     writer_begin(&writer, &store, &signer);
     uint64_t since_ns = perf_clock_ns(), cpu = cpu_ns();
-    if (dump_write(&writer, fd, &report, text))
+    if (dump_write(&writer, chain, &report, text))
         probe_die("%s", text);
     uint64_t all_ns = perf_clock_ns() - since_ns;
-    close(fd);
+    snapshot_chain_release(chain);
     probe_print(json_pack("{sI sI sI sI}", "page_bytes",
                           (json_int_t)(report.pages * DUMP_PAGE_BYTES), "object_bytes",
                           (json_int_t)report.sent_bytes, "ns", (json_int_t)all_ns, "cpu_ns",

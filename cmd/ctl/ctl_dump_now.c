@@ -58,7 +58,9 @@ static enum progress judge(struct watch *w, const json_t *status) {
     bool pending = dumping || json_is_true(json_object_get(dumps, "asked"));
     ctl_progress(dumping ? "Writing the dump" : "Waiting for the dump to start", 0, 0, NULL);
     w->heard_ms = now_ms;
-    w->dumping_ms = dumping ? now_ms : w->dumping_ms;
+    if (dumping ||
+        json_is_true(json_object_get(json_object_get(status, "bootstrap"), "takingSnapshot")))
+        w->dumping_ms = now_ms;
     if (has_grown(dumps, "failures", &w->failures, 1) &&
         json_is_string(json_object_get(dumps, "error")))
         return fail(w, "the dump failed", json_object_get(dumps, "why"));

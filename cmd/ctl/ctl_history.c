@@ -16,6 +16,7 @@
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_events.h"
+#include "ctl/ctl_state.h"
 #include "ctl/ctl_task.h"
 #include "maroon/error.h"
 #include "proto/tasks.pb-c.h"
@@ -90,7 +91,7 @@ static bool open_state(struct history *h) {
     if (!kept && ctl_http_file(h->node, "/v1/log-range?after=0", h->file) == 404)
         return say(h, "it is read from a node's journal, which exists with `durability = disk` "
                       "only, and not in `maroonctl app dev`; use --reader instead");
-    if (!kept && ctl_http_file(h->node, "/v1/snapshot", h->file) != 200)
+    if (!kept && ctl_state_download(h->node, h->file) != 200)
         return say(h,
                    "the node did not send a snapshot; check --identity-file or --admin-token-file");
     int fd = open(h->file, O_RDONLY | O_CLOEXEC);

@@ -45,11 +45,13 @@ long ctl_state_download(const char *node, const char *file) {
     json_t *said = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
     uint64_t seq = ctl_number(said, "executingSeq");
     seq = seq ? seq : ctl_number(said, "execSeq"); /* from a node of an earlier release */
-    snprintf(path, sizeof path, "/v1/snapshot?newer_than=%" PRIu64, seq ? seq - 1 : 0);
+    snprintf(path, sizeof path, "/v1/snapshot?poll=1&newer_than=%" PRIu64, seq ? seq - 1 : 0);
     json_decref(said);
     free(body);
     for (int i = 0; i < TRIES && status && (i == 0 || status != 200); i++)
-        status = ctl_http_file(node, path, file);
+        do /* 202: the node is still writing it */
+            status = ctl_http_file(node, path, file);
+        while (status == 202);
     return status;
 }
 

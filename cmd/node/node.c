@@ -30,6 +30,7 @@
 #include "node/notify.h"
 #include "node/own_address.h"
 #include "node/prober.h"
+#include "node/start_timeout.h"
 #include "security/describe.h"
 #include <maroon/error.h>
 #include <sodium.h>
@@ -300,7 +301,10 @@ static int open_dataplane(void *context) {
                                 .schema_of = applications_schema_of,
                                 .interrupted = &interrupted};
     setup.applications = applications_list(&setup.application_count);
+    struct start_timeout timeout;
+    start_timeout_begin(&timeout);
     int error = stage_open(&setup, &node->stage, text);
+    start_timeout_end(&timeout);
     if (error == MRN_ERR_CLOSED)
         return error;
     if (error)
@@ -385,7 +389,7 @@ static void stop_stages(void *context) {
         control_announce_stop(node->control);
         usleep(facts.peers ? HANDOVER_US : 1000);
     }
-    stage_stop(node->stage);
+    stage_stop(node->stage, node->end == END_SIGNAL);
     pthread_join(node->stage_thread, NULL);
 }
 

@@ -67,6 +67,13 @@ uint32_t notify_beat(struct notify *n, uint64_t now_ns, uint64_t pass_ns, const 
     return quarter_ms ? (uint32_t)quarter_ms : 1;
 }
 
+void notify_extend_timeout(const struct notify *n, uint64_t us) {
+    char text[48];
+    snprintf(text, sizeof text, "EXTEND_TIMEOUT_USEC=%" PRIu64, us);
+    if (n->fd >= 0)
+        tell(n, text);
+}
+
 void notify_stopping(struct notify *n) {
     if (n->fd >= 0)
         tell(n, "STOPPING=1");

@@ -38,6 +38,9 @@ void notify_open(struct notify *ret_notify);
  * called again, or NOTIFY_NEVER. */
 uint32_t notify_beat(struct notify *notify, uint64_t now_ns, uint64_t pass_ns, const char *status);
 
+/* While the process starts: it may take `us` more from now on. */
+void notify_extend_timeout(const struct notify *notify, uint64_t us);
+
 void notify_stopping(struct notify *notify);
 void notify_close(struct notify *notify);
 

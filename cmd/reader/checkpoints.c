@@ -213,7 +213,9 @@ struct checkpoints *checkpoints_open(struct reader *reader) {
     checkpoints->due_ms = clock_now_ms() + INTERVAL_MS;
     snprintf(checkpoints->directory, sizeof checkpoints->directory, "%s/checkpoints",
              reader->config->data_dir);
-    if (!snapshots_open(checkpoints->directory, SNAPSHOTS_RING_BYTES, &checkpoints->files))
+    const struct snapshots_config config = {.directory = checkpoints->directory,
+                                            .ring_bytes = SNAPSHOTS_RING_BYTES};
+    if (!snapshots_open(&config, &checkpoints->files))
         return checkpoints;
     free(checkpoints);
     return NULL;

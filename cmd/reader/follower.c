@@ -27,7 +27,7 @@
 #define STALLED_MS 2000     /* without an epoch from a node, while the cluster has newer ones */
 #define SILENT_MS 30000     /* the same for a node that has them, and may be reading its journal */
 #define GONE_MS 3000        /* for which all nodes must lack our next epoch */
-#define SNAPSHOT_STALL_S 90 /* a node sends nothing until it has written the snapshot */
+#define SNAPSHOT_STALL_S 90 /* an older node sends nothing until it has written the snapshot */
 #define SNAPSHOT_PAUSE_MAX_MS UINT64_C(60000)
 #define REFRESH_US 4000000
 #define RECORD_MAX_BYTES (UINT32_C(64) << 20)
@@ -234,7 +234,7 @@ static bool download_snapshot(struct follower *f, uint32_t node) {
     char path[64];
     /* A node retains epochs only since it heard from us, so an older snapshot would leave a gap. */
     uint64_t epoch = f->view.node[node].newest_epoch;
-    snprintf(path, sizeof path, "/v1/snapshot?newer_than=%" PRIu64, epoch ? epoch - 1 : 0);
+    snprintf(path, sizeof path, "/v1/snapshot?poll=1&newer_than=%" PRIu64, epoch ? epoch - 1 : 0);
     f->node = node;
     f->download_fd = open(f->download_path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
     if (f->download_fd < 0) {
@@ -242,12 +242,14 @@ static bool download_snapshot(struct follower *f, uint32_t node) {
         snprintf(f->failure, sizeof f->failure, "cannot create a file in data-dir");
         return false;
     }
-    begin_request(
-        f, node, path,
-        (struct http_options){.data = on_snapshot_data, .stall_timeout_s = SNAPSHOT_STALL_S});
-    while (request_goes_on(f))
-        turn(f);
-    peer_request_cancel(&f->request);
+    do { /* 202: the node is still writing it */
+        begin_request(
+            f, node, path,
+            (struct http_options){.data = on_snapshot_data, .stall_timeout_s = SNAPSHOT_STALL_S});
+        while (request_goes_on(f))
+            turn(f);
+        peer_request_cancel(&f->request);
+    } while (f->status == 202 && !reader_is_stopping(f->reader));
     close(f->download_fd);
     return f->status == 200;
 }

@@ -41,6 +41,7 @@ json_t *admin_bootstrap_json(const struct admin_setup *setup) {
     admin_number(object, "stretches", b.stretches); /* its name before */
     admin_number(object, "failures", b.failures);
     admin_number(object, "lastSeq", b.last_seq);
+    (void)json_object_set_new(object, "takingSnapshot", json_boolean(b.taking));
     for (enum fetch_source source = 0; source < FETCH_SOURCE_COUNT; source++)
         (void)json_object_set_new(fetches, fetch_source_name(source),
                                   costs_json(source, &b.costs[source]));

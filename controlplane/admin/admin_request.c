@@ -102,6 +102,7 @@ enum MHD_Result admin_reply_message(struct MHD_Connection *connection, unsigned 
 void admin_request_free(struct admin_request *request) {
     if (request->fd >= 0)
         close(request->fd);
+    snapshot_chain_release(request->chain);
     free(request->body);
     free(request->file);
     free(request);

@@ -36,7 +36,6 @@ struct admin {
 struct admin_request {
     struct admin *admin;
     struct MHD_Connection *connection;
-    bool stretch;             /* asks for epochs of the journal */
     bool suspended, answered; /* answered: by the callback that it waited for */
     bool abandoned; /* resumed before that callback, which frees it if `connection` is NULL */
     bool http_1_1;
@@ -44,6 +43,7 @@ struct admin_request {
     unsigned status; /* of the state's answer, and its body */
     char *body;
     int error, fd;
+    struct snapshot_chain *chain; /* that it asked for; retained */
     uint64_t seq;
     struct admin_request *next_waiting;
     uint64_t epochs_from, epochs_limit, wait_until_ns;

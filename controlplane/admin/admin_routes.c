@@ -1,6 +1,5 @@
 #include "controlplane/admin/admin_routes.h"
 
-#include <dirent.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -21,6 +20,7 @@
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_revoked.h"
 #include "controlplane/admin/admin_security.h"
+#include "controlplane/admin/admin_snapshots.h"
 #include "controlplane/admin/admin_tasks.h"
 #include "maroon/error.h"
 
@@ -65,9 +65,9 @@ static enum MHD_Result dump(struct admin *admin, struct admin_request *request) 
     return admin_reply_message(connection, MHD_HTTP_ACCEPTED, "asked; see dumps in /v1/status");
 }
 
-/* ---- snapshots ---- */
+/* ---- log ranges ---- */
 
-static void snapshot_answered(void *context, int error, const char *path, uint64_t seq) {
+static void stretch_answered(void *context, int error, const char *path, uint64_t seq) {
     struct admin_request *request = context;
     request->error = error;
     request->seq = seq;
@@ -79,16 +79,15 @@ static void snapshot_answered(void *context, int error, const char *path, uint64
     admin_request_wake(request);
 }
 
-static enum MHD_Result reply_snapshot(struct admin_request *request) {
+static enum MHD_Result reply_stretch(struct admin_request *request) {
     struct stat facts;
     char seq[24];
-    if (request->error == MRN_ERR_NOT_FOUND && request->stretch)
+    if (request->error == MRN_ERR_NOT_FOUND)
         return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND,
                                    "the journal begins later");
     if (request->error || fstat(request->fd, &facts) < 0)
         return admin_reply_message(request->connection, MHD_HTTP_SERVICE_UNAVAILABLE,
-                                   request->error == MRN_ERR_NOT_FOUND ? "nothing newer here"
-                                                                       : "no snapshot now");
+                                   "no snapshot now");
     struct MHD_Response *response =
         admin_response_from_file(request, request->fd, (uint64_t)facts.st_size);
     if (!response)
@@ -100,58 +99,13 @@ static enum MHD_Result reply_snapshot(struct admin_request *request) {
     return admin_queue(request->connection, MHD_HTTP_OK, response);
 }
 
-/* The newest that this node would start from. The journal goes on where it ends. */
-static enum MHD_Result get_kept(struct admin *admin, struct admin_request *request) {
-    char path[MAILBOX_PATH_MAX + 64];
-    struct dirent *entry;
-    snprintf(path, sizeof path, "%s/snapshots", admin->setup.config->data_dir);
-    DIR *directory = opendir(path);
-    request->error = MRN_ERR_NOT_FOUND;
-    while (directory && (entry = readdir(directory)) != NULL) {
-        uint64_t seq;
-        char end;
-        if (sscanf(entry->d_name, "snapshot-%" SCNx64 "%c", &seq, &end) != 1 || seq < request->seq)
-            continue;
-        if (request->fd >= 0)
-            close(request->fd);
-        request->fd = openat(dirfd(directory), entry->d_name, O_RDONLY | O_CLOEXEC);
-        request->error = request->fd < 0 ? MRN_ERR_IO : 0;
-        request->seq = seq;
-    }
-    if (directory)
-        (void)closedir(directory);
-    if (request->error == MRN_ERR_NOT_FOUND)
-        return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND,
-                                   "no snapshot is kept here");
-    return reply_snapshot(request);
-}
-
-static enum MHD_Result get_snapshot(struct admin *admin, struct admin_request *request) {
-    uint64_t newer_than = 0;
-    const char *text =
-        MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, "newer_than");
-    if (request->answered)
-        return reply_snapshot(request);
-    if (MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, "kept"))
-        return get_kept(admin, request);
-    if (text && !decimal_read(text, &newer_than))
-        return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
-                                   "newer_than is not a number");
-    snapshot_want(admin->setup.snapshot, newer_than, snapshot_answered, request);
-    if (request->answered)
-        return reply_snapshot(request);
-    request->suspended = true;
-    admin_request_suspend(request);
-    return MHD_YES; /* called again when resumed */
-}
-
 static enum MHD_Result get_stretch(struct admin *admin, struct admin_request *request) {
     uint64_t after = 0;
     const char *text =
         MHD_lookup_connection_value(request->connection, MHD_GET_ARGUMENT_KIND, "after");
     struct mailbox_facts facts;
     if (request->answered)
-        return reply_snapshot(request);
+        return reply_stretch(request);
     if (!text || !decimal_read(text, &after))
         return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
                                    "after is not a number");
@@ -163,11 +117,10 @@ static enum MHD_Result get_stretch(struct admin *admin, struct admin_request *re
     if (!admin->setup.stretches || facts.exec_seq <= after ||
         facts.role == MAILBOX_ROLE_QUARANTINED)
         return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND, "no such epochs here");
-    request->stretch = true;
     stretches_want(admin->setup.stretches, after, facts.exec_seq, &facts.exec_hash,
-                   snapshot_answered, request);
+                   stretch_answered, request);
     if (request->answered)
-        return reply_snapshot(request);
+        return reply_stretch(request);
     request->suspended = true;
     admin_request_suspend(request);
     return MHD_YES;
@@ -477,7 +430,7 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/security", IDENTITY_ROLE_READ, admin_security_get},
     {ADMIN_GET, "/v1/epochs", IDENTITY_ROLE_READ, get_epochs},
     {ADMIN_GET, "/v1/settings", IDENTITY_ROLE_READ, get_settings},
-    {ADMIN_GET, "/v1/snapshot", IDENTITY_ROLE_DATA, get_snapshot},
+    {ADMIN_GET, "/v1/snapshot", IDENTITY_ROLE_DATA, admin_snapshots_get},
     {ADMIN_GET, "/v1/log-range", IDENTITY_ROLE_DATA, get_stretch},
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
      get_stretch}, /* its name before; what peers ask for */

@@ -19,8 +19,10 @@
 #include "controlplane/dump/dump_show.h"
 #include "maroon/error.h"
 
-#define FRESH_NS UINT64_C(10000000000)
-#define TAKE_TIMEOUT_MS 60000
+#define RECENT_MS 10000
+#define LATE_RECENT_MS 600000
+#define TAKE_STALL_MS 60000
+#define TAKE_LOOKS 60      /* at its progress, in the time for which it may stall */
 #define STALL_TIMEOUT_S 10 /* of a download */
 #define READ_TIMEOUT_S 5   /* of a peer's journal, before the download */
 #define BACKOFF_FIRST_MS 200
@@ -32,7 +34,7 @@
 
 struct waiter {
     struct waiter *next;
-    uint64_t newer_than;
+    uint64_t newer_than, until_ns;
     snapshot_ready ready;
     void *context;
 };
@@ -45,9 +47,10 @@ struct snapshot {
     /* for peers */
     struct waiter *waiters;
     bool taking;
-    char path[PATH_BYTES]; /* newest complete one, "" none */
-    uint64_t seq, taken_ns;
-    struct loop_timer take_timer;
+    uint64_t ordered_ns, progress, progress_ns; /* of the one that is being taken */
+    struct snapshot_chain *recent;              /* NULL: none */
+    uint64_t seq;
+    struct loop_timer take_timer, recent_timer;
 
     /* from the store and from peers */
     struct snapshot_bootstrap bootstrap;
@@ -76,7 +79,8 @@ static int empty_directory(const char *path) {
     if (!dir)
         return files_failed(path, "open");
     for (struct dirent *entry; (entry = readdir(dir));)
-        if (strncmp(entry->d_name, "snapshot-", 9) == 0 ||
+        if (strncmp(entry->d_name, "snapshot", 8) == 0 ||
+            strncmp(entry->d_name, "delta-", 6) == 0 ||
             strncmp(entry->d_name, "restore-", 8) == 0 ||
             strncmp(entry->d_name, "stretch-", 8) == 0)
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
@@ -89,6 +93,7 @@ struct snapshot *snapshot_create(const struct snapshot_setup *setup) {
     if (!snapshot)
         return NULL;
     snapshot->setup = *setup;
+    snapshot->setup.stall_ms = setup->stall_ms ? setup->stall_ms : TAKE_STALL_MS;
     snapshot->giver = WIRE_NODES_MAX;
     snapshot->fd = -1;
     snprintf(snapshot->dir, sizeof snapshot->dir, "%s/tmp", setup->config->data_dir);
@@ -110,23 +115,51 @@ static void answer_waiters(struct snapshot *snapshot, int error) {
         struct waiter *waiter = waiting;
         waiting = waiter->next;
         int outcome = error ? error : snapshot->seq > waiter->newer_than ? 0 : MRN_ERR_NOT_FOUND;
-        waiter->ready(waiter->context, outcome, outcome ? NULL : snapshot->path, snapshot->seq);
+        waiter->ready(waiter->context, outcome, outcome ? NULL : snapshot->recent, snapshot->seq);
         free(waiter);
     }
 }
 
-static void take_timed_out(void *context) {
-    struct snapshot *snapshot = context;
-    snapshot->taking = false;
-    mrn_log_warning("snapshot_not_taken", "error=timeout");
-    answer_waiters(snapshot, MRN_ERR_TIMEOUT);
+static struct mailbox_status *status_page(const struct snapshot *snapshot) {
+    return snapshot->setup.status(snapshot->setup.context);
 }
 
-void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, snapshot_ready ready,
-                   void *context) {
+static void answer_impatient_waiters(struct snapshot *snapshot, uint64_t now_ns) {
+    for (struct waiter **link = &snapshot->waiters, *waiter; (waiter = *link);) {
+        if (now_ns < waiter->until_ns) {
+            link = &waiter->next;
+            continue;
+        }
+        *link = waiter->next;
+        waiter->ready(waiter->context, MRN_ERR_AGAIN, NULL, 0);
+        free(waiter);
+    }
+}
+
+static void look_at_take(void *context) {
+    struct snapshot *snapshot = context;
     uint64_t now_ns = loop_now_ns(snapshot->setup.loop);
-    if (snapshot->path[0] && snapshot->seq > newer_than && now_ns - snapshot->taken_ns < FRESH_NS) {
-        ready(context, 0, snapshot->path, snapshot->seq);
+    const struct mailbox_status *status = status_page(snapshot);
+    uint64_t progress = status ? atomic_load(&status->snapshot_progress) : snapshot->progress;
+    if (progress != snapshot->progress)
+        snapshot->progress_ns = now_ns;
+    snapshot->progress = progress;
+    if ((now_ns - snapshot->progress_ns) / 1000000 >= snapshot->setup.stall_ms) {
+        snapshot->taking = false;
+        mrn_log_warning("snapshot_not_taken", "error=timeout");
+        answer_waiters(snapshot, MRN_ERR_TIMEOUT);
+        return;
+    }
+    loop_timer_set(snapshot->setup.loop, &snapshot->take_timer,
+                   snapshot->setup.stall_ms / TAKE_LOOKS, look_at_take, snapshot);
+    answer_impatient_waiters(snapshot, now_ns);
+}
+
+void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, uint32_t wait_ms,
+                   snapshot_ready ready, void *context) {
+    uint64_t now_ns = loop_now_ns(snapshot->setup.loop);
+    if (snapshot->recent && !snapshot->recent->damaged && snapshot->seq > newer_than) {
+        ready(context, 0, snapshot->recent, snapshot->seq);
         return;
     }
     struct waiter *waiter = malloc(sizeof *waiter);
@@ -134,7 +167,9 @@ void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, snapshot_read
         ready(context, MRN_ERR_NO_MEMORY, NULL, 0);
         return;
     }
-    *waiter = (struct waiter){snapshot->waiters, newer_than, ready, context};
+    *waiter = (struct waiter){snapshot->waiters, newer_than,
+                              wait_ms ? now_ns + (uint64_t)wait_ms * 1000000 : UINT64_MAX, ready,
+                              context};
     snapshot->waiters = waiter;
     if (snapshot->taking)
         return;
@@ -146,29 +181,98 @@ void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, snapshot_read
         return;
     }
     snapshot->taking = true;
-    loop_timer_set(snapshot->setup.loop, &snapshot->take_timer, TAKE_TIMEOUT_MS, take_timed_out,
-                   snapshot);
+    snapshot->ordered_ns = snapshot->progress_ns = now_ns;
+    loop_timer_set(snapshot->setup.loop, &snapshot->take_timer,
+                   snapshot->setup.stall_ms / TAKE_LOOKS, look_at_take, snapshot);
     snapshot->setup.send_down(snapshot->setup.context, &message);
 }
 
-void snapshot_taken(struct snapshot *snapshot, const struct mailbox_up *message) {
-    if (!snapshot->taking) {
-        if (message->error >= 0 && message->text[0])
-            (void)unlink(message->text); /* too late for anybody */
-        return;
+/* Opens the node's own chain. The dataplane may be replacing it, so one failure means nothing. */
+static int open_own_chain(const struct snapshot *snapshot, struct snapshot_chain **ret_chain,
+                          char ret_culprit[SNAPSHOT_PATH_BYTES]) {
+    const struct control_config *config = snapshot->setup.config;
+    char directory[PATH_BYTES], path[SNAPSHOT_PATH_BYTES];
+    uint64_t seq;
+    int error = MRN_ERR_NOT_FOUND;
+    snprintf(directory, sizeof directory, "%s/%s", config->data_dir,
+             config->durable ? "snapshots" : "tmp");
+    for (int i = 0; i < 2 && (error == MRN_ERR_NOT_FOUND || error == MRN_ERR_CORRUPT); i++) {
+        snprintf(ret_culprit, SNAPSHOT_PATH_BYTES, "%s", directory);
+        error = snapshot_path_newest(directory, UINT64_MAX, path, &seq);
+        if (!error)
+            error = snapshot_chain_open(path, ret_chain, ret_culprit);
     }
+    return error;
+}
+
+int snapshot_open_kept(const struct snapshot *snapshot, struct snapshot_chain **ret_chain) {
+    char culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain;
+    int error = snapshot->setup.config->durable ? open_own_chain(snapshot, &chain, culprit)
+                                                : MRN_ERR_NOT_FOUND;
+    if (error)
+        return error;
+    uint64_t history_seq = atomic_load(&status_page(snapshot)->snapshot_history_seq);
+    const struct snapshot_file *file = chain->files;
+    while (file < snapshot_chain_tip(chain) && file->head.seq < history_seq)
+        file++;
+    error = chain->is_indexed && !history_seq ? MRN_ERR_NOT_FOUND
+                                              : snapshot_chain_open(file->path, ret_chain, culprit);
+    if (!error)
+        (*ret_chain)->damage_flag = &status_page(snapshot)->snapshot_damaged;
+    snapshot_chain_release(chain);
+    return error;
+}
+
+static int open_taken(const struct snapshot *snapshot, const struct mailbox_up *message,
+                      struct snapshot_chain **ret_chain) {
+    char culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain = NULL;
+    if (message->text[0]) { /* a file for us alone */
+        int error = snapshot_chain_open(message->text, ret_chain, culprit);
+        error = error ? files_failed(culprit, "open") : 0;
+        (void)unlink(message->text);
+        return error;
+    }
+    int error = open_own_chain(snapshot, &chain, culprit);
+    if (!error && chain->is_indexed && snapshot_chain_tip(chain)->head.seq >= message->seq) {
+        chain->damage_flag = &status_page(snapshot)->snapshot_damaged;
+        *ret_chain = chain;
+        return 0;
+    }
+    snapshot_chain_release(chain);
+    if (error == MRN_ERR_NO_MEMORY || (error == MRN_ERR_IO && errno != EIO))
+        return files_failed(culprit, "open");
+    mrn_log_warning("snapshot_damaged", "path=%s do=\"check the disk of data-dir\"",
+                    mrn_log_quote(culprit));
+    atomic_store(&status_page(snapshot)->snapshot_damaged, true);
+    return MRN_ERR_CORRUPT;
+}
+
+static void forget_recent(void *context) {
+    struct snapshot *snapshot = context;
+    loop_timer_clear(snapshot->setup.loop, &snapshot->recent_timer);
+    snapshot_chain_release(snapshot->recent);
+    snapshot->recent = NULL;
+}
+
+void snapshot_taken(struct snapshot *snapshot, const struct mailbox_up *message) {
+    struct snapshot_chain *chain = NULL;
+    uint64_t took_ms = (loop_now_ns(snapshot->setup.loop) - snapshot->ordered_ns) / 1000000;
     snapshot->taking = false;
     loop_timer_clear(snapshot->setup.loop, &snapshot->take_timer);
-    if (message->error < 0) {
-        mrn_log_warning("snapshot_not_taken", "error=%s", mrn_error_name(message->error));
-        answer_waiters(snapshot, message->error);
+    int error = message->error < 0 ? message->error : open_taken(snapshot, message, &chain);
+    if (error) {
+        mrn_log_warning("snapshot_not_taken", "error=%s", mrn_error_name(error));
+        answer_waiters(snapshot, error);
         return;
     }
-    if (snapshot->path[0])
-        (void)unlink(snapshot->path); /* whoever reads it has it open */
-    snprintf(snapshot->path, sizeof snapshot->path, "%s", message->text);
-    snapshot->seq = message->seq;
-    snapshot->taken_ns = loop_now_ns(snapshot->setup.loop);
+    forget_recent(snapshot);
+    snapshot->recent = chain;
+    snapshot->seq = chain->is_indexed ? snapshot_chain_tip(chain)->head.seq : message->seq;
+    loop_timer_set(snapshot->setup.loop, &snapshot->recent_timer,
+                   took_ms > snapshot->setup.stall_ms / 2 ? LATE_RECENT_MS : RECENT_MS,
+                   forget_recent, snapshot);
     mrn_log_info("snapshot_taken", "seq=%" PRIu64, snapshot->seq);
     answer_waiters(snapshot, 0);
 }
@@ -176,6 +280,7 @@ void snapshot_taken(struct snapshot *snapshot, const struct mailbox_up *message)
 /* ---- from peers ---- */
 
 static void fetch_begin(void *context);
+static void peer_begin(struct snapshot *snapshot, enum fetch_source source);
 
 /* The record of the fetch under way, of which something came. */
 static struct fetch_costs *costs(struct snapshot *snapshot) {
@@ -252,6 +357,11 @@ static bool fetch_data(void *context, const char *bytes, size_t count) {
 
 static void fetch_done(void *context, const struct http_answer *answer) {
     struct snapshot *snapshot = context;
+    if (!answer->error && answer->status == 202) { /* the peer is still writing it */
+        fetch_file_drop(snapshot);
+        peer_begin(snapshot, FETCH_PEER);
+        return;
+    }
     if (answer->error || answer->status != 200 || snapshot->bootstrap.loaded_bytes == 0) {
         snapshot->bootstrap.failures++;
         costs_failed(snapshot, answer->error);
@@ -455,7 +565,8 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
         return;
     }
     snprintf(path, sizeof path, "/v1/%s=%" PRIu64,
-             stretch ? "stretch?after" : "snapshot?newer_than", snapshot->bootstrap.needed_seq);
+             stretch ? "stretch?after" : "snapshot?poll=1&newer_than",
+             snapshot->bootstrap.needed_seq);
     snprintf(snapshot->fetch_path, sizeof snapshot->fetch_path, "%s/restore-%" PRIu64,
              snapshot->dir, snapshot->number++);
     snapshot->bootstrap.loaded_bytes = 0;
@@ -465,7 +576,7 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
     if (snapshot->fd < 0)
         (void)files_failed(snapshot->fetch_path, "make");
     struct http_options options = {
-        .stall_timeout_s = STALL_TIMEOUT_S + (stretch ? READ_TIMEOUT_S : TAKE_TIMEOUT_MS / 1000),
+        .stall_timeout_s = STALL_TIMEOUT_S + (stretch ? READ_TIMEOUT_S : TAKE_STALL_MS / 1000),
         .bulk = true,
         .data = fetch_data,
         .done = stretch ? stretch_done : fetch_done,
@@ -572,13 +683,13 @@ void snapshot_destroy(struct snapshot *snapshot) {
     loop_timer_clear(snapshot->setup.loop, &snapshot->fetch_timer);
     peer_request_cancel(&snapshot->request);
     fetch_file_drop(snapshot);
-    if (snapshot->path[0])
-        (void)unlink(snapshot->path);
+    forget_recent(snapshot);
     free(snapshot);
 }
 
 void snapshot_bootstrap(const struct snapshot *snapshot, struct snapshot_bootstrap *ret_bootstrap) {
     *ret_bootstrap = snapshot->bootstrap;
+    ret_bootstrap->taking = snapshot->taking;
 }
 
 const char *snapshot_stage_name(enum snapshot_stage stage) {

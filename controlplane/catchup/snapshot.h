@@ -2,7 +2,7 @@
  * peers.
  *
  *   for a peer:  its GET /v1/snapshot --snapshot_want--> DOWN_SNAPSHOT_TAKE ...
- *                    UP_SNAPSHOT_READY --> the file's path
+ *                    UP_SNAPSHOT_READY --> its open chain
  *   for us:      UP_NEED_SNAPSHOT --> one source after the other, until something newer is here
  *
  * Sources (files go into data_dir/tmp)
@@ -29,11 +29,13 @@
 #include "controlplane/arbiter/arbiter.h"
 #include "controlplane/catchup/fetch_costs.h"
 #include "controlplane/dump/dumper.h"
+#include "runtime/snapshot/chain.h"
 
 struct snapshot;
 
-/* `path` stays valid for this call only: open it. */
-typedef void (*snapshot_ready)(void *context, int error, const char *path, uint64_t seq);
+/* Retain `chain` to use it after this call. */
+typedef void (*snapshot_ready)(void *context, int error, struct snapshot_chain *chain,
+                               uint64_t seq);
 
 struct snapshot_setup {
     struct loop *loop;
@@ -41,8 +43,10 @@ struct snapshot_setup {
     const struct control_config *config;
     struct arbiter *arbiter; /* for the peers' admin addresses */
     void (*send_down)(void *context, const struct mailbox_down *message);
-    bool (*speaks)(void *context, uint8_t node); /* is it heard now? NULL: each is */
+    bool (*speaks)(void *context, uint8_t node);     /* is it heard now? NULL: each is */
+    struct mailbox_status *(*status)(void *context); /* NULL once the dataplane has stopped */
     void *context;
+    uint32_t stall_ms; /* a snapshot may make no progress for this long; 0: 60 s */
 };
 
 /* Makes and empties data_dir/tmp. Returns NULL when that fails. */
@@ -50,10 +54,18 @@ struct snapshot *snapshot_create(const struct snapshot_setup *setup);
 /* Waiting `ready` callbacks are called with MRN_ERR_CLOSED. */
 void snapshot_destroy(struct snapshot *snapshot);
 
-/* A snapshot with seq > newer_than that is at most 10 s old, taken now if need be. Calls `ready`
- * once, possibly before it returns. */
-void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, snapshot_ready ready,
-                   void *context);
+/* A recent snapshot with seq > newer_than, taken now if need be. Calls `ready` once, possibly before
+ * it returns. It reports NOT_FOUND if the state is not newer, TIMEOUT if the snapshot has stalled,
+ * and AGAIN if it is still being written after `wait_ms` (0: no limit).
+ *
+ * A snapshot is recent for 10 s. If it took long, it is for ten minutes, because an older client has
+ * given up by then, and comes back after trying the other nodes. */
+void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, uint32_t wait_ms,
+                   snapshot_ready ready, void *context);
+
+/* The oldest snapshot on disk that the journal continues. NOT_FOUND: there is none, or the journal
+ * needs none. Other errors as for snapshot_chain_open. */
+int snapshot_open_kept(const struct snapshot *snapshot, struct snapshot_chain **ret_chain);
 
 /* The dumper's store is a source from now on; NULL: no more. */
 void snapshot_use_store(struct snapshot *snapshot, struct dumper *dumper);
@@ -79,6 +91,7 @@ struct snapshot_bootstrap {
     uint64_t failures;               /* fetches that came to nothing */
     uint64_t last_seq;               /* restored last */
     struct fetch_costs costs[FETCH_SOURCE_COUNT];
+    bool taking; /* a snapshot for a peer or a dump is making progress here */
 };
 void snapshot_bootstrap(const struct snapshot *snapshot, struct snapshot_bootstrap *ret_bootstrap);
 const char *snapshot_stage_name(enum snapshot_stage stage);

@@ -1,9 +1,5 @@
 #include "controlplane/dump/dump_turns.h"
 
-#include <fcntl.h>
-#include <unistd.h>
-
-#include "common/files.h"
 #include "maroon/error.h"
 
 #define TICK_MS 500
@@ -12,11 +8,11 @@
 #define ASKED_RETRY_NS (2 * SECOND_NS)
 #define MARK_OLD_NS (4 * SECOND_NS) /* besides the time between two looks */
 #define TURN_RETRY_NS SECOND_NS
-#define TURN_MAX_NS (600 * SECOND_NS)
+#define TURN_STALL_NS (60 * SECOND_NS)
 #define TURN_ASKED_NS (60 * SECOND_NS)
 #define TURN_POINTER_NS (5 * SECOND_NS) /* for etcd to name what was dumped */
 
-static void on_snapshot(void *context, int error, const char *path, uint64_t seq) {
+static void on_snapshot(void *context, int error, struct snapshot_chain *chain, uint64_t seq) {
     struct dump_turns *turns = context;
     turns->waiting = false;
     if (!turns->dumper)
@@ -25,11 +21,10 @@ static void on_snapshot(void *context, int error, const char *path, uint64_t seq
         turns->asked &= turns->must_look;
         return;
     }
-    int fd = error ? -1 : open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        turns->snapshot_error = error ? error : files_failed(path, "open");
+    if (error) {
+        turns->snapshot_error = error;
         turns->snapshot_failures++;
-    } else if (dumper_take(turns->dumper, fd) && seq >= turns->asked_seq)
+    } else if (dumper_take(turns->dumper, chain) && seq >= turns->asked_seq)
         turns->asked &= turns->must_look;
 }
 
@@ -86,7 +81,7 @@ static void begin(struct dump_turns *turns) {
     dumper_announce(turns->dumper);
     /* A cached snapshot may be older than the operator's request. */
     bool later = turns->asked && turns->asked_seq > status.latest_seq;
-    snapshot_want(turns->snapshot, later ? turns->asked_seq - 1 : status.latest_seq, on_snapshot,
+    snapshot_want(turns->snapshot, later ? turns->asked_seq - 1 : status.latest_seq, 0, on_snapshot,
                   turns);
 }
 
@@ -116,7 +111,7 @@ static void on_turn(void *context, enum arbiter_turn turn) {
     switch (turn) {
     case ARBITER_TURN_OURS:
         turns->ours = true;
-        turns->ours_ns = turns->idle_ns = now_ns;
+        turns->progress_ns = turns->idle_ns = now_ns;
         if (!look_first(turns))
             begin(turns);
         return;
@@ -137,7 +132,10 @@ static void keep_turn(struct dump_turns *turns, const struct dumper_status *stat
                       uint64_t now_ns) {
     if (turns->waiting || status->dumping) {
         turns->idle_ns = now_ns;
-        if (now_ns - turns->ours_ns < TURN_MAX_NS)
+        if (turns->waiting || status->progress != turns->progress) /* a snapshot times out itself */
+            turns->progress_ns = now_ns;
+        turns->progress = status->progress;
+        if (now_ns - turns->progress_ns < TURN_STALL_NS)
             arbiter_turn_keep(turns->arbiter);
     } else if (arbiter_dump(turns->arbiter)->seq >= status->latest_seq ||
                now_ns - turns->idle_ns >= TURN_POINTER_NS) {

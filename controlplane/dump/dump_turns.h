@@ -7,8 +7,8 @@
  *    '--------------------------------- gives it back ----------------------------------'
  *
  * The turn (arbiter_turn_take) keeps two nodes from dumping one epoch at once. Two do all the same
- * while etcd does not answer, when a holder stood still for longer than 6 s, when its dump takes
- * longer than TURN_MAX, and when an operator asked for a dump and another's has gone on for a
+ * while etcd does not answer, when a holder stood still for longer than 6 s, when its dump makes
+ * no progress for a minute, and when an operator asked for a dump and another's has gone on for a
  * minute. That does no harm: objects are named by their content, and pointers go forward only.
  *
  * Threads: the loop's.
@@ -39,9 +39,10 @@ struct dump_turns {
     int snapshot_error;           /* of the last of them */
     bool taking, ours;            /* the turn */
     uint64_t asked_ns, others_ns; /* by an operator; when another was found to have the turn */
-    uint64_t ours_ns, idle_ns; /* since when it is ours; since when there is nothing to do in it */
-    uint64_t deferred_seq;     /* a newer dump, named by etcd, that was looked for */
-    uint64_t others, unfenced; /* turns not had; begun though not ours */
+    uint64_t progress, progress_ns; /* of the dump in our turn; when that last changed */
+    uint64_t idle_ns;               /* since when there is nothing to do in it */
+    uint64_t deferred_seq;          /* a newer dump, named by etcd, that was looked for */
+    uint64_t others, unfenced;      /* turns not had; begun though not ours */
 };
 
 /* All fields above `timer` are set. */

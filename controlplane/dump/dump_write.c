@@ -12,9 +12,8 @@
 #include "controlplane/dump/dump_base.h"
 #include "controlplane/dump/dump_stretch.h"
 #include "maroon/error.h"
+#include "runtime/snapshot/cursor.h"
 
-#define READ_BYTES (1u << 20)
-#define BATCH_PAGES 8
 #define JOURNAL_TRIES 40 /* the newest epochs may be executed before they are written */
 #define JOURNAL_PAUSE_US 50000
 #define MARK_MS 1000
@@ -30,9 +29,9 @@ struct filling {
 
 struct writing {
     struct dump_writer *writer;
-    FILE *file;
+    struct snapshot_chain *chain;
+    struct snapshot_cursor *cursor;
     struct dump_base base;
-    struct wire_hash *leaves;
     struct filling filling;
     struct dump_bytes payload, object;
     uint64_t marks, marked_ms; /* that this is under way: how often, and when last */
@@ -53,8 +52,9 @@ static int store_told(struct writing *w, int error) {
 
 /* Other nodes need not dump as well. */
 static void mark(struct writing *w) {
-    const struct dump_writer *writer = w->writer;
+    struct dump_writer *writer = w->writer;
     uint64_t now_ms = clock_read_us(CLOCK_MONOTONIC) / 1000;
+    writer->progress++;
     if (w->marks && now_ms - w->marked_ms < MARK_MS)
         return;
     w->marked_ms = now_ms;
@@ -127,66 +127,63 @@ static int take_zeros(struct writing *w, uint64_t from, uint64_t to) {
     return error;
 }
 
-/* Pages of the file, read and not yet taken: as many as are hashed at once. */
-struct batch {
-    uint32_t count;
-    uint64_t numbers[BATCH_PAGES];
-    uint8_t pages[BATCH_PAGES][DUMP_PAGE_BYTES];
-};
-
-static int take_page(struct writing *w, uint64_t number, const uint8_t *bytes) {
-    const struct dump_page *old = &w->writer->state.pages[number];
-    struct dump_page_hash hash;
-    memcpy(hash.bytes, w->leaves[number].bytes, sizeof hash.bytes);
-    bool same = memcmp(&hash, &old->hash, sizeof hash) == 0;
-    if (same && !w->sparse[old->chunk])
-        return 0;
-    return add_entry(w, number, &hash, bytes);
+static int unreadable(struct writing *w, int error) {
+    if (error == MRN_ERR_NO_MEMORY)
+        return wrong(w, error, "no memory");
+    snprintf(w->text, DUMP_TEXT_BYTES, "the snapshot %.250s is damaged", w->chain->damaged->path);
+    return error;
 }
 
-/* *next: the page behind the last one taken. */
-static int take_batch(struct writing *w, struct batch *batch, uint64_t *next) {
-    const void *inputs[BATCH_PAGES];
-    struct wire_hash hashes[BATCH_PAGES];
-    int error = 0;
-    for (uint32_t i = 0; i < batch->count; i++)
-        inputs[i] = batch->pages[i];
-    wire_hash_blake2b_many(inputs, DUMP_PAGE_BYTES, batch->count, hashes);
-    for (uint32_t i = 0; !error && i < batch->count; i++) {
-        uint64_t number = batch->numbers[i];
-        w->leaves[number] = hashes[i];
-        error = take_zeros(w, *next, number);
-        if (!error)
-            error = take_page(w, number, batch->pages[i]);
-        *next = number + 1;
+static struct dump_page_hash short_hash(const struct snapshot_page *page) {
+    struct dump_page_hash hash;
+    memcpy(hash.bytes, page->hash.bytes, sizeof hash.bytes);
+    return hash;
+}
+
+static bool must_send(const struct writing *w, const struct snapshot_page *page) {
+    const struct dump_page *old = &w->writer->state.pages[page->number];
+    struct dump_page_hash hash = short_hash(page);
+    return memcmp(&hash, &old->hash, sizeof hash) != 0 || w->sparse[old->chunk];
+}
+
+static int take_batch(struct writing *w, const struct snapshot_page *pages, uint32_t count) {
+    const uint8_t *records;
+    int error = snapshot_cursor_load(w->cursor, pages, count, &records);
+    if (error)
+        return unreadable(w, error);
+    for (uint32_t i = 0; !error && i < count; i++) {
+        struct dump_page_hash hash = short_hash(&pages[i]);
+        error = add_entry(w, pages[i].number, &hash,
+                          records + i * SNAPSHOT_RECORD_BYTES + sizeof(uint64_t));
     }
-    batch->count = 0;
     return error;
 }
 
 static int take_pages(struct writing *w, const struct snapshot_head *head) {
-    uint64_t pages = head->region_bytes / DUMP_PAGE_BYTES, least = 0, next = 0, number;
-    struct batch batch = {.count = 0};
-    int error = 0;
-    while (!error) {
-        if (fread(&number, sizeof number, 1, w->file) != 1)
-            return wrong(w, MRN_ERR_CORRUPT, "the snapshot is cut short");
-        if (number == SNAPSHOT_PAGE_END)
-            break;
-        if (number < least || number >= pages ||
-            fread(batch.pages[batch.count], DUMP_PAGE_BYTES, 1, w->file) != 1)
-            return wrong(w, MRN_ERR_CORRUPT, "the snapshot is damaged or cut short");
-        batch.numbers[batch.count++] = number;
-        least = number + 1;
-        if (batch.count == BATCH_PAGES)
-            error = take_batch(w, &batch, &next);
+    struct snapshot_page batch[SNAPSHOT_BATCH_PAGES], page;
+    uint32_t count = 0;
+    uint64_t next = 0; /* the page after the last one seen */
+    int error = 0, more;
+    while ((more = snapshot_cursor_next(w->cursor, &page)) > 0) {
+        error = take_zeros(w, next, page.number);
+        next = page.number + 1;
+        if (must_send(w, &page))
+            batch[count++] = page;
+        if (!error && count == SNAPSHOT_BATCH_PAGES) {
+            error = take_batch(w, batch, count);
+            count = 0;
+        }
+        if (error)
+            return error;
         if (++w->report.pages % MARK_PAGES == 0)
             mark(w);
     }
+    if (more < 0)
+        return unreadable(w, more);
+    if (count)
+        error = take_batch(w, batch, count);
     if (!error)
-        error = take_batch(w, &batch, &next);
-    if (!error)
-        error = take_zeros(w, next, pages);
+        error = take_zeros(w, next, head->region_bytes / DUMP_PAGE_BYTES);
     return error ? error : flush(w);
 }
 
@@ -265,6 +262,7 @@ static int stretch_take(void *context, uint64_t seq, const struct wire_hash *has
     s->current.last_seq = seq;
     s->current.last_hash = s->last_hash = *hash;
     s->w->report.epochs++;
+    s->w->writer->progress++;
     return s->records.count >= DUMP_STRETCH_BYTES ? stretch_end(s) : 0;
 }
 
@@ -389,13 +387,10 @@ static int publish(struct writing *w, const struct snapshot_head *head,
 }
 
 static int write_all(struct writing *w) {
-    struct snapshot_head head;
-    struct snapshot_tail tail;
-    if (fread(&head, sizeof head, 1, w->file) != 1)
-        return wrong(w, MRN_ERR_CORRUPT, "the snapshot is cut short");
-    int error = dump_snapshot_head_check(&head, w->text);
+    const struct snapshot_head *head = &snapshot_chain_tip(w->chain)->head;
+    int error = dump_snapshot_head_check(head, w->text);
     if (!error)
-        error = dump_base_load(w->writer->store, w->writer->key, w->writer->cluster, &head,
+        error = dump_base_load(w->writer->store, w->writer->key, w->writer->cluster, head,
                                &w->writer->check_next, &w->writer->state, &w->base, w->text);
     if (!error)
         error = choose_sparse(w);
@@ -403,51 +398,32 @@ static int write_all(struct writing *w) {
         return error;
     mark(w);
     const struct dump_journal_span span = span_begin(w);
-    uint64_t pages = head.region_bytes / DUMP_PAGE_BYTES;
-    w->leaves = calloc(pages, sizeof *w->leaves);
     w->filling.pages = malloc((size_t)DUMP_CHUNK_PAGES * DUMP_PAGE_BYTES);
-    if (!w->leaves || !w->filling.pages)
+    if (!w->filling.pages)
         return wrong(w, MRN_ERR_NO_MEMORY, "no memory");
-    error = take_pages(w, &head);
-    if (error)
-        return error;
-    if (fread(&tail, sizeof tail, 1, w->file) != 1 || fgetc(w->file) != EOF)
-        return wrong(w, MRN_ERR_CORRUPT, "the snapshot is cut short, or goes on behind its end");
-    error = dump_snapshot_tail_check(&head, &tail, w->text);
-    if (error)
-        return error;
-    struct wire_hash state_hash = dump_state_hash(w->leaves, pages);
-    if (tail.page_count != w->report.pages ||
-        memcmp(&state_hash, &tail.state_hash, sizeof state_hash) != 0)
-        return wrong(w, MRN_ERR_CORRUPT, "the snapshot's pages do not have its state hash");
-    error = write_stretches(w, &head, &span);
+    error = snapshot_cursor_open(w->chain, w->chain->file_count, &w->cursor);
+    error = error ? unreadable(w, error) : take_pages(w, head);
+    if (!error)
+        error = write_stretches(w, head, &span);
     if (error)
         return error;
     error = dump_store_wait(w->writer->store);
     if (error)
         return store_told(w, error);
-    w->report.seq = head.seq;
-    return publish(w, &head, &tail);
+    w->report.seq = head->seq;
+    return publish(w, head, &snapshot_chain_tip(w->chain)->tail);
 }
 
-int dump_write(struct dump_writer *writer, int snapshot_fd, struct dump_report *ret_report,
-               char *text) {
-    struct writing w = {.writer = writer, .text = text};
+int dump_write(struct dump_writer *writer, struct snapshot_chain *chain,
+               struct dump_report *ret_report, char *text) {
+    struct writing w = {.writer = writer, .chain = chain, .text = text};
     struct dump_store *store = writer->store;
     uint64_t sent = store->sent_bytes, skipped = store->skipped_bytes;
     uint64_t checked = store->checked_bytes;
     uint64_t place = writer->journal ? writer->journal->place : 0;
-    int fd = dup(snapshot_fd);
     text[0] = '\0';
-    w.file = fd >= 0 ? fdopen(fd, "re") : NULL;
-    if (!w.file) {
-        if (fd >= 0)
-            close(fd);
-        return wrong(&w, MRN_ERR_IO, "the snapshot cannot be read");
-    }
-    (void)setvbuf(w.file, NULL, _IOFBF, READ_BYTES);
     int error = write_all(&w);
-    (void)fclose(w.file);
+    snapshot_cursor_close(w.cursor);
     if (!error) /* else it grows old by itself, in a while */
         (void)dump_store_remove(store, DUMP_MARK_NAME);
     if (error) {
@@ -462,7 +438,6 @@ int dump_write(struct dump_writer *writer, int snapshot_fd, struct dump_report *
         snprintf(w.report.path, sizeof w.report.path, "%s", writer->state.path);
         *ret_report = w.report;
     }
-    free(w.leaves);
     free(w.sparse);
     free(w.filling.pages);
     free(w.filling.entries);

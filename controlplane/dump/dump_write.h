@@ -1,10 +1,11 @@
-/* dump_write: a snapshot file becomes a dump.
+/* dump_write: a snapshot becomes a dump.
  *
- *   file --> pages that changed --> chunks, indexes -----------+--> manifest --> pointer
+ *   chain --> pages that changed --> chunks, indexes ----------+--> manifest --> pointer
  *   journal --> epochs since the dump before --> log ranges ---'
  *
- * The pointer moves only when all below it is stored and was read back, and never back. The file is
- * checked on the way: pages, state hash, tail. Of two writers at once both dumps are whole, and one
+ * The pointer moves only when all below it is stored and was read back, and never back. Of an indexed
+ * snapshot only the index and the changed pages are read. They are checked against its state hash.
+ * Of two writers at once both dumps are whole, and one
  * is pointed to.
  *
  * Threads: one that may wait.
@@ -16,6 +17,7 @@
 
 #include "controlplane/dump/dump_journal.h"
 #include "controlplane/dump/dump_state.h"
+#include "runtime/snapshot/chain.h"
 
 struct dump_writer {
     struct dump_store *store;
@@ -31,8 +33,9 @@ struct dump_writer {
     struct dump_journal *journal;  /* NULL: this node has none, and its dumps no stretches */
     uint64_t begin_seq;            /* the cluster's first epoch is the one after */
     struct wire_hash genesis_hash; /* which this precedes */
-    struct dump_state state; /* of the newest dump; empty at first, dump_state_free at the end */
-    uint32_t check_next;     /* dump_check's */
+    struct dump_state state;   /* of the newest dump; empty at first, dump_state_free at the end */
+    uint32_t check_next;       /* dump_check's */
+    _Atomic uint64_t progress; /* changes while a dump advances; any thread may read it */
 };
 
 struct dump_report {
@@ -44,7 +47,7 @@ struct dump_report {
     char path[DUMP_NAME_MAX];  /* of the manifest */
 };
 
-int dump_write(struct dump_writer *writer, int snapshot_fd, struct dump_report *ret_report,
-               char *text);
+int dump_write(struct dump_writer *writer, struct snapshot_chain *chain,
+               struct dump_report *ret_report, char *text);
 
 #endif

@@ -33,7 +33,7 @@ struct dumper {
     pthread_cond_t wake;
     bool peek, announce;
     uint64_t announced_ns, beats;
-    int fd; /* to dump; -1: none */
+    struct snapshot_chain *chain; /* to dump; NULL: none */
     bool error_of_look;
     char mark[DUMP_MARK_MAX]; /* of a dump under way, when it was last looked for */
     bool fetch;
@@ -122,13 +122,13 @@ static void announce(struct dumper *dumper) {
     pthread_mutex_unlock(&dumper->lock);
 }
 
-static void dump(struct dumper *dumper, int fd) {
+static void dump(struct dumper *dumper, struct snapshot_chain *chain) {
     struct dump_report report = {0};
     char text[DUMP_TEXT_BYTES] = "";
     struct timespec wall;
     uint64_t since_ns = clock_read_ns(CLOCK_MONOTONIC), lies = dumper->store.lies;
-    int error = dump_write(&dumper->writer, fd, &report, text);
-    close(fd);
+    int error = dump_write(&dumper->writer, chain, &report, text);
+    snapshot_chain_release(chain);
     uint64_t took_ms = (clock_read_ns(CLOCK_MONOTONIC) - since_ns) / 1000000;
     char *pointer = error ? NULL : dump_pointer_text(&dumper->writer.state.manifest, report.path);
     wall = clock_read(CLOCK_REALTIME);
@@ -206,17 +206,16 @@ static void *run(void *context) {
     while (!atomic_load(&dumper->stop)) {
         pthread_mutex_lock(&dumper->lock);
         while (!atomic_load(&dumper->stop) && !dumper->peek && !dumper->announce &&
-               !dumper->fetch && dumper->fd < 0)
+               !dumper->fetch && !dumper->chain)
             pthread_cond_wait(&dumper->wake, &dumper->lock);
-        int fd = dumper->fd;
+        struct snapshot_chain *chain = dumper->chain;
         bool peek = dumper->peek, wants = dumper->fetch, announces = dumper->announce;
         uint64_t above = dumper->fetch_above;
-        dumper->fd = -1;
+        dumper->chain = NULL;
         dumper->peek = dumper->fetch = dumper->announce = false;
         pthread_mutex_unlock(&dumper->lock);
         if (atomic_load(&dumper->stop)) {
-            if (fd >= 0)
-                close(fd);
+            snapshot_chain_release(chain);
             break;
         }
         if (announces)
@@ -225,8 +224,8 @@ static void *run(void *context) {
             look(dumper);
         if (wants)
             fetch(dumper, above, dumper->fetch_pointer); /* not touched while it is under way */
-        if (fd >= 0)
-            dump(dumper, fd);
+        if (chain)
+            dump(dumper, chain);
     }
     return NULL;
 }
@@ -255,7 +254,6 @@ int dumper_start(const struct dumper_setup *setup, struct dumper **ret_dumper, c
     struct dumper *dumper = calloc(1, sizeof *dumper);
     if (!dumper)
         return MRN_ERR_NO_MEMORY;
-    dumper->fd = -1;
     int error = prepare(dumper, setup, ret_text);
     if (error) {
         free(dumper);
@@ -300,8 +298,7 @@ void dumper_stop(struct dumper *dumper) {
     pthread_cond_signal(&dumper->wake);
     pthread_mutex_unlock(&dumper->lock);
     pthread_join(dumper->thread, NULL);
-    if (dumper->fd >= 0)
-        close(dumper->fd);
+    snapshot_chain_release(dumper->chain);
     dump_store_close(&dumper->store);
     dump_state_free(&dumper->writer.state);
     pthread_cond_destroy(&dumper->wake);
@@ -338,23 +335,22 @@ void dumper_announce(struct dumper *dumper) {
     pthread_mutex_unlock(&dumper->lock);
 }
 
-bool dumper_take(struct dumper *dumper, int snapshot_fd) {
+bool dumper_take(struct dumper *dumper, struct snapshot_chain *chain) {
     pthread_mutex_lock(&dumper->lock);
     bool taken = idle(dumper);
     if (taken) {
-        dumper->fd = snapshot_fd;
+        dumper->chain = snapshot_chain_retain(chain);
         dumper->status.dumping = true;
         pthread_cond_signal(&dumper->wake);
     }
     pthread_mutex_unlock(&dumper->lock);
-    if (!taken)
-        close(snapshot_fd);
     return taken;
 }
 
 void dumper_status(struct dumper *dumper, struct dumper_status *ret_status) {
     pthread_mutex_lock(&dumper->lock);
     *ret_status = dumper->status;
+    ret_status->progress = dumper->writer.progress;
     pthread_mutex_unlock(&dumper->lock);
 }
 

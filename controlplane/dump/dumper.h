@@ -1,7 +1,7 @@
 /* dumper: the thread that dumps, and what the control plane has to do with it.
  *
  *   idle --peek--> looking --> idle              (how new is the newest dump in the store?)
- *   idle --take(snapshot file)--> dumping --> idle
+ *   idle --take(snapshot)--> dumping --> idle
  *   idle --fetch--> fetching --> idle             (the newest dump becomes a snapshot file here)
  *
  * Who dumps: every node looks at the pointer. One that has been standing still for the interval is
@@ -24,6 +24,7 @@
 
 struct dumper;
 struct mrn_application;
+struct snapshot_chain;
 
 #define DUMPER_POINTER_MAX 1024
 
@@ -55,6 +56,7 @@ struct dumper_fetch {
 
 struct dumper_status {
     bool dumping, looking;
+    uint64_t progress;                     /* changes while a dump advances */
     bool latest_known;                     /* the store has been looked into */
     uint64_t latest_seq, latest_change_ns; /* of the newest dump; when it became that (monotonic) */
     char pointer[DUMPER_POINTER_MAX];      /* the store's pointer to it; "" when there is none */
@@ -86,8 +88,8 @@ void dumper_stop(struct dumper *dumper);
 bool dumper_peek(struct dumper *dumper);
 /* A dump is about to be taken: others are told so, once a second at most (dump_mark_put). */
 void dumper_announce(struct dumper *dumper);
-/* Takes the open file over, also when it is not idle (then it is closed, and the answer false). */
-bool dumper_take(struct dumper *dumper, int snapshot_fd);
+/* Dumps the snapshot, and retains it meanwhile. False when it is not idle. */
+bool dumper_take(struct dumper *dumper, struct snapshot_chain *chain);
 /* Fetches the newest dump above `newer_than` into data_dir/tmp, taking up what an earlier try or
  * process left of it there. `pointer` (text, may be ""): tried first; then the store's own. False
  * when it is not idle; the status tells the rest. */

@@ -1,6 +1,5 @@
 #include "controlplane/restore/restore_directory.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <jansson.h>
@@ -14,10 +13,9 @@
 #include "controlplane/dump/dump_journal.h"
 #include "dataplane/journal/journal.h"
 #include "maroon/error.h"
+#include "runtime/snapshot/chain.h"
 
 #define PATH_BYTES 512
-#define SNAPSHOT_PREFIX "snapshot-"
-#define SNAPSHOT_DIGITS 16
 #define RESULT_HEADROOM_BYTES 4096 /* as in stage_runtime_limits */
 
 static int fail(const struct restore_directory *directory, int error, const char *problem,
@@ -65,22 +63,11 @@ static int scan_journal(struct restore_directory *directory, bool accept_damage,
 }
 
 static int find_snapshot(struct restore_directory *directory, char *text) {
-    char path[PATH_BYTES], newest[sizeof SNAPSHOT_PREFIX + SNAPSHOT_DIGITS] = "";
+    char path[PATH_BYTES];
+    uint64_t seq;
     snprintf(path, sizeof path, "%.490s/snapshots", directory->path);
-    DIR *list = opendir(path);
-    if (!list)
-        return errno == ENOENT ? 0 : fail(directory, MRN_ERR_IO, strerror(errno), text);
-    for (const struct dirent *entry; (entry = readdir(list));) {
-        const char *name = entry->d_name;
-        if (strlen(name) == sizeof newest - 1 &&
-            !strncmp(name, SNAPSHOT_PREFIX, strlen(SNAPSHOT_PREFIX)) &&
-            strspn(name + strlen(SNAPSHOT_PREFIX), "0123456789abcdef") == SNAPSHOT_DIGITS &&
-            strcmp(name, newest) > 0)
-            memcpy(newest, name, sizeof newest);
-    }
-    (void)closedir(list);
-    if (*newest)
-        snprintf(directory->snapshot, sizeof directory->snapshot, "%s/%s", path, newest);
+    if (snapshot_path_newest(path, UINT64_MAX, directory->snapshot, &seq) == MRN_ERR_IO)
+        return fail(directory, MRN_ERR_IO, strerror(errno), text);
     return 0;
 }
 

@@ -84,15 +84,25 @@ static int open_runtime(struct restore_state *state, char *text) {
     return error;
 }
 
+static int open_chain(const char *file, struct snapshot_chain **ret_chain, char *text) {
+    char culprit[SNAPSHOT_PATH_BYTES];
+    int error = snapshot_chain_open(file, ret_chain, culprit);
+    if (error == MRN_ERR_CORRUPT)
+        snprintf(text, DUMP_TEXT_BYTES, "the snapshot %.250s is damaged or missing", culprit);
+    else if (error)
+        snprintf(text, DUMP_TEXT_BYTES, "cannot open %.200s: %s", culprit,
+                 error == MRN_ERR_IO ? strerror(errno) : mrn_error_text(error));
+    return error;
+}
+
 static int load_snapshot(struct restore_state *state, const char *file, char *text) {
     struct runtime_snapshot_info info;
-    int fd = open(file, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        snprintf(text, DUMP_TEXT_BYTES, "cannot open %.250s: %s", file, strerror(errno));
-        return MRN_ERR_IO;
-    }
-    int error = runtime_restore_file(state->runtime, fd, &info);
-    close(fd);
+    struct snapshot_chain *chain;
+    int error = open_chain(file, &chain, text);
+    if (error)
+        return error;
+    error = runtime_restore_chain(state->runtime, chain, &info);
+    snapshot_chain_release(chain);
     if (error) {
         snprintf(text, DUMP_TEXT_BYTES, "cannot load the snapshot %.250s", file);
         return error;

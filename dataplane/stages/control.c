@@ -269,8 +269,10 @@ static void take_done(struct stage *s, const struct done *done) {
             tell_control(s, MAILBOX_UP_SNAPSHOT_READY, done, &path);
         else if (done->error && done->error != MRN_ERR_CLOSED) /* given up for a newer state */
             stage_fail(s, done->error, "a local snapshot cannot be written");
-        else if (!done->error)
+        else if (!done->error) {
             storage_cut(g->storage, done->seq, g->snapshot_mark);
+            atomic_store(&s->status->snapshot_history_seq, done->seq);
+        }
         g->snapshot_asked &= !done->local;
         break;
     case DONE_RESTORE:

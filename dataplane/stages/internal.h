@@ -15,7 +15,8 @@
  *   gossip.c   nodes: frames in and out; what comes of the replica's steps
  *   control.c  what the control plane and the journal say to the replica
  *   execute.c  the runtime: epochs and results
- *   state.c    its snapshots, and the start from disk
+ *   state.c    its snapshots
+ *   state_start.c the start from disk
  *   deployed.c applications that come while the cluster runs
  *   facts.c    the status page
  *   directory.c the addresses of nodes, for the ports and for gateways
@@ -41,6 +42,7 @@
 #include "dataplane/stages/bodies.h"
 #include "dataplane/stages/fresh.h"
 #include "dataplane/stages/served.h"
+#include "dataplane/stages/snapshot_plan.h"
 #include "dataplane/stages/snapshots.h"
 #include "dataplane/stages/stage.h"
 #include "dataplane/stages/storage.h"
@@ -335,6 +337,14 @@ struct execute {
     struct runtime *runtime;
     struct runtime_body *bodies;
     struct snapshots *snapshots;
+    struct snapshot_plan plan;
+    struct {
+        bool for_peer, truncates; /* the snapshot that is being written answers these orders */
+        bool ordered;             /* by the node itself; this one does not truncate the journal */
+        bool stopping;
+        uint64_t seq;         /* of the newest local snapshot that is intact */
+        uint64_t due_busy_ns; /* the next is due when execution has taken this long */
+    } saving;
     struct trail *trail;           /* NULL: peers get what came since a snapshot from the journal */
     struct epoch_tap *tap;         /* the mailbox's */
     bool trail_on;                 /* or ending */
@@ -409,6 +419,7 @@ struct stage {
     struct mailbox_status *status;
     uint64_t rest_us; /* longest sleep at rest */
     _Atomic bool stop, failed, failed_told, leads, pressed;
+    _Atomic bool saves;              /* execute writes a snapshot after `stop` */
     _Atomic bool tells;              /* stage_tells */
     _Atomic bool peer_behind;        /* one lacks epochs that memory keeps no more */
     _Atomic int trail_error;         /* of status->trails_lost, the newest */
@@ -528,6 +539,9 @@ void stage_limits_take(struct ingress *in, struct net_peer *peer, uint32_t numbe
 void stage_make_room(struct stage *s);
 uint32_t stage_state_poll(struct stage *s);
 bool stage_state_wanted(const struct stage *s); /* as a whole: to copy or to replace it */
+void stage_state_save(struct stage *s);         /* execute, after its last pass */
+/* The state of `seq` is on disk, and replaying what was executed since then takes `replay_ns`. */
+void stage_state_saved(struct stage *s, uint64_t seq, uint64_t replay_ns);
 void stage_done(struct stage *s, const struct done *done);
 void stage_learn_begin(struct stage *s, uint8_t peer, const char *path);
 uint32_t stage_learn_poll(struct stage *s);

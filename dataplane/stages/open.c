@@ -11,6 +11,7 @@
 static_assert(GATEWAYS_MAX + WIRE_NODES_MAX <= 1 << GATEWAY_BITS, "numbers of gateways");
 #define WARM_BYTES ((size_t)16 << 20) /* of the replica: its log is first, tables follow */
 #define WARM_DELIVERIES 16
+#define SNAPSHOT_VERIFY_INTERVAL_MS (UINT64_C(24) * 3600 * 1000)
 
 static void replica_configure(const struct stage_setup *setup, struct replica_config *c) {
     const struct control_identity *identity = setup->identity;
@@ -304,6 +305,7 @@ static int open_memory(void *context) {
 static void close_snapshots(void *context) {
     struct stage *s = context;
     snapshots_close(s->execute.snapshots);
+    snapshot_plan_clear(&s->execute.plan);
     trail_close(s->execute.trail);
 }
 
@@ -312,9 +314,15 @@ static int open_snapshots(void *context) {
     const struct config *g = s->setup.config;
     const struct replica_config *c = &s->opening->replica;
     char path[512];
-    snprintf(path, sizeof path, "%s/snapshots", g->data_dir);
-    int error =
-        snapshots_open(c->durable ? path : NULL, SNAPSHOTS_RING_BYTES, &s->execute.snapshots);
+    snprintf(path, sizeof path, "%s/%s", g->data_dir, c->durable ? "snapshots" : "tmp");
+    const struct snapshots_config config = {.directory = path,
+                                            .ring_bytes = SNAPSHOTS_RING_BYTES,
+                                            .is_temporary = !c->durable,
+                                            .verify_interval_ms =
+                                                c->durable ? SNAPSHOT_VERIFY_INTERVAL_MS : 0,
+                                            .damaged = &s->status->snapshot_damaged,
+                                            .progress = &s->status->snapshot_progress};
+    int error = snapshots_open(&config, &s->execute.snapshots);
     if (!error && !c->durable && (c->node_count > 1 || g->arbiter == CONFIG_ARBITER_ETCD)) {
         snprintf(path, sizeof path, "%s/tmp/" TRAIL_NAME, g->data_dir);
         error = trail_open(path, g->retain_bytes, &s->execute.trail);

@@ -6,8 +6,9 @@
  *   idle --adopt--------------------> finishing
  *
  * Vocabulary
- *   local     the newest snapshot this node would start from: DIR/snapshot-<seq, 16 hex digits>.
- *             It gets that name only when it is whole and synced, and its elders go after it came
+ *   local     the newest snapshot this node would start from: a chain of files in DIR
+ *             (runtime/snapshot/chain.h). A file gets its name only when it is complete and synced,
+ *             and the files that it replaces are deleted after that
  *   for peers a file at a path the caller names, not synced
  *
  * Threads: the dataplane's lcore calls everything but open, newest and close; the keeper thread
@@ -22,16 +23,30 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define SNAPSHOTS_PATH_MAX 512
+#include "runtime/snapshot/hashes.h"
+
+#define SNAPSHOTS_PATH_MAX SNAPSHOT_PATH_BYTES
 
 struct snapshots;
 
 #define SNAPSHOTS_RING_BYTES (4u << 20) /* do for the state */
 
-/* `directory` holds the local snapshots ("" or NULL: this node keeps none); made if missing, what
- * an earlier process left half written is removed. `ring_bytes`, a power of two, may wait to be
- * written. 0, MRN_ERR_IO or MRN_ERR_NO_MEMORY. */
-int snapshots_open(const char *directory, uint32_t ring_bytes, struct snapshots **ret_snapshots);
+struct snapshots_config {
+    const char *directory; /* of the local snapshots; NULL: there are none */
+    uint32_t ring_bytes;   /* that may wait to be written; a power of two */
+    /* The directory is the caller's, and its snapshots end with the process: they are not synced,
+     * and snapshots_close deletes them. */
+    bool is_temporary;
+    /* The local snapshot is read back this often, in the background; 0: never. If it is damaged,
+     * *damaged is set. */
+    uint64_t verify_interval_ms;
+    _Atomic bool *damaged;
+    _Atomic uint64_t *progress; /* incremented as a snapshot advances; may be NULL */
+};
+
+/* Creates the directory if it is missing, and removes what an earlier process left half written.
+ * 0, MRN_ERR_IO or MRN_ERR_NO_MEMORY. */
+int snapshots_open(const struct snapshots_config *config, struct snapshots **ret_snapshots);
 
 /* Abandons what is under way, joins the thread. NULL is allowed. Blocks for one write at most. */
 void snapshots_close(struct snapshots *snapshots);
@@ -56,6 +71,13 @@ int snapshots_write(void *snapshots, const void *bytes, size_t length_bytes);
 /* All bytes were given; they are the state at epoch `seq`. */
 void snapshots_end(struct snapshots *snapshots, uint64_t seq);
 
+/* The same for an indexed local file: a delta on `parent` in the chain of the full file at
+ * `full_seq`, or a full file if `parent` is NULL. It is read back before it replaces anything, and
+ * fails with MRN_ERR_CORRUPT if it or the chain is damaged. The hashes must stay until
+ * snapshots_poll reports the outcome. */
+void snapshots_end_indexed(struct snapshots *snapshots, const struct snapshot_hashes *hashes,
+                           const struct snapshot_hashes *parent, uint64_t full_seq);
+
 /* What was begun can't be finished, for this reason; its file is removed, snapshots_poll tells. */
 void snapshots_abandon(struct snapshots *snapshots, int error);
 
@@ -66,6 +88,7 @@ struct snapshots_done {
     int error; /* 0: complete */
     bool local, adopted;
     uint64_t seq;
+    uint64_t bytes;                /* written */
     char path[SNAPSHOTS_PATH_MAX]; /* where it lies now */
 };
 

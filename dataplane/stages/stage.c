@@ -395,6 +395,8 @@ static void *run(void *argument) {
         storage_close(s->gossip.storage); /* by the thread whose writes it waits for */
         s->gossip.storage = NULL;
     }
+    if (runs(w, STAGE_EXECUTE) && atomic_load(&s->stop) && atomic_load(&s->saves))
+        stage_state_save(s);
     return NULL;
 }
 
@@ -455,8 +457,9 @@ bool stage_poll(struct stage *s) {
     return work != 0;
 }
 
-void stage_stop(struct stage *s) {
-    atomic_store_explicit(&s->stop, true, memory_order_relaxed);
+void stage_stop(struct stage *s, bool save) {
+    atomic_store(&s->saves, save);
+    atomic_store(&s->stop, true);
 }
 
 uint64_t stage_pass_ns(const struct stage *s) {

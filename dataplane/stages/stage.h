@@ -74,7 +74,9 @@ bool stage_poll(struct stage *stage);
 
 /* Runs until stage_stop or a fail-stop. Returns 0, or the error of the fail-stop. */
 int stage_run(struct stage *stage);
-void stage_stop(struct stage *stage);
+/* With `save`, a node with a journal first writes a snapshot, for at most 10 s, so that its next start
+ * replays nothing. */
+void stage_stop(struct stage *stage, bool save);
 
 void stage_close(struct stage *stage);
 

@@ -1,6 +1,4 @@
-/* The state on disk and from peers: snapshots written while epochs execute, snapshots restored, and
- * the start of a node from its own disk. */
-#include <errno.h>
+/* The state on disk and from peers: snapshots written while epochs execute, and snapshots restored. */
 #include <fcntl.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -11,7 +9,10 @@
 #include "runtime/snapshot/snapshot_format.h"
 
 #define PAGES_PER_PASS 16
-#define CODE_WAIT_US 1000
+#define SAVE_MAX_NS UINT64_C(10000000000)
+#define SAVE_POLL_US 200
+#define REPLAY_MAX_NS UINT64_C(30000000000)
+#define LOAD_NS_PER_BYTE 7
 #define LOAD_MAX_NS UINT64_C(600000000000)
 #define PIECE_BYTES (RUNTIME_PAGE_BYTES + 512) /* a page with what may stand around it */
 
@@ -37,57 +38,154 @@ static void snapshot_done(struct stage *s, int error, bool local, uint64_t seq, 
     done_with_path(s, &done, &of);
 }
 
-bool stage_state_wanted(const struct stage *s) {
-    const struct execute *x = &s->execute;
-    return x->snapshot.ordered || x->local_ordered || x->handed_over;
+/* Answers the orders for which the snapshot was begun. `path` is "" for the node's own chain. */
+static void answer_orders(struct stage *s, int error, uint64_t seq, const char *path) {
+    struct execute *x = &s->execute;
+    if (x->saving.for_peer)
+        snapshot_done(s, error, false, seq, path);
+    if (x->saving.truncates)
+        snapshot_done(s, error, true, seq, "");
+    x->saving.for_peer = x->saving.truncates = false;
 }
 
-/* A snapshot begins when the last one is done: a peer's first, which is asked for now and then. */
-static void begin(struct stage *s) {
+bool stage_state_wanted(const struct stage *s) {
+    const struct execute *x = &s->execute;
+    return x->snapshot.ordered || x->local_ordered || x->saving.ordered || x->handed_over;
+}
+
+static bool is_durable(const struct stage *s) {
+    return s->setup.config->durability == CONFIG_DURABILITY_DISK;
+}
+
+/* Its state is wrong, and must not reach the disk. */
+static bool is_quarantined(const struct stage *s) {
+    struct mailbox_facts facts;
+    mailbox_facts_read(s->status, &facts);
+    return facts.quarantined_seq != 0;
+}
+
+/* An upper bound for the time that a replay takes. */
+static uint64_t busy_ns(const struct stage *s) {
+    return atomic_load_explicit(&s->status->stage_busy_ns[STAGE_EXECUTE], memory_order_relaxed);
+}
+
+void stage_state_saved(struct stage *s, uint64_t seq, uint64_t replay_ns) {
     struct execute *x = &s->execute;
-    bool local = !x->snapshot.ordered;
-    if ((local && !x->local_ordered) || x->snapshot_on || x->handed_over || x->under_way ||
-        !snapshots_idle(x->snapshots) || (x->trail && !trail_begin(x->trail, x->worker->now_ns)))
+    uint64_t load_ns = x->plan.full_bytes * LOAD_NS_PER_BYTE;
+    uint64_t allowed_ns = load_ns > REPLAY_MAX_NS ? load_ns : REPLAY_MAX_NS;
+    x->saving.seq = seq;
+    x->saving.due_busy_ns = busy_ns(s) + (replay_ns < allowed_ns ? allowed_ns - replay_ns : 0);
+}
+
+static bool is_idle(const struct execute *x) {
+    return !x->snapshot_on && !x->handed_over && snapshots_idle(x->snapshots);
+}
+
+/* The node needs a snapshot for itself if its chain is damaged, or if a replay would take long. */
+static void order_own_snapshot(struct stage *s) {
+    struct execute *x = &s->execute;
+    bool damaged = atomic_load_explicit(&s->status->snapshot_damaged, memory_order_relaxed);
+    if ((!damaged && busy_ns(s) < x->saving.due_busy_ns) || !is_idle(x))
         return;
-    x->trail_on = x->trail != NULL;
-    if (runtime_snapshot_begin(x->runtime))
-        return;
-    const char *path = local ? "" : x->snapshot.path.text;
-    int error = snapshots_begin(x->snapshots, local ? NULL : path);
-    if (local)
-        x->local_ordered = false;
-    else
-        x->snapshot.ordered = false;
+    if (damaged) {
+        atomic_store(&s->status->snapshot_damaged, false);
+        snapshot_plan_clear(&x->plan);
+    }
+    x->saving.ordered |= is_durable(s) && !is_quarantined(s) &&
+                         (damaged || runtime_has(x->runtime, FEATURE_DELTA_SNAPSHOTS));
+    stage_state_saved(s, damaged ? 0 : x->saving.seq, 0); /* a failure is not retried at once */
+}
+
+/* `path`: NULL for a local snapshot. */
+static int begin_file(struct stage *s, const char *path, bool indexed) {
+    struct execute *x = &s->execute;
+    int error = indexed ? snapshot_plan_begin(&x->plan, x->runtime, x->saving.stopping) : 0;
+    if (!error)
+        error = snapshots_begin(x->snapshots, path);
     if (error) {
         runtime_snapshot_abandon(x->runtime);
-        snapshot_done(s, error, local, 0, path);
+        snapshot_plan_end(&x->plan, 0);
+    }
+    x->snapshot_on = !error;
+    return error;
+}
+
+/* A snapshot begins when the last one is done. With deltas, one snapshot serves all orders. Without
+ * them, a peer gets a file of its own, and comes first. */
+static void begin(struct stage *s) {
+    struct execute *x = &s->execute;
+    if (!stage_state_wanted(s) || !is_idle(x) || x->under_way || x->unfinished_seq ||
+        (x->trail && !trail_begin(x->trail, x->worker->now_ns)))
         return;
-    }
-    x->snapshot_on = true;
-    if (local) { /* gossip notes, before it hears of the next epoch, what a replay needs */
-        struct runtime_facts facts;
-        runtime_facts(x->runtime, &facts);
-        struct done done = {.kind = DONE_SNAPSHOT_BEGUN, .seq = facts.exec_seq};
-        stage_done(s, &done);
-    }
+    x->trail_on = x->trail != NULL;
+    uint64_t seq = runtime_exec_seq(x->runtime);
+    bool indexed = runtime_has(x->runtime, FEATURE_DELTA_SNAPSHOTS);
+    bool local = indexed || !x->snapshot.ordered;
+    bool is_current =
+        seq && seq == x->saving.seq && local && (x->plan.newest || !x->snapshot.ordered);
+    if (!is_current && runtime_snapshot_begin(x->runtime))
+        return;
+    x->saving.for_peer = x->snapshot.ordered;
+    x->saving.truncates = local && x->local_ordered;
+    x->snapshot.ordered = false;
+    x->local_ordered &= !local;
+    x->saving.ordered &= !local;
+    if (x->saving
+            .truncates) /* gossip notes what a replay needs, before it hears of the next epoch */
+        stage_done(s, &(struct done){.kind = DONE_SNAPSHOT_BEGUN, .seq = seq});
+    int error = is_current ? 0 : begin_file(s, local ? NULL : x->snapshot.path.text, indexed);
+    if (!x->snapshot_on)
+        answer_orders(s, error, seq, "");
 }
 
 static uint32_t write_some(struct stage *s) {
     struct execute *x = &s->execute;
+    const struct snapshot_plan *plan = &x->plan;
     size_t room = snapshots_room_bytes(x->snapshots) / PIECE_BYTES;
     uint32_t pages = room < PAGES_PER_PASS + 1 ? (uint32_t)room : PAGES_PER_PASS + 1;
     if (pages < 2) /* head or tail may come with the last page */
         return 0;
     struct runtime_snapshot_info info;
-    int more = runtime_snapshot_step(x->runtime, pages - 1, snapshots_write, x->snapshots, &info);
+    int more = runtime_snapshot_step_since(x->runtime, plan->parent, plan->next, pages - 1,
+                                           snapshots_write, x->snapshots, &info);
+    atomic_fetch_add_explicit(&s->status->snapshot_progress, 1, memory_order_relaxed);
     if (more > 0)
         return pages;
     x->snapshot_on = false;
     if (more < 0)
         snapshots_abandon(x->snapshots, more); /* told when it is done */
+    else if (plan->next)
+        snapshots_end_indexed(x->snapshots, plan->next, plan->parent,
+                              plan->full ? plan->full->seq : 0);
     else
         snapshots_end(x->snapshots, info.seq);
     return 1;
+}
+
+static void abandon(struct execute *x) {
+    if (!x->snapshot_on)
+        return;
+    runtime_snapshot_abandon(x->runtime);
+    snapshots_abandon(x->snapshots, MRN_ERR_CLOSED);
+    x->snapshot_on = false;
+}
+
+static void written(struct stage *s, const struct snapshots_done *d) {
+    struct execute *x = &s->execute;
+    bool broke_chain = d->error == MRN_ERR_CORRUPT && x->plan.parent;
+    snapshot_plan_end(&x->plan, d->error || !x->plan.next ? 0 : d->bytes);
+    if (broke_chain) { /* the same orders get a full file */
+        snapshot_plan_clear(&x->plan);
+        x->saving.seq = 0;
+        x->snapshot.ordered |= x->saving.for_peer;
+        x->local_ordered |= x->saving.truncates;
+        x->saving.ordered = true;
+        x->saving.for_peer = x->saving.truncates = false;
+        return;
+    }
+    if (!d->error && d->local)
+        stage_state_saved(s, d->seq, 0);
+    answer_orders(s, d->error, d->seq, d->local ? "" : d->path);
 }
 
 /* ---- restoring ---- */
@@ -127,29 +225,18 @@ void stage_tell_restored(struct stage *s) {
     stage_step(s, &event);
 }
 
-/* The state is whole, and this node is not what made it. */
-static bool of_another_program(int error) {
-    return error == MRN_ERR_MISMATCH || error == MRN_ERR_UNSUPPORTED;
-}
-
-/* `ret_why` (RUNTIME_TEXT_BYTES): what is wrong with it, and what to do. */
-static int load(struct stage *s, const char *path, char *ret_why) {
-    struct runtime_facts facts;
-    runtime_facts(s->execute.runtime, &facts);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0) {
-        snprintf(ret_why, RUNTIME_TEXT_BYTES, "cannot open it: %s", strerror(errno));
-        return MRN_ERR_IO;
-    }
+/* Loads a peer's snapshot or a dump. EXISTS: this node went further while it came. */
+static int load(struct stage *s, const char *path) {
+    struct execute *x = &s->execute;
     struct snapshot_head head;
-    ssize_t n = pread(fd, &head, sizeof head, 0);
-    int error = n != sizeof head ? MRN_ERR_CORRUPT
-                : head.seq <= facts.exec_seq
-                    ? MRN_ERR_EXISTS /* we went further while it came */
-                    : runtime_restore_file(s->execute.runtime, fd, &s->execute.restored);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return MRN_ERR_IO;
+    int error = pread(fd, &head, sizeof head, 0) != sizeof head ? MRN_ERR_CORRUPT
+                : head.seq <= runtime_exec_seq(x->runtime)
+                    ? MRN_ERR_EXISTS
+                    : runtime_restore_file(x->runtime, fd, &x->restored);
     close(fd);
-    if (!of_another_program(error) || !runtime_snapshot_differs(s->execute.runtime, &head, ret_why))
-        snprintf(ret_why, RUNTIME_TEXT_BYTES, "%s", mrn_error_text(error));
     return error;
 }
 
@@ -175,23 +262,19 @@ static void announce_load(struct stage *s) {
 /* Nothing is executed from the order on. */
 static void restore(struct stage *s) {
     struct execute *x = &s->execute;
-    if (x->snapshot_on) {
-        runtime_snapshot_abandon(x->runtime);
-        snapshots_abandon(x->snapshots, MRN_ERR_CLOSED);
-        x->snapshot_on = false;
-    }
+    abandon(x);
     if (!snapshots_idle(x->snapshots))
         return; /* at the next poll */
-    char why[RUNTIME_TEXT_BYTES];
     announce_load(s);
-    int error = load(s, x->restore.path.text, why);
+    int error = load(s, x->restore.path.text);
     if (error) {
         struct runtime_facts facts;
         runtime_facts(x->runtime, &facts);
         restore_done(s, error == MRN_ERR_EXISTS ? 0 : error, false, facts.exec_seq);
-    } else if (s->setup.config->durability == CONFIG_DURABILITY_DISK) {
+    } else if (is_durable(s)) {
         /* A node that starts again must find on its disk what the replica builds on from here. (The
          * storage is gossip's: at the end it may be closed by now.) */
+        snapshot_plan_clear(&x->plan);
         snapshots_adopt(x->snapshots, x->restore.path.text, x->restored.seq);
         x->restore.ordered = false;
     } else
@@ -199,12 +282,16 @@ static void restore(struct stage *s) {
 }
 
 static void finished(struct stage *s, const struct snapshots_done *d) {
-    if (!d->adopted)
-        snapshot_done(s, d->error, d->local, d->seq, d->path);
-    else if (d->error)
+    if (!d->adopted) {
+        written(s, d);
+    } else if (d->error) {
         stage_fail(s, d->error, "a restored snapshot cannot be kept on disk");
-    else
+    } else {
+        s->execute.plan.full_bytes = snapshot_stream_bytes(s->execute.restored.page_count);
+        stage_state_saved(s, d->seq, 0);
+        atomic_store(&s->status->snapshot_history_seq, d->seq);
         restore_done(s, 0, true, d->seq);
+    }
 }
 
 static void look_at_trail(struct stage *s) {
@@ -244,100 +331,54 @@ uint32_t stage_state_poll(struct stage *s) {
     }
     if (x->trail_on)
         look_at_trail(s);
+    order_own_snapshot(s);
     begin(s);
     if (x->snapshot_on)
         work += write_some(s);
     return work;
 }
 
-/* ---- the start ---- */
+/* ---- stopping ---- */
 
-static int replay_step(void *context, struct replica_event *event) {
-    struct stage *s = context;
-    stage_step(s, event);
-    while (!atomic_load(&s->failed) && (stage_execute_waits(s) || s->execute.waits)) {
-        stage_execute_poll(s);
-        stage_done_poll(s);
-        if (s->execute.waits && s->setup.interrupted && *s->setup.interrupted)
-            return MRN_ERR_CLOSED;
-        if (s->execute.waits) /* the thread that makes machine code needs the core */
-            (void)usleep(CODE_WAIT_US);
-    }
-    return atomic_load(&s->failed) ? MRN_ERR_MISMATCH : 0;
+static void pause_after_result(void *runtime, const struct runtime_result *result) {
+    (void)result;
+    runtime_pause(runtime);
 }
 
-static int start_from_snapshot(struct stage *s, char *ret_error) {
-    char path[SNAPSHOTS_PATH_MAX];
-    uint64_t seq;
-    if (!snapshots_newest(s->execute.snapshots, path, &seq))
-        return 0;
-    char why[RUNTIME_TEXT_BYTES];
-    int error = load(s, path, why);
-    if (of_another_program(error))
-        snprintf(ret_error, NET_TEXT_BYTES, "%.160s: %s", path, why);
-    else if (error)
-        snprintf(ret_error, NET_TEXT_BYTES,
-                 "%.160s: %s; the journal is cut below it: start in an empty directory to get the "
-                 "state from peers",
-                 path, why);
-    if (error)
-        return error;
-    stage_tell_restored(s);
-    return atomic_load(&s->failed) ? MRN_ERR_MISMATCH : 0;
+/* A snapshot cannot begin within an epoch. Gateways get these results from other nodes, or after the
+ * restart. */
+static bool complete_epoch(struct stage *s, uint64_t end_ns) {
+    struct execute *x = &s->execute;
+    int result = x->under_way;
+    while (result > 0 && stage_clock_ns() < end_ns) {
+        const struct delivery *d = &s->deliveries[x->waiting.delivery];
+        struct runtime_epoch epoch = runtime_epoch_of(d->epoch, d->hash);
+        epoch.bodies = x->bodies;
+        epoch.body_count = d->count;
+        result = runtime_execute_epoch(x->runtime, &epoch, pause_after_result, x->runtime);
+    }
+    x->under_way = result != 0;
+    x->unfinished_seq = 0;
+    return !x->under_way;
 }
 
-struct covering {
-    struct storage *storage;
-    int error;
-};
-
-static void cover_range(void *user, const struct runtime_range_facts *range) {
-    struct covering *c = user;
-    if (!c->error)
-        c->error = storage_covered(c->storage, range->range, range->executed);
-}
-
-int stage_state_start(struct stage *s, const struct replica_config *config, char *ret_error) {
-    char text[JOURNAL_TEXT_BYTES];
-    struct gossip *g = &s->gossip;
-    g->replica = replica_init(g->replica_memory, config, g->worker->now_ns);
-    if (!g->storage)
-        return 0;
-    int error = start_from_snapshot(s, ret_error);
-    /* Who remembers nothing learns it from peers; who says to remember all must have this. */
-    if (!error && !config->amnesiac &&
-        runtime_exec_seq(s->execute.runtime) < s->setup.identity->restored_seq) {
-        snprintf(ret_error, NET_TEXT_BYTES,
-                 "this cluster begins with the state of epoch %llu, and %.300s/snapshots does not "
-                 "hold it: restore the directory anew, or start in an empty one to get it from "
-                 "peers",
-                 (unsigned long long)s->setup.identity->restored_seq, s->setup.config->data_dir);
-        return MRN_ERR_NOT_FOUND;
+void stage_state_save(struct stage *s) {
+    struct execute *x = &s->execute;
+    struct snapshots_done d;
+    uint64_t end_ns = stage_clock_ns() + SAVE_MAX_NS;
+    if (!is_durable(s) || atomic_load(&s->failed) || x->handed_over || is_quarantined(s) ||
+        !runtime_has(x->runtime, FEATURE_DELTA_SNAPSHOTS) || !complete_epoch(s, end_ns))
+        return;
+    if (x->plan.newest) /* otherwise the file in progress is the quickest way to a chain */
+        abandon(x);
+    x->snapshot.ordered = x->local_ordered = x->saving.for_peer = x->saving.truncates = false;
+    x->saving.stopping = x->saving.ordered = true;
+    while ((x->saving.ordered || !is_idle(x)) && stage_clock_ns() < end_ns) {
+        if (snapshots_poll(x->snapshots, &d))
+            written(s, &d);
+        order_own_snapshot(s);
+        begin(s);
+        if (!x->snapshot_on || !write_some(s))
+            (void)usleep(SAVE_POLL_US);
     }
-    if (error) {
-        if (atomic_load(&s->failed))
-            snprintf(ret_error, NET_TEXT_BYTES, "%s", s->failed_text);
-        return error;
-    }
-    struct runtime_facts facts;
-    struct covering covering = {.storage = g->storage};
-    runtime_facts(s->execute.runtime, &facts);
-    runtime_ranges(s->execute.runtime, cover_range, &covering);
-    if (covering.error)
-        return covering.error;
-    struct storage_replay replay = {.step = replay_step,
-                                    .body_key = &s->body_key,
-                                    .context = s,
-                                    .snapshot_seq = facts.exec_seq};
-    error = storage_replay(g->storage, &replay, text);
-    if (!error) {
-        struct replica_event event = {.kind = REPLICA_EVENT_REPLAY_END};
-        error = replay_step(s, &event);
-        snprintf(text, sizeof text, "the journal's end");
-    }
-    if (error)
-        snprintf(ret_error, NET_TEXT_BYTES, "%.*s%s%.150s", NET_TEXT_BYTES - 160, text,
-                 atomic_load(&s->failed) ? ": " : "",
-                 atomic_load(&s->failed) ? s->failed_text : "");
-    return error;
 }

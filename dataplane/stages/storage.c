@@ -53,7 +53,7 @@ struct storage {
     uint64_t released;                   /* position to release up to; NO_POSITION: it is done */
     struct covered covered[COVERED_MAX]; /* oldest first */
     uint32_t covered_count;
-    uint64_t uncovered; /* position where the snapshot's cover ends, as the replay sees it */
+    struct storage_epochs epochs;
     uint64_t replay_at; /* position of the record being replayed */
     uint32_t level;     /* told before there was a journal */
     const struct storage_replay *replay;
@@ -80,6 +80,20 @@ static const uint8_t *epoch_of(const uint8_t *bytes, uint32_t length_bytes) {
     return bytes + 8;
 }
 
+static void note_epoch(struct storage_epochs *epochs, const uint8_t *record) {
+    const struct wire_epoch_head *head = (const void *)(record + 8);
+    uint64_t commit_seq;
+    memcpy(&commit_seq, record, sizeof commit_seq);
+    if (!epochs->first_seq || head->seq < epochs->first_seq || head->seq > epochs->last_seq + 1)
+        epochs->first_seq = head->seq;
+    epochs->last_seq = head->seq;
+    epochs->commit_seq = commit_seq > epochs->commit_seq ? commit_seq : epochs->commit_seq;
+}
+
+struct storage_epochs storage_epochs(const struct storage *s) {
+    return s->epochs;
+}
+
 static int look_at(void *context, enum journal_kind kind, uint64_t position, const uint8_t *bytes,
                    uint32_t length_bytes) {
     struct storage *s = context;
@@ -97,6 +111,8 @@ static int look_at(void *context, enum journal_kind kind, uint64_t position, con
         return 0;
     case JOURNAL_EPOCH:
         epoch = epoch_of(bytes, length_bytes);
+        if (epoch)
+            note_epoch(&s->epochs, bytes);
         return epoch ? replay_plan_epoch(s->plan, epoch) : MRN_ERR_CORRUPT;
     case JOURNAL_BODY:
         if (length_bytes < sizeof id)
@@ -169,8 +185,6 @@ static int replay_epoch(struct storage *s, const uint8_t *bytes, uint32_t length
     event.replay_epoch.bytes = bytes + 8;
     event.replay_epoch.length_bytes = length_bytes - 8;
     s->epoch_position[head->seq % s->config.log_epochs] = s->replay_at;
-    if (head->seq > s->replay->snapshot_seq && s->uncovered == NO_POSITION)
-        s->uncovered = s->replay_at;
     return s->replay->step(s->replay->context, &event);
 }
 
@@ -235,7 +249,6 @@ int storage_replay(struct storage *s, const struct storage_replay *replay, char 
                                     .busy_never_yields = s->config.caller_yields};
     s->replay = replay;
     replay_plan_begins(s->plan, replay->snapshot_seq);
-    s->uncovered = NO_POSITION;
     int error = journal_open(&config, replay_record, s, &s->journal, text);
     s->replay = NULL;
     replay_plan_free(s->plan);
@@ -247,7 +260,8 @@ int storage_replay(struct storage *s, const struct storage_replay *replay, char 
     s->base = s->base_before = journal_next(s->journal);
     s->next += s->base;
     s->cut_bytes = journal_offset_bytes(s->journal, journal_first(s->journal));
-    s->covered_bytes = journal_offset_bytes(s->journal, s->uncovered);
+    /* Most snapshots do not truncate the journal, so frequent restarts must not reset this. */
+    s->covered_bytes = s->cut_bytes;
     s->end_bytes = journal_offset_bytes(s->journal, NO_POSITION);
     return 0;
 }

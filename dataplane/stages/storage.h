@@ -48,6 +48,13 @@ int storage_open(const struct storage_config *config, struct storage **ret_stora
 /* Did the journal hold a promise, so that this store's memory is whole (protocol.md §7)? */
 bool storage_promised(const struct storage *storage);
 
+/* The journal's last run of consecutive epochs; all zero if it has no epoch. */
+struct storage_epochs {
+    uint64_t first_seq, last_seq;
+    uint64_t commit_seq; /* the greatest that one of its records calls committed */
+};
+struct storage_epochs storage_epochs(const struct storage *storage);
+
 /* Before the replay: the state it begins with has executed everything of `range` below `position`;
  * such bodies are not handed out. 0 or NO_MEMORY. */
 int storage_covered(struct storage *storage, uint64_t range, uint32_t position);
@@ -89,7 +96,7 @@ uint64_t storage_waiting_ns(const struct storage *storage, uint64_t now_ns);
 /* journal_fd of its journal. */
 int storage_fd(const struct storage *storage);
 
-/* Bytes of the journal's files, padding and all, that the newest local snapshot does not cover. */
+/* Bytes of the journal's files, padding and all, since the last storage_cut or else its beginning. */
 uint64_t storage_grown_bytes(const struct storage *storage);
 
 /* The same of all that was not let go. */

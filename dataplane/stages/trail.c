@@ -26,7 +26,7 @@ int trail_open(const char *path, uint64_t bytes_max, struct trail **ret_trail) {
         return MRN_ERR_NO_MEMORY;
     trail->bytes_max = bytes_max;
     snprintf(trail->path, sizeof trail->path, "%s", path);
-    int error = snapshots_open(NULL, RING_BYTES, &trail->file);
+    int error = snapshots_open(&(struct snapshots_config){.ring_bytes = RING_BYTES}, &trail->file);
     if (error)
         free(trail);
     else

@@ -14,6 +14,9 @@ task_legacy_set = custom_target('task_legacy_set', input: 'tasks/legacy.proto', 
 task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task_legacy_set.c', capture: true,
   command: [embed_py, 'task_legacy_set', '@INPUT@'])
 
+# The control plane reads snapshot files without the rest of the runtime.
+snapshot_chain_lib = static_library('snapshot_chain', 'snapshot/chain.c', 'snapshot/cursor.c', 'snapshot/hashes.c',
+  include_directories: root_inc, dependencies: proto_dep)
 runtime_lib = static_library('runtime',
   'capacity.c', 'derive.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
@@ -39,7 +42,7 @@ runtime_lib = static_library('runtime',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
   task_legacy,
   task_schema[0], objects: task_schema_lib.extract_all_objects(recursive: false),
-  include_directories: root_inc,
+  include_directories: root_inc, link_with: snapshot_chain_lib,
   dependencies: [common_dep, proto_dep, protobuf_c_dep, schema_dep, wasm_dep, dependency('threads')])
 # With planted bugs (lib/common/mutant.h) they are compiled anew, for the simulator.
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',

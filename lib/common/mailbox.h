@@ -46,7 +46,7 @@ enum mailbox_up_kind {
     /* SEAL(range, end) of `owner` was executed here: record it in the arbiter */
     MAILBOX_UP_RANGE_SEALED,
     /* answer to DOWN_SNAPSHOT_TAKE: the file at `text` is complete and holds the state at epoch
-     * `seq`, or error < 0 */
+     * `seq`, or error < 0. An empty `text` stands for the node's own chain of snapshot files */
     MAILBOX_UP_SNAPSHOT_READY,
     /* peers no longer keep what we lack: get a snapshot newer than `seq` from a peer */
     MAILBOX_UP_NEED_SNAPSHOT,
@@ -402,6 +402,10 @@ struct mailbox_status {
     _Atomic bool link_lost; /* of the interface; none: false */
     _Atomic uint64_t link_losses;
     _Atomic uint64_t trails_lost;
+    _Atomic uint64_t snapshot_progress; /* changes while any snapshot is being written */
+    /* The journal continues every snapshot from this epoch on; 0: it starts with the first epoch. */
+    _Atomic uint64_t snapshot_history_seq;
+    _Atomic bool snapshot_damaged; /* set by any reader of the chain; the dataplane rewrites it */
     /* share of the last second with work, in millionths */
     _Atomic uint64_t lcore_busy_ppm[MAILBOX_LCORES_MAX];
     /* time with work, of all threads: ingress, gossip, fetch, execute */

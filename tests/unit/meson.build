@@ -4,7 +4,7 @@ slow_unit = ['unit', 'slow']
 cmocka_dep = declare_dependency(dependencies: dependency('cmocka'), compile_args: get_option('optimization') == '3' ? ['-O1', '-g1'] : [])
 scarce_dep = declare_dependency(sources: files('scarce.c'), link_args: ['-Wl,--wrap=malloc', '-Wl,--wrap=calloc', '-Wl,--wrap=realloc'])
 # tests/unit/<room>/ mirrors the tree; each adds its own tests with suite: 'unit'.
-foreach room : ['common', 'proto', 'config', 'security', 'schema', 'applications', 'wasm', 'replica', 'net', 'handshakes', 'journal', 'runtime', 'stages', 'gateway', 'controlplane', 'ctl', 'reader', 'rust', 'typescript']
+foreach room : ['common', 'proto', 'config', 'security', 'schema', 'applications', 'wasm', 'replica', 'net', 'handshakes', 'journal', 'runtime', 'stages', 'node', 'gateway', 'controlplane', 'ctl', 'reader', 'rust', 'typescript']
   if fs.exists(room / 'meson.build')
     subdir(room)
   endif

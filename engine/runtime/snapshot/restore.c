@@ -8,7 +8,6 @@
 #include "runtime/internal.h"
 #include "runtime/snapshot/snapshot_format.h"
 
-#define RECORD_BYTES (sizeof(uint64_t) + STATE_PAGE_BYTES) /* a page behind its number */
 #define PART_RECORDS 512 /* taken by one thread at a time: 2 MiB */
 #define READ_RECORDS 32  /* at once: they stay in the cache until they are hashed */
 
@@ -117,26 +116,22 @@ struct filling {
     _Atomic int error;
 };
 
-static uint64_t record_at(uint64_t record) {
-    return sizeof(struct snapshot_head) + record * RECORD_BYTES;
-}
-
 /* How many records lie between head and tail; CORRUPT when they do not come out even. */
 static int records_count(const struct runtime_source *source, const struct state *state,
                          uint64_t *ret_count) {
-    const uint64_t around = record_at(0) + sizeof(uint64_t) + sizeof(struct snapshot_tail);
+    const uint64_t around = snapshot_stream_bytes(0);
     uint64_t count = source->length_bytes < around ? 0 : source->length_bytes - around;
-    if (source->length_bytes < around || count % RECORD_BYTES != 0 ||
-        count / RECORD_BYTES > state->page_count)
+    if (source->length_bytes < around || count % SNAPSHOT_RECORD_BYTES != 0 ||
+        count / SNAPSHOT_RECORD_BYTES > state->page_count)
         return MRN_ERR_CORRUPT;
-    *ret_count = count / RECORD_BYTES;
+    *ret_count = count / SNAPSHOT_RECORD_BYTES;
     return 0;
 }
 
 /* Where each part begins: what lies between two bounds is one thread's. */
 static int bounds_read(struct filling *f) {
     for (uint32_t i = 0; i < f->part_count; i++) {
-        uint64_t at = record_at((uint64_t)i * PART_RECORDS), *page = &f->bounds[i];
+        uint64_t at = snapshot_record_at((uint64_t)i * PART_RECORDS), *page = &f->bounds[i];
         int error = read_exactly(f->source, at, page, sizeof *page);
         if (error != 0)
             return error;
@@ -165,12 +160,12 @@ static int records_take(struct filling *f, uint64_t first, uint32_t count, const
     const void *bytes[READ_RECORDS];
     for (uint32_t i = 0; i < count; i++) {
         uint64_t page;
-        memcpy(&page, records + i * RECORD_BYTES, sizeof page);
+        memcpy(&page, records + i * SNAPSHOT_RECORD_BYTES, sizeof page);
         if (page < *next || page >= bound)
             return MRN_ERR_CORRUPT;
         *next = page + 1;
         pages[i] = (uint32_t)page;
-        bytes[i] = records + i * RECORD_BYTES + sizeof page;
+        bytes[i] = records + i * SNAPSHOT_RECORD_BYTES + sizeof page;
     }
     if (pages[count - 1] - pages[0] == count - 1) /* not a fault for each */
         (void)runtime_state_ready(f->state, pages[0], count);
@@ -183,7 +178,8 @@ static int part_fill(struct filling *f, uint32_t part, uint8_t *buffer) {
     uint64_t end = first + PART_RECORDS < f->record_count ? first + PART_RECORDS : f->record_count;
     for (uint32_t count; first < end; first += count) {
         count = end - first < READ_RECORDS ? (uint32_t)(end - first) : READ_RECORDS;
-        int error = read_exactly(f->source, record_at(first), buffer, count * RECORD_BYTES);
+        int error = read_exactly(f->source, snapshot_record_at(first), buffer,
+                                 count * SNAPSHOT_RECORD_BYTES);
         if (error == 0)
             error = records_take(f, first, count, buffer, &next, f->bounds[part + 1]);
         if (error != 0)
@@ -194,14 +190,14 @@ static int part_fill(struct filling *f, uint32_t part, uint8_t *buffer) {
 
 static void parts_fill(void *context) {
     struct filling *f = context;
-    uint8_t *buffer = runtime_state_reserve(READ_RECORDS * RECORD_BYTES);
+    uint8_t *buffer = runtime_state_reserve(READ_RECORDS * SNAPSHOT_RECORD_BYTES);
     int error = buffer == NULL ? MRN_ERR_NO_MEMORY : 0;
     for (uint32_t part; error == 0 && atomic_load(&f->error) == 0 &&
                         (part = atomic_fetch_add(&f->next_part, 1)) < f->part_count;)
         error = part_fill(f, part, buffer);
     if (error != 0)
         atomic_store(&f->error, error);
-    runtime_state_release(buffer, READ_RECORDS * RECORD_BYTES);
+    runtime_state_release(buffer, READ_RECORDS * SNAPSHOT_RECORD_BYTES);
 }
 
 static int pages_read(const struct runtime_source *source, const struct runtime_crew *crew,
@@ -229,10 +225,10 @@ static int pages_read(const struct runtime_source *source, const struct runtime_
 static int tail_check(const struct runtime_source *source, const struct snapshot_head *head,
                       uint64_t record_count, struct snapshot_tail *ret_tail) {
     uint64_t mark;
-    int error = read_exactly(source, record_at(record_count), &mark, sizeof mark);
+    int error = read_exactly(source, snapshot_record_at(record_count), &mark, sizeof mark);
     if (error == 0)
-        error =
-            read_exactly(source, record_at(record_count) + sizeof mark, ret_tail, sizeof *ret_tail);
+        error = read_exactly(source, snapshot_record_at(record_count) + sizeof mark, ret_tail,
+                             sizeof *ret_tail);
     if (error != 0)
         return error;
     struct wire_hash sum = wire_hash_blake2b_pair(head, sizeof *head, ret_tail,

@@ -8,8 +8,13 @@
 #define MAROON_RUNTIME_RESTORE_FILE_H
 
 #include "runtime/runtime.h"
+#include "runtime/snapshot/chain.h"
 
 /* `fd`: open for reading; its position does not matter and stays. */
 int runtime_restore_file(struct runtime *runtime, int fd, struct runtime_snapshot_info *ret_info);
+
+/* The same from the files of a chain. */
+int runtime_restore_chain(struct runtime *runtime, struct snapshot_chain *chain,
+                          struct runtime_snapshot_info *ret_info);
 
 #endif

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <sys/mman.h>
 
-#include "runtime/snapshot/snapshot_format.h"
+#include "runtime/snapshot/incremental.h"
 
 /* All pages that were touched, eight at a time. Flags of others are not written: where the state has much room
  * left, the system would have to make memory for them here. */
@@ -76,6 +76,8 @@ struct writer {
     struct runtime_snapshot *snapshot;
     runtime_write_callback write;
     void *user;
+    const struct snapshot_hashes *parent;
+    struct snapshot_hashes *hashes;
 };
 
 static int writer_flush(struct writer *writer) {
@@ -147,34 +149,41 @@ static void head_make(const struct runtime *runtime, struct snapshot_head *head)
     head->checksum = wire_hash_blake2b(head, offsetof(struct snapshot_head, checksum));
 }
 
-/* Writes the page as it was at begin, unless it is all zeros. Returns 1 when written, 0, or an
- * error. */
+/* The work of a step is counted in looks at unused pages. */
+#define LOOKS_PER_PAGE 1024      /* that is written or hashed */
+#define LOOKS_PER_SKIPPED_PAGE 8 /* that the parent has */
+
+/* Writes the page as it was at begin, unless it is all zeros or the parent has it. Returns the work
+ * that this took, or an error. */
 static int page_write(struct runtime *runtime, uint32_t page, struct writer *writer) {
     struct runtime_snapshot *snapshot = &runtime->snapshot;
     struct state *state = &runtime->state;
     uint64_t at = (uint64_t)page << STATE_PAGE_SHIFT;
     uint8_t flags = state->flags[page];
     if (!(flags & (STATE_PAGE_PENDING | STATE_PAGE_SAVED)))
-        return 0;
+        return 1;
     const uint8_t *bytes = (flags & STATE_PAGE_SAVED ? state->shadow : state->base) + at;
     bool hashed = !(flags & (STATE_PAGE_SAVED | STATE_PAGE_DIRTY));
     struct wire_hash hash =
         hashed ? state->tree.levels[0].nodes[page] : runtime_state_page_hash(bytes);
-    static const struct wire_hash zero;
-    int written = 0;
-    if (memcmp(&hash, &zero, sizeof hash) != 0) {
+    bool used = !snapshot_hash_is_zero(&hash);
+    int work = !hashed ? LOOKS_PER_PAGE : used ? LOOKS_PER_SKIPPED_PAGE : 1;
+    if (used && snapshot_hashes_differ(writer->parent, page, &hash)) {
         uint64_t number = page;
         int error = writer_put(writer, &number, sizeof number);
         if (error == 0)
             error = writer_put(writer, bytes, STATE_PAGE_BYTES);
         if (error != 0)
             return error;
-        written = 1;
-        snapshot->info.page_count++;
+        work = LOOKS_PER_PAGE;
     }
+    if (used && writer->hashes)
+        writer->hashes->pages[page] = hash;
+    snapshot->info.page_count += used;
+    snapshot->group_used |= used;
     snapshot->tree.levels[0].nodes[page] = hash;
     state->flags[page] &= (uint8_t) ~(STATE_PAGE_PENDING | STATE_PAGE_SAVED);
-    return written;
+    return work;
 }
 
 static int tail_write(struct runtime *runtime, struct writer *writer) {
@@ -190,9 +199,6 @@ static int tail_write(struct runtime *runtime, struct writer *writer) {
     int error = writer_put(writer, &end, sizeof end);
     return error != 0 ? error : writer_put(writer, &tail, sizeof tail);
 }
-
-/* Pages without content that may be passed for the price of one that is written. */
-#define LOOKS_PER_PAGE 1024
 
 /* One step; an error leaves the snapshot to be abandoned. */
 static int step(struct runtime *runtime, uint32_t pages_max, struct writer *writer) {
@@ -213,8 +219,7 @@ static int step(struct runtime *runtime, uint32_t pages_max, struct writer *writ
         int result = page_write(runtime, page, writer);
         if (result < 0)
             return result;
-        snapshot->group_used |= result > 0;
-        cost += result > 0 ? LOOKS_PER_PAGE : 1;
+        cost += (uint64_t)result;
         snapshot->next_page++;
         if (snapshot->next_page % STATE_TREE_FANOUT != 0 &&
             snapshot->next_page != snapshot->page_count)
@@ -224,14 +229,53 @@ static int step(struct runtime *runtime, uint32_t pages_max, struct writer *writ
         snapshot->group_used = false;
     }
     snapshot->info.state_hash = runtime_state_tree_finish(&snapshot->tree);
+    if (writer->hashes) {
+        writer->hashes->seq = snapshot->info.seq;
+        writer->hashes->state_hash = snapshot->info.state_hash;
+    }
     return tail_write(runtime, writer);
+}
+
+struct snapshot_hashes *runtime_snapshot_hashes_new(const struct runtime *runtime) {
+    assert(runtime->snapshot.on);
+    return snapshot_hashes_new(runtime->snapshot.page_count);
+}
+
+#define CLEAN_SAMPLES 2048
+#define DIRTY_SAMPLES 64 /* each must be hashed */
+
+uint64_t runtime_snapshot_delta_bytes(const struct runtime *runtime,
+                                      const struct snapshot_hashes *parent) {
+    const struct state *state = &runtime->state;
+    uint64_t pages = 0, stride = state->page_count / CLEAN_SAMPLES | 1;
+    for (uint64_t page = stride / 2; page < state->page_count; page += stride) {
+        const struct wire_hash *hash = &state->tree.levels[0].nodes[page];
+        if ((state->flags[page] & (STATE_PAGE_TOUCHED | STATE_PAGE_DIRTY)) == STATE_PAGE_TOUCHED &&
+            !snapshot_hash_is_zero(hash) && snapshot_hashes_differ(parent, page, hash))
+            pages += stride;
+    }
+    stride = state->dirty_count / DIRTY_SAMPLES + 1;
+    for (uint64_t i = stride / 2; i < state->dirty_count; i += stride) {
+        uint64_t page = state->dirty[i];
+        struct wire_hash hash = runtime_state_page_hash(state->base + (page << STATE_PAGE_SHIFT));
+        if (!snapshot_hash_is_zero(&hash) && snapshot_hashes_differ(parent, page, &hash))
+            pages += stride;
+    }
+    return pages * SNAPSHOT_RECORD_BYTES;
 }
 
 int runtime_snapshot_step(struct runtime *runtime, uint32_t pages_max, runtime_write_callback write,
                           void *user, struct runtime_snapshot_info *ret_info) {
+    return runtime_snapshot_step_since(runtime, NULL, NULL, pages_max, write, user, ret_info);
+}
+
+int runtime_snapshot_step_since(struct runtime *runtime, const struct snapshot_hashes *parent,
+                                struct snapshot_hashes *hashes, uint32_t pages_max,
+                                runtime_write_callback write, void *user,
+                                struct runtime_snapshot_info *ret_info) {
     if (!runtime->snapshot.on)
         return MRN_ERR_NOT_FOUND;
-    struct writer writer = {&runtime->snapshot, write, user};
+    struct writer writer = {&runtime->snapshot, write, user, parent, hashes};
     int result = runtime->stopped ? MRN_ERR_CLOSED : step(runtime, pages_max, &writer);
     if (result >= 0) {
         int error = writer_flush(&writer);

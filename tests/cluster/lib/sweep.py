@@ -13,7 +13,7 @@ KEYS = {**c.CALM, "state-bytes": "512M", "snapshot-bytes": "1M", "segment-bytes"
 
 
 def newest_snapshot(directory):
-    return max((int(path.name[-16:], 16) for path in (directory / "snapshots").glob("snapshot-" + "?" * 16)), default=0)
+    return max((int(path.name[-16:], 16) for path in (directory / "snapshots").glob("*-" + "?" * 16)), default=0)
 
 
 class Sweep:

@@ -103,7 +103,7 @@ def notify(cluster):
     node = Process("node", command, cluster.workdir, environment=manager.environment).start()
     cluster.others.append(node)
     heard = manager.listen(60, until="READY=1")
-    assert len(heard) == 1, f"ready is said first: {heard}"
+    assert all(text.startswith("EXTEND_TIMEOUT_USEC=") for text in heard[:-1]), f"ready is said first: {heard}"
     manager.listen(60, until="STATUS=leader, node 0, term 1")
     manager.drain()
     check_period(manager)

@@ -56,13 +56,13 @@ def check_dump_now(cluster, gateway, admin, store):
     for path in store.iterdir():  # the node still remembers its last dump
         shutil.rmtree(path) if path.is_dir() else path.unlink()
     dump_now(epoch)
-    temporary = cluster.others[0].workdir / ".maroon/tmp"
-    temporary.chmod(0o500)
+    snapshots = cluster.others[0].workdir / ".maroon/snapshots"
+    snapshots.chmod(0o500)
     deposit()
     assert "cannot take a snapshot" in ctl("dump", "now", "--admin", admin, status=1)
-    logged = r'file_failed path=\S*tmp/snapshot-\d+ doing=make why="Permission denied"'
+    logged = r'file_failed path=\S*snapshots/snapshot\.new doing=make why="Permission denied"'
     wait_until(lambda: re.search(logged, cluster.others[0].tail(10000)), 60, "the node logs the cause")
-    temporary.chmod(0o700)
+    snapshots.chmod(0o700)
 
 
 def check_other_commands(cluster, admin, store):

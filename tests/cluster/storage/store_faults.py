@@ -113,7 +113,7 @@ def troubled(cluster, store, arguments):
 
 
 def snapshots_of(cluster, index):
-    return [int(path.name[9:], 16) for path in (cluster.workdir / f"n{index}.data/snapshots").glob("snapshot-*")]
+    return [int(path.name[-16:], 16) for path in (cluster.workdir / f"n{index}.data/snapshots").glob("*-" + "?" * 16)]
 
 
 def lied_to(cluster, store):

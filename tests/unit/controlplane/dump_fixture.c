@@ -66,10 +66,11 @@ void dump_fixture_snapshot(const struct dump_fixture *fixture, struct snapshot_h
 
 int dump_fixture_write(const struct dump_fixture *fixture, struct dump_writer *writer,
                        struct dump_report *ret_report, char *ret_text) {
-    int fd = open(fixture->snapshot, O_RDONLY);
-    assert_true(fd >= 0);
-    int error = dump_write(writer, fd, ret_report, ret_text);
-    close(fd);
+    char culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain;
+    assert_int_equal(snapshot_chain_open(fixture->snapshot, &chain, culprit), 0);
+    int error = dump_write(writer, chain, ret_report, ret_text);
+    snapshot_chain_release(chain);
     return error;
 }
 

@@ -409,8 +409,7 @@ static void test_a_writer_killed_at_any_point(void **state) {
             if (dump_store_open(&own, &config, NULL))
                 _exit(1);
             begin(&writer, &own);
-            int fd = open(here.snapshot, O_RDONLY);
-            _exit(dump_write(&writer, fd, &report, text) != 0);
+            _exit(dump_fixture_write(&here, &writer, &report, text) != 0);
         }
         int status;
         if (round <= 9) { /* 0 to 1.2 of what one took */

@@ -55,6 +55,12 @@ static void send_down(void *context, const struct mailbox_down *message) {
     }
 }
 
+static struct mailbox_status *status_page(void *context) {
+    static struct mailbox_status status;
+    (void)context;
+    return &status;
+}
+
 static void open_arbiters(uint8_t count, const char *endpoint) {
     cluster_number++;
     memset(nodes, 0, sizeof nodes);
@@ -84,6 +90,7 @@ static void open_node(struct node *node, uint32_t interval_s) {
                                       .config = config,
                                       .arbiter = node->arbiter.arbiter,
                                       .send_down = send_down,
+                                      .status = status_page,
                                       .context = node};
     node->snapshot = snapshot_create(&snapshot);
     assert_non_null(node->snapshot);

@@ -36,6 +36,16 @@ static void send_down(void *context, const struct mailbox_down *message) {
     told_count++;
 }
 
+#define STALL_MS 60
+static bool progresses;
+
+static struct mailbox_status *status_page(void *context) {
+    static struct mailbox_status status;
+    (void)context;
+    status.snapshot_progress += progresses;
+    return &status;
+}
+
 /* Node 0 of three, on a disk; `gone`: a peer whose process has ended, or 0. */
 static void open_node(uint8_t gone) {
     memset(&config, 0, sizeof config);
@@ -52,8 +62,13 @@ static void open_node(uint8_t gone) {
             servers[i] = NULL;
         }
     }
-    struct snapshot_setup setup = {
-        .loop = loop, .http = http, .config = &config, .arbiter = &arbiter, .send_down = send_down};
+    struct snapshot_setup setup = {.loop = loop,
+                                   .http = http,
+                                   .config = &config,
+                                   .arbiter = &arbiter,
+                                   .send_down = send_down,
+                                   .status = status_page,
+                                   .stall_ms = STALL_MS};
     snapshot = snapshot_create(&setup);
     assert_non_null(snapshot);
     memset(&told, 0, sizeof told);
@@ -192,6 +207,57 @@ static int start(void **state) {
     return loop && http ? 0 : -1;
 }
 
+#define WAITS 1
+
+static void on_ready(void *context, int error, struct snapshot_chain *chain, uint64_t seq) {
+    (void)chain, (void)seq;
+    *(int *)context = error;
+}
+
+static void test_a_snapshot_times_out_only_without_progress(void **state) {
+    (void)state;
+    int patient = WAITS, polling = WAITS, retry = WAITS;
+    open_node(0);
+    progresses = true;
+    snapshot_want(snapshot, 10, 0, on_ready, &patient);
+    snapshot_want(snapshot, 10, 5 * STALL_MS, on_ready, &polling);
+    while (polling == WAITS)
+        loop_run_once(loop, 10);
+    assert_int_equal(polling, MRN_ERR_AGAIN);
+    assert_int_equal(patient, WAITS);
+    progresses = false;
+    while (patient == WAITS)
+        loop_run_once(loop, 10);
+    assert_int_equal(patient, MRN_ERR_TIMEOUT);
+
+    /* It completes after all, and serves the retry. */
+    struct mailbox_up taken = {.kind = MAILBOX_UP_SNAPSHOT_READY, .seq = 20};
+    memcpy(taken.text, told.text, sizeof taken.text);
+    assert_int_equal(fclose(fopen(taken.text, "w")), 0);
+    snapshot_taken(snapshot, &taken);
+    snapshot_want(snapshot, 10, 0, on_ready, &retry);
+    assert_int_equal(retry, 0);
+    assert_int_equal(told_count, 1);
+}
+
+static void test_a_peer_that_is_still_writing_is_asked_again(void **state) {
+    (void)state;
+    static const char writing[] =
+        "HTTP/1.1 202 Accepted\r\nContent-Length: 0\r\nConnection: close\r\n\r\n";
+    struct snapshot_bootstrap bootstrap;
+    open_node(1);
+    config.durable = false;
+    servers[1] = fixture_server_start(writing, strlen(writing), false);
+    snprintf(arbiter.members[1].admin, sizeof arbiter.members[1].admin, "127.0.0.1:%d",
+             fixture_server_port(servers[1]));
+    snapshot_needed(snapshot, &(struct mailbox_up){.kind = MAILBOX_UP_NEED_SNAPSHOT, .peer = 1});
+    for (uint64_t until_ms = fixture_now_ms() + 300; fixture_now_ms() < until_ms;)
+        loop_run_once(loop, 10);
+    snapshot_bootstrap(snapshot, &bootstrap);
+    assert_int_equal(bootstrap.stage, SNAPSHOT_PEER);
+    assert_int_equal(bootstrap.failures, 0);
+}
+
 static int stop(void **state) {
     (void)state;
     http_client_destroy(http);
@@ -201,6 +267,8 @@ static int stop(void **state) {
 
 int main(void) {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_teardown(test_a_snapshot_times_out_only_without_progress, close_node),
+        cmocka_unit_test_teardown(test_a_peer_that_is_still_writing_is_asked_again, close_node),
         cmocka_unit_test_teardown(test_a_stretch_that_did_not_help_is_not_taken_twice, close_node),
         cmocka_unit_test_teardown(
             test_a_stretch_that_cannot_be_taken_is_followed_by_the_next_source, close_node),

@@ -15,6 +15,10 @@ test('stages_replay_plan', executable('test_replay_plan', 'test_replay_plan.c', 
 test('stages_trail', executable('test_trail', 'test_trail.c', objects: stages_lib.extract_objects('trail.c', 'trail_record.c', 'snapshots.c'),
     include_directories: root_inc, dependencies: [controlplane_dep, cmocka_dep, threads_dep]),
   suite: 'unit', timeout: 60)
+test('stages_snapshots', executable('test_snapshots', 'test_snapshots.c', objects: stages_lib.extract_objects('snapshots.c', 'snapshot_plan.c'),
+    include_directories: root_inc, dependencies: [runtime_test_dep, common_dep, threads_dep],
+    link_args: ['-Wl,--wrap=write,--wrap=fsync,--wrap=fdatasync,--wrap=rename,--wrap=unlinkat']),
+  suite: 'unit', timeout: 240)
 test('stages_machines', executable('test_machines', 'test_machines.c', objects: stages_lib.extract_objects('machines.c'), include_directories: root_inc,
     dependencies: [common_dep, cmocka_dep, threads_dep]),
   suite: 'unit', timeout: 60)

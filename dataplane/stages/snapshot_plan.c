@@ -1,0 +1,82 @@
+#include "dataplane/stages/snapshot_plan.h"
+
+#include <maroon/error.h>
+
+#define SLACK_BYTES (UINT64_C(4) << 20) /* for the error of the estimate, in a small state */
+
+static void drop_deltas(struct snapshot_plan *plan) {
+    if (plan->newest != plan->full)
+        snapshot_hashes_free(plan->newest);
+    plan->newest = plan->full;
+    plan->delta_bytes = 0;
+    plan->delta_count = 0;
+}
+
+void snapshot_plan_clear(struct snapshot_plan *plan) {
+    drop_deltas(plan);
+    snapshot_hashes_free(plan->full);
+    snapshot_hashes_free(plan->next);
+    *plan = (struct snapshot_plan){0};
+}
+
+int snapshot_plan_load(struct snapshot_plan *plan, struct snapshot_chain *chain) {
+    snapshot_plan_clear(plan);
+    plan->full_bytes = chain->files[0].bytes;
+    if (!chain->is_indexed)
+        return 0;
+    int error = snapshot_hashes_load(chain, 1, &plan->full);
+    plan->newest = plan->full;
+    if (!error && chain->file_count > 1)
+        error = snapshot_hashes_load(chain, chain->file_count, &plan->newest);
+    plan->delta_count = chain->file_count - 1;
+    for (uint32_t i = 1; i < chain->file_count; i++)
+        plan->delta_bytes += chain->files[i].bytes;
+    if (error)
+        snapshot_plan_clear(plan);
+    return error;
+}
+
+static const struct snapshot_hashes *choose_parent(const struct snapshot_plan *plan,
+                                                   const struct runtime *runtime, bool urgent) {
+    const uint64_t budget_bytes = plan->full_bytes / 2 + SLACK_BYTES;
+    if (!plan->full || plan->newest->page_count > plan->next->page_count)
+        return NULL;
+    if (plan->delta_count < SNAPSHOT_DELTAS_MAX &&
+        (urgent ||
+         plan->delta_bytes + runtime_snapshot_delta_bytes(runtime, plan->newest) <= budget_bytes))
+        return plan->newest;
+    /* A merge must leave room, or every snapshot would be another merge. */
+    if (urgent || runtime_snapshot_delta_bytes(runtime, plan->full) <= budget_bytes / 2)
+        return plan->full;
+    return NULL;
+}
+
+int snapshot_plan_begin(struct snapshot_plan *plan, const struct runtime *runtime, bool urgent) {
+    assert(!plan->next);
+    plan->next = runtime_snapshot_hashes_new(runtime);
+    if (!plan->next)
+        return MRN_ERR_NO_MEMORY;
+    plan->parent = choose_parent(plan, runtime, urgent);
+    return 0;
+}
+
+void snapshot_plan_end(struct snapshot_plan *plan, uint64_t file_bytes) {
+    struct snapshot_hashes *written = plan->next;
+    plan->next = NULL;
+    if (!file_bytes) {
+        snapshot_hashes_free(written);
+    } else if (!plan->parent) {
+        snapshot_plan_clear(plan);
+        plan->full = plan->newest = written;
+        plan->full_bytes = file_bytes;
+    } else {
+        if (plan->parent == plan->full)
+            drop_deltas(plan);
+        else
+            snapshot_hashes_free(plan->newest);
+        plan->newest = written;
+        plan->delta_bytes += file_bytes;
+        plan->delta_count++;
+    }
+    plan->parent = NULL;
+}

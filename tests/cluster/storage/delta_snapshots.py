@@ -1,0 +1,172 @@
+"""A node's snapshot is a full file and deltas: a dump costs what has changed, a clean restart replays nothing, and damage to any file is
+repaired or refused."""
+import http.client as http_client
+import json
+import os
+import pathlib
+import re
+import shutil
+
+from lib import cluster as c
+from lib import http, local, maroonctl, scenario
+from lib.process import wait_until
+from lib.solo import Solo
+
+FILL_BYTES = 4 << 20
+ECHO_BYTES = 1 << 17
+ECHO_PREFIX = b"\x0a\x80\x80\x08"  # field 1, with that length
+RECORD_BYTES = 4104
+HEAD_BYTES = 288
+
+
+class Node(Solo):
+    def __init__(self, cluster, folder, *flags):
+        super().__init__(cluster, local.free_port(), "--applications", "bank,echo", *flags, folder=folder)
+        self.data = self.workdir / "data"
+        self.total = 0
+
+    def files(self):
+        """The chain, oldest first."""
+        return sorted((self.data / "snapshots").glob("*-" + "?" * 16), key=lambda path: path.name[-16:])
+
+    def deposit(self):
+        self.total += 1
+        self.call(c.BANK, "Deposit", {"account": self.total, "amount": 1}, {"idempotency-key": f"deposit-{self.total}"}).expect(200)
+
+    def fill(self, size_bytes):
+        for _ in range(size_bytes // ECHO_BYTES + 1):
+            headers = {"content-type": "application/proto", "idempotency-key": os.urandom(8).hex()}
+            http.request(self.address, f"/{c.ECHO}/Echo", "POST", ECHO_PREFIX + os.urandom(ECHO_BYTES), headers, timeout=60).expect(200)
+
+    def snapshot(self):
+        seq = int(http.request(self.admin, "/v1/status").json()["executingSeq"])
+        return http.request(self.admin, f"/v1/snapshot?newer_than={seq - 1}", timeout=120)
+
+    def last_run(self):
+        return self.node.log_path.read_text().rsplit("\n--- ", 1)[-1]
+
+    def start(self):
+        """Returns the number of epochs that the node replayed."""
+        self.restart()
+        wait_until(lambda: self.call(c.BANK, "Total", {}).json().get("total") == str(self.total), 60, "all deposits are there", alive=[self.node])
+        return int(wait_until(lambda: re.search(r"state_loaded .*replayed_epochs=(\d+)", self.last_run()), 60, "the start is logged")[1])
+
+    def refuses(self, words):
+        self.node.start()
+        assert self.node.popen.wait(120) == 1 and words in self.last_run(), self.last_run()
+
+
+def flip(path):
+    """Damages every page in the file."""
+    data = bytearray(path.read_bytes())
+    for at in range(HEAD_BYTES + 100, len(data) - RECORD_BYTES // 2, RECORD_BYTES):
+        data[at] ^= 1
+    with open(path, "r+b") as file:
+        file.write(data)
+
+
+def sizes(*directories):
+    return {path: path.stat().st_size for directory in directories for path in directory.rglob("*") if path.is_file()}
+
+
+def check_dumps(node, store):
+    node.fill(FILL_BYTES)
+    node.deposit()
+    node.ctl("dump", "now")
+    before = sizes(node.data / "snapshots", store)
+    node.deposit()
+    node.ctl("dump", "now")
+    cost = sum(size for path, size in sizes(node.data / "snapshots", store).items() if path not in before)
+    full, *deltas = node.files()
+    print(f"a dump of one deposit wrote {cost} bytes; the full file has {full.stat().st_size}", flush=True)
+    assert cost < 1000000 and full.stat().st_size > FILL_BYTES / 2 and deltas, node.files()
+
+    dumped = int(deltas[-1].name[-16:], 16)
+    response = http.request(node.admin, "/v1/snapshot", timeout=120)
+    maroonctl.run("dump", "fetch", node.workdir / "fetched", "--store-url", f"dir:{store}")
+    if int(response.headers["maroon-epoch"]) == dumped:  # otherwise the node has taken another since
+        assert response.body == (node.workdir / "fetched").read_bytes(), "peers and dumps get the same bytes"
+
+
+def check_clean_restart(node):
+    for _ in range(2):
+        node.deposit()
+        full = node.files()[0]
+        assert node.node.stop() == 0
+        assert node.files()[0] == full and node.files()[-1].name.startswith("delta-"), node.files()
+        assert node.start() == 0
+    assert http.request(node.admin, "/v1/snapshot?kept=1").status == 404, "the history of calls still starts with the first epoch"
+
+
+def check_repair_while_running(node):
+    for damage in (flip, pathlib.Path.unlink):
+        node.deposit()
+        full = node.files()[0]
+        damage(full)
+
+        def served():
+            try:
+                return node.snapshot().status == 200
+            except http_client.IncompleteRead:
+                return False
+        wait_until(served, 120, "the node serves a snapshot again", alive=[node.node])
+        assert "snapshot_damaged" in node.last_run() and node.files()[0].name.startswith("snapshot-"), node.files()
+        node.start()
+
+
+def make_chain(node):
+    """Leaves a stopped node with at least two deltas."""
+    for _ in range(2):
+        node.deposit()
+        node.snapshot().expect(200)
+    node.deposit()
+    assert node.node.stop() == 0
+    assert len(node.files()) >= 3, node.files()
+
+
+def check_repair_from_journal(node):
+    for damage, index in ((flip, 0), (flip, -1), (pathlib.Path.unlink, 1), (lambda path: os.truncate(path, 5000), 1)):
+        make_chain(node)
+        old = node.files()
+        damage(old[index])
+        node.start()
+        assert "snapshot_damaged" in node.last_run(), node.last_run()
+        wait_until(lambda: not set(old[:-1]) & set(node.files()) and len(node.files()) == 1, 60, "the chain is rewritten", alive=[node.node])
+
+
+def check_truncated_journal(node):
+    def truncated():
+        node.fill(300000)
+        return not (node.data / "journal/segment-0000000000000000").exists()
+    node.deposit()
+    wait_until(truncated, 120, "the journal is truncated", alive=[node.node])
+    node.deposit()
+    assert node.node.stop() == 0
+    saved = node.workdir / "saved"
+    shutil.copytree(node.data / "snapshots", saved)
+    flip(node.files()[0])
+    node.refuses(f"{node.files()[0].name} is damaged or missing")
+    shutil.rmtree(node.data / "snapshots")
+    node.refuses("put the missing snapshot files back")
+    shutil.copytree(saved, node.data / "snapshots", dirs_exist_ok=True)
+    node.start()
+
+
+def delta_snapshots(cluster):
+    store = cluster.workdir / "store"
+    store.mkdir()
+    node = Node(cluster, "whole", "--store-url", f"dir:{store}", "--dump-interval-s", 0, "--segment-bytes", "1M")
+    check_dumps(node, store)
+    check_clean_restart(node)
+    check_repair_while_running(node)
+    check_repair_from_journal(node)
+    make_chain(node)
+    said = maroonctl.run("restore", node.workdir / "restored", "--from-dir", node.data, "--cluster", "new", "--segment-bytes", "1M",
+                         "--applications", "bank,echo", "--yes", "--json")
+    assert int(json.loads(said.stdout)["epoch"]) >= int(node.files()[-1].name[-16:], 16), said
+    node.gateway.stop()
+    check_truncated_journal(Node(cluster, "truncated", "--segment-bytes", "256K", "--snapshot-bytes", "512K"))
+
+
+if __name__ == "__main__":
+    scenario.main(delta_snapshots, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
