@@ -646,6 +646,13 @@ const struct control_limits *control_limits(const struct control *control) {
     return &arbiter_genesis(control->arbiter)->limits;
 }
 
+int control_fetch_snapshot(struct control *control, uint64_t newer_than,
+                           char ret_path[MAILBOX_PATH_MAX]) {
+    const uint8_t self = wire_node_bit(control->config.node_index);
+    return snapshot_fetch(control->snapshot, newer_than,
+                          (control_members(control).members & ~self) != 0, ret_path);
+}
+
 bool control_is_durable(const struct control *control) {
     return control->config.durable;
 }

@@ -10,13 +10,14 @@
 
 struct work {
     uint64_t cpu_us;
-    long blocks_read;
+    long blocks;
 };
 
 static struct work work_so_far(void) {
     struct rusage usage = {0};
     (void)getrusage(RUSAGE_SELF, &usage);
-    return (struct work){clock_read_us(CLOCK_PROCESS_CPUTIME_ID), usage.ru_inblock};
+    return (struct work){clock_read_us(CLOCK_PROCESS_CPUTIME_ID),
+                         usage.ru_inblock + usage.ru_oublock};
 }
 
 static void *watch(void *context) {
@@ -26,7 +27,7 @@ static void *watch(void *context) {
         if (sem_clockwait(&timeout->stop, CLOCK_MONOTONIC, &until) == 0)
             return NULL;
         const struct work now = work_so_far();
-        if (now.cpu_us - before.cpu_us >= BUSY_US || now.blocks_read != before.blocks_read)
+        if (now.cpu_us - before.cpu_us >= BUSY_US || now.blocks != before.blocks)
             notify_extend_timeout(&timeout->notify, EXTENSION_US);
         before = now;
     }

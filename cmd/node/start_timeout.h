@@ -1,6 +1,6 @@
 /* start_timeout: keeps systemd from killing a node whose start is long but makes progress.
  *
- * Loading a snapshot and replaying the journal either read the disk or keep a core busy. After each
+ * Fetching or loading a snapshot and replaying the journal either use the disk or keep a core busy. After each
  * second in which the process did one of these, a thread asks for another 60 s (EXTEND_TIMEOUT_USEC).
  *
  * Threads: one calls both functions.

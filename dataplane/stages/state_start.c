@@ -1,6 +1,8 @@
-/* Starts a node from its own disk: it loads the newest snapshot, and replays the journal. If a snapshot
- * file is damaged, an older one or none will do, provided that the journal has all epochs up to the
- * newest. */
+/* Starts a node from its own disk: it loads the newest snapshot, and replays the journal.
+ *
+ * If a snapshot file is damaged or missing, the node uses an older file, no snapshot, or one that it
+ * fetches. It starts only if it then holds every epoch that it had before, so it keeps its promises and
+ * acknowledgements. */
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -13,12 +15,13 @@
 #include "runtime/snapshot/restore_file.h"
 
 #define CODE_WAIT_US 1000
-#define REBUILD "start in an empty directory to get the state from peers"
+#define ADOPT_POLL_US 1000
 
 struct start {
     char directory[SNAPSHOT_PATH_BYTES];
-    uint64_t newest_seq;               /* of the newest snapshot file; 0: there is none */
-    char damaged[SNAPSHOT_PATH_BYTES]; /* the last file that was found damaged; "": none */
+    uint64_t required_seq;             /* the node once held the epochs up to here */
+    char damaged[SNAPSHOT_PATH_BYTES]; /* the last path that was found damaged; "": none */
+    char fetched[MAILBOX_PATH_MAX];    /* the file that replaces it; "": none */
 };
 
 /* ---- the snapshot ---- */
@@ -64,15 +67,23 @@ static int refuse_snapshot(const struct stage *s, int error, const char *path, c
     return error;
 }
 
+static void note_damage(struct start *start, const char *path) {
+    mrn_log_warning("snapshot_damaged", "path=%s do=\"check the disk of data-dir\"",
+                    mrn_log_quote(path));
+    snprintf(start->damaged, sizeof start->damaged, "%s", path);
+}
+
 static int refuse_damage(const struct start *start, char *ret_error) {
     snprintf(ret_error, NET_TEXT_BYTES,
-             "%.160s is damaged or missing, and the journal does not have its epochs: " REBUILD,
+             "%.200s is damaged or incomplete, and neither the journal nor a dump can replace it: "
+             "put the files back, start in an empty directory to get the state from peers, or "
+             "restore a dump",
              start->damaged);
     return MRN_ERR_CORRUPT;
 }
 
-/* Loads the newest snapshot that is intact and that the journal continues, if there is one. */
-static int load_snapshot(struct stage *s, struct start *start, char *ret_error) {
+/* Loads the newest snapshot that is intact, if there is one. CORRUPT: the journal continues none. */
+static int load_own_snapshot(struct stage *s, struct start *start, char *ret_error) {
     const struct storage_epochs epochs = storage_epochs(s->gossip.storage);
     char path[SNAPSHOT_PATH_BYTES], culprit[SNAPSHOT_PATH_BYTES];
     for (uint64_t below_seq = UINT64_MAX;;) {
@@ -81,41 +92,69 @@ static int load_snapshot(struct stage *s, struct start *start, char *ret_error) 
         int error = snapshot_path_newest(start->directory, below_seq, path, &seq);
         if (error == MRN_ERR_IO)
             return refuse_snapshot(s, error, start->directory, ret_error);
-        if (!*start->damaged)
-            start->newest_seq = seq;
-        else if (epochs.first_seq > seq + 1 || epochs.last_seq < start->newest_seq)
-            return refuse_damage(start, ret_error);
+        const bool has_gap = epochs.first_seq > seq + 1;
+        if (!*start->damaged) {
+            /* Uncommitted epochs after a gap may belong to a branch that the snapshot replaced. */
+            const bool is_missing = has_gap && epochs.commit_seq > seq;
+            start->required_seq = is_missing ? epochs.commit_seq : seq;
+            if (is_missing)
+                note_damage(start, start->directory);
+        }
+        if (*start->damaged && (has_gap || epochs.last_seq < start->required_seq))
+            return MRN_ERR_CORRUPT;
         if (error)
             return 0;
         error = load_chain(&s->execute, path, culprit);
         if (error != MRN_ERR_CORRUPT)
             return error ? refuse_snapshot(s, error, culprit, ret_error) : 0;
-        mrn_log_warning("snapshot_damaged", "path=%s do=\"check the disk of data-dir\"",
-                        mrn_log_quote(culprit));
-        memcpy(start->damaged, culprit, sizeof culprit);
+        note_damage(start, culprit);
         if (!snapshot_path_parse(culprit, &below_seq, &is_delta) || below_seq > seq)
             below_seq = seq;
     }
 }
 
-/* Without the missing epochs, the node would forget what it has acknowledged. */
-static int check_continuity(const struct stage *s, const struct replica_config *config,
-                            const struct start *start, char *ret_error) {
+static int load_fetched_snapshot(struct stage *s, struct start *start, char *ret_error) {
     const struct storage_epochs epochs = storage_epochs(s->gossip.storage);
-    const uint64_t seq = runtime_exec_seq(s->execute.runtime);
-    if (!config->amnesiac && seq < s->setup.identity->restored_seq)
-        snprintf(ret_error, NET_TEXT_BYTES,
-                 "this cluster begins with the state of epoch %" PRIu64
-                 ", and %.310s does not hold it: restore the directory anew, or start in an empty "
-                 "one to get it from peers",
-                 s->setup.identity->restored_seq, start->directory);
-    else if (epochs.first_seq > seq + 1 && epochs.commit_seq > seq)
-        snprintf(ret_error, NET_TEXT_BYTES,
-                 "the journal starts at epoch %" PRIu64 ", but %.200s reaches only epoch %" PRIu64
-                 ": put the missing snapshot files back, or " REBUILD,
-                 epochs.first_seq, start->directory, seq);
-    else
-        return 0;
+    const uint64_t least_seq = epochs.last_seq >= start->required_seq && epochs.first_seq
+                                   ? epochs.first_seq - 1
+                                   : start->required_seq;
+    char culprit[SNAPSHOT_PATH_BYTES];
+    int error = s->setup.fetch_snapshot
+                    ? s->setup.fetch_snapshot(s->setup.fetch_context, least_seq ? least_seq - 1 : 0,
+                                              start->fetched)
+                    : MRN_ERR_NOT_FOUND;
+    if (error)
+        return error == MRN_ERR_CLOSED ? error : refuse_damage(start, ret_error);
+    error = load_chain(&s->execute, start->fetched, culprit);
+    return error ? refuse_snapshot(s, error, culprit, ret_error) : 0;
+}
+
+/* This deletes the damaged files, so it must wait until the replay has succeeded. */
+static int keep_fetched_snapshot(struct stage *s, const struct start *start, char *ret_error) {
+    struct snapshots_done done;
+    snapshots_adopt(s->execute.snapshots, start->fetched, s->execute.restored.seq);
+    while (!snapshots_poll(s->execute.snapshots, &done))
+        (void)usleep(ADOPT_POLL_US);
+    if (done.error)
+        snprintf(ret_error, NET_TEXT_BYTES, "the fetched snapshot cannot be kept in %.300s: %s",
+                 start->directory, mrn_error_text(done.error));
+    return done.error;
+}
+
+static int load_snapshot(struct stage *s, const struct replica_config *config, struct start *start,
+                         char *ret_error) {
+    int error = load_own_snapshot(s, start, ret_error);
+    if (error == MRN_ERR_CORRUPT)
+        error = load_fetched_snapshot(s, start, ret_error);
+    if (error || config->amnesiac ||
+        runtime_exec_seq(s->execute.runtime) >= s->setup.identity->restored_seq)
+        return error;
+    snprintf(
+        ret_error, NET_TEXT_BYTES,
+        "this cluster begins with the state of epoch %" PRIu64
+        ", and %.310s does not hold it: restore the directory anew, or start in an empty one to "
+        "get it from peers",
+        s->setup.identity->restored_seq, start->directory);
     return MRN_ERR_NOT_FOUND;
 }
 
@@ -172,12 +211,10 @@ static int replay_journal(struct stage *s, char *ret_error) {
 /* ---- both ---- */
 
 static int recover(struct stage *s, const struct replica_config *config, char *ret_error) {
-    struct start start = {.newest_seq = 0};
+    struct start start = {.required_seq = 0};
     struct replica_facts facts;
     snprintf(start.directory, sizeof start.directory, "%s/snapshots", s->setup.config->data_dir);
-    int error = load_snapshot(s, &start, ret_error);
-    if (!error)
-        error = check_continuity(s, config, &start, ret_error);
+    int error = load_snapshot(s, config, &start, ret_error);
     if (error)
         return error;
     const uint64_t seq = runtime_exec_seq(s->execute.runtime), begun_ns = stage_clock_ns();
@@ -189,14 +226,16 @@ static int recover(struct stage *s, const struct replica_config *config, char *r
     }
     error = replay_journal(s, ret_error);
     replica_facts(s->gossip.replica, &facts);
-    if (*start.damaged && error != MRN_ERR_CLOSED && (error || facts.held_seq < start.newest_seq))
+    if (*start.damaged && error != MRN_ERR_CLOSED && (error || facts.held_seq < start.required_seq))
         return refuse_damage(&start, ret_error);
+    if (!error && *start.fetched)
+        error = keep_fetched_snapshot(s, &start, ret_error);
     if (error)
         return error;
     const struct storage_epochs epochs = storage_epochs(s->gossip.storage);
     const uint64_t replayed = runtime_exec_seq(s->execute.runtime) - seq;
     stage_state_saved(s, seq, replayed ? stage_clock_ns() - begun_ns : 0);
-    atomic_store(&s->status->snapshot_damaged, *start.damaged != '\0');
+    atomic_store(&s->status->snapshot_damaged, *start.damaged && !*start.fetched);
     atomic_store(&s->status->snapshot_history_seq,
                  epochs.first_seq == 1 && epochs.last_seq >= seq ? 0 : seq);
     if (seq || replayed)

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import sys
 
 from lib import cluster as c
 from lib import http, local, maroonctl, scenario
@@ -17,6 +18,7 @@ ECHO_BYTES = 1 << 17
 ECHO_PREFIX = b"\x0a\x80\x80\x08"  # field 1, with that length
 RECORD_BYTES = 4104
 HEAD_BYTES = 288
+SHORT_JOURNAL = {"segment-bytes": "256K", "snapshot-bytes": "512K"}
 
 
 class Node(Solo):
@@ -32,11 +34,6 @@ class Node(Solo):
     def deposit(self):
         self.total += 1
         self.call(c.BANK, "Deposit", {"account": self.total, "amount": 1}, {"idempotency-key": f"deposit-{self.total}"}).expect(200)
-
-    def fill(self, size_bytes):
-        for _ in range(size_bytes // ECHO_BYTES + 1):
-            headers = {"content-type": "application/proto", "idempotency-key": os.urandom(8).hex()}
-            http.request(self.address, f"/{c.ECHO}/Echo", "POST", ECHO_PREFIX + os.urandom(ECHO_BYTES), headers, timeout=60).expect(200)
 
     def snapshot(self):
         seq = int(http.request(self.admin, "/v1/status").json()["executingSeq"])
@@ -56,6 +53,12 @@ class Node(Solo):
         assert self.node.popen.wait(120) == 1 and words in self.last_run(), self.last_run()
 
 
+def fill(gateway, size_bytes):
+    for _ in range(size_bytes // ECHO_BYTES + 1):
+        headers = {"content-type": "application/proto", "idempotency-key": os.urandom(8).hex()}
+        http.request(gateway, f"/{c.ECHO}/Echo", "POST", ECHO_PREFIX + os.urandom(ECHO_BYTES), headers, timeout=60).expect(200)
+
+
 def flip(path):
     """Damages every page in the file."""
     data = bytearray(path.read_bytes())
@@ -70,7 +73,7 @@ def sizes(*directories):
 
 
 def check_dumps(node, store):
-    node.fill(FILL_BYTES)
+    fill(node.address, FILL_BYTES)
     node.deposit()
     node.ctl("dump", "now")
     before = sizes(node.data / "snapshots", store)
@@ -134,22 +137,59 @@ def check_repair_from_journal(node):
         wait_until(lambda: not set(old[:-1]) & set(node.files()) and len(node.files()) == 1, 60, "the chain is rewritten", alive=[node.node])
 
 
-def check_truncated_journal(node):
+def truncate_journal(data, fill, alive):
     def truncated():
-        node.fill(300000)
-        return not (node.data / "journal/segment-0000000000000000").exists()
-    node.deposit()
-    wait_until(truncated, 120, "the journal is truncated", alive=[node.node])
+        fill()
+        return not (data / "journal/segment-0000000000000000").exists()
+    wait_until(truncated, 120, "the journal is truncated", alive=alive)
+
+
+def check_truncated_journal(node, store):
+    """A node without peers needs a dump."""
+    def fill_and_dump():
+        fill(node.address, 300000)
+        node.ctl("dump", "now")
+    truncate_journal(node.data, fill_and_dump, [node.node])
     node.deposit()
     assert node.node.stop() == 0
-    saved = node.workdir / "saved"
-    shutil.copytree(node.data / "snapshots", saved)
     flip(node.files()[0])
-    node.refuses(f"{node.files()[0].name} is damaged or missing")
+    (store / "latest").rename(store / "latest.hidden")
+    (store / "manifests").rename(store / "manifests.hidden")
+    node.refuses(f"{node.files()[0].name} is damaged or incomplete")
     shutil.rmtree(node.data / "snapshots")
-    node.refuses("put the missing snapshot files back")
-    shutil.copytree(saved, node.data / "snapshots", dirs_exist_ok=True)
+    node.refuses("snapshots is damaged or incomplete")
+    (store / "latest.hidden").rename(store / "latest")
+    (store / "manifests.hidden").rename(store / "manifests")
     node.start()
+    assert "dump_fetched" in node.last_run(), node.last_run()
+    node.start()
+    assert "snapshot_damaged" not in node.last_run(), node.last_run()
+
+
+def repair_from_peer(cluster):
+    """The damaged node keeps its journal, so it forms a quorum with one other node, which a rebuilt node cannot."""
+    cluster.start(etcd=1, node_keys={**c.CALM, "durability": "disk", **SHORT_JOURNAL})
+    data, victim = cluster.workdir / "n2.data", cluster.nodes[2]
+    truncate_journal(data, lambda: fill(cluster.gateway_addresses[0], 300000), cluster.nodes)
+    for _ in range(3):  # after a crash, n0 may not know that the last of these is committed
+        cluster.bank("Deposit", {"account": 1, "amount": 1}).expect(200)
+    incarnation = cluster.status(2)["incarnation"]
+    cluster.wait_equal()
+    cluster.nodes[0].kill()
+    http.call_until(lambda answer: answer.status == 200, cluster.gateway_addresses[0], c.BANK, "Deposit", {"account": 1, "amount": 7},
+                    {"idempotency-key": "deposit"}, 120, [victim])
+    assert victim.stop() == 0
+    cluster.nodes[1].kill()
+    for path in (data / "snapshots").glob("snapshot-*"):
+        flip(path)
+    victim.start()
+    wait_until(lambda: "snapshot_not_fetched" in victim.tail(), 60, "it waits for a peer", alive=[victim])
+    assert victim.stop() == 0
+    victim.start()
+    cluster.nodes[0].start()  # it lacks the deposit, which only the victim's journal has now
+    cluster.wait_equal(120, indexes=(0, 2))
+    assert "snapshot_fetched" in victim.tail(1000) and cluster.status(2)["incarnation"] == incarnation
+    wait_until(lambda: cluster.bank("Total", {}).json().get("total") == "10", 60, "the deposit survives", alive=[victim])
 
 
 def delta_snapshots(cluster):
@@ -165,8 +205,13 @@ def delta_snapshots(cluster):
                          "--applications", "bank,echo", "--yes", "--json")
     assert int(json.loads(said.stdout)["epoch"]) >= int(node.files()[-1].name[-16:], 16), said
     node.gateway.stop()
-    check_truncated_journal(Node(cluster, "truncated", "--segment-bytes", "256K", "--snapshot-bytes", "512K"))
+    store = cluster.workdir / "other-store"
+    store.mkdir()
+    check_truncated_journal(Node(cluster, "truncated", "--store-url", f"dir:{store}", "--dump-interval-s", 0, *c.flags(SHORT_JOURNAL)), store)
 
 
 if __name__ == "__main__":
-    scenario.main(delta_snapshots, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
+    if "--peers" in sys.argv:
+        scenario.main(repair_from_peer)
+    else:
+        scenario.main(delta_snapshots, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
