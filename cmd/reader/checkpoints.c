@@ -12,6 +12,7 @@
 #include "common/files.h"
 #include "common/log.h"
 #include "config/config.h"
+#include "dataplane/stages/snapshot_plan.h"
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
 #include "runtime/runtime.h"
@@ -29,6 +30,9 @@
 struct checkpoints {
     struct reader *reader;
     struct snapshots *files;
+    struct snapshot_plan plan;
+    _Atomic bool damaged; /* set by the periodic check of the files */
+    bool stopping;
     char directory[SNAPSHOTS_PATH_MAX - 64];
     bool copying; /* the runtime has a snapshot in progress */
     uint64_t epoch, file_bytes;
@@ -55,6 +59,9 @@ static bool collect(struct checkpoints *checkpoints) {
     struct stat file;
     if (!snapshots_poll(checkpoints->files, &done))
         return snapshots_idle(checkpoints->files);
+    snapshot_plan_end(&checkpoints->plan, done.error || !checkpoints->plan.next ? 0 : done.bytes);
+    if (done.error == MRN_ERR_CORRUPT)
+        atomic_store(&checkpoints->damaged, true);
     if (done.error) {
         if (done.error != MRN_ERR_CLOSED)
             fail(checkpoints, mrn_error_text(done.error));
@@ -78,7 +85,7 @@ static uint64_t log_bytes(const struct checkpoints *checkpoints) {
 
 static bool is_due(const struct checkpoints *checkpoints) {
     uint64_t grown_bytes = log_bytes(checkpoints) - checkpoints->begun_log_bytes;
-    return checkpoints->reader->executed.epoch > checkpoints->epoch &&
+    return (checkpoints->reader->executed.epoch > checkpoints->epoch || checkpoints->damaged) &&
            (clock_now_ms() >= checkpoints->due_ms ||
             (grown_bytes >= LOG_BYTES_MIN && grown_bytes >= checkpoints->file_bytes));
 }
@@ -93,6 +100,8 @@ static void begin(struct checkpoints *checkpoints) {
     struct reader *reader = checkpoints->reader;
     checkpoints->begun_ms = clock_now_ms();
     checkpoints->begun_log_bytes = log_bytes(checkpoints);
+    if (atomic_exchange(&checkpoints->damaged, false))
+        snapshot_plan_clear(&checkpoints->plan);
     int error = checkpoints->epoch ? 0 : save_cluster_id(checkpoints);
     if (!error)
         error = snapshots_begin(checkpoints->files, NULL);
@@ -102,6 +111,10 @@ static void begin(struct checkpoints *checkpoints) {
     }
     reader_lock_state(reader);
     error = runtime_snapshot_begin(reader->runtime);
+    if (!error && runtime_has(reader->runtime, FEATURE_DELTA_SNAPSHOTS))
+        error = snapshot_plan_begin(&checkpoints->plan, reader->runtime, checkpoints->stopping);
+    if (error)
+        runtime_snapshot_abandon(reader->runtime);
     reader_unlock(reader);
     checkpoints->copying = !error;
     if (error)
@@ -110,21 +123,25 @@ static void begin(struct checkpoints *checkpoints) {
 
 static void copy_some(struct checkpoints *checkpoints) {
     struct reader *reader = checkpoints->reader;
+    const struct snapshot_plan *plan = &checkpoints->plan;
     struct runtime_snapshot_info info;
     char why[READER_ERROR_BYTES];
     size_t pages = snapshots_room_bytes(checkpoints->files) / PAGE_RECORD_BYTES;
     if (pages < 2) /* the head or the tail may come with a page */
         return;
     reader_lock_state(reader);
-    int result = runtime_snapshot_step(reader->runtime,
-                                       pages > STEP_PAGES ? STEP_PAGES : (uint32_t)pages - 1,
-                                       snapshots_write, checkpoints->files, &info);
+    int result = runtime_snapshot_step_since(reader->runtime, plan->parent, plan->next,
+                                             pages > STEP_PAGES ? STEP_PAGES : (uint32_t)pages - 1,
+                                             snapshots_write, checkpoints->files, &info);
     checkpoints->copying = result > 0;
     if (!result)
         result = recorder_sync(reader->recorder, why);
     reader_unlock(reader);
     if (result < 0)
         snapshots_abandon(checkpoints->files, result);
+    else if (!result && plan->next)
+        snapshots_end_indexed(checkpoints->files, plan->next, plan->parent,
+                              plan->full ? plan->full->seq : 0);
     else if (!result)
         snapshots_end(checkpoints->files, info.seq);
 }
@@ -139,6 +156,7 @@ bool checkpoints_poll(struct checkpoints *checkpoints) {
 
 void checkpoints_finish(struct checkpoints *checkpoints) {
     uint64_t end_ms = clock_now_ms() + FINISH_MS;
+    checkpoints->stopping = true;
     for (int round = 0; round < 2; round++) { /* the one in progress, and then a current one */
         while (clock_now_ms() < end_ms &&
                (checkpoints_poll(checkpoints) || !snapshots_idle(checkpoints->files)))
@@ -165,6 +183,7 @@ void checkpoints_discard(struct checkpoints *checkpoints) {
     char path[SNAPSHOTS_PATH_MAX];
     uint64_t epoch;
     checkpoints_abandon(checkpoints);
+    snapshot_plan_clear(&checkpoints->plan);
     while (snapshots_newest(checkpoints->files, path, &epoch))
         if (unlink(path)) {
             (void)files_failed(path, "remove");
@@ -188,6 +207,7 @@ void checkpoints_adopt(struct checkpoints *checkpoints, const char *path) {
         (void)unlink(path);
         fail(checkpoints, mrn_error_text(error));
     } else {
+        snapshot_plan_clear(&checkpoints->plan);
         snapshots_adopt(checkpoints->files, path, reader->executed.epoch);
     }
 }
@@ -200,9 +220,16 @@ bool checkpoints_newest(struct checkpoints *checkpoints, char ret_path[SNAPSHOTS
                  !files_read(checkpoints->directory, CLUSTER_FILE, 24, &text) &&
                  decimal_read(text, ret_cluster_id);
     free(text);
-    if (found)
-        set_epoch(checkpoints, epoch);
-    return found;
+    if (!found)
+        return false;
+    set_epoch(checkpoints, epoch);
+    char culprit[SNAPSHOTS_PATH_MAX];
+    struct snapshot_chain *chain = NULL;
+    snapshot_plan_clear(&checkpoints->plan);
+    if (!snapshot_chain_open(ret_path, &chain, culprit)) /* loading the state reports any damage */
+        (void)snapshot_plan_load(&checkpoints->plan, chain);
+    snapshot_chain_release(chain);
+    return true;
 }
 
 struct checkpoints *checkpoints_open(struct reader *reader) {
@@ -214,7 +241,9 @@ struct checkpoints *checkpoints_open(struct reader *reader) {
     snprintf(checkpoints->directory, sizeof checkpoints->directory, "%s/checkpoints",
              reader->config->data_dir);
     const struct snapshots_config config = {.directory = checkpoints->directory,
-                                            .ring_bytes = SNAPSHOTS_RING_BYTES};
+                                            .ring_bytes = SNAPSHOTS_RING_BYTES,
+                                            .verify_interval_ms = SNAPSHOTS_VERIFY_INTERVAL_MS,
+                                            .damaged = &checkpoints->damaged};
     if (!snapshots_open(&config, &checkpoints->files))
         return checkpoints;
     free(checkpoints);
@@ -222,7 +251,9 @@ struct checkpoints *checkpoints_open(struct reader *reader) {
 }
 
 void checkpoints_close(struct checkpoints *checkpoints) {
-    if (checkpoints)
-        snapshots_close(checkpoints->files);
+    if (!checkpoints)
+        return;
+    snapshots_close(checkpoints->files);
+    snapshot_plan_clear(&checkpoints->plan);
     free(checkpoints);
 }

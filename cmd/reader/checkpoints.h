@@ -1,7 +1,8 @@
 /* checkpoints: the snapshots in data-dir from which the reader restarts.
  *
  * A checkpoint is written a few pages at a time between epochs, while execution continues. It replaces the
- * previous one only after the change feed has been synced up to its epoch.
+ * previous one only after the change feed has been synced up to its epoch. Like a node's
+ * snapshot, it is a full file and deltas (dataplane/stages/snapshot_plan.h).
  *
  * Threads: the follower's. Another thread writes the file.
  * Errors: a checkpoint that fails raises an alarm and is tried again later. */
@@ -16,7 +17,7 @@ struct checkpoints;
 struct checkpoints *checkpoints_open(struct reader *reader); /* NULL after an error */
 void checkpoints_close(struct checkpoints *checkpoints);     /* accepts NULL */
 
-/* Returns whether there is a checkpoint, and its file and cluster. */
+/* Returns whether there is a checkpoint, and its newest file and cluster. The next one builds on it. */
 bool checkpoints_newest(struct checkpoints *checkpoints, char ret_path[SNAPSHOTS_PATH_MAX],
                         uint64_t *ret_cluster_id);
 

@@ -1,7 +1,6 @@
 #include "reader/executor.h"
 
 #include <assert.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,11 +120,11 @@ static int open_runtime(struct executor *executor, const struct snapshot_head *h
     return MRN_ERR_UNSUPPORTED;
 }
 
-static int read_state(struct executor *executor, int fd, struct runtime **ret_runtime,
-                      struct runtime_snapshot_info *ret_info, char ret_error[READER_ERROR_BYTES]) {
-    struct snapshot_head head;
-    if (pread(fd, &head, sizeof head, 0) != sizeof head ||
-        memcmp(head.magic, SNAPSHOT_MAGIC, sizeof head.magic) != 0) {
+static int read_state(struct executor *executor, struct snapshot_chain *chain,
+                      struct runtime **ret_runtime, struct runtime_snapshot_info *ret_info,
+                      char ret_error[READER_ERROR_BYTES]) {
+    const struct snapshot_head head = snapshot_chain_tip(chain)->head;
+    if (memcmp(head.magic, SNAPSHOT_MAGIC, sizeof head.magic) != 0) {
         snprintf(ret_error, READER_ERROR_BYTES, "the file is not a snapshot");
         return MRN_ERR_CORRUPT;
     }
@@ -138,7 +137,7 @@ static int read_state(struct executor *executor, int fd, struct runtime **ret_ru
     int error = open_runtime(executor, &head, ret_runtime, ret_error);
     if (error)
         return error;
-    error = runtime_restore_file(*ret_runtime, fd, ret_info);
+    error = runtime_restore_chain(*ret_runtime, chain, ret_info);
     if (error)
         snprintf(ret_error, READER_ERROR_BYTES, "cannot load the snapshot: %s",
                  mrn_error_text(error));
@@ -162,10 +161,16 @@ int executor_load(struct executor *executor, const char *path, uint64_t cluster_
     struct runtime *runtime = NULL;
     struct runtime_snapshot_info info = {0};
     assert(!reader->runtime); /* queries never see one state turn into another */
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int error = read_state(executor, fd, &runtime, &info, ret_error);
-    if (fd >= 0)
-        close(fd);
+    char culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain = NULL;
+    int error = snapshot_chain_open(path, &chain, culprit);
+    if (error)
+        snprintf(ret_error, READER_ERROR_BYTES, "cannot open %.120s: %s", culprit,
+                 error == MRN_ERR_UNSUPPORTED ? "it has a newer format; upgrade this reader"
+                                              : mrn_error_text(error));
+    else
+        error = read_state(executor, chain, &runtime, &info, ret_error);
+    snapshot_chain_release(chain);
     if (error) {
         runtime_close(runtime);
         return error;

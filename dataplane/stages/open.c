@@ -11,7 +11,6 @@
 static_assert(GATEWAYS_MAX + WIRE_NODES_MAX <= 1 << GATEWAY_BITS, "numbers of gateways");
 #define WARM_BYTES ((size_t)16 << 20) /* of the replica: its log is first, tables follow */
 #define WARM_DELIVERIES 16
-#define SNAPSHOT_VERIFY_INTERVAL_MS (UINT64_C(24) * 3600 * 1000)
 
 static void replica_configure(const struct stage_setup *setup, struct replica_config *c) {
     const struct control_identity *identity = setup->identity;
@@ -319,7 +318,7 @@ static int open_snapshots(void *context) {
                                             .ring_bytes = SNAPSHOTS_RING_BYTES,
                                             .is_temporary = !c->durable,
                                             .verify_interval_ms =
-                                                c->durable ? SNAPSHOT_VERIFY_INTERVAL_MS : 0,
+                                                c->durable ? SNAPSHOTS_VERIFY_INTERVAL_MS : 0,
                                             .damaged = &s->status->snapshot_damaged,
                                             .progress = &s->status->snapshot_progress};
     int error = snapshots_open(&config, &s->execute.snapshots);

@@ -30,6 +30,7 @@
 struct snapshots;
 
 #define SNAPSHOTS_RING_BYTES (4u << 20) /* do for the state */
+#define SNAPSHOTS_VERIFY_INTERVAL_MS (UINT64_C(24) * 3600 * 1000)
 
 struct snapshots_config {
     const char *directory; /* of the local snapshots; NULL: there are none */

@@ -76,10 +76,14 @@ def check_crash(solo, reader):
 
 def check_shutdown(cluster, solo, reader):
     """A last checkpoint is written, and the node then frees what it covers."""
-    epoch = reader.wait_current()
-    assert reader.process.stop() == 0
-    reader.start()
-    assert reader.status()["checkpointEpoch"] >= epoch
+    for value in range(2):  # the first may have to be a full file
+        solo.call(c.ECHO, "Echo", {}, {"idempotency-key": f"checkpoint-{value}"}).expect(200)
+        epoch = reader.wait_current()
+        assert reader.process.stop() == 0
+        reader.start()
+        assert reader.status()["checkpointEpoch"] >= epoch
+    reader.wait_current()
+    assert list((reader.data_dir / "checkpoints").glob("delta-*")) and snapshots(reader) == 0, reader.process.tail()
     wait_until(lambda: catch_up_bytes(cluster) < 3 * MIB and int(node_status(solo)["journal"]["bytes"]) < 8 * MIB, 120,
                "the node frees the epochs")
 
