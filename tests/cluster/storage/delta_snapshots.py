@@ -1,5 +1,6 @@
 """A node's snapshot is a full file and deltas: a dump costs what has changed, a clean restart replays nothing, and damage to any file is
 repaired or refused."""
+import concurrent.futures
 import http.client as http_client
 import json
 import os
@@ -19,6 +20,17 @@ ECHO_PREFIX = b"\x0a\x80\x80\x08"  # field 1, with that length
 RECORD_BYTES = 4104
 HEAD_BYTES = 288
 SHORT_JOURNAL = {"segment-bytes": "256K", "snapshot-bytes": "512K"}
+SLOW_CALLS, SLOW_ROWS = 100, 1200
+SLOW_PROTO = """message Row { option (maroon.table) = {key: "id"}; uint64 id = 1; }
+service Slow { rpc Add(Row) returns (Row); }
+"""
+SLOW_SOURCE = """enum mrn_code slow_add(const struct slow_row *request, struct slow_row *response) {
+    for (uint64_t i = 0; i < request->id; i++)
+        slow_row_insert(&(struct slow_row){.id = slow_row_count()});
+    response->id = slow_row_count();
+    return MRN_CODE_OK;
+}
+"""
 
 
 class Node(Solo):
@@ -99,6 +111,26 @@ def check_clean_restart(node):
         assert node.files()[0] == full and node.files()[-1].name.startswith("delta-"), node.files()
         assert node.start() == 0
     assert http.request(node.admin, "/v1/snapshot?kept=1").status == 404, "the history of calls still starts with the first epoch"
+
+
+def check_stop_within_an_epoch(node):
+    """An epoch of slow calls takes many passes, and the node completes it for the snapshot."""
+    node.deploy(node.write("slow", SLOW_PROTO, SLOW_SOURCE))
+    node.call("slow.v1.Slow", "Add", {}).expect(200)
+
+    def add(number):
+        answer = http.call_until(lambda answer: answer.status not in (503, 504), node.address, "slow.v1.Slow", "Add", {"id": SLOW_ROWS},
+                                 {"idempotency-key": f"slow-{number}"}, 120)
+        return int(answer.expect(200).json()["id"])
+    with concurrent.futures.ThreadPoolExecutor(SLOW_CALLS) as pool:
+        node.node.pause()  # so that the calls share an epoch
+        calls = [pool.submit(add, number) for number in range(SLOW_CALLS)]
+        wait_until(lambda: all(call.running() or call.done() for call in calls), 120, "all calls are sent")
+        node.node.resume()
+        concurrent.futures.wait(calls, 120, concurrent.futures.FIRST_COMPLETED)
+        assert node.node.stop() == 0
+        node.start()
+        assert sorted(call.result() for call in calls) == [SLOW_ROWS * (number + 1) for number in range(SLOW_CALLS)]
 
 
 def check_repair_while_running(node):
@@ -200,6 +232,7 @@ def delta_snapshots(cluster):
     check_clean_restart(node)
     check_repair_while_running(node)
     check_repair_from_journal(node)
+    check_stop_within_an_epoch(node)
     make_chain(node)
     said = maroonctl.run("restore", node.workdir / "restored", "--from-dir", node.data, "--cluster", "new", "--segment-bytes", "1M",
                          "--applications", "bank,echo", "--yes", "--json")
