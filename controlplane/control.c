@@ -35,23 +35,17 @@
 #include "controlplane/dump/dump_turns.h"
 #include "controlplane/failure_log.h"
 #include "controlplane/membership.h"
+#include "controlplane/outbox.h"
 #include "controlplane/revocation/revoker.h"
 #include "maroon/error.h"
 #include "wasm/wasm.h"
 
 #define PUBLISH_TICK_MS 63
-#define PASS_MS 1000      /* the longest sleep of the thread */
-#define UPS_PER_PASS 256  /* messages of the dataplane taken before others have their turn */
-#define PENDING_MAX 16384 /* messages down that wait for room in the ring */
-#define PENDING_RETRY_MS 2
+#define PASS_MS 1000     /* the longest sleep of the thread */
+#define UPS_PER_PASS 256 /* messages of the dataplane taken before others have their turn */
 #define SILENT_US 300000 /* a peer's vectors come six times as often */
 #define PROBE_MS 10      /* who asks us while we start is answered within */
 #define RESIGN_PATIENCE_NS UINT64_C(2000000000)
-
-struct pending {
-    struct pending *next;
-    struct mailbox_down message;
-};
 
 struct control {
     struct control_config config;
@@ -77,11 +71,7 @@ struct control {
     struct parts prepared, started; /* see their tables */
     bool ready, failed_told;
     int ready_error;
-
-    /* in order: what the ring had no room for */
-    struct pending *pending_first, **pending_end;
-    uint32_t pending_count;
-    struct loop_timer pending_timer;
+    struct outbox outbox;
 
     pthread_t thread;
     _Atomic bool announce, stop;
@@ -89,45 +79,11 @@ struct control {
 
 /* ---- down to the dataplane ---- */
 
-static void flush_pending(void *context) {
-    struct control *control = context;
-    while (control->pending_first) {
-        struct pending *first = control->pending_first;
-        if (mailbox_send_down(control->mailbox, &first->message))
-            break;
-        control->pending_first = first->next;
-        if (!control->pending_first)
-            control->pending_end = &control->pending_first;
-        control->pending_count--;
-        free(first);
-    }
-    if (control->pending_first)
-        loop_timer_set(control->loop, &control->pending_timer, PENDING_RETRY_MS, flush_pending,
-                       control);
-}
-
 static void send_down(void *context, const struct mailbox_down *message) {
     struct control *control = context;
     if (!control->mailbox)
         return; /* before control_start; the first facts are told there */
-    if (!control->pending_first && mailbox_send_down(control->mailbox, message) == 0)
-        return;
-    struct pending *pending = NULL;
-    if (control->pending_count < PENDING_MAX / 2 ||
-        (!mailbox_down_is_repeated(message->kind) && control->pending_count < PENDING_MAX))
-        pending = malloc(sizeof *pending);
-    if (!pending) {
-        mrn_log_warning("mailbox_full", "kind=%d waiting=%u", (int)message->kind,
-                        control->pending_count);
-        return;
-    }
-    pending->message = *message;
-    pending->next = NULL;
-    *control->pending_end = pending;
-    control->pending_end = &pending->next;
-    control->pending_count++;
-    loop_timer_set(control->loop, &control->pending_timer, PENDING_RETRY_MS, flush_pending,
-                   control);
+    outbox_send(&control->outbox, control->loop, control->mailbox, message);
 }
 
 /* ---- what the arbiter says ---- */
@@ -485,11 +441,7 @@ static int start_loop(void *context) {
 /* And what it was to send down. */
 static void stop_loop(void *context) {
     struct control *control = context;
-    while (control->pending_first) {
-        struct pending *first = control->pending_first;
-        control->pending_first = first->next;
-        free(first);
-    }
+    outbox_clear(&control->outbox);
     loop_destroy(control->loop);
 }
 
@@ -621,7 +573,6 @@ int control_prepare(const struct control_config *config, struct control **ret_co
     if (!control)
         return MRN_ERR_NO_MEMORY;
     control->config = *config;
-    control->pending_end = &control->pending_first;
     control->prepared = (struct parts){.table = prepared,
                                        .count = sizeof prepared / sizeof prepared[0],
                                        .context = control,
