@@ -54,6 +54,7 @@ CASES = {
     "BackgroundFailures": tuple({f'maroon_background_failures_total{{kind="{kind}"}}': rising(1)} for kind in ("background", "durable")),
     "DurableCallsPileUp": ({"maroon_durable_calls": rising(100)}, {"maroon_durable_calls": constant(50000)}),
     "CompensationsPileUp": ({"maroon_durable_calls_undoing": constant(3)}, {"maroon_durable_calls_undoing": "0 3 3 3 " * 26}),
+    "ExternalCallsQueue": gauge("maroon_outside_backlog_seconds", 700),
     "ExternalServiceAway": gauge("maroon_outside_services_away", 1),
     "PlaintextAccepted": ({"maroon_security_mode": f"2x9 1x{MINUTES}"}, {"maroon_security_mode": constant(0)}),
     "HandshakesFail": counter("maroon_security_handshakes_failed_total"),
