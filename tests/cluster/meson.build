@@ -14,6 +14,8 @@ cluster_programs += executable('cluster-node-diverging', 'helpers/diverging_bank
   include_directories: root_inc, dependencies: node_deps)
 cluster_programs += executable('cluster-node-parts', 'helpers/parts.c', objects: node_objects,
   include_directories: root_inc, dependencies: node_deps, link_args: '-Wl,--wrap=parts_start')
+cluster_programs += executable('cluster-node-fast-clock', 'helpers/fast_clock.c', objects: node_objects, include_directories: root_inc,
+  dependencies: node_deps, link_args: export_api + ['-Wl,--wrap=replica_clock_read', '-Wl,--wrap=replica_clock_look'])
 # A node and maroonctl with the planted bugs that revocation.py must find. `make sim-mutants` builds them.
 revocation_mutant_sources = files('helpers/revocation_mutant.c', '../../controlplane/revocation/revocation_etcd.c')
 executable('cluster-node-mutant', revocation_mutant_sources, objects: node_objects,
@@ -226,6 +228,7 @@ foreach name, scenario : {
   'sink': ['reader/sink.py', 600, []],
   'one_meaning': ['applications/one_meaning.py', 900, ['--seeds', '3', '--steps', '6']],
   'sink_records': ['reader/sink_records.py', 300, []],
+  'year': ['operations/year.py', 900, '--days 2 --month-days 2 --orders 40 --deployments 1 --memory-budget 128M'.split()],
   'monitoring': ['operations/monitoring.py', 300, []],
   'filesystems': ['storage/filesystems.py', 120, []],
   'row_counts_sanitized': ['applications/row_counts.py', 400, ['1', '150000']],

@@ -1,0 +1,238 @@
+"""A year of a TypeScript shop on three nodes with disks, in logical time (helpers/fast_clock.c). The defaults set no capacity keys.
+
+Each day has keyed orders with payments, retries after 23 hours, deployments that long workflows pin, and a dump. Each month has a
+restart, a crash, a greedy caller and an outage of the partner. Two days have a high rate of keyed calls, and one fills the state."""
+import argparse
+import collections
+import datetime
+import hashlib
+import os
+import pathlib
+import shutil
+import struct
+import subprocess
+import time
+from concurrent import futures
+
+from lib import apps, http, maroonctl, mock, rolling, scenario, typescript
+from lib import cluster as c
+from lib.process import wait_until
+
+NODE = c.BUILD / "tests/cluster/cluster-node-fast-clock"
+SERVICE = "year.v1.Year"
+HOUR_S = 3600
+PATIENCE_S = 1800
+CALLERS = ("shop", "greedy")
+
+
+class Partner(mock.Server):
+    """Charges once for each idempotency key."""
+
+    def __init__(self, host):
+        self.down, self.refusals, self.keys = False, 0, collections.defaultdict(set)
+        super().__init__(host=host)
+
+    def respond(self, request):
+        if self.down:
+            self.refusals += 1
+            request.reply(503, {"code": "unavailable"})
+            return
+        item = request.json()["text"]
+        self.keys[item].add(request.headers["Idempotency-Key"])
+        request.reply(200, {"text": f"receipt for {item}"})
+
+
+class Year:
+    def __init__(self, cluster, options):
+        self.cluster, self.options, self.pool = cluster, options, futures.ThreadPoolExecutor(16)
+        self.orders = self.visits = self.versions = 0
+        self.trial_days = []  # on which each trial started
+        self.peaks = collections.defaultdict(collections.Counter)  # month: resource: the highest value
+        self.clock, self.store = cluster.workdir / "clock", f"dir:{cluster.workdir / 'store'}"
+        self.clock.write_bytes(bytes(8))
+        os.environ["FAST_CLOCK_FILE"] = str(self.clock)
+        (cluster.workdir / "store").mkdir()
+        self.module = self.build()
+        self.start()
+
+    def build(self):
+        work = self.cluster.workdir
+        typescript.prepare(c.absolute(c.BUILD), work)
+        maroonctl.run("app", "new", "year", "--lang", "ts", cwd=work)
+        shutil.rmtree(work / "year/test")
+        shutil.copytree(apps.SOURCES / "year", work / "year", dirs_exist_ok=True)
+        maroonctl.run("app", "build", work / "year")
+        return (work / "year/year.wasm").read_bytes()
+
+    def start(self):
+        cluster, auth, outside = self.cluster, self.cluster.workdir / "auth.conf", self.cluster.workdir / "outside.conf"
+        cluster.start_network()
+        self.partner = Partner(cluster.network.hosts["client"])
+        outside.write_text(f"[year.v1.Payments]\nurl = {self.partner.url}\n")
+        auth.write_text("".join(f"[key {name}]\nsha256 = {hashlib.sha256(name.encode() * 8).hexdigest()}\n" for name in CALLERS))
+        cluster.node_programs = dict.fromkeys(range(3), NODE)
+        budget = {"memory-budget": self.options.memory_budget} if self.options.memory_budget else {}
+        cluster.start_rest(etcd=1, gateways=2, node_keys={**c.CALM, "store-url": self.store, **budget},
+                           gateway_keys={"auth-file": auth, "outside-file": outside})
+
+    # ---- tools ----
+
+    def call(self, method, message, key=None, caller="shop", **headers):
+        headers |= {"authorization": f"Bearer {caller * 8}", **({"idempotency-key": key} if key else {})}
+        return http.call_until(http.has_result, self.cluster.gateway_addresses[hash(key) % 2], SERVICE, method, message, headers,
+                               PATIENCE_S, self.cluster.gateways)
+
+    def totals(self):
+        return self.call("Report", {}).expect(200).json()
+
+    def now_s(self):
+        return datetime.datetime.fromisoformat(self.totals()["now"]).timestamp()
+
+    def advance_to(self, time_s):
+        with open(self.clock, "r+b") as clock:
+            clock.write(struct.pack("=Q", int(time_s * 1e6)))
+        wait_until(lambda: self.now_s() >= time_s - 1, PATIENCE_S, "logical time advances", interval=0.2, alive=self.cluster.nodes)
+
+    def alarms(self):
+        return [alarm for index in range(3) for alarm in self.cluster.status(index)["alarms"]]
+
+    def usage(self, name):
+        setting = next(each for each in http.request(self.cluster.admin(0), "/v1/settings").json()["settings"] if each["name"] == name)
+        return int(setting["inUse"]) / int(setting["value"])
+
+    def measure(self, month):
+        for process in self.cluster.nodes + self.cluster.gateways:
+            status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
+            values = {"KiB of memory": int(status.split("RssAnon:")[1].split()[0]), "descriptors": len(os.listdir(f"/proc/{process.pid}/fd"))}
+            if process in self.cluster.nodes:
+                used = subprocess.run(["du", "-sk", self.cluster.workdir / f"{process.name}.data"], capture_output=True, check=False)
+                values["KiB of disk"] = int(used.stdout.split()[0])
+            self.peaks[month] |= collections.Counter({f"{process.name[0]}: {name}": value for name, value in values.items()})
+
+    # ---- work ----
+
+    def buy(self, number, **headers):
+        message = {"customer": f"customer-{number % 500}@example.com", "item": f"item {number}", "days": self.options.month_days}
+        return self.call("Buy", message, f"order-{number}", **headers)
+
+    def new_orders(self, count):
+        self.orders += count
+        return range(self.orders - count, self.orders)
+
+    def deploy(self, day):
+        """A custom section gives the module another hash."""
+        self.versions += 1
+        path = self.cluster.workdir / "next.wasm"
+        path.write_bytes(self.module + b"\0\7\6v%05d" % self.versions)
+        maroonctl.deploy(path, admin=self.cluster.admin_addresses())
+        self.call("Trial", {"count": 3 * self.options.month_days}, f"trial-{self.versions}", prefer="respond-async").expect(202)
+        self.trial_days.append(day)
+
+    def visit_often(self, count):
+        self.visits += count
+        for answer in self.pool.map(lambda number: self.call("Visit", {"count": 100}, f"visit-{number}"),
+                                    range(self.visits - count, self.visits)):
+            answer.expect(200)
+
+    def fill(self, limit, call):
+        """Repeats a call until it is refused. An alarm must come first."""
+        while self.usage(limit) < 0.82:
+            call().expect(200)
+        wait_until(lambda: any(limit in alarm for alarm in self.alarms()), PATIENCE_S, f"an alarm names {limit}")
+        while (answer := call()).status == 200:
+            pass
+        answer.expect(429)
+
+    def be_greedy(self):
+        def visit():
+            answer = self.call("Visit", {"count": 200000}, f"greedy-{self.visits}", "greedy")
+            self.visits += answer.status == 200
+            return answer
+        self.fill("idempotency-bytes", visit)
+
+    def fill_and_empty_a_table(self):
+        self.fill("state-bytes", lambda: self.call("Load", {"count": 10}))
+        while self.call("Unload", {"count": 100}).expect(200).json()["count"]:
+            pass
+        wait_until(lambda: self.usage("state-bytes") < 0.6, PATIENCE_S, "the room is free again")
+
+    def outlast_an_outage(self):
+        numbers, self.partner.down, self.partner.refusals = self.new_orders(self.options.orders // 10), True, 0
+        for number in numbers:
+            self.buy(number, prefer="respond-async").expect(202)
+        wait_until(lambda: self.partner.refusals > 0, PATIENCE_S, "the partner refuses a request")
+        self.advance_to(self.now_s() + HOUR_S / 2)
+        self.partner.down = False
+        for number in numbers:
+            self.buy(number).expect(200)
+
+    def disturb(self, month):
+        leader = self.cluster.leader()
+        rolling.restart(self.cluster.nodes[(leader + 1) % 3])
+        self.cluster.wait_executed((leader + 1) % 3, PATIENCE_S)
+        rolling.restart(self.cluster.gateways[month % 2])
+        rolling.wait_gateway_ready(self.cluster, month % 2)
+        self.cluster.restart(leader)
+        self.outlast_an_outage()
+        self.be_greedy()
+
+    def live(self, day):
+        month, date = divmod(day, self.options.month_days)
+        for _ in range(self.options.deployments):
+            self.deploy(day)
+        if date == 0:
+            self.disturb(month)
+        if day == 1:
+            self.fill_and_empty_a_table()
+        morning_s, numbers = self.now_s(), self.new_orders(self.options.orders)
+        responses = [answer.expect(200).body for answer in self.pool.map(self.buy, numbers)]
+        for hour in range(1, 24):
+            if day in (2, 3):
+                self.visit_often(self.options.busy_calls // 23)
+            self.advance_to(morning_s + hour * HOUR_S)
+        assert [answer.body for answer in self.pool.map(self.buy, numbers)] == responses
+        self.cluster.ctl("dump", "now")
+        self.measure(month + 1)
+        self.advance_to(morning_s + 24 * HOUR_S)
+
+    def check(self):
+        options, totals = self.options, self.totals()
+        assert (totals["paid"], totals["visits"]) == (self.orders, self.visits), totals
+        assert len(self.partner.keys) == self.orders and all(len(keys) == 1 for keys in self.partner.keys.values())
+        ended = sum(day + 3 * options.month_days <= options.days for day in self.trial_days)
+        assert totals["trials"] >= ended
+        wait_until(lambda: self.cluster.metric(0, "maroon_durable_calls") + totals["trials"] == self.versions, 60, "no trial has failed")
+        self.cluster.wait_equal(PATIENCE_S)
+        epoch = self.cluster.ctl("dump", "now").split()[-1]
+        restored = maroonctl.run("sql", "--store-url", self.store, "--epoch", epoch, "--format", "csv",
+                                 "select paid, visits from year_totals").stdout
+        assert restored.split() == ["paid,visits", f"{self.orders},{self.visits}"], restored
+        print(f"{options.days} days, {self.orders} orders, {self.versions} versions; peaks of the last month:",
+              dict(self.peaks[max(self.peaks)]), flush=True)
+        if 12 in self.peaks:
+            grown = {name: (self.peaks[6][name], peak) for name, peak in self.peaks[12].items() if peak > 1.1 * self.peaks[6][name]}
+            assert not grown, grown
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--days", type=int, default=360)
+    parser.add_argument("--month-days", type=int, default=30, help="orders are kept for a month, and trials last for three")
+    parser.add_argument("--orders", type=int, default=2000, help="per day")
+    parser.add_argument("--deployments", type=int, default=3, help="per day")
+    parser.add_argument("--busy-calls", type=int, default=50 * 24 * HOUR_S, help="on each of the two busy days")
+    parser.add_argument("--memory-budget", help="scale it down together with the volumes")
+    options = parser.parse_args()
+    typescript.download(c.absolute(c.BUILD))
+
+    def run(cluster):
+        year, began_s = Year(cluster, options), time.monotonic()
+        for day in range(options.days):
+            year.live(day)
+            print(f"day {day + 1} ends after {time.monotonic() - began_s:.0f} s", flush=True)
+        year.check()
+    scenario.application(run, programs=(NODE,))
+
+
+if __name__ == "__main__":
+    main()
