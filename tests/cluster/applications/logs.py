@@ -201,9 +201,9 @@ def schedule(s):
     assert "failed in a row: data_loss in call " in listed, listed
     assert "totals differ" in s.maroonctl("task", "show", listed.split()[-1]).stdout
 
-    # A node that restarts replays these failures: they are in its application log, but do not flood its own.
+    # A node that crashed replays these failures: they are in its application log, but do not flood its own.
     wait_until(lambda: s.node_log(2, "kind=scheduled"), 60, "the node logs it")
-    assert s.cluster.nodes[2].stop() == 0
+    s.cluster.nodes[2].kill()
     logged, traps_logged = len(s.node_log(2, "kind=scheduled")), len(s.node_log(2, "kind=trap"))
     s.cluster.nodes[2].start()
     s.cluster.wait_executed(2, 300)
