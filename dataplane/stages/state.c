@@ -362,12 +362,34 @@ static bool complete_epoch(struct stage *s, uint64_t end_ns) {
     return !x->under_way;
 }
 
+/* Whether other nodes can fetch log ranges from this node's admin port. */
+static bool serves_peers(const struct config *config) {
+    const char *admin = config->admin;
+    bool is_local = strncmp(admin, "127.", 4) == 0 || strncmp(admin, "[::1]", 5) == 0 ||
+                    strncmp(admin, "localhost:", 10) == 0;
+    return strcmp(admin, "off") != 0 && (!is_local || config->admin_advertise[0] ||
+                                         config->node[config->index].ipv4 >> 24 == 127);
+}
+
+/* Only a replay brings the epochs below a snapshot back into memory, and a peer that cannot fetch them
+ * would never catch up without that. */
+static bool would_strand_a_peer(const struct stage *s) {
+    struct mailbox_facts facts;
+    bool is_behind = false;
+    mailbox_facts_read(s->status, &facts);
+    for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
+        is_behind |= wire_nodes_have(facts.peers, i) &&
+                     facts.peer_exec_seq[i] < runtime_exec_seq(s->execute.runtime);
+    return is_behind && !serves_peers(s->setup.config);
+}
+
 void stage_state_save(struct stage *s) {
     struct execute *x = &s->execute;
     struct snapshots_done d;
     uint64_t end_ns = stage_clock_ns() + SAVE_MAX_NS;
     if (!is_durable(s) || atomic_load(&s->failed) || x->handed_over || is_quarantined(s) ||
-        !runtime_has(x->runtime, FEATURE_DELTA_SNAPSHOTS) || !complete_epoch(s, end_ns))
+        !runtime_has(x->runtime, FEATURE_DELTA_SNAPSHOTS) || !complete_epoch(s, end_ns) ||
+        would_strand_a_peer(s))
         return;
     if (x->plan.newest) /* otherwise the file in progress is the quickest way to a chain */
         abandon(x);

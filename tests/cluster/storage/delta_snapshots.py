@@ -57,7 +57,8 @@ class Node(Solo):
     def start(self):
         """Returns the number of epochs that the node replayed."""
         self.restart()
-        wait_until(lambda: self.call(c.BANK, "Total", {}).json().get("total") == str(self.total), 60, "all deposits are there", alive=[self.node])
+        wait_until(lambda: self.call(c.BANK, "Total", {}).json().get("total") == str(self.total), 60, "all deposits are there",
+                   alive=[self.node])
         return int(wait_until(lambda: re.search(r"state_loaded .*replayed_epochs=(\d+)", self.last_run()), 60, "the start is logged")[1])
 
     def refuses(self, words):
@@ -166,7 +167,8 @@ def check_repair_from_journal(node):
         damage(old[index])
         node.start()
         assert "snapshot_damaged" in node.last_run(), node.last_run()
-        wait_until(lambda: not set(old[:-1]) & set(node.files()) and len(node.files()) == 1, 60, "the chain is rewritten", alive=[node.node])
+        wait_until(lambda: not set(old[:-1]) & set(node.files()) and len(node.files()) == 1, 60, "the chain is rewritten",
+                   alive=[node.node])
 
 
 def truncate_journal(data, fill, alive):
@@ -224,6 +226,31 @@ def repair_from_peer(cluster):
     wait_until(lambda: cluster.bank("Total", {}).json().get("total") == "10", 60, "the deposit survives", alive=[victim])
 
 
+def restart_with_local_admin_ports(cluster):
+    """By default peers cannot reach a node's admin port, so they must find the epochs that they lack in its memory."""
+    def deposit(key):
+        http.call_until(lambda answer: answer.status == 200, cluster.gateway_addresses[0], c.BANK, "Deposit", {"account": 1, "amount": 1},
+                        {"idempotency-key": key}, 120)
+    cluster.nodes[1].start()
+    cluster.wait_equal(120)
+    for node in cluster.nodes:
+        node.kill()
+        node.command = [word for word in node.command if not word.startswith("--admin=")]
+    for index in (0, 2):
+        cluster.nodes[index].start()
+    deposit("without n1")
+    for index in (0, 2):
+        assert cluster.nodes[index].stop() == 0
+    for index in (0, 1):
+        cluster.nodes[index].start()
+    deposit("without n2")
+
+
+def with_peers(cluster):
+    repair_from_peer(cluster)
+    restart_with_local_admin_ports(cluster)
+
+
 def delta_snapshots(cluster):
     store = cluster.workdir / "store"
     store.mkdir()
@@ -240,11 +267,12 @@ def delta_snapshots(cluster):
     node.gateway.stop()
     store = cluster.workdir / "other-store"
     store.mkdir()
-    check_truncated_journal(Node(cluster, "truncated", "--store-url", f"dir:{store}", "--dump-interval-s", 0, *c.flags(SHORT_JOURNAL)), store)
+    node = Node(cluster, "truncated", "--store-url", f"dir:{store}", "--dump-interval-s", 0, *c.flags(SHORT_JOURNAL))
+    check_truncated_journal(node, store)
 
 
 if __name__ == "__main__":
     if "--peers" in sys.argv:
-        scenario.main(repair_from_peer)
+        scenario.main(with_peers)
     else:
         scenario.main(delta_snapshots, programs=(c.NODE, c.GATEWAY, c.CTL), root=False)
