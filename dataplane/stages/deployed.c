@@ -167,6 +167,8 @@ static void look(struct stage *s) {
     struct codes *codes = mailbox_codes(s->setup.mailbox);
     struct codes_page *page = codes_write_begin(codes, runtime_code_slots(s->execute.runtime));
     d->changed = !page;
+    if (!page && d->waits_since_ns) /* a slow reader must not hold up execution */
+        want_machines(s);
     if (!page)
         return;
     d->look_at_ns = s->execute.worker->now_ns + LOOK_INTERVAL_NS;

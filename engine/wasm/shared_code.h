@@ -1,6 +1,6 @@
 /* shared_code: lets a large module use the machine code of an open machine with the same functions,
  * without translating them again. All TypeScript versions of one release have the same functions, so
- * a node can load an old one in milliseconds.
+ * a node can load an old one quickly.
  *
  * Threads: any but the one that executes calls. Errors: none; without a match, the caller compiles. */
 #ifndef MAROON_WASM_SHARED_CODE_H

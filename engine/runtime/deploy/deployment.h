@@ -3,6 +3,7 @@
  * active one (struct staged_version), including any new indexes.
  *
  *   catalogue --open--> applications --stage, build--> indexes ready --switch--> next version
+ *   a prune of many rows --a batch in each epoch--> switch
  *   rows in an older layout --migrate, some after each epoch--> the newest layout
  *
  * Threads: as the runtime. */

@@ -209,13 +209,13 @@ def at_newest_level(shop):
 def full_state(shop):
     for number in range(1000, 6000, 500):
         shop.pay(number, 499)
-    large = {"more": "uint64 cents = 5; bytes photo = 6 [(maroon.max_bytes) = 2000];"}
+    large = {"more": "uint64 weight = 5; uint64 size = 7; bytes photo = 8 [(maroon.max_bytes) = 2000];"}
     said = shop.deploy(1, *EVERYTHING, **large)
     needed = re.search(r"^! state .* of 8.0 MiB .*`maroonctl set state-bytes (\d+)M`.*\[refused\]", said, re.M).group(1)
     shop.ctl(0, "set", "state-bytes", f"{int(needed) - 1}M")
     shop.deploy(1, **large)
     shop.ctl(0, "set", "state-bytes", f"{needed}M")
-    has(shop.deploy(0, **large), "rows move 5,004 rows")
+    has(shop.deploy(0, **large), "rows move 5,006 rows")
     for number in range(1000, 6000, 500):  # moves every row
         assert shop.pay(number, 499)
     assert not shop.pay(7000)
@@ -282,10 +282,10 @@ def plans(cluster, released_node):
     shop.start(c.absolute(c.NODE))
     at_level_7(shop)
     at_newest_level(shop)
-    full_state(shop)
     rollback_and_package(shop, first)
     call_outlives_its_method(shop)
     row_is_too_wide(shop)
+    full_state(shop)  # last, because a full state evicts old versions
     dev_only_warns(cluster)
 
 
