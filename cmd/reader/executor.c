@@ -13,6 +13,7 @@
 #include "dataplane/stages/machines.h"
 #include "reader/reader_private.h"
 #include "reader/recorder.h"
+#include "runtime/reclaim.h"
 #include "runtime/snapshot/restore_file.h"
 #include "runtime/snapshot/snapshot_format.h"
 #include "runtime/wasm_machine.h"
@@ -28,6 +29,7 @@ struct executor {
     struct machines *machines;
     uint64_t modules_due_ms;
     bool prepares;
+    uint64_t reclaim_due_ms;
     uint64_t first_epoch, log_bytes;
     uint32_t level;
     struct wire_hash epoch_hash;
@@ -87,6 +89,12 @@ bool executor_prepare(struct executor *executor) {
     if (runtime_has(reader->runtime, FEATURE_DEPLOYMENTS)) {
         (void)update_modules(executor);
         executor->prepares = runtime_prepare(reader->runtime, PREPARED_ROWS) > 0;
+    }
+    if (now_ms >= executor->reclaim_due_ms) {
+        if (runtime_reclaim(reader->runtime))
+            executor->prepares = true;
+        else
+            executor->reclaim_due_ms = now_ms + RUNTIME_RECLAIM_INTERVAL_NS / 1000000;
     }
     reader_unlock(reader);
     return executor->prepares;
