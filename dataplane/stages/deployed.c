@@ -109,18 +109,19 @@ static enum codes_status status_of(const struct runtime_code *code) {
 
 static void list_code(struct stage *s, uint32_t place, const struct runtime_code *code) {
     const struct machines *machines = s->execute.deployed->machines;
-    struct codes_entry entry = {.hash = code->hash,
-                                .version = code->version,
-                                .changed_us = code->changed_us,
-                                .progress = code->progress,
-                                .schema = {code->schema, code->schema_bytes},
-                                .length_bytes = code->length_bytes,
-                                .received_bytes = code->received_bytes,
-                                .place = place,
-                                .calls = code->calls,
-                                .status = status_of(code),
-                                .child_calls = code->child_calls,
-                                .ready = code->ready};
+    struct codes_entry entry = {
+        .hash = code->hash,
+        .version = code->version,
+        .changed_us = code->changed_us,
+        .progress = code->progress,
+        .schema = {.bytes = code->schema, .length_bytes = code->schema_bytes},
+        .length_bytes = code->length_bytes,
+        .received_bytes = code->received_bytes,
+        .place = place,
+        .calls = code->calls,
+        .status = status_of(code),
+        .child_calls = code->child_calls,
+        .ready = code->ready};
     entry.schema.stored =
         runtime_stored_schema(s->execute.runtime, place, &entry.schema.stored_bytes);
     if (machines_busy(machines, &code->hash)) /* compilers have time limits of their own */

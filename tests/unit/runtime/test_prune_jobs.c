@@ -272,10 +272,9 @@ static double thread_ms(void) {
 }
 
 static void measure(void **state) {
-    const uint64_t row_count = strtoull(getenv("PRUNE_ROWS"), NULL, 10);
+    const uint64_t row_count = strtoull(*state, NULL, 10);
     double longest_ms = 0;
     uint32_t epochs = 0;
-    (void)state;
     shelf_open(LEVEL, 1024 * MIB);
     shelf_deploy((struct shelf_shape){.wide_value = true});
     shelf_deploy((struct shelf_shape){0});
@@ -303,7 +302,8 @@ static void measure(void **state) {
 }
 
 int main(int count, char **arguments) {
-    const struct CMUnitTest measurement[] = {cmocka_unit_test(measure)};
+    char *row_count = getenv("PRUNE_ROWS");
+    const struct CMUnitTest measurement[] = {cmocka_unit_test_prestate(measure, row_count)};
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_job_narrows_a_table_only_if_every_row_fits),
         cmocka_unit_test(only_a_restarted_node_waits_for_indexes),
@@ -316,6 +316,6 @@ int main(int count, char **arguments) {
         return 2;
     shelf_schema_path = arguments[1];
     documents_sets = arguments + 2;
-    return getenv("PRUNE_ROWS") != NULL ? cmocka_run_group_tests(measurement, NULL, NULL)
-                                        : cmocka_run_group_tests(tests, NULL, NULL);
+    return row_count != NULL ? cmocka_run_group_tests(measurement, NULL, NULL)
+                             : cmocka_run_group_tests(tests, NULL, NULL);
 }
