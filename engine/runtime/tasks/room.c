@@ -141,21 +141,23 @@ uint64_t tasks_parked_due_us(const struct runtime *runtime) {
                : tasks_head(runtime)->favored_until_us;
 }
 
-uint64_t tasks_unpark(struct runtime *runtime) {
+uint64_t tasks_next_parked(const struct runtime *runtime) {
     const struct parked_call none = {0};
     const struct tasks_head *head = tasks_head(runtime);
     if (head->favored_until_us > tasks_service_us(runtime))
         return find_oldest(runtime, none, true).id;
-    struct parked_call next =
-        find_oldest(runtime, (struct parked_call){head->favored_begun_us, head->favored}, false);
-    if (next.id == 0)
-        next = find_oldest(runtime, none, false);
-    assert(next.id != 0);
-    struct tasks_head *change = tasks_head_write(runtime);
-    change->favored = next.id;
-    change->favored_begun_us = next.begun_us;
-    change->favored_until_us = tasks_service_us(runtime) + FAVOR_US;
-    return next.id;
+    const struct parked_call last = {head->favored_begun_us, head->favored};
+    const uint64_t next = find_oldest(runtime, last, false).id;
+    return next != 0 ? next : find_oldest(runtime, none, false).id;
+}
+
+void tasks_offer_favor(struct runtime *runtime, const struct maroon_task *task) {
+    if (tasks_head(runtime)->favored_until_us > tasks_service_us(runtime))
+        return;
+    struct tasks_head *head = tasks_head_write(runtime);
+    head->favored = task->id;
+    head->favored_begun_us = task->turn & BEGUN_MASK;
+    head->favored_until_us = tasks_service_us(runtime) + FAVOR_US;
 }
 
 /* ---- external calls ---- */

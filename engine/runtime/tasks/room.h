@@ -28,10 +28,12 @@ void tasks_check_key_room(struct runtime *runtime, uint32_t length_bytes);
 /* The step has failed and has been undone. Parks its call and returns true if it had no room. */
 bool tasks_park(struct runtime *runtime, const struct task_step *step, enum mrn_code code);
 
-/* These two require a parked call. The first returns the service time at which one can run. The second
- * returns such a call, which it may make the favored one, or 0. Not in a transaction. */
+/* These two require a parked call. They return the service time at which one can run, and the call that
+ * is to run now, or 0. */
 uint64_t tasks_parked_due_us(const struct runtime *runtime);
-uint64_t tasks_unpark(struct runtime *runtime);
+uint64_t tasks_next_parked(const struct runtime *runtime);
+/* Before the step of that call: makes it the favored call, unless there is one. */
+void tasks_offer_favor(struct runtime *runtime, const struct maroon_task *task);
 
 /* ---- external calls ---- */
 

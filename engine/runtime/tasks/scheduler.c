@@ -322,7 +322,7 @@ int tasks_run_woken(struct execution *execution) {
     while (tasks_head(runtime)->paused == 0 && has_room(&execution->progress)) {
         bool is_woken = first_of(runtime, TURN_WOKEN, &woken);
         bool is_changed = first_changed(runtime, &changed);
-        uint64_t parked = tasks_head(runtime)->parked > 0 ? tasks_unpark(runtime) : 0;
+        uint64_t parked = tasks_head(runtime)->parked > 0 ? tasks_next_parked(runtime) : 0;
         if (!is_woken && !is_changed && parked == 0)
             return 0;
         if (parked != 0) {

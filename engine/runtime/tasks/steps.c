@@ -563,6 +563,8 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
                                       .waited_us =
                                           execution->epoch->logical_time_us - step->task.changed_us,
                                       .undoes = step->task.stage == MAROON_STAGE_UNDOING};
+    if (turn_is_parked(step->task.turn))
+        tasks_offer_favor(runtime, &step->task);
     if (tasks_observed(runtime))
         tasks_observe_turn(runtime, &step->task);
     if (tasks_caller_bytes(&step->task) > 0)
