@@ -23,6 +23,7 @@ SERVICE = "year.v1.Year"
 HOUR_S = 3600
 PATIENCE_S = 1800
 CALLERS = ("shop", "greedy")
+BUSY_DAYS = (2, 3)
 
 
 class Partner(mock.Server):
@@ -91,7 +92,7 @@ class Year:
     def advance_to(self, time_s):
         with open(self.clock, "r+b") as clock:
             clock.write(struct.pack("=Q", int(time_s * 1e6)))
-        wait_until(lambda: self.now_s() >= time_s - 1, PATIENCE_S, "logical time advances", interval=0.2, alive=self.cluster.nodes)
+        wait_until(lambda: self.now_s() >= time_s - 1, PATIENCE_S, "logical time advances", interval=0.05, alive=self.cluster.nodes)
 
     def alarms(self):
         return [alarm for index in range(3) for alarm in self.cluster.status(index)["alarms"]]
@@ -103,7 +104,8 @@ class Year:
     def measure(self, month):
         for process in self.cluster.nodes + self.cluster.gateways:
             status = pathlib.Path(f"/proc/{process.pid}/status").read_text()
-            values = {"KiB of memory": int(status.split("RssAnon:")[1].split()[0]), "descriptors": len(os.listdir(f"/proc/{process.pid}/fd"))}
+            values = {"KiB of memory": int(status.split("RssAnon:")[1].split()[0]),
+                      "descriptors": len(os.listdir(f"/proc/{process.pid}/fd"))}
             if process in self.cluster.nodes:
                 used = subprocess.run(["du", "-sk", self.cluster.workdir / f"{process.name}.data"], capture_output=True, check=False)
                 values["KiB of disk"] = int(used.stdout.split()[0])
@@ -186,10 +188,11 @@ class Year:
             self.fill_and_empty_a_table()
         morning_s, numbers = self.now_s(), self.new_orders(self.options.orders)
         responses = [answer.expect(200).body for answer in self.pool.map(self.buy, numbers)]
-        for hour in range(1, 24):
-            if day in (2, 3):
+        if day in BUSY_DAYS:
+            for hour in range(23):
+                self.advance_to(morning_s + hour * HOUR_S)
                 self.visit_often(self.options.busy_calls // 23)
-            self.advance_to(morning_s + hour * HOUR_S)
+        self.advance_to(morning_s + 23 * HOUR_S)
         assert [answer.body for answer in self.pool.map(self.buy, numbers)] == responses
         self.cluster.ctl("dump", "now")
         self.measure(month + 1)
