@@ -36,6 +36,19 @@ static bool is_damage(int error) {
     return error == MRN_ERR_CORRUPT || error == MRN_ERR_NOT_FOUND || error == MRN_ERR_TOO_LARGE;
 }
 
+int dump_base_check_cluster(struct dump_store *store, const struct dump_key *key, const char *path,
+                            uint64_t configuration_id, char *text) {
+    struct dump_manifest manifest;
+    char ignored[DUMP_TEXT_BYTES];
+    if (!configuration_id || dump_manifest_get(store, key, path, &manifest, ignored))
+        return 0;
+    int error = manifest.head.configuration_id != configuration_id
+                    ? other_cluster(text, manifest.cluster, manifest.head.configuration_id)
+                    : 0;
+    dump_manifest_free(&manifest);
+    return error;
+}
+
 static int take_manifest(const struct dump_manifest *manifest, const struct snapshot_head *head,
                          struct dump_base *base, char *text) {
     if (manifest->head.configuration_id != head->configuration_id)

@@ -28,4 +28,9 @@ int dump_base_load(struct dump_store *store, const struct dump_key *key, const c
                    const struct snapshot_head *head, uint32_t *check_next, struct dump_state *state,
                    struct dump_base *ret_base, char *text);
 
+/* Returns MISMATCH if the manifest at `path` belongs to another cluster, and otherwise 0. A manifest
+ * that cannot be read is left to the next dump. */
+int dump_base_check_cluster(struct dump_store *store, const struct dump_key *key, const char *path,
+                            uint64_t configuration_id, char *text);
+
 #endif

@@ -12,6 +12,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/words.h"
+#include "controlplane/dump/dump_base.h"
 #include "controlplane/dump/dump_fetch.h"
 #include "controlplane/dump/dump_keep.h"
 #include "controlplane/dump/dump_write.h"
@@ -99,6 +100,10 @@ static void look(struct dumper *dumper) {
     bool lost;
     int error =
         dump_newest(&dumper->store, &dumper->key, pointer, sizeof pointer, path, &seq, &lost, text);
+    /* Only this thread writes latest_seq. Another cluster's later epoch would suppress our dumps. */
+    if (!error && seq != dumper->status.latest_seq)
+        error = dump_base_check_cluster(&dumper->store, &dumper->key, path,
+                                        dumper->configuration_id, text);
     if (!error || error == MRN_ERR_NOT_FOUND)
         dump_mark_get(&dumper->store, mark, &node);
     pthread_mutex_lock(&dumper->lock);

@@ -152,6 +152,13 @@ def restore(cluster):
     assert made["epoch"] == str(point) and made["stateHash"] == point_hash, made
     assert made["leftOut"] == {"first": str(point + 1), "last": str(second)}, made
     assert int(made["lost"]["first"]) == second + 1 and int(made["lost"]["last"]) >= last, made
+    # The old prefix has a later epoch than the new cluster, which must not take that dump for its own.
+    start_again(cluster, {**KEYS, "cluster": "pit", **place(STORE, "cluster")})
+    said = cluster.try_ctl("dump", "now")
+    assert said.returncode == 1 and "dumps of another cluster (test" in said.stderr, said
+    assert any("dumps fail (MISMATCH)" in alarm for alarm in cluster.status(0)["alarms"])
+    for node in cluster.nodes:
+        node.kill()
     keys = {**KEYS, "cluster": "pit", **place(STORE, "pit")}
     start_again(cluster, keys)
     assert balances(cluster) == at_point
