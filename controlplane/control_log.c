@@ -119,8 +119,8 @@ void control_log_full(const struct mailbox_status *status, struct control_log_fu
     if (tables != told->tables)
         mrn_log_warning("table_full",
                         "entries=%" PRIu64
-                        " do=\"erase entries: until then calls that would add to "
-                        "a full table are refused with resource_exhausted\"",
+                        " do=\"delete rows, or raise state-bytes: until then, calls that add "
+                        "rows are refused with resource_exhausted\"",
                         tables - told->tables);
     if (keys != told->keys)
         mrn_log_warning("idempotency_full",

@@ -224,6 +224,10 @@ static int set_budget(const struct ctl_options *options, uint64_t budget_bytes) 
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         if (!all_can(options, parts[i].name, parts[i].value))
             return 1;
+    if (2 * parts[0].value > budget_bytes)
+        (void)fprintf(stderr,
+                      "maroonctl: memory-budget is raised to its minimum of %" PRIu64 " MiB\n",
+                      2 * parts[0].value >> 20);
     for (size_t i = 0; i < sizeof parts / sizeof parts[0]; i++)
         if (change(options, parts[i].name, parts[i].value))
             return 1;
@@ -242,5 +246,10 @@ int ctl_set(const struct ctl_options *options) {
     }
     if (is_budget)
         return set_budget(options, value);
-    return all_can(options, name, value) ? change(options, name, value) : 1;
+    if (!all_can(options, name, value) || change(options, name, value))
+        return 1;
+    if (strcmp(name, "idempotency-span-s") == 0)
+        (void)fprintf(stderr, "maroonctl: the span also applies to stored keys, so a retry of an "
+                              "older request runs again\n");
+    return 0;
 }

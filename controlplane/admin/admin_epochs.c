@@ -140,7 +140,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
     char service[MAILBOX_SERVICE_BYTES];
     if (mailbox_untaken(status, service)) {
         add(array, "durable calls wait for an external service that no gateway is configured to "
-                   "call; add it with its url to the outside-file of the gateways");
+                   "call; start a gateway whose outside-file has the service and its url");
         add_cause(array, service);
     }
     admin_members_alarms(setup, facts, array);

@@ -139,10 +139,16 @@ static void parked_alarm(const struct mailbox_status *status, json_t *alarms) {
     if (!parked ||
         clock_now_ms() < atomic_load(&status->calls.parked_since_ns) / 1000000 + PARKED_ALARM_MS)
         return;
-    snprintf(cause, sizeof cause, "the state has no room for the next step of %" PRIu64 " of them",
+    const struct limit keys = limit_of(status, WIRE_SETTING_idempotency_bytes),
+                       state = limit_of(status, WIRE_SETTING_state_bytes);
+    const bool for_keys = keys.used > keys.max && state.used < state.max;
+    snprintf(cause, sizeof cause, "%s of %" PRIu64 " of them",
+             for_keys ? "the store of idempotency keys has no room for the results"
+                      : "the state has no room for the next step",
              parked);
     add(alarms, "durable calls are parked", cause,
-        "delete rows, cancel calls, or raise state-bytes with maroonctl set");
+        for_keys ? "wait until keys expire, or raise idempotency-bytes with maroonctl set"
+                 : "delete rows, cancel calls, or raise state-bytes with maroonctl set");
 }
 
 static void memory_alarm(const struct admin_setup *setup, json_t *alarms) {

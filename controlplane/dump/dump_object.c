@@ -138,7 +138,8 @@ static int head_check(enum dump_kind kind, const struct dump_key *key, const str
     if (head->sealed > 1 || head->payload_bytes > DUMP_PAYLOAD_MAX_BYTES)
         return wrong(text, MRN_ERR_CORRUPT, "a damaged head");
     if (head->sealed && !key->set)
-        return wrong(text, MRN_ERR_DENIED, "sealed: its key file is needed (dump-key-file)");
+        return wrong(text, MRN_ERR_DENIED,
+                     "sealed: the dump is encrypted, and needs its key file (dump-key-file)");
     if (!head->sealed && key->set)
         return wrong(text, MRN_ERR_DENIED, "not sealed, though a key file is given");
     return 0;
