@@ -20,7 +20,7 @@ fuzzers = {
     'sources': files('../../gateway/server/fields.c', '../../gateway/server/head.c', '../../gateway/server/http1_parser.c')},
   'grpc': {'seconds': 3, 'options': ['-max_len=5000'], 'flags': ['-O1'], 'linked': [grpc_own_files],
     'sources': [grpc_parser_sources, fuzz_common]},
-  'routes': {'seconds': 4, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [rest_embedded, schema_proto_lib],
+  'routes': {'seconds': 4, 'options': ['-max_len=1024', '-len_control=0'], 'linked': [rest_embedded, schema_lib, schema_proto_lib],
     'sources': [gateway_rest_table_sources, gateway_rest_fill_sources, transcode_sources, fuzz_common,
       files('../../gateway/rest/openapi.c', '../../lib/schema/access.c', '../../lib/schema/descriptors.c', '../../lib/schema/http_rule.c',
             '../../lib/schema/places.c')]},
