@@ -115,6 +115,8 @@ class Follower(threading.Thread):
             assert response.status in (200, 503), response.read()
             self.streams += response.status == 200
             while response.status == 200 and not self.stopping.is_set() and (line := response.readline()).endswith(b"\n"):
+                if reader.deadlocked_snapshots and b'"op":"error"' in line and b"Killed" in line:
+                    return
                 if (records := self.replica.take(line)) is not None:
                     self.on_commit(self.replica, records)
 

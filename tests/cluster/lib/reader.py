@@ -8,6 +8,8 @@ import os
 import pathlib
 import signal
 import socket
+import threading
+import time
 from concurrent import futures
 
 from . import asan, http
@@ -54,6 +56,9 @@ class Reader:
         self.process = Process(name, [c.absolute(READER), *c.flags(values)], cluster.workdir, environment=environment)
         cluster.others.append(self.process)
         self.start(wait)
+        self.deadlocked_snapshots = 0
+        if "ASAN_OPTIONS" in os.environ:
+            threading.Thread(target=self.end_deadlocked_snapshots, daemon=True).start()
 
     def tls(self, identity="admin"):
         """For request(tls=...): as Identities.client, but for the reader's certificate."""
@@ -72,17 +77,29 @@ class Reader:
         arguments = (self.address, path, method, body, {**self.headers, **(headers or {})}, timeout, tls)
         return self.query(http.request, *arguments) if path.startswith(("/v1/sql", "/v1/tables")) else http.request(*arguments)
 
-    def children(self):
-        """The query processes that have not exited."""
+    def children(self, queries=True):
+        """The query processes, or all the others, that have not exited."""
         found = []
         for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
             try:
                 pid, name, state, parent = path.read_text().split()[:4]
             except OSError:
                 continue
-            if name == "(maroon-query)" and state != "Z" and int(parent) == self.process.pid:
+            if (name == "(maroon-query)") == queries and state != "Z" and int(parent) == self.process.pid:
                 found.append(int(pid))
         return found
+
+    def end_deadlocked_snapshots(self):
+        """Kills a snapshot's process if it is seen to have deadlocked in ASan (asan.py). Its stream then ends with an error."""
+        earlier = set()
+        while self.data_dir.parent.exists():
+            time.sleep(2)
+            current = set(self.children(queries=False))
+            for pid in filter(asan.waits_for_lock, current & earlier):
+                print(f"process {pid} inherited a lock of ASan", flush=True)
+                self.deadlocked_snapshots += 1
+                os.kill(pid, signal.SIGKILL)
+            earlier = current
 
     def query(self, send, *arguments, **options):
         """Returns the result of `send`. Repeats it only if the query's process is seen to have deadlocked in ASan (asan.py)."""
