@@ -28,7 +28,10 @@ def run(cluster):
         scenario.skip("needs Prometheus (deploy/install-deps.sh servers)")
     postgres = Postgres(cluster)
     (cluster.workdir / "store").mkdir()
-    solo = Solo(cluster, local.free_port(), "--store-url", f"dir:{cluster.workdir / 'store'}", secure=False)
+    outside = cluster.workdir / "outside.conf"  # some series exist only for a configured service
+    outside.write_text(f"[tiny.v1.Partner]\nurl = http://{free_address()}\n")
+    solo = Solo(cluster, local.free_port(), "--store-url", f"dir:{cluster.workdir / 'store'}",
+                gateway_flags=("--outside-file", outside), secure=False)
     solo.deploy(solo.write("tiny", PROTO, SOURCE))
     reader, sink, address = Reader(cluster, solo), free_address(), free_address()
     postgres.sink("sink", [reader.address], "--metrics", sink).start()
