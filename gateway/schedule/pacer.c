@@ -78,6 +78,13 @@ static void estimate(struct pacer *pacer, struct pacer_method *method) {
     }
 }
 
+static uint64_t estimated_ns(const struct pacer_burst *burst) {
+    uint64_t sum_ns = 0;
+    for (const struct pacer_method *method = burst->methods; method; method = method->next_in_burst)
+        sum_ns += (uint64_t)method->burst_count * method->cost_ns;
+    return sum_ns;
+}
+
 void pacer_end_burst(struct pacer *pacer, uint64_t now_us) {
     const struct pacer_burst burst = pacer->burst;
     if (!burst.methods)
@@ -86,8 +93,7 @@ void pacer_end_burst(struct pacer *pacer, uint64_t now_us) {
     uint64_t time_ns = 1000 * smaller(now_us - pacer->burst_us, GAP_MAX_US);
     /* The time before an epoch's first burst includes the commit, so it can only lower estimates. */
     if (!burst.continues_epoch)
-        time_ns = smaller(smaller(time_ns, 1000 * burst.latency_us),
-                          first_ns > last_ns ? first_ns : last_ns);
+        time_ns = smaller(smaller(time_ns, 1000 * burst.latency_us), estimated_ns(&burst));
     bool is_single = burst.first == burst.last && burst.first->burst_count == 1;
     bool is_sample = burst.continues_epoch || !is_single || time_ns < first_ns;
     uint64_t of_first_ns = time_ns * first_ns / (first_ns + last_ns);

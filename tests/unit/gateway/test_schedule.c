@@ -251,11 +251,23 @@ static void test_a_crowded_table_shares_entries(void **state) {
     assert_ptr_equal(pacer_method(&w.pacer, 7), first);
 }
 
+/* A gateway that was not scheduled for a while reads an epoch's first results together. */
+static void test_late_results_keep_the_estimate(void **state) {
+    static struct pacer pacer;
+    struct pacer_method *method = pacer_method(&pacer, 1);
+    (void)state;
+    for (uint32_t i = 0; i < 10; i++)
+        pacer_result(&pacer, method, 1, 20000);
+    pacer_end_burst(&pacer, 1000000);
+    assert_int_equal(method->cost_ns, PACER_UNMEASURED_NS);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_callers_and_then_methods_get_equal_time, start, drain),
         cmocka_unit_test_setup_teardown(test_urgent_calls_go_first_and_flows_keep_their_order,
                                         start, drain),
+        cmocka_unit_test(test_late_results_keep_the_estimate),
         cmocka_unit_test(test_a_backlog_does_not_delay_another_method),
         cmocka_unit_test(test_cheap_calls_fill_the_window),
         cmocka_unit_test_setup(test_estimates_follow_a_change, start),
