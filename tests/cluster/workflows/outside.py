@@ -113,7 +113,7 @@ def not_listed(cluster, services):
     wait_until(lambda: all(client.metrics(address)["maroon_outside_services"] == 0 for address in cluster.gateway_addresses), 60,
                "the gateways have read the file")
     sent = client.call(other, ERRANDS, "Fetch", {"name": "lost", "wish": "tea"}, headers={"Prefer": "respond-async"}).json()
-    wait_until(lambda: "add it with its url to the outside-file of the gateways: errand.v1.Shelf" in ctl(cluster, "status"), 60, "an alarm")
+    wait_until(lambda: "whose outside-file has the service and its url: errand.v1.Shelf" in ctl(cluster, "status"), 60, "an alarm")
     assert "Shelf/Get, which no gateway may call" in ctl(cluster, "task", "list"), ctl(cluster, "task", "list")
     assert "which no gateway may call: add it with its url" in ctl(cluster, "task", "show", sent["id"])
     services.write_text(text)
