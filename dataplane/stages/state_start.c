@@ -152,8 +152,8 @@ static int load_snapshot(struct stage *s, const struct replica_config *config, s
     snprintf(
         ret_error, NET_TEXT_BYTES,
         "this cluster begins with the state of epoch %" PRIu64
-        ", and %.310s does not hold it: restore the directory anew, or start in an empty one to "
-        "get it from peers",
+        ", and %.310s does not contain it: restore the directory again, or use an empty one to "
+        "fetch it from peers",
         s->setup.identity->restored_seq, start->directory);
     return MRN_ERR_NOT_FOUND;
 }

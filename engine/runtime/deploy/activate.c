@@ -271,6 +271,18 @@ static uint32_t index_count(const struct schema *schema) {
     return count;
 }
 
+/* Switches to the staged version if it was accepted without an error, and otherwise discards it. */
+static int switch_or_unstage(struct runtime *runtime, uint32_t place, int error, bool accepted) {
+    if (error != 0 || !accepted) {
+        runtime_staged_close(&runtime->rows, &runtime->deployment->applications[place]);
+        return error;
+    }
+    error = runtime_deployment_switch(runtime, place);
+    if (error == 0)
+        runtime_layouts_trim(runtime, place);
+    return error;
+}
+
 /* Activates the active version again, which now keeps the indexes of the others. */
 static int restore_indexes(struct runtime *runtime, uint32_t place) {
     struct deployed_application *application = &runtime->deployment->applications[place];
@@ -284,14 +296,7 @@ static int restore_indexes(struct runtime *runtime, uint32_t place) {
         runtime_staged_check(runtime, active, &outcome);
     if (lacks && outcome.code == MRN_CODE_OK)
         error = come(runtime, place, &outcome);
-    if (error != 0 || !lacks || outcome.code != MRN_CODE_OK) {
-        runtime_staged_close(&runtime->rows, application);
-        return error;
-    }
-    error = runtime_deployment_switch(runtime, place);
-    if (error == 0)
-        runtime_layouts_trim(runtime, place);
-    return error;
+    return switch_or_unstage(runtime, place, error, lacks && outcome.code == MRN_CODE_OK);
 }
 
 int runtime_restore_kept_indexes(struct runtime *runtime) {
@@ -370,14 +375,7 @@ int runtime_prune_schema(struct runtime *runtime, uint32_t place,
         error = come(runtime, place, outcome);
     if (runtime_prune_job(runtime, place) != NULL)
         runtime_prune_job_end(runtime, place);
-    if (error != 0 || outcome->code != MRN_CODE_OK) {
-        runtime_staged_close(&runtime->rows, application);
-        return error;
-    }
-    error = runtime_deployment_switch(runtime, place);
-    if (error == 0)
-        runtime_layouts_trim(runtime, place);
-    return error;
+    return switch_or_unstage(runtime, place, error, outcome->code == MRN_CODE_OK);
 }
 
 uint32_t runtime_application_find(const struct runtime *runtime,

@@ -320,7 +320,7 @@ static int64_t free_bytes(void) {
     return keys_feed->runtime->state.budget_left_bytes;
 }
 
-/* A restored runtime has built its indexes anew, with other shapes and without a staged version. */
+/* A restored runtime has rebuilt its indexes, with other shapes and without a staged version. */
 static void assert_charge_follows_from_the_rows(void) {
     const int64_t running_bytes = free_bytes();
     keys_restart();
