@@ -5,19 +5,11 @@
 #include "runtime/internal.h"
 #include "wasm/wasm.h"
 
-#define CLEANED_PAGES 256 /* in one epoch */
 #define CATALOGUE_ORDER 3 /* pages, as an order */
 #define VERSIONS_HEAD_OFFSET ((STATE_PAGE_BYTES << CATALOGUE_ORDER) - sizeof(struct versions_head))
 #define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
 static_assert(sizeof(struct catalogue) <= VERSIONS_HEAD_OFFSET, "both fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
-
-/* In the first bytes of a run that is waste. */
-struct waste {
-    uint32_t next; /* run; 0: none */
-    uint32_t order;
-    uint32_t left; /* pages from the first on that may hold anything */
-};
 
 static const struct deployed_head *head_of(const struct runtime *runtime) {
     return runtime_state_at(&runtime->state, REGION_DEPLOYED_OFFSET);
@@ -176,75 +168,19 @@ void *runtime_blob_change(struct runtime *runtime, const struct blob *blob) {
                                 blob->length_bytes);
 }
 
-/* ---- waste ---- */
-
-static struct waste *waste_change(struct runtime *runtime, uint32_t page) {
-    return runtime_state_change(&runtime->state, (uint64_t)page << STATE_PAGE_SHIFT,
-                                sizeof(struct waste));
-}
-
-void runtime_waste(struct runtime *runtime, uint32_t page, uint32_t order, uint64_t used_pages) {
-    struct deployed_head *head = head_change(runtime);
-    *waste_change(runtime, page) =
-        (struct waste){head->waste, order, used_pages == 0 ? 1 : (uint32_t)used_pages};
-    head->waste = page;
-}
-
-/* `used_count`: elements behind them were never used, or are zeros again. */
-static void segments_waste(struct runtime *runtime, struct segments *segments,
-                           uint64_t used_count) {
-    struct segment_list *list =
-        runtime_state_change(&runtime->state, segments->list_offset, sizeof *list);
-    while (segments->more_count > 0) {
-        uint64_t before = runtime_segments_room_without(segments, 1);
-        uint64_t used = used_count > before ? used_count - before : 0;
-        uint32_t nth = --segments->more_count, order = runtime_segments_order(segments, nth);
-        uint64_t pages = (used * segments->element_bytes + STATE_PAGE_BYTES - 1) / STATE_PAGE_BYTES;
-        runtime_waste(runtime, list->pages[nth], order,
-                      pages < UINT64_C(1) << order ? pages : UINT64_C(1) << order);
-        list->pages[nth] = 0;
-    }
-}
-
 void runtime_table_clear(struct runtime *runtime, uint32_t number) {
     struct table *table = &runtime->tables[number];
     struct table_head *head =
         runtime_state_change(&runtime->state, table->head_offset, sizeof *head);
     runtime->state.budget_left_bytes += (int64_t)runtime_table_owned_bytes(table);
-    segments_waste(runtime, &table->entries, head->count);
-    segments_waste(runtime, &table->buckets, head->bucket_count);
+    runtime_waste_segments(runtime, &table->entries, head->count);
+    runtime_waste_segments(runtime, &table->buckets, head->bucket_count);
     *head = (struct table_head){0};
     for (uint32_t i = 0; i < SCHEMA_INDEXES_MAX; i++) {
         runtime_index_drop(&runtime->rows, number * SCHEMA_INDEXES_MAX + i);
         runtime_index_drop(&runtime->rows, ROWS_STAGED + number * SCHEMA_INDEXES_MAX + i);
     }
     *table = (struct table){0};
-}
-
-static void clean(struct runtime *runtime, uint64_t page) {
-    if (runtime->state.flags[page] & STATE_PAGE_TOUCHED)
-        memset(runtime_state_change(&runtime->state, page << STATE_PAGE_SHIFT, STATE_PAGE_BYTES), 0,
-               STATE_PAGE_BYTES);
-}
-
-/* From the last page to the first, which says how far it is. */
-void runtime_waste_clean(struct runtime *runtime) {
-    uint32_t page = head_of(runtime)->waste;
-    for (uint32_t cleaned = 0; page != 0 && cleaned < CLEANED_PAGES; cleaned++) {
-        struct waste *waste = waste_change(runtime, page);
-        if (--waste->left > 0) {
-            clean(runtime, (uint64_t)page + waste->left);
-            continue;
-        }
-        struct waste last = *waste;
-        clean(runtime, page);
-        runtime_pages_give_back(&runtime->state, REGION_GROWTH_OFFSET, page, last.order);
-        head_change(runtime)->waste = page = last.next;
-    }
-}
-
-bool runtime_waste_remains(const struct runtime *runtime) {
-    return head_of(runtime)->waste != 0;
 }
 
 /* ---- the check ---- */
@@ -322,27 +258,12 @@ static bool application_holds(const struct runtime *runtime, const struct catalo
            (application->active != 0) == (application->layouts[application->newest].page != 0);
 }
 
-static bool waste_holds(const struct runtime *runtime) {
-    uint32_t page = head_of(runtime)->waste;
-    for (uint64_t runs = 0; page != 0; runs++) {
-        if (runs > runtime->state.page_count || !run_fits(runtime, page, 0))
-            return false;
-        const struct waste *waste =
-            runtime_state_at(&runtime->state, (uint64_t)page << STATE_PAGE_SHIFT);
-        if (!run_fits(runtime, page, waste->order) || waste->left == 0 ||
-            waste->left > UINT64_C(1) << waste->order)
-            return false;
-        page = waste->next;
-    }
-    return true;
-}
-
 bool runtime_catalogue_holds(const struct runtime *runtime) {
     bool deploys = runtime_has(runtime, FEATURE_DEPLOYMENTS);
     if (!deploys || !run_fits(runtime, head_of(runtime)->page, CATALOGUE_ORDER))
         return !deploys && head_of(runtime)->page == 0;
     const struct catalogue *catalogue = runtime_catalogue(runtime);
-    bool holds = catalogue != NULL && waste_holds(runtime) && versions_head_holds(runtime);
+    bool holds = catalogue != NULL && runtime_waste_holds(runtime) && versions_head_holds(runtime);
     for (uint32_t i = 0; holds && i < runtime_code_slots(runtime); i++)
         holds = code_holds(runtime, runtime_code_record(runtime, i));
     for (uint32_t i = 0; holds && i < RUNTIME_APPLICATIONS_MAX; i++)
@@ -391,12 +312,7 @@ void runtime_catalogue_runs(const struct runtime *runtime,
         return;
     take(user, head_of(runtime)->page, CATALOGUE_ORDER);
     blobs_each(runtime, take_blob, &taking);
-    for (uint32_t page = head_of(runtime)->waste; page != 0;) {
-        const struct waste *waste =
-            runtime_state_at(&runtime->state, (uint64_t)page << STATE_PAGE_SHIFT);
-        take(user, page, waste->order);
-        page = waste->next;
-    }
+    runtime_waste_runs(runtime, take, user);
 }
 
 static void add_bytes(void *user, const struct blob *blob) {

@@ -9,13 +9,11 @@
  *
  * Everything here is part of the state. Derived data is in runtime/deploy/deployment.h.
  *
- * A discarded run of pages is called waste. It is zeroed gradually after each epoch, and then
- * reused.
- *
  * Threads: as the runtime. runtime_state_undo does not roll back these functions' writes. */
 #ifndef MAROON_RUNTIME_CATALOGUE_H
 #define MAROON_RUNTIME_CATALOGUE_H
 
+#include "runtime/deploy/waste.h"
 #include "runtime/runtime.h"
 #include "runtime/state/segments.h"
 #include "runtime/tables/generations.h"
@@ -31,7 +29,7 @@
 
 struct deployed_head { /* in the state, page 0 */
     uint32_t page;     /* the catalogue's first page; 0: none yet */
-    uint32_t waste;    /* the first run that awaits zeroing; 0: none */
+    uint32_t waste;    /* the first run of waste.h; 0: none */
 };
 
 struct blob {      /* bytes in a run of pages of their own */
@@ -203,11 +201,5 @@ void *runtime_blob_change(struct runtime *runtime, const struct blob *blob);
 
 /* Discards a table's rows and segments, so that its number can be reused. */
 void runtime_table_clear(struct runtime *runtime, uint32_t number);
-
-/* Discards a run of pages, of which only the first `used_pages` need zeroing. */
-void runtime_waste(struct runtime *runtime, uint32_t page, uint32_t order, uint64_t used_pages);
-/* After an epoch: zeroes some of the waste. */
-void runtime_waste_clean(struct runtime *runtime);
-bool runtime_waste_remains(const struct runtime *runtime);
 
 #endif

@@ -301,7 +301,7 @@ uint32_t runtime_application_find(const struct runtime *runtime,
 
 /* ---- remove.c ---- */
 
-/* O(tables + rows with slots + external calls). NO_MEMORY. */
+/* O(tables + external calls), and at level 8 O(rows with slots). NO_MEMORY. */
 int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order,
                    struct runtime_order_outcome *outcome);
 

@@ -1,5 +1,5 @@
-/* Removes an application: its versions, tables, schedules and name. The state's budget is free at
- * once, and later epochs free the pages, blobs and indexes. Nothing here needs room in the state. */
+/* Removes an application: its versions, tables, schedules and name. The rows stop counting against
+ * state-bytes at once, and later epochs free the pages, blobs and indexes. Nothing here needs room in the state. */
 #include <inttypes.h>
 #include <string.h>
 
@@ -86,12 +86,21 @@ static bool refuses(const struct runtime *runtime, uint32_t application,
     return true;
 }
 
+static void waste_rows(struct runtime *runtime, const struct row_application *application) {
+    for (uint32_t t = 0; t < application->table_count; t++)
+        for (uint32_t g = 0; g < application->tables[t].rows.count; g++)
+            runtime_waste_rows(runtime, &application->tables[t].rows.list[g]);
+}
+
 static void drop_tables(struct runtime *runtime, uint32_t application) {
     struct catalogue *catalogue = runtime_catalogue_change(runtime);
     struct application_record *record = &catalogue->applications[application];
     /* Without a staged version, no field is kept. */
     runtime_staged_close(&runtime->rows, &runtime->deployment->applications[application]);
-    runtime_prune_discard_values(runtime, application);
+    if (runtime_has(runtime, FEATURE_MANY_VERSIONS))
+        waste_rows(runtime, &runtime->deployment->applications[application].rows);
+    else
+        runtime_prune_discard_values(runtime, application);
     for (uint32_t i = 0; i < REGION_TABLES_MAX; i++) {
         if (catalogue->tables[i].application != application + 1)
             continue;

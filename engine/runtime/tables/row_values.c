@@ -113,16 +113,22 @@ struct checking {
     bool invalid;
 };
 
-static void check_slot(void *user, const struct schema_field *field, uint32_t offset) {
+static void check_blob(void *user, struct schema_slot slot) {
     struct checking *c = user;
-    const struct schema_slot slot = schema_slot_read(c->value + (offset - c->key_bytes));
     if (slot.flags == 0)
-        c->invalid |= slot.length_bytes > schema_slot_room_bytes(field);
-    else if (slot.flags != SCHEMA_SLOT_BLOB || slot.length_bytes <= SCHEMA_SLOT_INLINE_BYTES ||
-             slot.length_bytes > SCHEMA_VALUE_MAX_BYTES)
+        return;
+    if (slot.flags != SCHEMA_SLOT_BLOB || slot.length_bytes <= SCHEMA_SLOT_INLINE_BYTES ||
+        slot.length_bytes > SCHEMA_VALUE_MAX_BYTES)
         c->invalid = true;
     else
         runtime_row_blobs_tally(&c->owned, runtime_row_blob_of(slot));
+}
+
+static void check_slot(void *user, const struct schema_field *field, uint32_t offset) {
+    struct checking *c = user;
+    const struct schema_slot slot = schema_slot_read(c->value + (offset - c->key_bytes));
+    c->invalid |= slot.flags == 0 && slot.length_bytes > schema_slot_room_bytes(field);
+    check_blob(c, slot);
 }
 
 static void check_application(struct checking *c, const struct row_application *application) {
@@ -145,6 +151,8 @@ const char *runtime_row_values_check(const struct runtime *runtime) {
         check_application(&c, &runtime->rows.applications[i]);
     for (uint32_t i = 0; runtime->deployment != NULL && i < RUNTIME_CODES_MAX; i++)
         check_application(&c, &runtime->deployment->applications[i].rows);
+    if (runtime->deployment != NULL)
+        runtime_waste_slots(runtime, check_blob, &c);
     if (c.invalid)
         return "blobs: a row has an invalid slot";
     return runtime_row_blobs_check(&runtime->state, &runtime->rows.blobs, c.owned);

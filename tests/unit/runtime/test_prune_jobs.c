@@ -263,6 +263,22 @@ static void blobs_of_hidden_fields_are_discarded_in_batches(void **state) {
     documents_close();
 }
 
+static void a_removal_discards_blobs_in_batches(void **state) {
+    (void)state;
+    fill_documents(DOCUMENTS_NEW);
+    assert_int_equal(orders_remove(documents_feed, "documents").code, MRN_CODE_OK);
+    documents_restart();
+    const struct runtime *runtime = documents_feed->runtime;
+    assert_true(runtime_table_count(&runtime->rows.blobs.tails[0]) > 0);
+    while (runtime_due_us(runtime) <= documents_feed->time_us) {
+        (void)run_empty_epoch(documents_feed);
+        assert_null(runtime_check(documents_feed->runtime));
+    }
+    for (uint32_t i = 0; i < ROW_BLOBS_TAIL_TABLES; i++)
+        assert_int_equal(runtime_table_count(&runtime->rows.blobs.tails[i]), 0);
+    documents_close();
+}
+
 /* ---- the longest pause ---- */
 
 static double thread_ms(void) {
@@ -311,6 +327,7 @@ int main(int count, char **arguments) {
         cmocka_unit_test(long_values_leave_their_slots_while_calls_write),
         cmocka_unit_test(a_table_whose_bounded_values_need_blobs_keeps_its_slots),
         cmocka_unit_test(blobs_of_hidden_fields_are_discarded_in_batches),
+        cmocka_unit_test(a_removal_discards_blobs_in_batches),
     };
     if (count != 2 + DOCUMENTS_VERSIONS)
         return 2;
