@@ -9,7 +9,6 @@
 #include "controlplane/arbiter/budget.h"
 
 #define ALARM_PERCENT 80
-#define ALARM_AHEAD_S 86400
 #define PARKED_ALARM_MS 10000
 
 struct limit {
@@ -21,7 +20,7 @@ struct limit {
 static bool read_limit(const struct mailbox_status *status, uint32_t index,
                        struct limit *ret_limit) {
     const struct mailbox_usage *usage = &status->usage[index];
-    ret_limit->name = wire_setting_at(index)->name;
+    ret_limit->name = index == MAILBOX_USAGE_MAX_ROWS ? "max_rows" : wire_setting_at(index)->name;
     ret_limit->max = atomic_load(&usage->limit); /* first, because it is written last */
     ret_limit->used = atomic_load(&usage->used);
     ret_limit->needed = atomic_load(&usage->needed);
@@ -39,7 +38,7 @@ json_t *admin_usage_json(const struct admin_setup *setup) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     json_t *limits = json_array(), *kinds = json_object();
     struct limit limit;
-    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
+    for (uint32_t i = 0; i < MAILBOX_USAGE_COUNT; i++)
         if (read_limit(status, i, &limit))
             (void)json_array_append_new(limits,
                                         json_pack("{ss so so so}", "name", limit.name, "used",
@@ -67,7 +66,7 @@ enum figure { FIGURE_USED, FIGURE_MAX, FIGURE_FULL_IN };
 static void by_limit(struct metric metric, const struct mailbox_status *status,
                      enum figure figure) {
     struct limit limit;
-    for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++) {
+    for (uint32_t i = 0; i < MAILBOX_USAGE_COUNT; i++) {
         if (!read_limit(status, i, &limit))
             continue;
         const uint64_t figures[] = {limit.used, limit.max, limit.full_in_s};
@@ -100,13 +99,11 @@ static void add(json_t *alarms, const char *title, const char *cause, const char
     (void)json_array_append_new(alarms, json_sprintf("%s: %s; %s", title, cause, fix));
 }
 
-static bool is_low(const struct mailbox_status *status, enum wire_setting setting,
-                   char ret_cause[ADMIN_ALARM_BYTES]) {
-    struct limit limit = limit_of(status, setting);
+static bool is_low(struct limit limit, char ret_cause[ADMIN_ALARM_BYTES]) {
     if (!limit.max)
         return false;
     uint64_t percent = limit.needed * 100 / limit.max;
-    bool full_soon = limit.full_in_s < ALARM_AHEAD_S;
+    bool full_soon = limit.full_in_s < FORECAST_ALARM_S;
     if (full_soon && percent < 100)
         snprintf(ret_cause, ADMIN_ALARM_BYTES,
                  "%" PRIu64 "%% of %s is in use, and it will be full within %" PRIu64 " h", percent,
@@ -119,18 +116,29 @@ static bool is_low(const struct mailbox_status *status, enum wire_setting settin
 
 static void limit_alarms(const struct mailbox_status *status, json_t *alarms) {
     char cause[ADMIN_ALARM_BYTES];
-    if (is_low(status, WIRE_SETTING_state_bytes, cause))
+    if (is_low(limit_of(status, WIRE_SETTING_state_bytes), cause))
         add(alarms, "the state is filling up", cause,
             "delete rows, or raise state-bytes with maroonctl set");
-    if (is_low(status, WIRE_SETTING_idempotency_bytes, cause) ||
-        is_low(status, WIRE_SETTING_idempotency_keys, cause))
+    if (is_low(limit_of(status, WIRE_SETTING_idempotency_bytes), cause) ||
+        is_low(limit_of(status, WIRE_SETTING_idempotency_keys), cause))
         add(alarms, "the store of idempotency keys is filling up", cause,
             "raise that setting or lower idempotency-span-s with maroonctl set, or requests with a "
             "new key will get HTTP 429");
-    if (is_low(status, WIRE_SETTING_ranges_max, cause) ||
-        is_low(status, WIRE_SETTING_ranges_retired_max, cause))
+    if (is_low(limit_of(status, WIRE_SETTING_ranges_max), cause) ||
+        is_low(limit_of(status, WIRE_SETTING_ranges_retired_max), cause))
         add(alarms, "key ranges are running out", cause,
             "stop unused gateways, or raise that setting with maroonctl set");
+}
+
+static void table_alarm(const struct mailbox_status *status, json_t *alarms) {
+    char cause[ADMIN_ALARM_BYTES], table[MAILBOX_TABLE_NAME_BYTES], name[sizeof table + 24];
+    struct limit limit;
+    (void)read_limit(status, MAILBOX_USAGE_MAX_ROWS, &limit);
+    (void)mailbox_text_load(status->tightest_table, table, sizeof table);
+    snprintf(name, sizeof name, "max_rows of %s", table);
+    limit.name = name;
+    if (is_low(limit, cause))
+        add(alarms, "a table is filling up", cause, "delete rows, or deploy a larger max_rows");
 }
 
 static void parked_alarm(const struct mailbox_status *status, json_t *alarms) {
@@ -170,6 +178,7 @@ static void memory_alarm(const struct admin_setup *setup, json_t *alarms) {
 void admin_usage_alarms(const struct admin_setup *setup, json_t *alarms) {
     const struct mailbox_status *status = mailbox_status(setup->mailbox);
     limit_alarms(status, alarms);
+    table_alarm(status, alarms);
     parked_alarm(status, alarms);
     memory_alarm(setup, alarms);
 }

@@ -24,14 +24,6 @@
 #define SHORT_CALLS_TICKS 8192 /* of the time stamp counter: less than that from 1 GHz on */
 #define USUAL_WAITS 64         /* a long one is forgotten within some of these */
 
-static void store_text(_Atomic uint64_t *words, const char *text, size_t text_bytes) {
-    for (size_t i = 0; i < text_bytes / sizeof(uint64_t); i++) {
-        uint64_t letters;
-        memcpy(&letters, text + i * sizeof letters, sizeof letters);
-        atomic_store_explicit(&words[i], letters, memory_order_relaxed);
-    }
-}
-
 /* A slow service with a backlog also has no gateway, but only between a result and the next claim. */
 static bool stays_untaken(struct execute *x, bool untaken) {
     if (!untaken)
@@ -68,9 +60,9 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.rows_expired, facts.rows_expired, memory_order_relaxed);
     if (!stays_untaken(&s->execute, *calls.untaken != '\0'))
         memset(calls.untaken, 0, sizeof calls.untaken);
-    store_text(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);
+    mailbox_text_store(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);
     atomic_store_explicit(&s->status->calls.blocked_id, calls.blocked_id, memory_order_relaxed);
-    store_text(s->status->calls.blocked, calls.blocked, sizeof calls.blocked);
+    mailbox_text_store(s->status->calls.blocked, calls.blocked, sizeof calls.blocked);
 }
 
 void stage_settings_tell(struct stage *s) {

@@ -1,6 +1,10 @@
 #include "dataplane/stages/usage.h"
 
+#include <stdio.h>
+
 #include "runtime/runtime.h"
+
+#define SMALL_TABLE_ROWS 100 /* a smaller max_rows describes the data, and is meant to be reached */
 
 static bool keys_level_off(const struct usage *usage, const struct runtime_capacity *capacity,
                            enum wire_setting setting, uint64_t limit) {
@@ -44,6 +48,45 @@ static void publish_limit(struct usage *usage, const struct runtime *runtime,
     atomic_store(&page->limit, uncapped ? 0 : fact.value);
 }
 
+/* The table with the fewest seconds until it is full, within a day; otherwise the fullest one. */
+struct tightest {
+    struct usage *usage;
+    uint64_t time_us, rows, max_rows, full_in_s;
+    char name[MAILBOX_TABLE_NAME_BYTES];
+};
+
+static void observe_table(void *user, const struct runtime_bounded_table *table) {
+    struct tightest *tightest = user;
+    struct forecast *forecast = &tightest->usage->tables[table->number].rows;
+    if (table->max_rows < SMALL_TABLE_ROWS)
+        return;
+    if (tightest->usage->tables[table->number].lasting != table->lasting)
+        *forecast = (struct forecast){0};
+    tightest->usage->tables[table->number].lasting = table->lasting;
+    forecast_observe(forecast, tightest->time_us, table->rows);
+    const uint64_t full_in_s = forecast_full_in_s(forecast, table->rows, table->max_rows);
+    const bool is_urgent = full_in_s < FORECAST_ALARM_S || tightest->full_in_s < FORECAST_ALARM_S;
+    if (is_urgent ? full_in_s > tightest->full_in_s
+                  : table->rows * tightest->max_rows < tightest->rows * table->max_rows)
+        return;
+    tightest->rows = table->rows;
+    tightest->max_rows = table->max_rows;
+    tightest->full_in_s = full_in_s;
+    snprintf(tightest->name, sizeof tightest->name, "%s", table->name);
+}
+
+static void publish_tables(struct usage *usage, const struct runtime *runtime, uint64_t time_us,
+                           struct mailbox_status *status) {
+    struct tightest tightest = {.usage = usage, .time_us = time_us, .full_in_s = FORECAST_NEVER};
+    struct mailbox_usage *page = &status->usage[MAILBOX_USAGE_MAX_ROWS];
+    runtime_bounded_tables(runtime, observe_table, &tightest);
+    mailbox_text_store(status->tightest_table, tightest.name, sizeof tightest.name);
+    atomic_store(&page->used, tightest.rows);
+    atomic_store(&page->needed, tightest.rows);
+    atomic_store(&page->full_in_s, tightest.full_in_s);
+    atomic_store(&page->limit, tightest.max_rows);
+}
+
 static void publish_parked(uint64_t parked, uint64_t now_ns, struct mailbox_status *status) {
     if (parked && !atomic_load(&status->calls.parked))
         atomic_store(&status->calls.parked_since_ns, now_ns);
@@ -59,6 +102,7 @@ void usage_publish(struct usage *usage, const struct runtime *runtime, uint64_t 
     for (uint32_t i = 0; i < WIRE_SETTINGS_COUNT; i++)
         if (wire_setting_is_room(wire_setting_at(i)->setting))
             publish_limit(usage, runtime, &capacity, i, &status->usage[i]);
+    publish_tables(usage, runtime, capacity.service_time_us, status);
 #define STATE_KIND(label, description) \
     atomic_store(&status->state_bytes.label, capacity.label##_bytes);
 #include "common/state_kinds.def"

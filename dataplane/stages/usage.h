@@ -14,6 +14,10 @@
 struct usage {
     struct forecast limits[WIRE_SETTINGS_COUNT]; /* by the setting's index */
     struct forecast key_byte_seconds;            /* its rate is where the key store levels off */
+    struct {
+        uint32_t lasting;
+        struct forecast rows;
+    } tables[RUNTIME_CAPACITY_TABLES]; /* by number */
 };
 
 /* Updates the forecasts and the status page. `now_ns` is CLOCK_MONOTONIC. */

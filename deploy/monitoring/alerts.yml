@@ -103,6 +103,13 @@ groups:
         annotations:
           summary: Durable calls wait for room in the state
           runbook: docs/how-to/runbooks.md#free-space
+      - alert: MaroonTableLow
+        expr: maroon_alarm{alarm="table_low"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A table has 80% of its max_rows, or will reach it within a day
+          runbook: docs/reference/alarms.md#capacity
       - alert: MaroonNodeTooSmall
         expr: maroon_alarm{alarm="node_too_small"} == 1
         for: 15m

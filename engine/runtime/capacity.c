@@ -35,3 +35,23 @@ void runtime_capacity(const struct runtime *runtime, struct runtime_capacity *re
         add_calls(runtime, &capacity);
     *ret_capacity = capacity;
 }
+
+static_assert(RUNTIME_CAPACITY_TABLES == CATALOGUE_TABLES_MAX, "every table has a number");
+
+void runtime_bounded_tables(const struct runtime *runtime,
+                            void (*visit)(void *user, const struct runtime_bounded_table *table),
+                            void *user) {
+    for (uint32_t a = 0; runtime->deployment != NULL && a < CATALOGUE_SYSTEM; a++) {
+        const struct row_application *application = &runtime->deployment->applications[a].rows;
+        for (uint32_t i = 0; i < application->table_count; i++) {
+            const struct row_table *table = &application->tables[i];
+            if (table->code != NULL && table->schema->max_rows != 0)
+                visit(user, &(struct runtime_bounded_table){
+                                .number = (uint32_t)(table->rows.list[0].rows - runtime->tables),
+                                .lasting = table->lasting,
+                                .rows = runtime_generations_count(&table->rows),
+                                .max_rows = table->schema->max_rows,
+                                .name = table->code->message->name});
+        }
+    }
+}

@@ -1,4 +1,4 @@
-/* capacity: what counts against state-bytes and idempotency-bytes, for gauges and forecasts.
+/* capacity: what counts against state-bytes, idempotency-bytes and max_rows, for gauges and forecasts.
  *
  * Read-only. Threads: as the runtime. */
 #ifndef MAROON_RUNTIME_CAPACITY_H
@@ -25,5 +25,20 @@ struct runtime_capacity {
 
 /* O(tables). */
 void runtime_capacity(const struct runtime *runtime, struct runtime_capacity *ret_capacity);
+
+/* A table of a deployed application that has max_rows. */
+struct runtime_bounded_table {
+    uint32_t number;  /* below RUNTIME_CAPACITY_TABLES; a deployment can change it */
+    uint32_t lasting; /* a stable id */
+    uint64_t rows, max_rows;
+    const char *name; /* of its message */
+};
+
+#define RUNTIME_CAPACITY_TABLES 144
+
+/* O(tables). The argument of `visit` is valid only during the call. */
+void runtime_bounded_tables(const struct runtime *runtime,
+                            void (*visit)(void *user, const struct runtime_bounded_table *table),
+                            void *user);
 
 #endif

@@ -11,6 +11,7 @@
 
 #define FORECAST_SAMPLES 13 /* five minutes apart */
 #define FORECAST_NEVER UINT64_MAX
+#define FORECAST_ALARM_S 86400 /* a limit that will be reached within this time raises an alarm */
 
 struct forecast {
     struct forecast_sample {

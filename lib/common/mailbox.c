@@ -233,7 +233,15 @@ uint64_t mailbox_executing_seq(const struct mailbox_status *status) {
     return seq > facts.exec_seq ? seq : facts.exec_seq;
 }
 
-static bool load_text(const _Atomic uint64_t *words, char *ret_text, size_t text_bytes) {
+void mailbox_text_store(_Atomic uint64_t *words, const char *text, size_t text_bytes) {
+    for (size_t i = 0; i < text_bytes / sizeof(uint64_t); i++) {
+        uint64_t letters;
+        memcpy(&letters, text + i * sizeof letters, sizeof letters);
+        atomic_store_explicit(&words[i], letters, memory_order_relaxed);
+    }
+}
+
+bool mailbox_text_load(const _Atomic uint64_t *words, char *ret_text, size_t text_bytes) {
     for (size_t i = 0; i < text_bytes / sizeof(uint64_t); i++) {
         uint64_t letters = atomic_load_explicit(&words[i], memory_order_relaxed);
         memcpy(ret_text + i * sizeof letters, &letters, sizeof letters);
@@ -243,11 +251,11 @@ static bool load_text(const _Atomic uint64_t *words, char *ret_text, size_t text
 }
 
 bool mailbox_blocked(const struct mailbox_status *status, char ret_reason[MAILBOX_BLOCKED_BYTES]) {
-    return load_text(status->calls.blocked, ret_reason, MAILBOX_BLOCKED_BYTES);
+    return mailbox_text_load(status->calls.blocked, ret_reason, MAILBOX_BLOCKED_BYTES);
 }
 
 bool mailbox_untaken(const struct mailbox_status *status, char ret_service[MAILBOX_SERVICE_BYTES]) {
-    return load_text(status->calls.untaken, ret_service, MAILBOX_SERVICE_BYTES);
+    return mailbox_text_load(status->calls.untaken, ret_service, MAILBOX_SERVICE_BYTES);
 }
 
 /* Whoever asked for these asks again. The rest must not get lost. */

@@ -338,7 +338,11 @@ static inline uint32_t mailbox_wait_place(uint64_t method) {
     return (uint32_t)(method * UINT64_C(0x9e3779b97f4a7c15) >> 56);
 }
 
-/* Of a setting that is a capacity. */
+#define MAILBOX_USAGE_MAX_ROWS WIRE_SETTINGS_COUNT /* of the table that is closest to its own */
+#define MAILBOX_USAGE_COUNT (WIRE_SETTINGS_COUNT + 1)
+#define MAILBOX_TABLE_NAME_BYTES 96
+
+/* Of a setting that is a capacity, or of max_rows. */
 struct mailbox_usage {
     _Atomic uint64_t limit; /* 0: there is none, or no state yet */
     _Atomic uint64_t used;
@@ -389,7 +393,8 @@ struct mailbox_status {
         _Atomic uint64_t value, least, busy_s;
         _Atomic bool fixed, was_set;
     } settings[WIRE_SETTINGS_COUNT];
-    struct mailbox_usage usage[WIRE_SETTINGS_COUNT];
+    struct mailbox_usage usage[MAILBOX_USAGE_COUNT];
+    _Atomic uint64_t tightest_table[MAILBOX_TABLE_NAME_BYTES / 8]; /* a text */
     struct {
 #define STATE_KIND(label, description) _Atomic uint64_t label;
 #include "common/state_kinds.def"
@@ -435,6 +440,11 @@ uint32_t mailbox_directory_read(const struct mailbox_status *status,
 uint64_t mailbox_executing_seq(const struct mailbox_status *status);
 /* Control plane: copies calls.blocked; false: no call is blocked. */
 bool mailbox_blocked(const struct mailbox_status *status, char ret_reason[MAILBOX_BLOCKED_BYTES]);
+
+/* Texts of the status page. `text_bytes` is a multiple of 8. A reader may see a mix of two texts.
+ * Loading returns false if the text is empty. */
+void mailbox_text_store(_Atomic uint64_t *words, const char *text, size_t text_bytes);
+bool mailbox_text_load(const _Atomic uint64_t *words, char *ret_text, size_t text_bytes);
 
 /* Control plane: the service of calls.untaken; false: there is none. */
 bool mailbox_untaken(const struct mailbox_status *status, char ret_service[MAILBOX_SERVICE_BYTES]);

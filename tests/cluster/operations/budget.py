@@ -8,7 +8,7 @@ from lib.solo import Solo
 
 MIB = 1 << 20
 NO_CAP = 1 << 24
-PROTO = """message Row { option (maroon.table) = {key: "id"}; uint64 id = 1; string note = 2 [(maroon.max_bytes) = 2000]; }
+PROTO = """message Row { option (maroon.table) = {key: "id" max_rows: 2000}; uint64 id = 1; string note = 2 [(maroon.max_bytes) = 2000]; }
 message Count { uint64 rows = 1; }
 service Heap { rpc Add(Count) returns (Count); }"""
 SOURCE = """enum mrn_code heap_add(const struct heap_count *request, struct heap_count *response) {
@@ -44,13 +44,15 @@ def check_usage(solo):
     assert not alarms(solo.admin), "a burst raises no alarm"
     assert solo.call("heap.v1.Heap", "Add", {"rows": 600}).status == 200
     wait_until(lambda: re.search(r"the state is filling up: [89]\d% of state-bytes", alarms(solo.admin)), 60, "the alarm is raised")
+    wait_until(lambda: "a table is filling up: 85% of max_rows of heap.v1.Row" in alarms(solo.admin), 60, "max_rows raises an alarm")
     shown, metrics = solo.ctl("settings").stdout, http.request(solo.admin, "/metrics").body.decode()
     used = int(re.search(r"^state-bytes +4194304 +(\d+) +maroonctl set$", shown, re.M)[1])
     kinds = dict(re.findall(r'^maroon_state_used_bytes\{kind="(\w+)"\} (\d+)$', metrics, re.M))
     assert sum(map(int, kinds.values())) == used and int(kinds["rows"]) > 1700 * 2000 and int(kinds["modules"]), kinds
     assert re.search(rf"^rows +{kinds['rows']}$", shown, re.M), shown
     for line in (f'maroon_capacity_used{{setting="state-bytes"}} {used}', 'maroon_capacity_max{setting="state-bytes"} 4194304',
-                 'maroon_capacity_full_in_seconds{setting="state-bytes"} +Inf', 'maroon_alarm{alarm="state_low"} 1'):
+                 'maroon_capacity_full_in_seconds{setting="state-bytes"} +Inf', 'maroon_alarm{alarm="state_low"} 1',
+                 'maroon_capacity_used{setting="max_rows"} 1700', 'maroon_alarm{alarm="table_low"} 1'):
         assert line in metrics.splitlines(), line
 
 
