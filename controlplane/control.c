@@ -24,6 +24,7 @@
 #include "controlplane/arbiter/initial_settings.h"
 #include "controlplane/arbiter/nodes_differ.h"
 #include "controlplane/arbiter/publisher.h"
+#include "controlplane/catchup/salvage.h"
 #include "controlplane/catchup/snapshot.h"
 #include "controlplane/catchup/stretches.h"
 #include "controlplane/control_config.h"
@@ -63,6 +64,7 @@ struct control {
     struct revoker *revoker;
     struct admin *admin;
     struct publisher publisher;
+    struct salvage salvage;
     struct failure_log failure_log;
     struct membership membership;
     struct nodes_differ nodes_differ;
@@ -188,9 +190,17 @@ static void fail(struct control *control, int error, const char *reason) {
     control->failed_told = true;
 }
 
+static void tell_published(struct control *control, const struct epochs_entry *entry) {
+    const struct mailbox_down message = {.kind = MAILBOX_DOWN_PUBLISHED,
+                                         .revision = entry->seq,
+                                         .term = entry->term,
+                                         .hash = entry->hash};
+    send_down(control, &message);
+}
+
 static void on_published(void *context, const struct epochs_entry *entry) {
     struct control *control = context;
-    (void)entry;
+    tell_published(control, entry);
     if (control->admin)
         admin_published(control->admin);
 }
@@ -209,6 +219,16 @@ static void on_index_lost(void *context, const struct arbiter_member *other) {
 }
 
 /* ---- what the dataplane asks ---- */
+
+static void on_damage(struct control *control, const struct mailbox_up *message) {
+    if (message->error) {
+        mrn_log_warning("journal_damaged", "dir=%s/journal do=\"check the disk of data-dir\"",
+                        mrn_log_quote(control->config.data_dir));
+        return;
+    }
+    mrn_log_info("storage_repaired", "last_seq=%" PRIu64, message->seq);
+    salvage_drop_file(&control->salvage);
+}
 
 static void handle_up(struct control *control, const struct mailbox_up *message) {
     struct arbiter *arbiter = control->arbiter;
@@ -234,6 +254,8 @@ static void handle_up(struct control *control, const struct mailbox_up *message)
         return;
     case MAILBOX_UP_SNAPSHOT_READY: snapshot_taken(control->snapshot, message); return;
     case MAILBOX_UP_NEED_SNAPSHOT: snapshot_needed(control->snapshot, message); return;
+    case MAILBOX_UP_SALVAGE: salvage_begin(&control->salvage, message); return;
+    case MAILBOX_UP_DAMAGE: on_damage(control, message); return;
     case MAILBOX_UP_LEARNED: snapshot_learned(control->snapshot, message); return;
     case MAILBOX_UP_RESTORED: snapshot_restored(control->snapshot, message); return;
     case MAILBOX_UP_DIFFERS: control_log_difference(message); return;
@@ -509,6 +531,12 @@ static void stop_snapshot(void *context) {
     snapshot_destroy(((struct control *)context)->snapshot);
 }
 
+static void on_hole(void *context) {
+    struct mailbox_status *status = status_page(context);
+    if (status)
+        atomic_store(&status->storage.hole_met, true);
+}
+
 static int start_stretches(void *context) {
     struct control *control = context;
     const struct control_config *config = &control->config;
@@ -516,13 +544,23 @@ static int start_stretches(void *context) {
     struct stretches_setup setup = {.loop = control->loop,
                                     .data_dir = config->data_dir,
                                     .journal = config->durable,
-                                    .digest_key = control->identity.digest_key};
+                                    .digest_key = control->identity.digest_key,
+                                    .met_hole = on_hole,
+                                    .context = control};
     control->stretches = stretches_create(&setup);
+    control->salvage = (struct salvage){.config = config,
+                                        .http = control->http,
+                                        .arbiter = control->arbiter,
+                                        .stretches = control->stretches,
+                                        .send_down = send_down,
+                                        .context = control};
     return control->stretches ? 0 : MRN_ERR_NO_MEMORY;
 }
 
 static void stop_stretches(void *context) {
-    stretches_destroy(((struct control *)context)->stretches);
+    struct control *control = context;
+    stretches_destroy(control->stretches);
+    salvage_end(&control->salvage);
 }
 
 static int open_revoker(void *context) {
@@ -595,13 +633,6 @@ int control_prepare(const struct control_config *config, struct control **ret_co
 
 const struct control_limits *control_limits(const struct control *control) {
     return &arbiter_genesis(control->arbiter)->limits;
-}
-
-int control_fetch_snapshot(struct control *control, uint64_t newer_than,
-                           char ret_path[MAILBOX_PATH_MAX]) {
-    const uint8_t self = wire_node_bit(control->config.node_index);
-    return snapshot_fetch(control->snapshot, newer_than,
-                          (control_members(control).members & ~self) != 0, ret_path);
 }
 
 bool control_is_durable(const struct control *control) {
@@ -680,6 +711,9 @@ static int use_mailbox(void *context) {
     nodes_differ_look(&control->nodes_differ, &control->config, arbiter_members(control->arbiter));
     send_down(control, &level); /* first: a new cluster takes no transaction at a lower one */
     initial_settings_start(&control->initial, control->arbiter, control->mailbox);
+    const struct epochs_entry *published = epochs_newest(arbiter_epochs(control->arbiter));
+    if (published)
+        tell_published(control, published);
     on_leader(control, arbiter_leader(control->arbiter));
     return 0;
 }

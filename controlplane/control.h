@@ -157,12 +157,6 @@ const struct control_limits *control_limits(const struct control *control);
 bool control_is_durable(const struct control *control);
 struct wire_members control_members(const struct control *control);
 
-/* Before control_start: downloads a snapshot with a seq above `newer_than` from the store or a peer,
- * into a file that becomes the caller's. With peers it keeps trying. Returns 0, MRN_ERR_NOT_FOUND or
- * MRN_ERR_CLOSED (interrupted). */
-int control_fetch_snapshot(struct control *control, uint64_t newer_than,
-                           char ret_path[MAILBOX_PATH_MAX]);
-
 /* Starts the thread and the admin server. Returns 0, MRN_ERR_IO (no thread, or the admin address
  * cannot be bound). */
 int control_start(struct control *control, struct mailbox *mailbox);

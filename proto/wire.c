@@ -177,7 +177,7 @@ static enum wire_drop check_record(const struct wire_frame *frame, size_t fixed_
 }
 
 static enum wire_drop check_promise(const struct wire_frame *frame) {
-    return check_record(frame, sizeof(struct wire_promise));
+    return check_record(frame, wire_promise_bytes(frame->flags));
 }
 
 static enum wire_drop check_recovered(const struct wire_frame *frame) {
@@ -231,7 +231,8 @@ static const struct shape shapes[] = {
     [WIRE_GONE] = {EXACT(wire_gone), NULL},
     [WIRE_NOT_YET] = {EXACT(wire_not_yet), NULL},
     [WIRE_PREPARE] = {EXACT(wire_prepare), NULL},
-    [WIRE_PROMISE] = {sizeof(struct wire_promise), sizeof(struct wire_members), check_promise},
+    [WIRE_PROMISE] = {sizeof(struct wire_promise),
+                      sizeof(struct wire_damage) + sizeof(struct wire_members), check_promise},
     [WIRE_PROPOSE] = {sizeof(struct wire_propose), WIRE_EPOCH_MAX_BYTES, check_propose},
     [WIRE_ACK] = {EXACT(wire_ack), NULL},
     [WIRE_HEARTBEAT] = {EXACT(wire_heartbeat), NULL},

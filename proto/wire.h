@@ -252,6 +252,21 @@ struct wire_promise { /* then the record that applies at last_seq, if any (wire_
     uint64_t incarnations[WIRE_NODES_MAX]; /* newest known per index; 0: none known */
 };
 
+/* From level 9: the sender is under repair (protocol.md §16). */
+#define WIRE_PROMISE_DAMAGED 2 /* the frame starts with a wire_damaged_promise */
+#define WIRE_PROMISE_TORN 4
+struct wire_damage { /* the bound; seq 0: none */
+    uint64_t term, seq;
+};
+struct wire_damaged_promise {
+    struct wire_promise promise;
+    struct wire_damage damage;
+};
+static inline uint32_t wire_promise_bytes(uint8_t flags) {
+    return flags & WIRE_PROMISE_DAMAGED ? sizeof(struct wire_damaged_promise)
+                                        : sizeof(struct wire_promise);
+}
+
 /* From level 7 on: the leader can acknowledge the epoch itself, and leaves it to who gets this to tell
  * the results. */
 #define WIRE_PROPOSE_TELL 1
@@ -428,6 +443,7 @@ struct wire_ping {
 
 #define WIRE_PONG_HEARS_LEADER 1
 #define WIRE_PONG_AMNESIAC 2 /* its memory is lost and not yet recovered */
+#define WIRE_PONG_DAMAGED 4  /* from level 9: it is under repair */
 struct wire_pong {
     uint64_t nonce;
     uint64_t sent_ns;

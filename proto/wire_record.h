@@ -28,6 +28,11 @@ struct wire_record_body {
     uint64_t id;
     uint16_t length_bytes;
 };
+/* Precedes salvaged records (protocol.md §16), in which a missing body has the length 0. */
+struct wire_salvage {
+    uint64_t commit_seq;
+    uint64_t last_term, last_seq; /* of the chain, which may go on beyond the records */
+};
 #pragma pack(pop)
 
 struct wire_record {

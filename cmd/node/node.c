@@ -289,10 +289,6 @@ static void tell_started(const struct node *node) {
     mrn_log_info("storage", "%s", stage_describe(node->stage));
 }
 
-static int fetch_snapshot(void *control, uint64_t newer_than, char ret_path[MAILBOX_PATH_MAX]) {
-    return control_fetch_snapshot(control, newer_than, ret_path);
-}
-
 /* Takes the memory, starts from the disk. */
 static int open_dataplane(void *context) {
     struct node *node = context;
@@ -303,8 +299,6 @@ static int open_dataplane(void *context) {
                                 .mailbox = node->mailbox,
                                 .names = node->names,
                                 .schema_of = applications_schema_of,
-                                .fetch_snapshot = fetch_snapshot,
-                                .fetch_context = node->control,
                                 .interrupted = &interrupted};
     setup.applications = applications_list(&setup.application_count);
     struct start_timeout timeout;

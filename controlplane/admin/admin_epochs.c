@@ -9,6 +9,7 @@
 #include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_security.h"
@@ -101,6 +102,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
                    "publication are unavailable");
         add_cause(array, etcd->failure_text);
     }
+    admin_damage_alarms(setup, facts, array);
     char dumps[ADMIN_ALARM_BYTES];
     if (admin_dumps_alarm(setup, dumps))
         add(array, dumps);

@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <inttypes.h>
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +15,7 @@
 #include "common/log.h"
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_members_change.h"
@@ -99,6 +101,31 @@ static enum MHD_Result reply_stretch(struct admin_request *request) {
     return admin_queue(request->connection, MHD_HTTP_OK, response);
 }
 
+static enum MHD_Result await_stretch(struct admin_request *request) {
+    if (request->answered)
+        return reply_stretch(request);
+    request->suspended = true;
+    admin_request_suspend(request);
+    return MHD_YES;
+}
+
+static enum MHD_Result get_salvage(struct admin *admin, struct admin_request *request) {
+    const char *after = admin_request_argument(request, "after");
+    const char *hex = admin_request_argument(request, "hash");
+    struct wire_hash hash;
+    uint64_t seq;
+    if (request->answered)
+        return reply_stretch(request);
+    if (!after || !decimal_read(after, &seq) || !hex || strlen(hex) != 2 * sizeof hash ||
+        sodium_hex2bin(hash.bytes, sizeof hash, hex, strlen(hex), NULL, NULL, NULL))
+        return admin_reply_message(request->connection, MHD_HTTP_BAD_REQUEST,
+                                   "after must be a number, and hash 64 hexadecimal digits");
+    if (!admin->setup.stretches)
+        return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND, "no such epochs here");
+    stretches_salvage(admin->setup.stretches, seq, &hash, stretch_answered, request);
+    return await_stretch(request);
+}
+
 static enum MHD_Result get_stretch(struct admin *admin, struct admin_request *request) {
     uint64_t after = 0;
     const char *text =
@@ -119,11 +146,7 @@ static enum MHD_Result get_stretch(struct admin *admin, struct admin_request *re
         return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND, "no such epochs here");
     stretches_want(admin->setup.stretches, after, facts.exec_seq, &facts.exec_hash,
                    stretch_answered, request);
-    if (request->answered)
-        return reply_stretch(request);
-    request->suspended = true;
-    admin_request_suspend(request);
-    return MHD_YES;
+    return await_stretch(request);
 }
 
 /* ---- epochs ---- */
@@ -434,6 +457,8 @@ static const struct admin_route routes[] = {
     {ADMIN_GET, "/v1/log-range", IDENTITY_ROLE_DATA, get_stretch},
     {ADMIN_GET, "/v1/stretch", IDENTITY_ROLE_DATA,
      get_stretch}, /* its name before; what peers ask for */
+    {ADMIN_GET, "/v1/salvage", IDENTITY_ROLE_DATA, get_salvage},
+    {ADMIN_POST, "/v1/accept-loss", IDENTITY_ROLE_OPERATE, admin_damage_accept},
     {ADMIN_GET, "/v1/reader", IDENTITY_ROLE_DATA, admin_readers_register},
     {ADMIN_POST, "/v1/handover", IDENTITY_ROLE_OPERATE, admin_handover},
     {ADMIN_GET, "/v1/members", IDENTITY_ROLE_READ, admin_members_get},

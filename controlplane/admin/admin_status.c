@@ -15,6 +15,7 @@
 #include "controlplane/admin/admin_access.h"
 #include "controlplane/admin/admin_callers.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_readers.h"
 #include "controlplane/admin/admin_usage.h"
@@ -41,6 +42,8 @@ const char *admin_role_name(enum mailbox_node_role role) {
 const char *admin_not_ready(const struct mailbox_facts *facts) {
     if (facts->role != MAILBOX_ROLE_LEADER && facts->role != MAILBOX_ROLE_FOLLOWER)
         return "neither leader nor follower";
+    if (admin_is_under_repair(facts))
+        return "repairing its storage";
     if (facts->leader == MAILBOX_NODE_NONE)
         return "no known leader";
     if (facts->commit_seq > facts->exec_seq + READY_LAG_EPOCHS)
@@ -282,6 +285,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     admin_number(journal, "floorSeq", atomic_load(&page->log_floor_seq));
     admin_number(journal, "cutSeq", atomic_load(&page->log_cut_seq));
     set(root, "journal", journal);
+    set(root, "damage", admin_damage_json(&facts));
     set(root, "durableCalls", calls_json(page));
     set(root, "usage", admin_usage_json(setup));
     admin_number(root, "termBase", arbiter_health(setup->arbiter)->term_base);
@@ -400,6 +404,11 @@ static void etcd_latency(struct metric metric, const struct etcd_metrics *etcd) 
             "\nmaroon_%s_sum %.6f\nmaroon_%s_count %" PRIu64 "\n",
             metric.name, etcd->latency_count, metric.name, (double)etcd->latency_sum_us * 1e-6,
             metric.name, etcd->latency_count);
+}
+
+static void by_file(struct metric metric, uint64_t journal, uint64_t snapshot) {
+    metric_series(metric, "file", "journal", journal);
+    metric_series(metric, "file", "snapshot", snapshot);
 }
 
 static void node_alarms(struct metric metric, const struct admin_setup *setup,

@@ -53,7 +53,8 @@ void arbiter_etcd_enter_end(struct arbiter_etcd *arbiter, int error) {
         arbiter_etcd_dump_start(arbiter);
         arbiter_etcd_watchful_start(arbiter);
     }
-    sink->ready(sink->context, error);
+    if (error) /* otherwise once the publications are read, which an election must know */
+        sink->ready(sink->context, error);
 }
 
 void arbiter_etcd_enter_failed(struct arbiter_etcd *arbiter, const char *what,

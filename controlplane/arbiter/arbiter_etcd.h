@@ -97,9 +97,9 @@ struct arbiter_etcd {
     struct loop_timer history_timer;
     struct epochs_entry publishing;
     char *publish_latest, *publish_history; /* texts */
-    bool publish_running, latest_known;
+    bool publish_running, history_known, latest_known;
     uint32_t publish_attempts, compact_count;
-    uint64_t publish_key_revision, latest_revision, latest_seq;
+    uint64_t publish_key_revision, latest_revision, latest_seq, latest_term;
     uint64_t compact_mark, compact_bytes; /* revision; bytes written since */
 
     /* dump */

@@ -75,6 +75,10 @@ static void history_was_read(void *context, const struct etcd_answer *answer) {
     }
     for (uint32_t i = 0; i < answer->responses[0].kv_count; i++)
         history_seen(arbiter, &answer->responses[0].kvs[i]);
+    if (!arbiter->history_known) {
+        arbiter->history_known = true;
+        arbiter->base.setup.sink->ready(arbiter->base.setup.sink->context, 0);
+    }
     arbiter_etcd_key(arbiter, "history/", key);
     etcd_prefix_end(key, end);
     arbiter->history_watch =
@@ -129,13 +133,24 @@ static void latest_seen(struct arbiter_etcd *arbiter, const struct etcd_response
     struct epochs_entry entry;
     arbiter->latest_known = true;
     arbiter->latest_revision = response->kv_count ? response->kvs[0].mod_revision : 0;
-    arbiter->latest_seq = 0;
+    arbiter->latest_seq = arbiter->latest_term = 0;
     if (!response->kv_count)
         return;
     if (arbiter_decode_epoch(response->kvs[0].value, &entry))
         mrn_log_warning("value_unreadable", "key=latest"); /* and is replaced */
-    else
+    else {
         arbiter->latest_seq = entry.seq;
+        arbiter->latest_term = entry.term;
+    }
+}
+
+static bool latest_is_ours(const struct arbiter_etcd *arbiter) {
+    return arbiter->latest_seq == arbiter->publishing.seq &&
+           arbiter->latest_term == arbiter->publishing.term;
+}
+
+static bool latest_is_older(const struct arbiter_etcd *arbiter) {
+    return epochs_is_newer(&arbiter->publishing, arbiter->latest_term, arbiter->latest_seq);
 }
 
 static void compacted(void *context, const struct etcd_answer *answer) {
@@ -160,6 +175,7 @@ static void compact_sometimes(struct arbiter_etcd *arbiter, uint64_t revision) {
 static void publish_succeeded(struct arbiter_etcd *arbiter, uint64_t revision) {
     arbiter->latest_revision = revision;
     arbiter->latest_seq = arbiter->publishing.seq;
+    arbiter->latest_term = arbiter->publishing.term;
     arbiter->compact_bytes +=
         strlen(arbiter->publish_latest) + strlen(arbiter->publish_history) + 256;
     arbiter->base.health.publications++;
@@ -174,11 +190,11 @@ static void publish_compared(struct arbiter_etcd *arbiter, const struct etcd_ans
     const struct etcd_response *leader = &answer->responses[1];
     uint64_t holder = leader->kv_count ? leader->kvs[0].mod_revision : 0;
     latest_seen(arbiter, &answer->responses[0]);
-    if (arbiter->latest_seq == arbiter->publishing.seq)
+    if (latest_is_ours(arbiter))
         publish_succeeded(arbiter, arbiter->latest_revision); /* by an attempt told unknown */
     else if (holder != arbiter->publish_key_revision)
         publish_end(arbiter, MRN_ERR_CLOSED); /* another leads by now */
-    else if (arbiter->latest_seq > arbiter->publishing.seq)
+    else if (!latest_is_older(arbiter))
         publish_end(arbiter, MRN_ERR_EXISTS);
     else if (++arbiter->publish_attempts < ATTEMPTS_MAX)
         publish_write(arbiter);
@@ -241,12 +257,10 @@ static void publish_write(struct arbiter_etcd *arbiter) {
 }
 
 static void publish_newer(struct arbiter_etcd *arbiter) {
-    if (arbiter->latest_seq > arbiter->publishing.seq)
-        publish_end(arbiter, MRN_ERR_EXISTS);
-    else if (arbiter->latest_seq == arbiter->publishing.seq)
-        publish_end(arbiter, 0);
-    else
+    if (latest_is_older(arbiter))
         publish_write(arbiter);
+    else
+        publish_end(arbiter, latest_is_ours(arbiter) ? 0 : MRN_ERR_EXISTS);
 }
 
 static void latest_was_read(void *context, const struct etcd_answer *answer) {

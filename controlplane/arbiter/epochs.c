@@ -16,8 +16,9 @@ const struct epochs_entry *epochs_newest(const struct epochs *epochs) {
 
 bool epochs_add(struct epochs *epochs, const struct epochs_entry *entry) {
     const struct epochs_entry *newest = epochs_newest(epochs);
-    if (newest && entry->seq <= newest->seq)
+    if (newest && !epochs_is_newer(entry, newest->term, newest->seq))
         return false;
+    epochs->count = epochs_find(epochs, entry->seq);
     if (epochs->count == EPOCHS_KEPT) {
         epochs->first = (epochs->first + 1) % EPOCHS_KEPT;
         epochs->count--;

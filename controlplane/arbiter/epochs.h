@@ -24,6 +24,11 @@ struct epochs {                             /* all zero is empty */
     uint32_t first, count;
 };
 
+/* A later term can have a lower seq, after an operator has accepted a loss. */
+static inline bool epochs_is_newer(const struct epochs_entry *entry, uint64_t term, uint64_t seq) {
+    return entry->term != term ? entry->term > term : entry->seq > seq;
+}
+
 void epochs_clear(struct epochs *epochs);
 /* Returns false when it is not newer than the newest. */
 bool epochs_add(struct epochs *epochs, const struct epochs_entry *entry);

@@ -65,7 +65,6 @@ struct snapshot {
     uint8_t peer;
     uint8_t giver;    /* peer whose snapshot was restored last; WIRE_NODES_MAX: none */
     bool peer_chosen; /* for this round of the sources */
-    bool starting;    /* in snapshot_fetch: there is no dataplane yet */
     uint32_t attempts;
     int fd;
     char fetch_path[PATH_BYTES];
@@ -340,8 +339,7 @@ static void restore_fetched(struct snapshot *snapshot) {
     snprintf(message.text, sizeof message.text, "%.255s", snapshot->fetch_path);
     take_begins(snapshot);
     snapshot->bootstrap.stage = SNAPSHOT_RESTORING;
-    if (!snapshot->starting)
-        snapshot->setup.send_down(snapshot->setup.context, &message);
+    snapshot->setup.send_down(snapshot->setup.context, &message);
 }
 
 static bool fetch_data(void *context, const char *bytes, size_t count) {
@@ -382,7 +380,7 @@ static void fetch_done(void *context, const struct http_answer *answer) {
 
 static bool speaks(const struct snapshot *snapshot, uint8_t node) {
     const struct snapshot_setup *setup = &snapshot->setup;
-    return snapshot->starting || !setup->speaks || setup->speaks(setup->context, node);
+    return !setup->speaks || setup->speaks(setup->context, node);
 }
 
 /* Moves on to the next peer that has an admin address; false when there is none. At first to one
@@ -597,9 +595,8 @@ static void peer_begin(struct snapshot *snapshot, enum fetch_source source) {
 static bool may_try(const struct snapshot *snapshot, enum fetch_source source) {
     switch (source) {
     case FETCH_STRETCH: /* without journals a peer has what follows the snapshot that it gave */
-        return !snapshot->starting &&
-               (snapshot->setup.config->durable ||
-                (snapshot->bootstrap.needed_seq && snapshot->giver < WIRE_NODES_MAX));
+        return snapshot->setup.config->durable ||
+               (snapshot->bootstrap.needed_seq && snapshot->giver < WIRE_NODES_MAX);
     case FETCH_STORE: return snapshot->dumper != NULL;
     case FETCH_PEER: return true;
     case FETCH_SOURCE_COUNT: break;
@@ -646,33 +643,6 @@ void snapshot_needed(struct snapshot *snapshot, const struct mailbox_up *message
     mrn_log_info("snapshot_needed", "newer_than=%" PRIu64 " peer=%d", message->seq,
                  message->peer < WIRE_NODES_MAX ? (int)message->peer : -1);
     fetch_begin(snapshot);
-}
-
-int snapshot_fetch(struct snapshot *snapshot, uint64_t newer_than, bool patient,
-                   char ret_path[MAILBOX_PATH_MAX]) {
-    const volatile bool *interrupted = snapshot->setup.config->interrupted;
-    int error = 0;
-    snapshot->starting = true;
-    snapshot_needed(snapshot, &(struct mailbox_up){.seq = newer_than, .peer = MAILBOX_NODE_NONE});
-    while (!error && snapshot->bootstrap.stage != SNAPSHOT_RESTORING) {
-        if (interrupted && *interrupted)
-            error = MRN_ERR_CLOSED;
-        else if (!patient && snapshot->bootstrap.stage == SNAPSHOT_WAITING)
-            error = MRN_ERR_NOT_FOUND;
-        else
-            loop_run_once(snapshot->setup.loop, STORE_LOOK_MS);
-    }
-    loop_timer_clear(snapshot->setup.loop, &snapshot->fetch_timer);
-    peer_request_cancel(&snapshot->request);
-    if (!error) {
-        take_ended(snapshot, 0, 0);
-        snprintf(ret_path, MAILBOX_PATH_MAX, "%.255s", snapshot->fetch_path);
-        snapshot->fetch_path[0] = '\0';
-    }
-    fetch_file_drop(snapshot);
-    snapshot->bootstrap.stage = SNAPSHOT_IDLE;
-    snapshot->starting = false;
-    return error;
 }
 
 void snapshot_restored(struct snapshot *snapshot, const struct mailbox_up *message) {

@@ -67,12 +67,6 @@ void snapshot_want(struct snapshot *snapshot, uint64_t newer_than, uint32_t wait
  * needs none. Other errors as for snapshot_chain_open. */
 int snapshot_open_kept(const struct snapshot *snapshot, struct snapshot_chain **ret_chain);
 
-/* For a node whose dataplane cannot start without it: fetches a snapshot with seq > newer_than from the
- * store or a peer, and runs the loop until then. Unless `patient`, it tries each source once. The file
- * becomes the caller's. Returns 0, NOT_FOUND, or CLOSED if the configuration's `interrupted` is set. */
-int snapshot_fetch(struct snapshot *snapshot, uint64_t newer_than, bool patient,
-                   char ret_path[MAILBOX_PATH_MAX]);
-
 /* The dumper's store is a source from now on; NULL: no more. */
 void snapshot_use_store(struct snapshot *snapshot, struct dumper *dumper);
 

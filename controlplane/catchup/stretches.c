@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "common/pool.h"
 #include "controlplane/catchup/reader_log.h"
+#include "controlplane/catchup/salvage_read.h"
 #include "controlplane/dump/dump_journal.h"
 #include "controlplane/dump/dump_stretch.h"
 #include "dataplane/stages/trail.h"
@@ -27,7 +28,8 @@ struct job {
     struct pool_job work; /* first: the pool's callbacks get it */
     struct stretches *stretches;
     uint64_t after_seq, to_seq;
-    struct wire_hash to_hash;
+    struct wire_hash to_hash; /* of a salvage: that of after_seq */
+    bool is_salvage, met_hole;
     stretches_ready ready;
     void *context;
     int error;
@@ -130,6 +132,22 @@ static int read_journal(struct stretches *s, const struct dump_journal_span *spa
     return dump_journal_read(&s->journal, span, write_record, w, w->job->text);
 }
 
+static int write_bytes(void *context, const void *bytes, size_t count) {
+    const int result = write_record(context, 0, NULL, bytes, count);
+    return result == ENOUGH ? 0 : result;
+}
+
+static int read_salvage(struct stretches *s, struct writing *w) {
+    const struct salvage_request request = {.directory = s->journal.directory,
+                                            .after_seq = w->job->after_seq,
+                                            .after_hash = w->job->to_hash,
+                                            .bytes_max = s->setup.bytes_max,
+                                            .stop = &s->stop,
+                                            .write = write_bytes,
+                                            .context = w};
+    return s->setup.journal ? salvage_read(&request) : MRN_ERR_NOT_FOUND;
+}
+
 static void do_job(struct stretches *s, struct job *job) {
     struct dump_journal_span span = {.after_seq = job->after_seq,
                                      .to_seq = job->to_seq,
@@ -142,7 +160,11 @@ static void do_job(struct stretches *s, struct job *job) {
         job->error = files_failed(job->path, "make");
         return;
     }
-    job->error = s->setup.journal ? read_journal(s, &span, &w) : read_trail(s, &w);
+    s->journal.met_hole = false;
+    job->error = job->is_salvage    ? read_salvage(s, &w)
+                 : s->setup.journal ? read_journal(s, &span, &w)
+                                    : read_trail(s, &w);
+    job->met_hole = s->journal.met_hole;
     if (job->bytes && (job->error == ENOUGH || job->error == MRN_ERR_UNAVAILABLE ||
                        job->error == MRN_ERR_NOT_FOUND))
         job->error = 0; /* some of it is better than nothing; the rest when it is asked for */
@@ -169,7 +191,9 @@ static void answer(struct pool_job *work) {
     s->counters.served += !job->error;
     s->counters.failed += job->error != 0;
     s->counters.bytes += job->bytes;
-    mrn_log_info("log_range_sent",
+    if (job->met_hole && s->setup.met_hole)
+        s->setup.met_hole(s->setup.context);
+    mrn_log_info(job->is_salvage ? "salvage_read" : "log_range_sent",
                  "after=%" PRIu64 " to=%" PRIu64 " got=%" PRIu64 " bytes=%" PRIu64
                  " error=%s why=%s",
                  job->after_seq, job->to_seq, job->seq, job->bytes,
@@ -180,23 +204,37 @@ static void answer(struct pool_job *work) {
     free(job);
 }
 
-void stretches_want(struct stretches *s, uint64_t after_seq, uint64_t to_seq,
-                    const struct wire_hash *to_hash, stretches_ready ready, void *context) {
-    struct job *job = s->waiting < WAITING_MAX ? calloc(1, sizeof *job) : NULL;
+static void put(struct stretches *s, const struct job *wanted) {
+    struct job *job = s->waiting < WAITING_MAX ? malloc(sizeof *job) : NULL;
     if (!job) {
-        ready(context, s->waiting < WAITING_MAX ? MRN_ERR_NO_MEMORY : MRN_ERR_FULL, NULL, 0);
+        wanted->ready(wanted->context, s->waiting < WAITING_MAX ? MRN_ERR_NO_MEMORY : MRN_ERR_FULL,
+                      NULL, 0);
         return;
     }
-    *job = (struct job){.work = {.run = run, .done = answer},
-                        .stretches = s,
-                        .error = MRN_ERR_CLOSED, /* until it is run */
-                        .after_seq = after_seq,
-                        .to_seq = to_seq,
-                        .to_hash = *to_hash,
-                        .ready = ready,
-                        .context = context};
+    *job = *wanted;
+    job->work = (struct pool_job){.run = run, .done = answer};
+    job->stretches = s;
+    job->error = MRN_ERR_CLOSED; /* until it is run */
     s->waiting++;
     pool_put(s->pool, &job->work);
+}
+
+void stretches_want(struct stretches *s, uint64_t after_seq, uint64_t to_seq,
+                    const struct wire_hash *to_hash, stretches_ready ready, void *context) {
+    put(s, &(struct job){.after_seq = after_seq,
+                         .to_seq = to_seq,
+                         .to_hash = *to_hash,
+                         .ready = ready,
+                         .context = context});
+}
+
+void stretches_salvage(struct stretches *s, uint64_t after_seq, const struct wire_hash *after_hash,
+                       stretches_ready ready, void *context) {
+    put(s, &(struct job){.after_seq = after_seq,
+                         .to_hash = *after_hash,
+                         .is_salvage = true,
+                         .ready = ready,
+                         .context = context});
 }
 
 void stretches_lost(int error) {

@@ -26,6 +26,8 @@ struct stretches_setup {
     const char *data_dir; /* with tmp/ */
     bool journal;         /* there is one, in data_dir/journal; else trails */
     struct wire_digest_key digest_key;
+    void (*met_hole)(void *context); /* a reading has met damage; may be NULL */
+    void *context;
     uint64_t bytes_max; /* of an answer, about; 0: STRETCHES_BYTES_MAX */
 };
 
@@ -38,6 +40,10 @@ void stretches_destroy(struct stretches *stretches);
  * later, never from within the call, unless it is FULL or NO_MEMORY. */
 void stretches_want(struct stretches *stretches, uint64_t after_seq, uint64_t to_seq,
                     const struct wire_hash *to_hash, stretches_ready ready, void *context);
+
+/* The same for salvage_read. `seq` is 0. */
+void stretches_salvage(struct stretches *stretches, uint64_t after_seq,
+                       const struct wire_hash *after_hash, stretches_ready ready, void *context);
 
 /* A trail ended while a peer may have needed it: says so. */
 void stretches_lost(int error);

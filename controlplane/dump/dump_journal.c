@@ -15,6 +15,7 @@
 #define PATIENCE 8                     /* marks: a body older than so many keeps none back */
 #define MARK_SHIFT 11                  /* a mark each 8 MiB of blocks, and each segment */
 #define RANGES (1u << 12)              /* remembered: how far they are settled */
+#define LOST_BODY_EPOCHS 4096          /* a body that is missing for so long was in a hole */
 
 struct held_body {
     struct held_body *next;
@@ -52,6 +53,7 @@ struct collecting {
     uint64_t marked;            /* the same when the last mark was made, shifted */
     uint64_t earlier[PATIENCE]; /* the same at the last marks */
     bool late;                  /* begun behind the first record */
+    bool after_hole;
     struct dump_bytes record;
     char *text;
 };
@@ -162,19 +164,24 @@ static bool continues(const struct collecting *c, const struct wire_epoch_head *
                                            sizeof head->previous_hash);
 }
 
+/* At a break in the log. Returns true if it is too late for that. */
+static bool start_again(struct collecting *c) {
+    if (c->begun)
+        return true;
+    window_cut(c, 0);
+    memset(c->settled, 0, RANGES * sizeof *c->settled);
+    c->passed = false;
+    c->next = 0;
+    return false;
+}
+
 /* "A seq at or below the last one replaces it and all above." */
 static int window_put(struct collecting *c, const uint8_t *epoch, uint32_t length_bytes) {
     uint64_t seq = ((const struct wire_epoch_head *)epoch)->seq;
     if (c->next && seq < c->next && c->passed)
         return 0;                                        /* settled */
-    if (c->next && !continues(c, (const void *)epoch)) { /* a snapshot was restored in between */
-        if (c->begun)
-            return MRN_ERR_NOT_FOUND;
-        window_cut(c, 0);
-        memset(c->settled, 0, RANGES * sizeof *c->settled);
-        c->passed = false;
-        c->next = 0;
-    }
+    if (c->next && !continues(c, (const void *)epoch) && start_again(c))
+        return MRN_ERR_NOT_FOUND; /* a snapshot was restored in between */
     if (!c->next || seq < c->next) {
         window_cut(c, 0);
         c->next = seq;
@@ -328,6 +335,10 @@ static int take_record(void *context, enum journal_kind kind, uint64_t place, co
     c->place = place;
     if (kind == JOURNAL_BODY)
         return take_body(c, bytes, length_bytes);
+    if (kind == JOURNAL_HOLE) {
+        c->journal->met_hole = c->after_hole = true;
+        return start_again(c) ? MRN_ERR_NOT_FOUND : 0;
+    }
     if (kind != JOURNAL_EPOCH)
         return 0;
     if (length_bytes < sizeof committed + sizeof(struct wire_epoch_head) ||
@@ -339,6 +350,9 @@ static int take_record(void *context, enum journal_kind kind, uint64_t place, co
     int error = window_put(c, bytes + sizeof committed, length_bytes - (uint32_t)sizeof committed);
     if (!error)
         error = advance(c);
+    if (!error && c->after_hole && c->next <= c->span->to_seq &&
+        c->committed > c->next + LOST_BODY_EPOCHS)
+        return MRN_ERR_NOT_FOUND;
     if (!error && c->passed && c->place >> MARK_SHIFT != c->marked) {
         c->marked = c->place >> MARK_SHIFT;
         mark(c);

@@ -32,6 +32,7 @@ struct dump_journal {
     uint64_t place; /* reading begins here: what lies before was handed out */
     struct dump_journal_mark marks[DUMP_JOURNAL_MARKS_MAX]; /* by seq; made while it is read */
     uint32_t mark_count;
+    bool met_hole; /* set by a reading; only the caller clears it */
 };
 
 /* What follows which epoch, up to which. */

@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <sched.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
@@ -105,7 +106,7 @@ static int begin_batch(struct journal *journal, uint64_t now_ns) {
 /* Ends the batch that fills; the next one follows behind it. */
 static void seal_batch(struct journal *journal) {
     struct journal_batch *batch = batch_of(journal, journal->filling);
-    batch->length_bytes = journal_packer_end(&batch->packer, journal->stable);
+    batch->length_bytes = journal_packer_end(&batch->packer, journal->declared);
     batch->begun = 0;
     journal->marked = journal->stable;
     journal->block_next += batch->packer.block_count;
@@ -158,10 +159,12 @@ int journal_append(struct journal *journal, enum journal_kind kind, uint64_t pos
         journal_count(&journal->counters.full, 1);
         return journal->error ? journal->error : MRN_ERR_FULL;
     }
-    journal_packer_add(&batch->packer, kind, pieces, journal->stable);
+    journal_packer_add(&batch->packer, kind, pieces, journal->declared);
     batch->urgent |= urgent;
     if (journal_kind_sticky(kind))
         journal->newest[kind] = position;
+    if (kind == JOURNAL_PROMISE && level_has(journal->keeper.level, FEATURE_STORAGE_REPAIR))
+        journal_promise_append(journal, &pieces[0]);
     journal->next++;
     journal->active_ns = now_ns;
     journal_count(&journal->counters.records, 1);
@@ -207,6 +210,8 @@ static void fail_write(struct journal *journal, const struct journal_write *writ
     if (journal->error)
         return;
     journal_segment_name(name, write->segment);
+    if (write->fd == journal->promise.fd)
+        snprintf(name, sizeof name, "promise");
     journal->error = journal_say(
         journal->text, MRN_ERR_IO, journal->config.directory,
         "can't write %u bytes to %s at offset %" PRIu64
@@ -219,7 +224,7 @@ static void fail_write(struct journal *journal, const struct journal_write *writ
 static void advance_stable(struct journal *journal, uint64_t now_ns) {
     while (!journal->error && journal->done < journal->submitted) {
         struct journal_batch *batch = batch_of(journal, journal->done);
-        if (!batch->finished)
+        if (!batch->finished || batch->packer.next > journal->promise.uncopied)
             break;
         assert(batch->packer.first == journal->stable && batch->packer.next >= journal->stable);
         if (batch->packer.next > batch->packer.first) {
@@ -229,7 +234,7 @@ static void advance_stable(struct journal *journal, uint64_t now_ns) {
         journal_count(&journal->counters.writes, 1);
         journal_count(&journal->counters.written_bytes, batch->length_bytes);
         journal_count(&journal->counters.retained_bytes, batch->length_bytes);
-        journal->stable = batch->packer.next;
+        journal->stable = journal->declared = batch->packer.next;
         journal->done++;
     }
     for (uint32_t kind = 0; kind < JOURNAL_KINDS; kind++)
@@ -243,7 +248,7 @@ static void advance_stable(struct journal *journal, uint64_t now_ns) {
                       ? batch_of(journal, journal->submitted)->packer.segment
                       : written;
     struct journal_keeper *keeper = &journal->keeper;
-    __atomic_store_n(&keeper->stable, journal->stable, __ATOMIC_RELEASE);
+    __atomic_store_n(&keeper->stable, journal->declared, __ATOMIC_RELEASE);
     if (written != keeper->written)
         __atomic_store_n(&keeper->written, written, __ATOMIC_RELEASE);
 }
@@ -263,17 +268,21 @@ static void let_kernel_run(struct journal *journal, uint64_t now_ns) {
 
 static uint32_t reap(struct journal *journal, uint64_t now_ns) {
     uint32_t slot, count = 0;
-    while (journal->in_flight > 0 && journal_writer_reap(&journal->writer, &slot)) {
+    while (journal_is_writing(journal) && journal_writer_reap(&journal->writer, &slot)) {
         const struct journal_write *write = &journal->writer.writes[slot];
-        journal->batches[slot].finished = 1;
-        journal->in_flight--;
+        if (slot == JOURNAL_PROMISE_WRITE) {
+            journal_promise_written(journal);
+        } else {
+            journal->batches[slot].finished = 1;
+            journal->in_flight--;
+        }
         count++;
         if (write->result != (int)write->length_bytes)
             fail_write(journal, write);
     }
     if (count)
         advance_stable(journal, now_ns);
-    else if (journal->in_flight > 0)
+    else if (journal->done < journal->submitted)
         let_kernel_run(journal, now_ns);
     return count;
 }
@@ -320,6 +329,8 @@ uint32_t journal_poll(struct journal *journal, uint64_t now_ns) {
         take_keeper_error(journal);
         return work;
     }
+    if (journal->promise.is_due && !journal->promise.is_writing)
+        journal_promise_write(journal);
     while (journal->submitted < journal->filling && journal->in_flight < journal->config.writes_max)
         submit_batch(journal, now_ns);
     struct journal_batch *batch = batch_of(journal, journal->filling);
@@ -384,6 +395,22 @@ int journal_failed(const struct journal *journal, const char **ret_text) {
     return journal->error;
 }
 
+uint32_t journal_take_damage(struct journal *journal,
+                             struct journal_interval ret_holes[JOURNAL_HOLES_MAX]) {
+    struct journal_scrub *scrub = &journal->keeper.scrub;
+    if (!__atomic_load_n(&scrub->has_found, __ATOMIC_ACQUIRE))
+        return 0;
+    const uint32_t count = scrub->found_count;
+    memcpy(ret_holes, scrub->found, count * sizeof *ret_holes);
+    __atomic_store_n(&scrub->has_found, false, __ATOMIC_RELEASE);
+    return count;
+}
+
+void journal_hurry_scrub(struct journal *journal) {
+    __atomic_store_n(&journal->keeper.scrub.hurries, true, __ATOMIC_RELAXED);
+    journal_keeper_kick(&journal->keeper);
+}
+
 void journal_read_counters(const struct journal *journal, struct journal_counters *ret_counters) {
     const uint64_t *from = (const uint64_t *)&journal->counters;
     uint64_t *to = (uint64_t *)ret_counters;
@@ -393,6 +420,7 @@ void journal_read_counters(const struct journal *journal, struct journal_counter
     uint64_t made[JOURNAL_MAKINGS];
     for (int i = 0; i < JOURNAL_MAKINGS; i++)
         made[i] = __atomic_load_n(&keeper->made_counts[i], __ATOMIC_RELAXED);
+    ret_counters->scrub_passes = __atomic_load_n(&keeper->scrub.passes, __ATOMIC_RELAXED);
     ret_counters->segments_zeroed = made[JOURNAL_ZEROED] + made[JOURNAL_ZEROED_SLOWLY];
     ret_counters->segments_allocated = made[JOURNAL_ALLOCATED];
     ret_counters->segments_recycled = made[JOURNAL_RECYCLED];

@@ -39,6 +39,8 @@
 
 #include <maroon/error.h>
 
+#include "dataplane/journal/journal_holes.h"
+
 #define JOURNAL_RECORD_MAX_BYTES 16384
 #define JOURNAL_TEXT_BYTES 512 /* of every message below, with its final 0 */
 #define JOURNAL_HISTOGRAM_BUCKETS 16
@@ -48,7 +50,7 @@ enum journal_kind {
 #include "dataplane/journal/journal_kinds.def"
 #undef JOURNAL_KIND
 };
-#define JOURNAL_KINDS 10 /* above all values */
+#define JOURNAL_KINDS 11 /* above all values */
 
 /* Who a data directory is. Written once, when the directory is made; a directory with another
  * cluster or configuration is refused at open. */
@@ -75,7 +77,7 @@ struct journal_config {
                                     store: an existing one keeps its own */
     uint64_t release_bytes;      /* about as much is released at once: its files are used again */
     uint32_t batch_bytes;        /* room of one batch buffer: default 1 MiB, multiple of 4096 */
-    uint32_t batch_count;        /* batch buffers: default 8, 3 .. 64 */
+    uint32_t batch_count;        /* batch buffers: default 8, 3 .. 63 */
     uint32_t writes_max;         /* batches in flight: default 4, 1 .. batch_count - 1 */
     uint64_t body_sync_delay_ns; /* default 1 ms */
     uint32_t body_sync_bytes;    /* default 64 KiB */
@@ -96,10 +98,12 @@ typedef int journal_replay_fn(void *context, enum journal_kind kind, uint64_t po
                               const uint8_t *bytes, uint32_t length_bytes);
 
 /* Opens (or creates) the store in config->directory, hands every record in order to `replay`, cuts
- * a torn tail, makes what was read stable, and is ready to append at journal_next. On failure
+ * a torn tail, makes what was read stable, and is ready to append at journal_next. From level 9 it
+ * cuts nothing and accepts damage: positions jump over each hole, also over a torn tail. On failure
  * returns an error, leaves *ret_journal alone, and `text` says what, where and what to do:
  *   NOT_FOUND   no store and create is 0        EXISTS     locked by another process
- *   CORRUPT     a bad block below a stable position, a bad header, a missing segment (file, offset)
+ *   CORRUPT     a bad block below a stable position, a bad header, a missing segment (file, offset);
+ *               only below level 9
  *   MISMATCH    another cluster or configuration, or another format version
  *   INVALID     config      NO_MEMORY, IO, DENIED, UNSUPPORTED     or what `replay` returned
  * Blocking: reads the whole journal. */
@@ -175,12 +179,21 @@ int journal_failed(const struct journal *journal, const char **ret_text);
  * kept with its segment: append it again to let go of an old one. `below` <= journal_stable. */
 void journal_release(struct journal *journal, uint64_t below);
 
+/* Returns how many holes the scrub has found since the last call, including covered ones. An empty
+ * interval stands for a bad slot in `store` or `promise`, which appending a promise repairs. */
+uint32_t journal_take_damage(struct journal *journal,
+                             struct journal_interval ret_holes[JOURNAL_HOLES_MAX]);
+
+/* Makes the scrub finish a pass quickly. */
+void journal_hurry_scrub(struct journal *journal);
+
 /* Counters for metrics and status; all cumulative unless said. */
 struct journal_counters {
     uint64_t records, record_bytes; /* appended */
     uint64_t writes, written_bytes; /* completed, with headers and padding */
     uint64_t full;                  /* appends that returned FULL */
     uint64_t segments_zeroed, segments_allocated, segments_recycled; /* how they were made */
+    uint64_t scrub_passes;
     uint64_t retained_bytes; /* now: of kept segments, as used (log_bytes) */
     uint64_t reserved_bytes; /* now: of all segment files */
     uint64_t recovered_records, recovered_bytes, cut_bytes; /* at open */
@@ -208,7 +221,16 @@ int journal_identify(const char *directory, struct journal_identity *ret_identit
 
 /* ---- offline: maroonctl verify DIR ---- */
 
+struct journal_promise {   /* a promise record */
+    uint32_t length_bytes; /* 0: none */
+    uint8_t bytes[124];
+};
+
 struct journal_report {
+    uint32_t version;
+    /* From level 9. A torn tail is a hole of one position, at or above stable_floor. */
+    struct journal_holes holes;
+    struct journal_promise promise; /* of the promise file */
     struct journal_identity identity;
     uint64_t segment_bytes, segment_count;
     uint64_t first, next;               /* positions */
@@ -227,6 +249,10 @@ int journal_verify(const char *directory, struct journal_report *ret_report,
  * replay returned ends it. For a first look at a journal before it is opened, and for tools. */
 int journal_read(const char *directory, journal_replay_fn *replay, void *context,
                  struct journal_report *ret_report, char text[JOURNAL_TEXT_BYTES]);
+
+/* The same, but from level 9 damage is no error: `text` then names the first. */
+int journal_survey(const char *directory, journal_replay_fn *replay, void *context,
+                   struct journal_report *ret_report, char text[JOURNAL_TEXT_BYTES]);
 
 /* Label of a kind ("body"), NULL for a value this build does not know. */
 const char *journal_kind_label(uint32_t kind);

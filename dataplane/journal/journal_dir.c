@@ -124,61 +124,140 @@ static int dir_holds(struct journal_dir *dir, const char *prefix, int *ret_holds
     return 0;
 }
 
-int journal_dir_load(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
-    struct journal_store_slot *slots = calloc(JOURNAL_STORE_SLOTS, sizeof(*slots));
-    if (!slots)
-        return journal_say(text, MRN_ERR_NO_MEMORY, dir->path, "no memory");
-    int fd = openat(dir->fd, "store", O_RDONLY | O_CLOEXEC), error = 0;
-    if (fd < 0 && errno == ENOENT) {
-        int holds = 0;
-        error = dir_holds(dir, "segment-", &holds, text);
-        if (!error && holds)
-            error = journal_say(text, MRN_ERR_CORRUPT, dir->path,
-                                "file store is missing, but there are segments; put it back, or "
-                                "rebuild this node from its peers in an empty directory");
-        else if (!error)
-            error = journal_say(text, MRN_ERR_NOT_FOUND, dir->path, "there is no store");
-    } else if (fd < 0) {
-        error = say_errno(dir, text, "open", "store");
-    } else if (!(error = drop_cache(dir, fd, "store", text))) {
-        ssize_t length = pread(fd, slots, JOURNAL_STORE_SLOTS * sizeof(*slots), 0);
-        int best = length < 0 ? 0 : journal_store_choose(slots);
-        if (length < 0)
-            error = say_errno(dir, text, "read", "store");
-        else if (best == MRN_ERR_MISMATCH)
-            error = journal_say(text, MRN_ERR_MISMATCH, dir->path,
-                                "store has format version %u, this program reads up to %u: start "
-                                "the program that wrote it",
-                                slots[0].version > slots[1].version ? slots[0].version
-                                                                    : slots[1].version,
-                                journal_store_newest());
-        else if (best < 0)
-            error = journal_say(text, MRN_ERR_CORRUPT, dir->path,
-                                "file store, offset 0 and 4096: both copies fail their checksum; "
-                                "rebuild this node from its peers in an empty directory");
-        else
-            dir->store = slots[best];
-    }
-    if (fd >= 0)
-        close(fd);
-    free(slots);
-    return error;
+/* A slot that cannot be read stays zero. Returns 0 or an errno. */
+static int read_slots(struct journal_dir *dir, const char *name, bool from_disk,
+                      struct journal_store_slot ret_slots[JOURNAL_STORE_SLOTS]) {
+    memset(ret_slots, 0, JOURNAL_STORE_SLOTS * sizeof *ret_slots);
+    int fd = openat(dir->fd, name, O_RDONLY | O_CLOEXEC), number = 0;
+    if (fd < 0)
+        return errno;
+    if (from_disk && fdatasync(fd))
+        number = errno;
+    if (from_disk)
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    for (int i = 0; !number && i < JOURNAL_STORE_SLOTS; i++)
+        (void)!pread(fd, &ret_slots[i], sizeof *ret_slots, (off_t)i * JOURNAL_BLOCK_BYTES);
+    close(fd);
+    return number;
 }
 
-static int store_write(struct journal_dir *dir, int fd, char *text) {
-    journal_store_seal(&dir->store);
+bool journal_dir_slots_intact(struct journal_dir *dir, const char *name) {
+    struct journal_store_slot slots[JOURNAL_STORE_SLOTS];
+    const int number = read_slots(dir, name, true, slots);
+    if (number && number != EIO && number != ENOENT)
+        return true; /* not the file's fault */
+    return journal_store_intact(&slots[0]) && journal_store_intact(&slots[1]);
+}
+
+static bool read_promise(struct journal_dir *dir, struct journal_store_slot *ret_slot) {
+    struct journal_store_slot slots[JOURNAL_STORE_SLOTS];
+    (void)read_slots(dir, "promise", dir->from_disk, slots);
+    const int best = journal_store_choose(slots);
+    if (best >= 0)
+        *ret_slot = slots[best];
+    return best >= 0 && ret_slot->promise.length_bytes <= sizeof ret_slot->promise.bytes;
+}
+
+struct journal_promise journal_dir_promise(struct journal_dir *dir) {
+    struct journal_store_slot slot;
+    return read_promise(dir, &slot) && slot.identity.incarnation == dir->store.identity.incarnation
+               ? slot.promise
+               : (struct journal_promise){0};
+}
+
+static bool parse_segment(const char *name, uint64_t *ret_segment) {
+    unsigned long long number = 0;
+    int end = 0;
+    const bool parses = sscanf(name, "segment-%16llx%n", &number, &end) == 1 && !name[end];
+    *ret_segment = number;
+    return parses;
+}
+
+/* The first position is unknown, so the journal starts with a hole unless it is complete. */
+static bool rebuild_store(struct journal_dir *dir) {
+    struct journal_store_slot slot;
+    char text[JOURNAL_TEXT_BYTES];
+    DIR *stream = NULL;
+    if (!read_promise(dir, &slot) || !journal_store_repairs(&slot) || dir_list(dir, &stream, text))
+        return false;
+    struct journal_store_slot *store = &dir->store;
+    *store = (struct journal_store_slot){.version = slot.version,
+                                         .identity = slot.identity,
+                                         .segment_bytes = slot.segment_bytes,
+                                         .stable_below = 1};
+    uint64_t segment;
+    for (struct dirent *entry; (entry = readdir(stream));) {
+        if (!parse_segment(entry->d_name, &segment))
+            continue;
+        if (!store->segment_end || segment < store->segment_begin)
+            store->segment_begin = segment;
+        if (segment >= store->segment_end)
+            store->segment_end = segment + 1;
+    }
+    closedir(stream);
+    dir->store_is_lost = true;
+    return true;
+}
+
+int journal_dir_load(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
+    struct journal_store_slot slots[JOURNAL_STORE_SLOTS];
+    errno = read_slots(dir, "store", dir->from_disk, slots);
+    const bool is_missing = errno == ENOENT;
+    if (errno && !is_missing)
+        return say_errno(dir, text, "read", "store");
+    const int best = journal_store_choose(slots);
+    if (best == MRN_ERR_MISMATCH)
+        return journal_say(text, MRN_ERR_MISMATCH, dir->path,
+                           "store has format version %u, this program reads up to %u: start "
+                           "the program that wrote it",
+                           slots[0].version > slots[1].version ? slots[0].version
+                                                               : slots[1].version,
+                           journal_store_newest());
+    if (best >= 0)
+        dir->store = slots[best];
+    if (best >= 0 || rebuild_store(dir))
+        return 0;
+    if (!is_missing)
+        return journal_say(
+            text, MRN_ERR_CORRUPT, dir->path,
+            "file store, offset 0 and 4096: both copies fail their checksum" JOURNAL_ADVICE);
+    int holds = 0;
+    int error = dir_holds(dir, "segment-", &holds, text);
+    if (error)
+        return error;
+    return holds ? journal_say(text, MRN_ERR_CORRUPT, dir->path,
+                               "file store is missing, but there are segments" JOURNAL_ADVICE)
+                 : journal_say(text, MRN_ERR_NOT_FOUND, dir->path, "there is no store");
+}
+
+static int write_slots(struct journal_dir *dir, const char *name, int fd,
+                       struct journal_store_slot *slot, char *text) {
+    journal_store_seal(slot);
     for (int i = 0; i < JOURNAL_STORE_SLOTS; i++) {
         errno = journal_fault(dir->faults, JOURNAL_OP_STORE, 0, (uint64_t)i * JOURNAL_BLOCK_BYTES);
         if (errno)
-            return say_errno(dir, text, "write", "store");
-        ssize_t length =
-            pwrite(fd, &dir->store, sizeof(dir->store), (off_t)i * JOURNAL_BLOCK_BYTES);
-        if (length >= 0 && length != sizeof(dir->store))
+            return say_errno(dir, text, "write", name);
+        ssize_t length = pwrite(fd, slot, sizeof(*slot), (off_t)i * JOURNAL_BLOCK_BYTES);
+        if (length >= 0 && length != sizeof(*slot))
             errno = ENOSPC;
-        if (length != sizeof(dir->store) || fdatasync(fd))
-            return say_errno(dir, text, "write", "store");
+        if (length != sizeof(*slot) || fdatasync(fd))
+            return say_errno(dir, text, "write", name);
     }
     return 0;
+}
+
+static int create_slots(struct journal_dir *dir, const char *name, struct journal_store_slot *slot,
+                        char *text) {
+    char half[32];
+    snprintf(half, sizeof half, "%s.new", name);
+    int fd = openat(dir->fd, half, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0)
+        return say_errno(dir, text, "make", name);
+    int error = write_slots(dir, name, fd, slot, text);
+    close(fd);
+    if (!error && (renameat(dir->fd, half, dir->fd, name) || sync_names(dir)))
+        error = say_errno(dir, text, "make", name);
+    return error;
 }
 
 int journal_dir_create(struct journal_dir *dir, const struct journal_identity *identity,
@@ -187,23 +266,40 @@ int journal_dir_create(struct journal_dir *dir, const struct journal_identity *i
     dir->store.identity = *identity;
     dir->store.segment_bytes = segment_bytes;
     dir->store.update = 1;
-    int fd = openat(dir->fd, "store.new", O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return say_errno(dir, text, "make", "store");
-    int error = store_write(dir, fd, text);
-    close(fd);
-    if (!error && (renameat(dir->fd, "store.new", dir->fd, "store") || sync_names(dir)))
-        error = say_errno(dir, text, "make", "store");
-    return error;
+    return create_slots(dir, "store", &dir->store, text);
 }
 
 int journal_dir_save(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
+    dir->store.update++;
+    if (dir->store_is_lost) {
+        dir->store_is_lost = false;
+        return create_slots(dir, "store", &dir->store, text);
+    }
     int fd = openat(dir->fd, "store", O_RDWR | O_CLOEXEC);
     if (fd < 0)
         return say_errno(dir, text, "open", "store");
-    dir->store.update++;
-    int error = store_write(dir, fd, text);
+    int error = write_slots(dir, "store", fd, &dir->store, text);
     close(fd);
+    return error;
+}
+
+/* The writer syncs each write, so the file needs no O_DIRECT. */
+int journal_dir_open_promise(struct journal_dir *dir, struct journal_store_slot *ret_slot,
+                             int *ret_fd, char text[JOURNAL_TEXT_BYTES]) {
+    struct journal_store_slot slots[JOURNAL_STORE_SLOTS];
+    (void)read_slots(dir, "promise", true, slots);
+    const bool is_current = journal_store_intact(&slots[0]) && journal_store_intact(&slots[1]) &&
+                            slots[0].identity.incarnation == dir->store.identity.incarnation &&
+                            !memcmp(&slots[0].promise, &slots[1].promise, sizeof slots[0].promise);
+    *ret_slot = (struct journal_store_slot){.version = dir->store.version,
+                                            .identity = dir->store.identity,
+                                            .segment_bytes = dir->store.segment_bytes,
+                                            .promise = journal_dir_promise(dir)};
+    if (is_current)
+        ret_slot->update = slots[0].update > slots[1].update ? slots[0].update : slots[1].update;
+    int error = is_current ? 0 : create_slots(dir, "promise", ret_slot, text);
+    if (!error && (*ret_fd = openat(dir->fd, "promise", O_RDWR | O_CLOEXEC)) < 0)
+        error = say_errno(dir, text, "open", "promise");
     return error;
 }
 
@@ -217,11 +313,9 @@ int journal_dir_clean(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
         const char *name = entry->d_name;
         size_t length = strlen(name);
         int half = length > 4 && !strcmp(name + length - 4, ".new");
-        unsigned long long number;
-        int end = 0;
+        uint64_t segment;
         /* A released segment whose deletion a crash prevented. */
-        int old = sscanf(name, "segment-%16llx%n", &number, &end) == 1 && end == (int)length &&
-                  number < dir->store.segment_begin;
+        int old = parse_segment(name, &segment) && segment < dir->store.segment_begin;
         if (!strncmp(name, "spare-", 6))
             dir->spare_count++;
         if ((half || old) && unlinkat(dir->fd, name, 0))
@@ -262,9 +356,8 @@ static int check_segment(struct journal_dir *dir, int fd, uint64_t segment, cons
         return say_errno(dir, text, "look at", name);
     if ((uint64_t)status.st_size != dir->store.segment_bytes)
         return journal_say(text, MRN_ERR_CORRUPT, dir->path,
-                           "file %s has %" PRIu64 " bytes instead of %" PRIu64
-                           "; rebuild this node from its peers in an empty directory",
-                           name, (uint64_t)status.st_size, dir->store.segment_bytes);
+                           "file %s has %" PRIu64 " bytes instead of %" PRIu64 JOURNAL_ADVICE, name,
+                           (uint64_t)status.st_size, dir->store.segment_bytes);
     struct journal_segment_header *header = aligned_alloc(JOURNAL_BLOCK_BYTES, sizeof(*header));
     if (!header)
         return journal_say(text, MRN_ERR_NO_MEMORY, dir->path, "no memory");
@@ -278,9 +371,7 @@ static int check_segment(struct journal_dir *dir, int fd, uint64_t segment, cons
                                              dir->store.segment_bytes);
     if (wrong)
         error = journal_say(text, MRN_ERR_CORRUPT, dir->path,
-                            "file %s, offset 0: the header %s; rebuild this node from its peers in "
-                            "an empty directory",
-                            name, wrong);
+                            "file %s, offset 0: the header %s" JOURNAL_ADVICE, name, wrong);
     int number = errno;
     free(header);
     errno = number; /* of a read that failed */
@@ -296,16 +387,16 @@ static int refuses_direct(struct journal_dir *dir, int number) {
     return 1;
 }
 
-int journal_dir_segment(struct journal_dir *dir, uint64_t segment, int *ret_fd,
-                        char text[JOURNAL_TEXT_BYTES]) {
+/* With `ret_is_intact`, a segment that fails its check is no error. */
+static int open_segment(struct journal_dir *dir, uint64_t segment, int *ret_fd, bool *ret_is_intact,
+                        char *text) {
     char name[32];
     journal_segment_name(name, segment);
     int fd = open_data(dir, name, dir->writable ? O_RDWR : O_RDONLY);
     if (fd < 0 && errno == ENOENT)
         return journal_say(text, MRN_ERR_NOT_FOUND, dir->path,
                            "file %s is missing (segments %" PRIx64 " to %" PRIx64
-                           " must be there); put it back, or rebuild this node from its peers in "
-                           "an empty directory",
+                           " must be there)" JOURNAL_ADVICE,
                            name, dir->store.segment_begin, dir->store.segment_end - 1);
     if (fd < 0)
         return say_errno(dir, text, "open", name);
@@ -317,7 +408,11 @@ int journal_dir_segment(struct journal_dir *dir, uint64_t segment, int *ret_fd,
         error = check_segment(dir, fd, segment, name, text);
         if (error == MRN_ERR_IO && refuses_direct(dir, errno)) {
             close(fd);
-            return journal_dir_segment(dir, segment, ret_fd, text);
+            return open_segment(dir, segment, ret_fd, ret_is_intact, text);
+        }
+        if (ret_is_intact && error != MRN_ERR_NO_MEMORY) {
+            *ret_is_intact = !error;
+            error = 0;
         }
     }
     if (error)
@@ -325,6 +420,50 @@ int journal_dir_segment(struct journal_dir *dir, uint64_t segment, int *ret_fd,
     else
         *ret_fd = fd;
     return error;
+}
+
+int journal_dir_segment(struct journal_dir *dir, uint64_t segment, int *ret_fd,
+                        char text[JOURNAL_TEXT_BYTES]) {
+    return open_segment(dir, segment, ret_fd, NULL, text);
+}
+
+int journal_dir_segment_as_is(struct journal_dir *dir, uint64_t segment, int *ret_fd,
+                              bool *ret_is_intact, char text[JOURNAL_TEXT_BYTES]) {
+    char why[JOURNAL_TEXT_BYTES];
+    *ret_fd = -1;
+    *ret_is_intact = false;
+    const int error = open_segment(dir, segment, ret_fd, ret_is_intact, why);
+    if (!error || error == MRN_ERR_NOT_FOUND)
+        return 0;
+    memcpy(text, why, sizeof why);
+    return error;
+}
+
+static int read_blocks(const struct journal_dir *dir, int fd, uint64_t segment, uint64_t block,
+                       uint64_t count, void *into) {
+    const uint64_t offset = block * JOURNAL_BLOCK_BYTES, bytes = count * JOURNAL_BLOCK_BYTES;
+    int number = fd < 0 ? ENOENT : journal_fault(dir->faults, JOURNAL_OP_READ, segment, offset);
+    if (number)
+        return number;
+    ssize_t length = pread(fd, into, bytes, (off_t)offset);
+    if (length < 0)
+        return errno;
+    return (uint64_t)length == bytes ? 0 : EIO;
+}
+
+int journal_dir_read(const struct journal_dir *dir, int fd, uint64_t segment, uint64_t block,
+                     uint64_t count, struct journal_block *ret_blocks) {
+    int last_number = 0;
+    if (!read_blocks(dir, fd, segment, block, count, ret_blocks))
+        return 0;
+    for (uint64_t i = 0; i < count; i++) {
+        const int number = read_blocks(dir, fd, segment, block + i, 1, &ret_blocks[i]);
+        if (number) {
+            memset(&ret_blocks[i], 0xff, JOURNAL_BLOCK_BYTES);
+            last_number = number;
+        }
+    }
+    return last_number;
 }
 
 /* Takes any spare as `name`. Returns 1, or 0 when there is none. */
@@ -438,9 +577,9 @@ int journal_dir_retire(struct journal_dir *dir, uint64_t segment, char text[JOUR
     char name[32], spare[32];
     journal_segment_name(name, segment);
     snprintf(spare, sizeof(spare), "spare-%016" PRIx64, segment);
-    int keep = dir->spare_count < dir->spares_max;
+    int keep = dir->spare_count < dir->spares_max && segment >= dir->suspect_below;
     if (keep ? renameat(dir->fd, name, dir->fd, spare) : unlinkat(dir->fd, name, 0))
-        return say_errno(dir, text, "release", name);
+        return errno == ENOENT ? 0 : say_errno(dir, text, "release", name);
     dir->spare_count += (uint32_t)keep;
     return 0;
 }

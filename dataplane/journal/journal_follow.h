@@ -14,6 +14,9 @@
 /* Where a write begins: segment << 32 | block. Greater is later; 0: the first there is. */
 #define JOURNAL_PLACE_SEGMENT_SHIFT 32
 
+/* In place of a kind: records are lost here. The bytes are a struct journal_interval. */
+#define JOURNAL_HOLE ((enum journal_kind)0)
+
 /* One record, and the place of the write that holds it: reading may begin there again. Not 0 ends
  * the reading with it. */
 typedef int journal_follow_fn(void *context, enum journal_kind kind, uint64_t place,
@@ -24,5 +27,9 @@ typedef int journal_follow_fn(void *context, enum journal_kind kind, uint64_t pl
  * or what `each` returned. */
 int journal_follow(const char *directory, uint64_t from, journal_follow_fn *each, void *context,
                    char text[JOURNAL_TEXT_BYTES]);
+
+/* The same from the first record on, but it reads every block, and so misses no intact record. */
+int journal_follow_all(const char *directory, journal_follow_fn *each, void *context,
+                       char text[JOURNAL_TEXT_BYTES]);
 
 #endif

@@ -72,6 +72,14 @@ const char *journal_segment_header_wrong(const struct journal_segment_header *he
     return NULL;
 }
 
+bool journal_store_repairs(const struct journal_store_slot *slot) {
+    return level_has(slot->version, FEATURE_STORAGE_REPAIR);
+}
+
+bool journal_store_intact(const struct journal_store_slot *slot) {
+    return slot->magic == JOURNAL_STORE_MAGIC && slot->checksum == block_sum(slot, SEED_STORE);
+}
+
 void journal_store_seal(struct journal_store_slot *slot) {
     slot->magic = JOURNAL_STORE_MAGIC;
     if (slot->version < JOURNAL_VERSION)
@@ -83,8 +91,7 @@ void journal_store_seal(struct journal_store_slot *slot) {
 int journal_store_choose(const struct journal_store_slot slots[JOURNAL_STORE_SLOTS]) {
     int best = MRN_ERR_CORRUPT;
     for (int i = 0; i < JOURNAL_STORE_SLOTS; i++) {
-        if (slots[i].magic != JOURNAL_STORE_MAGIC ||
-            slots[i].checksum != block_sum(&slots[i], SEED_STORE))
+        if (!journal_store_intact(&slots[i]))
             continue;
         if (best < 0 || slots[i].update > slots[best].update)
             best = i;

@@ -68,7 +68,8 @@ struct journal_store_slot {
     uint64_t stable_below;               /* known stable when this was written */
     uint32_t generation;                 /* of the last opening */
     uint32_t reserved;
-    uint8_t zero[JOURNAL_BLOCK_BYTES - 112];
+    struct journal_promise promise; /* only in the promise file, which has the same slots */
+    uint8_t zero[JOURNAL_BLOCK_BYTES - 240];
 };
 
 #pragma pack(pop)
@@ -102,6 +103,11 @@ const char *journal_segment_header_wrong(const struct journal_segment_header *he
 
 /* Up to which version a store is read. */
 uint32_t journal_store_newest(void);
+
+/* Whether the journal follows the rules of FEATURE_STORAGE_REPAIR. */
+bool journal_store_repairs(const struct journal_store_slot *slot);
+
+bool journal_store_intact(const struct journal_store_slot *slot);
 
 /* Its version never goes down. */
 void journal_store_seal(struct journal_store_slot *slot);

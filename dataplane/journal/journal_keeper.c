@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "dataplane/journal/journal_walk.h"
 
 #define ROUND_SECONDS 1 /* without a kick */
 
@@ -92,6 +93,16 @@ static void keeper_prepare(struct journal_keeper *keeper) {
     }
 }
 
+static void check_linked(struct journal_keeper *keeper, int fd, const char *name) {
+    char text[JOURNAL_TEXT_BYTES];
+    struct stat status;
+    if (fd < 0 || fstat(fd, &status) || status.st_nlink > 0)
+        return;
+    journal_say(text, MRN_ERR_IO, keeper->dir.path,
+                "file %s was removed while in use; what it held is lost when the node stops", name);
+    keeper_fail(keeper, MRN_ERR_IO, JOURNAL_KEEPER_FAILED, text);
+}
+
 /* Closes what is written; notices a file that somebody removed. */
 static void keeper_look(struct journal_keeper *keeper) {
     uint64_t written = load(&keeper->written);
@@ -102,18 +113,11 @@ static void keeper_look(struct journal_keeper *keeper) {
         *fd = -1;
     }
     for (uint64_t segment = keeper->closed; segment < keeper->prepared; segment++) {
-        struct stat status;
-        int fd = keeper->fds[segment % JOURNAL_FDS];
-        if (fd < 0 || fstat(fd, &status) || status.st_nlink > 0)
-            continue;
-        char text[JOURNAL_TEXT_BYTES], name[32];
+        char name[32];
         journal_segment_name(name, segment);
-        journal_say(text, MRN_ERR_IO, keeper->dir.path,
-                    "file %s was removed while in use; what it held is lost when the node stops",
-                    name);
-        keeper_fail(keeper, MRN_ERR_IO, JOURNAL_KEEPER_FAILED, text);
-        return;
+        check_linked(keeper, keeper->fds[segment % JOURNAL_FDS], name);
     }
+    check_linked(keeper, keeper->promise_fd, "promise");
 }
 
 void journal_keeper_round(struct journal_keeper *keeper) {
@@ -123,6 +127,7 @@ void journal_keeper_round(struct journal_keeper *keeper) {
     keeper_level(keeper);
     keeper_release(keeper);
     keeper_prepare(keeper);
+    journal_scrub_round(keeper);
 }
 
 static void *keeper_main(void *context) {
@@ -157,6 +162,7 @@ int journal_keeper_stop(struct journal_keeper *keeper, int failed, char text[JOU
     journal_keeper_kick(keeper);
     pthread_join(keeper->thread, NULL);
     sem_destroy(&keeper->wake);
+    journal_walk_close(keeper->scrub.walk);
     int error = 0;
     if (!failed) {
         keeper_release(keeper);

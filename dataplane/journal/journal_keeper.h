@@ -1,5 +1,5 @@
 /* journal_keeper: the journal's thread. Prepares segments ahead of use, deletes or recycles
- * released ones, keeps the store file. Private to the journal.
+ * released ones, keeps the store file, scrubs. Private to the journal.
  *
  * Threads: the producer writes the fields of the first group, the keeper those of the second; each
  * is published by a release store and read by an acquire load. journal_keeper_kick may be called by
@@ -24,6 +24,16 @@ enum journal_keeper_state {
     JOURNAL_KEEPER_SEEN = 3 /* the producer has taken the error: nothing changes any more */
 };
 
+struct journal_scrub {
+    struct journal_walk *walk; /* NULL: between two passes */
+    uint32_t paused_rounds;
+    uint64_t passes;
+    bool hurries;   /* set by the producer */
+    bool has_found; /* the next two belong to the producer until it clears this */
+    uint32_t found_count;
+    struct journal_interval found[JOURNAL_HOLES_MAX];
+};
+
 struct journal_keeper {
     /* the producer's */
     uint64_t in_use;                                /* segment that takes records */
@@ -44,6 +54,8 @@ struct journal_keeper {
     int error;
     uint64_t closed; /* descriptors below it are closed */
     struct journal_dir dir;
+    struct journal_scrub scrub;
+    int promise_fd; /* the producer's; only watched here */
     pthread_t thread;
     sem_t wake;
 };
@@ -59,5 +71,8 @@ int journal_keeper_stop(struct journal_keeper *keeper, int failed, char text[JOU
 
 /* One round: release, prepare, look after the segment in use. Used at open, before the thread. */
 void journal_keeper_round(struct journal_keeper *keeper);
+
+/* journal_scrub.c: reads about 1 MiB. */
+void journal_scrub_round(struct journal_keeper *keeper);
 
 #endif

@@ -46,9 +46,9 @@ static int check_config(const struct journal_config *config, char *text) {
         return journal_say(text, MRN_ERR_INVALID, path,
                            "batch_bytes %u must be a multiple of 4096 from 32 KiB to 64 MiB",
                            config->batch_bytes);
-    if (config->batch_count < 3 || config->batch_count > JOURNAL_WRITES_MAX)
+    if (config->batch_count < 3 || config->batch_count > JOURNAL_PROMISE_WRITE)
         return journal_say(text, MRN_ERR_INVALID, path, "batch_count %u must be 3 to %d",
-                           config->batch_count, JOURNAL_WRITES_MAX);
+                           config->batch_count, JOURNAL_PROMISE_WRITE);
     if (config->writes_max >= config->batch_count)
         return journal_say(text, MRN_ERR_INVALID, path,
                            "writes_max %u must be below batch_count %u", config->writes_max,
@@ -114,10 +114,19 @@ static int sync_segments(struct journal *journal, const struct journal_end *end,
     if (end->segment > first + SYNC_SEGMENTS)
         first = end->segment - SYNC_SEGMENTS;
     for (uint64_t segment = first; segment < dir->store.segment_end; segment++) {
+        bool is_intact;
         int fd;
-        int error = journal_dir_segment(dir, segment, &fd, text);
+        int error = journal_dir_segment_as_is(dir, segment, &fd, &is_intact, text);
         if (error)
             return error;
+        if (!is_intact && segment >= end->segment) {
+            if (fd >= 0)
+                close(fd);
+            return journal_say(text, MRN_ERR_IO, dir->path,
+                               "segment %016" PRIx64 " changed while it was read", segment);
+        }
+        if (fd < 0)
+            continue;
         if (segment <= end->segment && fdatasync(fd)) {
             error = journal_say(text, MRN_ERR_IO, dir->path,
                                 "can't sync segment %016" PRIx64 ": %s", segment, strerror(errno));
@@ -149,7 +158,14 @@ static int go_on(struct journal *journal, const struct journal_scan *scan,
     struct journal_keeper *keeper = &journal->keeper;
     struct journal_store_slot *store = &keeper->dir.store;
     journal->generation = scan->generation_max + 1;
-    journal->next = journal->stable = journal->marked = scan->next;
+    journal->next = journal->declared = scan->next;
+    if (end->has_hole) { /* beyond any position that the unreadable blocks may have */
+        journal->declared = scan->stable_floor;
+        journal->next += (uint64_t)journal->generation << 32;
+    }
+    journal->stable = journal->marked = journal->next;
+    if (end->block == 1)
+        enter_segment(journal, end->segment, journal->next);
     journal->segment_begin = store->segment_begin;
     journal->segment = end->segment;
     journal->segment_block = journal->block_next = end->block;
@@ -157,7 +173,7 @@ static int go_on(struct journal *journal, const struct journal_scan *scan,
     keeper->in_use = keeper->written = keeper->closed = end->segment;
     keeper->released = store->segment_begin;
     keeper->prepared = store->segment_end;
-    keeper->stable = scan->next;
+    keeper->stable = journal->declared;
     journal->counters.recovered_records = scan->record_count;
     journal->counters.recovered_bytes = scan->record_bytes;
     journal->counters.cut_bytes = scan->cut_blocks * JOURNAL_BLOCK_BYTES;
@@ -167,8 +183,11 @@ static int go_on(struct journal *journal, const struct journal_scan *scan,
         JOURNAL_BLOCK_BYTES;
     keeper->level = keeper->level_saved = store->version;
     store->generation = journal->generation;
-    store->stable_below = scan->next;
+    store->stable_below = journal->declared;
     int error = journal_dir_save(&keeper->dir, text);
+    if (!error)
+        error = journal_promise_open(journal, text);
+    keeper->promise_fd = journal->promise.fd;
     /* The first segment must be there before the first record. */
     if (!error) {
         journal_keeper_round(keeper);
@@ -251,6 +270,7 @@ static void discard(struct journal *journal) {
         if (journal->keeper.fds[i] >= 0)
             close(journal->keeper.fds[i]);
     journal_dir_close(&journal->keeper.dir);
+    journal_promise_close(journal);
     free(journal->memory);
     free(journal);
 }
@@ -261,7 +281,7 @@ int journal_open(const struct journal_config *config, journal_replay_fn *replay,
     if (!journal)
         return journal_say(text, MRN_ERR_NO_MEMORY, config->directory, "no memory");
     journal->config = *config;
-    journal->keeper.dir.fd = -1;
+    journal->keeper.dir.fd = journal->promise.fd = -1;
     for (uint32_t i = 0; i < JOURNAL_FDS; i++)
         journal->keeper.fds[i] = -1;
     for (uint32_t i = 0; i < JOURNAL_KINDS; i++)
@@ -285,7 +305,8 @@ int journal_open(const struct journal_config *config, journal_replay_fn *replay,
 
 /* All that was appended becomes stable, or the journal fails; nothing stays in flight. */
 static void drain(struct journal *journal) {
-    while (journal->in_flight > 0 || (!journal->error && !journal_idle(journal))) {
+    while (journal_is_writing(journal) ||
+           (!journal->error && (!journal_idle(journal) || journal->promise.is_due))) {
         uint64_t now_ns = clock_read_ns(CLOCK_MONOTONIC);
         journal_flush(journal, now_ns);
         if (!journal_poll(journal, now_ns))
@@ -301,6 +322,7 @@ int journal_close(struct journal *journal) {
     int error = journal->error;
     int late = journal_keeper_stop(&journal->keeper, error != 0, text);
     journal_writer_end(&journal->writer);
+    journal_promise_close(journal);
     free(journal->memory);
     free(journal);
     return error ? error : late;
@@ -326,6 +348,8 @@ static void fill_report(const struct journal_scan *scan, const struct journal_st
                         const struct journal_end *end, struct journal_report *report) {
     uint64_t block_count = store->segment_bytes / JOURNAL_BLOCK_BYTES;
     *report = (struct journal_report){
+        .version = store->version,
+        .holes = scan->holes,
         .identity = store->identity,
         .segment_bytes = store->segment_bytes,
         .segment_count = store->segment_end - store->segment_begin,
@@ -339,36 +363,59 @@ static void fill_report(const struct journal_scan *scan, const struct journal_st
     memcpy(report->kind_count, scan->kind_count, sizeof(report->kind_count));
 }
 
-int journal_read(const char *directory, journal_replay_fn *replay, void *context,
-                 struct journal_report *ret_report, char text[JOURNAL_TEXT_BYTES]) {
+static int read_all(const char *directory, journal_replay_fn *replay, void *context,
+                    struct journal_report *ret_report, char ret_tail[JOURNAL_TORN_BYTES],
+                    char *text) {
     struct journal_dir dir;
     struct journal_end end;
     struct journal_scan *scan = malloc(sizeof(*scan));
     if (!scan)
         return journal_say(text, MRN_ERR_NO_MEMORY, directory, "no memory");
     int error = journal_dir_open(&dir, directory, 0, 0, NULL, text);
-    if (!error) {
+    if (!error)
         error = journal_dir_load(&dir, text);
-        if (!error) {
-            error = journal_recover(&dir, scan, replay, context, enter_nothing, NULL, &end, text);
-            if (error == MRN_ERR_NOT_FOUND)
-                error = MRN_ERR_CORRUPT;
-        }
-        journal_dir_close(&dir);
+    if (!error) {
+        error = journal_recover(&dir, scan, replay, context, enter_nothing, NULL, &end, text);
+        if (error == MRN_ERR_NOT_FOUND)
+            error = MRN_ERR_CORRUPT;
     }
     if (!error) {
         fill_report(scan, &dir.store, &end, ret_report);
-        char tail[JOURNAL_TORN_BYTES];
-        torn_text(tail, scan);
-        journal_say(text, 0, directory,
-                    "good: %" PRIu64 " records at positions %" PRIu64 " to %" PRIu64
-                    " (exclusive), %" PRIu64 " segments, stable below %" PRIu64 "; torn tail: %s%s",
-                    scan->record_count, ret_report->first, ret_report->next,
-                    ret_report->segment_count, ret_report->stable_floor, *tail ? tail : "none",
-                    *tail ? ", cut at the next start" : "");
+        ret_report->promise = journal_dir_promise(&dir);
+        torn_text(ret_tail, scan);
     }
+    journal_dir_close(&dir);
     free(scan);
     return error;
+}
+
+int journal_survey(const char *directory, journal_replay_fn *replay, void *context,
+                   struct journal_report *ret_report, char text[JOURNAL_TEXT_BYTES]) {
+    char tail[JOURNAL_TORN_BYTES];
+    return read_all(directory, replay, context, ret_report, tail, text);
+}
+
+int journal_read(const char *directory, journal_replay_fn *replay, void *context,
+                 struct journal_report *ret_report, char text[JOURNAL_TEXT_BYTES]) {
+    char tail[JOURNAL_TORN_BYTES];
+    int error = read_all(directory, replay, context, ret_report, tail, text);
+    if (error)
+        return error;
+    if (journal_holes_first(&ret_report->holes) < ret_report->stable_floor) {
+        const size_t length = strlen(text);
+        snprintf(text + length, JOURNAL_TEXT_BYTES - length,
+                 ", which was stable; the node repairs itself from its peers when it starts");
+        return MRN_ERR_CORRUPT;
+    }
+    uint64_t record_count = 0;
+    for (uint32_t kind = 0; kind < JOURNAL_KINDS; kind++)
+        record_count += ret_report->kind_count[kind];
+    return journal_say(
+        text, 0, directory,
+        "good: %" PRIu64 " records at positions %" PRIu64 " to %" PRIu64 " (exclusive), %" PRIu64
+        " segments, stable below %" PRIu64 "; torn tail: %s%s",
+        record_count, ret_report->first, ret_report->next, ret_report->segment_count,
+        ret_report->stable_floor, *tail ? tail : "none", *tail ? ", cut at the next start" : "");
 }
 
 int journal_verify(const char *directory, struct journal_report *ret_report,

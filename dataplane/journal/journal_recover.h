@@ -9,13 +9,15 @@
 
 struct journal_end {
     uint64_t segment, block; /* where the next write goes; block may be one past the segment */
+    bool has_hole;           /* the log ends in one, so the next position must jump */
 };
 
 /* Called when the log enters a segment, with the position of the first record that begins there. */
 typedef void journal_enter_fn(void *context, uint64_t segment, uint64_t first_position);
 
 /* Reads all segments of dir->store (and any that follow), replays, judges. dir->store.segment_end
- * is raised if intact segments follow. NOT_FOUND, CORRUPT, IO, or what `replay` returned. */
+ * is raised if intact segments follow. NOT_FOUND, CORRUPT, IO, or what `replay` returned.
+ * From level 9 damage is no error: scan->holes lists it, and `text` names the first. */
 int journal_recover(struct journal_dir *dir, struct journal_scan *scan, journal_replay_fn *replay,
                     void *replay_context, journal_enter_fn *enter, void *enter_context,
                     struct journal_end *ret_end, char text[JOURNAL_TEXT_BYTES]);

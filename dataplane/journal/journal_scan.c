@@ -24,9 +24,30 @@ int journal_scan_follows(const struct journal_scan *scan, const struct journal_b
     return !jump && block->first_offset == offset && block->first_position == scan->next + 1;
 }
 
+bool journal_scan_resumes(const struct journal_scan *scan, const struct journal_block *block,
+                          uint64_t segment, uint64_t index) {
+    return block->generation >= scan->generation && block->first_position >= scan->next &&
+           journal_block_good(block, scan->incarnation, segment, index);
+}
+
+void journal_scan_resume(struct journal_scan *scan, const struct journal_block *block) {
+    journal_holes_add(&scan->holes, (struct journal_interval){scan->next, block->first_position});
+    scan->next = block->first_position;
+    scan->record_length = scan->record_have = 0;
+}
+
+static void note_skip(struct journal_scan *scan) {
+    struct journal_interval skip;
+    memcpy(&skip, scan->record + sizeof(struct journal_record), sizeof skip);
+    skip.to = skip.to < scan->next ? skip.to : scan->next;
+    journal_holes_skip(&scan->holes, skip);
+}
+
 static int scan_record_done(struct journal_scan *scan, journal_replay_fn *replay, void *context) {
     uint32_t length_bytes = scan->record_length - (uint32_t)sizeof(struct journal_record);
     int error = 0;
+    if (scan->record_kind == JOURNAL_SKIP && length_bytes == sizeof(struct journal_interval))
+        note_skip(scan);
     if (replay)
         error = replay(context, (enum journal_kind)scan->record_kind, scan->next,
                        scan->record + sizeof(struct journal_record), length_bytes);
@@ -50,9 +71,10 @@ static uint32_t scan_copy(struct journal_scan *scan, const uint8_t *from, uint32
 
 int journal_scan_take(struct journal_scan *scan, const struct journal_block *block,
                       journal_replay_fn *replay, void *context) {
-    uint32_t at = 0, used_bytes = block->used_bytes;
+    const uint32_t used_bytes = block->used_bytes;
     if (block->generation > scan->generation)
         scan->record_length = scan->record_have = 0; /* a later opening cut it */
+    uint32_t at = scan->record_length ? 0 : block->first_offset;
     scan->generation = block->generation;
     if (block->generation > scan->generation_max)
         scan->generation_max = block->generation;
@@ -81,12 +103,12 @@ int journal_scan_take(struct journal_scan *scan, const struct journal_block *blo
     return scan->record_length && used_bytes != JOURNAL_PAYLOAD_BYTES ? MRN_ERR_CORRUPT : 0;
 }
 
-void journal_scan_end(struct journal_scan *scan, const struct journal_block *block,
-                      uint64_t segment, uint64_t index) {
+bool journal_scan_is_broken(const struct journal_scan *scan, const struct journal_block *block,
+                            uint64_t segment, uint64_t index) {
     int whole = journal_block_unwritten(block);
     for (uint64_t earlier = segment + 1; !whole && earlier > 0; earlier--)
         whole = journal_block_good(block, scan->incarnation, earlier - 1, index);
-    scan->cut_blocks += !whole;
+    return !whole;
 }
 
 void journal_scan_survey(struct journal_scan *scan, const struct journal_block *block,

@@ -29,6 +29,7 @@ struct journal_scan {
     uint64_t record_count, record_bytes, kind_count[JOURNAL_KINDS];
     uint64_t cut_blocks; /* written behind the end: intact ones, and a broken one at the end */
     uint64_t torn_segment, torn_block; /* where the tail begins that is cut; when there is one */
+    struct journal_holes holes;        /* filled from level 9 */
     int replay_error;                  /* what `replay` returned */
     uint8_t record[sizeof(struct journal_record) + JOURNAL_RECORD_MAX_BYTES];
 };
@@ -40,15 +41,20 @@ void journal_scan_begin(struct journal_scan *scan, const struct journal_store_sl
 int journal_scan_follows(const struct journal_scan *scan, const struct journal_block *block,
                          uint64_t segment, uint64_t index, int jump);
 
+/* Whether a block that does not follow is intact, and lies later in the log. */
+bool journal_scan_resumes(const struct journal_scan *scan, const struct journal_block *block,
+                          uint64_t segment, uint64_t index);
+/* Notes the hole before such a block, which can then be taken. */
+void journal_scan_resume(struct journal_scan *scan, const struct journal_block *block);
+
+/* Whether a block is neither unused, nor left from an earlier use of its file, nor intact. */
+bool journal_scan_is_broken(const struct journal_scan *scan, const struct journal_block *block,
+                            uint64_t segment, uint64_t index);
+
 /* Takes a block that follows; hands each record that it ends to `replay` (may be NULL). Returns 0,
  * CORRUPT (intact, but not written by our rules), or what `replay` returned. */
 int journal_scan_take(struct journal_scan *scan, const struct journal_block *block,
                       journal_replay_fn *replay, void *context);
-
-/* The block at the end: neither empty, nor what this file held as an earlier segment (they are used
- * again), nor intact: a torn write. */
-void journal_scan_end(struct journal_scan *scan, const struct journal_block *block,
-                      uint64_t segment, uint64_t index);
 
 /* After the end: notes what a block of the rest knows. */
 void journal_scan_survey(struct journal_scan *scan, const struct journal_block *block,

@@ -4,6 +4,7 @@
 
 #include "dataplane/journal/journal_format.h"
 #include "dataplane/journal/journal_keeper.h"
+#include "dataplane/journal/journal_promise.h"
 #include "dataplane/journal/journal_recover.h"
 #include "dataplane/journal/journal_writer.h"
 
@@ -27,12 +28,16 @@ struct journal {
     struct journal_config config; /* with defaults filled in */
     struct journal_writer writer;
     struct journal_keeper keeper;
+    struct journal_promise_file promise;
     struct journal_batch batches[JOURNAL_WRITES_MAX];
     uint8_t *memory;                   /* of all batches */
     uint64_t done, submitted, filling; /* batch numbers */
     uint32_t in_flight;                /* writes not yet reaped */
 
     uint64_t next, stable; /* positions */
+    /* What blocks and the store say is stable. It lags `stable` only until the first write after a
+     * torn tail, which must not look like lost stable records. */
+    uint64_t declared;
     uint64_t marked;       /* greatest stable position written down */
     uint64_t yielded_ns;
     uint64_t active_ns;                    /* when a record was last appended or became stable */
@@ -52,6 +57,10 @@ struct journal {
 
 static inline void journal_count(uint64_t *counter, uint64_t more) {
     __atomic_store_n(counter, *counter + more, __ATOMIC_RELAXED);
+}
+
+static inline bool journal_is_writing(const struct journal *journal) {
+    return journal->in_flight > 0 || journal->promise.is_writing;
 }
 
 int journal_kind_sticky(uint32_t kind);

@@ -18,6 +18,7 @@
  *   members_change.c    the leader's part in a membership change
  *   fetch.c             vectors, fetching and serving bodies and epochs
  *   recovery.c          amnesia, snapshots, replay of the journal
+ *   repair.c            damaged storage: who vouches for a log, salvage, the published epoch
  *   divergence.c        results compared with peers', quarantine
  *   replica.c           size, init, step, reading
  *   check.c             the invariants */
@@ -182,6 +183,8 @@ struct promise {
     struct wire_hash last_hash;
     uint64_t incarnations[WIRE_NODES_MAX];
     struct wire_members members; /* at last_seq */
+    struct wire_damage damage;
+    bool is_torn;
 };
 
 struct answer { /* RECOVERED */
@@ -209,7 +212,7 @@ struct peer {
     bool again;    /* it asked for the proposals above `sent`, acknowledged or not */
     /* candidate's view */
     uint64_t pong_ns, ping_ns, pong_term, pong_last_term, pong_last_seq, pong_members_id;
-    bool pong_hears_leader, pong_amnesiac;
+    bool pong_hears_leader, pong_amnesiac, pong_damaged;
     uint64_t result_seq;  /* to be compared when it is executed here; 0: none */
     uint64_t result_ns;   /* when it was heard */
     uint64_t differs_seq; /* it differed there */
@@ -439,6 +442,27 @@ struct replica {
         bool snapshot_wanted;
         uint64_t snapshot_at_ns;
     } recovery;
+
+    /* ---- repair.c ---- */
+    struct {
+        struct replica_damage damage;
+        uint64_t nonce, ask_at_ns; /* of RECOVER */
+        uint64_t goal_term,
+            goal_seq;      /* the end of a leader's log, which ends the repair; 0: none */
+        uint64_t progress; /* when the current source was asked */
+        uint64_t retry_at_ns, retry_ns;
+        /* A bit per source that has brought nothing since the last progress: in this round; in this
+         * round, after it was fenced; and conclusively. */
+        uint8_t tried, tried_fenced, searched;
+        uint8_t source;
+        bool is_salvaging, source_is_fenced;
+    } repair;
+    struct {
+        uint64_t term, seq;
+        struct wire_hash hash;
+        uint64_t forgiven_seq; /* by an operator */
+        bool is_missing;
+    } published;
 
     /* ---- divergence.c ---- */
     uint8_t differing;        /* bit per node */
@@ -684,6 +708,7 @@ bool replica_clock_waits(const struct replica *r);
 
 /* ---- leadership.c ---- */
 void replica_lead_raise_promise(struct replica *r, uint64_t term, uint8_t winner, uint64_t token);
+void replica_lead_append_promise(struct replica *r);
 void replica_lead_step_down(struct replica *r);
 void replica_lead_heard(struct replica *r, uint8_t peer, uint64_t term);
 void replica_lead_prepare_frame(struct replica *r, const struct replica_event_frame *frame);
@@ -779,7 +804,37 @@ static inline bool replica_quarantined(const struct replica *r) {
     return r->quarantined_seq != 0;
 }
 
+/* ---- repair.c ---- */
+static inline bool replica_damaged(const struct replica *r) {
+    return (r->repair.damage.bound_seq | r->repair.damage.torn_term) != 0;
+}
+static inline bool log_before(uint64_t term, uint64_t seq, uint64_t other_term,
+                              uint64_t other_seq) {
+    return term != other_term ? term < other_term : seq < other_seq;
+}
+/* The next four require replica_damaged. */
+void replica_repair_tick(struct replica *r);
+void replica_repair_recovered_frame(struct replica *r, const struct replica_event_frame *frame);
+void replica_repair_append(struct replica *r, const uint8_t *bytes, uint32_t length,
+                           uint64_t last_term, uint64_t last_seq);
+bool replica_repair_may_campaign(const struct replica *r);
+void replica_repair_salvaged(struct replica *r, bool has_failed);
+void replica_repair_accept_loss(struct replica *r);
+/* What this node's promise says of its damage. */
+struct wire_damage replica_repair_bound(const struct replica *r, bool *ret_is_torn);
+/* Whether the valid promises prove that nothing beyond the best log was committed. */
+bool replica_repair_vouched(const struct replica *r, const struct promise *best, uint8_t valid);
+void replica_repair_published(struct replica *r, uint64_t term, uint64_t seq,
+                              const struct wire_hash *hash);
+/* Whether a log that ends there, or our own, may contain the published epoch. Both note a failure. */
+bool replica_repair_may_adopt(struct replica *r, uint64_t last_term, uint64_t last_seq);
+bool replica_repair_has_published(struct replica *r);
+/* Whether a winner would give up the published epoch by truncating its log from `seq` on. */
+bool replica_repair_cuts_published(struct replica *r, uint64_t seq);
+
 /* ---- recovery.c ---- */
+/* Whether these nodes intersect every quorum. */
+bool replica_recovery_meets_quorums(const struct wire_members *members, uint8_t nodes);
 void replica_recovery_recover_frame(struct replica *r, const struct replica_event_frame *frame);
 void replica_recovery_recovered_frame(struct replica *r, const struct replica_event_frame *frame);
 void replica_recovery_epoch(struct replica *r, const uint8_t *bytes, uint32_t length);

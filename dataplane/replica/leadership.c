@@ -36,14 +36,20 @@ void replica_lead_raise_promise(struct replica *r, uint64_t term, uint8_t winner
         r->matched = r->commit_seq; /* "commit_seq whenever promised_term changes" */
     r->ack.sent = r->follower_commit.leader_holds = 0;
     r->leader = REPLICA_NODE_NONE;
-    if (r->config.durable && !MUTANT(promise_unjournalled)) {
-        struct replica_action *a = replica_action_new(r, REPLICA_ACTION_APPEND_PROMISE);
-        a->term = term;
-        a->token = token;
-        a->peer = winner;
-        a->position = r->append_position++;
-        r->promise_position = r->append_position;
-    }
+    replica_lead_append_promise(r);
+}
+
+void replica_lead_append_promise(struct replica *r) {
+    static const struct replica_damage none;
+    if (!r->config.durable || MUTANT(promise_unjournalled))
+        return;
+    struct replica_action *a = replica_action_new(r, REPLICA_ACTION_APPEND_PROMISE);
+    a->term = r->promised_term;
+    a->token = r->promised_token;
+    a->peer = r->promised_winner;
+    a->tail = (const uint8_t *)(MUTANT(repair_forgotten_in_crash) ? &none : &r->repair.damage);
+    a->position = r->append_position++;
+    r->promise_position = r->append_position;
 }
 
 static bool promise_stable(const struct replica *r) {
@@ -95,7 +101,7 @@ static bool nobody_hears(struct replica *r, bool *ret_better) {
 static void follower_tick(struct replica *r) {
     if (r->amnesiac || replica_quarantined(r) || r->role != REPLICA_ROLE_FOLLOWER ||
         r->election.campaigning || !r->election.key_known || replica_lead_hears(r) ||
-        !is_voter(r, r->config.index))
+        !is_voter(r, r->config.index) || (replica_damaged(r) && !replica_repair_may_campaign(r)))
         return;
     if (!r->silence.silent_ns)
         r->silence.silent_ns = r->now_ns;
@@ -136,6 +142,7 @@ static void own_promise(struct replica *r) {
     p->commit_seq = r->commit_seq;
     p->wall_us = r->wall_us;
     p->members = *replica_members_at(r, r->acked_seq);
+    p->damage = replica_repair_bound(r, &p->is_torn);
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         p->incarnations[i] = r->peers[i].incarnation;
 }
@@ -191,8 +198,13 @@ static void send_promise(struct replica *r, uint8_t peer, uint64_t term, uint64_
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         promise.incarnations[i] =
             i == r->config.index ? r->config.incarnation : r->peers[i].incarnation;
-    replica_members_send(r, peer, WIRE_PROMISE, refused ? WIRE_PROMISE_REFUSED : 0, &promise,
-                         sizeof promise, r->acked_seq);
+    bool is_torn;
+    const struct wire_damaged_promise whole = {promise, replica_repair_bound(r, &is_torn)};
+    const uint8_t flags = (uint8_t)((refused ? WIRE_PROMISE_REFUSED : 0) |
+                                    (replica_damaged(r) ? WIRE_PROMISE_DAMAGED : 0) |
+                                    (is_torn ? WIRE_PROMISE_TORN : 0));
+    replica_members_send(r, peer, WIRE_PROMISE, flags, &whole, wire_promise_bytes(flags),
+                         r->acked_seq);
 }
 
 void replica_lead_prepare_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -227,6 +239,10 @@ static void established(struct replica *r) {
     assert(r->role == REPLICA_ROLE_PREPARING && r->adoption.running);
     assert(r->promised_winner == r->config.index && promise_stable(r)); /* the term is ours */
     assert(r->commit_seq <= r->adoption.seq && r->adoption.seq <= r->last_seq);
+    if (!replica_repair_has_published(r)) {
+        r->adoption.running = false; /* another promise may bring it */
+        return;
+    }
     if (r->last_seq > r->adoption.seq)
         replica_log_truncate(r, r->adoption.seq + 1);            /* "cuts what lies above" */
     assert(replica_log_term(r, r->last_seq) < r->promised_term); /* nobody led this term before */
@@ -293,7 +309,10 @@ static void adopt_or_establish(struct replica *r) {
             best = i;
     }
     if (best == REPLICA_NODE_NONE || !r->peers[r->config.index].promise.given ||
-        !promises_suffice(r, &r->peers[best].promise, valid))
+        !promises_suffice(r, &r->peers[best].promise, valid) ||
+        !replica_repair_vouched(r, &r->peers[best].promise, valid) ||
+        !replica_repair_may_adopt(r, r->peers[best].promise.last_term,
+                                  r->peers[best].promise.last_seq))
         return;
     replica_clock_adopt(r, wire_members_voting(&r->peers[best].promise.members));
     learn_incarnations(r);
@@ -304,6 +323,7 @@ static void adopt_or_establish(struct replica *r) {
     r->adoption.seq = b->last_seq;
     r->adoption.hash = b->last_hash;
     r->adoption.from = 0;
+    r->matched = r->commit_seq; /* an earlier attempt may have followed another log */
     r->adoption.running = true;
     r->election.progress++;
     r->takeover.promised_ns = r->now_ns;
@@ -318,6 +338,11 @@ static void adopt_or_establish(struct replica *r) {
             replica_log_truncate(r, r->commit_seq + 1);
         replica_fetch_epochs(r, FETCH_ADOPT, best, b->last_seq + 1);
     }
+}
+
+/* Such a promise improves as its sender repairs itself. */
+static bool is_damaged(const struct promise *p) {
+    return p->is_torn || p->damage.seq;
 }
 
 void replica_lead_promise_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -335,7 +360,7 @@ void replica_lead_promise_frame(struct replica *r, const struct replica_event_fr
         return;
     }
     struct promise *p = &r->peers[frame->peer].promise;
-    bool news = !p->given || p->incarnation != frame->incarnation;
+    bool news = !p->given || p->incarnation != frame->incarnation || is_damaged(p);
     p->given = true;
     p->incarnation = frame->incarnation;
     p->last_term = promise->last_term;
@@ -344,7 +369,11 @@ void replica_lead_promise_frame(struct replica *r, const struct replica_event_fr
     p->commit_seq = promise->commit_seq;
     p->wall_us = promise->wall_clock_us;
     memcpy(p->incarnations, promise->incarnations, sizeof p->incarnations);
-    p->members = replica_members_of_frame(r, frame, sizeof *promise);
+    p->members = replica_members_of_frame(r, frame, wire_promise_bytes(frame->flags));
+    p->is_torn = frame->flags & WIRE_PROMISE_TORN;
+    p->damage = frame->flags & WIRE_PROMISE_DAMAGED
+                    ? ((const struct wire_damaged_promise *)promise)->damage
+                    : (struct wire_damage){0};
     r->peers[frame->peer].answered_ns = r->now_ns;
     if (news && !r->adoption.running)
         adopt_or_establish(r);
@@ -367,6 +396,8 @@ void replica_lead_adopted_epoch(struct replica *r, const uint8_t *bytes, uint32_
         same = e->length_bytes == length && !memcmp(e->bytes, bytes, length);
     }
     if (!same) {
+        if (replica_repair_cuts_published(r, seq))
+            return;
         if (seq <= r->last_seq)
             replica_log_truncate(r, seq);
         enum log_outcome outcome = replica_log_append(r, bytes, length);
@@ -413,7 +444,7 @@ static void preparing_tick(struct replica *r) {
     if (r->now_ns >= r->election.prepare_at_ns) {
         struct wire_prepare prepare = {r->promised_term, r->promised_token};
         for (uint8_t i = 0; i < peers_count(r); i++)
-            if (is_peer(r, i) && !r->peers[i].promise.given)
+            if (is_peer(r, i) && (!r->peers[i].promise.given || is_damaged(&r->peers[i].promise)))
                 replica_send_frame(r, i, WIRE_PREPARE, 0, &prepare, sizeof prepare, NULL, 0);
         r->election.prepare_at_ns = r->now_ns + r->election.prepare_ns;
         r->election.prepare_ns = min_u64(r->election.prepare_ns * 2, r->timeout.election_ns);
@@ -445,7 +476,8 @@ void replica_lead_ping_frame(struct replica *r, const struct replica_event_frame
         .members_id = r->amnesiac ? 0 : replica_members_id(r, r->acked_seq),
     };
     uint8_t flags = (uint8_t)((replica_lead_hears(r) ? WIRE_PONG_HEARS_LEADER : 0) |
-                              (r->amnesiac ? WIRE_PONG_AMNESIAC : 0));
+                              (r->amnesiac ? WIRE_PONG_AMNESIAC : 0) |
+                              (replica_damaged(r) ? WIRE_PONG_DAMAGED : 0));
     replica_send_frame(r, frame->peer, WIRE_PONG, flags, &pong, sizeof pong, NULL, 0);
 }
 
@@ -467,6 +499,7 @@ void replica_lead_pong_frame(struct replica *r, const struct replica_event_frame
     p->ping_ns = pong->sent_ns;
     p->pong_hears_leader = frame->flags & WIRE_PONG_HEARS_LEADER;
     p->pong_amnesiac = frame->flags & WIRE_PONG_AMNESIAC;
+    p->pong_damaged = frame->flags & WIRE_PONG_DAMAGED;
     p->pong_term = pong->term;
     p->pong_last_term = pong->last_term;
     p->pong_last_seq = pong->last_seq;

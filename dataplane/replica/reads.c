@@ -11,8 +11,9 @@
 static uint64_t asked_ns(const struct replica *r, uint32_t node) {
     const struct peer *p = &r->peers[node];
     if (node == r->config.index)
-        return r->amnesiac || r->loading ? 0 : r->now_ns;
-    if (!is_peer(r, node) || !p->pong_ns || p->pong_amnesiac)
+        return r->amnesiac || r->loading || replica_damaged(r) ? 0 : r->now_ns;
+    if (!is_peer(r, node) || !p->pong_ns || p->pong_amnesiac ||
+        (p->pong_damaged && !MUTANT(repair_confirms_reads)))
         return 0;
     return MUTANT(read_dated_by_arrival) ? p->pong_ns : p->ping_ns;
 }
@@ -49,6 +50,10 @@ void replica_reads(const struct replica *r, struct replica_reads *ret_reads) {
             seq = p->pong_last_seq;
             members_id = p->pong_members_id;
         }
+    }
+    if (seq < r->published.seq) { /* the PONGs are older, or volumes were rolled back */
+        seq = r->published.seq;
+        term = max_u64(term, r->published.term);
     }
     if (members_id != r->members.id && !MUTANT(members_read_stale_quorum))
         confirmed_ns = 0;

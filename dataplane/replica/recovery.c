@@ -55,7 +55,7 @@ static bool meets_quorums(uint8_t nodes, uint8_t voters, uint8_t quorum) {
            wire_nodes_count(counted) + MUTANT(recovery_too_few) > wire_nodes_count(voters) - quorum;
 }
 
-static bool answers_suffice(const struct wire_members *members, uint8_t nodes) {
+bool replica_recovery_meets_quorums(const struct wire_members *members, uint8_t nodes) {
     return (meets_quorums(nodes, members->voters, members->quorum) ||
             (MUTANT(members_recovery_new_only) && wire_members_joint(members))) &&
            (meets_quorums(nodes, members->next_voters, members->next_quorum) ||
@@ -75,7 +75,7 @@ static void choose(struct replica *r) {
         const struct answer *a = &r->peers[i].answer;
         if (!a->given || !a->leads ||
             (a->promised_term != highest && !MUTANT(recovery_any_leader)) ||
-            a->last_seq < r->commit_seq || !answers_suffice(&a->members, answered))
+            a->last_seq < r->commit_seq || !replica_recovery_meets_quorums(&a->members, answered))
             continue;
         r->recovery.chosen = true;
         r->recovery.leader = i;
@@ -90,6 +90,10 @@ static void choose(struct replica *r) {
 
 void replica_recovery_recovered_frame(struct replica *r, const struct replica_event_frame *frame) {
     const struct wire_recovered *recovered = (const void *)frame->payload;
+    if (replica_damaged(r)) {
+        replica_repair_recovered_frame(r, frame);
+        return;
+    }
     bool stale = recovered->nonce != r->recovery.nonce ||
                  recovered->asker_incarnation != r->config.incarnation;
     if (!r->amnesiac || r->recovery.chosen || (stale && !MUTANT(recovery_stale_answers))) {

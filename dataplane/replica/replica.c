@@ -172,6 +172,8 @@ static void tick_event(struct replica *r) {
         return;
     r->loading = false;
     replica_log_advance(r);
+    if (replica_damaged(r))
+        replica_repair_tick(r);
     replica_lead_tick(r);
     replica_recovery_tick(r);
     if (r->stopped)
@@ -304,14 +306,24 @@ void replica_step(struct replica *r, const struct replica_event *event,
         break;
     case REPLICA_EVENT_RESTORED: replica_recovery_restored(r, &event->restored); break;
     case REPLICA_EVENT_LEARN:
-        if (!r->stopped)
+        if (!r->stopped && !event->learn.last_seq)
             replica_recovery_learn(r, event->learn.bytes, event->learn.length_bytes);
+        else if (!r->stopped && replica_damaged(r))
+            replica_repair_append(r, event->learn.bytes, event->learn.length_bytes,
+                                  event->learn.last_term, event->learn.last_seq);
         break;
+    case REPLICA_EVENT_SALVAGED: replica_repair_salvaged(r, event->salvaged.has_failed); break;
+    case REPLICA_EVENT_PUBLISHED:
+        replica_repair_published(r, event->published.term, event->published.seq,
+                                 &event->published.hash);
+        break;
+    case REPLICA_EVENT_ACCEPT_LOSS: replica_repair_accept_loss(r); break;
     case REPLICA_EVENT_REPLAY_PROMISE:
         if (event->replay_promise.term >= r->promised_term) {
             r->promised_term = event->replay_promise.term;
             r->promised_winner = event->replay_promise.winner;
             r->promised_token = event->replay_promise.token;
+            r->repair.damage = event->replay_promise.damage;
         }
         break;
     case REPLICA_EVENT_REPLAY_EPOCH:
@@ -355,6 +367,8 @@ void replica_facts(const struct replica *r, struct replica_facts *f) {
     f->quarantined_seq = r->quarantined_seq;
     f->differing = r->differing;
     f->lost = replica_recovery_lost(r);
+    f->damage = r->repair.damage;
+    f->missing_seq = r->published.is_missing ? r->published.seq : 0;
     f->leader = r->leader;
     f->ring_distance = replica_lead_distance(r);
     f->hears_leader = replica_lead_hears(r);
@@ -463,6 +477,11 @@ bool replica_body_taken(const struct replica *replica, uint64_t id) {
     const struct range *g =
         replica_range_find((struct replica *)(uintptr_t)replica, wire_tx_range(id));
     return !g || !g->purging || wire_tx_offset(id) < g->purge_from;
+}
+
+bool replica_body_executed(const struct replica *replica, uint64_t id) {
+    const struct range *g = replica_range_find(replica, wire_tx_range(id));
+    return g && wire_tx_offset(id) < g->executed;
 }
 
 enum replica_range_life replica_range_end(const struct replica *replica, uint64_t range,

@@ -134,6 +134,13 @@ struct replica_config {
     uint64_t seal_after_ns;
 };
 
+/* What a node may have acknowledged and no longer holds (protocol.md §16). All zero: nothing. */
+struct replica_damage {
+    uint64_t bound_term, bound_seq; /* a log that ends here */
+    uint64_t torn_term;             /* any log of this term or an earlier one */
+    bool has_unread;                /* its journal has intact epochs that it has not replayed */
+};
+
 /* ---- events ---- */
 
 enum replica_event_kind {
@@ -169,6 +176,9 @@ enum replica_event_kind {
     REPLICA_EVENT_RESTORED,      /* the runtime holds the snapshot of epoch `seq` */
     REPLICA_EVENT_LEARN, /* an epoch that a peer has executed, out of its journal; its bodies follow
                             as BODY. Taken (facts: commit_seq) when it is the next one and fits */
+    REPLICA_EVENT_SALVAGED,       /* the SALVAGE action has ended, whatever it brought */
+    REPLICA_EVENT_PUBLISHED,      /* the newest epoch in the arbiter; seq 0: none */
+    REPLICA_EVENT_ACCEPT_LOSS,    /* operator: give up the damage, and the published epoch */
     REPLICA_EVENT_REPLAY_PROMISE, /* from the journal, in its order, before the first TICK */
     REPLICA_EVENT_REPLAY_EPOCH,
     REPLICA_EVENT_REPLAY_BODY,
@@ -289,10 +299,20 @@ struct replica_event {
         struct {
             const uint8_t *bytes; /* canonical, checked by wire_epoch_check */
             uint32_t length_bytes;
+            /* Not 0: it is salvaged, may be uncommitted, and belongs to a log that ends here. */
+            uint64_t last_term, last_seq;
         } learn;
+        struct {
+            bool has_failed; /* the source could not be read */
+        } salvaged;
+        struct {
+            uint64_t term, seq;
+            struct wire_hash hash;
+        } published;
         struct {
             uint64_t term, token;
             uint8_t winner;
+            struct replica_damage damage;
         } replay_promise;
         struct {
             const uint8_t *bytes;
@@ -330,6 +350,8 @@ enum replica_action_kind {
     REPLICA_ACTION_RANGE_CHECK,   /* ask the arbiter whether owner owns range */
     REPLICA_ACTION_RANGE_SEALED,  /* SEAL was executed: tell the arbiter */
     REPLICA_ACTION_NEED_SNAPSHOT, /* get a snapshot newer than `seq` from `peer` */
+    REPLICA_ACTION_SALVAGE, /* LEARN what the journal of `peer`, which may be this node, has after epoch
+                               `seq`, whose hash is `tail`. None before SALVAGED has answered the last */
     REPLICA_ACTION_MEMBERS_VERDICT, /* `outcome` is an enum wire_members_verdict, `token` the request's
                                        nonce, and `peer` has a bit for each node that it is about */
     REPLICA_ACTION_DROPPED, /* a body or frame was refused for this reason (its slot is freed by
@@ -365,7 +387,8 @@ struct replica_action {
                          epoch is waiting for it */
     uint16_t inline_bytes; /* SEND: length of `payload`, which `tail` follows */
     uint32_t tail_bytes;
-    /* SEND: rest of the frame; APPEND_EPOCH: the epoch. The replica's memory */
+    /* SEND: rest of the frame; APPEND_EPOCH: the epoch; APPEND_PROMISE: a struct replica_damage, to
+     * be kept with it. The replica's memory */
     const uint8_t *tail;
     const char *reason; /* FAIL_STOP */
     union {
@@ -458,6 +481,9 @@ struct replica_facts {
     uint8_t amnesiacs;  /* bit per peer: it has not recovered, by its last PONG */
     uint8_t responsive; /* leader only; bit per node that is acknowledging its epochs */
     uint64_t peer_lag_ns[WIRE_NODES_MAX]; /* leader only: of execution; UINT64_MAX: unknown */
+    struct replica_damage damage;
+    uint64_t
+        missing_seq; /* a published epoch that this node's last election did not find; 0: none */
     bool lost; /* so many memories are gone that no recovery can gather its answers (§7) */
 };
 void replica_facts(const struct replica *replica, struct replica_facts *ret_facts);
@@ -540,6 +566,9 @@ const uint8_t *replica_epoch(const struct replica *replica, uint64_t seq, uint32
 /* Is a body under `id` taken now? Not while those of another owner are on their way out, in some
  * TICKs. */
 bool replica_body_taken(const struct replica *replica, uint64_t id);
+
+/* Whether an executed epoch names this id. */
+bool replica_body_executed(const struct replica *replica, uint64_t id);
 
 /* Slot and digest of the body under `id`; REPLICA_SLOT_NONE when it is not held. */
 uint32_t replica_body(const struct replica *replica, uint64_t id, struct wire_digest *ret_digest);

@@ -139,6 +139,14 @@ static void take_down(struct stage *s, const struct mailbox_down *down) {
     case MAILBOX_DOWN_SNAPSHOT_RESTORE: order_state(s, ORDER_RESTORE, down->text); return;
     case MAILBOX_DOWN_DUMPED: s->gossip.dumped_seq = down->revision; return;
     case MAILBOX_DOWN_LEARN: stage_learn_begin(s, down->node, down->text); return;
+    case MAILBOX_DOWN_SALVAGE: stage_salvage_begin(s, down); return;
+    case MAILBOX_DOWN_PUBLISHED:
+        event.kind = REPLICA_EVENT_PUBLISHED;
+        event.published.term = down->term;
+        event.published.seq = down->revision;
+        event.published.hash = down->hash;
+        break;
+    case MAILBOX_DOWN_ACCEPT_LOSS: event.kind = REPLICA_EVENT_ACCEPT_LOSS; break;
     case MAILBOX_DOWN_EPOCH_WANTED:
         stage_facts_epoch(s);
         s->gossip.epoch_filled = true;
@@ -262,7 +270,7 @@ static void take_done(struct stage *s, const struct done *done) {
     case DONE_SNAPSHOT_BEGUN: /* said before the next epoch is: all above seq is still here */
         replica_facts(g->replica, &facts);
         assert(facts.exec_seq == done->seq);
-        g->snapshot_mark = storage_mark(g->storage, done->seq, facts.last_seq);
+        g->snapshot_mark = storage_mark(g->storage, g->replica);
         break;
     case DONE_SNAPSHOT:
         if (!done->local)
@@ -270,7 +278,7 @@ static void take_done(struct stage *s, const struct done *done) {
         else if (done->error && done->error != MRN_ERR_CLOSED) /* given up for a newer state */
             stage_fail(s, done->error, "a local snapshot cannot be written");
         else if (!done->error) {
-            storage_cut(g->storage, done->seq, g->snapshot_mark);
+            storage_cut(g->storage, done->seq, g->snapshot_mark, g->worker->now_ns);
             atomic_store(&s->status->snapshot_history_seq, done->seq);
         }
         g->snapshot_asked &= !done->local;
@@ -324,7 +332,7 @@ uint32_t stage_storage_poll(struct stage *s) {
         atomic_fetch_add_explicit(&s->status->log_fulls, 1, memory_order_relaxed);
     atomic_store_explicit(&s->status->log_full, full, memory_order_relaxed);
     atomic_store_explicit(&s->pressed, storage_pressed(g->storage) || full, memory_order_relaxed);
-    if (!g->snapshot_asked && storage_grown_bytes(g->storage) >= s->setup.config->snapshot_bytes &&
+    if (!g->snapshot_asked && storage_wants_snapshot(g->storage, g->worker->now_ns) &&
         !quarantined(s)) {
         struct order order = {.kind = ORDER_SNAPSHOT};
         struct path local = {""};

@@ -78,6 +78,7 @@ static void journal(struct stage *s) {
     store(&s->status->log_bytes, c.retained_bytes);
     store(&s->status->log_reserved_bytes, c.reserved_bytes);
     store(&s->status->log_cut_seq, storage_cut_seq(s->gossip.storage));
+    store(&s->status->storage.scrub_passes, c.scrub_passes);
     store(&h->count, c.sync_count);
     store(&h->sum_ns, c.sync_sum_ns);
     uint64_t buckets[MAILBOX_HISTOGRAM_BUCKETS] = {0};
@@ -89,6 +90,33 @@ static void journal(struct stage *s) {
     }
     for (uint32_t i = 0; i < MAILBOX_HISTOGRAM_BUCKETS; i++)
         store(&h->buckets[i], buckets[i]);
+}
+
+static void damage(struct stage *s, const struct replica_facts *f) {
+    struct storage *storage = s->gossip.storage;
+    struct mailbox_damage *told = &s->status->storage.journal;
+    struct mailbox_facts *m = &s->gossip.facts;
+    m->damage.bound_seq = f->damage.bound_seq;
+    m->damage.is_torn = f->damage.torn_term != 0;
+    m->damage.missing_seq = f->missing_seq;
+    if (!storage)
+        return;
+    if (atomic_exchange(&s->status->storage.hole_met, false))
+        journal_hurry_scrub(storage_journal(storage));
+    storage_check(storage, s->gossip.worker->now_ns);
+    const struct storage_counters counters = storage_counters(storage);
+    const bool is_under_repair = storage_is_under_repair(storage);
+    const bool was_under_repair =
+        atomic_exchange(&s->status->storage.under_repair, is_under_repair);
+    struct mailbox_up up = {
+        .kind = MAILBOX_UP_DAMAGE, .error = MRN_ERR_CORRUPT, .seq = f->last_seq};
+    if (atomic_exchange(&told->found, counters.damage_count) < counters.damage_count &&
+        !was_under_repair)
+        (void)mailbox_offer_up(s->setup.mailbox, &up);
+    up.error = 0;
+    if (atomic_exchange(&told->repaired, counters.repair_count) < counters.repair_count ||
+        (was_under_repair && !is_under_repair))
+        (void)mailbox_offer_up(s->setup.mailbox, &up);
 }
 
 static void ranges(struct stage *s, struct mailbox_facts *m, uint32_t count) {
@@ -315,6 +343,7 @@ void stage_facts_poll(struct stage *s) {
     counters(s, &f);
     drops(s);
     journal(s);
+    damage(s, &f);
     journal_trim(s, &f);
     struct mailbox_facts *m = &g->facts;
     const struct control_identity *identity = s->setup.identity;

@@ -182,6 +182,7 @@ static void act(struct stage *s, const struct replica_action *a) {
     case REPLICA_ACTION_RANGE_CHECK:
     case REPLICA_ACTION_RANGE_SEALED:
     case REPLICA_ACTION_NEED_SNAPSHOT: stage_ask_control(s, a); break;
+    case REPLICA_ACTION_SALVAGE: stage_ask_salvage(s, a); break;
     case REPLICA_ACTION_MEMBERS_VERDICT: stage_tell_verdict(s, a); break;
     case REPLICA_ACTION_DROPPED: port_drop(&s->gossip.port, (enum wire_drop)a->outcome); break;
     case REPLICA_ACTION_FAIL_STOP: stage_fail(s, MRN_ERR_MISMATCH, a->reason); break;

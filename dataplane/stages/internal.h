@@ -51,6 +51,7 @@
 #include "proto/caller.h"
 #include "proto/retired.h"
 #include "proto/wire_digest.h"
+#include "proto/wire_record.h"
 #include "runtime/runtime.h"
 #include <maroon/error.h>
 
@@ -273,6 +274,8 @@ struct learn {
     size_t count, at;
     uint64_t moved_ns; /* when something was taken last */
     uint8_t peer;
+    bool is_salvage;
+    struct wire_salvage salvage;
 };
 
 #define ROOMS_MAX 64
@@ -545,6 +548,8 @@ void stage_state_saved(struct stage *s, uint64_t seq, uint64_t replay_ns);
 void stage_done(struct stage *s, const struct done *done);
 void stage_learn_begin(struct stage *s, uint8_t peer, const char *path);
 uint32_t stage_learn_poll(struct stage *s);
+void stage_ask_salvage(struct stage *s, const struct replica_action *a);
+void stage_salvage_begin(struct stage *s, const struct mailbox_down *down);
 void stage_learn_close(struct stage *s);
 int stage_state_start(struct stage *s, const struct replica_config *config, char *ret_error);
 void stage_tell_restored(struct stage *s); /* gossip, while the runtime is handed over */

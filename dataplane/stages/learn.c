@@ -25,10 +25,24 @@ void stage_learn_close(struct stage *s) {
     l->bytes = NULL;
 }
 
-void stage_learn_begin(struct stage *s, uint8_t peer, const char *path) {
-    struct learn *l = &s->gossip.learn;
-    struct stat status;
+static void tell_salvaged(struct stage *s, bool has_failed) {
+    struct replica_event event = {.kind = REPLICA_EVENT_SALVAGED};
+    event.salvaged.has_failed = has_failed;
+    stage_step(s, &event);
+}
+
+static void finish(struct stage *s, int error) {
+    struct replica_facts facts;
+    replica_facts(s->gossip.replica, &facts);
     stage_learn_close(s);
+    if (s->gossip.learn.is_salvage)
+        tell_salvaged(s, error == MRN_ERR_CLOSED || error == MRN_ERR_CORRUPT);
+    else
+        tell(s, error, facts.commit_seq);
+}
+
+static bool map_file(struct stage *s, uint8_t peer, const char *path) {
+    struct stat status;
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     bool there = fd >= 0 && fstat(fd, &status) == 0 && status.st_size > 0;
     void *map =
@@ -37,14 +51,42 @@ void stage_learn_begin(struct stage *s, uint8_t peer, const char *path) {
         (void)files_failed(path, "read");
     if (fd >= 0)
         close(fd);
-    if (map == MAP_FAILED) {
+    if (map != MAP_FAILED)
+        s->gossip.learn = (struct learn){.bytes = map,
+                                         .count = (size_t)status.st_size,
+                                         .moved_ns = s->gossip.worker->now_ns,
+                                         .peer = peer};
+    return map != MAP_FAILED;
+}
+
+void stage_learn_begin(struct stage *s, uint8_t peer, const char *path) {
+    if (s->gossip.learn.bytes && s->gossip.learn.is_salvage)
+        finish(s, MRN_ERR_CLOSED);
+    stage_learn_close(s);
+    if (!map_file(s, peer, path))
         tell(s, MRN_ERR_IO, 0);
+}
+
+void stage_ask_salvage(struct stage *s, const struct replica_action *a) {
+    struct mailbox_up up = {.kind = MAILBOX_UP_SALVAGE, .peer = a->peer, .seq = a->seq};
+    memcpy(&up.hash, a->tail, sizeof up.hash);
+    if (mailbox_send_up(s->setup.mailbox, &up))
+        stage_fail(s, MRN_ERR_FULL, "the control plane does not take messages");
+}
+
+void stage_salvage_begin(struct stage *s, const struct mailbox_down *down) {
+    struct learn *l = &s->gossip.learn;
+    if (!*down->text || l->bytes || !map_file(s, down->node, down->text)) {
+        tell_salvaged(s, *down->text || !down->checked);
         return;
     }
-    *l = (struct learn){.bytes = map,
-                        .count = (size_t)status.st_size,
-                        .moved_ns = s->gossip.worker->now_ns,
-                        .peer = peer};
+    l->is_salvage = true;
+    if (l->count < sizeof l->salvage) {
+        finish(s, MRN_ERR_CORRUPT);
+        return;
+    }
+    memcpy(&l->salvage, l->bytes, sizeof l->salvage);
+    l->at = sizeof l->salvage;
 }
 
 static void shell_step(void *context, struct replica_event *event) {
@@ -80,6 +122,7 @@ static int take_record(struct stage *s, const struct wire_record *record) {
                                       .replica = s->gossip.replica,
                                       .log_epochs = s->setup.config->log_epochs,
                                       .peer = l->peer,
+                                      .salvage = l->is_salvage ? &l->salvage : NULL,
                                       .step = shell_step,
                                       .store = shell_store,
                                       .room = shell_room};
@@ -101,10 +144,7 @@ uint32_t stage_learn_poll(struct stage *s) {
         if (taken == 0 && length > 0)
             break;
         if (taken <= 0) {
-            struct replica_facts facts;
-            replica_facts(s->gossip.replica, &facts);
-            stage_learn_close(s);
-            tell(s, taken, facts.commit_seq);
+            finish(s, taken);
             break;
         }
         l->at += (size_t)length;

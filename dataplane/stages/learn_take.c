@@ -70,6 +70,20 @@ static bool may_come(const struct learn_shell *shell, const struct replica_facts
     return !lacking || shell->room(shell->context, lacking);
 }
 
+/* After its bodies were taken: no later epoch could be executed either. */
+static bool stays_incomplete(const struct learn_shell *shell, const struct wire_record *record) {
+    const uint8_t *at = record->bodies;
+    for (uint32_t i = 0; shell->salvage && i < record->body_count; i++) {
+        struct wire_record_body head;
+        struct wire_digest digest;
+        (void)wire_record_body_next(&at, &head);
+        if (!head.length_bytes &&
+            replica_body(shell->replica, head.id, &digest) == REPLICA_SLOT_NONE)
+            return true;
+    }
+    return false;
+}
+
 static int take_known(const struct learn_shell *shell, const struct wire_record *record) {
     struct replica_facts facts;
     replica_facts(shell->replica, &facts);
@@ -77,9 +91,22 @@ static int take_known(const struct learn_shell *shell, const struct wire_record 
         (!may_come(shell, &facts, record) && !MUTANT(learn_refused_passed)))
         return 0;
     if (take_bodies(shell, record) || MUTANT(learn_refused_passed))
-        return 1;
+        return stays_incomplete(shell, record) ? MRN_ERR_NOT_FOUND : 1;
     replica_facts(shell->replica, &facts);
     return record->seq <= facts.exec_seq;
+}
+
+static int take_uncommitted(const struct learn_shell *shell, const struct replica_facts *facts,
+                            const struct wire_record *record) {
+    struct replica_event event = {.kind = REPLICA_EVENT_LEARN};
+    event.learn.bytes = record->epoch;
+    event.learn.length_bytes = record->epoch_bytes;
+    event.learn.last_term = shell->salvage->last_term;
+    event.learn.last_seq = shell->salvage->last_seq;
+    if (record->seq > facts->base_seq + shell->log_epochs)
+        return 0;
+    shell->step(shell->context, &event);
+    return is_known(shell, record) ? take_known(shell, record) : MRN_ERR_MISMATCH;
 }
 
 int learn_take(const struct learn_shell *shell, const struct wire_record *record) {
@@ -92,6 +119,8 @@ int learn_take(const struct learn_shell *shell, const struct wire_record *record
             return 1;
         return take_known(shell, record);
     }
+    if (shell->salvage && record->seq > shell->salvage->commit_seq)
+        return take_uncommitted(shell, &facts, record);
     if (record->seq != facts.commit_seq + 1)
         return MRN_ERR_MISMATCH;
     if (!has_room(shell, &facts, record->body_count))

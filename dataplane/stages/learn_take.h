@@ -16,6 +16,7 @@ struct learn_shell {
     const struct replica *replica;
     uint32_t log_epochs;
     uint8_t peer; /* whose journal it is */
+    const struct wire_salvage *salvage; /* NULL: the records are committed and complete */
     void (*step)(void *context, struct replica_event *event);
     /* Puts a body into a slot; false when there is none. */
     bool (*store)(void *context, uint64_t id, const uint8_t *bytes, uint32_t length_bytes,
@@ -25,7 +26,8 @@ struct learn_shell {
 };
 
 /* 1: taken with all its bodies, or passed over; 0: no room now, again after a TICK; MISMATCH when
- * it does not continue what is committed here. */
+ * it does not continue what is committed here; NOT_FOUND when a salvaged record lacks a body that is
+ * missing here too. */
 int learn_take(const struct learn_shell *shell, const struct wire_record *record);
 
 #endif

@@ -320,6 +320,7 @@ static int open_snapshots(void *context) {
                                             .verify_interval_ms =
                                                 c->durable ? SNAPSHOTS_VERIFY_INTERVAL_MS : 0,
                                             .damaged = &s->status->snapshot_damaged,
+                                            .under_repair = &s->status->storage.under_repair,
                                             .progress = &s->status->snapshot_progress};
     int error = snapshots_open(&config, &s->execute.snapshots);
     if (!error && !c->durable && (c->node_count > 1 || g->arbiter == CONFIG_ARBITER_ETCD)) {

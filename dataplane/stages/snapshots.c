@@ -19,6 +19,7 @@
 #include "common/files.h"
 #include "common/io.h"
 #include "common/log.h"
+#include "dataplane/stages/snapshots_load.h"
 #include "runtime/snapshot/cursor.h"
 #include <maroon/error.h>
 
@@ -176,9 +177,11 @@ static void remove_files(const struct snapshots *s, bool all) {
         return;
     uint64_t seq;
     bool is_delta;
+    const bool is_repaired = !s->config.under_repair || !atomic_load(s->config.under_repair);
     for (struct dirent *entry; (entry = readdir(dir));)
-        if (snapshot_path_parse(entry->d_name, &seq, &is_delta) &&
-            (all || !is_needed(s, seq, is_delta)))
+        if (snapshot_path_parse(entry->d_name, &seq, &is_delta)
+                ? all || !is_needed(s, seq, is_delta)
+                : is_repaired && snapshots_is_set_aside(entry->d_name))
             (void)unlinkat(dirfd(dir), entry->d_name, 0);
     closedir(dir);
 }

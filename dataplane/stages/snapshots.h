@@ -42,6 +42,8 @@ struct snapshots_config {
      * *damaged is set. */
     uint64_t verify_interval_ms;
     _Atomic bool *damaged;
+    /* While it is set, files that were set aside (snapshots_load.h) stay. May be NULL. */
+    const _Atomic bool *under_repair;
     _Atomic uint64_t *progress; /* incremented as a snapshot advances; may be NULL */
 };
 

@@ -33,10 +33,6 @@ struct stage_setup {
     /* Descriptor set of one of them, for gateways; NULL: they are told of none. */
     const void *(*schema_of)(const struct mrn_application *application, size_t *ret_bytes);
     struct net_names *names; /* of the config's nodes; NULL: all are given by address */
-    /* Replaces a damaged snapshot at the start: downloads one with a seq above `newer_than` into a
-     * file, which becomes the stage's. May block for long. Returns 0 or an error. May be NULL. */
-    int (*fetch_snapshot)(void *context, uint64_t newer_than, char ret_path[MAILBOX_PATH_MAX]);
-    void *fetch_context;
     /* stage_open gives up when this turns true (set by a signal handler). NULL: never. */
     const volatile bool *interrupted;
 };

@@ -81,13 +81,22 @@ static bool is_idle(const struct execute *x) {
     return !x->snapshot_on && !x->handed_over && snapshots_idle(x->snapshots);
 }
 
+/* The next full file repairs all damage. */
+static void count_damage(struct stage *s) {
+    struct mailbox_damage *counts = &s->status->storage.snapshots;
+    if (is_durable(s))
+        atomic_store(&counts->found, atomic_load(&counts->repaired) + 1);
+}
+
 /* The node needs a snapshot for itself if its chain is damaged, or if a replay would take long. */
 static void order_own_snapshot(struct stage *s) {
     struct execute *x = &s->execute;
-    bool damaged = atomic_load_explicit(&s->status->snapshot_damaged, memory_order_relaxed);
+    bool damaged = atomic_load_explicit(&s->status->snapshot_damaged, memory_order_relaxed) &&
+                   !atomic_load(&s->status->storage.under_repair);
     if ((!damaged && busy_ns(s) < x->saving.due_busy_ns) || !is_idle(x))
         return;
     if (damaged) {
+        count_damage(s);
         atomic_store(&s->status->snapshot_damaged, false);
         snapshot_plan_clear(&x->plan);
     }
@@ -175,6 +184,7 @@ static void written(struct stage *s, const struct snapshots_done *d) {
     bool broke_chain = d->error == MRN_ERR_CORRUPT && x->plan.parent;
     snapshot_plan_end(&x->plan, d->error || !x->plan.next ? 0 : d->bytes);
     if (broke_chain) { /* the same orders get a full file */
+        count_damage(s);
         snapshot_plan_clear(&x->plan);
         x->saving.seq = 0;
         x->snapshot.ordered |= x->saving.for_peer;
@@ -183,8 +193,11 @@ static void written(struct stage *s, const struct snapshots_done *d) {
         x->saving.for_peer = x->saving.truncates = false;
         return;
     }
-    if (!d->error && d->local)
+    if (!d->error && d->local) {
         stage_state_saved(s, d->seq, 0);
+        atomic_store(&s->status->storage.snapshots.repaired,
+                     atomic_load(&s->status->storage.snapshots.found));
+    }
     answer_orders(s, d->error, d->seq, d->local ? "" : d->path);
 }
 
@@ -203,8 +216,6 @@ static void tell_range(void *user, const struct runtime_range_facts *range) {
 
 void stage_tell_restored(struct stage *s) {
     const struct runtime_snapshot_info *info = &s->execute.restored;
-    if (s->gossip.storage)
-        storage_level(s->gossip.storage, (uint32_t)info->level);
     stage_settings_tell(s);
     stage_deployed_changed(s);
     stage_make_room(s);
@@ -222,6 +233,8 @@ void stage_tell_restored(struct stage *s) {
         .keys_held = runtime_idempotency_keys(s->execute.runtime) != 0,
         .due_us = runtime_due_us(s->execute.runtime),
         .members = runtime_members(s->execute.runtime)};
+    if (s->gossip.storage)
+        storage_restored(s->gossip.storage, &event.restored, s->gossip.worker->now_ns);
     stage_step(s, &event);
 }
 

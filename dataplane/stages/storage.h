@@ -1,14 +1,13 @@
 /* storage: a node's journal behind the replica's appends, and the start from what it holds
  * (protocol.md §9; durability = disk only).
  *
- *   open --> local snapshot
- *       --> first look at the journal: which bodies does a replay take? was anything promised?
+ *   open: survey the journal. Which bodies does a replay take? What was promised? What is damaged?
+ *       --> begin, with the local snapshot that the caller has loaded
  *       --> replay through the replica, executing what was known committed
  *       --> append
  *
  * Records: docs/internals/journal-format.md. Positions: the replica counts its own records from 0 after each
- * start; `base` is where they begin in the journal, which also holds records of the storage's own
- * (a promise again, so that the segment of an old one can go).
+ * start; the journal also holds records of the storage's own (a promise again, a skip).
  *
  * What the journal can't take at once waits in a queue in memory; while much waits, bodies are not
  * taken (storage_pressed), so that the queue has room for epochs and promises.
@@ -41,14 +40,26 @@ struct storage_config {
     const volatile bool *interrupted;
 };
 
-/* First look: reads the whole journal of data_dir, if there is one. Returns 0 with *ret_storage
+/* Reads the whole journal of data_dir, if there is one. Returns 0 with *ret_storage
  * set, or the journal's error with a sentence in text (JOURNAL_TEXT_BYTES). */
 int storage_open(const struct storage_config *config, struct storage **ret_storage, char *text);
 
 /* Did the journal hold a promise, so that this store's memory is whole (protocol.md §7)? */
 bool storage_promised(const struct storage *storage);
 
-/* The journal's last run of consecutive epochs; all zero if it has no epoch. */
+/* Whether the node lacks epochs that it may have acknowledged (protocol.md §16). */
+bool storage_is_under_repair(const struct storage *storage);
+
+/* Before the replay: where the journal's first hole is, or "". */
+const char *storage_damage_text(const struct storage *storage);
+
+/* The replay will start from the snapshot of this epoch (0: none). `skipped_snapshot`: a newer one is
+ * damaged. Step *ret_promise before anything else. Returns 0, or below level 9 CORRUPT if the snapshot
+ * does not suffice. */
+int storage_begin(struct storage *storage, uint64_t snapshot_seq, bool skipped_snapshot,
+                  struct replica_event *ret_promise);
+
+/* Before the replay: the last run of consecutive epochs that it will take; all zero if there is none. */
 struct storage_epochs {
     uint64_t first_seq, last_seq;
     uint64_t commit_seq; /* the greatest that one of its records calls committed */
@@ -65,7 +76,6 @@ struct storage_replay {
     int (*step)(void *context, struct replica_event *event);
     const struct wire_body_key *body_key;
     void *context;
-    uint64_t snapshot_seq; /* the state it begins with */
 };
 int storage_replay(struct storage *storage, const struct storage_replay *replay, char *text);
 
@@ -75,9 +85,9 @@ void storage_close(struct storage *storage);
 /* An APPEND_* action. Never fails: what can't be taken now waits. */
 void storage_append(struct storage *storage, const struct replica_action *action, uint64_t now_ns);
 
-/* What is appended from now on may hold this level's step, or lie above it: programs that do not know
- * it are kept from the directory first. */
-void storage_level(struct storage *storage, uint32_t level);
+/* Before each RESTORED event: what is appended from now on builds on this stable snapshot. */
+void storage_restored(struct storage *storage, const struct replica_event_restored *snapshot,
+                      uint64_t now_ns);
 
 /* Much waits for the disk: take no bodies. */
 bool storage_pressed(const struct storage *storage);
@@ -102,12 +112,23 @@ uint64_t storage_grown_bytes(const struct storage *storage);
 /* The same of all that was not let go. */
 uint64_t storage_kept_bytes(const struct storage *storage);
 
-/* Everything a replay on top of the state at `seq` needs lies at or above the returned mark. Called
- * when that state is current, before its snapshot is written. */
-uint64_t storage_mark(struct storage *storage, uint64_t seq, uint64_t last_seq);
+/* Whether to begin a local snapshot now: the journal has grown enough, or it is damaged. */
+bool storage_wants_snapshot(struct storage *storage, uint64_t now_ns);
+
+/* Everything that a replay on top of the replica's executed state needs lies at or above the returned
+ * mark. Called before the snapshot of that state is written. */
+uint64_t storage_mark(struct storage *storage, const struct replica *replica);
 
 /* The snapshot of `seq` is complete: nothing below the mark is needed here any more. */
-void storage_cut(struct storage *storage, uint64_t seq, uint64_t mark);
+void storage_cut(struct storage *storage, uint64_t seq, uint64_t mark, uint64_t now_ns);
+
+/* Every few milliseconds: takes the damage that the journal's scrub has found. */
+void storage_check(struct storage *storage, uint64_t now_ns);
+
+struct storage_counters { /* since the start; the journal is damaged while they differ */
+    uint64_t damage_count, repair_count;
+};
+struct storage_counters storage_counters(const struct storage *storage);
 
 /* Lets go of what snapshots cover, up to the newest one at or below floor_seq: above it peers or
  * dumps still need the journal. More than retain_bytes are not kept for them. O(1) without news. */

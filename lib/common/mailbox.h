@@ -50,6 +50,11 @@ enum mailbox_up_kind {
     MAILBOX_UP_SNAPSHOT_READY,
     /* peers no longer keep what we lack: get a snapshot newer than `seq` from a peer */
     MAILBOX_UP_NEED_SNAPSHOT,
+    /* read what the journal of `peer`, which may be this node, has after epoch `seq` with `hash`;
+     * always answer with DOWN_SALVAGE */
+    MAILBOX_UP_SALVAGE,
+    /* the scrub has found a hole in the journal (error < 0), or a repair has ended */
+    MAILBOX_UP_DAMAGE,
     /* answer to DOWN_LEARN: epochs up to `seq` are committed here */
     MAILBOX_UP_LEARNED,
     /* answer to DOWN_SNAPSHOT_RESTORE; error < 0 when refused */
@@ -103,6 +108,7 @@ struct mailbox_up {
     uint64_t nonce, owner, range;
     uint32_t end; /* position */
     uint64_t seq;
+    struct wire_hash hash;
     uint8_t peer;     /* NEED_SNAPSHOT: index of a node that has it, or MAILBOX_NODE_NONE */
     bool immediately; /* CAMPAIGN: hand-over */
     bool for_good;    /* RANGE_SEALED: nobody gets the range again */
@@ -131,6 +137,13 @@ enum mailbox_down_kind {
     /* take the epochs at `path`, records (proto/wire_record.h) that `node` gave;
      * the file stays the sender's */
     MAILBOX_DOWN_LEARN,
+    /* take the salvage of `node` at `text`, which stays until the next UP_SALVAGE. "": there is none, and `checked` says whether
+     * the source was read */
+    MAILBOX_DOWN_SALVAGE,
+    /* the newest published epoch: seq `revision`, `term`, `hash` */
+    MAILBOX_DOWN_PUBLISHED,
+    /* operator: give up what is missing */
+    MAILBOX_DOWN_ACCEPT_LOSS,
     /* load the snapshot at `path` */
     MAILBOX_DOWN_SNAPSHOT_RESTORE,
     /* operator: move leadership to one of `nodes`, or to any voter if that is 0 */
@@ -178,6 +191,7 @@ struct mailbox_down {
     uint64_t genesis[WIRE_NODES_MAX];      /* INCARNATIONS: listed in genesis per index, 0: none */
     uint8_t nodes; /* a bit each. HANDOVER, PREFERRED; INCARNATIONS: these are marked as removed */
     struct wire_members_change change; /* MEMBERS */
+    struct wire_hash hash;
     char text[MAILBOX_PATH_MAX];
 };
 
@@ -300,6 +314,11 @@ struct mailbox_facts {
     uint32_t peer_path_bytes[WIRE_NODES_MAX]; /* IP packets so long reach it; 0: not known */
     uint32_t range_count, ranges_retired;
     bool ranges_full; /* no further one can be opened */
+    struct {          /* protocol.md §16 */
+        uint64_t bound_seq;   /* the node lacks epochs up to here; 0: none for certain */
+        uint64_t missing_seq; /* published, and its last election did not find it; 0: none */
+        bool is_torn;
+    } damage;
     struct {
         uint64_t range, owner;
         uint32_t received, committed, executed;
@@ -348,6 +367,10 @@ struct mailbox_usage {
     _Atomic uint64_t used;
     _Atomic uint64_t needed;    /* without what is deleted when room is short */
     _Atomic uint64_t full_in_s; /* or FORECAST_NEVER */
+};
+
+struct mailbox_damage { /* incidents; the files are damaged while these differ */
+    _Atomic uint64_t found, repaired;
 };
 
 struct mailbox_status {
@@ -410,6 +433,13 @@ struct mailbox_status {
     _Atomic uint64_t snapshot_progress; /* changes while any snapshot is being written */
     /* The journal continues every snapshot from this epoch on; 0: it starts with the first epoch. */
     _Atomic uint64_t snapshot_history_seq;
+    struct {
+        struct mailbox_damage journal, snapshots;
+        _Atomic uint64_t scrub_passes;
+        _Atomic bool under_repair;
+        _Atomic bool
+            hole_met; /* set by any reader of the journal; the dataplane hurries the scrub */
+    } storage;
     _Atomic bool snapshot_damaged; /* set by any reader of the chain; the dataplane rewrites it */
     /* share of the last second with work, in millionths */
     _Atomic uint64_t lcore_busy_ppm[MAILBOX_LCORES_MAX];

@@ -1,0 +1,70 @@
+#include "controlplane/admin/admin_damage.h"
+
+#include <inttypes.h>
+
+#include "common/log.h"
+
+#define RUNBOOK \
+    "keep every data directory, start all nodes, and see \"A disk is damaged\" in the runbooks"
+
+static json_t *lacking_text(const struct mailbox_facts *facts) {
+    const uint64_t first_seq = facts->acknowledged_seq + 1, last_seq = facts->damage.bound_seq;
+    if (!admin_is_under_repair(facts))
+        return NULL;
+    if (!last_seq)
+        return json_sprintf("its last write is unreadable, and may have held epoch %" PRIu64,
+                            first_seq);
+    if (first_seq >= last_seq)
+        return json_sprintf("it lacks epoch %" PRIu64, last_seq);
+    return json_sprintf("it lacks epoch %" PRIu64 ", and needs the log up to epoch %" PRIu64,
+                        first_seq, last_seq);
+}
+
+static json_t *missing_text(const struct mailbox_facts *facts) {
+    return facts->damage.missing_seq
+               ? json_sprintf("epoch %" PRIu64 " was committed, and no voter that responds has it",
+                              facts->damage.missing_seq)
+               : NULL;
+}
+
+json_t *admin_damage_json(const struct mailbox_facts *facts) {
+    json_t *text = lacking_text(facts);
+    text = text ? text : missing_text(facts);
+    return text ? text : json_null();
+}
+
+static void add(json_t *alarms, const char *title, json_t *cause, const char *fix) {
+    if (cause)
+        (void)json_array_append_new(
+            alarms, json_sprintf("%s: %s; %s", title, json_string_value(cause), fix));
+    json_decref(cause);
+}
+
+static bool is_unrepaired(const struct mailbox_damage *counts) {
+    return atomic_load(&counts->found) > atomic_load(&counts->repaired);
+}
+
+void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
+                         json_t *alarms) {
+    const struct mailbox_status *status = mailbox_status(setup->mailbox);
+    const bool in_journal = is_unrepaired(&status->storage.journal);
+    if (!admin_is_under_repair(facts) && (in_journal || is_unrepaired(&status->storage.snapshots)))
+        add(alarms, "the disk has damaged data",
+            json_sprintf("the node is replacing a bad part of its %s from memory",
+                         in_journal ? "journal" : "snapshot"),
+            "check the disk of data-dir");
+    add(alarms, "this node is under repair", lacking_text(facts), "if this lasts, " RUNBOOK);
+    add(alarms, "a published epoch is missing", missing_text(facts), RUNBOOK);
+}
+
+/* A node that misses the published epoch knows it only after it has won an election. */
+enum MHD_Result admin_damage_accept(struct admin *admin, struct admin_request *request) {
+    const struct mailbox_down message = {.kind = MAILBOX_DOWN_ACCEPT_LOSS};
+    struct mailbox_facts facts;
+    mailbox_facts_read(mailbox_status(admin->setup.mailbox), &facts);
+    mrn_log_warning("loss_accepted",
+                    "held_seq=%" PRIu64 " bound_seq=%" PRIu64 " missing_seq=%" PRIu64,
+                    facts.acknowledged_seq, facts.damage.bound_seq, facts.damage.missing_seq);
+    admin->setup.send_down(admin->setup.context, &message);
+    return admin_reply_message(request->connection, MHD_HTTP_ACCEPTED, "the loss is accepted");
+}

@@ -1,0 +1,21 @@
+/* admin_damage: status, alarms and the override for damaged storage (protocol.md §16).
+ *
+ * Threads: the loop's. */
+#ifndef MAROON_ADMIN_DAMAGE_H
+#define MAROON_ADMIN_DAMAGE_H
+
+#include "controlplane/admin/admin_request.h"
+
+static inline bool admin_is_under_repair(const struct mailbox_facts *facts) {
+    return facts->damage.bound_seq || facts->damage.is_torn;
+}
+
+/* Returns a text that names what this node waits for, or null. */
+json_t *admin_damage_json(const struct mailbox_facts *facts);
+void admin_damage_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
+                         json_t *alarms);
+
+/* POST /v1/accept-loss */
+enum MHD_Result admin_damage_accept(struct admin *admin, struct admin_request *request);
+
+#endif

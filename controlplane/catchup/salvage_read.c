@@ -1,0 +1,256 @@
+#include "controlplane/catchup/salvage_read.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "controlplane/dump/dump_bytes.h"
+#include "dataplane/journal/journal_follow.h"
+#include "proto/wire_record.h"
+
+#define EPOCH_COST_BYTES 1024 /* on average, with its bookkeeping */
+#define EPOCHS_MIN 4096       /* more than the uncommitted end of any log */
+#define NONE UINT32_MAX
+
+struct found_epoch {
+    uint64_t seq, term, commit_seq;
+    struct wire_hash hash;
+    size_t at; /* in epoch_bytes */
+    uint32_t length_bytes;
+    uint32_t parent; /* its index; its own if it continues the requester's log; NONE: unconnected */
+    bool is_current; /* it is the journal's latest connected epoch, or follows that */
+};
+
+struct wanted_body {
+    uint64_t id;
+    size_t at; /* in body_bytes */
+    uint32_t length_bytes;
+};
+
+struct salvage {
+    const struct salvage_request *request;
+    struct dump_bytes epochs, epoch_bytes; /* the first: struct found_epoch */
+    struct dump_bytes bodies, body_bytes;  /* the first: struct wanted_body, by id */
+    struct dump_bytes chain;               /* indexes of epochs, from the last to the first */
+    struct wire_salvage head;
+    size_t sent_count; /* of the chain's first epochs */
+};
+
+static struct found_epoch *epoch_at(const struct salvage *s, size_t index) {
+    return (struct found_epoch *)(void *)s->epochs.at + index;
+}
+
+static const uint8_t *bytes_of(const struct salvage *s, const struct found_epoch *epoch) {
+    return s->epoch_bytes.at + epoch->at;
+}
+
+static bool is_stopped(const struct salvage *s) {
+    return s->request->stop && *s->request->stop;
+}
+
+/* ---- epochs ---- */
+
+static int find_epoch(void *context, enum journal_kind kind, uint64_t place, const uint8_t *bytes,
+                      uint32_t length_bytes) {
+    struct salvage *s = context;
+    struct found_epoch epoch = {.at = s->epoch_bytes.count, .parent = NONE};
+    struct wire_epoch_head head;
+    (void)place;
+    if (is_stopped(s))
+        return MRN_ERR_CLOSED;
+    if (kind != JOURNAL_EPOCH || length_bytes < sizeof epoch.commit_seq + sizeof head)
+        return 0;
+    memcpy(&epoch.commit_seq, bytes, sizeof epoch.commit_seq);
+    bytes += sizeof epoch.commit_seq;
+    epoch.length_bytes = length_bytes - (uint32_t)sizeof epoch.commit_seq;
+    memcpy(&head, bytes, sizeof head);
+    if (head.seq <= s->request->after_seq ||
+        head.seq - s->request->after_seq > EPOCHS_MIN + s->request->bytes_max / EPOCH_COST_BYTES ||
+        wire_epoch_check(bytes, epoch.length_bytes) != WIRE_DROP_NONE)
+        return 0;
+    epoch.seq = head.seq;
+    epoch.term = head.term;
+    epoch.hash = wire_hash_blake2b(bytes, epoch.length_bytes);
+    return dump_bytes_add(&s->epoch_bytes, bytes, epoch.length_bytes) &&
+                   dump_bytes_add(&s->epochs, &epoch, sizeof epoch)
+               ? 0
+               : MRN_ERR_NO_MEMORY;
+}
+
+/* Of the records of one epoch, that with the greatest commit_seq comes first. */
+static int by_seq(const void *left, const void *right) {
+    const struct found_epoch *a = left, *b = right;
+    if (a->seq != b->seq)
+        return a->seq < b->seq ? -1 : 1;
+    if (a->commit_seq != b->commit_seq)
+        return a->commit_seq > b->commit_seq ? -1 : 1;
+    return a->at < b->at ? -1 : a->at > b->at;
+}
+
+static uint32_t find_parent(const struct salvage *s, uint32_t index) {
+    const struct found_epoch *epoch = epoch_at(s, index);
+    const uint8_t *previous = ((const struct wire_epoch_head *)bytes_of(s, epoch))->previous_hash;
+    uint32_t parent = NONE;
+    if (epoch->seq == s->request->after_seq + 1)
+        return memcmp(previous, &s->request->after_hash, sizeof epoch->hash) ? NONE : index;
+    for (uint32_t i = index; i-- > 0 && epoch_at(s, i)->seq + 1 >= epoch->seq;)
+        if (epoch_at(s, i)->parent != NONE &&
+            !memcmp(previous, &epoch_at(s, i)->hash, sizeof epoch->hash))
+            parent = i;
+    return parent;
+}
+
+/* Returns the connected epoch that was written last, or NULL. */
+static const struct found_epoch *connect_epochs(struct salvage *s, size_t count) {
+    const struct found_epoch *latest = NULL;
+    if (count)
+        qsort(s->epochs.at, count, sizeof(struct found_epoch), by_seq);
+    for (uint32_t i = 0; i < count; i++) {
+        struct found_epoch *epoch = epoch_at(s, i);
+        epoch->parent = find_parent(s, i);
+        if (epoch->parent != NONE && (!latest || epoch->at > latest->at))
+            latest = epoch;
+    }
+    return latest;
+}
+
+/* Other branches were replaced, even if their terms are greater. A record's commit_seq is about the
+ * log that ends in it, so only those of the chain count. */
+static int choose_chain(struct salvage *s) {
+    const size_t count = s->epochs.count / sizeof(struct found_epoch);
+    const struct found_epoch *latest = connect_epochs(s, count);
+    uint32_t last = NONE;
+    for (uint32_t i = 0; latest && i < count; i++) {
+        struct found_epoch *epoch = epoch_at(s, i);
+        epoch->is_current =
+            epoch->parent != NONE && (!memcmp(&epoch->hash, &latest->hash, sizeof epoch->hash) ||
+                                      epoch_at(s, epoch->parent)->is_current);
+        if (epoch->is_current &&
+            (epoch->term > s->head.last_term ||
+             (epoch->term == s->head.last_term && epoch->seq > s->head.last_seq))) {
+            last = i;
+            s->head = (struct wire_salvage){.last_term = epoch->term, .last_seq = epoch->seq};
+        }
+    }
+    for (uint32_t i = last; i != NONE;
+         i = epoch_at(s, i)->parent == i ? NONE : epoch_at(s, i)->parent) {
+        if (epoch_at(s, i)->commit_seq > s->head.commit_seq)
+            s->head.commit_seq = epoch_at(s, i)->commit_seq;
+        if (!dump_bytes_add(&s->chain, &i, sizeof i))
+            return MRN_ERR_NO_MEMORY;
+    }
+    return last == NONE ? MRN_ERR_NOT_FOUND : 0;
+}
+
+static const struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
+    const uint32_t *end = (const uint32_t *)(const void *)(s->chain.at + s->chain.count);
+    return epoch_at(s, *(end - 1 - nth));
+}
+
+/* ---- bodies ---- */
+
+static int by_id(const void *left, const void *right) {
+    const struct wanted_body *a = left, *b = right;
+    return a->id < b->id ? -1 : a->id > b->id;
+}
+
+static struct wanted_body *find_wanted(const struct salvage *s, uint64_t id) {
+    const size_t count = s->bodies.count / sizeof(struct wanted_body);
+    return count ? bsearch(&(struct wanted_body){.id = id}, s->bodies.at, count,
+                           sizeof(struct wanted_body), by_id)
+                 : NULL;
+}
+
+/* The uncommitted epochs always come together, because the requester asks from its executed one. */
+static int list_bodies(struct salvage *s) {
+    size_t count = 0;
+    for (; s->sent_count < s->chain.count / sizeof(uint32_t); s->sent_count++) {
+        const struct found_epoch *epoch = chain_at(s, s->sent_count);
+        const struct wire_epoch_head *head = (const void *)bytes_of(s, epoch);
+        const struct wire_interval *intervals = wire_epoch_intervals(bytes_of(s, epoch));
+        if (epoch->seq <= s->head.commit_seq && count * WIRE_BODY_MAX_BYTES > s->request->bytes_max)
+            break;
+        for (uint32_t i = 0; i < head->interval_count; i++)
+            for (uint32_t n = 0; n < intervals[i].count; n++, count++)
+                if (!dump_bytes_add(&s->bodies,
+                                    &(struct wanted_body){.id = intervals[i].first_id + n},
+                                    sizeof(struct wanted_body)))
+                    return MRN_ERR_NO_MEMORY;
+    }
+    if (count)
+        qsort(s->bodies.at, count, sizeof(struct wanted_body), by_id);
+    return 0;
+}
+
+/* The newest record of an id wins. The requester checks it against the epoch's digest. */
+static int find_body(void *context, enum journal_kind kind, uint64_t place, const uint8_t *bytes,
+                     uint32_t length_bytes) {
+    struct salvage *s = context;
+    uint64_t id;
+    (void)place;
+    if (is_stopped(s))
+        return MRN_ERR_CLOSED;
+    if (kind != JOURNAL_BODY || length_bytes < sizeof id ||
+        length_bytes - sizeof id > WIRE_BODY_MAX_BYTES)
+        return 0;
+    memcpy(&id, bytes, sizeof id);
+    struct wanted_body *body = find_wanted(s, id);
+    if (!body)
+        return 0;
+    body->at = s->body_bytes.count;
+    body->length_bytes = length_bytes - (uint32_t)sizeof id;
+    return dump_bytes_add(&s->body_bytes, bytes + sizeof id, body->length_bytes)
+               ? 0
+               : MRN_ERR_NO_MEMORY;
+}
+
+/* ---- the output ---- */
+
+static int write_record(const struct salvage *s, const struct found_epoch *epoch,
+                        struct dump_bytes *record) {
+    const struct wire_interval *intervals = wire_epoch_intervals(bytes_of(s, epoch));
+    const uint32_t interval_count =
+        ((const struct wire_epoch_head *)bytes_of(s, epoch))->interval_count;
+    struct wire_record_head head = {.epoch_bytes = (uint16_t)epoch->length_bytes};
+    record->count = 0;
+    bool fits = dump_bytes_add(record, &head, sizeof head) &&
+                dump_bytes_add(record, bytes_of(s, epoch), epoch->length_bytes);
+    for (uint32_t i = 0; i < interval_count; i++) {
+        const struct wire_interval *interval = &intervals[(epoch->seq + i) % interval_count];
+        for (uint32_t n = 0; fits && n < interval->count; n++, head.body_count++) {
+            const struct wanted_body *body = find_wanted(s, interval->first_id + n);
+            const struct wire_record_body of = {body->id, (uint16_t)body->length_bytes};
+            fits = dump_bytes_add(record, &of, sizeof of) &&
+                   (!of.length_bytes ||
+                    dump_bytes_add(record, s->body_bytes.at + body->at, body->length_bytes));
+        }
+    }
+    if (!fits)
+        return MRN_ERR_NO_MEMORY;
+    head.record_bytes = (uint32_t)record->count;
+    memcpy(record->at, &head, sizeof head);
+    return s->request->write(s->request->context, record->at, record->count);
+}
+
+int salvage_read(const struct salvage_request *request) {
+    struct salvage s = {.request = request};
+    struct dump_bytes record = {0};
+    char text[JOURNAL_TEXT_BYTES];
+    int error = journal_follow_all(request->directory, find_epoch, &s, text);
+    if (!error)
+        error = choose_chain(&s);
+    if (!error)
+        error = list_bodies(&s);
+    if (!error && s.bodies.count)
+        error = journal_follow_all(request->directory, find_body, &s, text);
+    if (!error)
+        error = request->write(request->context, &s.head, sizeof s.head);
+    for (size_t i = 0; !error && i < s.sent_count; i++)
+        error = write_record(&s, chain_at(&s, i), &record);
+    dump_bytes_free(&record);
+    dump_bytes_free(&s.epochs);
+    dump_bytes_free(&s.epoch_bytes);
+    dump_bytes_free(&s.bodies);
+    dump_bytes_free(&s.body_bytes);
+    dump_bytes_free(&s.chain);
+    return error;
+}
