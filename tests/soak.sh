@@ -65,6 +65,7 @@ try secured_partition env SECURE=1 python3 "$here/cluster" drill partition
 soak idle idle --seconds 8 --limits
 soak rejoin_100mb rejoin --mib 96 --defaults --seconds 10 --epochs 2000
 soak bootstrap_1gib bootstrap --mib 1024 --kills 3 --interval 10
+soak random_damage random_damage --damages 200
 soak outside_scale outside_scale --calls 5000 --call-s 60 --flood 10000 --queued 15000 --outage-s 600
 # A hundredth of the orders and keyed calls, and a third of the deployments, so that two cores finish within an hour.
 soak year year --orders 20 --deployments 1 --busy-calls 43200 --memory-budget 256M

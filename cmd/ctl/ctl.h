@@ -113,6 +113,7 @@ int ctl_leader(const struct ctl_options *options);
 int ctl_epochs(const struct ctl_options *options);
 int ctl_top(const struct ctl_options *options);
 int ctl_term_base(const struct ctl_options *options);
+int ctl_accept_loss(const struct ctl_options *options);
 int ctl_upgrade(const struct ctl_options *options);
 /* By whose rules the cluster works, and whether it could go on to later ones. */
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]);

@@ -486,10 +486,22 @@ const struct ctl_command ctl_commands[] = {
      .sets = CTL_SET_NODES,
      .follows = CTL_FOLLOWS_ALL,
      .run = ctl_term_base},
+    {.name = "accept-loss",
+     .summary = "Resume a cluster that waits for lost data",
+     .description = "A cluster whose disks are damaged or rolled back stops while it may lack an "
+                    "acknowledged write. This command shows what is missing, and lets the nodes "
+                    "that respond continue without it. Those writes are then lost for good, even "
+                    "if a stopped node has them. Start all nodes first.",
+     .examples = {"accept-loss"},
+     .flags = {{.name = "--yes"}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_ALL,
+     .run = ctl_accept_loss},
     {.name = "verify",
      ARGUMENTS("DIR", 1, 1),
      .summary = "Check a node's journal",
-     .description = "Reads the journal in DIR without changing it, and reports any damage.",
+     .description = "Reads the journal in DIR without changing it, and reports any damage. From "
+                    "level 9, the node repairs such damage when it starts.",
      .examples = {"verify /var/lib/maroon/journal"},
      .flags = {{.name = "--json"}},
      .takes_paths = true,

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "runtime/deploy/waste.h"
 #include "runtime/internal.h"
 #include "runtime/tables/row_values.h"
 #include "runtime/tasks/tasks.h"
@@ -241,7 +242,7 @@ const char *runtime_check_by(const struct runtime *runtime, const struct runtime
     }
     const char *broken = runtime_growth_check(runtime);
     if (broken == NULL)
-        broken = runtime_row_values_check(runtime);
+        broken = runtime_row_values_check(runtime, runtime_waste_slots);
     if (broken == NULL)
         broken = tasks_check_head(runtime);
     if (broken == NULL)

@@ -145,14 +145,14 @@ static void check_application(struct checking *c, const struct row_application *
     }
 }
 
-const char *runtime_row_values_check(const struct runtime *runtime) {
+const char *runtime_row_values_check(const struct runtime *runtime, runtime_slots_walk *discarded) {
     struct checking c = {.invalid = false};
     for (uint32_t i = 0; i < runtime->rows.application_count; i++)
         check_application(&c, &runtime->rows.applications[i]);
     for (uint32_t i = 0; runtime->deployment != NULL && i < RUNTIME_CODES_MAX; i++)
         check_application(&c, &runtime->deployment->applications[i].rows);
     if (runtime->deployment != NULL)
-        runtime_waste_slots(runtime, check_blob, &c);
+        discarded(runtime, check_blob, &c);
     if (c.invalid)
         return "blobs: a row has an invalid slot";
     return runtime_row_blobs_check(&runtime->state, &runtime->rows.blobs, c.owned);

@@ -31,8 +31,11 @@ bool runtime_row_expand(const struct runtime *runtime, const struct schema_messa
 /* What all blobs count against state-bytes, garbage included. O(1). */
 uint64_t runtime_blobs_used_bytes(const struct runtime *runtime);
 
+typedef void runtime_slots_walk(const struct runtime *runtime,
+                                void (*visit)(void *user, struct schema_slot slot), void *user);
+
 /* Returns NULL if every slot is valid and every chunk has one owner or is garbage, or else what is
- * wrong. O(rows with slots + chunks). */
-const char *runtime_row_values_check(const struct runtime *runtime);
+ * wrong. `discarded` visits the slots of removed tables. O(rows with slots + chunks). */
+const char *runtime_row_values_check(const struct runtime *runtime, runtime_slots_walk *discarded);
 
 #endif

@@ -1,0 +1,49 @@
+/* accept-loss: ends the wait for data that no disk has any more (protocol.md §16). */
+#include <stdlib.h>
+#include <string.h>
+
+#include "ctl/ctl.h"
+#include "ctl/ctl_deploy.h"
+
+/* Prints what each node lacks. Returns whether the cluster waits for it. */
+static bool show_damage(const struct ctl_options *options, json_t *statuses[CTL_NODES_MAX]) {
+    bool is_damaged = false, is_serving = false;
+    for (int i = 0; i < options->node_count; i++) {
+        const char *damage = json_string_value(json_object_get(statuses[i], "damage"));
+        if (!statuses[i])
+            printf("%s does not respond; it may have what the others lack\n", options->nodes[i]);
+        else if (damage)
+            printf("node %s: %s\n", ctl_text(statuses[i], "node"), damage);
+        is_damaged |= damage != NULL;
+        is_serving |= statuses[i] && !damage && !strcmp(ctl_text(statuses[i], "role"), "leader");
+    }
+    if (is_damaged && !is_serving)
+        return true;
+    fprintf(stderr, "maroonctl: nothing was changed: %s\n",
+            is_damaged ? "the cluster has a leader, from which damaged nodes repair themselves"
+                       : "no node that responds waits for lost data");
+    return false;
+}
+
+static bool tell(const char *node) {
+    char *body = NULL;
+    const long status = ctl_http(node, "POST", "/v1/accept-loss", &body);
+    if (status != 202)
+        fprintf(stderr, "maroonctl: %s: HTTP status %ld %s\n", node, status, ctl_line(body));
+    free(body);
+    return status == 202;
+}
+
+int ctl_accept_loss(const struct ctl_options *options) {
+    json_t *statuses[CTL_NODES_MAX];
+    (void)ctl_statuses(options, statuses);
+    const bool is_agreed = show_damage(options, statuses) &&
+                           ctl_agreed(options, "Continue without these epochs and all later ones?");
+    bool is_done = is_agreed;
+    for (int i = 0; is_agreed && i < options->node_count; i++)
+        is_done &= !statuses[i] || tell(options->nodes[i]);
+    ctl_statuses_free(statuses);
+    if (is_done)
+        printf("the nodes continue with the newest log that they have\n");
+    return !is_done;
+}
