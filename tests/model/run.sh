@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the checkers and runs the lists below, one run at a time: about 20 minutes, under 6 GB.
-# usage: run.sh [bugs|readings|design|members|all] [DIRECTORY for programs and outputs, default build/model]    CXX (g++)
+# usage: run.sh [bugs|readings|design|members|repair|all] [DIRECTORY for programs and outputs, default build/model]    CXX (g++)
 # Every run has a limit of states (CAPPED: not exhaustive). Ends with status 1 when a run differs from what is expected.
 set -u
 cd "$(dirname "$0")" || exit 2
@@ -13,12 +13,13 @@ build() { # program, source and flags
     # shellcheck disable=SC2086
     ${CXX:-g++} -O3 -march=native -w -std=c++17 $2 -o "$out/$1" || exit 2
 }
-if [ "$what" != members ]; then
+if [ "$what" != members ] && [ "$what" != repair ]; then
     build check3 "check.cpp -DN=3"
     build check3m "check.cpp -DN=3 -DMEM"
     build check5m "check.cpp -DN=5 -DMEM"
 fi
 build members members.cpp
+build repair repair.cpp
 
 # name of the run (begins with its switch, if it has one) | program | arguments
 bugs='
@@ -127,6 +128,49 @@ PASS|N=4 T=2 E=2 C=1 from=012 to=123
 PASS|N=4 T=2 E=3 C=1 from=0 to=012 taker2=3 crasher=1
 PASS|N=4 T=3 E=2 C=1 from=012 to=123 taker2=1 taker3=3 crasher=2
 '
+# expected result | arguments of repair.cpp
+repair='
+FAIL|TORN_VOUCHES T=2 E=1 D=1
+FAIL|BOUND_IGNORED T=2 E=2 D=1
+FAIL|TOO_FEW_VOUCH T=2 E=1 D=1
+FAIL|WAIVER_WITHOUT_ALL T=2 E=1 D=1
+FAIL|WAIVER_BEFORE_SALVAGE T=2 E=2 D=2
+FAIL|NO_WAIVER T=1 E=1 P=2
+FAIL|NO_SALVAGE T=1 E=2 D=2
+FAIL|SALVAGE_IGNORES_ORDER SAFETY_ONLY T=3 E=1 P=2
+FAIL|SALVAGE_KEEPS_PROMISE T=2 E=1 P=1
+FAIL|SALVAGE_COMMITS MARKS T=1 E=1 P=1
+FAIL|END_DAMAGE_NOT_TORN T=2 E=2 D=1
+FAIL|TORN_ENDS_IN_SAME_TERM T=2 E=2 D=1
+FAIL|BOUND_ENDS_BY_SEQ SAFETY_ONLY T=3 E=2 D=1
+FAIL|BOUND_VOLATILE T=2 E=2 D=1 P=1
+FAIL|TORN_VOLATILE T=2 E=1 D=1 P=1
+FAIL|RECOVERED_STALE T=2 E=1 D=1
+FAIL|RECOVERED_OLDER_TERM T=3 E=1 D=1
+FAIL|PUBLISHED_IGNORED T=2 E=1 R=1
+FAIL|PUBLISHED_BY_SEQ T=3 E=1 R=1
+FAIL|RECOVERED_SETS_BOUND T=1 E=1 P=2
+FAIL|CHAIN_FROM_SOURCE_ALONE T=3 E=1 D=2
+FAIL|CHAIN_FROM_SOURCE_ALONE SAFETY_ONLY T=3 E=1 D=2
+FAIL|FRUITLESS_IN_ANY_TERM T=2 E=2 D=2
+FAIL|PROMISE_FROM_DISK_ALONE T=2 E=1 R=1
+FAIL|SKIPPED_DELETED_WITH_REPAIR T=3 E=1 D=3 J=2
+FAIL|LATE_COPIES_COUNT T=2 E=1 D=2
+FAIL|ANY_BOUNDS T=1 E=1 D=2
+PASS|N=1 T=3 E=3 P=3 D=3
+PASS|ANY_BOUNDS T=3 E=1 P=3
+PASS|ANY_BOUNDS T=2 E=2 P=4
+PASS|T=3 E=1 D=2
+PASS|T=3 E=2 D=1
+PASS|T=2 E=2 D=2
+PASS|T=2 E=2 D=1 P=1
+PASS|T=1 E=3 D=3
+PASS|MARKS T=2 E=2 D=1
+PASS|MARKS T=1 E=2 D=2 P=1
+PASS|T=3 E=1 R=2
+PASS|T=2 E=2 R=1 D=1
+PASS|N=5 T=2 E=1 D=1 P=1
+'
 different=0
 go() { # expected result, list
     while IFS='|' read -r name program arguments; do
@@ -154,22 +198,23 @@ go() { # expected result, list
 $2
 EOF_LIST
 }
-go_members() {
+go_program() { # program, list
     while IFS='|' read -r expected arguments; do
         [ -n "$expected" ] || continue
         # shellcheck disable=SC2086
-        result=$("$out/members" $arguments | tail -n 1)
+        result=$("$out/$1" $arguments | tail -n 1)
         printf '%-82s %s\n' "$arguments" "$result"
         if [ "${result%%:*}" != "$expected" ]; then
             echo "    expected $expected"
             different=1
         fi
     done <<EOF_LIST
-$members
+$2
 EOF_LIST
 }
 case $what in bugs | all) echo "== planted bugs: each must FAIL" && go FAIL "$bugs" ;; esac
 case $what in readings | all) echo "== readings that an earlier wording permitted: each must FAIL" && go FAIL "$readings" ;; esac
 case $what in design | all) echo "== the design: each must PASS" && go PASS "$design" ;; esac
-case $what in members | all) echo "== membership: each planted bug must FAIL, the design must PASS" && go_members ;; esac
+case $what in members | all) echo "== membership: each planted bug must FAIL, the design must PASS" && go_program members "$members" ;; esac
+case $what in repair | all) echo "== damaged storage: each planted bug must FAIL, the design must PASS" && go_program repair "$repair" ;; esac
 exit $different
