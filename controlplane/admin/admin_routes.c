@@ -122,7 +122,7 @@ static enum MHD_Result get_salvage(struct admin *admin, struct admin_request *re
                                    "after must be a number, and hash 64 hexadecimal digits");
     if (!admin->setup.stretches)
         return admin_reply_message(request->connection, MHD_HTTP_NOT_FOUND, "no such epochs here");
-    stretches_salvage(admin->setup.stretches, seq, &hash, stretch_answered, request);
+    stretches_salvage(admin->setup.stretches, seq, &hash, "", stretch_answered, request);
     return await_stretch(request);
 }
 

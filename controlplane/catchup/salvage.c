@@ -57,11 +57,22 @@ static bool on_data(void *context, const char *bytes, size_t count) {
     return io_write_all(salvage->fd, bytes, count);
 }
 
+static void on_joined(void *context, int error, const char *path, uint64_t seq) {
+    if (error == MRN_ERR_NOT_FOUND)
+        answer(context, 0); /* with the peer's file */
+    else
+        on_read(context, error, path, seq);
+}
+
 static void on_done(void *context, const struct http_answer *response) {
-    answer(context, response->error           ? response->error
-                    : response->status == 200 ? 0
-                    : response->status == 404 ? MRN_ERR_NOT_FOUND
-                                              : MRN_ERR_UNAVAILABLE);
+    struct salvage *salvage = context;
+    if (!response->error && response->status == 200)
+        stretches_salvage(salvage->stretches, salvage->after_seq, &salvage->after_hash,
+                          salvage->answer.text, on_joined, salvage);
+    else
+        answer(salvage, response->error           ? response->error
+                        : response->status == 404 ? MRN_ERR_NOT_FOUND
+                                                  : MRN_ERR_UNAVAILABLE);
 }
 
 static int fetch(struct salvage *salvage, const struct mailbox_up *message) {
@@ -90,9 +101,11 @@ void salvage_begin(struct salvage *salvage, const struct mailbox_up *message) {
     snprintf(salvage->answer.text, sizeof salvage->answer.text, "%.230s/tmp/restore-salvage",
              salvage->config->data_dir);
     if (message->peer == salvage->config->node_index) {
-        stretches_salvage(salvage->stretches, message->seq, &message->hash, on_read, salvage);
+        stretches_salvage(salvage->stretches, message->seq, &message->hash, "", on_read, salvage);
         return;
     }
+    salvage->after_seq = message->seq;
+    salvage->after_hash = message->hash;
     const int error = fetch(salvage, message);
     if (error)
         answer(salvage, error);

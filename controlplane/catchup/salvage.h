@@ -1,5 +1,5 @@
 /* salvage: gets the dataplane what one journal can add to its log (protocol.md §16): this node's own,
- * or a peer's through GET /v1/salvage.
+ * or a peer's through GET /v1/salvage, joined with what this node's journal has beyond it.
  *
  *   UP_SALVAGE --> data_dir/tmp/restore-salvage --> DOWN_SALVAGE, exactly once
  *
@@ -23,6 +23,8 @@ struct salvage {
     struct peer_request request;
     bool is_fetching;
     int fd;
+    uint64_t after_seq;
+    struct wire_hash after_hash;
     struct mailbox_down answer; /* its text is the path */
 };
 

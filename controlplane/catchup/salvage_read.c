@@ -31,7 +31,7 @@ struct salvage {
     struct dump_bytes epochs, epoch_bytes; /* the first: struct found_epoch */
     struct dump_bytes bodies, body_bytes;  /* the first: struct wanted_body, by id */
     struct dump_bytes chain;               /* indexes of epochs, from the last to the first */
-    struct wire_salvage head;
+    struct wire_salvage head, offered;
     size_t sent_count; /* of the chain's first epochs */
 };
 
@@ -49,31 +49,37 @@ static bool is_stopped(const struct salvage *s) {
 
 /* ---- epochs ---- */
 
-static int find_epoch(void *context, enum journal_kind kind, uint64_t place, const uint8_t *bytes,
-                      uint32_t length_bytes) {
-    struct salvage *s = context;
-    struct found_epoch epoch = {.at = s->epoch_bytes.count, .parent = NONE};
-    struct wire_epoch_head head;
-    (void)place;
-    if (is_stopped(s))
-        return MRN_ERR_CLOSED;
-    if (kind != JOURNAL_EPOCH || length_bytes < sizeof epoch.commit_seq + sizeof head)
+static int add_epoch(struct salvage *s, uint64_t commit_seq, const uint8_t *bytes,
+                     uint32_t length_bytes) {
+    const struct wire_epoch_head *head = (const void *)bytes;
+    if (wire_epoch_check(bytes, length_bytes) != WIRE_DROP_NONE ||
+        head->seq <= s->request->after_seq ||
+        head->seq - s->request->after_seq > EPOCHS_MIN + s->request->bytes_max / EPOCH_COST_BYTES)
         return 0;
-    memcpy(&epoch.commit_seq, bytes, sizeof epoch.commit_seq);
-    bytes += sizeof epoch.commit_seq;
-    epoch.length_bytes = length_bytes - (uint32_t)sizeof epoch.commit_seq;
-    memcpy(&head, bytes, sizeof head);
-    if (head.seq <= s->request->after_seq ||
-        head.seq - s->request->after_seq > EPOCHS_MIN + s->request->bytes_max / EPOCH_COST_BYTES ||
-        wire_epoch_check(bytes, epoch.length_bytes) != WIRE_DROP_NONE)
-        return 0;
-    epoch.seq = head.seq;
-    epoch.term = head.term;
-    epoch.hash = wire_hash_blake2b(bytes, epoch.length_bytes);
-    return dump_bytes_add(&s->epoch_bytes, bytes, epoch.length_bytes) &&
+    const struct found_epoch epoch = {.seq = head->seq,
+                                      .term = head->term,
+                                      .commit_seq = commit_seq,
+                                      .hash = wire_hash_blake2b(bytes, length_bytes),
+                                      .at = s->epoch_bytes.count,
+                                      .length_bytes = length_bytes,
+                                      .parent = NONE};
+    return dump_bytes_add(&s->epoch_bytes, bytes, length_bytes) &&
                    dump_bytes_add(&s->epochs, &epoch, sizeof epoch)
                ? 0
                : MRN_ERR_NO_MEMORY;
+}
+
+static int find_epoch(void *context, enum journal_kind kind, uint64_t place, const uint8_t *bytes,
+                      uint32_t length_bytes) {
+    uint64_t commit_seq;
+    (void)place;
+    if (is_stopped(context))
+        return MRN_ERR_CLOSED;
+    if (kind != JOURNAL_EPOCH || length_bytes < sizeof commit_seq + sizeof(struct wire_epoch_head))
+        return 0;
+    memcpy(&commit_seq, bytes, sizeof commit_seq);
+    return add_epoch(context, commit_seq, bytes + sizeof commit_seq,
+                     length_bytes - (uint32_t)sizeof commit_seq);
 }
 
 /* Of the records of one epoch, that with the greatest commit_seq comes first. */
@@ -113,6 +119,10 @@ static const struct found_epoch *connect_epochs(struct salvage *s, size_t count)
     return latest;
 }
 
+static bool is_above(uint64_t term, uint64_t seq, const struct wire_salvage *chain) {
+    return term != chain->last_term ? term > chain->last_term : seq > chain->last_seq;
+}
+
 /* Other branches were replaced, even if their terms are greater. A record's commit_seq is about the
  * log that ends in it, so only those of the chain count. */
 static int choose_chain(struct salvage *s) {
@@ -124,9 +134,7 @@ static int choose_chain(struct salvage *s) {
         epoch->is_current =
             epoch->parent != NONE && (!memcmp(&epoch->hash, &latest->hash, sizeof epoch->hash) ||
                                       epoch_at(s, epoch->parent)->is_current);
-        if (epoch->is_current &&
-            (epoch->term > s->head.last_term ||
-             (epoch->term == s->head.last_term && epoch->seq > s->head.last_seq))) {
+        if (epoch->is_current && is_above(epoch->term, epoch->seq, &s->head)) {
             last = i;
             s->head = (struct wire_salvage){.last_term = epoch->term, .last_seq = epoch->seq};
         }
@@ -138,7 +146,7 @@ static int choose_chain(struct salvage *s) {
         if (!dump_bytes_add(&s->chain, &i, sizeof i))
             return MRN_ERR_NO_MEMORY;
     }
-    return last == NONE ? MRN_ERR_NOT_FOUND : 0;
+    return is_above(s->head.last_term, s->head.last_seq, &s->offered) ? 0 : MRN_ERR_NOT_FOUND;
 }
 
 static const struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
@@ -181,26 +189,62 @@ static int list_bodies(struct salvage *s) {
     return 0;
 }
 
-/* The newest record of an id wins. The requester checks it against the epoch's digest. */
+/* The last one of an id wins. The requester checks it against the epoch's digest. */
+static int add_body(struct salvage *s, uint64_t id, const uint8_t *bytes, uint32_t length_bytes) {
+    struct wanted_body *body = length_bytes ? find_wanted(s, id) : NULL;
+    if (!body)
+        return 0;
+    body->at = s->body_bytes.count;
+    body->length_bytes = length_bytes;
+    return dump_bytes_add(&s->body_bytes, bytes, length_bytes) ? 0 : MRN_ERR_NO_MEMORY;
+}
+
 static int find_body(void *context, enum journal_kind kind, uint64_t place, const uint8_t *bytes,
                      uint32_t length_bytes) {
-    struct salvage *s = context;
     uint64_t id;
     (void)place;
-    if (is_stopped(s))
+    if (is_stopped(context))
         return MRN_ERR_CLOSED;
     if (kind != JOURNAL_BODY || length_bytes < sizeof id ||
         length_bytes - sizeof id > WIRE_BODY_MAX_BYTES)
         return 0;
     memcpy(&id, bytes, sizeof id);
-    struct wanted_body *body = find_wanted(s, id);
-    if (!body)
+    return add_body(context, id, bytes + sizeof id, length_bytes - (uint32_t)sizeof id);
+}
+
+/* ---- the offer ---- */
+
+static int add_offered_epoch(struct salvage *s, const struct wire_record *record) {
+    const uint64_t commit_seq = s->offered.commit_seq;
+    return add_epoch(s, record->seq < commit_seq ? record->seq : commit_seq, record->epoch,
+                     record->epoch_bytes);
+}
+
+static int add_offered_bodies(struct salvage *s, const struct wire_record *record) {
+    const uint8_t *at = record->bodies;
+    int error = 0;
+    for (uint32_t i = 0; !error && i < record->body_count; i++) {
+        struct wire_record_body body;
+        const uint8_t *bytes = wire_record_body_next(&at, &body);
+        error = add_body(s, body.id, bytes, body.length_bytes);
+    }
+    return error;
+}
+
+static int read_offer(struct salvage *s, int (*add)(struct salvage *, const struct wire_record *)) {
+    const struct salvage_request *request = s->request;
+    struct wire_record record;
+    int error = 0;
+    if (request->offer_bytes < sizeof s->offered)
         return 0;
-    body->at = s->body_bytes.count;
-    body->length_bytes = length_bytes - (uint32_t)sizeof id;
-    return dump_bytes_add(&s->body_bytes, bytes + sizeof id, body->length_bytes)
-               ? 0
-               : MRN_ERR_NO_MEMORY;
+    memcpy(&s->offered, request->offer, sizeof s->offered);
+    for (size_t at = sizeof s->offered; !error && at < request->offer_bytes;) {
+        const int64_t length =
+            wire_record_next(request->offer + at, request->offer_bytes - at, &record);
+        error = length < 0 ? (int)length : add(s, &record);
+        at += (size_t)length;
+    }
+    return error;
 }
 
 /* ---- the output ---- */
@@ -235,13 +279,17 @@ int salvage_read(const struct salvage_request *request) {
     struct salvage s = {.request = request};
     struct dump_bytes record = {0};
     char text[JOURNAL_TEXT_BYTES];
-    int error = journal_follow_all(request->directory, find_epoch, &s, text);
+    int error = read_offer(&s, add_offered_epoch);
+    if (!error)
+        error = journal_follow_all(request->directory, find_epoch, &s, text);
     if (!error)
         error = choose_chain(&s);
     if (!error)
         error = list_bodies(&s);
     if (!error && s.bodies.count)
         error = journal_follow_all(request->directory, find_body, &s, text);
+    if (!error)
+        error = read_offer(&s, add_offered_bodies);
     if (!error)
         error = request->write(request->context, &s.head, sizeof s.head);
     for (size_t i = 0; !error && i < s.sent_count; i++)

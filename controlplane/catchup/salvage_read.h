@@ -4,6 +4,9 @@
  * that continues that log, then for their bodies. The output is a struct wire_salvage, then records
  * (proto/wire_record.h).
  *
+ * An *offer* is such an output from another journal. It may bridge a hole in this one, so the chain is
+ * then formed from both, and counts only if it ends above the offer.
+ *
  * Threads: any. Blocks on the disk. Memory: at most about `bytes_max`.
  * Errors: NOT_FOUND (nothing continues the log), NO_MEMORY, those of journal_follow, and what `write`
  * returns. */
@@ -18,6 +21,8 @@ struct salvage_request {
     const char *directory; /* of the journal */
     uint64_t after_seq;
     struct wire_hash after_hash;
+    const uint8_t *offer; /* untrusted; may be NULL */
+    size_t offer_bytes;
     uint64_t bytes_max;       /* beyond this, the requester must ask again */
     const _Atomic bool *stop; /* ends the reading with CLOSED; may be NULL */
     int (*write)(void *context, const void *bytes, size_t count);

@@ -34,7 +34,7 @@ struct job {
     void *context;
     int error;
     uint64_t seq, bytes;
-    char path[512], text[DUMP_TEXT_BYTES];
+    char path[512], offer_path[512], text[DUMP_TEXT_BYTES];
 };
 
 struct stretches {
@@ -137,15 +137,36 @@ static int write_bytes(void *context, const void *bytes, size_t count) {
     return result == ENOUGH ? 0 : result;
 }
 
+static int map_offer(const char *path, struct salvage_request *request) {
+    struct stat status;
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    void *offer = fd < 0 || fstat(fd, &status)
+                      ? MAP_FAILED
+                      : mmap(NULL, (size_t)status.st_size, PROT_READ, MAP_PRIVATE, fd, 0);
+    const int error = offer == MAP_FAILED ? files_failed(path, "read") : 0;
+    if (fd >= 0)
+        close(fd);
+    if (!error) {
+        request->offer = offer;
+        request->offer_bytes = (size_t)status.st_size;
+    }
+    return error;
+}
+
 static int read_salvage(struct stretches *s, struct writing *w) {
-    const struct salvage_request request = {.directory = s->journal.directory,
-                                            .after_seq = w->job->after_seq,
-                                            .after_hash = w->job->to_hash,
-                                            .bytes_max = s->setup.bytes_max,
-                                            .stop = &s->stop,
-                                            .write = write_bytes,
-                                            .context = w};
-    return s->setup.journal ? salvage_read(&request) : MRN_ERR_NOT_FOUND;
+    struct salvage_request request = {.directory = s->journal.directory,
+                                      .after_seq = w->job->after_seq,
+                                      .after_hash = w->job->to_hash,
+                                      .bytes_max = s->setup.bytes_max,
+                                      .stop = &s->stop,
+                                      .write = write_bytes,
+                                      .context = w};
+    int error = *w->job->offer_path ? map_offer(w->job->offer_path, &request) : 0;
+    if (!error)
+        error = s->setup.journal ? salvage_read(&request) : MRN_ERR_NOT_FOUND;
+    if (request.offer)
+        (void)munmap((void *)(uintptr_t)request.offer, request.offer_bytes);
+    return error;
 }
 
 static void do_job(struct stretches *s, struct job *job) {
@@ -229,12 +250,14 @@ void stretches_want(struct stretches *s, uint64_t after_seq, uint64_t to_seq,
 }
 
 void stretches_salvage(struct stretches *s, uint64_t after_seq, const struct wire_hash *after_hash,
-                       stretches_ready ready, void *context) {
-    put(s, &(struct job){.after_seq = after_seq,
-                         .to_hash = *after_hash,
-                         .is_salvage = true,
-                         .ready = ready,
-                         .context = context});
+                       const char *offer_path, stretches_ready ready, void *context) {
+    struct job job = {.after_seq = after_seq,
+                      .to_hash = *after_hash,
+                      .is_salvage = true,
+                      .ready = ready,
+                      .context = context};
+    snprintf(job.offer_path, sizeof job.offer_path, "%s", offer_path);
+    put(s, &job);
 }
 
 void stretches_lost(int error) {

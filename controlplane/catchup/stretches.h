@@ -41,9 +41,10 @@ void stretches_destroy(struct stretches *stretches);
 void stretches_want(struct stretches *stretches, uint64_t after_seq, uint64_t to_seq,
                     const struct wire_hash *to_hash, stretches_ready ready, void *context);
 
-/* The same for salvage_read. `seq` is 0. */
+/* The same for salvage_read. `offer_path` names a file, or is "". `seq` is 0. */
 void stretches_salvage(struct stretches *stretches, uint64_t after_seq,
-                       const struct wire_hash *after_hash, stretches_ready ready, void *context);
+                       const struct wire_hash *after_hash, const char *offer_path,
+                       stretches_ready ready, void *context);
 
 /* A trail ended while a peer may have needed it: says so. */
 void stretches_lost(int error);

@@ -122,7 +122,10 @@ static void follower_tick(struct replica *r) {
 
 void replica_lead_key(struct replica *r, uint64_t revision, uint64_t term, uint8_t node,
                       bool ours) {
-    (void)term;
+    /* A volume that was rolled back may have lost its promise to the key's holder (§16). */
+    if (!r->election.key_known && r->config.durable && r->promised_term &&
+        r->promised_term + 1 < term && !r->amnesiac)
+        replica_lead_raise_promise(r, term - 1, REPLICA_NODE_NONE, 0);
     r->election.key_known = true;
     r->election.key_revision = node == REPLICA_NODE_NONE ? 0 : revision;
     r->election.key_ours = ours;
