@@ -179,7 +179,7 @@ static bool start_again(struct collecting *c) {
 static int window_put(struct collecting *c, const uint8_t *epoch, uint32_t length_bytes) {
     uint64_t seq = ((const struct wire_epoch_head *)epoch)->seq;
     if (c->next && seq < c->next && c->passed)
-        return 0;                                        /* settled */
+        return 0; /* settled */
     if (c->next && !continues(c, (const void *)epoch) && start_again(c))
         return MRN_ERR_NOT_FOUND; /* a snapshot was restored in between */
     if (!c->next || seq < c->next) {

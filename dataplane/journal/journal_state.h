@@ -38,7 +38,7 @@ struct journal {
     /* What blocks and the store say is stable. It lags `stable` only until the first write after a
      * torn tail, which must not look like lost stable records. */
     uint64_t declared;
-    uint64_t marked;       /* greatest stable position written down */
+    uint64_t marked; /* greatest stable position written down */
     uint64_t yielded_ns;
     uint64_t active_ns;                    /* when a record was last appended or became stable */
     uint64_t segment, segment_begin;       /* in use; oldest kept */

@@ -52,8 +52,9 @@
  *     1. read the journal once: per range, up to which offset do its epochs name bodies, and which
  *        were dropped from memory later? Is there a promise? (no promise, and not in genesis:
  *        `amnesiac`)
- *     2. replica_init; the newest complete snapshot by RESTORE_RANGE and RESTORED, if there is one;
- *     3. step the records in their order: REPLAY_PROMISE; REPLAY_COMMIT; REPLAY_EPOCH with the
+ *     2. replica_init; REPLAY_PROMISE, with the node's damage (protocol.md §16); the newest intact
+ *        snapshot by RESTORE_RANGE and RESTORED, if there is one;
+ *     3. step the records in their order, up to the first hole: REPLAY_COMMIT; REPLAY_EPOCH with the
  *        commit_seq that it holds; REPLAY_BODY of bodies below what their range's epochs name, each
  *        in a slot of its own as in a BODY event, but for those that a later DROP record says to
  *        have left memory (dataplane/stages/replay_plan.h): with them a replay may need more slots
@@ -484,7 +485,7 @@ struct replica_facts {
     struct replica_damage damage;
     uint64_t
         missing_seq; /* a published epoch that this node's last election did not find; 0: none */
-    bool lost; /* so many memories are gone that no recovery can gather its answers (§7) */
+    bool lost;       /* so many memories are gone that no recovery can gather its answers (§7) */
 };
 void replica_facts(const struct replica *replica, struct replica_facts *ret_facts);
 

@@ -42,6 +42,13 @@ void stage_ask_control(struct stage *s, const struct replica_action *a) {
         stage_fail(s, MRN_ERR_FULL, "the control plane does not take messages");
 }
 
+void stage_ask_salvage(struct stage *s, const struct replica_action *a) {
+    struct mailbox_up up = {.kind = MAILBOX_UP_SALVAGE, .peer = a->peer, .seq = a->seq};
+    memcpy(&up.hash, a->tail, sizeof up.hash);
+    if (mailbox_send_up(s->setup.mailbox, &up))
+        stage_fail(s, MRN_ERR_FULL, "the control plane does not take messages");
+}
+
 void stage_tell_verdict(struct stage *s, const struct replica_action *a) {
     struct mailbox_up up = {.kind = MAILBOX_UP_MEMBERS_VERDICT,
                             .nonce = a->token,

@@ -67,13 +67,6 @@ void stage_learn_begin(struct stage *s, uint8_t peer, const char *path) {
         tell(s, MRN_ERR_IO, 0);
 }
 
-void stage_ask_salvage(struct stage *s, const struct replica_action *a) {
-    struct mailbox_up up = {.kind = MAILBOX_UP_SALVAGE, .peer = a->peer, .seq = a->seq};
-    memcpy(&up.hash, a->tail, sizeof up.hash);
-    if (mailbox_send_up(s->setup.mailbox, &up))
-        stage_fail(s, MRN_ERR_FULL, "the control plane does not take messages");
-}
-
 void stage_salvage_begin(struct stage *s, const struct mailbox_down *down) {
     struct learn *l = &s->gossip.learn;
     if (!*down->text || l->bytes || !map_file(s, down->node, down->text)) {

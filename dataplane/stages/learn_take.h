@@ -15,7 +15,7 @@ struct learn_shell {
     void *context;
     const struct replica *replica;
     uint32_t log_epochs;
-    uint8_t peer; /* whose journal it is */
+    uint8_t peer;                       /* whose journal it is */
     const struct wire_salvage *salvage; /* NULL: the records are committed and complete */
     void (*step)(void *context, struct replica_event *event);
     /* Puts a body into a slot; false when there is none. */

@@ -76,6 +76,25 @@ groups:
         annotations:
           summary: The audit log cannot be written
           runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonDiskDamaged
+        expr: maroon_alarm{alarm="disk_damaged"} == 1 or increase(maroon_storage_damage_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The disk has damaged data
+          runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonNodeUnderRepair
+        expr: maroon_alarm{alarm="node_under_repair"} == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: A node cannot repair its log
+          runbook: docs/reference/alarms.md#dumps-and-the-journal
+      - alert: MaroonPublishedEpochMissing
+        expr: maroon_alarm{alarm="published_epoch_missing"} == 1
+        labels: {severity: critical}
+        annotations:
+          summary: The running voters lack a committed epoch
+          runbook: docs/reference/alarms.md#dumps-and-the-journal
       - alert: MaroonJournalFull
         expr: maroon_alarm{alarm="journal_full"} == 1
         for: 1m

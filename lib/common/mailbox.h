@@ -313,8 +313,8 @@ struct mailbox_facts {
     uint64_t peer_silence_us[WIRE_NODES_MAX]; /* since its last frame; UINT64_MAX: never heard */
     uint32_t peer_path_bytes[WIRE_NODES_MAX]; /* IP packets so long reach it; 0: not known */
     uint32_t range_count, ranges_retired;
-    bool ranges_full; /* no further one can be opened */
-    struct {          /* protocol.md §16 */
+    bool ranges_full;         /* no further one can be opened */
+    struct {                  /* protocol.md §16 */
         uint64_t bound_seq;   /* the node lacks epochs up to here; 0: none for certain */
         uint64_t missing_seq; /* published, and its last election did not find it; 0: none */
         bool is_torn;

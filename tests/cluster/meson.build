@@ -66,7 +66,7 @@ foreach name, scenario : {
   'crash_checks': ['consensus/crash_checks.py', 120, []],
   'diverge': ['consensus/diverge.py', 180, []],
   'failover': ['consensus/failover.py', 180, ['--rounds', '3']],
-  'journal_damage': ['storage/journal_damage.py', 180, []],
+  'journal_damage': ['storage/journal_damage.py', 400, []],
   'random_damage': ['storage/random_damage.py', 400, []],
   'exactly_once': ['consensus/exactly_once.py', 180, []],
   'callers': ['security/callers.py', 900, []],

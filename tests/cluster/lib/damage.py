@@ -12,7 +12,7 @@ def segments(data: Path) -> list[Path]:
 
 
 def snapshots(data: Path) -> list[Path]:
-    return sorted(path for path in (data / "snapshots").iterdir() if path.suffix in (".snap", ".delta"))
+    return sorted(path for kind in ("snapshot", "delta") for path in (data / "snapshots").glob(f"{kind}-*") if not path.suffix)
 
 
 def record_blocks(data: Path) -> list[tuple[Path, int]]:

@@ -1,142 +1,191 @@
-"""What happens to a disk while its node is down, through real nodes: a torn tail is cut, a bit that flipped in the middle and a
-segment that is missing are refused with file and offset, by the node and by `maroonctl verify` alike. The others go on. With
-an empty directory the node has no memory, recovers from its peers, and holds the same state again."""
+"""Damaged disks, through real nodes. The cluster repairs itself while a good copy exists, and says so. Otherwise it stops and names
+what is missing, until the copy returns or an operator accepts the loss."""
 import re
-import struct
-import subprocess
-import time
+import shutil
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import damage, maroonctl, scenario
 from lib.process import wait_until
 
-BLOCK = 4096
-KEYS = {"durability": "disk", "segment-bytes": 1 << 18, "snapshot-bytes": 1 << 40}
-REBUILD = "rebuild this node from its peers in an empty directory"
-VICTIM = 2
+KEYS = {"segment-bytes": 1 << 18}
+NODES = range(3)
 
 
-def journal_of(cluster):
-    return next(path.parent for path in (cluster.workdir / f"n{VICTIM}.data").rglob("store") if path.is_file())
+class Bank:
+    """A cluster, and the sum of its acknowledged deposits."""
+
+    def __init__(self, cluster):
+        self.cluster = cluster
+        self.total = 0
+        self.loads = 0
+
+    def data(self, index):
+        return self.cluster.workdir / f"n{index}.data"
+
+    def fill(self, segments):
+        """Deposits until each journal has grown by so many segments."""
+        self.loads += 1
+        goal = self.cluster.metric(0, "maroon_log_bytes") + segments * KEYS["segment-bytes"]
+        load = self.cluster.start_load(seconds=600, connections=8, timeout=300, first_account=1000 * self.loads, seed=self.loads)
+        wait_until(lambda: self.cluster.metric(0, "maroon_log_bytes") > goal, 300, "the journal grows")
+        self.total += load.end()["deposited"]
+        self.cluster.wait_equal(120)
+
+    def deposit(self, amount):
+        wait_until(lambda: self.cluster.bank("Deposit", {"account": 1, "amount": amount}, timeout=5,
+                                             headers={"Idempotency-Key": f"deposit-{self.total}"}).status == 200, 120, "a deposit")
+        self.total += amount
+
+    def kill(self, *indexes):
+        for index in indexes:
+            self.cluster.nodes[index].kill()
+
+    def start(self, *indexes):
+        for index in indexes:
+            self.cluster.nodes[index].start()
+
+    def wait_alarm(self, indexes, pattern):
+        def found():
+            return [alarm for index in indexes for alarm in self.cluster.status(index)["alarms"] if re.search(pattern, alarm)]
+        print(wait_until(found, 120, f"an alarm: {pattern}", alive=[self.cluster.nodes[index] for index in indexes])[0], flush=True)
+
+    def wait_repair(self, index, file="journal"):
+        def repaired():
+            metrics = self.cluster.metrics(index)
+            return metrics[f'maroon_storage_damage_total{{file="{file}"}}'] == metrics[f'maroon_storage_repairs_total{{file="{file}"}}'] > 0
+        wait_until(repaired, 180, f"n{index} counts a repair of its {file}", alive=[self.cluster.nodes[index]])
+
+    def check(self):
+        self.deposit(1)
+        for index in range(len(self.cluster.nodes)):
+            self.cluster.wait_executed(index)
+            wait_until(lambda index=index: self.cluster.status(index)["damage"] is None, 120, f"n{index} lacks nothing")
+        self.cluster.wait_equal(120)
+        assert self.cluster.total() == self.total
 
 
-def verify(directory):
-    return subprocess.run([str(c.absolute(c.CTL)), "verify", str(directory)], capture_output=True, text=True, timeout=120)
+def verify(bank, index, status):
+    return maroonctl.run("verify", bank.data(index) / "journal", status=status)
 
 
-def stop(cluster):
-    cluster.nodes[VICTIM].kill()
-    directory = journal_of(cluster)
-    segments = sorted(path for path in directory.iterdir() if path.name.startswith("segment-"))
-    return directory, segments
+def block_with(bank, index, amount):
+    """The block with the body of this deposit."""
+    body = bytes([8, 1, 16, amount & 127 | 128, amount >> 7])  # in protobuf
+    return next(block for block in reversed(damage.record_blocks(bank.data(index))) if body in damage.read(*block))
 
 
-def refused(cluster, directory, expected):
-    """Neither the node nor maroonctl takes this journal, and both say the same."""
-    told = verify(directory)
-    assert told.returncode == 1 and re.search(expected, told.stderr), told
-    node = cluster.nodes[VICTIM].start()
-    wait_until(lambda: not node.alive(), 60, "the node refuses its journal")
-    assert node.popen.returncode == 1, node.popen.returncode
-    log = node.tail()
-    assert re.search(expected, log), log
-    print([line for line in log.splitlines() if re.search(expected, line)][-1], flush=True)
+def one_hole_each(bank):
+    """No journal is whole, so there is no leader to repair from."""
+    bank.kill(*NODES)
+    for index in NODES:
+        blocks = damage.record_blocks(bank.data(index))
+        path, offset = blocks[len(blocks) * (index + 1) // 4]
+        damage.flip(path, offset + 24)
+        assert f"file {path.name}, offset {offset}: bad block" in verify(bank, index, 1).stderr
+    bank.start(*NODES)
+    for index in NODES:
+        bank.wait_repair(index)
+    bank.check()
+    assert "nothing was changed" in bank.cluster.try_ctl("accept-loss", "--yes").stderr
 
 
-def back(cluster):
-    cluster.nodes[VICTIM].start()
-    cluster.wait_node_ready(VICTIM)
-    cluster.wait_equal(60)
+def scrub(bank):
+    """A running node replaces the damaged part, so it survives the loss of both other copies."""
+    bank.cluster.restart(2)
+    bank.fill(2)
+    path, offset = damage.record_blocks(bank.data(2))[-40]
+    damage.flip(path, offset + 100)
+    bank.wait_repair(2)
+    bank.kill(*NODES)
+    verify(bank, 2, 0)
+    for index in (0, 1):
+        for path in damage.segments(bank.data(index)):
+            path.unlink()
+    bank.start(*NODES)
+    bank.check()
 
 
-def positions(directory):
-    told = verify(directory)
-    assert told.returncode == 0, told
-    return tuple(int(re.search(pattern, told.stdout).group(1)) for pattern in (
-        r"positions +\d+ to (\d+)", r"known stable below +(\d+)"))
+def damaged_snapshot(bank):
+    bank.kill(2)
+    path = damage.snapshots(bank.data(2))[-1]
+    damage.flip(path, path.stat().st_size // 2)
+    bank.start(2)
+    bank.wait_repair(2, "snapshot")
+    bank.check()
+    wait_until(lambda: not list(bank.data(2).glob("snapshots/*.damaged")), 120, "the damaged files are deleted")
 
 
-def torn_tail(cluster):
-    """The last written block is half there, and nothing says that it was stable. False when something does: the store file, which is
-    written with each new segment, or the note that a journal makes when it rests. Then it would be damage."""
-    directory, segments = stop(cluster)
-    before, floor = positions(directory)
-    used = [path for path in segments if path.read_bytes()[BLOCK:].strip(b"\0")]
-    data = bytearray(used[-1].read_bytes())
-    last = max(at for at in range(BLOCK, len(data), BLOCK) if data[at:at + BLOCK].strip(b"\0"))
-    first, used_bytes, first_offset = struct.unpack_from("<8xQ12xHH", data, last)  # docs/internals/journal-format.md
-    first -= first_offset > 0  # it goes on with a record
-    if not used_bytes or first < floor:
-        print(f"the last block, from position {first} on, is known to be stable below {floor}: once more", flush=True)
-        back(cluster)
-        return False
-    half = last + len(bytes(data[last:last + BLOCK]).rstrip(b"\0")) // 2
-    data[half:last + BLOCK] = bytes(last + BLOCK - half)
-    used[-1].write_bytes(data)
-    after, floor = positions(directory)
-    assert floor <= after < before, (floor, after, before)
-    where = f"file {used[-1].name}, offset {last}"
-    told = verify(directory).stdout.splitlines()[-1]
-    assert re.fullmatch(rf"journal {directory}: good: \d+ records at positions \d+ to {after} \(exclusive\), \d+ segments, "
-                        rf"stable below {floor}; torn tail: {where}, cut at the next start", told), told
-    print(told, flush=True)
-    back(cluster)
-    log = cluster.nodes[VICTIM].log_path.read_text(errors="replace")
-    assert re.search(rf"next={after} generation=\d+ cut_bytes=\d+; torn tail cut: {where}\b", log), log
-    return True
+def last_write_waits_for_its_holder(bank):
+    """Nodes 0 and 1 acknowledge a deposit. Node 1 loses it, and must not form a quorum with node 2."""
+    bank.kill(2)
+    bank.deposit(1111)
+    term = bank.cluster.status(0)["term"]
+    bank.kill(0, 1)
+    path, offset = block_with(bank, 1, 1111)
+    damage.flip(path, offset + 40)
+    bank.start(1, 2)
+    bank.wait_alarm([1], "this node is under repair")
+    wait_until(lambda: bank.cluster.status(2)["term"] > term, 120, "an election begins")
+    bank.start(0)
+    bank.check()
 
 
-def flipped_bit(cluster):
-    directory, segments = stop(cluster)
-    victim = segments[len(segments) // 2 - 1]
-    good = victim.read_bytes()
-    at = 3 * BLOCK + 24
-    victim.write_bytes(good[:at] + bytes([good[at] ^ 4]) + good[at + 1:])
-    refused(cluster, directory, rf"journal \S+: file {victim.name}, offset {3 * BLOCK}: bad block \(checksum or order\), but "
-                                rf"positions below \d+ were stable and the log is readable only below \d+; {REBUILD}")
-    victim.write_bytes(good)
-    back(cluster)
+def rollback_waits_for_the_published_epoch(bank):
+    bank.kill(1)
+    shutil.copytree(bank.data(1), bank.data(1).with_suffix(".old"))
+    bank.start(1)
+    bank.check()
+    bank.kill(2)
+    bank.deposit(2222)
+    seq = bank.cluster.status(0)["commitSeq"]
+    wait_until(lambda: bank.cluster.metric(0, "maroon_published_seq") >= seq, 120, "it is published")
+    bank.kill(0, 1)
+    shutil.rmtree(bank.data(1))
+    bank.data(1).with_suffix(".old").rename(bank.data(1))
+    bank.start(1, 2)
+    bank.wait_alarm([1, 2], "a published epoch is missing")
+    bank.start(0)
+    bank.check()
 
 
-def missing_segment(cluster):
-    directory, segments = stop(cluster)
-    victim = segments[1]
-    good = victim.read_bytes()
-    victim.unlink()
-    refused(cluster, directory, rf"journal \S+: file {victim.name} is missing \(segments [0-9a-f]+ to [0-9a-f]+ must be there\); "
-                                rf"put it back, or {REBUILD}")
-    victim.write_bytes(good)
-    back(cluster)
+def every_copy_lost(bank):
+    bank.deposit(3333)
+    bank.cluster.wait_equal(120)
+    bank.kill(*NODES)
+    bank.start(*NODES)  # so that the deposit is known to have been stable
+    bank.check()
+    bank.kill(*NODES)
+    for index in NODES:
+        path, offset = block_with(bank, index, 3333)
+        damage.flip(path, offset + 40)
+    bank.start(*NODES)
+    for index in NODES:
+        bank.wait_alarm([index], r"under repair: it lacks epoch \d+")
+    unconfirmed = bank.cluster.try_ctl("accept-loss")
+    assert unconfirmed.returncode == 1 and "it lacks epoch" in unconfirmed.stdout, unconfirmed
+    print(bank.cluster.ctl("accept-loss", "--yes"), flush=True)
+    bank.total -= 3333 + 1
+    bank.check()
 
 
-def empty_directory(cluster):
-    """A replaced disk: a new incarnation without a memory, which takes no part until it has recovered."""
-    old = cluster.status(VICTIM)["incarnation"]
-    cluster.nodes[VICTIM].kill()
-    subprocess.run(["rm", "-rf", str(cluster.workdir / f"n{VICTIM}.data")], check=True)
-    cluster.nodes[VICTIM].start()
-    cluster.wait_node_ready(VICTIM)
-    wait_until(lambda: cluster.status(VICTIM)["role"] in ("follower", "leader"), 60, "it has recovered")
-    assert cluster.status(VICTIM)["incarnation"] > old
-    cluster.wait_equal(60)
-    print("an empty directory: recovered from its peers", flush=True)
+def empty_directory(bank):
+    old = bank.cluster.status(2)["incarnation"]
+    bank.kill(2)
+    shutil.rmtree(bank.data(2))
+    bank.start(2)
+    bank.check()
+    assert bank.cluster.status(2)["incarnation"] > old
 
 
-def damage(cluster):
-    cluster.start(nodes=3, gateways=1, node_keys=KEYS)
-    deposited = 0
-    while cluster.metric(VICTIM, "maroon_log_bytes") < 8 * KEYS["segment-bytes"]:  # so that the middle ones are full
-        deposited += cluster.load(seconds=2, connections=16, timeout=120, first_account=1000 + deposited, seed=deposited + 1)["deposited"]
-    for step in (torn_tail, flipped_bit, missing_segment, empty_directory):
-        done = False
-        while not done:
-            load = cluster.start_load(seconds=3, connections=16, timeout=180, first_account=1000 + deposited, seed=deposited + 1)
-            time.sleep(1.5)
-            done = step(cluster) is not False
-            deposited += load.wait()["deposited"]
-    assert cluster.total() == deposited
-    assert http.metric_sum(cluster.metrics(VICTIM), "maroon_divergence_total") == 0
+def journal_damage(cluster):
+    cluster.start(nodes=3, gateways=1, etcd=1, node_keys=KEYS)
+    bank = Bank(cluster)
+    bank.fill(4)
+    for step in (one_hole_each, scrub, damaged_snapshot, last_write_waits_for_its_holder, rollback_waits_for_the_published_epoch,
+                 every_copy_lost, empty_directory):
+        print(f"--- {step.__name__}", flush=True)
+        step(bank)
 
 
 if __name__ == "__main__":
-    scenario.main(damage, programs=(c.NODE, c.GATEWAY, c.LOAD, c.CTL))
+    scenario.application(journal_damage, programs=(c.LOAD,))

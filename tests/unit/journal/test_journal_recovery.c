@@ -14,7 +14,7 @@
 #include "tests/unit/journal/journal_test.h"
 
 #define CRASHES 50
-#define REBUILD "; rebuild this node from its peers in an empty directory"
+#define REBUILD "; keep this directory, and see \"A disk is damaged\" in the runbooks"
 
 struct pair {
     struct test_store live, copy; /* copy: the files as a crash would leave them */
@@ -190,8 +190,7 @@ static void refuses_a_missing_segment(void **state) {
         assert_int_equal(unlink(path), 0);
         assert_int_equal(test_open(&pair->copy), MRN_ERR_CORRUPT);
         snprintf(expected, sizeof(expected),
-                 "journal %s: file %s is missing (segments 0 to %llx must be there); put it back, "
-                 "or rebuild this node from its peers in an empty directory",
+                 "journal %s: file %s is missing (segments 0 to %llx must be there)" REBUILD,
                  pair->copy.directory, name, (unsigned long long)report.segment_count - 1);
         assert_string_equal(pair->copy.text, expected);
     }
