@@ -126,8 +126,16 @@ int arbiter_store_draw(const struct control_config *config, uint64_t incarnation
 
 /* ---- what is there ---- */
 
+static bool owner_names_journal(const char *data_dir, const struct arbiter_store *store) {
+    struct arbiter_owner owner;
+    return store->journal && !owner_load(data_dir, &owner) && owner.journal == store->journal;
+}
+
+/* A damaged file counts as missing if owner.json has its copy. */
 static int look_at_number(const char *data_dir, struct arbiter_store *store) {
     int error = arbiter_store_load(data_dir, &store->incarnation, &store->token);
+    if (error && owner_names_journal(data_dir, store))
+        return 0;
     if (error && error != MRN_ERR_NOT_FOUND) {
         mrn_log_error("incarnation_unreadable",
                       "file=%s/incarnation error=%s do=\"restore this file from a copy of the "
@@ -257,9 +265,9 @@ static int check_single_store(const struct control_config *config,
 
 int arbiter_store_look(const struct control_config *config, struct arbiter_store *ret_store) {
     struct arbiter_store store = {0};
-    int error = look_at_number(config->data_dir, &store);
+    int error = look_at_journal(config->data_dir, &store);
     if (!error)
-        error = look_at_journal(config->data_dir, &store);
+        error = look_at_number(config->data_dir, &store);
     if (error)
         return error;
     if (!config->durable && store.has_journal)

@@ -45,7 +45,7 @@ struct arbiter_store {
     struct arbiter_owner owner;
 };
 
-/* Inspects config->data_dir, and checks that this node may use it. A missing incarnation is
+/* Inspects config->data_dir, and checks that this node may use it. A missing or unreadable incarnation is
  * recovered from owner.json if its journal is present, or was never created. Returns 0,
  * MRN_ERR_MISMATCH (the cluster, node, durability or applications differ), _NOT_FOUND (a single
  * node's journal is missing), _CORRUPT, _IO or _DENIED. */

@@ -161,8 +161,8 @@ def check_operations():
     alarms = list(literals(sources[ROOT / "controlplane/admin/admin_epochs.c"], r"add\(array,"))
     for file in ("admin_audit.c", "admin_calls.c", "admin_dumps.c", "admin_deploy.c"):
         alarms += list(literals(sources[ROOT / "controlplane/admin" / file], "ret_text, ADMIN_ALARM_BYTES,"))
-    alarms += list(literals(sources[ROOT / "controlplane/admin/admin_members.c"], r"add\(alarms,"))
-    alarms += list(literals(sources[ROOT / "controlplane/admin/admin_usage.c"], r"add\(alarms,"))
+    for file in ("admin_members.c", "admin_usage.c", "admin_damage.c"):
+        alarms += list(literals(sources[ROOT / "controlplane/admin" / file], r"add\(alarms,"))
     alarms += list(literals(sources[ROOT / "controlplane/revocation/revoker.c"], "ret_text, REVOKER_TEXT_BYTES,"))
     alarms += list(literals((ROOT / "lib/security/summary.c").read_text(), r"add_alarm\(summary,"))
     alarms += list(literals((ROOT / "lib/security/security.c").read_text(), r'(?:_BYTES|sizeof text),(?=\s*"(?:certificate|the identity-f))'))

@@ -168,6 +168,15 @@ def every_copy_lost(bank):
     bank.check()
 
 
+def damaged_identity(bank):
+    """Each of these files has a copy in the other."""
+    for name in ("incarnation", "owner.json"):
+        bank.kill(2)
+        damage.write(bank.data(2) / name, 0, bytes(64))
+        bank.start(2)
+        bank.check()
+
+
 def empty_directory(bank):
     old = bank.cluster.status(2)["incarnation"]
     bank.kill(2)
@@ -182,7 +191,7 @@ def journal_damage(cluster):
     bank = Bank(cluster)
     bank.fill(4)
     for step in (one_hole_each, scrub, damaged_snapshot, last_write_waits_for_its_holder, rollback_waits_for_the_published_epoch,
-                 every_copy_lost, empty_directory):
+                 every_copy_lost, damaged_identity, empty_directory):
         print(f"--- {step.__name__}", flush=True)
         step(bank)
 
