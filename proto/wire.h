@@ -202,6 +202,7 @@ struct wire_body { /* then the body's bytes */
 /* To a gateway: the step to FEATURE_FOLDED_BODIES is executed. */
 #define WIRE_VECTOR_FOLDS 1
 #define WIRE_VECTOR_CALLERS 2 /* the same for FEATURE_CALLERS */
+#define WIRE_VECTOR_STALLED 4 /* as WIRE_PONG_STALLED */
 /* To a gateway: an import has reserved its range, so it should move to another. */
 #define WIRE_VECTOR_RESERVED 0x80
 struct wire_vector { /* then `count` entries */
@@ -444,6 +445,8 @@ struct wire_ping {
 #define WIRE_PONG_HEARS_LEADER 1
 #define WIRE_PONG_AMNESIAC 2 /* its memory is lost and not yet recovered */
 #define WIRE_PONG_DAMAGED 4  /* from level 9: it is under repair */
+#define WIRE_PONG_NO_ETCD 8  /* FEATURE_HEALTH: etcd does not respond to it */
+#define WIRE_PONG_STALLED 16 /* FEATURE_HEALTH: it leads, and commits have stopped */
 struct wire_pong {
     uint64_t nonce;
     uint64_t sent_ns;

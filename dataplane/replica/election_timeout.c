@@ -112,7 +112,10 @@ void replica_timeout_update(struct replica *r) {
 }
 
 uint64_t replica_timeout_delay_ns(const struct replica *r) {
-    return r->timeout.election_ns + (replica_lead_distance(r) - 1u) * r->timeout.turn_ns;
+    uint32_t turns = replica_lead_distance(r) - 1u;
+    if (replica_health_campaigns_last(r))
+        turns += WIRE_NODES_MAX;
+    return r->timeout.election_ns + turns * r->timeout.turn_ns;
 }
 
 bool replica_lead_hears(const struct replica *r) {

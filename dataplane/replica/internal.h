@@ -13,6 +13,7 @@
  *   clock.c             logical time of a leader
  *   election_timeout.c  how long a silence means no leader, whose turn it is then
  *   leadership.c        ring, campaign, prepare, promise, adoption, stepping down
+ *   health.c            stalls of disk, execution, etcd and commits; handing over because of them
  *   ring.c              the order in which voters campaign
  *   members.c           the membership in the log, peers and their incarnations
  *   members_change.c    the leader's part in a membership change
@@ -213,6 +214,7 @@ struct peer {
     /* candidate's view */
     uint64_t pong_ns, ping_ns, pong_term, pong_last_term, pong_last_seq, pong_members_id;
     bool pong_hears_leader, pong_amnesiac, pong_damaged;
+    uint8_t pong_flags;
     uint64_t result_seq;  /* to be compared when it is executed here; 0: none */
     uint64_t result_ns;   /* when it was heard */
     uint64_t differs_seq; /* it differed there */
@@ -221,6 +223,20 @@ struct peer {
     struct wire_hash result_hash;
     struct promise promise;
     struct answer answer;
+};
+
+struct wait { /* for a counter to reach `target` */
+    uint64_t target, ns;
+};
+
+struct peer_health { /* as its leader sees it */
+    struct wait ack;
+    uint64_t better_ns[HANDOVER_REASONS]; /* for so long it has done better than the leader */
+};
+
+struct suspended { /* a term that we stopped leading for lack of contact */
+    uint64_t term, last_seq, at_ns;
+    uint64_t first_seq; /* 0: there is none */
 };
 
 struct gaps {
@@ -301,6 +317,18 @@ struct replica {
         uint64_t from; /* the source keeps no epoch below; 0: not known */
         struct wire_hash hash;
     } adoption;
+
+    /* ---- health.c ---- */
+    struct {
+        uint64_t sample_at_ns, sampled_ns;
+        bool stalled;     /* we lead, commit nothing, and say so to peers and gateways */
+        uint64_t etcd_ns; /* when etcd last responded */
+        struct wait own[HANDOVER_REASONS], leader, commit;
+        uint64_t term, handover_at_ns; /* of the last term that we led, as is `peers` */
+        struct peer_health peers[WIRE_NODES_MAX];
+        uint64_t handovers[HANDOVER_REASONS];
+        struct suspended suspended;
+    } health;
 
     /* ---- election_timeout.c ---- */
     struct {
@@ -719,11 +747,23 @@ void replica_lead_handover_frame(struct replica *r, const struct replica_event_f
 void replica_lead_key(struct replica *r, uint64_t revision, uint64_t term, uint8_t node, bool ours);
 void replica_lead_campaign_result(struct replica *r, uint64_t revision, uint64_t term,
                                   uint64_t token, bool won, bool late);
-void replica_lead_handover(struct replica *r, uint8_t nodes); /* 0: to any voter */
+/* To one of `nodes`, or to any voter if that is 0. Returns whether it found one. */
+bool replica_lead_handover(struct replica *r, uint8_t nodes);
 void replica_lead_tick(struct replica *r);
 void replica_lead_adopted_epoch(struct replica *r, const uint8_t *bytes, uint32_t length);
 void replica_lead_adoption_failed(struct replica *r);
 bool replica_lead_hears(const struct replica *r);
+
+/* ---- health.c ---- */
+
+void replica_health_sample(struct replica *r); /* at health.sample_at_ns */
+uint8_t replica_health_pong_flags(const struct replica *r);
+/* Whether this node's journal is stalled, so that every other voter should try before it. */
+bool replica_health_campaigns_last(const struct replica *r);
+/* Leader: the peers that would be bad leaders, by their storage, execution or lack of etcd. */
+uint8_t replica_health_unfit(const struct replica *r);
+/* Leader, before it steps down for lack of contact: it may resume this term. */
+void replica_health_contact_lost(struct replica *r);
 
 /* ---- ring.c ---- */
 

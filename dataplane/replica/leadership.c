@@ -481,6 +481,7 @@ void replica_lead_ping_frame(struct replica *r, const struct replica_event_frame
     uint8_t flags = (uint8_t)((replica_lead_hears(r) ? WIRE_PONG_HEARS_LEADER : 0) |
                               (r->amnesiac ? WIRE_PONG_AMNESIAC : 0) |
                               (replica_damaged(r) ? WIRE_PONG_DAMAGED : 0));
+    flags |= replica_health_pong_flags(r);
     replica_send_frame(r, frame->peer, WIRE_PONG, flags, &pong, sizeof pong, NULL, 0);
 }
 
@@ -503,6 +504,7 @@ void replica_lead_pong_frame(struct replica *r, const struct replica_event_frame
     p->pong_hears_leader = frame->flags & WIRE_PONG_HEARS_LEADER;
     p->pong_amnesiac = frame->flags & WIRE_PONG_AMNESIAC;
     p->pong_damaged = frame->flags & WIRE_PONG_DAMAGED;
+    p->pong_flags = frame->flags;
     p->pong_term = pong->term;
     p->pong_last_term = pong->last_term;
     p->pong_last_seq = pong->last_seq;
@@ -523,21 +525,24 @@ static uint8_t most_acknowledged(const struct replica *r, uint8_t nodes) {
     return best;
 }
 
-void replica_lead_handover(struct replica *r, uint8_t nodes) {
+bool replica_lead_handover(struct replica *r, uint8_t nodes) {
     if (r->role != REPLICA_ROLE_LEADER)
-        return;
+        return false;
     const struct wire_members *members = &r->members.now;
     uint8_t voters = wire_members_joint(members) ? members->next_voters : members->voters;
     if (nodes)
         voters &= nodes;
     uint8_t able = voters & replica_members_responsive(r) & (uint8_t)~r->differing;
+    uint8_t fit = able & r->peer_mask & (uint8_t)~replica_health_unfit(r);
+    able = fit ? fit : able;
     uint8_t best = most_acknowledged(r, able & r->members.preferred);
     if (best == REPLICA_NODE_NONE)
         best = most_acknowledged(r, able & r->peer_mask ? able : voters);
     if (best == REPLICA_NODE_NONE)
-        return;
+        return false;
     struct wire_handover handover = {r->promised_term};
     replica_send_frame(r, best, WIRE_HANDOVER, 0, &handover, sizeof handover, NULL, 0);
+    return true;
 }
 
 void replica_lead_handover_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -560,6 +565,7 @@ static void leader_contact(struct replica *r) {
             answering |= wire_node_bit(i);
     if (wire_members_is_quorum(&r->members.now, answering))
         return;
+    replica_health_contact_lost(r);
     replica_action_new(r, REPLICA_ACTION_RESIGN)->revision = r->election.own_revision;
     replica_lead_step_down(r);
     r->leader_heard_ns = r->now_ns;

@@ -136,6 +136,8 @@ struct wire_members replica_members_next(struct replica *r) {
 /* The preferred voters that have kept up for long enough. */
 static uint8_t preferred_and_ready(struct replica *r) {
     uint8_t candidates = r->members.preferred & r->members.now.voters & r->peer_mask, ready = 0;
+    if (candidates)
+        candidates &= (uint8_t)~replica_health_unfit(r);
     for (uint8_t i = 0; i < peers_count(r); i++) {
         struct peer *p = &r->peers[i];
         if (!wire_nodes_have(candidates, i) || readiness(r, i) != WIRE_MEMBERS_ACCEPTED)

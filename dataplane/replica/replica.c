@@ -103,6 +103,7 @@ struct replica *replica_init(void *memory, const struct replica_config *config, 
     r->promised_winner = r->leader = r->last_leader = r->timeout.deposed = REPLICA_NODE_NONE;
     r->timeout.election_ns = r->timeout.turn_ns = config->timeout_floor_ns;
     r->recovery.at_ns = r->election.next_ping_ns = now_ns;
+    r->health.sampled_ns = r->health.etcd_ns = now_ns;
     r->next_fetch_ns = r->work_due_us = UINT64_MAX;
     r->peers[config->index].incarnation = config->incarnation;
     replica_members_reset(r, NULL);
@@ -174,6 +175,8 @@ static void tick_event(struct replica *r) {
     replica_log_advance(r);
     if (replica_damaged(r))
         replica_repair_tick(r);
+    if (r->now_ns >= r->health.sample_at_ns)
+        replica_health_sample(r);
     replica_lead_tick(r);
     replica_recovery_tick(r);
     if (r->stopped)
@@ -266,7 +269,10 @@ void replica_step(struct replica *r, const struct replica_event *event,
     case REPLICA_EVENT_INCARNATIONS:
         replica_members_registered(r, event->incarnations.newest, event->incarnations.removed);
         break;
-    case REPLICA_EVENT_ETCD_LATENCY: r->timeout.etcd_latency_ns = event->etcd.latency_ns; break;
+    case REPLICA_EVENT_ETCD_LATENCY:
+        r->timeout.etcd_latency_ns = event->etcd.latency_ns;
+        r->health.etcd_ns = r->now_ns;
+        break;
     case REPLICA_EVENT_RANGE_HELLO:
         replica_range_hello(r, event->range_hello.range, event->range_hello.owner,
                             event->range_hello.gateway);
@@ -422,6 +428,10 @@ void replica_facts(const struct replica *r, struct replica_facts *f) {
     f->fetch_requests = r->counts.fetches;
     f->fetched_bodies = r->counts.fetched;
     f->bodies_replaced = r->counts.replaced;
+    f->leader_wait_ns = r->health.leader.ns;
+    f->commit_wait_ns = r->health.commit.ns;
+    f->journal_wait_ns = r->health.own[HANDOVER_DISK].ns;
+    memcpy(f->handovers, r->health.handovers, sizeof f->handovers);
 }
 
 bool replica_leads(const struct replica *r) {

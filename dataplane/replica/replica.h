@@ -7,6 +7,7 @@
  *   learner --recovered by n-k+1 answers--> follower
  *   follower --campaign won--> preparing --k promises, their best log adopted--> leader
  *   preparing, leader --a higher term--> follower
+ *   leader --no quorum responds--> follower --one does again, and etcd does not--> leader
  *   learner --what it lacks is gone at its peers--> needs bootstrap --RESTORED--> learner
  *   any --its result differs from k others'--> quarantined, until the process ends
  *   any --FAIL_STOP--> stopped
@@ -94,10 +95,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "common/handover.h"
 #include "proto/wire_members.h"
 
 #define REPLICA_BODIES_MAX 32    /* of one event */
 #define REPLICA_ACTIONS_MAX 2048 /* room every call of replica_step needs */
+#define REPLICA_STALLED_NS \
+    UINT64_C(2000000000) /* then a leader reports that commits have stopped */
 #define REPLICA_NODE_NONE 255
 #define REPLICA_SLOT_NONE UINT32_MAX
 #define REPLICA_RANGES_ALL UINT64_MAX /* APPEND_DROP: in all ranges, what no epoch so far names */
@@ -156,8 +160,8 @@ enum replica_event_kind {
                                       revision may be lower than one before: it was restored */
     REPLICA_EVENT_CAMPAIGN_RESULT, /* our attempt was won or lost */
     REPLICA_EVENT_INCARNATIONS,    /* newest registered incarnation per index */
-    REPLICA_EVENT_ETCD_LATENCY,
-    REPLICA_EVENT_RANGE_HELLO,   /* a gateway showed (range, owner); again at every renewal */
+    REPLICA_EVENT_ETCD_LATENCY,    /* every second while etcd responds; its absence is an outage */
+    REPLICA_EVENT_RANGE_HELLO,     /* a gateway showed (range, owner); again at every renewal */
     REPLICA_EVENT_RANGE_LEFT,    /* (range_hello) it gives the range back: it is not heard any more,
                                     and told when the range has ended */
     REPLICA_EVENT_RANGE_CHECKED, /* the arbiter confirmed or denied (range, owner) */
@@ -473,6 +477,11 @@ struct replica_facts {
     uint64_t range_floor; /* above every range known here, also retired ones */
     uint64_t epochs_committed, bodies_committed, takeovers, divergence, fetch_requests,
         fetched_bodies;
+    /* For how long no leader was heard beyond the election timeout, an expected commit has not
+     * happened, and the journal has not finished a write. Pauses of this process do not count. */
+    uint64_t leader_wait_ns, commit_wait_ns, journal_wait_ns;
+    uint64_t handovers[HANDOVER_REASONS]; /* terms that this node offered to a healthier one */
+
     uint64_t bodies_replaced; /* conflicting bodies put right by an epoch's digest */
     /* an executed seq at which our result differs from k others'; 0: none */
     uint64_t quarantined_seq;

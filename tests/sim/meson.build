@@ -21,6 +21,8 @@ calls_lib = [calls_lib, static_library('sim_leases', 'sim_expiry_app.c', leases,
 sim_sources += files('sim_expiry.c')
 # Membership changes: sim_members.h.
 sim_sources += files('sim_members.c', 'sim_members_check.c', 'sim_members_directed.c')
+# Leaders that cannot do their job: sim_health.h.
+sim_sources += files('sim_health.c')
 # Callers and access rules: sim_callers.h.
 calls_lib += vault_lib
 sim_sources += files('sim_callers.c')

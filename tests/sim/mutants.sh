@@ -40,6 +40,7 @@ kind_of() {
     rule_* | key_unscoped | caller_* | *_not_withheld) echo 10000000000 ;;
     child_*) echo 10000000000 ;;
     members_*) echo 11000000000 ;;
+    health_*) echo 13000000000 ;;
     over_*) echo 2000000000 ;;
     due_not_taken_over | wake_up_lost | timer_fired_twice | undo_step_skipped | answer_counted_twice | hold_released_by_itself | doubt_forgotten) echo 10000000000 ;;
     esac

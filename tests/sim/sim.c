@@ -99,6 +99,8 @@ static bool stale(const struct sim *sim, const struct sim_event *event) {
 /* A process that stands still sees everything at once when it goes on. Returns true when put off.
  */
 static bool put_off(struct sim *sim, struct sim_event *event) {
+    if (sim_health_delays(sim, event))
+        return true;
     bool control = event->kind == SIM_EVENT_CONTROL || event->kind == SIM_EVENT_ANSWER;
     bool loop = event->kind == SIM_EVENT_PASS || event->kind == SIM_EVENT_EXECUTE;
     if (!control && !loop)

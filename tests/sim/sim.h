@@ -34,6 +34,7 @@
 #include "proto/wire.h"
 #include "proto/wire_digest.h"
 #include "tests/sim/sim_calls.h"
+#include "tests/sim/sim_health.h"
 #include "tests/sim/sim_map.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_random.h"
@@ -72,6 +73,7 @@
 #define SIM_SEED_LEVEL UINT64_C(9000000000)
 #define SIM_SEED_CALLS UINT64_C(10000000000)
 #define SIM_SEED_MEMBERS UINT64_C(11000000000)
+#define SIM_SEED_HEALTH UINT64_C(13000000000) /* sim_health.h */
 
 enum sim_fault {
 #define SIM_FAULT(name, word, sentence) SIM_FAULT_##name,
@@ -133,6 +135,7 @@ struct sim_config {
     uint64_t snapshot_epochs; /* between snapshots of a node; 0: none */
     uint64_t snapshot_ns;     /* to write one */
     struct sim_members_config members;
+    struct sim_health_config health;
 };
 
 /* ---- events ---- */
@@ -636,6 +639,7 @@ struct sim {
     struct sim_contest contest;
     struct sim_level level;
     struct sim_members members;
+    struct sim_health health;
     struct wire_body_key body_key;
     struct sim_check checks;
     struct replica_actions *actions;

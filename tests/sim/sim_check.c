@@ -269,6 +269,10 @@ static void check_established(struct sim *sim, struct sim_node *node,
         sim_fail(sim, "10.6 one leader", "n%u and n%llu (process %llu) both lead term %llu",
                  node->index, U((*leader - 1) >> 32), U((*leader - 1) & UINT32_MAX),
                  U(f->promised_term));
+    if (*leader) { /* the same process, with the log that it had */
+        SIM_COUNT(sim, health_resumed);
+        return;
+    }
     *leader = who + 1;
     SIM_COUNT(sim, takeover);
     SIM_TRACE(sim, sim_name(node->index), "  LEADS term %llu with last %llu", U(f->promised_term),

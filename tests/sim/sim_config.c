@@ -478,7 +478,9 @@ void sim_config_draw(struct sim_config *config, uint64_t seed) {
     config->founded_newest = sim_random_chance(&founding, 400000);
     if (sim_rough(seed))
         draw_rough(config, seed);
-    if (seed >= SIM_SEED_MEMBERS)
+    if (seed >= SIM_SEED_HEALTH)
+        sim_health_draw(config, seed);
+    else if (seed >= SIM_SEED_MEMBERS)
         draw_members(config, seed);
     else if (seed >= SIM_SEED_CALLS)
         draw_calls(config, seed);

@@ -251,6 +251,7 @@ void sim_fault_event(struct sim *sim, enum sim_fault fault) {
     case SIM_FAULT_RETURN: sim_fault_return(sim, random); return; /* it has its own steps */
     case SIM_FAULT_MEMBERS: sim_fault_members(sim, random); return;
     case SIM_FAULT_SPLIT: sim_fault_split(sim, random); return;
+    case SIM_FAULT_HEALTH: sim_fault_health(sim); return;
     case SIM_FAULT_UPGRADE: sim_fault_upgrade(sim, random); break;
     case SIM_FAULT_ORDERS: sim_fault_orders(sim, random); break;
     case SIM_FAULT_LOSS:

@@ -204,6 +204,8 @@ static uint64_t mixed_seed(uint64_t seed, uint64_t turn) {
                                      0, SIM_SEED_AMNESIA, 0, SIM_SEED_RETURN, 0, SIM_SEED_DEAD};
     if (turn % 96 == 34) /* rare kinds */
         return SIM_SEED_CONTEST + seed;
+    if (turn % 24 == 5)
+        return SIM_SEED_HEALTH + seed;
     if (turn % 48 == 10)
         return SIM_SEED_LEVEL + seed;
     if (turn % 24 == 8)

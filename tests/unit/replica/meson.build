@@ -9,6 +9,8 @@ test('replica_take', executable('test_take', 'test_take.c', link_with: replica_f
   suite: 'unit', timeout: 60)
 test('replica_lead', executable('test_lead', 'test_lead.c', link_with: replica_follower, dependencies: [replica_dep, cmocka_dep]),
   suite: 'unit', timeout: 60)
+test('replica_health', executable('test_health', 'test_health.c', link_with: replica_follower, dependencies: [replica_dep, cmocka_dep]),
+  suite: 'unit', timeout: 60)
 test('replica_room', executable('test_room', 'test_room.c', link_with: replica_follower, dependencies: [replica_dep, cmocka_dep]),
   suite: 'unit', timeout: 60)
 test('replica_journal', executable('test_replica_journal', 'test_journal.c', link_with: replica_follower, dependencies: [replica_dep, cmocka_dep]),

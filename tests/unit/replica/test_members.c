@@ -133,6 +133,7 @@ static void run(struct cluster *c, uint64_t duration_ns) {
     for (uint64_t end_ns = c->now_ns + duration_ns; c->now_ns < end_ns;) {
         c->now_ns += TICK_NS;
         for (uint8_t i = 0; i < NODES; i++) {
+            post(c, i, REPLICA_EVENT_ETCD_LATENCY);
             post(c, i, REPLICA_EVENT_TICK);
             deliver_all(c);
             execute(c, i);
