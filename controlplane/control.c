@@ -263,6 +263,7 @@ static void handle_up(struct control *control, const struct mailbox_up *message)
     case MAILBOX_UP_PATH: control_log_path(message); return;
     case MAILBOX_UP_TRAIL_LOST: stretches_lost(message->error); return;
     case MAILBOX_UP_TAKEOVER: control_log_takeover(&message->takeover); return;
+    case MAILBOX_UP_HANDOVER: control_log_handover((enum handover_reason)message->end); return;
     case MAILBOX_UP_EPOCH: publisher_epoch(&control->publisher); return;
     case MAILBOX_UP_REFUSED: control_log_refused(&control->config, message); return;
     case MAILBOX_UP_MEMBERS_VERDICT: admin_members_verdict(control->admin, message); return;

@@ -24,6 +24,18 @@ void control_log_takeover(const struct mailbox_takeover *t) {
         t->floor_us, t->rtt_us, t->etcd_us, t->gap_us, t->longest_gap_us);
 }
 
+void control_log_handover(enum handover_reason reason) {
+    static const char *const advice[HANDOVER_REASONS] = {
+        [HANDOVER_DISK] = "check the disk of data-dir: it is much slower than another voter's",
+        [HANDOVER_EXECUTION] = "check this node's CPU, memory and alarms: another voter executes "
+                               "what it does not",
+        [HANDOVER_ETCD] =
+            "check this node's route and credentials to etcd: another voter reaches it",
+    };
+    mrn_log_warning("leader_unfit", "reason=%s do=%s", handover_reason_name(reason),
+                    mrn_log_quote(advice[reason]));
+}
+
 void control_log_difference(const struct mailbox_up *message) {
     if (message->peer == MAILBOX_NODE_NONE)
         mrn_log_error("quarantined",

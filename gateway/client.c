@@ -120,6 +120,10 @@ uint64_t gateway_leaderless_us(struct mrn_gateway *g) {
     return atomic_load_explicit(&g->leaderless_us, memory_order_relaxed);
 }
 
+bool gateway_commits_stopped(struct mrn_gateway *g) {
+    return atomic_load_explicit(&g->commits_stopped, memory_order_relaxed);
+}
+
 static void find_refusal(struct mrn_gateway *g, const struct gateway_core_facts *c) {
     uint32_t refusal = IDENTITY_ACCEPTED;
     for (uint32_t i = 0; !c->nodes_heard && !refusal && i < g->members.slot_count; i++)
@@ -162,7 +166,7 @@ static void publish(struct mrn_gateway *g) {
                                   .node_count = members.count,
                                   .leader = c.leader,
                                   .ready = c.range != WIRE_RANGE_NONE && c.leader != 255 &&
-                                           c.nodes_heard > 0,
+                                           c.nodes_heard > 0 && !gateway_commits_stopped(g),
                                   .range_outcome = c.range_outcome,
                                   .range_held_by = c.range_held_by,
                                   .submitted = c.submitted,

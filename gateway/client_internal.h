@@ -101,6 +101,7 @@ struct mrn_gateway {
     uint64_t resent_seen;
     uint8_t leader;                   /* of nodes; 255: none is known */
     bool leader_resigned;             /* its latest vector says that it no longer leads */
+    _Atomic bool commits_stopped;     /* the leader's latest vector says so */
     uint64_t leader_seen_us;          /* when there last was a leader, or no node was heard */
     _Atomic uint64_t leaderless_us;   /* gateway_leaderless_us */
     _Atomic uint32_t refusal;         /* gateway_refusal */

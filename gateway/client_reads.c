@@ -142,8 +142,11 @@ void gateway_calls_reads_listen(struct mrn_gateway *g, uint8_t node,
         gateway_callers_listen(g, frame->flags, vector.is_leader);
         if (vector.is_leader)
             g->leader = node;
-        if (node == g->leader)
+        if (node == g->leader) {
             g->leader_resigned = !vector.is_leader;
+            atomic_store_explicit(&g->commits_stopped, frame->flags & WIRE_VECTOR_STALLED,
+                                  memory_order_relaxed);
+        }
     } else if (frame->kind == WIRE_RESULT) {
         memcpy(&result, frame->payload, sizeof result);
         gateway_reads_node_has(&g->reads, node, result.epoch_seq);

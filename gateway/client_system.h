@@ -35,6 +35,9 @@ void gateway_time_out(struct mrn_gateway *gateway, void **users, uint32_t count)
  * leader, or no node responds. */
 uint64_t gateway_leaderless_us(struct mrn_gateway *gateway);
 
+/* Whether the leader reports that it commits nothing. Any thread. */
+bool gateway_commits_stopped(struct mrn_gateway *gateway);
+
 /* While no node responds: why the handshake with one of them failed, as an enum identity_refusal
  * (proto/peer_identity.h). Otherwise, or if none failed, 0. */
 uint32_t gateway_refusal(struct mrn_gateway *gateway);

@@ -119,5 +119,8 @@ bool admin_is_open(const struct control_config *config);
 const char *admin_role_name(enum mailbox_node_role role);
 /* Returns NULL when ready, otherwise why not. */
 const char *admin_not_ready(const struct mailbox_facts *facts);
+/* Appends the alarms about stopped commits and a stalled journal. */
+void admin_health_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
+                         json_t *array);
 
 #endif

@@ -62,9 +62,10 @@ bool admin_dumps_alarm(const struct admin_setup *setup, char ret_text[ADMIN_ALAR
         return false;
     dumper_status(setup->dumps->dumper, &status);
     if (status.error)
-        snprintf(ret_text, ADMIN_ALARM_BYTES,
-                 "dumps fail (%s): %.320s; commits continue, and the journal is retained longer",
-                 mrn_error_name(status.error), status.text);
+        snprintf(
+            ret_text, ADMIN_ALARM_BYTES,
+            "dumps fail (%s): %.320s; this stops no commit, but the journal is retained longer",
+            mrn_error_name(status.error), status.text);
     uint64_t cut_seq = atomic_load(&mailbox_status(setup->mailbox)->log_cut_seq);
     bool hole = !status.error && status.latest_known && cut_seq > status.latest_seq;
     if (hole)

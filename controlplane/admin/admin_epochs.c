@@ -85,6 +85,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
     const struct arbiter_health *health = arbiter_health(setup->arbiter);
     const struct etcd_metrics *etcd = arbiter_etcd_metrics(setup->arbiter);
     json_t *array = json_array();
+    admin_health_alarms(setup, facts, array);
     if (health->no_space)
         add(array,
             "etcd is full: compact and defragment its members, then run etcdctl alarm disarm");
@@ -94,12 +95,12 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
         add(array, "a term lower than an earlier one was refused: etcd's revisions went back; run "
                    "maroonctl term-base --raise");
     if (etcd && etcd->denied_in_a_row >= ADMIN_ETCD_DENIED) {
-        add(array, "etcd refuses this node (user, password, certificate or role): commits "
-                   "continue, but this node cannot take over, grant key ranges or publish epochs");
+        add(array, "etcd refuses this node (user, password, certificate or role): this node "
+                   "cannot take over, grant key ranges or publish epochs");
         add_cause(array, etcd->denied_text);
     } else if (etcd && etcd->failures_in_a_row >= ADMIN_ETCD_AWAY_FAILURES) {
-        add(array, "etcd does not answer: commits continue, but failover, new key ranges and epoch "
-                   "publication are unavailable");
+        add(array, "etcd does not answer: failover, new key ranges and epoch publication "
+                   "are unavailable");
         add_cause(array, etcd->failure_text);
     }
     admin_damage_alarms(setup, facts, array);

@@ -24,8 +24,6 @@
 #include "security/security.h"
 #include "security/summary.h"
 
-#define READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
-
 const char *admin_role_name(enum mailbox_node_role role) {
     switch (role) {
     case MAILBOX_ROLE_STARTING: return "starting";
@@ -37,21 +35,6 @@ const char *admin_role_name(enum mailbox_node_role role) {
     case MAILBOX_ROLE_LOST: return "lost";
     }
     return "unknown"; /* a number that is no role: the page was damaged */
-}
-
-const char *admin_not_ready(const struct mailbox_facts *facts) {
-    if (facts->role != MAILBOX_ROLE_LEADER && facts->role != MAILBOX_ROLE_FOLLOWER)
-        return "neither leader nor follower";
-    if (admin_is_under_repair(facts))
-        return "repairing its storage";
-    if (facts->leader == MAILBOX_NODE_NONE)
-        return "no known leader";
-    if (facts->commit_seq > facts->exec_seq + READY_LAG_EPOCHS)
-        return "execution lags behind commits";
-    for (int i = 0; i < WIRE_NODES_MAX; i++)
-        if (facts->peer_commit_seq[i] > facts->commit_seq + READY_LAG_EPOCHS)
-            return "commits lag behind a peer";
-    return NULL;
 }
 
 static json_t *hex(const struct wire_hash *hash) {
@@ -381,6 +364,11 @@ static void paths(struct metric metric, const struct mailbox_facts *facts) {
         if (i != facts->node_index && wire_nodes_have(facts->members.members, i))
             metric_series(metric, "peer", peer, facts->peer_path_bytes[i]);
     }
+}
+
+static void handovers(struct metric metric, const struct mailbox_facts *facts) {
+    for (enum handover_reason reason = 0; reason < HANDOVER_REASONS; reason++)
+        metric_series(metric, "reason", handover_reason_name(reason), facts->handovers[reason]);
 }
 
 static void etcd_requests(struct metric metric, const struct etcd_metrics *etcd) {

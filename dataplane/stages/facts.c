@@ -252,6 +252,19 @@ static void differences(struct stage *s, const struct replica_facts *f) {
     m->quarantined_seq = f->quarantined_seq;
 }
 
+static void health(struct stage *s, const struct replica_facts *f, struct mailbox_facts *m) {
+    m->leader_wait_ns = f->leader_wait_ns;
+    m->commit_wait_ns = f->commit_wait_ns;
+    m->journal_wait_ns = f->journal_wait_ns;
+    for (uint32_t reason = 0; reason < HANDOVER_REASONS; reason++) {
+        if (m->handovers[reason] == f->handovers[reason])
+            continue;
+        struct mailbox_up up = {.kind = MAILBOX_UP_HANDOVER, .end = reason};
+        if (!mailbox_offer_up(s->setup.mailbox, &up))
+            m->handovers[reason] = f->handovers[reason];
+    }
+}
+
 /* Of the peers that are there. */
 static bool one_is_behind(const struct replica_facts *f, uint64_t now_ns) {
     for (uint8_t i = 0; i < WIRE_NODES_MAX; i++)
@@ -348,6 +361,7 @@ void stage_facts_poll(struct stage *s) {
     struct mailbox_facts *m = &g->facts;
     const struct control_identity *identity = s->setup.identity;
     differences(s, &f);
+    health(s, &f, m);
     trail(s);
     atomic_store_explicit(&s->peer_behind, one_is_behind(&f, now_ns), memory_order_relaxed);
     m->role = role_of(&f);

@@ -4,6 +4,20 @@
 groups:
   - name: maroon-alarms
     rules:
+      - alert: MaroonCommitsStopped
+        expr: maroon_alarm{alarm="commits_stopped"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node sees no commits
+          runbook: docs/how-to/runbooks.md#commits-have-stopped
+      - alert: MaroonJournalStalled
+        expr: maroon_alarm{alarm="journal_stalled"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node's disk does not finish a write
+          runbook: docs/how-to/runbooks.md#a-disk-hangs
       - alert: MaroonEtcdUnreachable
         expr: maroon_alarm{alarm="etcd_unreachable"} == 1
         for: 1m
@@ -352,6 +366,12 @@ groups:
         annotations:
           summary: The leader changed more than 5 times in 10 minutes
           runbook: docs/how-to/monitor.md#availability
+      - alert: MaroonLeaderUnfit
+        expr: increase(maroon_unfit_handovers_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A leader handed over because of its {{ $labels.reason }}
+          runbook: docs/reference/alarms.md#nodes
       - alert: MaroonLeaderGapHigh
         expr: |-
           histogram_quantile(0.99, sum by (job, cluster, instance, le) (rate(maroon_leader_gap_seconds_bucket[5m])))

@@ -225,8 +225,9 @@ void server_ready(struct request *r) {
     const char *why = f.ready ? "no node has said yet which services there are\n"
                       : f.range == MRN_GATEWAY_RANGE_NONE && f.range_outcome == WIRE_RANGE_TAKEN
                           ? "the pinned key range is held by another gateway\n"
-                      : gateway_leaderless_us(r->server->gateway) ? leaderless
-                      : f.range == MRN_GATEWAY_RANGE_NONE         ? "no key range yet\n"
-                                                                  : "no leader heard\n";
+                      : gateway_leaderless_us(r->server->gateway)   ? leaderless
+                      : gateway_commits_stopped(r->server->gateway) ? "commits have stopped\n"
+                      : f.range == MRN_GATEWAY_RANGE_NONE           ? "no key range yet\n"
+                                                                    : "no leader heard\n";
     server_respond_text(r, ready ? 200 : 503, "text/plain", ready ? "ready\n" : why);
 }

@@ -21,6 +21,7 @@
 #include <stdint.h>
 
 #include "common/codes.h"
+#include "common/handover.h"
 #include "common/question.h"
 #include "proto/wire_directory.h"
 #include "proto/wire_settings.h"
@@ -64,6 +65,8 @@ enum mailbox_up_kind {
     MAILBOX_UP_DIFFERS,
     /* the first epoch of a term led here is committed: `takeover` */
     MAILBOX_UP_TAKEOVER,
+    /* this leader offers its role to a healthier node: `end` is an enum handover_reason */
+    MAILBOX_UP_HANDOVER,
     /* answer to DOWN_EPOCH_WANTED: mailbox_epoch is filled */
     MAILBOX_UP_EPOCH,
     /* a HELLO, or a packet of another wire version, was refused: `drop`, from `peer` in the role
@@ -303,6 +306,8 @@ struct mailbox_facts {
     struct wire_hash state_hash;
     uint64_t takeover_delay_us; /* what this node would wait before it tries */
     uint64_t election_timeout_us;
+    uint64_t leader_wait_ns, commit_wait_ns, journal_wait_ns; /* as in replica_facts */
+    uint64_t handovers[HANDOVER_REASONS];
     struct mailbox_takeover takeover;
     uint64_t quarantined_seq;                  /* 0: this node is not */
     uint8_t differing;                         /* bit per node whose results differ from ours */

@@ -27,6 +27,7 @@ cluster_programs += executable('cluster-caller-client', 'helpers/caller_client.c
   implicit_include_directories: false)
 cluster_programs += executable('cluster-delay-line', 'helpers/delay_line.c', include_directories: root_inc, implicit_include_directories: false)
 cluster_programs += shared_module('cluster-wall-clock', 'helpers/wall_clock.c', name_prefix: '', implicit_include_directories: false)
+cluster_programs += shared_module('cluster-hung-disk', 'helpers/hung_disk.c', name_prefix: '', implicit_include_directories: false)
 cluster_programs += shared_module('cluster-many-cpus', 'helpers/many_cpus.c', name_prefix: '', implicit_include_directories: false)
 
 python = find_program('python3')
@@ -153,6 +154,9 @@ foreach name, scenario : {
   'first_workflow': ['tutorials/first_workflow.py', 240, []],
   'handover': ['consensus/handover.py', 120, []],
   'etcd_away': ['consensus/etcd_away.py', 240, []],
+  'unfit_leader_disk': ['consensus/unfit_leader.py', 240, ['disk']],
+  'unfit_leader_etcd': ['consensus/unfit_leader.py', 180, ['etcd']],
+  'unfit_leader_blip': ['consensus/unfit_leader.py', 180, ['blip']],
   'etcd_slow': ['consensus/etcd_slow.py', 180, []],
   'etcd_trouble': ['consensus/etcd_trouble.py', 180, []],
   'other_etcd': ['consensus/other_etcd.py', 180, []],

@@ -38,6 +38,7 @@ CASES = {
     "NoLeader": gauge("maroon_is_leader", 0, 1),
     "NotReady": gauge("maroon_ready", 0, 1),
     "FrequentFailovers": counter("maroon_takeovers_total"),
+    "LeaderUnfit": counter('maroon_unfit_handovers_total{reason="disk"}'),
     "LeaderGapHigh": tuple({**histogram("leader_gap_seconds", 0.01), "maroon_election_timeout_seconds": constant(timeout)}
                            for timeout in (0.011, 0.05)),
     "SlowFailover": tuple({"maroon_takeover_gap_seconds_sum": rising(gap), "maroon_takeover_gap_seconds_count": rising(1)}

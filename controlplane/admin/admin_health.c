@@ -1,0 +1,48 @@
+/* Whether this node is ready, and the alarms about commits that do not happen. */
+#include "controlplane/admin/admin.h"
+#include "controlplane/admin/admin_damage.h"
+
+#define READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
+#define READY_WAIT_NS UINT64_C(2000000000)
+#define ALARM_WAIT_NS UINT64_C(5000000000) /* longer than a slow failover */
+
+const char *admin_not_ready(const struct mailbox_facts *facts) {
+    if (facts->role != MAILBOX_ROLE_LEADER && facts->role != MAILBOX_ROLE_FOLLOWER)
+        return "neither leader nor follower";
+    if (admin_is_under_repair(facts))
+        return "repairing its storage";
+    if (facts->leader == MAILBOX_NODE_NONE)
+        return "no known leader";
+    if (facts->leader_wait_ns >= READY_WAIT_NS)
+        return "the leader is silent";
+    if (facts->journal_wait_ns >= READY_WAIT_NS)
+        return "the journal is stalled";
+    if (facts->commit_wait_ns >= READY_WAIT_NS)
+        return "commits have stopped";
+    if (facts->commit_seq > facts->exec_seq + READY_LAG_EPOCHS)
+        return "execution lags behind commits";
+    for (int i = 0; i < WIRE_NODES_MAX; i++)
+        if (facts->peer_commit_seq[i] > facts->commit_seq + READY_LAG_EPOCHS)
+            return "commits lag behind a peer";
+    return NULL;
+}
+
+void admin_health_alarms(const struct admin_setup *setup, const struct mailbox_facts *facts,
+                         json_t *array) {
+    if (facts->leader_wait_ns >= ALARM_WAIT_NS)
+        (void)json_array_append_new(
+            array, json_string("commits have stopped on this node: it hears no leader; check that "
+                               "it reaches a quorum of voters, and that they reach etcd"));
+    else if (facts->commit_wait_ns >= ALARM_WAIT_NS)
+        (void)json_array_append_new(
+            array, json_string("commits have stopped on this node: the leader commits nothing; "
+                               "check the disks and alarms of the voters with maroonctl status"));
+    if (facts->journal_wait_ns >= ALARM_WAIT_NS) {
+        char text[ADMIN_ALARM_BYTES];
+        snprintf(text, sizeof text,
+                 "the journal is stalled: the disk of %.320s does not finish a write, so this node "
+                 "acknowledges nothing; repair the disk, or replace the node",
+                 setup->config->data_dir);
+        (void)json_array_append_new(array, admin_text(text));
+    }
+}
