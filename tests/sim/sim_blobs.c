@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "runtime/deploy/waste.h"
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/tables/row_values.h"
@@ -206,7 +207,7 @@ void sim_blobs_check(struct runtime *runtime) {
     struct runtime_result result;
     if (active_version(runtime) == NULL)
         return;
-    const char *broken = runtime_row_values_check(runtime);
+    const char *broken = runtime_row_values_check(runtime, runtime_waste_slots);
     if (broken != NULL)
         wrong(broken);
     else if (runtime_read(runtime, wire_name_id(SERVICE, strlen(SERVICE)), wire_name_id("Audit", 5),
