@@ -8,6 +8,7 @@ import signal
 
 from lib import cluster as c
 from lib import http, scenario
+from lib.echo import echo
 from lib.process import wait_until
 
 parser = argparse.ArgumentParser()
@@ -68,6 +69,9 @@ def leaders_disk_hangs(cluster):
     assert not alarm(cluster, old, "commits have stopped") and not not_ready(cluster.admin(new))
     gap_ms = load.end()["longest_gap_ms"]
     assert arguments.gap_ms is None or gap_ms <= arguments.gap_ms, gap_ms
+    for _ in range(100):  # more than the queue in front of its journal holds
+        echo(cluster, 0, 256 << 10)
+    assert cluster.nodes[old].alive()
     hang_file(cluster, old).unlink()
     wait_well(cluster)
 
