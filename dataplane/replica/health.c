@@ -1,6 +1,4 @@
-/* Whether this node can do its job, and what a leader does if it cannot (protocol.md §6).
- *
- * Everything is sampled on a timer, and durations are sums of the intervals between samples. An
+/* Everything is sampled on a timer, and durations are sums of the intervals between samples. An
  * interval counts for at most SAMPLE_MAX_NS, so a pause of this process is not blamed on its disk. */
 #include "dataplane/replica/internal.h"
 
