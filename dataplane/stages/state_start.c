@@ -154,7 +154,7 @@ static int recover(struct stage *s, const struct replica_config *config, char *r
     stage_state_saved(s, seq, replayed ? stage_clock_ns() - begun_ns : 0);
     atomic_store(&s->status->snapshot_history_seq,
                  epochs.first_seq == 1 && epochs.last_seq >= seq ? 0 : seq);
-    if (seq || replayed)
+    if (seq || replayed || storage_is_under_repair(s->gossip.storage))
         mrn_log_info("state_loaded", "snapshot_seq=%" PRIu64 " replayed_epochs=%" PRIu64, seq,
                      replayed);
     return 0;

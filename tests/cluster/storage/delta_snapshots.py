@@ -61,9 +61,12 @@ class Node(Solo):
                    alive=[self.node])
         return int(wait_until(lambda: re.search(r"state_loaded .*replayed_epochs=(\d+)", self.last_run()), 60, "the start is logged")[1])
 
-    def refuses(self, words):
+    def waits_for_repair(self):
         self.node.start()
-        assert self.node.popen.wait(120) == 1 and words in self.last_run(), self.last_run()
+        wait_until(lambda: "it lacks epoch 1," in (http.request(self.admin, "/v1/status").json()["damage"] or ""), 60,
+                   "it names what is missing", alive=[self.node])
+        assert http.request(self.admin, "/readyz").status == 503
+        assert self.node.stop() == 0
 
 
 def fill(gateway, size_bytes):
@@ -189,9 +192,10 @@ def check_truncated_journal(node, store):
     flip(node.files()[0])
     (store / "latest").rename(store / "latest.hidden")
     (store / "manifests").rename(store / "manifests.hidden")
-    node.refuses(f"{node.files()[0].name} is damaged or incomplete")
+    node.waits_for_repair()
+    assert list(node.data.glob("snapshots/*.damaged"))
     shutil.rmtree(node.data / "snapshots")
-    node.refuses("snapshots is damaged or incomplete")
+    node.waits_for_repair()
     (store / "latest.hidden").rename(store / "latest")
     (store / "manifests.hidden").rename(store / "manifests")
     node.start()
@@ -217,7 +221,7 @@ def repair_from_peer(cluster):
     for path in (data / "snapshots").glob("snapshot-*"):
         flip(path)
     victim.start()
-    wait_until(lambda: "snapshot_not_fetched" in victim.tail(), 60, "it waits for a peer", alive=[victim])
+    wait_until(lambda: cluster.status(2)["damage"], 60, "it waits for a peer", alive=[victim])
     assert victim.stop() == 0
     victim.start()
     cluster.nodes[0].start()  # it lacks the deposit, which only the victim's journal has now
