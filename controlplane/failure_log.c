@@ -32,8 +32,17 @@ static void summarize(struct failure_log *log) {
     log->replayed_count = 0;
 }
 
+/* It is only ever lowered, in case the node started with a clock that was ahead. */
+static void limit_replays(struct failure_log *log) {
+    uint64_t now_us = clock_read_us(CLOCK_REALTIME);
+    uint64_t below_us = now_us > CLOCK_SKEW_US ? now_us - CLOCK_SKEW_US : 0;
+    if (below_us < log->replayed_below_us)
+        log->replayed_below_us = below_us;
+}
+
 static void poll_source(void *context) {
     struct failure_log *log = context;
+    limit_replays(log);
     uint64_t replayed_before = log->replayed_count;
     (void)app_log_read(log->source, &log->cursor, log_line, log); /* retried at the next poll */
     if (log->replayed_count == replayed_before)
@@ -42,11 +51,8 @@ static void poll_source(void *context) {
 }
 
 void failure_log_start(struct failure_log *log, struct loop *loop, const struct app_log *source) {
-    uint64_t now_us = clock_read_us(CLOCK_REALTIME);
-    *log = (struct failure_log){.loop = loop,
-                                .source = source,
-                                .replayed_below_us =
-                                    now_us > CLOCK_SKEW_US ? now_us - CLOCK_SKEW_US : 0};
+    *log = (struct failure_log){.loop = loop, .source = source, .replayed_below_us = UINT64_MAX};
+    limit_replays(log);
     loop_timer_set(loop, &log->timer, POLL_MS, poll_source, log);
 }
 

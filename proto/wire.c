@@ -42,7 +42,7 @@ static enum wire_drop check_hello(const struct wire_frame *frame) {
 
 static enum wire_drop check_pong(const struct wire_frame *frame) {
     const struct wire_pong *pong = (const void *)frame->payload;
-    return allowed(is_cluster_name(pong->cluster));
+    return allowed(!pong->clock.zero || is_cluster_name(pong->cluster));
 }
 
 static enum wire_drop check_limits(const struct wire_frame *frame) {

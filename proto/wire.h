@@ -454,9 +454,15 @@ struct wire_pong {
         uint64_t process_token; /* session 0: this, the cluster and what is echoed */
         uint64_t members_id;    /* otherwise: wire_members_id of the membership at last_seq */
     };
-    uint64_t term;                    /* promised */
-    uint64_t last_term, last_seq;     /* last epoch the sender could acknowledge */
-    char cluster[WIRE_CLUSTER_BYTES]; /* session 0: as in HELLO */
+    uint64_t term;                /* promised */
+    uint64_t last_term, last_seq; /* last epoch the sender could acknowledge */
+    union {
+        char cluster[WIRE_CLUSTER_BYTES]; /* session 0: as in HELLO */
+        struct {
+            uint64_t zero;    /* an empty name */
+            uint64_t wall_us; /* since 1970; 0 below FEATURE_GUARDED_TIME */
+        } clock;
+    };
 };
 
 /* A call that changes nothing, answered by one node from its state as its newest executed epoch left

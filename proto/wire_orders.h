@@ -15,7 +15,7 @@
 #include <stdint.h>
 #include <string.h>
 
-#include "proto/wire_hash.h"
+#include "proto/wire.h"
 
 #define WIRE_CODE_MAX_BYTES (UINT32_C(4) << 20)
 #define WIRE_APPLICATION_NAME_BYTES 64
@@ -26,7 +26,10 @@ enum wire_order_kind {
     WIRE_ORDER_ACTIVATE = 3, /* makes the module its application's active version */
     WIRE_ORDER_PRUNE = 4,    /* drops old versions, and tables that the active one lacks */
     WIRE_ORDER_CALL = 5,     /* a call of a method of maroon.v1.Tasks: proto/tasks.proto */
-    WIRE_ORDER_REMOVE = 6    /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
+    WIRE_ORDER_REMOVE = 6,   /* FEATURE_REMOVAL: deletes an application; a wire_order_prune */
+    /* FEATURE_GUARDED_TIME; only a head. The leader sets the epoch's time to the wall clocks: */
+    WIRE_ORDER_CONFIRM_JUMP = 7, /* forward, however far */
+    WIRE_ORDER_REWIND = 8        /* back */
 };
 
 #pragma pack(push, 1)
@@ -89,8 +92,27 @@ static inline bool wire_order_allowed(const void *order, size_t length_bytes) {
     case WIRE_ORDER_PRUNE:
     case WIRE_ORDER_REMOVE: return length_bytes == sizeof(struct wire_order_prune);
     case WIRE_ORDER_CALL: return length_bytes >= sizeof(struct wire_order_call);
+    case WIRE_ORDER_CONFIRM_JUMP:
+    case WIRE_ORDER_REWIND: return length_bytes == sizeof head;
     }
     return false;
+}
+
+static inline uint16_t wire_order_kind(const void *order) {
+    struct wire_order_head head;
+    memcpy(&head, order, sizeof head);
+    return head.kind;
+}
+
+/* Returns the kind of the command in a checked epoch, or 0 if it has none. */
+static inline uint16_t wire_epoch_order_kind(const void *epoch) {
+    uint32_t length_bytes;
+    const uint8_t *order = wire_epoch_order(epoch, &length_bytes);
+    return order ? wire_order_kind(order) : 0;
+}
+
+static inline bool wire_order_sets_time(uint16_t kind) {
+    return kind == WIRE_ORDER_CONFIRM_JUMP || kind == WIRE_ORDER_REWIND;
 }
 
 #endif

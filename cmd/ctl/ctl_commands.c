@@ -3,6 +3,7 @@
 #include "ctl/app/app_examples.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_cert.h"
+#include "ctl/ctl_clock.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_dump.h"
 #include "ctl/ctl_help.h"
@@ -497,6 +498,31 @@ const struct ctl_command ctl_commands[] = {
      .sets = CTL_SET_NODES,
      .follows = CTL_FOLLOWS_ALL,
      .run = ctl_accept_loss},
+    {.name = "clock show",
+     .summary = "Compare logical time with the wall clocks",
+     .description = "Shows how far logical time and each node's wall clock are from the wall "
+                    "clocks of a majority of the voters.",
+     .examples = {"clock show"},
+     .sets = CTL_SET_NODES,
+     .run = ctl_clock_show},
+    {.name = "clock confirm",
+     .summary = "Let logical time jump forward to the wall clocks",
+     .description = "A jump of over seven days waits for this command. It fires all timers and "
+                    "expires all rows that are due by then, so the command asks for confirmation.",
+     .examples = {"clock confirm"},
+     .flags = {{.name = "--yes"}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_clock_confirm},
+    {.name = "clock rewind",
+     .summary = "Move logical time back to the wall clocks",
+     .description = "Corrects logical time after it has followed clocks that were ahead. Correct "
+                    "the clocks first. The command asks for confirmation.",
+     .examples = {"clock rewind"},
+     .flags = {{.name = "--yes"}},
+     .sets = CTL_SET_NODES,
+     .follows = CTL_FOLLOWS_READY,
+     .run = ctl_clock_rewind},
     {.name = "verify",
      ARGUMENTS("DIR", 1, 1),
      .summary = "Check a node's journal",

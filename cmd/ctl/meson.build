@@ -13,7 +13,7 @@ ctl_client_sources = files('ctl_http.c', 'ctl_progress.c', 'ctl_tables.c', 'ctl_
 ctl_sources += ctl_client_sources
 ctl_sources += files('ctl_sql.c', 'ctl_state.c')
 ctl_sources += files('app/app_remove.c')
-ctl_sources += files('ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')
+ctl_sources += files('ctl_clock.c', 'ctl_discovery.c', 'ctl_leader.c', 'ctl_member.c', 'ctl_member_plan.c', 'ctl_restore_source.c')
 csv_dep = cc.find_library('csv', has_headers: 'csv.h')
 ctl_import_file_sources = files('import/import_cell.c', 'import/import_csv.c', 'import/import_file.c', 'import/import_header.c', 'import/import_number.c', 'import/import_rows.c',
   'import/import_bytes.c', 'import/import_duration.c', 'import/import_enum.c', 'import/import_json.c', 'import/import_rules.c', 'import/import_split.c', 'import/import_time.c')

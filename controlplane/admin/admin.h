@@ -16,6 +16,7 @@
  *         /v1/tasks                            durable calls: admin_tasks.h
  *   POST  /v1/handover  /v1/upgrade  /v1/dump  /v1/term-base?to=T
  *         /v1/members  /v1/leader-zone         admin_members_change.h
+ *         /v1/clock/confirm  /v1/clock/rewind  admin_clock.h
  *         /v1/set?name=N&value=V               the leader only: orders a setting
  *
  * libmicrohttpd with its external event loop: everything runs on the loop's thread and reads the

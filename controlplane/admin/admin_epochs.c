@@ -9,6 +9,7 @@
 #include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_clock.h"
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_members.h"
@@ -146,6 +147,7 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
                    "call; start a gateway whose outside-file has the service and its url");
         add_cause(array, service);
     }
+    admin_clock_alarms(facts, array);
     admin_members_alarms(setup, facts, array);
     admin_security_alarms(setup, array);
     if (atomic_load(&status->link_lost))

@@ -15,6 +15,7 @@
 #include "common/log.h"
 #include "controlplane/admin/admin_audit.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_clock.h"
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_deploy.h"
 #include "controlplane/admin/admin_members.h"
@@ -468,6 +469,8 @@ static const struct admin_route routes[] = {
     {ADMIN_POST, "/v1/term-base", IDENTITY_ROLE_OPERATE, raise_term_base},
     {ADMIN_POST, "/v1/upgrade", IDENTITY_ROLE_OPERATE, upgrade},
     {ADMIN_POST, "/v1/set", IDENTITY_ROLE_OPERATE, set},
+    {ADMIN_POST, "/v1/clock/confirm", IDENTITY_ROLE_OPERATE, admin_clock_confirm},
+    {ADMIN_POST, "/v1/clock/rewind", IDENTITY_ROLE_OPERATE, admin_clock_rewind},
     {ADMIN_GET, "/v1/revoked", IDENTITY_ROLE_READ, admin_revoked_get},
     {ADMIN_POST, "/v1/revoke", IDENTITY_ROLE_ADMIN, admin_revoke},
     {ADMIN_GET, "/v1/applications", IDENTITY_ROLE_READ, get_applications},

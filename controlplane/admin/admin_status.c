@@ -15,6 +15,7 @@
 #include "controlplane/admin/admin_access.h"
 #include "controlplane/admin/admin_callers.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_clock.h"
 #include "controlplane/admin/admin_damage.h"
 #include "controlplane/admin/admin_members.h"
 #include "controlplane/admin/admin_readers.h"
@@ -250,6 +251,7 @@ char *admin_status_json(const struct admin_setup *setup) {
     set(root, "quarantinedSeq",
         facts.quarantined_seq ? arbiter_json_number(facts.quarantined_seq) : json_null());
     admin_number(root, "logicalTimeUs", facts.logical_time_us);
+    set(root, "clock", admin_clock_json(&facts));
     set(root, "commitHash", hex(&facts.commit_hash));
     set(root, "resultHash", hex(&facts.result_hash));
     admin_number(root, "stateHashSeq", facts.state_hash_seq);

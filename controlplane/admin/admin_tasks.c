@@ -10,6 +10,7 @@
 #include "common/decimal.h"
 #include "common/log.h"
 #include "controlplane/admin/admin_calls.h"
+#include "controlplane/admin/admin_clock.h"
 #include "maroon/application.h"
 #include "maroon/error.h"
 #include "proto/reasons.h"
@@ -450,6 +451,7 @@ struct change {
     void *context;
     char logged[2 * METHOD_BYTES]; /* "": a later portion, which is not logged again */
     char method[METHOD_BYTES + 1];
+    bool resumes_all;
     size_t request_bytes;
     struct {
         struct wire_order_call call;
@@ -551,6 +553,8 @@ static const char *read_change(admin_argument argument, void *context, struct ch
                                                   .service = wire_name_id(SERVICE, strlen(SERVICE)),
                                                   .method = wire_name_id("Change", 6)};
     change->request_bytes = maroon__v1__change_request__pack(&request, change->order.request);
+    change->resumes_all = request.change == MAROON__V1__CHANGE__CHANGE_RESUME && !request.id &&
+                          maroon__v1__list_request__get_packed_size(&list) == 0;
     snprintf(change->method, sizeof change->method, "%s", list.method);
     if (!argument(context, "after"))
         snprintf(change->logged, sizeof change->logged, "change=%s id=%.24s",
@@ -567,6 +571,8 @@ static void give_order(struct change *change) {
     if (change->logged[0])
         mrn_log_warning("calls_change_asked", "%s method=%s", change->logged,
                         mrn_log_quote(change->method[0] ? change->method : "-"));
+    if (change->resumes_all)
+        admin_clock_resume(change->setup, change->order.call.head.nonce);
     unsigned status = admin_orders_give(change->setup, &change->order,
                                         sizeof change->order.call + change->request_bytes, &body);
     change->done(change->context, status, body);

@@ -41,7 +41,8 @@ static const char *check_log(struct replica *r) {
         if (e->seq != seq || head->seq != seq ||
             memcmp(head->previous_hash, previous.bytes, sizeof previous))
             return "I2 one hash chain";
-        if (head->logical_time_us <= replica_log_time(r, seq - 1))
+        if (head->logical_time_us <= replica_log_time(r, seq - 1) &&
+            wire_epoch_order_kind(e->bytes) != WIRE_ORDER_REWIND)
             return "I11 logical time grows";
         if (head->term < replica_log_term(r, seq - 1))
             return "I11 terms of epochs do not go back";

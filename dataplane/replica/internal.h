@@ -10,7 +10,7 @@
  *   grow.c              room for more ranges than there was at the start
  *   log.c               the epoch log: append, replace, held, acknowledgeable, deliver, release
  *   order.c             propose, take part, acknowledge, commit
- *   clock.c             logical time of a leader
+ *   clock.c             logical time of a leader, and samples of the wall clocks
  *   election_timeout.c  how long a silence means no leader, whose turn it is then
  *   leadership.c        ring, campaign, prepare, promise, adoption, stepping down
  *   health.c            stalls of disk, execution, etcd and commits; handing over because of them
@@ -181,7 +181,7 @@ struct order { /* of an operator, until it is proposed */
 
 struct promise {
     bool given;
-    uint64_t incarnation, last_term, last_seq, commit_seq, wall_us;
+    uint64_t incarnation, last_term, last_seq, commit_seq;
     struct wire_hash last_hash;
     uint64_t incarnations[WIRE_NODES_MAX];
     struct wire_members members; /* at last_seq */
@@ -326,11 +326,21 @@ struct replica {
     /* ---- clock.c: logical time ---- */
     struct clock {
         uint64_t time_us, read_ns; /* and when it was read */
-        uint64_t lag_us;           /* so far is it behind the clocks of the promises */
-        uint64_t wall_wrong_us;    /* so far was ours ahead of them, modulo 2^64 */
-        uint64_t wall_moved_ns; /* single node: since then its own is ahead of both; 0: it is not */
-        uint64_t adopted_wall_us;
+        uint64_t lag_us;           /* the part of its lag that it may make up by a jump */
+        uint64_t unslewed_us;      /* elapsed, and too little to slew by a microsecond */
     } clock;
+    struct {
+        struct {
+            uint64_t offset_us, until_ns; /* from now_ns; when the sample expires */
+            uint64_t wrong_ns;
+        } each[WIRE_NODES_MAX];
+        bool known; /* a majority of the voters' clocks is at or above low, and at or below high */
+        uint64_t low_offset_us, high_offset_us;
+        uint64_t lags_ns,
+            logical_wrong_ns; /* as wrong_ns: when it will have lasted; 0: it is not so */
+        uint64_t poll_ns;
+        struct time_facts facts;
+    } walls;
 
     /* ---- order.c ---- */
     struct {
@@ -704,10 +714,14 @@ void replica_relay_bodies(struct replica *r, uint8_t peer, const struct epoch *e
 bool replica_relay_offered(const struct replica *r);
 
 /* ---- clock.c ---- */
-void replica_clock_adopt(struct replica *r, uint8_t voters); /* their promises' wall clocks */
-void replica_clock_start(struct replica *r);                 /* the log is adopted */
-uint64_t replica_clock_read(struct replica *r);              /* of the next epoch */
-uint64_t replica_clock_look(const struct replica *r);        /* the same, and reads nothing off */
+void replica_clock_promise(struct replica *r, uint8_t peer, const struct wire_promise *promise);
+void replica_clock_pong(struct replica *r, uint8_t peer, const struct wire_pong *pong);
+void replica_clock_tick(struct replica *r);           /* with each round of PINGs */
+void replica_clock_start(struct replica *r);          /* the log is adopted */
+uint64_t replica_clock_read(struct replica *r);       /* of the next epoch */
+uint64_t replica_clock_look(const struct replica *r); /* the same, and reads nothing off */
+/* replica_clock_read for an admin command, which may set the clock. */
+uint64_t replica_clock_command(struct replica *r, uint16_t kind);
 /* The next epoch's time is to leap, once all before it are executed. */
 bool replica_clock_waits(const struct replica *r);
 

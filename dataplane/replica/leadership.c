@@ -143,7 +143,6 @@ static void own_promise(struct replica *r) {
     p->last_term = replica_log_term(r, r->acked_seq);
     p->last_hash = *replica_log_hash(r, r->acked_seq);
     p->commit_seq = r->commit_seq;
-    p->wall_us = r->wall_us;
     p->members = *replica_members_at(r, r->acked_seq);
     p->damage = replica_repair_bound(r, &p->is_torn);
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
@@ -317,7 +316,6 @@ static void adopt_or_establish(struct replica *r) {
         !replica_repair_may_adopt(r, r->peers[best].promise.last_term,
                                   r->peers[best].promise.last_seq))
         return;
-    replica_clock_adopt(r, wire_members_voting(&r->peers[best].promise.members));
     learn_incarnations(r);
     if (MUTANT(adoption_skipped))
         best = r->config.index;
@@ -357,6 +355,9 @@ void replica_lead_promise_frame(struct replica *r, const struct replica_event_fr
             replica_action_new(r, REPLICA_ACTION_RESIGN)->revision = r->election.own_revision;
         return;
     }
+    replica_clock_promise(r, frame->peer, promise);
+    if (r->role == REPLICA_ROLE_LEADER && promise->term == r->promised_term)
+        return;
     if (r->role != REPLICA_ROLE_PREPARING || promise->term != r->promised_term ||
         promise->token != r->promised_token || (frame->flags & WIRE_PROMISE_REFUSED)) {
         replica_dropped(r, WIRE_DROP_STALE);
@@ -370,7 +371,6 @@ void replica_lead_promise_frame(struct replica *r, const struct replica_event_fr
     p->last_seq = promise->last_seq;
     memcpy(p->last_hash.bytes, promise->last_hash, sizeof p->last_hash);
     p->commit_seq = promise->commit_seq;
-    p->wall_us = promise->wall_clock_us;
     memcpy(p->incarnations, promise->incarnations, sizeof p->incarnations);
     p->members = replica_members_of_frame(r, frame, wire_promise_bytes(frame->flags));
     p->is_torn = frame->flags & WIRE_PROMISE_TORN;
@@ -477,6 +477,7 @@ void replica_lead_ping_frame(struct replica *r, const struct replica_event_frame
         .last_term = r->amnesiac ? 0 : replica_log_term(r, r->acked_seq),
         .last_seq = r->amnesiac ? 0 : r->acked_seq,
         .members_id = r->amnesiac ? 0 : replica_members_id(r, r->acked_seq),
+        .clock.wall_us = level_has(r->level, FEATURE_GUARDED_TIME) ? r->wall_us : 0,
     };
     uint8_t flags = (uint8_t)((replica_lead_hears(r) ? WIRE_PONG_HEARS_LEADER : 0) |
                               (r->amnesiac ? WIRE_PONG_AMNESIAC : 0) |
@@ -499,6 +500,7 @@ void replica_lead_pong_frame(struct replica *r, const struct replica_event_frame
         r->timeout.late_at_ns) /* else it lay here while our own loop stood still */
         p->rtt_ns = p->rtt_ns ? (7 * p->rtt_ns + rtt) / 8 : rtt;
     replica_timeout_lives(r, frame->peer);
+    replica_clock_pong(r, frame->peer, pong);
     p->pong_ns = r->now_ns;
     p->ping_ns = pong->sent_ns;
     p->pong_hears_leader = frame->flags & WIRE_PONG_HEARS_LEADER;
@@ -622,6 +624,7 @@ void replica_lead_tick(struct replica *r) {
     }
     if (r->now_ns >= r->election.next_ping_ns) {
         ping_all(r);
+        replica_clock_tick(r);
         bool calm = r->role == REPLICA_ROLE_LEADER ||
                     r->now_ns - r->leader_heard_ns < r->timeout.election_ns / 2;
         r->election.next_ping_ns =

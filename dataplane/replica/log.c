@@ -34,7 +34,8 @@ static enum log_outcome continues(struct replica *r, const uint8_t *bytes) {
     const struct wire_interval *intervals = wire_epoch_intervals(bytes);
     const struct wire_control *of_cluster = wire_epoch_of_cluster(bytes);
     if (head->term < replica_log_term(r, r->last_seq) ||
-        head->logical_time_us <= replica_log_time(r, r->last_seq))
+        (head->logical_time_us <= replica_log_time(r, r->last_seq) &&
+         wire_epoch_order_kind(bytes) != WIRE_ORDER_REWIND))
         return LOG_IMPOSSIBLE;
     const struct wire_members *record = wire_epoch_members(bytes);
     if (record) {
@@ -46,6 +47,8 @@ static enum log_outcome continues(struct replica *r, const uint8_t *bytes) {
         uint32_t level = wire_epoch_level(bytes);
         enum level_feature needed =
             of_cluster->kind == WIRE_CONTROL_ORDER ? FEATURE_DEPLOYMENTS : FEATURE_SETTINGS;
+        if (wire_order_sets_time(wire_epoch_order_kind(bytes)))
+            needed = FEATURE_GUARDED_TIME;
         bool follows = level ? level == r->level + 1 : level_has(r->level, needed);
         return follows || MUTANT(order_unfenced) ? LOG_OK : LOG_IMPOSSIBLE;
     }

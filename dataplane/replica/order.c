@@ -443,6 +443,8 @@ void replica_order_order(struct replica *r, const uint8_t *bytes, uint32_t lengt
     if (r->role != REPLICA_ROLE_LEADER || r->lead.order_count == ORDERS_WAITING_MAX ||
         length_bytes > WIRE_ORDER_MAX_BYTES || !wire_order_allowed(bytes, length_bytes))
         return;
+    if (wire_order_sets_time(wire_order_kind(bytes)) && !level_has(r->level, FEATURE_GUARDED_TIME))
+        return;
     struct order *order =
         &r->lead.orders[(r->lead.order_head + r->lead.order_count++) % ORDERS_WAITING_MAX];
     order->length_bytes = length_bytes;
@@ -472,11 +474,14 @@ static void propose(struct replica *r) {
         memcpy(bytes + sizeof(struct wire_epoch_head), controls,
                control_count * sizeof controls[0]);
     }
+    const uint8_t *order = bytes + wire_epoch_bytes(1, 0);
     struct wire_epoch_head head = {
         .seq = r->last_seq + 1,
         .term = r->promised_term,
         .configuration_id = r->config.configuration_id,
-        .logical_time_us = replica_clock_read(r),
+        .logical_time_us = due == WIRE_CONTROL_ORDER
+                               ? replica_clock_command(r, wire_order_kind(order))
+                               : replica_clock_read(r),
         .digest_low = digest.low,
         .digest_high = digest.high,
         .control_count = (uint8_t)control_count,

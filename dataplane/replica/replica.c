@@ -390,6 +390,7 @@ void replica_facts(const struct replica *r, struct replica_facts *f) {
     f->exec_seq = r->exec_seq;
     f->last_term = replica_log_term(r, r->last_seq);
     f->logical_time_us = replica_log_time(r, r->exec_seq);
+    f->time = r->walls.facts;
     f->commit_hash = *replica_log_hash((struct replica *)(uintptr_t)r, r->commit_seq);
     f->exec_term = replica_log_term(r, r->exec_seq);
     f->level = r->exec_level;

@@ -85,6 +85,7 @@
  *   I10 a leader proposes nothing behind a step or a setting that is not committed, but for the first
  *       epoch of its term
  *   I11 nothing goes back: promises and the terms of epochs, and logical time grows with each epoch
+ *       but a rewind
  *   I12 a leader never cuts its log, and commits by counting only epochs of its own term
  *   I13 a slot holds one body, and each that is used is counted
  *   I14 the membership in force is the newest record of the log, and its members are peers */
@@ -96,6 +97,7 @@
 #include <stdint.h>
 
 #include "common/handover.h"
+#include "common/time_facts.h"
 #include "proto/wire_members.h"
 
 #define REPLICA_BODIES_MAX 32    /* of one event */
@@ -226,7 +228,7 @@ struct replica_event_restored {
 struct replica_event {
     enum replica_event_kind kind;
     uint64_t now_ns;  /* monotonic */
-    uint64_t wall_us; /* since 1970; read by TICK and PREPARE only, may jump */
+    uint64_t wall_us; /* since 1970; may jump */
     union {
         struct replica_event_body body;
         struct {
@@ -462,6 +464,7 @@ struct replica_facts {
     uint64_t base_seq, last_seq, held_seq, acknowledged_seq, matched, commit_seq, delivered_seq,
         exec_seq;
     uint64_t last_term, logical_time_us;
+    struct time_facts time;
     uint32_t level;             /* of the state at exec_seq */
     uint64_t exec_term;         /* term of creation of epoch exec_seq */
     struct wire_hash exec_hash; /* its hash; result_hash and logical_time_us belong to it too */

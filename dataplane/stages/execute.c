@@ -50,6 +50,7 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.tables_short, calls.tables_short, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.late_us, late_us, memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.paused, calls.paused, memory_order_relaxed);
+    atomic_store_explicit(&s->status->calls.restored, calls.restored, memory_order_relaxed);
     if (facts.late_answers >
         atomic_load_explicit(&s->status->calls.late_answers, memory_order_relaxed))
         atomic_store_explicit(&s->status->calls.late_answer_ns, s->execute.worker->now_ns,

@@ -386,6 +386,7 @@ void stage_facts_poll(struct stage *s) {
     m->acknowledged_seq = f.acknowledged_seq;
     m->leader_revision = f.leader_revision;
     m->logical_time_us = f.logical_time_us;
+    m->time = f.time;
     m->level = f.level;
     if (f.level > WIRE_LEVEL_FIRST)
         net_session_leave_first(s->gossip.port.sessions);

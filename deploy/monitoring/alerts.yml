@@ -230,6 +230,27 @@ groups:
         annotations:
           summary: External calls wait for an operator
           runbook: docs/how-to/manage-durable-calls.md#release-a-held-external-call
+      - alert: MaroonClockJumpWaits
+        expr: maroon_alarm{alarm="clock_jump_waits"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A jump of logical time waits for confirmation
+          runbook: docs/how-to/runbooks.md#the-time-is-wrong
+      - alert: MaroonLogicalTimeWrong
+        expr: maroon_alarm{alarm="logical_time_wrong"} == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Logical time differs from the wall clocks
+          runbook: docs/how-to/runbooks.md#the-time-is-wrong
+      - alert: MaroonWallClockWrong
+        expr: maroon_alarm{alarm="wall_clock_wrong"} == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: A node's wall clock is wrong
+          runbook: docs/how-to/runbooks.md#the-time-is-wrong
       - alert: MaroonLinkDown
         expr: maroon_alarm{alarm="link_down"} == 1
         labels: {severity: critical}

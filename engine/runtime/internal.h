@@ -354,7 +354,7 @@ bool runtime_keys_have_bytes(const struct runtime *runtime, uint32_t length_byte
 void runtime_keys_remember(struct runtime *runtime, const struct wire_body_extension *extension,
                            uint64_t logical_time_us, uint32_t code, const void *bytes,
                            uint32_t length_bytes);
-const char *runtime_keys_check(const struct runtime *runtime);
+const char *runtime_keys_check(const struct runtime *runtime, uint64_t key_time_us);
 
 /* ---- context.c ---- */
 #define ARENA_ALIGN 16

@@ -249,7 +249,7 @@ const char *runtime_check_by(const struct runtime *runtime, const struct runtime
         broken = runtime_retired_check(runtime);
     if (broken == NULL)
         broken = runtime_results_check(runtime);
-    return broken != NULL ? broken : runtime_keys_check(runtime);
+    return broken != NULL ? broken : runtime_keys_check(runtime, tasks_key_time_us(runtime));
 }
 
 const char *runtime_check(const struct runtime *runtime) {

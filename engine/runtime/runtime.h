@@ -236,7 +236,8 @@ struct runtime_calls_facts { /* durable calls */
         due_since_us; /* logical time at which the first that has not had its turn was due; 0: all had */
     uint64_t held;         /* external calls that wait for an operator */
     uint32_t tables_short; /* table numbers that are missing for the system tables of level 8 */
-    bool paused; /* none goes on: the state came from another cluster, or an operator said so */
+    bool paused;   /* none goes on: the state came from another cluster, or an operator said so */
+    bool restored; /* from level 9 on: they have been paused since a restore */
     char untaken[200]; /* a service outside that some wait for, and no gateway may call; "": none */
     /* The first call that is paused because of a deployment, and its stored reason; "": none. */
     uint64_t blocked_id;

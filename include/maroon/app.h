@@ -41,7 +41,8 @@ static inline uint64_t mrn_id(void) {
     return mrn_call_id();
 }
 
-/* Microseconds since 1970: the same on all nodes, and never less than in an earlier call. */
+/* Microseconds since 1970: the same on all nodes, and never less than in an earlier call,
+ * unless an operator has run `maroonctl clock rewind`. */
 static inline uint64_t mrn_time_us(void) {
     return mrn_call_time_us();
 }

@@ -105,7 +105,7 @@ const struct mrn_service *mrn_service_find(const struct mrn_application *const *
 uint64_t mrn_transaction_id(const struct mrn_context *context);
 
 /* The epoch's logical time, microseconds since 1970. The same for all transactions of an epoch;
- * greater in every later one. */
+ * greater in every later one, unless an operator has run `maroonctl clock rewind`. */
 uint64_t mrn_logical_time_us(const struct mrn_context *context);
 
 /* Next number of a stream that is the same on every node and differs for every transaction. Not

@@ -23,6 +23,7 @@
 #include "common/codes.h"
 #include "common/handover.h"
 #include "common/question.h"
+#include "common/time_facts.h"
 #include "proto/wire_directory.h"
 #include "proto/wire_settings.h"
 
@@ -298,6 +299,7 @@ struct mailbox_facts {
     uint64_t incarnation, term, commit_seq, exec_seq, last_seq, acknowledged_seq;
     uint64_t leader_revision;
     uint64_t logical_time_us;
+    struct time_facts time;
     uint32_t level;               /* of the state at exec_seq */
     struct wire_hash commit_hash; /* hash of epoch commit_seq */
     struct wire_hash exec_hash;   /* of epoch exec_seq */
@@ -390,6 +392,7 @@ struct mailbox_status {
         _Atomic uint32_t tables_short; /* for the system tables of level 8 */
         _Atomic uint64_t late_us;      /* the first that is due waits for its turn for so long */
         _Atomic bool paused;           /* all of them */
+        _Atomic bool restored;         /* and they have been since a restore */
         _Atomic uint64_t steps, undo_steps;
         _Atomic uint64_t parked, parked_since_ns; /* for lack of room; CLOCK_MONOTONIC */
         /* Of services outside, since the start; CLOCK_MONOTONIC when the last was seen. */

@@ -1,5 +1,5 @@
 sim_sources = files('command_line.c', 'sim.c', 'sim_act.c', 'sim_arbiter.c', 'sim_calls.c', 'sim_calls_outside.c', 'sim_check.c', 'sim_check_end.c', 'sim_config.c', 'sim_directed.c', 'sim_faults.c', 'sim_gateway.c', 'sim_gateway_core.c',
-  'sim_journal.c', 'sim_level.c', 'sim_main.c', 'sim_map.c', 'sim_network.c', 'sim_node.c', 'sim_orders.c', 'sim_reads.c', 'sim_replay.c', 'sim_runtime.c', 'sim_stretch.c', 'sim_trace.c')
+  'sim_journal.c', 'sim_level.c', 'sim_main.c', 'sim_map.c', 'sim_network.c', 'sim_node.c', 'sim_orders.c', 'sim_reads.c', 'sim_replay.c', 'sim_runtime.c', 'sim_stretch.c', 'sim_time.c', 'sim_trace.c')
 # Who hands out a journal, and who takes it, as in the programs; sim_stretch.c stands in for the files between them.
 stretch_sources = files('../../controlplane/dump/dump_bytes.c', '../../controlplane/dump/dump_journal.c', '../../dataplane/stages/learn_take.c',
   '../../dataplane/stages/trail_record.c')

@@ -41,6 +41,8 @@ kind_of() {
     child_*) echo 10000000000 ;;
     members_*) echo 11000000000 ;;
     health_*) echo 13000000000 ;;
+    clock_followed | clock_greatest | clock_leaps_over_keys) ;;
+    clock_*) echo 14000000000 ;;
     over_*) echo 2000000000 ;;
     due_not_taken_over | wake_up_lost | timer_fired_twice | undo_step_skipped | answer_counted_twice | hold_released_by_itself | doubt_forgotten) echo 10000000000 ;;
     esac

@@ -164,7 +164,7 @@ struct sim *sim_create(uint64_t seed, const struct sim_config *config) {
         abort();
     sim->seed = seed;
     sim->config = *config;
-    sim->level.fence = config->founded_newest ? wire_level_newest : 0;
+    sim->level.fence = config->founded_newest ? wire_level_newest : config->founded_level;
     uint64_t later = SIM_FAULT_COUNT - SIM_FAULTS_FIRST;
     for (uint64_t i = 0; i < SIM_STREAM_COUNT; i++)
         sim_random_seed(&sim->random[i], seed,

@@ -38,6 +38,7 @@
 #include "tests/sim/sim_map.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_random.h"
+#include "tests/sim/sim_time.h"
 
 #define SIM_DELIVERED_MAX 128 /* twice the epochs in flight */
 #define SIM_GATEWAYS_MAX 8
@@ -74,6 +75,7 @@
 #define SIM_SEED_CALLS UINT64_C(10000000000)
 #define SIM_SEED_MEMBERS UINT64_C(11000000000)
 #define SIM_SEED_HEALTH UINT64_C(13000000000) /* sim_health.h */
+#define SIM_SEED_TIME UINT64_C(14000000000)
 
 enum sim_fault {
 #define SIM_FAULT(name, word, sentence) SIM_FAULT_##name,
@@ -107,6 +109,7 @@ struct sim_config {
     struct replica_config replica; /* index, incarnation and amnesiac are set per node */
     uint32_t faults;               /* mask of enum sim_fault */
     bool founded_newest;           /* a new cluster goes on to the newest level at once */
+    uint32_t founded_level;        /* otherwise; 0: the first */
     uint32_t older_program;        /* level that the programs know which are replaced */
     uint32_t gateways;             /* at the start */
     uint32_t listed;               /* nodes in genesis, >= quorum */
@@ -640,6 +643,7 @@ struct sim {
     struct sim_level level;
     struct sim_members members;
     struct sim_health health;
+    struct sim_time time;
     struct wire_body_key body_key;
     struct sim_check checks;
     struct replica_actions *actions;
@@ -675,6 +679,7 @@ void sim_heal(struct sim *sim);
 uint8_t sim_forgetful_nodes(const struct sim *sim);
 /* Whether every quorum has at least two nodes, so that one wrong clock is outvoted. */
 bool sim_clock_outvoted(const struct sim *sim);
+void sim_clocks_set(struct sim *sim, int64_t by_us); /* all wall clocks */
 /* ---- sim_directed.c ---- */
 /* The leader of the highest term; REPLICA_NODE_NONE: no node leads. */
 uint8_t sim_newest_leader(const struct sim *sim);

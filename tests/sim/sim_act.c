@@ -358,5 +358,7 @@ void sim_node_step(struct sim *sim, struct sim_node *node, struct replica_event 
     for (uint32_t i = 0; i < sim->actions->count; i++)
         act(sim, node, &sim->actions->items[i]);
     node->idle_passes = sim->actions->count ? 0 : node->idle_passes;
+    uint64_t last_seq = node->seen.facts.last_seq;
     sim_check_step(sim, node);
+    sim_time_check(sim, node, last_seq);
 }

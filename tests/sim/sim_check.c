@@ -2,6 +2,7 @@
  * right: it compares what replicas show (facts, frames, actions) with each other, with what the
  * shell itself holds (slots, journal), and with a reference that executes each committed epoch
  * once. */
+#include "proto/wire_orders.h"
 #include "tests/sim/sim.h"
 
 #include <stdlib.h>
@@ -209,7 +210,8 @@ static void check_time(struct sim *sim, uint64_t seq) {
     uint64_t elapsed_us = sim->now_ns / 1000;
     uint64_t bound =
         sim->start_wall_us + sim->wall_back_us + elapsed_us + elapsed_us / 250 + 300000 + seq;
-    if (head->logical_time_us <= c->last_time_us)
+    if (head->logical_time_us <= c->last_time_us &&
+        wire_epoch_order_kind(head) != WIRE_ORDER_REWIND)
         sim_fail(sim, "10.6 logical time", "epoch %llu: %llu us after %llu us", U(seq),
                  U(head->logical_time_us), U(c->last_time_us));
     if (sim_clock_outvoted(sim) && head->logical_time_us > bound)

@@ -442,6 +442,31 @@ static void draw_members(struct sim_config *config, uint64_t seed) {
     }
 }
 
+/* Minutes of a slow cluster, because a lag must last for one. */
+static void draw_time(struct sim_config *config, uint64_t seed) {
+    static const uint32_t nodes[] = {1, 2, 3, 3, 3, 3, 4, 5};
+    struct sim_random stream, *random = &stream;
+    sim_random_seed(random, seed, 1020);
+    struct replica_config *c = &config->replica;
+    set_nodes(config, one_of(random, nodes, sizeof nodes / sizeof *nodes));
+    c->durable = true;
+    c->heartbeat_interval_ns = c->vector_idle_ns = 100 * SIM_MS;
+    c->timeout_floor_ns = c->timeout_max_ns = 500 * SIM_MS;
+    c->idle_epoch_ns = sim_random_chance(random, 500000) ? SIM_SECOND : 0;
+    c->seal_after_ns = config->lease_ns = config->range_lease_ns = 5 * SIM_SECOND;
+    config->founded_newest = sim_random_chance(random, 700000);
+    config->founded_level = config->founded_newest ? 0 : level_of(FEATURE_GUARDED_TIME) - 1;
+    config->gateways = 1;
+    config->core = false;
+    config->hop_ns = sim_random_between(random, 50, 500) * 1000;
+    config->transaction_gap_ns = 500 * SIM_MS;
+    config->faults = 1u << SIM_FAULT_TIME | perhaps(random, SIM_FAULT_LOSS);
+    config->faults |= perhaps(random, SIM_FAULT_CRASH);
+    config->faults |= perhaps(random, SIM_FAULT_HANDOVER);
+    config->fault_gap_ns = sim_random_between(random, 5, 60) * SIM_SECOND;
+    config->fault_ns = 300 * SIM_SECOND;
+}
+
 void sim_config_draw(struct sim_config *config, uint64_t seed) {
     struct sim_random stream, *random = &stream;
     sim_random_seed(random, seed, 1000);
@@ -478,7 +503,9 @@ void sim_config_draw(struct sim_config *config, uint64_t seed) {
     config->founded_newest = sim_random_chance(&founding, 400000);
     if (sim_rough(seed))
         draw_rough(config, seed);
-    if (seed >= SIM_SEED_HEALTH)
+    if (seed >= SIM_SEED_TIME)
+        draw_time(config, seed);
+    else if (seed >= SIM_SEED_HEALTH)
         sim_health_draw(config, seed);
     else if (seed >= SIM_SEED_MEMBERS)
         draw_members(config, seed);

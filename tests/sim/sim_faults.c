@@ -153,18 +153,19 @@ static void clock_fault(struct sim *sim, struct sim_random *random) {
     node->wall_offset_us += jump;
 }
 
+void sim_clocks_set(struct sim *sim, int64_t by_us) {
+    int64_t back_us = (int64_t)sim->wall_back_us - by_us;
+    SIM_TRACE(sim, "--", "CLOCKS jump by %lld h", (long long)(by_us / INT64_C(3600000000)));
+    SIM_COUNT(sim, clocks);
+    sim->start_wall_us += (uint64_t)by_us;
+    sim->wall_back_us = back_us > 0 ? (uint64_t)back_us : 0;
+    sim->time.set_ns = sim->now_ns;
+}
+
 /* The machines slept, or were told a wrong time. */
 static void clocks_fault(struct sim *sim, struct sim_random *random) {
-    uint64_t hours = sim_random_between(random, 1, 72);
-    uint64_t jump_us = hours * UINT64_C(3600000000);
-    bool back = sim_random_chance(random, 300000);
-    SIM_TRACE(sim, "--", "CLOCKS jump by %s%llu h", back ? "-" : "", (unsigned long long)hours);
-    SIM_COUNT(sim, clocks);
-    sim->start_wall_us += back ? 0 - jump_us : jump_us;
-    if (back)
-        sim->wall_back_us += jump_us;
-    else
-        sim->wall_back_us -= sim->wall_back_us < jump_us ? sim->wall_back_us : jump_us;
+    int64_t jump_us = (int64_t)sim_random_between(random, 1, 72) * INT64_C(3600000000);
+    sim_clocks_set(sim, sim_random_chance(random, 300000) ? -jump_us : jump_us);
 }
 
 static void pause_fault(struct sim *sim, struct sim_random *random) {
@@ -225,6 +226,11 @@ void sim_fault_event(struct sim *sim, enum sim_fault fault) {
     case SIM_FAULT_PAUSE: pause_fault(sim, random); break;
     case SIM_FAULT_CLOCK: clock_fault(sim, random); break;
     case SIM_FAULT_CLOCKS: clocks_fault(sim, random); break;
+    case SIM_FAULT_TIME:
+        sim_fault_time(sim, random);
+        sim_at(sim, sim->now_ns + sim_random_exponential(random, 5 * SIM_SECOND), SIM_EVENT_FAULT,
+               0, 0, fault, NULL);
+        return;
     case SIM_FAULT_DELAY:
         sim->network.slow_until_ns[sim_random_below(random, SIM_ENDPOINTS)] =
             sim->now_ns + lasting(random, 50 * SIM_MS);

@@ -206,6 +206,8 @@ static uint64_t mixed_seed(uint64_t seed, uint64_t turn) {
         return SIM_SEED_CONTEST + seed;
     if (turn % 24 == 5)
         return SIM_SEED_HEALTH + seed;
+    if (turn % 96 == 82)
+        return SIM_SEED_TIME + seed;
     if (turn % 48 == 10)
         return SIM_SEED_LEVEL + seed;
     if (turn % 24 == 8)

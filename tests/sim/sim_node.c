@@ -41,6 +41,8 @@ void sim_node_create(struct sim *sim, struct sim_node *node) {
         node->ppm = sim_random_between(random, 999500, 1000500);
     sim->tally[SIM_TALLY_clock_skew] += node->ppm != 1000000;
     node->wall_offset_us = (int64_t)sim_random_below(random, 400000) - 200000;
+    if (sim->config.faults >> SIM_FAULT_TIME & 1)
+        node->wall_offset_us = 0;
     node->slots = calloc(SIM_SLOTS(sim), sizeof *node->slots);
     node->free_slots = malloc(SIM_SLOTS(sim) * sizeof *node->free_slots);
     node->slot_bytes = malloc((size_t)SIM_SLOTS(sim) * SIM_BODY_BYTES_MAX);

@@ -40,7 +40,7 @@ void sim_orders_executed(struct sim *sim, const struct sim_node *node, const uin
     uint32_t length;
     const uint8_t *bytes = wire_epoch_order(epoch, &length);
     struct wire_order_piece piece;
-    if (!bytes)
+    if (!bytes || wire_order_sets_time(wire_order_kind(bytes)))
         return;
     SIM_COUNT(sim, order);
     memcpy(&piece, bytes, sizeof piece);

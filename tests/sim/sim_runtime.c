@@ -33,6 +33,8 @@ static void time_goes_on(struct sim_runtime *runtime, uint64_t time_us) {
     uint64_t gone_us = time_us - runtime->logical_time_us;
     if (!level_has(runtime->level, FEATURE_DURABLE_CALLS) || gone_us <= OUTAGE_US)
         runtime->served_us += gone_us;
+    for (uint32_t i = 0; time_us < runtime->logical_time_us && i < runtime->timers.count; i++)
+        runtime->timers.due_us[i] += gone_us; /* a rewind */
     runtime->logical_time_us = time_us;
 }
 

@@ -23,6 +23,7 @@
 #include "ctl/app/app_watch.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
+#include "ctl/ctl_clock.h"
 #include "ctl/ctl_deploy.h"
 #include "ctl/ctl_progress.h"
 #include "ctl/ctl_tls.h"
@@ -31,6 +32,7 @@
 
 #define READY_MS 30000
 #define WAIT_US 5000
+#define CLOCK_POLL_MS 2000
 #define READER_PORT 5100
 #define OUTSIDE_FILE "outside.conf" /* in the application's directory: where services outside are */
 #define AUTH_FILE "auth.conf"
@@ -49,6 +51,7 @@ struct dev {
     char node_port[8], http_port[8], admin[32];
     pid_t node, gateway, reader, logs;
     int signals;
+    uint64_t clock_polled_ms;
     struct app_watch *sources;
     struct linked_file outside, auth;
     struct schema *schema; /* of what is served */
@@ -501,6 +504,15 @@ static void follow_file(const struct dev *dev, struct linked_file *file) {
     free(target);
 }
 
+/* A laptop may sleep for weeks. */
+static void follow_clock(struct dev *dev) {
+    if (dev->node <= 0 || clock_now_ms() - dev->clock_polled_ms < CLOCK_POLL_MS)
+        return;
+    struct ctl_options options = options_of(dev);
+    ctl_clock_confirm_waiting(&options);
+    dev->clock_polled_ms = clock_now_ms();
+}
+
 /* Until a signal, or until the first version does not start: then false. */
 static bool watch(struct dev *dev) {
     struct pollfd signals = {.fd = dev->signals, .events = POLLIN};
@@ -521,6 +533,7 @@ static bool watch(struct dev *dev) {
         }
         follow_file(dev, &dev->outside);
         follow_file(dev, &dev->auth);
+        follow_clock(dev);
         if (app_watch_changed(dev->sources) && !renew(dev))
             return false;
     }

@@ -2,7 +2,7 @@
  * takes all lines from one node, the primary, and only the lines of reads from the others.
  *
  * Sequence numbers are local to a process. When the primary changes or restarts, its lines are matched
- * with those already printed by logical time, which identifies an epoch on every node. */
+ * with those already printed by their epoch. */
 #include "ctl/app/app_logs.h"
 
 #include <inttypes.h>
@@ -93,7 +93,8 @@ struct reader {
     struct source sources[CTL_NODES_MAX];
     struct source *primary; /* NULL before the first response */
     /* The newest epoch of which lines were taken, and how many. */
-    uint64_t epoch_time_us, epoch_line_count;
+    uint64_t epoch, epoch_line_count;
+    uint64_t latest_us; /* of all lines; an earlier epoch with a later time is of a new cluster */
     uint64_t repeated_count; /* of these, how many a new primary has yet to repeat */
     bool refused;            /* by a node, for a reason that a retry will not change */
 };
@@ -143,13 +144,15 @@ static json_t *fetch(struct reader *reader, struct source *source, bool only_rea
 
 /* False if the line has been taken before, from this process or from an earlier primary. */
 static bool is_new(struct reader *reader, const struct source *source, const json_t *line) {
-    uint64_t time_us = ctl_number(line, "timeUs");
+    uint64_t time_us = ctl_number(line, "timeUs"), epoch = ctl_number(line, "epoch");
     if (is_read(line))
         return ctl_number(line, "sequence") > source->reads_after;
-    if (time_us < reader->epoch_time_us)
+    bool is_later = time_us > reader->latest_us;
+    if (epoch < reader->epoch && !is_later)
         return false;
-    if (time_us > reader->epoch_time_us) {
-        reader->epoch_time_us = time_us;
+    if (epoch > reader->epoch || is_later) {
+        reader->epoch = epoch;
+        reader->latest_us = is_later ? time_us : reader->latest_us;
         reader->epoch_line_count = reader->repeated_count = 0;
     }
     if (reader->repeated_count > 0) {
@@ -200,7 +203,7 @@ static void poll_source(struct reader *reader, struct source *source, json_t *li
 }
 
 struct ordered {
-    uint64_t time_us;
+    uint64_t epoch;
     size_t index;
     bool read;
 };
@@ -208,14 +211,14 @@ struct ordered {
 /* A read sees the state after its epoch. */
 static int compare_lines(const void *a, const void *b) {
     const struct ordered *left = a, *right = b;
-    if (left->time_us != right->time_us)
-        return left->time_us < right->time_us ? -1 : 1;
+    if (left->epoch != right->epoch)
+        return left->epoch < right->epoch ? -1 : 1;
     if (left->read != right->read)
         return left->read ? 1 : -1;
     return left->index < right->index ? -1 : left->index > right->index;
 }
 
-/* Prints the last `most` lines in order of time. Returns false if they cannot be written. */
+/* Prints the last `most` lines in order of epochs. Returns false if they cannot be written. */
 static bool print_lines(const json_t *lines, uint64_t most, bool json) {
     size_t count = json_array_size(lines);
     struct ordered *order = calloc(count + 1, sizeof *order);
@@ -223,7 +226,7 @@ static bool print_lines(const json_t *lines, uint64_t most, bool json) {
         return false;
     for (size_t i = 0; i < count; i++) {
         const json_t *line = json_array_get(lines, i);
-        order[i] = (struct ordered){ctl_number(line, "timeUs"), i, is_read(line)};
+        order[i] = (struct ordered){ctl_number(line, "epoch"), i, is_read(line)};
     }
     qsort(order, count, sizeof *order, compare_lines);
     for (size_t i = count > most ? count - most : 0; i < count; i++) {

@@ -23,6 +23,7 @@ struct stream {
     char *filter;
     uint64_t generation, cluster_id;
     uint64_t cursor, time_us; /* all epochs up to this one have been written to `out` */
+    bool from_snapshot;       /* so time_us was exact from the start */
     uint64_t until_epoch;     /* UINT64_MAX: the stream does not end */
 
     struct feed_snapshot *snapshot; /* while it is being sent */
@@ -173,7 +174,8 @@ static int take_frame(struct stream *s, const struct capture_frame *frame) {
             write_schema(s, frame);
         return error;
     }
-    if (!is_new && s->time_us < frame->time_us) /* the latest time that is known at the cursor */
+    if (!is_new && !s->from_snapshot &&
+        frame->time_us != 0) /* the last that is known at the cursor */
         s->time_us = frame->time_us;
     if (is_new && frame->kind == CAPTURE_COMMIT) {
         s->cursor = frame->epoch;
@@ -305,6 +307,7 @@ static unsigned begin_snapshot(struct stream *s, char ret_error[READER_ERROR_BYT
     s->cluster_id = position.cluster_id;
     s->cursor = position.epoch;
     s->time_us = position.time_us;
+    s->from_snapshot = true;
     value_write_number(&s->out, "{\"op\":\"snapshot\",\"epoch\":", s->cursor, true);
     buffer_add_text(&s->out, "}\n");
     return 0;

@@ -39,6 +39,10 @@ static uint16_t kind_of(const struct runtime_epoch *epoch) {
     return head.kind;
 }
 
+bool runtime_order_rewinds(const struct runtime *runtime, const struct runtime_epoch *epoch) {
+    return kind_of(epoch) == WIRE_ORDER_REWIND && runtime_has(runtime, FEATURE_GUARDED_TIME);
+}
+
 /* A client retries a command until it sees the outcome, and other commands may run in between.
  * An activation, a prune, a removal or a change to durable calls must therefore run only once per
  * nonce. */
@@ -84,6 +88,8 @@ static int execute(struct runtime *runtime, const struct runtime_epoch *epoch, u
         struct wire_order_activate activate;
         struct wire_order_prune prune;
     } order = {0};
+    if (wire_order_sets_time(kind))
+        return 0; /* the epoch's time is its effect */
     if (kind == WIRE_ORDER_PIECE)
         return runtime_code_piece(runtime, epoch, outcome);
     if (kind == WIRE_ORDER_CALL) {
@@ -121,7 +127,8 @@ int runtime_order(struct runtime *runtime, const struct runtime_epoch *epoch,
     struct wire_order_head head;
     uint16_t kind = kind_of(epoch);
     if (runtime->deployment == NULL || kind == 0 ||
-        (kind == WIRE_ORDER_REMOVE && !runtime_has(runtime, FEATURE_REMOVAL)))
+        (kind == WIRE_ORDER_REMOVE && !runtime_has(runtime, FEATURE_REMOVAL)) ||
+        (wire_order_sets_time(kind) && !runtime_has(runtime, FEATURE_GUARDED_TIME)))
         return MRN_ERR_INVALID;
     if (ended_before(runtime, epoch, ret_outcome))
         return 0;

@@ -72,7 +72,7 @@ struct table_record {
 struct tasks_head {
     uint64_t ids;                      /* ids allocated by tasks_id */
     uint64_t queued;                   /* positions allocated by tasks_queue */
-    uint64_t leaped_us;                /* jumps of logical time, which service time excludes */
+    uint64_t leaped_us;                /* logical time less service time, modulo 2^64 */
     uint64_t reserved_bytes;           /* reserved from state-bytes so that calls can end */
     uint64_t living;                   /* calls that have not ended */
     uint64_t undoing;                  /* living calls that are compensating */
@@ -89,6 +89,9 @@ struct tasks_head {
     uint64_t favored;          /* the call that may use the second headroom; 0: none yet */
     uint64_t favored_begun_us; /* when it started */
     uint64_t favored_until_us; /* service time */
+    /* Since level 9 (runtime/tasks/rewind.h): */
+    uint64_t rewound_us;                   /* by how much time went back; 0: no pass is running */
+    uint64_t rewind_call, rewind_external; /* the ids of the calls at which the pass continues */
 };
 
 struct catalogue {

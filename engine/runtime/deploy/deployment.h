@@ -221,6 +221,9 @@ bool runtime_staged_allowed(const struct runtime *runtime,
 
 /* ---- admin_commands.c ---- */
 
+/* Whether the epoch may have an earlier time than its predecessor. */
+bool runtime_order_rewinds(const struct runtime *runtime, const struct runtime_epoch *epoch);
+
 /* Checks whether the epoch can be executed now. AGAIN: a module is not compiled yet, or new
  * indexes are incomplete; each call extends them. NO_MEMORY. */
 int runtime_order_check(struct runtime *runtime, const struct runtime_epoch *epoch);

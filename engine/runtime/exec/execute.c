@@ -531,7 +531,8 @@ static int epoch_begin(struct execution *execution) {
     const struct runtime_epoch *epoch = execution->epoch;
     const struct region_header *header = region(runtime);
     if (epoch->seq != header->exec_seq + 1 || epoch->term < header->term ||
-        epoch->logical_time_us <= header->logical_time_us)
+        (epoch->logical_time_us <= header->logical_time_us &&
+         !runtime_order_rewinds(runtime, epoch)))
         return MRN_ERR_MISMATCH;
     int error = runtime_order_check(runtime, epoch);
     if (error != 0)

@@ -166,7 +166,7 @@ struct failure {
 static void forward(struct app_log *failures, struct method_stats *stats,
                     struct app_log_line *line) {
     struct call_stats_throttle *throttle = &stats->throttles[line->kind];
-    if (line->time_us < throttle->next_us) {
+    if (line->time_us < throttle->next_us && throttle->next_us - line->time_us <= THROTTLE_US) {
         throttle->suppressed += throttle->suppressed < UINT32_MAX;
         return;
     }

@@ -96,7 +96,7 @@ void runtime_keys_remember(struct runtime *runtime, const struct wire_body_exten
     *(uint64_t *)runtime_state_change(&runtime->state, place, sizeof counter) = counter;
 }
 
-const char *runtime_keys_check(const struct runtime *runtime) {
+const char *runtime_keys_check(const struct runtime *runtime, uint64_t key_time_us) {
     const struct region_header *header = region(runtime);
     if (header->key_first > header->key_next ||
         header->key_next - header->key_first != runtime_table_count(&runtime->keys))
@@ -108,7 +108,7 @@ const char *runtime_keys_check(const struct runtime *runtime) {
         if (runtime_keys_find(runtime, record->key) != record)
             return "keys: a record is not under its key";
         if (record->bytes_at != at || record->logical_time_us < previous_us ||
-            record->logical_time_us > header->logical_time_us ||
+            record->logical_time_us > key_time_us ||
             record->length_bytes > runtime->context.response_max_bytes ||
             record->code >= MRN_CODE_COUNT)
             return "keys: a record out of order or of bounds";

@@ -10,6 +10,7 @@
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/restored.h"
+#include "runtime/tasks/rewind.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/tasks.h"
 
@@ -24,9 +25,13 @@
 /* ---- the clock ---- */
 
 void tasks_clock(struct runtime *runtime, uint64_t logical_time_us) {
-    uint64_t passed_us = logical_time_us - region(runtime)->logical_time_us;
-    if (runtime->deployment != NULL && passed_us > LEAP_LEAST_US)
-        runtime_catalogue_change(runtime)->tasks.leaped_us += passed_us;
+    uint64_t before_us = region(runtime)->logical_time_us;
+    uint64_t passed_us = logical_time_us - before_us; /* a rewind wraps around, and is a jump too */
+    if (runtime->deployment == NULL || passed_us <= LEAP_LEAST_US)
+        return;
+    runtime_catalogue_change(runtime)->tasks.leaped_us += passed_us;
+    if (logical_time_us < before_us)
+        tasks_rewind_begin(runtime, before_us, logical_time_us);
 }
 
 /* ---- timers ---- */
@@ -217,21 +222,23 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     if (runtime_row_blobs_have_garbage(&runtime->state) || runtime_deployment_due(runtime) ||
         (runtime_waste_remains(runtime) && runtime_has(runtime, FEATURE_REMOVAL)))
         return now_us;
-    bool paused = tasks_head(runtime)->paused != 0;
+    const struct tasks_head *head = tasks_head(runtime);
+    bool paused = head->paused != 0;
     if (!paused && (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn)))
         return now_us;
-    if (tasks_externals_discarded(runtime))
+    if (tasks_externals_discarded(runtime) || tasks_rewind_is_due(head))
         return now_us;
     if (runtime->admits && (runtime_key_store_has_expired(runtime, tasks_service_us(runtime)) ||
                             tasks_forget_is_due(runtime)))
         return now_us;
     if (!paused && first_due(runtime, &turn))
         due_us = turn.at;
-    const bool parked = !paused && tasks_head(runtime)->parked > 0;
+    const bool parked = !paused && head->parked > 0;
     if (parked) {
-        uint64_t parked_us = tasks_parked_due_us(runtime) + tasks_head(runtime)->leaped_us;
+        uint64_t at_us = tasks_parked_due_us(runtime), service_us = tasks_service_us(runtime);
+        uint64_t parked_us = now_us + (at_us > service_us ? at_us - service_us : 0);
         if (parked_us < due_us)
-            due_us = parked_us > now_us ? parked_us : now_us;
+            due_us = parked_us;
     }
     if (runtime->deployment->expiring_count > 0 && !paused && !MUTANT(expiry_causes_no_epoch)) {
         uint64_t expiry_us = tasks_expiry_us(runtime);
@@ -264,6 +271,7 @@ void runtime_calls_facts(const struct runtime *runtime, struct runtime_calls_fac
     ret_facts->held = tasks_held_count(runtime);
     ret_facts->tables_short = runtime_system_tables_short(runtime);
     ret_facts->paused = head->paused != 0;
+    ret_facts->restored = head->resumed_us == UINT64_MAX;
     (void)tasks_untaken_first(runtime, ret_facts->untaken);
     (void)tasks_first_blocked(runtime, &ret_facts->blocked_id, ret_facts->blocked);
     if (first_due(runtime, &turn) && turn.at <= now_us)
@@ -308,6 +316,8 @@ int tasks_run_due(struct execution *execution) {
     }
     tasks_forget_some(runtime);
     tasks_externals_sweep(runtime);
+    if (tasks_rewind_is_due(tasks_head(runtime)))
+        tasks_rewind_continue(runtime);
     return 0;
 }
 

@@ -77,6 +77,14 @@ void tasks_schedules_fit(struct runtime *runtime) {
         tasks_transact(runtime, fit, runtime);
 }
 
+uint64_t tasks_schedule_next_turn(const struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_schedule schedule;
+    bool there = maroon_schedule_get(task->service, task->method, &schedule);
+    assert(there);
+    (void)there;
+    return next_turn(schedule.every, region(runtime)->logical_time_us);
+}
+
 /* ---- its time has come ---- */
 
 struct run {

@@ -42,7 +42,8 @@ bool tasks_fits(const struct runtime *runtime, const struct maroon_list_request 
     bool any = which->stage == MAROON_STAGE_UNKNOWN;
     if (task->stage == TASKS_SCHEDULE || (!any && which->stage != task->stage) ||
         (any && !which->ended && task->stage == MAROON_STAGE_ENDED) ||
-        (which->older_us != 0 && now_us - task->changed_us < which->older_us))
+        (which->older_us != 0 &&
+         (task->changed_us > now_us || now_us - task->changed_us < which->older_us)))
         return false;
     return which->method[0] == '\0' || selects_task(runtime, which->method, task);
 }

@@ -557,11 +557,11 @@ void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,
     bool there = tasks_find(runtime, id, &step->task, &step->place);
     assert(there);
     (void)there;
+    const uint64_t now_us = execution->epoch->logical_time_us, since_us = step->task.changed_us;
     *ret_step = (struct runtime_step){.id = id,
                                       .service = step->task.service,
                                       .method = step->task.method,
-                                      .waited_us =
-                                          execution->epoch->logical_time_us - step->task.changed_us,
+                                      .waited_us = now_us > since_us ? now_us - since_us : 0,
                                       .undoes = step->task.stage == MAROON_STAGE_UNDOING};
     if (turn_is_parked(step->task.turn))
         tasks_offer_favor(runtime, &step->task);

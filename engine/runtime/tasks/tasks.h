@@ -286,6 +286,8 @@ uint64_t tasks_expiry_us(const struct runtime *runtime);
 
 /* Starts a scheduled method that is due. Below level 9, the run is skipped if the state is full. */
 void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task);
+/* Returns the turn of its first run after now. Within module_system. */
+uint64_t tasks_schedule_next_turn(const struct runtime *runtime, const struct maroon_task *task);
 
 /* ---- deferred_calls.c ---- */
 

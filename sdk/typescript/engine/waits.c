@@ -363,6 +363,14 @@ bool waits_pending(void) {
     return waits.first != NULL;
 }
 
+/* If an operator has moved the time back, the timers move with it. */
+static void follow_rewind(uint64_t expected_us) {
+    uint64_t now_us = mrn_call_time_us();
+    for (struct waiter *w = waits.first; now_us < expected_us && w != NULL; w = w->next)
+        if (w->due_us != NEVER)
+            w->due_us -= w->due_us < expected_us - now_us ? w->due_us : expected_us - now_us;
+}
+
 bool waits_next(void) {
     uint32_t flags;
     shrink_heap();
@@ -376,6 +384,7 @@ bool waits_next(void) {
         (void)watch_rows();
         place = mrn_task_wait(due_us == NEVER ? NEVER : due_us - now_us, flags);
     }
+    follow_rewind(place == MRN_WAIT_OVER && timer != NULL && due_us > now_us ? due_us : now_us);
     if (place != MRN_WAIT_OVER)
         return deliver_place(place);
     return timer == NULL || deliver_timer(timer);

@@ -39,11 +39,11 @@ static void go_on(struct follower *f, uint64_t seconds) {
 }
 
 /* A cluster of this node alone; `restored_us`: its log's last logical time, 0: it is new. */
-static void lead(struct follower *f, uint64_t restored_us, bool keys_held) {
+static void lead_idle(struct follower *f, uint64_t restored_us, bool keys_held, uint64_t idle_ns) {
     struct replica_config config = follower_config();
     config.index = 0;
     config.node_count = config.quorum = 1;
-    config.idle_epoch_ns = 50 * MS;
+    config.idle_epoch_ns = idle_ns;
     *f = (struct follower){.now_ns = MS, .see = see, .wall_ahead_us = NOW_US};
     f->keys_held = keys_held;
     follower_open(f, &config, 0);
@@ -62,6 +62,10 @@ static void lead(struct follower *f, uint64_t restored_us, bool keys_held) {
     follower_run(f, US);
     assert_true(replica_leads(f->replica));
     go_on(f, 1);
+}
+
+static void lead(struct follower *f, uint64_t restored_us, bool keys_held) {
+    lead_idle(f, restored_us, keys_held, 50 * MS);
 }
 
 static void a_new_cluster_begins_with_the_wall_clock(void **state) {
@@ -139,6 +143,52 @@ static void a_process_that_stood_still_forgets_no_key(void **state) {
     follower_close(&f);
 }
 
+static struct time_facts time_facts(const struct follower *f) {
+    struct replica_facts facts;
+    replica_facts(f->replica, &facts);
+    return facts.time;
+}
+
+static void open_at_level_9(struct follower *f) {
+    struct replica_event level = {.kind = REPLICA_EVENT_LEVEL, .level.newest = 9};
+    lead_idle(f, 0, false, 0);
+    follower_step(f, &level);
+    go_on(f, 2);
+}
+
+/* Its last epoch is older than the longest jump. */
+static void an_idle_cluster_does_not_lag(void **state) {
+    (void)state;
+    static struct follower f;
+    open_at_level_9(&f);
+    uint64_t before_us = time_us(&f);
+    while (wall_us(&f) < before_us + 3 * DAYS_US) {
+        follower_run(&f, 5 * SECOND);
+        assert_false(time_facts(&f).wrong || time_facts(&f).jump_waits);
+    }
+    assert_int_equal(time_us(&f), before_us);
+    follower_close(&f);
+}
+
+static void a_jump_that_is_withdrawn_leaves_no_credit(void **state) {
+    (void)state;
+    static struct follower f;
+    open_at_level_9(&f);
+    f.wall_ahead_us += 3 * DAYS_US;
+    go_on(&f, 100);
+    assert_true(time_facts(&f).jump_waits);
+    assert_in_range(time_facts(&f).logical_offset_us + (int64_t)(3 * DAYS_US) + 10, 0, 20);
+    f.wall_ahead_us -= 3 * DAYS_US;
+    go_on(&f, 1);
+    assert_false(time_facts(&f).wrong || time_facts(&f).jump_waits);
+    f.wall_ahead_us += DAYS_US;
+    go_on(&f, 50);
+    assert_true(time_facts(&f).wrong);
+    go_on(&f, 15);
+    assert_false(time_facts(&f).wrong);
+    follower_close(&f);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_cluster_begins_with_the_wall_clock),
@@ -147,6 +197,8 @@ int main(void) {
         cmocka_unit_test(a_jump_of_the_clock_forgets_no_key),
         cmocka_unit_test(a_single_node_follows_a_clock_that_was_set),
         cmocka_unit_test(a_process_that_stood_still_forgets_no_key),
+        cmocka_unit_test(an_idle_cluster_does_not_lag),
+        cmocka_unit_test(a_jump_that_is_withdrawn_leaves_no_credit),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

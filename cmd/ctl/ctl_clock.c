@@ -1,0 +1,109 @@
+#include "ctl/ctl_clock.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "ctl/ctl_deploy.h"
+#include "ctl/ctl_discovery.h"
+#include "ctl/ctl_task.h"
+
+#define SECOND_US 1000000
+#define OFFSET_BYTES (CTL_SPAN_BYTES + 32)
+
+static int64_t offset_of(const json_t *value) {
+    return json_is_string(value) ? strtoll(json_string_value(value), NULL, 10) : 0;
+}
+
+static const char *offset_text(int64_t offset_us, char ret_text[OFFSET_BYTES]) {
+    char span[CTL_SPAN_BYTES];
+    if (llabs(offset_us) < SECOND_US)
+        return "within 1 s of";
+    snprintf(ret_text, OFFSET_BYTES, "%s %s", ctl_task_span((uint64_t)llabs(offset_us), span),
+             offset_us > 0 ? "ahead of" : "behind");
+    return ret_text;
+}
+
+static int64_t print_clocks(const json_t *clock) {
+    char text[OFFSET_BYTES];
+    const json_t *wall;
+    size_t node;
+    int64_t offset_us = offset_of(json_object_get(clock, "logicalOffsetUs"));
+    printf("logical time: %s the majority of the voters' wall clocks%s\n",
+           offset_text(offset_us, text),
+           json_is_true(json_object_get(clock, "jumpWaits")) ? "; the jump waits for confirmation"
+                                                             : "");
+    json_array_foreach(json_object_get(clock, "wallOffsetsUs"), node, wall) {
+        if (!json_is_null(wall))
+            printf("wall clock of node %zu: %s the majority\n", node,
+                   offset_text(offset_of(wall), text));
+    }
+    return offset_us;
+}
+
+/* Prints the leader's view, and returns the offset of logical time. */
+static bool show(const struct ctl_options *options, int64_t *ret_offset_us) {
+    struct ctl_discovery discovery;
+    ctl_discovery_open(&discovery, options);
+    bool found = ctl_discovery_find_leader(&discovery);
+    const json_t *clock = found ? json_object_get(discovery.status, "clock") : NULL;
+    bool known = json_is_object(clock);
+    if (known)
+        *ret_offset_us = print_clocks(clock);
+    else
+        fprintf(stderr, "maroonctl: %s\n",
+                !found  ? discovery.problem
+                : clock ? "the leader does not know the clocks of a majority of the voters yet"
+                        : "the leader does not report clocks; upgrade maroon-node");
+    ctl_discovery_close(&discovery);
+    return known;
+}
+
+static bool submit(const struct ctl_options *options, const char *change) {
+    char path[64];
+    uint64_t nonce = ctl_nonce();
+    snprintf(path, sizeof path, "/v1/clock/%s?nonce=%" PRIu64, change, nonce);
+    return ctl_order(options, path, nonce) == CTL_DONE;
+}
+
+static int correct(const struct ctl_options *options, bool back, const char *effects) {
+    int64_t offset_us;
+    if (!ctl_discovery_is_one_cluster(options) || !show(options, &offset_us))
+        return 1;
+    if ((back ? offset_us : -offset_us) < SECOND_US) {
+        printf("nothing was changed: logical time is not %s\n", back ? "ahead" : "behind");
+        return 0;
+    }
+    puts(effects);
+    if (!ctl_agreed(options, "Are the wall clocks right?") ||
+        !submit(options, back ? "rewind" : "confirm"))
+        return 1;
+    printf("logical time has moved %s to the wall clocks\n", back ? "back" : "forward");
+    return 0;
+}
+
+int ctl_clock_show(const struct ctl_options *options) {
+    int64_t offset_us;
+    return show(options, &offset_us) ? 0 : 1;
+}
+
+int ctl_clock_confirm(const struct ctl_options *options) {
+    return correct(options, false,
+                   "The jump fires every timer and deletes every expiring row that is due by then. "
+                   "That cannot be undone.");
+}
+
+int ctl_clock_rewind(const struct ctl_options *options) {
+    return correct(options, true,
+                   "Methods will see the time go back, and schedules will run again for the "
+                   "repeated period. Times stored in rows do not change.");
+}
+
+void ctl_clock_confirm_waiting(const struct ctl_options *options) {
+    char *body = NULL;
+    bool responds = ctl_http(options->nodes[0], "GET", "/v1/status", &body) == 200 && body;
+    json_t *status = responds ? json_loads(body, 0, NULL) : NULL;
+    if (json_is_true(json_object_get(json_object_get(status, "clock"), "jumpWaits")))
+        (void)submit(options, "confirm");
+    json_decref(status);
+    free(body);
+}
