@@ -30,6 +30,7 @@
 #include <string.h>
 
 #include "common/mutant.h"
+#include "dataplane/replica/clock.h"
 #include "dataplane/replica/health.h"
 #include "dataplane/replica/replica.h"
 #include "proto/retired.h"
@@ -324,23 +325,8 @@ struct replica {
     } timeout;
 
     /* ---- clock.c: logical time ---- */
-    struct clock {
-        uint64_t time_us, read_ns; /* and when it was read */
-        uint64_t lag_us;           /* the part of its lag that it may make up by a jump */
-        uint64_t unslewed_us;      /* elapsed, and too little to slew by a microsecond */
-    } clock;
-    struct {
-        struct {
-            uint64_t offset_us, until_ns; /* from now_ns; when the sample expires */
-            uint64_t wrong_ns;
-        } each[WIRE_NODES_MAX];
-        bool known; /* a majority of the voters' clocks is at or above low, and at or below high */
-        uint64_t low_offset_us, high_offset_us;
-        uint64_t lags_ns,
-            logical_wrong_ns; /* as wrong_ns: when it will have lasted; 0: it is not so */
-        uint64_t poll_ns;
-        struct time_facts facts;
-    } walls;
+    struct clock clock;
+    struct walls walls;
 
     /* ---- order.c ---- */
     struct {
@@ -712,18 +698,6 @@ void replica_relay_proposed(struct replica *r, struct epoch *e);
 void replica_relay_bodies(struct replica *r, uint8_t peer, const struct epoch *e);
 /* Whether lightly loaded gateways may send their bodies to the leader only. */
 bool replica_relay_offered(const struct replica *r);
-
-/* ---- clock.c ---- */
-void replica_clock_promise(struct replica *r, uint8_t peer, const struct wire_promise *promise);
-void replica_clock_pong(struct replica *r, uint8_t peer, const struct wire_pong *pong);
-void replica_clock_tick(struct replica *r);           /* with each round of PINGs */
-void replica_clock_start(struct replica *r);          /* the log is adopted */
-uint64_t replica_clock_read(struct replica *r);       /* of the next epoch */
-uint64_t replica_clock_look(const struct replica *r); /* the same, and reads nothing off */
-/* replica_clock_read for an admin command, which may set the clock. */
-uint64_t replica_clock_command(struct replica *r, uint16_t kind);
-/* The next epoch's time is to leap, once all before it are executed. */
-bool replica_clock_waits(const struct replica *r);
 
 /* ---- leadership.c ---- */
 void replica_lead_raise_promise(struct replica *r, uint64_t term, uint8_t winner, uint64_t token);
