@@ -35,16 +35,28 @@ foreach version : [['first', '/second$/d'], ['second', '']]
     command: [protoc, '--descriptor_set_out=@OUTPUT@', '-I' + meson.project_source_root() / 'include', '-I@OUTDIR@', '@INPUT@'])
   sim_sources += custom_target(name, input: notes_set, output: name + '.c', capture: true, command: [embed_py, name, '@INPUT@'])
 endforeach
+# The real storage on a simulated disk: storage/storage.h. Its writer.c takes the place of the journal's.
+sim_sources += files('storage/disk.c', 'storage/faults.c', 'storage/files.c', 'storage/snapshots.c', 'storage/storage.c', 'storage/threads.c',
+  'storage/writer.c', '../../dataplane/stages/bodies.c', '../../dataplane/stages/snapshot_plan.c', '../../dataplane/stages/snapshots.c',
+  '../../dataplane/stages/storage.c')
+sim_wraps = []
+foreach name : ['access', 'clock_gettime', 'close', 'closedir', 'dirfd', 'eventfd', 'fallocate64', 'fdatasync', 'fdopendir', 'flock', 'fstat64',
+    'fstatat64', 'fsync', 'journal_follow', 'journal_open', 'mkdir', 'mrn_log_line', 'open64', 'openat64', 'opendir', 'poll', 'posix_fadvise64', 'pread64',
+    'pthread_create', 'pthread_join', 'pthread_setname_np', 'pwrite64', 'read', 'readdir64', 'rename', 'renameat', 'sem_clockwait', 'sem_post', 'stat64',
+    'unlink', 'unlinkat', 'write']
+  sim_wraps += '-Wl,--wrap=' + name
+endforeach
+sim_storage_dep = declare_dependency(dependencies: [journal_dep, common_dep], link_args: sim_wraps)
 # A failure names the commit that it was found with.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty'], input: 'sim_commit.h.in', output: 'sim_commit.h',
   fallback: 'unknown')
 sim = executable('sim', sim_sources, stretch_sources, sim_commit, include_directories: root_inc, link_with: calls_lib,
-  dependencies: [runtime_dep, tasks_proto_dep, replica_dep, replay_plan_dep, gateway_core_dep, proto_dep])
+  dependencies: [runtime_dep, tasks_proto_dep, replica_dep, replay_plan_dep, gateway_core_dep, proto_dep, sim_storage_dep])
 
 # The same with planted bugs (lib/common/mutant.h), one of which --mutant chooses.
 sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, replica_sources, tasks_sources, blobs_sources, callers_sources, task_schema[0],
   include_directories: [root_inc, runtime_inc], build_by_default: false,
-  c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep])
+  c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep, sim_storage_dep])
 
 test('sim_short', sim, suite: 'sim', timeout: 400, args: ['--seeds', '100', '--seed-base', '5001', '--mixed', '--jobs', '1'])
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,

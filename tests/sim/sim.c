@@ -78,6 +78,7 @@ static bool stale(const struct sim *sim, const struct sim_event *event) {
     case SIM_EVENT_PASS:
     case SIM_EVENT_SYNC:
     case SIM_EVENT_WRITTEN:
+    case SIM_EVENT_THREAD:
     case SIM_EVENT_EXECUTE:
     case SIM_EVENT_SNAPSHOT:
     case SIM_EVENT_STRETCH:
@@ -129,7 +130,13 @@ static void happen(struct sim *sim, struct sim_event *event) {
         break;
     case SIM_EVENT_START: sim_node_start(sim, &sim->nodes[at]); break;
     case SIM_EVENT_ARRIVE: sim_network_arrive(sim, event->data); return;
-    case SIM_EVENT_SYNC: sim_journal_synced(sim, &sim->nodes[at], event->number); break;
+    case SIM_EVENT_SYNC:
+        if (sim->nodes[at].storage)
+            sim_writer_event(sim, &sim->nodes[at], (uint32_t)event->number);
+        else
+            sim_journal_synced(sim, &sim->nodes[at], event->number);
+        break;
+    case SIM_EVENT_THREAD: sim_thread_event(sim, &sim->nodes[at], event->number); break;
     case SIM_EVENT_WRITTEN: sim_journal_snapshot_end(&sim->nodes[at].journal); break;
     case SIM_EVENT_EXECUTE: sim_node_execute(sim, &sim->nodes[at]); break;
     case SIM_EVENT_SNAPSHOT:
@@ -266,6 +273,7 @@ bool sim_run(struct sim *sim) {
         loop(sim);
         sim_check_end(sim);
     }
+    sim_storage_end(sim);
     sim->escape = NULL;
     return !sim->failed;
 }

@@ -15,7 +15,7 @@
  *   sim_replay.c   a journal at start                   sim_stretch.c  a peer's journal
  *   sim_level.c    programs of two levels               sim_main.c     seeds, jobs, replay,
  *   sim_orders.c   what operators order                                shrinking
- *   sim_members.h  membership changes
+ *   sim_members.h  membership changes                   storage/       real files on a simulated disk
  *
  * Determinism: all chance is from `random` streams, all time from `now_ns`; no addresses, clocks or
  * hash orders of the host decide anything. One sim belongs to one thread. */
@@ -39,6 +39,7 @@
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_random.h"
 #include "tests/sim/sim_time.h"
+#include "tests/sim/sim_storage.h"
 
 #define SIM_DELIVERED_MAX 128 /* twice the epochs in flight */
 #define SIM_GATEWAYS_MAX 8
@@ -62,7 +63,7 @@
  * ones are rough too; rough, and memories are lost during take-overs; rough, and leaders are cut
  * off and come back; promises of dead processes; bodies that go with who promised them; slots that
  * epochs in flight fill to the last; one range, three gateways; programs of two levels;
- * durable calls; membership changes. */
+ * durable calls; membership changes; real storage. */
 #define SIM_SEED_ROUGH UINT64_C(1000000000)
 #define SIM_SEED_CHURN UINT64_C(2000000000)
 #define SIM_SEED_AMNESIA UINT64_C(3000000000)
@@ -76,6 +77,7 @@
 #define SIM_SEED_MEMBERS UINT64_C(11000000000)
 #define SIM_SEED_HEALTH UINT64_C(13000000000) /* sim_health.h */
 #define SIM_SEED_TIME UINT64_C(14000000000)
+#define SIM_SEED_STORAGE UINT64_C(12000000000)
 
 enum sim_fault {
 #define SIM_FAULT(name, word, sentence) SIM_FAULT_##name,
@@ -139,6 +141,7 @@ struct sim_config {
     uint64_t snapshot_ns;     /* to write one */
     struct sim_members_config members;
     struct sim_health_config health;
+    struct sim_storage_config storage;
 };
 
 /* ---- events ---- */
@@ -149,6 +152,7 @@ enum sim_event_kind {
     SIM_EVENT_ARRIVE,   /* a packet */
     SIM_EVENT_SYNC,     /* a write of the journal is stable */
     SIM_EVENT_WRITTEN,  /* a snapshot is complete */
+    SIM_EVENT_THREAD,   /* a thread of the real storage continues */
     SIM_EVENT_EXECUTE,
     SIM_EVENT_SNAPSHOT, /* from a peer */
     SIM_EVENT_STRETCH,  /* the same */
@@ -254,6 +258,7 @@ const struct sim_result *sim_runtime_result(const struct sim_runtime *runtime, u
 void sim_runtime_again(struct sim_runtime *runtime, const uint8_t *bytes);
 struct wire_hash sim_runtime_hash(const struct sim_runtime *runtime);
 int64_t sim_runtime_total(const struct sim_runtime *runtime);
+size_t sim_runtime_used_bytes(const struct sim_runtime *runtime);
 struct sim_runtime *sim_runtime_copy(const struct sim_runtime *runtime); /* malloc'ed */
 void sim_runtime_restore(struct sim_runtime *runtime, const struct sim_runtime *snapshot);
 
@@ -500,6 +505,7 @@ struct sim_node {
     uint64_t gateway_range[SIM_GATEWAYS_MAX][2];
 
     struct sim_journal journal;
+    struct sim_storage *storage; /* NULL outside storage seeds */
     struct sim_control control;
     struct sim_seen seen;
     uint64_t visible_term; /* highest term this incarnation has promised or acknowledged in, on the
@@ -725,6 +731,7 @@ void sim_node_destroy(struct sim_node *node);
 void sim_node_start(struct sim *sim, struct sim_node *node);
 void sim_node_crash(struct sim *sim, struct sim_node *node, bool wipe);
 void sim_node_pass(struct sim *sim, struct sim_node *node);
+void sim_node_wake(struct sim *sim, struct sim_node *node, uint64_t at_ns); /* for a pass */
 void sim_node_pause(struct sim *sim, struct sim_node *node, uint64_t until_ns, bool control);
 void sim_node_push(struct sim *sim, struct sim_node *node, enum sim_item_kind kind, void *data,
                    const struct replica_event *event);
@@ -758,6 +765,7 @@ bool sim_node_store(struct sim *sim, struct sim_node *node, uint64_t id, const u
 
 /* ---- sim_replay.c ---- */
 void sim_replay(struct sim *sim, struct sim_node *node);
+void sim_replay_execute(struct sim *sim, struct sim_node *node); /* all that was delivered */
 void sim_node_restore(struct sim *sim, struct sim_node *node, const struct sim_runtime *snapshot);
 void sim_node_take_snapshot(struct sim *sim, struct sim_node *node,
                             const struct sim_runtime *snapshot); /* of a peer */
@@ -791,6 +799,12 @@ void sim_journal_append(struct sim *sim, struct sim_node *node,
 void sim_journal_pump(struct sim *sim,
                       struct sim_node *node); /* starts a write when there is work */
 void sim_journal_synced(struct sim *sim, struct sim_node *node, uint64_t number);
+uint64_t sim_journal_sync_ns(struct sim *sim, const struct sim_node *node);
+/* Records below `number` are stable: tells the replica. */
+void sim_journal_stable(struct sim *sim, struct sim_node *node, uint64_t number);
+/* Notes a record that the real storage has replayed. */
+void sim_journal_replayed(struct sim *sim, struct sim_node *node,
+                          const struct replica_event *event);
 void sim_journal_crash(struct sim *sim, struct sim_node *node);
 void sim_journal_wipe(struct sim_journal *journal);
 /* A snapshot of a peer, complete at once. */

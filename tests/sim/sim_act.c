@@ -143,6 +143,8 @@ static void free_slot(struct sim *sim, struct sim_node *node, uint32_t slot) {
                  node->index, slot);
     sim_check_freed(sim, node, &node->slots[slot]);
     node->slots[slot].owned = false;
+    if (node->storage)
+        sim_storage_freed(node, slot);
     memset(sim_node_slot_bytes(node, slot), 0xdd, node->slots[slot].length_bytes);
     node->free_slots[node->free_count++] = slot;
 }

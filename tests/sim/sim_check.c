@@ -854,7 +854,7 @@ static bool timers_fired(struct sim *sim) {
 
 bool sim_check_quiet(struct sim *sim) {
     bool leader = false;
-    if (!gateways_idle(sim) || !timers_fired(sim))
+    if (!gateways_idle(sim) || (!sim->config.storage.is_real && !timers_fired(sim)))
         return false;
     if (!sim->quiet) {
         sim->quiet = true;

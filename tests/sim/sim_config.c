@@ -467,6 +467,48 @@ static void draw_time(struct sim_config *config, uint64_t seed) {
     config->fault_ns = 300 * SIM_SECOND;
 }
 
+/* The real storage code under many faults. Runs are short, so that many are affordable. */
+static void draw_storage(struct sim_config *config, uint64_t seed) {
+    static const uint32_t nodes[] = {1, 2, 3, 3, 3, 3, 3, 3, 4, 5};
+    struct sim_random stream, *random = &stream;
+    sim_random_seed(random, seed, 1014);
+    struct replica_config *c = &config->replica;
+    set_nodes(config, one_of(random, nodes, sizeof nodes / sizeof *nodes));
+    if (sim_random_chance(random, 100000))
+        c->quorum = (uint8_t)sim_random_u32(random, c->quorum, c->node_count);
+    c->durable = true;
+    c->epochs_in_flight = sim_random_u32(random, 1, 4);
+    c->epoch_cap = sim_random_u32(random, 6, 16);
+    c->deliver_max = sim_random_u32(random, 1, c->epochs_in_flight);
+    c->log_epochs = 16u << sim_random_below(random, 2);
+    c->body_slots = 256;
+    c->heartbeat_interval_ns = sim_random_between(random, 2, 4) * SIM_MS;
+    c->timeout_floor_ns = 5 * c->heartbeat_interval_ns;
+    c->timeout_max_ns = 40 * SIM_MS;
+    c->vector_interval_ns = 2 * SIM_MS;
+    config->storage = (struct sim_storage_config){
+        .is_real = true,
+        .writes_max = sim_random_u32(random, 1, 4),
+        .body_sync_delay_ns = sim_random_between(random, 200, 2000) * 1000,
+        .mark_delay_ns = sim_random_between(random, 2, 50) * SIM_MS,
+        .retain_bytes = (uint64_t)65536 << sim_random_below(random, 6),
+        .verify_ms = sim_random_between(random, 20, 400)};
+    config->founded_newest = sim_random_chance(random, 900000);
+    config->faults = draw_faults(random) | 1u << SIM_FAULT_CRASH | 1u << SIM_FAULT_DISK;
+    config->faults |= perhaps(random, SIM_FAULT_FULL);
+    config->gateways = sim_random_u32(random, 1, 2);
+    config->parts_max = sim_random_u32(random, 1, 6);
+    config->body_bytes_max = sim_random_chance(random, 500000) ? 128 : 1000;
+    config->check_every = 200;
+    config->fault_gap_ns = sim_random_between(random, 20, 100) * SIM_MS;
+    config->fault_ns = sim_random_between(random, 100, 250) * SIM_MS;
+    config->arbiter_ns = sim_random_between(random, 100, 500) * 1000;
+    config->hop_ns = config->hop_spread_ns = sim_random_between(random, 50, 300) * 1000;
+    config->sync_slow_ns = 5 * SIM_MS;
+    config->transaction_gap_ns = sim_random_between(random, 1000, 4000) * 1000;
+    config->snapshot_epochs = sim_random_between(random, 3, 30);
+}
+
 void sim_config_draw(struct sim_config *config, uint64_t seed) {
     struct sim_random stream, *random = &stream;
     sim_random_seed(random, seed, 1000);
@@ -507,6 +549,8 @@ void sim_config_draw(struct sim_config *config, uint64_t seed) {
         draw_time(config, seed);
     else if (seed >= SIM_SEED_HEALTH)
         sim_health_draw(config, seed);
+    else if (seed >= SIM_SEED_STORAGE)
+        draw_storage(config, seed);
     else if (seed >= SIM_SEED_MEMBERS)
         draw_members(config, seed);
     else if (seed >= SIM_SEED_CALLS)

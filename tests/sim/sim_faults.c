@@ -238,7 +238,11 @@ void sim_fault_event(struct sim *sim, enum sim_fault fault) {
     case SIM_FAULT_PARTITION: partition_fault(sim, random); break;
     case SIM_FAULT_ARBITER: arbiter_fault(sim, random); break;
     case SIM_FAULT_DISK:
-        some_node(sim, random)->sync_slow_until_ns = sim->now_ns + lasting(random, 100 * SIM_MS);
+        if (sim->config.storage.is_real)
+            sim_fault_disk(sim, some_node(sim, random), random);
+        else
+            some_node(sim, random)->sync_slow_until_ns =
+                sim->now_ns + lasting(random, 100 * SIM_MS);
         break;
     case SIM_FAULT_GATEWAY: gateway_fault(sim, random); break;
     case SIM_FAULT_HANDOVER: handover_fault(sim, random); break;

@@ -71,6 +71,17 @@ static uint8_t *copy_bytes(const void *bytes, uint32_t length_bytes) {
     return copy;
 }
 
+static struct sim_record epoch_record(const uint8_t *bytes, uint32_t length_bytes,
+                                      uint64_t commit_seq) {
+    struct wire_hash hash = wire_hash_blake2b(bytes, length_bytes);
+    return (struct sim_record){.kind = SIM_RECORD_EPOCH,
+                               .id = ((const struct wire_epoch_head *)(const void *)bytes)->seq,
+                               .token = commit_seq,
+                               .digest = half_hash(&hash),
+                               .bytes = copy_bytes(bytes, length_bytes),
+                               .length_bytes = length_bytes};
+}
+
 void sim_journal_append(struct sim *sim, struct sim_node *node,
                         const struct replica_action *action) {
     struct sim_journal *journal = &node->journal;
@@ -88,13 +99,7 @@ void sim_journal_append(struct sim *sim, struct sim_node *node,
     } else if (action->kind == REPLICA_ACTION_APPEND_EPOCH) {
         if (wire_epoch_check(action->tail, action->tail_bytes) != WIRE_DROP_NONE)
             sim_fail(sim, "action contract", "n%u appends a malformed epoch", node->index);
-        struct wire_hash hash = wire_hash_blake2b(action->tail, action->tail_bytes);
-        record.kind = SIM_RECORD_EPOCH;
-        record.id = ((const struct wire_epoch_head *)(const void *)action->tail)->seq;
-        record.token = action->seq;
-        record.digest = half_hash(&hash);
-        record.bytes = copy_bytes(action->tail, action->tail_bytes);
-        record.length_bytes = action->tail_bytes;
+        record = epoch_record(action->tail, action->tail_bytes, action->seq);
     } else if (action->kind == REPLICA_ACTION_APPEND_DROP) {
         sim->tally[SIM_TALLY_dropped] += action->range != REPLICA_RANGES_ALL;
         record.kind = SIM_RECORD_DROP;
@@ -115,12 +120,24 @@ void sim_journal_append(struct sim *sim, struct sim_node *node,
     }
     record.held = SIM_SLOTS(sim) - node->free_count;
     add(journal, &record);
+    if (node->storage)
+        sim_storage_append(sim, node, action);
 }
 
 static void tell_stable(struct sim *sim, struct sim_node *node, uint64_t number) {
     struct replica_event event = {.kind = REPLICA_EVENT_STABLE};
     event.stable.position = number - node->journal.base;
     sim_node_push(sim, node, SIM_ITEM_EVENT, NULL, &event);
+}
+
+uint64_t sim_journal_sync_ns(struct sim *sim, const struct sim_node *node) {
+    struct sim_random *random = &sim->random[SIM_STREAM_DISK];
+    uint64_t ns = sim->config.sync_ns / 2 + sim_random_exponential(random, sim->config.sync_ns / 2);
+    if (sim_faulty(sim, SIM_FAULT_DISK) && node->sync_slow_until_ns > sim->now_ns) {
+        SIM_COUNT(sim, sync_slow);
+        ns += sim_random_exponential(random, sim->config.sync_slow_ns);
+    }
+    return ns;
 }
 
 void sim_journal_pump(struct sim *sim, struct sim_node *node) {
@@ -131,12 +148,7 @@ void sim_journal_pump(struct sim *sim, struct sim_node *node) {
         SIM_COUNT(sim, disk_full);
         return;
     }
-    struct sim_random *random = &sim->random[SIM_STREAM_DISK];
-    uint64_t ns = sim->config.sync_ns / 2 + sim_random_exponential(random, sim->config.sync_ns / 2);
-    if (sim_faulty(sim, SIM_FAULT_DISK) && node->sync_slow_until_ns > sim->now_ns) {
-        SIM_COUNT(sim, sync_slow);
-        ns += sim_random_exponential(random, sim->config.sync_slow_ns);
-    }
+    uint64_t ns = sim_journal_sync_ns(sim, node);
     if (MUTANT(shell_stable_early))
         tell_stable(sim, node, journal->next);
     journal->writing = journal->next;
@@ -152,24 +164,28 @@ static void note_promises(struct sim_journal *journal, uint64_t from) {
     }
 }
 
+void sim_journal_stable(struct sim *sim, struct sim_node *node, uint64_t number) {
+    uint64_t before = node->journal.stable;
+    node->journal.stable = number;
+    note_promises(&node->journal, before);
+    tell_stable(sim, node, number);
+}
+
 /* Two writes may be under way and end in either order; what counts is the part without a gap. */
 void sim_journal_synced(struct sim *sim, struct sim_node *node, uint64_t number) {
     struct sim_journal *journal = &node->journal;
-    uint64_t before = journal->stable;
     if (journal->writes == 2 && journal->ends[1] == number) {
         journal->ends[1] = 0; /* done, but the one before it is not */
         return;
     }
-    journal->stable = number;
     if (journal->writes == 2 && journal->ends[1] == 0) {
-        journal->stable = journal->writing;
+        number = journal->writing;
         journal->writes = 0;
     } else {
         journal->ends[0] = journal->ends[1];
         journal->writes--;
     }
-    note_promises(journal, before);
-    tell_stable(sim, node, journal->stable);
+    sim_journal_stable(sim, node, number);
     sim_journal_pump(sim, node);
 }
 
@@ -183,13 +199,42 @@ static void index_again(struct sim_journal *journal) {
         index_record(journal, i);
 }
 
+void sim_journal_replayed(struct sim *sim, struct sim_node *node,
+                          const struct replica_event *event) {
+    struct sim_journal *journal = &node->journal;
+    struct sim_record record;
+    if (event->kind == REPLICA_EVENT_REPLAY_PROMISE)
+        record = (struct sim_record){.kind = SIM_RECORD_PROMISE, .id = event->replay_promise.term};
+    else if (event->kind == REPLICA_EVENT_REPLAY_EPOCH)
+        record = epoch_record(event->replay_epoch.bytes, event->replay_epoch.length_bytes,
+                              event->replay_epoch.commit_seq);
+    else if (event->kind == REPLICA_EVENT_REPLAY_BODY)
+        record = (struct sim_record){.kind = SIM_RECORD_BODY,
+                                     .id = event->replay_body.id,
+                                     .digest = event->replay_body.digest};
+    else
+        return;
+    SIM_TRACE(sim, sim_name(node->index), "replay kind %d id %llx", record.kind,
+              (unsigned long long)record.id);
+    add(journal, &record);
+    uint64_t number = journal->base++, appended = journal->next - journal->base;
+    if (appended) { /* by the replica during the replay: they follow all that is replayed */
+        memmove(sim_journal_record(journal, number + 1), sim_journal_record(journal, number),
+                appended * sizeof record);
+        *sim_journal_record(journal, number) = record;
+        index_again(journal);
+    }
+    journal->stable = journal->base;
+    note_promises(journal, number);
+}
+
 /* Some prefix of what was not synced survives; recovery makes it stable by reading it. */
 void sim_journal_crash(struct sim *sim, struct sim_node *node) {
     struct sim_journal *journal = &node->journal;
     uint64_t loose = journal->next - journal->stable;
     uint64_t kept = sim_random_below(&sim->random[SIM_STREAM_DISK], loose + 1);
-    if (sim_random_chance(&sim->random[SIM_STREAM_DISK], 500000))
-        kept = 0;
+    if (sim_random_chance(&sim->random[SIM_STREAM_DISK], 500000) || node->storage)
+        kept = 0; /* with real storage, the next replay shows it */
     uint64_t end = journal->stable + kept;
     sim->tally[SIM_TALLY_unsynced_lost] += kept < loose;
     sim->tally[SIM_TALLY_unsynced_kept] += kept > 0;

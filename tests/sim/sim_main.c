@@ -4,6 +4,7 @@
 #include "tests/sim/sim.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -214,6 +215,8 @@ static uint64_t mixed_seed(uint64_t seed, uint64_t turn) {
         return SIM_SEED_CALLS + seed;
     if (turn % 24 == 17)
         return SIM_SEED_MEMBERS + seed;
+    if (turn % 24 == 13)
+        return SIM_SEED_STORAGE + seed;
     if (turn % 24 == 22)
         return (turn % 48 == 22 ? SIM_SEED_GONE : SIM_SEED_FULL) + seed;
     return kinds[turn % (sizeof kinds / sizeof *kinds)] + seed;
@@ -455,6 +458,9 @@ int main(int count, char **arguments) {
         fputs(usage, stderr);
         return 2;
     }
+    /* Each seed reuses the memory of the last, rather than faulting in new pages. */
+    mallopt(M_MMAP_THRESHOLD, 32 << 20);
+    mallopt(M_TRIM_THRESHOLD, 512 << 20);
     if (options.one)
         return run_one(&options);
     uint64_t first_count;

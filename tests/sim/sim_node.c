@@ -56,6 +56,8 @@ void sim_node_create(struct sim *sim, struct sim_node *node) {
     if (!node->slots || !node->free_slots || !node->slot_bytes || !node->inbox || !node->memory)
         abort();
     sim_journal_init(&node->journal);
+    if (sim->config.storage.is_real)
+        sim_storage_create(sim, node);
 }
 
 static void inbox_clear(struct sim_node *node) {
@@ -76,6 +78,7 @@ void sim_node_destroy(struct sim_node *node) {
         return;
     inbox_clear(node);
     sim_journal_free(&node->journal);
+    sim_storage_destroy(node->storage);
     free(node->slots);
     free(node->free_slots);
     free(node->slot_bytes);
@@ -117,7 +120,7 @@ static void shell_clear(struct sim *sim, struct sim_node *node) {
     node->pass_token++;
 }
 
-static void wake(struct sim *sim, struct sim_node *node, uint64_t at_ns) {
+void sim_node_wake(struct sim *sim, struct sim_node *node, uint64_t at_ns) {
     if (at_ns == SIM_NEVER || at_ns >= node->pass_at_ns)
         return;
     node->pass_at_ns = at_ns;
@@ -140,8 +143,9 @@ void sim_node_push(struct sim *sim, struct sim_node *node, enum sim_item_kind ki
     }
     uint32_t at = (node->inbox_head + node->inbox_count++) & node->inbox_mask;
     node->inbox[at] = (struct sim_item){.kind = kind, .data = data, .event = *event};
-    wake(sim, node,
-         sim->now_ns + sim_random_below(&sim->random[SIM_STREAM_NODE], sim->config.poll_ns + 1));
+    sim_node_wake(sim, node,
+                  sim->now_ns +
+                      sim_random_below(&sim->random[SIM_STREAM_NODE], sim->config.poll_ns + 1));
 }
 
 /* ---- frames of gateways ---- */
@@ -319,7 +323,8 @@ static void packet_item(struct sim *sim, struct sim_node *node, const struct sim
 /* ---- execution ---- */
 
 static void execute_next(struct sim *sim, struct sim_node *node) {
-    if (node->executing || node->delivered_seq <= node->runtime->exec_seq)
+    if (node->executing || node->delivered_seq <= node->runtime->exec_seq ||
+        sim_storage_restoring(node))
         return;
     node->executing = true;
     struct sim_random *random = &sim->random[SIM_STREAM_NODE];
@@ -387,14 +392,14 @@ static uint64_t snapshot_seq(const struct sim_node *node) {
 
 void sim_node_execute(struct sim *sim, struct sim_node *node) {
     node->executing = false;
-    if (node->delivered_seq <= node->runtime->exec_seq)
+    if (node->delivered_seq <= node->runtime->exec_seq || sim_storage_restoring(node))
         return;
     uint8_t teller = node->tellers[(node->runtime->exec_seq + 1) % SIM_DELIVERED_MAX];
     bool tells = teller == REPLICA_NODE_NONE ? node->seen.facts.role == REPLICA_ROLE_LEADER
                                              : teller == node->index;
     struct executing context = {sim, node, tells};
     uint64_t seq = sim_node_execute_one(sim, node, answer, &context);
-    if (sim->config.replica.durable && sim->config.snapshot_epochs &&
+    if (sim->config.replica.durable && sim->config.snapshot_epochs && !node->storage &&
         node->seen.facts.role != REPLICA_ROLE_QUARANTINED &&
         seq >= snapshot_seq(node) + sim->config.snapshot_epochs)
         sim_journal_snapshot_begin(sim, node);
@@ -430,7 +435,7 @@ static void item(struct sim *sim, struct sim_node *node, struct sim_item *it) {
 
 static void next_pass(struct sim *sim, struct sim_node *node) {
     if (node->inbox_count) {
-        wake(sim, node, sim->now_ns + 1000);
+        sim_node_wake(sim, node, sim->now_ns + 1000);
         return;
     }
     uint64_t at = global_ns(sim, node, replica_next_deadline_ns(node->replica));
@@ -442,7 +447,7 @@ static void next_pass(struct sim *sim, struct sim_node *node) {
             sim_fail(sim, "busy loop",
                      "n%u: deadline in the past for 100000 passes without an action", node->index);
     }
-    wake(sim, node, at);
+    sim_node_wake(sim, node, at);
 }
 
 void sim_node_pass(struct sim *sim, struct sim_node *node) {
@@ -468,7 +473,12 @@ void sim_node_pass(struct sim *sim, struct sim_node *node) {
     sim_fault_flushed(sim, node);
     if (!node->up)
         return;
-    sim_journal_pump(sim, node);
+    if (node->storage)
+        sim_storage_poll(sim, node);
+    else
+        sim_journal_pump(sim, node);
+    if (!node->up)
+        return;
     execute_next(sim, node);
     next_pass(sim, node);
 }
@@ -480,6 +490,8 @@ void sim_node_pass(struct sim *sim, struct sim_node *node) {
 static bool amnesiac(const struct sim *sim, const struct sim_node *node) {
     if (node->incarnation == node->listed)
         return !sim->config.replica.durable && node->life != 1;
+    if (node->storage)
+        return !sim_storage_promised(node);
     return !(sim->config.replica.durable && node->journal.promised_stable);
 }
 
@@ -499,6 +511,8 @@ void sim_node_start(struct sim *sim, struct sim_node *node) {
     node->starting = false;
     node->wiped = false;
     node->up = true;
+    if (node->storage && !sim_storage_open(sim, node))
+        return;
     node->boot_ns = sim->now_ns;
     node->mono_start_ns = sim_random_between(random, SIM_SECOND, 1000 * SIM_SECOND);
     node->config = sim->config.replica;
@@ -518,7 +532,9 @@ void sim_node_start(struct sim *sim, struct sim_node *node) {
     sim_check_started(sim, node);
     node->journal.base = node->journal.next;
     sim_members_found(sim, node);
-    if (durable)
+    if (node->storage && !sim_storage_start(sim, node))
+        return;
+    if (durable && !node->storage)
         sim_replay(sim, node);
     sim_check_replayed(node);
     sim_members_started(sim, node);
@@ -539,6 +555,8 @@ void sim_node_crash(struct sim *sim, struct sim_node *node, bool wipe) {
     node->life++;
     node->diverges = false;
     inbox_clear(node);
+    if (node->storage)
+        sim_storage_crash(sim, node, wipe);
     if (sim->config.replica.durable)
         sim_journal_crash(sim, node);
     if (wipe) {

@@ -78,7 +78,7 @@ static bool skipped(const struct replay_plan *plan, const struct sim_record *rec
            (record->kind == SIM_RECORD_BODY && !replay_plan_takes(plan, number, record->id));
 }
 
-static void execute(struct sim *sim, struct sim_node *node) {
+void sim_replay_execute(struct sim *sim, struct sim_node *node) {
     while (node->delivered_seq > node->runtime->exec_seq) {
         struct replica_event event = {.kind = REPLICA_EVENT_EXECUTED};
         event.executed.seq = sim_node_execute_one(sim, node, NULL, NULL);
@@ -118,7 +118,7 @@ void sim_replay(struct sim *sim, struct sim_node *node) {
     for (uint64_t i = journal->first; i < end; i++)
         if (!skipped(plan, sim_journal_record(journal, i), i)) {
             replay_record(sim, node, sim_journal_record(journal, i), i);
-            execute(sim, node);
+            sim_replay_execute(sim, node);
             check_held(sim, node, i);
         } else {
             sim->tally[SIM_TALLY_left_out]++;
@@ -171,6 +171,10 @@ void sim_node_take_snapshot(struct sim *sim, struct sim_node *node,
         node->seen.facts.role == REPLICA_ROLE_QUARANTINED)
         return;
     SIM_COUNT(sim, snapshot);
+    if (node->storage) {
+        sim_snapshots_take(node, snapshot);
+        return;
+    }
     if (sim->config.replica.durable)
         sim_journal_snapshot(&node->journal, snapshot);
     sim_node_restore(sim, node, snapshot);
@@ -231,10 +235,14 @@ void sim_node_snapshot(struct sim *sim, struct sim_node *node, uint8_t peer, uin
         best = from->journal.snapshot;
     if (best->exec_seq <= after_seq)
         return;
+    struct sim_runtime *sent =
+        from->storage && best != from->runtime ? sim_snapshots_serve(from) : sim_runtime_copy(best);
+    if (!sent)
+        return;
     if (!durable)
         sim_trail_begin(sim, from);
     node->giver = from->index;
     node->snapshot_asked = true;
     sim_at(sim, sim->now_ns + sim_random_exponential(random, 5 * SIM_MS), SIM_EVENT_SNAPSHOT,
-           node->index, node->life, 0, sim_runtime_copy(best));
+           node->index, node->life, 0, sent);
 }

@@ -322,7 +322,7 @@ int64_t sim_runtime_total(const struct sim_runtime *runtime) {
     return total;
 }
 
-static size_t used_bytes(const struct sim_runtime *runtime) {
+size_t sim_runtime_used_bytes(const struct sim_runtime *runtime) {
     return offsetof(struct sim_runtime, ranges) + runtime->range_count * sizeof runtime->ranges[0];
 }
 
@@ -333,7 +333,7 @@ struct sim_runtime *sim_runtime_copy(const struct sim_runtime *runtime) {
     struct sim_runtime *copy = malloc(sizeof *copy + count);
     if (!copy)
         abort();
-    memcpy(copy, runtime, used_bytes(runtime));
+    memcpy(copy, runtime, sim_runtime_used_bytes(runtime));
     memcpy(copy + 1, written ? written : bytes, count);
     copy->calls = NULL;
     copy->saved_bytes = count;
@@ -343,7 +343,7 @@ struct sim_runtime *sim_runtime_copy(const struct sim_runtime *runtime) {
 
 void sim_runtime_restore(struct sim_runtime *runtime, const struct sim_runtime *snapshot) {
     struct sim_calls *calls = runtime->calls;
-    memcpy(runtime, snapshot, used_bytes(snapshot));
+    memcpy(runtime, snapshot, sim_runtime_used_bytes(snapshot));
     runtime->calls = calls;
     runtime->saved_bytes = 0;
     if (calls)

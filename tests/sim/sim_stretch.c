@@ -15,6 +15,7 @@
 #include "dataplane/stages/learn_take.h"
 #include "dataplane/stages/trail.h"
 #include "runtime/runtime.h"
+#include "tests/sim/storage/storage.h"
 
 #define ENOUGH 1 /* what emit returns when the answer is full */
 #define STALL_NS (5 * SIM_SECOND)
@@ -27,16 +28,17 @@ static _Thread_local const struct sim_journal *reading;
 
 /* ---- what the peer reads ---- */
 
-/* In place of the one that reads files: what was written, stable or not. */
-int journal_follow(const char *directory, uint64_t from, journal_follow_fn *each, void *context,
-                   char text[JOURNAL_TEXT_BYTES]) {
+/* Without real storage: what was written, stable or not. */
+SIM_WRAP(int, journal_follow, const char *directory, uint64_t from, journal_follow_fn *each,
+         void *context, char text[JOURNAL_TEXT_BYTES]) {
     static const enum journal_kind kinds[] = {[SIM_RECORD_PROMISE] = JOURNAL_PROMISE,
                                               [SIM_RECORD_EPOCH] = JOURNAL_EPOCH,
                                               [SIM_RECORD_BODY] = JOURNAL_BODY,
                                               [SIM_RECORD_DROP] = JOURNAL_DROP,
                                               [SIM_RECORD_COMMIT] = JOURNAL_COMMIT};
+    if (sim_storage_running)
+        return __real_journal_follow(directory, from, each, context, text);
     uint64_t to = reading->writing > reading->stable ? reading->writing : reading->stable;
-    (void)directory, (void)text;
     from >>= PLACE_SHIFT;
     for (uint64_t i = from > reading->first ? from : reading->first; i < to; i++) {
         const struct sim_record *record = sim_journal_record(reading, i);
@@ -72,6 +74,9 @@ static void read_from(struct sim *sim, const struct sim_node *from, struct dump_
                       const struct dump_journal_span *span, struct answer *answer) {
     char text[DUMP_TEXT_BYTES];
     reading = &from->journal;
+    if (from->storage)
+        snprintf(reader->directory, sizeof reader->directory, "%s/journal",
+                 from->storage->data_dir);
     int error = dump_journal_read(reader, span, answer_add, answer, text);
     if (error == MRN_ERR_CORRUPT || error == MRN_ERR_NO_MEMORY)
         sim_fail(sim, "stretch", "n%u's journal: %s", from->index, text);
@@ -88,7 +93,7 @@ static void answer_read(struct sim *sim, struct sim_node *from,
     from->reader->place = dump_journal_place(from->reader, span->after_seq);
     read_from(sim, from, from->reader, span, &marked);
     read_from(sim, from, &whole, span, answer);
-    bool young = from->journal.next - from->journal.first <= PATIENCE_RECORDS;
+    bool young = !from->storage && from->journal.next - from->journal.first <= PATIENCE_RECORDS;
     size_t both =
         marked.records.count < answer->records.count ? marked.records.count : answer->records.count;
     if ((young && marked.records.count != answer->records.count) ||
