@@ -72,6 +72,11 @@ struct storage_epochs storage_epochs(const struct storage *s) {
     return s->start->survey.epochs;
 }
 
+/* Otherwise one reading suffices, which does not know the journal's first position. */
+static bool has_gaps(const struct journal_holes *holes) {
+    return holes->hole_count || holes->skip_count;
+}
+
 /* The records from survey.next to `to` are lost. */
 static void note_hole(struct storage_start *start, uint64_t to) {
     struct survey *survey = &start->survey;
@@ -140,7 +145,7 @@ static int survey_record(void *context, enum journal_kind kind, uint64_t positio
     uint64_t id;
     if (interrupted(s))
         return MRN_ERR_CLOSED;
-    if (position != start->survey.next)
+    if (position != start->survey.next && has_gaps(&s->holes))
         note_hole(start, position);
     start->survey.next = position + 1;
     switch (kind) {
@@ -179,9 +184,9 @@ static int survey_once(struct storage *s, char *text) {
     int error = journal_survey(s->directory, survey_record, s, &report, text);
     if (error)
         return error == MRN_ERR_NOT_FOUND ? 0 : error;
-    const bool differs = memcmp(&report.holes, &s->holes, sizeof s->holes) != 0 ||
-                         (report.holes.hole_count + report.holes.skip_count > 0 &&
-                          report.stable_floor != start->report.stable_floor);
+    const bool differs =
+        memcmp(&report.holes, &s->holes, sizeof s->holes) != 0 ||
+        (has_gaps(&report.holes) && report.stable_floor != start->report.stable_floor);
     start->report = report;
     s->holes = report.holes;
     s->level = report.version;
@@ -202,7 +207,7 @@ static int survey_journal(struct storage *s, char *text) {
         return result > 0 ? MRN_ERR_IO : result;
     if (s->holes.hole_count)
         memcpy(start->damage, text, sizeof start->damage);
-    if (start->survey.next < start->report.stable_floor)
+    if (start->survey.next < start->report.stable_floor && has_gaps(&s->holes))
         note_hole(start, start->report.stable_floor);
     s->promise = start->survey.promise;
     if (!MUTANT(repair_promise_copy_ignored) &&
