@@ -187,7 +187,7 @@ struct promise {
     uint64_t incarnations[WIRE_NODES_MAX];
     struct wire_members members; /* at last_seq */
     struct wire_damage damage;
-    bool is_torn;
+    uint8_t flags; /* WIRE_PROMISE_* */
 };
 
 struct answer { /* RECOVERED */
@@ -814,8 +814,8 @@ void replica_repair_append(struct replica *r, const uint8_t *bytes, uint32_t len
 bool replica_repair_may_campaign(const struct replica *r);
 void replica_repair_salvaged(struct replica *r, bool has_failed);
 void replica_repair_accept_loss(struct replica *r);
-/* What this node's promise says of its damage. */
-struct wire_damage replica_repair_bound(const struct replica *r, bool *ret_is_torn);
+/* What this node's promise says of its damage: returns its flags. */
+uint8_t replica_repair_promise(const struct replica *r, struct wire_damage *ret_bound);
 /* Whether the valid promises prove that nothing beyond the best log was committed. */
 bool replica_repair_vouched(const struct replica *r, const struct promise *best, uint8_t valid);
 void replica_repair_published(struct replica *r, uint64_t term, uint64_t seq,

@@ -144,7 +144,7 @@ static void own_promise(struct replica *r) {
     p->last_hash = *replica_log_hash(r, r->acked_seq);
     p->commit_seq = r->commit_seq;
     p->members = *replica_members_at(r, r->acked_seq);
-    p->damage = replica_repair_bound(r, &p->is_torn);
+    p->flags = replica_repair_promise(r, &p->damage);
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         p->incarnations[i] = r->peers[i].incarnation;
 }
@@ -200,11 +200,9 @@ static void send_promise(struct replica *r, uint8_t peer, uint64_t term, uint64_
     for (uint32_t i = 0; i < WIRE_NODES_MAX; i++)
         promise.incarnations[i] =
             i == r->config.index ? r->config.incarnation : r->peers[i].incarnation;
-    bool is_torn;
-    const struct wire_damaged_promise whole = {promise, replica_repair_bound(r, &is_torn)};
-    const uint8_t flags = (uint8_t)((refused ? WIRE_PROMISE_REFUSED : 0) |
-                                    (replica_damaged(r) ? WIRE_PROMISE_DAMAGED : 0) |
-                                    (is_torn ? WIRE_PROMISE_TORN : 0));
+    struct wire_damaged_promise whole = {.promise = promise};
+    const uint8_t flags =
+        replica_repair_promise(r, &whole.damage) | (refused ? WIRE_PROMISE_REFUSED : 0);
     replica_members_send(r, peer, WIRE_PROMISE, flags, &whole, wire_promise_bytes(flags),
                          r->acked_seq);
 }
@@ -343,7 +341,7 @@ static void adopt_or_establish(struct replica *r) {
 
 /* Such a promise improves as its sender repairs itself. */
 static bool is_damaged(const struct promise *p) {
-    return p->is_torn || p->damage.seq;
+    return p->flags & WIRE_PROMISE_DAMAGED;
 }
 
 void replica_lead_promise_frame(struct replica *r, const struct replica_event_frame *frame) {
@@ -373,7 +371,7 @@ void replica_lead_promise_frame(struct replica *r, const struct replica_event_fr
     p->commit_seq = promise->commit_seq;
     memcpy(p->incarnations, promise->incarnations, sizeof p->incarnations);
     p->members = replica_members_of_frame(r, frame, wire_promise_bytes(frame->flags));
-    p->is_torn = frame->flags & WIRE_PROMISE_TORN;
+    p->flags = frame->flags;
     p->damage = frame->flags & WIRE_PROMISE_DAMAGED
                     ? ((const struct wire_damaged_promise *)promise)->damage
                     : (struct wire_damage){0};
@@ -437,7 +435,8 @@ void replica_lead_adoption_failed(struct replica *r) {
 static void preparing_tick(struct replica *r) {
     if (!promise_stable(r))
         return;
-    if (!r->peers[r->config.index].promise.given) {
+    if (!r->peers[r->config.index].promise.given ||
+        (replica_damaged(r) && !r->adoption.running && r->now_ns >= r->election.prepare_at_ns)) {
         replica_log_advance(r);
         own_promise(r);
         adopt_or_establish(r);

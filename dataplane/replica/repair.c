@@ -87,13 +87,15 @@ static uint64_t progress(const struct replica *r) {
            replica_log_term(r, r->last_seq);
 }
 
-/* The nodes that can acknowledge nothing more in the terms of the torn log. Only their journals are
+/* The nodes that can acknowledge nothing more in the terms of the lost log. Only their journals are
  * final. */
 static uint8_t fenced_nodes(const struct replica *r) {
+    const uint64_t lost_term = max_u64(r->repair.damage.torn_term, r->repair.damage.bound_term);
     uint8_t nodes = 0;
     for (uint32_t i = 0; i < peers_count(r); i++) {
         const uint64_t term = i == r->config.index ? r->promised_term : r->peers[i].pong_term;
-        if (term > r->repair.damage.torn_term || !r->peer_mask || MUTANT(repair_searched_unfenced))
+        if (term > lost_term || r->peers[i].pong_amnesiac || !r->peer_mask ||
+            MUTANT(repair_searched_unfenced))
             nodes |= wire_node_bit(i);
     }
     return nodes;
@@ -217,24 +219,43 @@ void replica_repair_tick(struct replica *r) {
 
 /* ---- elections ---- */
 
-struct wire_damage replica_repair_bound(const struct replica *r, bool *ret_is_torn) {
+uint8_t replica_repair_promise(const struct replica *r, struct wire_damage *ret_bound) {
     const struct replica_damage *damage = &r->repair.damage;
-    *ret_is_torn = damage->torn_term != 0;
-    if (*ret_is_torn && !has_searched(r))
-        return (struct wire_damage){damage->torn_term, UINT64_MAX};
-    return (struct wire_damage){damage->bound_term, damage->bound_seq};
+    *ret_bound = (struct wire_damage){damage->bound_term, damage->bound_seq};
+    if (!replica_damaged(r))
+        return 0;
+    return (uint8_t)(WIRE_PROMISE_DAMAGED | (damage->torn_term ? WIRE_PROMISE_TORN : 0) |
+                     (has_searched(r) ? 0 : WIRE_PROMISE_UNSEARCHED));
+}
+
+static bool is_below_bound(const struct promise *best, const struct promise *p) {
+    return log_before(best->last_term, best->last_seq, p->damage.term, p->damage.seq) &&
+           !MUTANT(repair_bound_ignored);
+}
+
+/* Whether this node has shown that it has no epoch beyond the best log. An amnesiac cannot promise
+ * before there is a leader, so its PONG counts instead. */
+static bool has_nothing_beyond(const struct replica *r, uint32_t node, const struct promise *best,
+                               uint8_t valid) {
+    const struct peer *peer = &r->peers[node];
+    const struct promise *p = &peer->promise;
+    if (!wire_nodes_have(valid, node))
+        return peer->pong_amnesiac && peer->ping_ns >= r->election.won_ns &&
+               peer->commit_seq <= best->last_seq && !MUTANT(repair_awaits_amnesiac);
+    return !(p->flags & WIRE_PROMISE_UNSEARCHED) ||
+           (!(p->flags & WIRE_PROMISE_TORN) && !is_below_bound(best, p));
 }
 
 bool replica_repair_vouched(const struct replica *r, const struct promise *best, uint8_t valid) {
     const uint8_t witnesses = all_witnesses(&best->members);
-    const bool waives = ((valid & witnesses) == witnesses && !MUTANT(repair_never_waived)) ||
-                        MUTANT(repair_torn_vouches);
+    bool waives = !MUTANT(repair_never_waived);
+    for (uint32_t i = 0; i < peers_count(r); i++)
+        waives &= !wire_nodes_have(witnesses, i) || has_nothing_beyond(r, i, best, valid);
     uint8_t vouching = 0;
     for (uint32_t i = 0; i < peers_count(r); i++) {
         const struct promise *p = &r->peers[i].promise;
-        if (wire_nodes_have(valid, i) && (!p->is_torn || waives) &&
-            (!log_before(best->last_term, best->last_seq, p->damage.term, p->damage.seq) ||
-             MUTANT(repair_bound_ignored)))
+        if (wire_nodes_have(valid, i) && !is_below_bound(best, p) &&
+            (!(p->flags & WIRE_PROMISE_TORN) || waives || MUTANT(repair_torn_vouches)))
             vouching |= wire_node_bit(i);
     }
     return vouching == valid || replica_recovery_meets_quorums(&best->members, vouching);
