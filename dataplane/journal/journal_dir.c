@@ -14,6 +14,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/mutant.h"
+
 #define ZERO_BYTES (1u << 20)
 #define ZERO_SLOWLY_BYTES (256u << 10)
 #define LOCK_TRIES 1000 /* of 10 ms, for a dead process's last writes */
@@ -215,6 +217,11 @@ int journal_dir_load(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
                            journal_store_newest());
     if (best >= 0)
         dir->store = slots[best];
+    /* The writes that raised its version may have been lost. */
+    if (best >= 0 && !journal_store_repairs(&dir->store) && read_promise(dir, slots) &&
+        slots->identity.incarnation == dir->store.identity.incarnation &&
+        journal_store_repairs(slots))
+        dir->store.version = slots->version;
     if (best >= 0 || rebuild_store(dir))
         return 0;
     if (!is_missing)
@@ -322,6 +329,8 @@ int journal_dir_clean(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
             error = say_errno(dir, text, "remove", name);
     }
     closedir(stream);
+    if (!error && !MUTANT(journal_names_unsynced) && sync_names(dir))
+        error = say_errno(dir, text, "sync", "the directory");
     return error;
 }
 
@@ -509,8 +518,9 @@ static int write_zeros(int fd, const uint8_t *zeros, uint64_t size_bytes, bool s
  * checksums are seeded by the old number. */
 static int fill_segment(struct journal_dir *dir, int fd, uint64_t segment,
                         enum journal_making *making) {
-    uint8_t *zeros = aligned_alloc(JOURNAL_BLOCK_BYTES, ZERO_BYTES);
-    uint64_t size_bytes = dir->store.segment_bytes;
+    const uint64_t size_bytes = dir->store.segment_bytes;
+    const size_t zero_bytes = size_bytes < ZERO_BYTES ? size_bytes : ZERO_BYTES;
+    uint8_t *zeros = aligned_alloc(JOURNAL_BLOCK_BYTES, zero_bytes);
     int number = zeros ? 0 : ENOMEM;
     /* Room in one piece where the file system can; elsewhere the zeros take it. (posix_fallocate
      * would write single bytes then, which O_DIRECT refuses.) */
@@ -521,7 +531,7 @@ static int fill_segment(struct journal_dir *dir, int fd, uint64_t segment,
             *making = JOURNAL_ZEROED;
     }
     if (!number && (*making == JOURNAL_ZEROED || *making == JOURNAL_ZEROED_SLOWLY)) {
-        memset(zeros, 0, ZERO_BYTES);
+        memset(zeros, 0, zero_bytes);
         number = write_zeros(fd, zeros, size_bytes, *making == JOURNAL_ZEROED_SLOWLY);
     }
     if (!number) {

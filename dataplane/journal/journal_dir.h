@@ -73,7 +73,7 @@ struct journal_promise journal_dir_promise(struct journal_dir *dir);
 int journal_dir_open_promise(struct journal_dir *dir, struct journal_store_slot *ret_slot,
                              int *ret_fd, char text[JOURNAL_TEXT_BYTES]);
 
-/* Removes half-prepared segments, counts spares. */
+/* Removes half-prepared segments, counts spares, and syncs the names that a killed process has left. */
 int journal_dir_clean(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]);
 
 /* Opens a segment and checks its size and header. NOT_FOUND when the file is missing. */

@@ -19,6 +19,7 @@
 #include "common/files.h"
 #include "common/io.h"
 #include "common/log.h"
+#include "common/mutant.h"
 #include "dataplane/stages/snapshots_load.h"
 #include "runtime/snapshot/cursor.h"
 #include <maroon/error.h>
@@ -312,6 +313,8 @@ int snapshots_open(const struct snapshots_config *config, struct snapshots **ret
             error = files_failed(s->directory, "make");
         else if (access(s->directory, R_OK | X_OK)) /* it would seem to hold no snapshot */
             error = files_failed(s->directory, "open");
+        else if (!MUTANT(snapshot_names_unsynced)) /* a killed process may have named the newest */
+            error = sync_directory(s);
         snprintf(half, sizeof half, "%s/" HALF_NAME, s->directory);
         (void)unlink(half);
         (void)snapshots_newest(s, s->newest, &seq);
