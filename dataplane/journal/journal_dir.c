@@ -126,7 +126,7 @@ static int dir_holds(struct journal_dir *dir, const char *prefix, int *ret_holds
     return 0;
 }
 
-/* A slot that cannot be read stays zero. Returns 0 or an errno. */
+/* A slot that cannot be read, or belongs to the other file, is zero. Returns 0 or an errno. */
 static int read_slots(struct journal_dir *dir, const char *name, bool from_disk,
                       struct journal_store_slot ret_slots[JOURNAL_STORE_SLOTS]) {
     memset(ret_slots, 0, JOURNAL_STORE_SLOTS * sizeof *ret_slots);
@@ -137,8 +137,11 @@ static int read_slots(struct journal_dir *dir, const char *name, bool from_disk,
         number = errno;
     if (from_disk)
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    for (int i = 0; !number && i < JOURNAL_STORE_SLOTS; i++)
+    for (int i = 0; !number && i < JOURNAL_STORE_SLOTS; i++) {
         (void)!pread(fd, &ret_slots[i], sizeof *ret_slots, (off_t)i * JOURNAL_BLOCK_BYTES);
+        if (ret_slots[i].is_promise != !strcmp(name, "promise") && !MUTANT(repair_slots_confused))
+            memset(&ret_slots[i], 0, sizeof *ret_slots);
+    }
     close(fd);
     return number;
 }
@@ -301,6 +304,7 @@ int journal_dir_open_promise(struct journal_dir *dir, struct journal_store_slot 
     *ret_slot = (struct journal_store_slot){.version = dir->store.version,
                                             .identity = dir->store.identity,
                                             .segment_bytes = dir->store.segment_bytes,
+                                            .is_promise = 1,
                                             .promise = journal_dir_promise(dir)};
     if (is_current)
         ret_slot->update = slots[0].update > slots[1].update ? slots[0].update : slots[1].update;

@@ -67,7 +67,7 @@ struct journal_store_slot {
     uint64_t first_position;             /* of segment_begin */
     uint64_t stable_below;               /* known stable when this was written */
     uint32_t generation;                 /* of the last opening */
-    uint32_t reserved;
+    uint32_t is_promise; /* 1 in the promise file, so that a misdirected write is noticed */
     struct journal_promise promise; /* only in the promise file, which has the same slots */
     uint8_t zero[JOURNAL_BLOCK_BYTES - 240];
 };
