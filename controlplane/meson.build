@@ -26,8 +26,8 @@ controlplane_lib = static_library('maroon-controlplane',
   'admin/admin_audit.c', 'admin/admin_guard.c', 'admin/admin_listener.c', 'admin/audit_file.c', 'catchup/peer_request.c',
   store_sources, dump_sources,
   include_directories: root_inc, link_with: [snapshot_chain_lib, system_lib],
-  dependencies: [common_dep, config_dep, proto_dep, security_dep, http_client_dep, curl_dep, jansson_dep, microhttpd_dep, threads_dep, expat_dep, md_dep, sodium_dep, zstd_dep, dump_proto_dep, journal_dep, schema_dep, wasm_dep, tasks_proto_dep])
+  dependencies: [common_dep, config_dep, proto_dep, security_dep, http_client_dep, curl_dep, jansson_dep, microhttpd_dep, threads_dep, expat_dep, md_dep, sodium_dep, zstd_dep, dump_proto_dep, journal_dep, replay_plan_dep, schema_dep, wasm_dep, tasks_proto_dep])
 controlplane_dep = declare_dependency(link_with: controlplane_lib, include_directories: root_inc,
-  dependencies: [common_dep, config_dep, proto_dep, security_dep, http_client_dep, curl_dep, jansson_dep, microhttpd_dep, threads_dep, expat_dep, md_dep, sodium_dep, zstd_dep, dump_proto_dep, journal_dep, schema_dep, wasm_dep, tasks_proto_dep])
+  dependencies: [common_dep, config_dep, proto_dep, security_dep, http_client_dep, curl_dep, jansson_dep, microhttpd_dep, threads_dep, expat_dep, md_dep, sodium_dep, zstd_dep, dump_proto_dep, journal_dep, replay_plan_dep, schema_dep, wasm_dep, tasks_proto_dep])
 
 subdir('restore')

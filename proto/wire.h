@@ -256,7 +256,8 @@ struct wire_promise { /* then the record that applies at last_seq, if any (wire_
 /* From level 9: the sender is under repair (protocol.md §16). */
 #define WIRE_PROMISE_DAMAGED 2 /* the frame starts with a wire_damaged_promise */
 #define WIRE_PROMISE_TORN 4
-#define WIRE_PROMISE_UNSEARCHED 8 /* a salvage may still add its skipped epochs to its log */
+#define WIRE_PROMISE_UNSEARCHED 8 /* its salvage has not ended */
+#define WIRE_PROMISE_FRAGMENTS 16 /* of any sender: it has epochs that it cannot acknowledge */
 struct wire_damage { /* the bound; seq 0: none */
     uint64_t term, seq;
 };

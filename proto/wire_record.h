@@ -32,6 +32,8 @@ struct wire_record_body {
 struct wire_salvage {
     uint64_t commit_seq;
     uint64_t last_term, last_seq; /* of the chain, which may go on beyond the records */
+    uint64_t
+        loose_bytes; /* between this and the records: bodies that no epoch of the source names */
 };
 #pragma pack(pop)
 

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/mutant.h"
 #include "controlplane/dump/dump_bytes.h"
 #include "dataplane/journal/journal_follow.h"
+#include "dataplane/stages/replay_plan.h"
 #include "proto/wire_record.h"
 
 #define EPOCH_COST_BYTES 1024 /* on average, with its bookkeeping */
@@ -31,6 +33,8 @@ struct salvage {
     struct dump_bytes epochs, epoch_bytes; /* the first: struct found_epoch */
     struct dump_bytes bodies, body_bytes;  /* the first: struct wanted_body, by id */
     struct dump_bytes chain;               /* indexes of epochs, from the last to the first */
+    struct replay_plan *named;             /* by any epoch of the journal */
+    struct dump_bytes loose;               /* the other bodies, as in a record */
     struct wire_salvage head, offered;
     size_t sent_count; /* of the chain's first epochs */
 };
@@ -52,8 +56,11 @@ static bool is_stopped(const struct salvage *s) {
 static int add_epoch(struct salvage *s, uint64_t commit_seq, const uint8_t *bytes,
                      uint32_t length_bytes) {
     const struct wire_epoch_head *head = (const void *)bytes;
-    if (wire_epoch_check(bytes, length_bytes) != WIRE_DROP_NONE ||
-        head->seq <= s->request->after_seq ||
+    if (wire_epoch_check(bytes, length_bytes) != WIRE_DROP_NONE)
+        return 0;
+    if (replay_plan_epoch(s->named, bytes))
+        return MRN_ERR_NO_MEMORY;
+    if (head->seq <= s->request->after_seq ||
         head->seq - s->request->after_seq > EPOCHS_MIN + s->request->bytes_max / EPOCH_COST_BYTES)
         return 0;
     const struct found_epoch epoch = {.seq = head->seq,
@@ -146,7 +153,7 @@ static int choose_chain(struct salvage *s) {
         if (!dump_bytes_add(&s->chain, &i, sizeof i))
             return MRN_ERR_NO_MEMORY;
     }
-    return is_above(s->head.last_term, s->head.last_seq, &s->offered) ? 0 : MRN_ERR_NOT_FOUND;
+    return is_above(s->offered.last_term, s->offered.last_seq, &s->head) ? MRN_ERR_NOT_FOUND : 0;
 }
 
 static const struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
@@ -199,6 +206,18 @@ static int add_body(struct salvage *s, uint64_t id, const uint8_t *bytes, uint32
     return dump_bytes_add(&s->body_bytes, bytes, length_bytes) ? 0 : MRN_ERR_NO_MEMORY;
 }
 
+static int add_loose_body(struct salvage *s, uint64_t id, const uint8_t *bytes,
+                          uint32_t length_bytes) {
+    const struct wire_record_body head = {id, (uint16_t)length_bytes};
+    if (s->request->offer || s->loose.count > s->request->bytes_max ||
+        MUTANT(repair_loose_bodies_kept))
+        return 0;
+    return dump_bytes_add(&s->loose, &head, sizeof head) &&
+                   dump_bytes_add(&s->loose, bytes, length_bytes)
+               ? 0
+               : MRN_ERR_NO_MEMORY;
+}
+
 static int find_body(void *context, enum journal_kind kind, uint64_t place, const uint8_t *bytes,
                      uint32_t length_bytes) {
     uint64_t id;
@@ -209,7 +228,9 @@ static int find_body(void *context, enum journal_kind kind, uint64_t place, cons
         length_bytes - sizeof id > WIRE_BODY_MAX_BYTES)
         return 0;
     memcpy(&id, bytes, sizeof id);
-    return add_body(context, id, bytes + sizeof id, length_bytes - (uint32_t)sizeof id);
+    const bool is_named = replay_plan_takes(((struct salvage *)context)->named, 0, id);
+    return (is_named ? add_body : add_loose_body)(context, id, bytes + sizeof id,
+                                                  length_bytes - (uint32_t)sizeof id);
 }
 
 /* ---- the offer ---- */
@@ -238,11 +259,31 @@ static int read_offer(struct salvage *s, int (*add)(struct salvage *, const stru
     if (request->offer_bytes < sizeof s->offered)
         return 0;
     memcpy(&s->offered, request->offer, sizeof s->offered);
-    for (size_t at = sizeof s->offered; !error && at < request->offer_bytes;) {
+    if (s->offered.loose_bytes > request->offer_bytes - sizeof s->offered)
+        return MRN_ERR_CORRUPT;
+    for (size_t at = sizeof s->offered + s->offered.loose_bytes;
+         !error && at < request->offer_bytes;) {
         const int64_t length =
             wire_record_next(request->offer + at, request->offer_bytes - at, &record);
         error = length < 0 ? (int)length : add(s, &record);
         at += (size_t)length;
+    }
+    return error;
+}
+
+static int read_offered_loose(struct salvage *s) {
+    struct wire_record_body body;
+    int error = 0;
+    for (size_t at = 0; !error && at < s->offered.loose_bytes;
+         at += sizeof body + body.length_bytes) {
+        const uint8_t *bytes = s->request->offer + sizeof s->offered + at;
+        const size_t left = s->offered.loose_bytes - at;
+        if (left < sizeof body)
+            return MRN_ERR_CORRUPT;
+        memcpy(&body, bytes, sizeof body);
+        if (body.length_bytes > left - sizeof body || body.length_bytes > WIRE_BODY_MAX_BYTES)
+            return MRN_ERR_CORRUPT;
+        error = add_body(s, body.id, bytes + sizeof body, body.length_bytes);
     }
     return error;
 }
@@ -275,26 +316,41 @@ static int write_record(const struct salvage *s, const struct found_epoch *epoch
     return s->request->write(s->request->context, record->at, record->count);
 }
 
-int salvage_read(const struct salvage_request *request) {
-    struct salvage s = {.request = request};
+static int write_all(struct salvage *s) {
+    const struct salvage_request *request = s->request;
     struct dump_bytes record = {0};
+    if (!s->sent_count && !s->loose.count)
+        return MRN_ERR_NOT_FOUND;
+    s->head.loose_bytes = s->loose.count;
+    int error = request->write(request->context, &s->head, sizeof s->head);
+    if (!error && s->loose.count)
+        error = request->write(request->context, s->loose.at, s->loose.count);
+    for (size_t i = 0; !error && i < s->sent_count; i++)
+        error = write_record(s, chain_at(s, i), &record);
+    dump_bytes_free(&record);
+    return error;
+}
+
+int salvage_read(const struct salvage_request *request) {
+    struct salvage s = {.request = request, .named = replay_plan_new()};
     char text[JOURNAL_TEXT_BYTES];
-    int error = read_offer(&s, add_offered_epoch);
+    int error = s.named ? read_offer(&s, add_offered_epoch) : MRN_ERR_NO_MEMORY;
     if (!error)
         error = journal_follow_all(request->directory, find_epoch, &s, text);
     if (!error)
         error = choose_chain(&s);
     if (!error)
         error = list_bodies(&s);
-    if (!error && s.bodies.count)
+    if (!error)
+        error = read_offered_loose(&s);
+    if (!error)
         error = journal_follow_all(request->directory, find_body, &s, text);
     if (!error)
         error = read_offer(&s, add_offered_bodies);
     if (!error)
-        error = request->write(request->context, &s.head, sizeof s.head);
-    for (size_t i = 0; !error && i < s.sent_count; i++)
-        error = write_record(&s, chain_at(&s, i), &record);
-    dump_bytes_free(&record);
+        error = write_all(&s);
+    replay_plan_free(s.named);
+    dump_bytes_free(&s.loose);
     dump_bytes_free(&s.epochs);
     dump_bytes_free(&s.epoch_bytes);
     dump_bytes_free(&s.bodies);

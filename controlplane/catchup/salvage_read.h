@@ -1,14 +1,14 @@
 /* salvage_read: what a journal, damaged or not, can add to another log (protocol.md §16).
  *
  * It reads the whole journal twice, past all holes: first for the journal's newest chain of epochs
- * that continues that log, then for their bodies. The output is a struct wire_salvage, then records
- * (proto/wire_record.h).
+ * that continues that log, then for their bodies. The output is a struct wire_salvage, the bodies
+ * that no epoch of the journal names, and records (proto/wire_record.h).
  *
  * An *offer* is such an output from another journal. It may bridge a hole in this one, so the chain is
- * then formed from both, and counts only if it ends above the offer.
+ * then formed from both, and counts unless it ends below the offer.
  *
  * Threads: any. Blocks on the disk. Memory: at most about `bytes_max`.
- * Errors: NOT_FOUND (nothing continues the log), NO_MEMORY, those of journal_follow, and what `write`
+ * Errors: NOT_FOUND (it can add nothing), NO_MEMORY, those of journal_follow, and what `write`
  * returns. */
 #ifndef MAROON_SALVAGE_READ_H
 #define MAROON_SALVAGE_READ_H

@@ -87,22 +87,32 @@ static uint64_t progress(const struct replica *r) {
            replica_log_term(r, r->last_seq);
 }
 
+static uint64_t lost_term(const struct replica *r) {
+    return max_u64(r->repair.damage.torn_term, r->repair.damage.bound_term);
+}
+
 /* The nodes that can acknowledge nothing more in the terms of the lost log. Only their journals are
  * final. */
 static uint8_t fenced_nodes(const struct replica *r) {
-    const uint64_t lost_term = max_u64(r->repair.damage.torn_term, r->repair.damage.bound_term);
     uint8_t nodes = 0;
     for (uint32_t i = 0; i < peers_count(r); i++) {
         const uint64_t term = i == r->config.index ? r->promised_term : r->peers[i].pong_term;
-        if (term > lost_term || r->peers[i].pong_amnesiac || !r->peer_mask ||
+        if (term > lost_term(r) || r->peers[i].pong_amnesiac || !r->peer_mask ||
             MUTANT(repair_searched_unfenced))
             nodes |= wire_node_bit(i);
     }
     return nodes;
 }
 
+/* Epochs that a salvage may complete with another node's records. */
+static bool has_fragments(const struct replica *r) {
+    return r->repair.damage.has_unread || r->last_seq > r->acked_seq;
+}
+
+/* An election that does not end may be waiting for this node's search. */
 static bool needs_salvage(const struct replica *r) {
-    return r->repair.damage.bound_seq || r->repair.damage.has_unread;
+    return r->repair.damage.bound_seq || r->repair.damage.has_unread ||
+           (r->repair.fenced_ns && r->now_ns - r->repair.fenced_ns >= 2 * r->timeout.election_ns);
 }
 
 static uint8_t sources_left(const struct replica *r) {
@@ -112,8 +122,7 @@ static uint8_t sources_left(const struct replica *r) {
 
 static bool has_searched(const struct replica *r) {
     const uint8_t witnesses = all_witnesses(&r->members.now);
-    return !r->repair.damage.has_unread || (r->repair.searched & witnesses) == witnesses ||
-           MUTANT(repair_waived_unsearched);
+    return (r->repair.searched & witnesses) == witnesses || MUTANT(repair_waived_unsearched);
 }
 
 /* Without all voters, only an undamaged node's election can succeed. A winner does not salvage. */
@@ -204,6 +213,8 @@ void replica_repair_append(struct replica *r, const uint8_t *bytes, uint32_t len
 
 void replica_repair_tick(struct replica *r) {
     settle(r);
+    if (!r->repair.fenced_ns && r->promised_term > lost_term(r))
+        r->repair.fenced_ns = r->now_ns;
     if (!replica_damaged(r) || r->role != REPLICA_ROLE_FOLLOWER || replica_quarantined(r))
         return;
     if (has_leader(r) && r->repair.goal_term != r->promised_term &&
@@ -223,8 +234,11 @@ uint8_t replica_repair_promise(const struct replica *r, struct wire_damage *ret_
     const struct replica_damage *damage = &r->repair.damage;
     *ret_bound = (struct wire_damage){damage->bound_term, damage->bound_seq};
     if (!replica_damaged(r))
-        return 0;
+        return has_fragments(r) && r->config.durable && level_has(r->level, FEATURE_STORAGE_REPAIR)
+                   ? WIRE_PROMISE_FRAGMENTS
+                   : 0;
     return (uint8_t)(WIRE_PROMISE_DAMAGED | (damage->torn_term ? WIRE_PROMISE_TORN : 0) |
+                     (has_fragments(r) ? WIRE_PROMISE_FRAGMENTS : 0) |
                      (has_searched(r) ? 0 : WIRE_PROMISE_UNSEARCHED));
 }
 
@@ -233,24 +247,28 @@ static bool is_below_bound(const struct promise *best, const struct promise *p) 
            !MUTANT(repair_bound_ignored);
 }
 
-/* Whether this node has shown that it has no epoch beyond the best log. An amnesiac cannot promise
- * before there is a leader, so its PONG counts instead. */
-static bool has_nothing_beyond(const struct replica *r, uint32_t node, const struct promise *best,
-                               uint8_t valid) {
-    const struct peer *peer = &r->peers[node];
-    const struct promise *p = &peer->promise;
-    if (!wire_nodes_have(valid, node))
-        return peer->pong_amnesiac && peer->ping_ns >= r->election.won_ns &&
-               peer->commit_seq <= best->last_seq && !MUTANT(repair_awaits_amnesiac);
-    return !(p->flags & WIRE_PROMISE_UNSEARCHED) ||
-           (!(p->flags & WIRE_PROMISE_TORN) && !is_below_bound(best, p));
+/* An amnesiac cannot promise before there is a leader, so its PONG counts instead. */
+static bool is_empty_beyond(const struct replica *r, const struct peer *p,
+                            const struct promise *best) {
+    return p->pong_amnesiac && p->ping_ns >= r->election.won_ns &&
+           p->commit_seq <= best->last_seq && !MUTANT(repair_awaits_amnesiac);
+}
+
+/* Whether every voter has shown that it has nothing beyond the best log, not even in fragments. */
+static bool has_every_answer(const struct replica *r, const struct promise *best, uint8_t valid) {
+    const uint8_t witnesses = all_witnesses(&best->members);
+    uint8_t flags = 0;
+    for (uint32_t i = 0; i < peers_count(r); i++) {
+        if (wire_nodes_have(valid & witnesses, i))
+            flags |= r->peers[i].promise.flags;
+        else if (wire_nodes_have(witnesses, i) && !is_empty_beyond(r, &r->peers[i], best))
+            return false;
+    }
+    return !(flags & WIRE_PROMISE_FRAGMENTS) || !(flags & WIRE_PROMISE_UNSEARCHED);
 }
 
 bool replica_repair_vouched(const struct replica *r, const struct promise *best, uint8_t valid) {
-    const uint8_t witnesses = all_witnesses(&best->members);
-    bool waives = !MUTANT(repair_never_waived);
-    for (uint32_t i = 0; i < peers_count(r); i++)
-        waives &= !wire_nodes_have(witnesses, i) || has_nothing_beyond(r, i, best, valid);
+    const bool waives = has_every_answer(r, best, valid) && !MUTANT(repair_never_waived);
     uint8_t vouching = 0;
     for (uint32_t i = 0; i < peers_count(r); i++) {
         const struct promise *p = &r->peers[i].promise;

@@ -79,7 +79,8 @@ void stage_salvage_begin(struct stage *s, const struct mailbox_down *down) {
         return;
     }
     memcpy(&l->salvage, l->bytes, sizeof l->salvage);
-    l->at = sizeof l->salvage;
+    l->at =
+        l->salvage.loose_bytes < l->count ? sizeof l->salvage + l->salvage.loose_bytes : l->count;
 }
 
 static void shell_step(void *context, struct replica_event *event) {

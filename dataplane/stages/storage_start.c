@@ -291,6 +291,7 @@ int storage_begin(struct storage *s, uint64_t snapshot_seq, bool skipped_snapsho
         return MRN_ERR_CORRUPT;
     if (lacks) {
         start->replay_below = 0;
+        start->survey.has_unread |= start->survey.epochs.last_seq != 0;
         start->survey.epochs = (struct storage_epochs){0};
     }
     if (start->replay_below != UINT64_MAX) {
