@@ -42,6 +42,11 @@ int journal_block_good(const struct journal_block *block, uint64_t incarnation, 
            block->checksum == block_sum(block, place_seed(incarnation, segment, index));
 }
 
+int journal_block_unwritten(const struct journal_block *block) {
+    static const struct journal_block zeros;
+    return !memcmp(block, &zeros, sizeof zeros);
+}
+
 void journal_segment_header_set(struct journal_segment_header *header, uint64_t incarnation,
                                 uint64_t segment, uint64_t segment_bytes) {
     memset(header, 0, sizeof(*header));

@@ -227,9 +227,11 @@ static int judge_tail(struct reader *reader, struct journal_scan *scan, struct j
         int error = reader_open(reader, segment, text);
         if (error)
             return error;
-        const bool is_broken =
-            block < reader->block_count &&
-            journal_scan_is_broken(scan, reader_block(reader, block), segment, block);
+        const struct journal_block *next =
+            block < reader->block_count ? reader_block(reader, block) : NULL;
+        /* One that continues the log was unreadable a moment ago. */
+        const bool is_broken = next && (journal_scan_is_broken(scan, next, segment, block) ||
+                                        journal_scan_resumes(scan, next, segment, block));
         const bool was_in_use = segment + JOURNAL_AHEAD < segment_end;
         if (is_broken && !reader->is_intact && was_in_use && scan->stable_floor <= scan->next)
             scan->stable_floor = scan->next + 1; /* a crash neither truncates nor deletes a file */

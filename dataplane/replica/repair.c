@@ -200,8 +200,7 @@ void replica_repair_append(struct replica *r, const uint8_t *bytes, uint32_t len
     if (seq <= r->last_seq) {
         const struct epoch *own = epoch_at(r, seq);
         if ((own->length_bytes == length && !memcmp(own->bytes, bytes, length)) ||
-            (!log_before(replica_log_term(r, r->last_seq), r->last_seq, last_term, last_seq) &&
-             !MUTANT(repair_salvage_replaces)))
+            !log_before(replica_log_term(r, r->last_seq), r->last_seq, last_term, last_seq))
             return;
         replica_log_truncate(r, seq);
     }

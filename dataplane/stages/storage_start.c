@@ -13,6 +13,7 @@
 /* What one reading of the journal has found, given the holes that the one before it found. */
 struct survey {
     uint64_t next; /* position that follows the last record */
+    uint64_t record_count;
     struct storage_promise promise;
     struct storage_epochs epochs; /* of the records that will be replayed */
     uint64_t base_seq;            /* that those records need */
@@ -30,6 +31,7 @@ struct storage_start {
     uint64_t replay_below; /* position */
     uint64_t position;     /* of the record being replayed */
     uint64_t next;         /* that follows it */
+    uint64_t record_count; /* that the replay has met */
     const struct storage_replay *replay;
     char damage[JOURNAL_TEXT_BYTES];
 };
@@ -148,6 +150,7 @@ static int survey_record(void *context, enum journal_kind kind, uint64_t positio
     if (position != start->survey.next && has_gaps(&s->holes))
         note_hole(start, position);
     start->survey.next = position + 1;
+    start->survey.record_count++;
     switch (kind) {
     case JOURNAL_PROMISE: return survey_promise(&start->survey, replays, bytes, length_bytes);
     case JOURNAL_EPOCH: return survey_epoch(s, position, bytes, length_bytes);
@@ -375,6 +378,7 @@ static int replay_record(void *context, enum journal_kind kind, uint64_t positio
         return MRN_ERR_IO;
     s->start->position = position;
     s->start->next = position + 1;
+    s->start->record_count++;
     if (!is_replayed(s, position))
         return 0;
     switch (kind) {
@@ -421,10 +425,10 @@ int storage_replay(struct storage *s, const struct storage_replay *replay, char 
     int error = journal_open(&config, replay_record, s, &s->journal, text);
     if (error)
         return error;
-    if (!is_unchanged(s, journal_next(s->journal))) {
+    if (!is_unchanged(s, journal_next(s->journal)) ||
+        (start->record_count != start->survey.record_count && !MUTANT(repair_readings_differ))) {
         snprintf(text, JOURNAL_TEXT_BYTES,
-                 "journal %.300s: a block became unreadable during the start; check the disk",
-                 s->directory);
+                 "journal %.300s: two readings of it differ; check the disk", s->directory);
         s->broken = true;
         return MRN_ERR_IO;
     }
