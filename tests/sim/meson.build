@@ -36,9 +36,10 @@ foreach version : [['first', '/second$/d'], ['second', '']]
   sim_sources += custom_target(name, input: notes_set, output: name + '.c', capture: true, command: [embed_py, name, '@INPUT@'])
 endforeach
 # The real storage on a simulated disk: storage/storage.h. Its writer.c takes the place of the journal's.
-sim_sources += files('storage/disk.c', 'storage/faults.c', 'storage/files.c', 'storage/snapshots.c', 'storage/storage.c', 'storage/threads.c',
-  'storage/writer.c', '../../dataplane/stages/bodies.c', '../../dataplane/stages/snapshot_plan.c', '../../dataplane/stages/snapshots.c',
-  '../../dataplane/stages/storage.c')
+sim_sources += files('storage/damage.c', 'storage/disasters.c', 'storage/disk.c', 'storage/faults.c', 'storage/files.c', 'storage/inventory.c', 'storage/snapshots.c',
+  'storage/storage.c', 'storage/threads.c', 'storage/writer.c', '../../controlplane/catchup/salvage_read.c', '../../dataplane/stages/bodies.c',
+  '../../dataplane/stages/snapshot_plan.c', '../../dataplane/stages/snapshots.c', '../../dataplane/stages/snapshots_load.c',
+  '../../dataplane/stages/storage.c', '../../dataplane/stages/storage_start.c') + journal_sources
 sim_wraps = []
 foreach name : ['access', 'clock_gettime', 'close', 'closedir', 'dirfd', 'eventfd', 'fallocate64', 'fdatasync', 'fdopendir', 'flock', 'fstat64',
     'fstatat64', 'fsync', 'journal_follow', 'journal_open', 'mkdir', 'mrn_log_line', 'open64', 'openat64', 'opendir', 'poll', 'posix_fadvise64', 'pread64',
@@ -46,7 +47,7 @@ foreach name : ['access', 'clock_gettime', 'close', 'closedir', 'dirfd', 'eventf
     'unlink', 'unlinkat', 'write']
   sim_wraps += '-Wl,--wrap=' + name
 endforeach
-sim_storage_dep = declare_dependency(dependencies: [journal_dep, common_dep], link_args: sim_wraps)
+sim_storage_dep = declare_dependency(dependencies: [uring_dep, common_dep], link_args: sim_wraps)
 # A failure names the commit that it was found with.
 sim_commit = vcs_tag(command: ['git', 'describe', '--always', '--dirty'], input: 'sim_commit.h.in', output: 'sim_commit.h',
   fallback: 'unknown')
@@ -59,6 +60,7 @@ sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, 
   c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep, sim_storage_dep])
 
 test('sim_short', sim, suite: 'sim', timeout: 400, args: ['--seeds', '100', '--seed-base', '5001', '--mixed', '--jobs', '1'])
+test('sim_storage', sim, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--seed-base', '12000000001', '--jobs', '1'])
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,
   args: ['--seeds', '1250', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.

@@ -39,6 +39,8 @@ kind_of() {
     expiry_* | blob_*) echo 10000000000 ;;
     rule_* | key_unscoped | caller_* | *_not_withheld) echo 10000000000 ;;
     child_*) echo 10000000000 ;;
+    repair_forgotten) ;;
+    repair_* | published_* | *_names_unsynced) echo 12000000000 ;;
     members_*) echo 11000000000 ;;
     health_*) echo 13000000000 ;;
     clock_followed | clock_greatest | clock_leaps_over_keys) ;;
@@ -65,7 +67,8 @@ run() {
         first=
         kind=
         [ "$before" != 0 ] || first="--first tests/sim/seeds.txt"
-        [ "$before" != 0 ] || kind=$(kind_of "$1")
+        kind=$(kind_of "$1")
+        [ "$before" = 0 ] || [ "$kind" = 12000000000 ] || kind= # storage bugs need real storage
         mixed=--mixed
         [ -z "$kind" ] || mixed=
         # shellcheck disable=SC2086

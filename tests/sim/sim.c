@@ -82,6 +82,7 @@ static bool stale(const struct sim *sim, const struct sim_event *event) {
     case SIM_EVENT_EXECUTE:
     case SIM_EVENT_SNAPSHOT:
     case SIM_EVENT_STRETCH:
+    case SIM_EVENT_SALVAGE:
     case SIM_EVENT_CONTROL:
         return !sim->nodes[event->target].up || event->life != sim->nodes[event->target].life;
     case SIM_EVENT_ANSWER: /* also to a process that waits for its incarnation */
@@ -147,6 +148,9 @@ static void happen(struct sim *sim, struct sim_event *event) {
                               event->number >> 8);
         return;
     case SIM_EVENT_STRETCH: sim_stretch_arrives(sim, &sim->nodes[at], event->data); return;
+    case SIM_EVENT_SALVAGE:
+        sim_salvage_read(sim, &sim->nodes[at], (uint8_t)event->number, event->data);
+        break;
     case SIM_EVENT_CONTROL: sim_control_timer(sim, &sim->nodes[at]); break;
     case SIM_EVENT_REQUEST: sim_arbiter_request(sim, event->data, event->life); return;
     case SIM_EVENT_ANSWER: sim_arbiter_answer(sim, &sim->nodes[at], event->data); break;
@@ -228,10 +232,11 @@ static void not_quiet(struct sim *sim) {
         struct sim_node *node = &sim->nodes[i];
         const struct replica_facts *f = &node->seen.facts;
         at += (size_t)snprintf(
-            text + at, sizeof text - at, " n%u %s term %llu last %llu commit %llu exec %llu;", i,
+            text + at, sizeof text - at, " n%u %s term %llu last %llu commit %llu exec %llu%s;", i,
             node->up ? sim_role_name(f->role) : "down", (unsigned long long)f->promised_term,
             (unsigned long long)f->last_seq, (unsigned long long)f->commit_seq,
-            (unsigned long long)f->exec_seq);
+            (unsigned long long)f->exec_seq,
+            f->damage.bound_seq || f->damage.torn_term ? " under repair" : "");
     }
     uint32_t open = 0;
     for (uint32_t i = 0; i < sim->gateway_count; i++)
@@ -258,9 +263,11 @@ static void loop(struct sim *sim) {
             continue;
         look_ns = sim->now_ns + 10 * SIM_MS;
         sim_check_held(sim);
-        if (sim->healed && sim_check_quiet(sim))
+        sim_damage_operator(sim);
+        if (sim->healed && (sim->disasters.finale_ns || sim_check_quiet(sim)) &&
+            sim_damage_finale(sim))
             return;
-        if (sim->now_ns > end_ns)
+        if (sim->now_ns > end_ns && !sim->disasters.finale_ns)
             not_quiet(sim);
     }
 }

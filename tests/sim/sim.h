@@ -85,6 +85,7 @@ enum sim_fault {
 #undef SIM_FAULT
     SIM_FAULT_COUNT
 };
+static_assert(SIM_FAULT_COUNT <= 32, "masks of faults have 32 bits");
 #define SIM_FAULTS_FIRST SIM_FAULT_ROT
 
 enum sim_tally { /* sim_tally.def */
@@ -156,6 +157,7 @@ enum sim_event_kind {
     SIM_EVENT_EXECUTE,
     SIM_EVENT_SNAPSHOT, /* from a peer */
     SIM_EVENT_STRETCH,  /* the same */
+    SIM_EVENT_SALVAGE,  /* a request reaches its source */
     SIM_EVENT_CONTROL,  /* a control plane's timer */
     SIM_EVENT_REQUEST,  /* at the arbiter */
     SIM_EVENT_ANSWER,   /* of the arbiter, or a change it tells */
@@ -341,6 +343,8 @@ struct sim_control {
     uint64_t revision;           /* newest that the arbiter has shown */
     uint64_t term_base;
     uint64_t term_floor; /* a term that is led must be above it */
+    struct sim_published published; /* the newest that it has read */
+    bool published_is_news;
     struct sim_renewal renewals[SIM_GATEWAYS_MAX];
 };
 
@@ -384,6 +388,7 @@ struct sim_request {
     uint64_t newest[WIRE_NODES_MAX];
     uint8_t removed;             /* bit per node: its newest incarnation is marked as removed */
     struct wire_members members; /* KEEPALIVE of a leader: the committed record */
+    struct sim_published published; /* the same: its executed epoch; answers: the arbiter's */
     uint32_t expired_count;
     struct {
         uint64_t range, owner;
@@ -399,6 +404,7 @@ struct sim_arbiter_store { /* what a backup holds */
     uint32_t newest_life[WIRE_NODES_MAX]; /* process that asked for it */
     uint64_t removed[WIRE_NODES_MAX];     /* the incarnation that is marked as removed */
     struct wire_members members;
+    struct sim_published published;
     struct sim_arbiter_range ranges[SIM_RANGES_MAX];
     uint32_t range_count;
 };
@@ -421,6 +427,7 @@ struct sim_stretch {   /* records of a peer's journal: dump_stretch.h */
     uint64_t moved_ns; /* when one was taken last */
     size_t at, count;
     uint8_t peer;
+    bool is_salvage, has_failed; /* a salvage starts with a struct wire_salvage, or is empty */
     uint8_t bytes[];
 };
 
@@ -455,6 +462,7 @@ struct sim_node {
     bool grown;       /* as in replica_config */
     bool failed;      /* fail-stop */
     bool rotten;      /* a record of its journal is damaged, which its next start will notice */
+    bool damaged;     /* storage/damage.c has changed its disk, and it has not repaired that */
     bool diverges;    /* its next execution goes wrong */
     uint32_t program; /* level that it knows; 0: the newest, as all do */
     uint64_t full_until_ns; /* its disk */
@@ -650,6 +658,7 @@ struct sim {
     struct sim_members members;
     struct sim_health health;
     struct sim_time time;
+    struct sim_disasters disasters;
     struct wire_body_key body_key;
     struct sim_check checks;
     struct replica_actions *actions;
@@ -780,6 +789,10 @@ void sim_trail_begin(struct sim *sim, struct sim_node *node);
 void sim_trail_add(struct sim *sim, struct sim_node *node, const uint8_t *epoch, uint32_t count);
 void sim_trail_free(struct sim_node *node);
 void sim_stretch_arrives(struct sim *sim, struct sim_node *node, struct sim_stretch *stretch);
+/* A damaged node's PROMISE says that its search has ended. */
+void sim_salvage_check_searched(struct sim *sim, const struct sim_node *node);
+void sim_salvage_ask(struct sim *sim, struct sim_node *node, const struct replica_action *action);
+void sim_salvage_read(struct sim *sim, struct sim_node *node, uint8_t source, void *request);
 /* Takes what there is room for. */
 void sim_stretch_poll(struct sim *sim, struct sim_node *node);
 

@@ -313,8 +313,7 @@ static void act(struct sim *sim, struct sim_node *node, const struct replica_act
         ask_range(sim, node, a, SIM_REQUEST_SEALED);
         break;
     case REPLICA_ACTION_NEED_SNAPSHOT: act_need_snapshot(sim, node, a); break;
-    case REPLICA_ACTION_SALVAGE:
-        sim_fail(sim, "action contract", "n%u is not damaged", node->index);
+    case REPLICA_ACTION_SALVAGE: sim_salvage_ask(sim, node, a); break;
     case REPLICA_ACTION_MEMBERS_VERDICT: break; /* sim_members_request reads it */
     case REPLICA_ACTION_DROPPED:
         if (a->outcome >= WIRE_DROP_COUNT)

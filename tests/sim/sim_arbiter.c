@@ -68,6 +68,7 @@ static bool changes(const struct sim_request *request) {
 static void reply(struct sim *sim, struct sim_request *request, uint32_t life) {
     request->seen_at = sim->arbiter.store.revision;
     request->term_base = sim->arbiter.store.term_base;
+    request->published = sim->arbiter.store.published;
     if (!sim_arbiter_reachable(sim, &sim->nodes[request->node]) || swallowed(sim)) {
         sim->tally[SIM_TALLY_answer_lost] += changes(request);
         sim->tally[SIM_TALLY_won_unheard] += request->kind == SIM_REQUEST_CAMPAIGN && request->won;
@@ -204,6 +205,14 @@ void sim_arbiter_backup(struct sim *sim, uint64_t raise_after_ns) {
 }
 
 /* ---- requests ---- */
+
+static bool keep_newer(struct sim_published *newest, const struct sim_published *epoch) {
+    bool is_newer =
+        epoch->term != newest->term ? epoch->term > newest->term : epoch->seq > newest->seq;
+    if (is_newer)
+        *newest = *epoch;
+    return is_newer;
+}
 
 static void campaign(struct sim *sim, struct sim_request *request, uint32_t life) {
     struct sim_arbiter *arbiter = &sim->arbiter;
@@ -408,6 +417,8 @@ void sim_arbiter_request(struct sim *sim, struct sim_request *request, uint32_t 
         }
         if (request->members.generation)
             sim_members_publish(sim, &request->members);
+        if (arbiter->store.key.node == request->node && arbiter->store.key.life == life)
+            (void)keep_newer(&arbiter->store.published, &request->published);
         read_all(sim, request);
         break;
     case SIM_REQUEST_CAMPAIGN: campaign(sim, request, life); break;
@@ -447,6 +458,8 @@ void sim_control_start(struct sim *sim, struct sim_node *node) {
     memset(&node->control, 0, sizeof node->control);
     node->control.cut_until_ns = cut;
     node->control.attempt = attempt;
+    node->control.published_is_news =
+        keep_newer(&node->control.published, &sim->arbiter.store.published);
     sim_at(sim, sim->now_ns, SIM_EVENT_CONTROL, node->index, node->life, 0, NULL);
 }
 
@@ -665,6 +678,7 @@ void sim_arbiter_answer(struct sim *sim, struct sim_node *node, struct sim_reque
     if (!node->up)
         return;
     store_seen(sim, node, request);
+    node->control.published_is_news |= keep_newer(&node->control.published, &request->published);
     switch (request->kind) {
     case SIM_REQUEST_KEEPALIVE:
     case SIM_REQUEST_WATCH:
@@ -699,8 +713,11 @@ void sim_arbiter_answer(struct sim *sim, struct sim_node *node, struct sim_reque
 void sim_control_timer(struct sim *sim, struct sim_node *node) {
     struct sim_control *control = &node->control;
     struct sim_request keepalive = {.kind = SIM_REQUEST_KEEPALIVE, .revision = node->incarnation};
-    if (node->seen.facts.role == REPLICA_ROLE_LEADER)
-        keepalive.members = node->seen.facts.committed_members;
+    const struct replica_facts *f = &node->seen.facts;
+    if (f->role == REPLICA_ROLE_LEADER)
+        keepalive.members = f->committed_members;
+    if (f->role == REPLICA_ROLE_LEADER && node->storage)
+        keepalive.published = (struct sim_published){f->exec_term, f->exec_seq, f->exec_hash};
     sim_arbiter_ask(sim, node, &keepalive);
     if (control->campaigning && sim->now_ns >= control->timeout_ns) {
         control->unknown = true;

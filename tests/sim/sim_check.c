@@ -114,15 +114,18 @@ static bool holds(struct sim *sim, struct sim_node *node, const struct sim_epoch
 static void check_held(struct sim *sim, uint64_t seq, const char *when) {
     const struct sim_epoch *epoch = &sim->checks.epochs[seq];
     const struct wire_members *members = &sim->members.committed;
-    uint8_t holders = 0, forgetful = 0;
+    uint8_t holders = 0, forgetful = 0, damaged = 0;
     for (uint32_t i = 0; i < sim_nodes(sim); i++) {
         struct sim_node *node = &sim->nodes[i];
         if (holds(sim, node, epoch, seq))
             holders |= wire_node_bit(i);
         else if (!node->recovered || node->rotten)
             forgetful |= wire_node_bit(i);
+        else if (node->damaged)
+            damaged |= wire_node_bit(i);
     }
-    if (!wire_members_is_quorum(members, holders | forgetful) || !(holders & members->voters))
+    if (!wire_members_is_quorum(members, holders | forgetful | damaged) ||
+        !((holders | damaged) & members->voters))
         sim_fail(sim, "10.2 held by k", "%s: epoch %llu is held by %#x; voters %#x k %u, next %#x",
                  when, U(seq), holders, members->voters, members->quorum, members->next_voters);
 }
@@ -519,6 +522,10 @@ void sim_check_sent(struct sim *sim, struct sim_node *node, const struct replica
     uint8_t bytes[sizeof(struct wire_promise)];
     size_t length = action->inline_bytes < sizeof bytes ? action->inline_bytes : sizeof bytes;
     memcpy(bytes, action->payload, length);
+    if (action->frame_kind == WIRE_PROMISE &&
+        (action->frame_flags & (WIRE_PROMISE_DAMAGED | WIRE_PROMISE_UNSEARCHED)) ==
+            WIRE_PROMISE_DAMAGED)
+        sim_salvage_check_searched(sim, node);
     if (action->frame_kind == WIRE_ACK)
         sent_ack(sim, node, (const void *)bytes);
     else if (action->frame_kind == WIRE_PROMISE && !(action->frame_flags & WIRE_PROMISE_REFUSED))
@@ -872,7 +879,8 @@ bool sim_check_quiet(struct sim *sim) {
                 return false;
             continue;
         }
-        if (!node->up || !member || f->exec_seq < sim->quiet_seq)
+        if (!node->up || !member || f->exec_seq < sim->quiet_seq ||
+            (node->storage && !sim_damage_repaired(sim, node)))
             return false;
         leader |= f->role == REPLICA_ROLE_LEADER;
     }

@@ -467,6 +467,29 @@ static void draw_time(struct sim_config *config, uint64_t seed) {
     config->fault_ns = 300 * SIM_SECOND;
 }
 
+/* Only the budget of a quorum leaves room for other losses of state. */
+static void draw_damage(struct sim_config *config, struct sim_random *random) {
+    uint64_t variant = sim_random_below(random, 100);
+    if (variant >= 20)
+        config->faults |= 1u << SIM_FAULT_ROT;
+    if (variant >= 55) {
+        config->storage.damages_all = true;
+        config->storage.loses_every_copy = variant >= 93;
+        config->faults &= ~(1u << SIM_FAULT_WIPE);
+    } else if (variant % 3 == 0) {
+        config->faults |= 1u << SIM_FAULT_WIPE;
+        config->storage.rolls_back = true;
+    } else if (variant % 9 == 1) {
+        config->faults |= 1u << SIM_FAULT_BACKUP;
+    } else if (variant % 9 == 2 && config->founded_newest) {
+        config->faults |= 1u << SIM_FAULT_MEMBERS;
+        config->replica.cluster_id = sim_random_next(random);
+        config->members = (struct sim_members_config){.machines = config->replica.node_count + 2,
+                                                      .voters_min = 1,
+                                                      .change_gap_ns = 15 * SIM_MS};
+    }
+}
+
 /* The real storage code under many faults. Runs are short, so that many are affordable. */
 static void draw_storage(struct sim_config *config, uint64_t seed) {
     static const uint32_t nodes[] = {1, 2, 3, 3, 3, 3, 3, 3, 4, 5};
@@ -492,10 +515,13 @@ static void draw_storage(struct sim_config *config, uint64_t seed) {
         .body_sync_delay_ns = sim_random_between(random, 200, 2000) * 1000,
         .mark_delay_ns = sim_random_between(random, 2, 50) * SIM_MS,
         .retain_bytes = (uint64_t)65536 << sim_random_below(random, 6),
-        .verify_ms = sim_random_between(random, 20, 400)};
+        .verify_ms = sim_random_between(random, 20, 200),
+        .round_ns = sim_random_between(random, 4, 12) * SIM_MS};
     config->founded_newest = sim_random_chance(random, 900000);
     config->faults = draw_faults(random) | 1u << SIM_FAULT_CRASH | 1u << SIM_FAULT_DISK;
     config->faults |= perhaps(random, SIM_FAULT_FULL);
+    config->faults &= ~perhaps(random, SIM_FAULT_CONFLICT); /* it is expensive */
+    draw_damage(config, random);
     config->gateways = sim_random_u32(random, 1, 2);
     config->parts_max = sim_random_u32(random, 1, 6);
     config->body_bytes_max = sim_random_chance(random, 500000) ? 128 : 1000;
@@ -645,5 +671,7 @@ void sim_config_print(const struct sim_config *config, FILE *out) {
     if (config->members.machines)
         fprintf(out, "; %u machines, plan %d, distant %#x", config->members.machines,
                 config->members.plan, config->members.distant);
+    if (config->storage.damages_all)
+        fprintf(out, "; damage on all nodes");
     fprintf(out, config->faults ? "\n" : " no faults\n");
 }

@@ -11,7 +11,7 @@ static bool forgetful(const struct sim *sim, const struct sim_node *node) {
         return true;
     if (!sim->config.replica.durable)
         return !node->recovered || !node->up;
-    return !node->recovered || node->rotten ||
+    return !node->recovered || node->rotten || node->damaged ||
            (node->incarnation != node->listed && !node->journal.promised_stable);
 }
 
@@ -187,7 +187,9 @@ static void handover_fault(struct sim *sim, struct sim_random *random) {
 
 static void wipe_fault(struct sim *sim, struct sim_random *random) {
     struct sim_node *node = some_node(sim, random);
-    if (sim->config.replica.durable && node->up && sim_loss_allowed(sim, node))
+    if (sim->config.storage.rolls_back)
+        sim_fault_rollback(sim);
+    else if (sim->config.replica.durable && node->up && sim_loss_allowed(sim, node))
         sim_node_crash(sim, node, true);
 }
 
@@ -249,7 +251,9 @@ void sim_fault_event(struct sim *sim, enum sim_fault fault) {
     case SIM_FAULT_SLOW:
         some_node(sim, random)->slow_until_ns = sim->now_ns + lasting(random, 100 * SIM_MS);
         break;
-    case SIM_FAULT_ROT: rot_fault(sim, random); break;
+    case SIM_FAULT_ROT:
+        (sim->config.storage.is_real ? sim_fault_damage : rot_fault)(sim, random);
+        break;
     case SIM_FAULT_FULL:
         some_node(sim, random)->full_until_ns = sim->now_ns + lasting(random, 100 * SIM_MS);
         break;

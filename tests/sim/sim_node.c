@@ -450,9 +450,19 @@ static void next_pass(struct sim *sim, struct sim_node *node) {
     sim_node_wake(sim, node, at);
 }
 
+static void tell_published(struct sim *sim, struct sim_node *node) {
+    const struct sim_published *epoch = &node->control.published;
+    struct replica_event event = {.kind = REPLICA_EVENT_PUBLISHED,
+                                  .published = {epoch->term, epoch->seq, epoch->hash}};
+    node->control.published_is_news = false;
+    sim_node_step(sim, node, &event);
+}
+
 void sim_node_pass(struct sim *sim, struct sim_node *node) {
     node->pass_at_ns = SIM_NEVER;
     sim->passes++;
+    if (node->control.published_is_news)
+        tell_published(sim, node);
     uint32_t count = node->inbox_count < sim->config.burst ? node->inbox_count : sim->config.burst;
     while (count-- && node->up) {
         struct sim_item it = node->inbox[node->inbox_head];
@@ -471,6 +481,7 @@ void sim_node_pass(struct sim *sim, struct sim_node *node) {
     sim_node_step(sim, node, &tick);
     sim_node_flush(sim, node);
     sim_fault_flushed(sim, node);
+    sim_damage_ambush(sim);
     if (!node->up)
         return;
     if (node->storage)

@@ -162,6 +162,8 @@ void sim_node_restore(struct sim *sim, struct sim_node *node, const struct sim_r
         .due_us = sim_runtime_due_us(node->runtime)};
     SIM_TRACE(sim, sim_name(node->index), "RESTORED at %llu",
               (unsigned long long)snapshot->exec_seq);
+    if (node->storage)
+        sim_storage_restored(sim, node, &event);
     sim_node_step(sim, node, &event);
 }
 

@@ -9,6 +9,7 @@
 
 #include <maroon/error.h>
 
+#include "controlplane/catchup/salvage_read.h"
 #include "controlplane/dump/dump_journal.h"
 #include "controlplane/dump/dump_stretch.h"
 #include "dataplane/journal/journal_follow.h"
@@ -78,6 +79,11 @@ static void read_from(struct sim *sim, const struct sim_node *from, struct dump_
         snprintf(reader->directory, sizeof reader->directory, "%s/journal",
                  from->storage->data_dir);
     int error = dump_journal_read(reader, span, answer_add, answer, text);
+    if (from->storage && reader->met_hole)
+        journal_hurry_scrub(storage_journal(from->storage->storage));
+    reader->met_hole = false;
+    if (error == MRN_ERR_CORRUPT && from->storage && from->storage->is_dead)
+        return;
     if (error == MRN_ERR_CORRUPT || error == MRN_ERR_NO_MEMORY)
         sim_fail(sim, "stretch", "n%u's journal: %s", from->index, text);
 }
@@ -160,6 +166,18 @@ static void trail_read(const struct sim_trail *trail, uint64_t after_seq, struct
     }
 }
 
+/* Frees `records`. */
+static struct sim_stretch *stretch_of(struct dump_bytes *records, const struct sim_node *from) {
+    struct sim_stretch *stretch = malloc(sizeof *stretch + records->count);
+    if (!stretch)
+        abort();
+    *stretch = (struct sim_stretch){.count = records->count, .peer = from->index};
+    if (records->count)
+        memcpy(stretch->bytes, records->at, records->count);
+    dump_bytes_free(records);
+    return stretch;
+}
+
 bool sim_stretch_ask(struct sim *sim, struct sim_node *node, struct sim_node *from,
                      uint64_t after_seq) {
     struct sim_random *random = &sim->random[SIM_STREAM_NODE];
@@ -180,16 +198,94 @@ bool sim_stretch_ask(struct sim *sim, struct sim_node *node, struct sim_node *fr
         dump_bytes_free(&answer.records);
         return false;
     }
-    struct sim_stretch *stretch = malloc(sizeof *stretch + answer.records.count);
-    if (!stretch)
-        abort();
-    *stretch = (struct sim_stretch){.count = answer.records.count, .peer = from->index};
-    memcpy(stretch->bytes, answer.records.at, answer.records.count);
-    dump_bytes_free(&answer.records);
+    struct sim_stretch *stretch = stretch_of(&answer.records, from);
     node->stretched_seq = after_seq;
     sim_at(sim, sim->now_ns + sim_random_exponential(random, 5 * SIM_MS), SIM_EVENT_STRETCH,
            node->index, node->life, 0, stretch);
     return true;
+}
+
+/* ---- salvage ---- */
+
+void sim_salvage_ask(struct sim *sim, struct sim_node *node, const struct replica_action *action) {
+    struct sim_random *random = &sim->random[SIM_STREAM_DISK];
+    if (!node->storage)
+        sim_fail(sim, "action contract", "n%u salvages, but is not damaged", node->index);
+    struct salvage_request *request = malloc(sizeof *request);
+    if (!request)
+        abort();
+    *request = (struct salvage_request){.after_seq = action->seq,
+                                        .bytes_max = 4096u << sim_random_below(random, 10)};
+    memcpy(&request->after_hash, action->tail, sizeof request->after_hash);
+    sim_at(sim, sim->now_ns + sim_random_exponential(random, SIM_MS), SIM_EVENT_SALVAGE,
+           node->index, node->life, action->peer, request);
+}
+
+static int salvage_write(void *records, const void *bytes, size_t count) {
+    return dump_bytes_add(records, bytes, count) ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+static int salvage_from(const struct sim_node *from, struct salvage_request request,
+                        struct dump_bytes *records) {
+    char directory[SIM_PATH_BYTES];
+    snprintf(directory, sizeof directory, "%s/journal", from->storage->data_dir);
+    request.directory = directory;
+    request.write = salvage_write;
+    request.context = records;
+    return from->up && !from->storage->is_dead ? salvage_read(&request) : MRN_ERR_UNAVAILABLE;
+}
+
+/* Replaces a peer's offer if the node's own journal adds to it. */
+static int salvage_join(const struct sim_node *node, struct salvage_request request,
+                        struct dump_bytes *offer) {
+    struct dump_bytes joined = {0};
+    request.offer = offer->at;
+    request.offer_bytes = offer->count;
+    int error = salvage_from(node, request, &joined);
+    dump_bytes_free(error ? &joined : offer);
+    if (!error)
+        *offer = joined;
+    return error == MRN_ERR_NOT_FOUND ? 0 : error;
+}
+
+void sim_salvage_read(struct sim *sim, struct sim_node *node, uint8_t source, void *asked) {
+    const struct sim_node *from = &sim->nodes[source];
+    const struct salvage_request *request = asked;
+    struct dump_bytes records = {0};
+    bool is_reached = from == node || (sim_network_open(sim, source, node->index) &&
+                                       sim_network_open(sim, node->index, source));
+    const struct replica_damage *lost = &node->seen.facts.damage;
+    const uint64_t term = from->up ? from->seen.facts.promised_term : UINT64_MAX;
+    if ((term > lost->torn_term && term > lost->bound_term) || from->amnesiac_start ||
+        !node->seen.facts.peers)
+        node->storage->searched |= wire_node_bit(source);
+    int error = is_reached ? salvage_from(from, *request, &records) : MRN_ERR_UNAVAILABLE;
+    if (!error && from != node)
+        error = salvage_join(node, *request, &records);
+    SIM_TRACE(sim, sim_name(node->index), "SALVAGE after %llu from n%u: %s",
+              (unsigned long long)request->after_seq, source,
+              error ? mrn_error_name(error) : "found");
+    sim->tally[SIM_TALLY_repair_salvaged] += !error;
+    records.count = error ? 0 : records.count;
+    struct sim_stretch *stretch = stretch_of(&records, from);
+    stretch->is_salvage = true;
+    stretch->has_failed = error && error != MRN_ERR_NOT_FOUND;
+    const struct wire_salvage *head = (const void *)stretch->bytes;
+    stretch->at = error ? 0 : sizeof *head + head->loose_bytes;
+    sim_at(sim, sim->now_ns + sim_random_exponential(&sim->random[SIM_STREAM_DISK], SIM_MS),
+           SIM_EVENT_STRETCH, node->index, node->life, 0, stretch);
+}
+
+void sim_salvage_check_searched(struct sim *sim, const struct sim_node *node) {
+    uint8_t left = node->seen.facts.members.voters & (uint8_t)~node->storage->searched;
+    if (left && !node->grown)
+        sim_fail(sim, "salvage", "n%u ends its search without the final journals of %#x",
+                 node->index, left);
+}
+
+static void tell_salvaged(struct sim *sim, struct sim_node *node, bool has_failed) {
+    struct replica_event event = {.kind = REPLICA_EVENT_SALVAGED, .salvaged = {has_failed}};
+    sim_node_push(sim, node, SIM_ITEM_EVENT, NULL, &event);
 }
 
 /* ---- what is taken of it ---- */
@@ -201,7 +297,15 @@ struct taking {
 
 static void take_step(void *context, struct replica_event *event) {
     const struct taking *taking = context;
+    const struct replica_facts *f = &taking->node->seen.facts;
+    const uint64_t term = f->last_term, seq = f->last_seq;
     sim_node_step(taking->sim, taking->node, event);
+    if (event->kind == REPLICA_EVENT_LEARN && event->learn.last_seq &&
+        (f->last_term != term || f->last_seq != seq) &&
+        (event->learn.last_term != term ? event->learn.last_term < term
+                                        : event->learn.last_seq <= seq))
+        sim_fail(taking->sim, "salvage", "n%u gives up its log for a lesser one",
+                 taking->node->index);
 }
 
 static bool take_store(void *context, uint64_t id, const uint8_t *bytes, uint32_t length_bytes,
@@ -230,7 +334,8 @@ static void check_taken(const struct taking *taking, const struct wire_record *r
         struct wire_record_body head;
         struct wire_digest digest;
         (void)wire_record_body_next(&at, &head);
-        if (replica_body(taking->node->replica, head.id, &digest) == REPLICA_SLOT_NONE)
+        if (head.length_bytes &&
+            replica_body(taking->node->replica, head.id, &digest) == REPLICA_SLOT_NONE)
             sim_fail(taking->sim, "stretch", "n%u took epoch %llu and lacks its body %llx",
                      taking->node->index, (unsigned long long)record->seq,
                      (unsigned long long)head.id);
@@ -238,6 +343,13 @@ static void check_taken(const struct taking *taking, const struct wire_record *r
 }
 
 void sim_stretch_arrives(struct sim *sim, struct sim_node *node, struct sim_stretch *stretch) {
+    if (stretch->is_salvage && (node->stretch || !stretch->count)) {
+        tell_salvaged(sim, node, stretch->count || stretch->has_failed);
+        free(stretch);
+        return;
+    }
+    if (node->stretch && node->stretch->is_salvage)
+        tell_salvaged(sim, node, true);
     free(node->stretch);
     node->stretch = stretch;
     stretch->moved_ns = sim->now_ns;
@@ -249,9 +361,12 @@ static void stretch_end(struct sim *sim, struct sim_node *node, int error) {
     SIM_TRACE(sim, sim_name(node->index), "LEARNED to %llu: %s",
               (unsigned long long)node->seen.facts.commit_seq,
               error ? mrn_error_name(error) : "all of it");
+    if (node->stretch->is_salvage)
+        tell_salvaged(sim, node, false);
+    else
+        node->snapshot_asked = false;
     free(node->stretch);
     node->stretch = NULL;
-    node->snapshot_asked = false;
     SIM_COUNT(sim, learned);
 }
 
@@ -263,6 +378,7 @@ void sim_stretch_poll(struct sim *sim, struct sim_node *node) {
                                           .replica = node->replica,
                                           .log_epochs = sim->config.replica.log_epochs,
                                           .peer = s->peer,
+                                          .salvage = s->is_salvage ? (const void *)s->bytes : NULL,
                                           .step = take_step,
                                           .store = take_store,
                                           .room = take_room};

@@ -38,6 +38,22 @@ void sim_file_resize(struct sim_file *file, size_t size_bytes) {
     file->size_bytes = size_bytes;
 }
 
+/* A bit for each block that the range touches. */
+static uint64_t blocks_of(size_t at_bytes, size_t count) {
+    size_t first = at_bytes / SIM_BLOCK_BYTES, last = (at_bytes + count - 1) / SIM_BLOCK_BYTES;
+    return first > 63 ? 0 : UINT64_MAX << first & UINT64_MAX >> (63 - smaller(last, 63));
+}
+
+bool sim_file_is_readable(const struct sim_file *file, size_t at_bytes, size_t count) {
+    return !(file->unreadable & blocks_of(at_bytes, count));
+}
+
+void sim_file_damage(struct sim_file *file, size_t at_bytes, const void *bytes, size_t count) {
+    count = smaller(count, file->size_bytes - at_bytes);
+    memcpy(file->cached + at_bytes, bytes, count);
+    memcpy(file->stable + at_bytes, bytes, count);
+}
+
 void sim_file_write(struct sim_file *file, size_t at_bytes, const void *bytes, size_t count) {
     if (!count)
         return;
@@ -45,12 +61,15 @@ void sim_file_write(struct sim_file *file, size_t at_bytes, const void *bytes, s
         sim_file_resize(file, at_bytes + count);
     memcpy(file->cached + at_bytes, bytes, count);
     mark_dirty(file, at_bytes, at_bytes + count);
+    file->unreadable &= ~blocks_of(at_bytes, count);
 }
 
 void sim_file_sync_range(struct sim_file *file, size_t at_bytes, size_t count) {
     if (!count)
         return;
     memcpy(file->stable + at_bytes, file->cached + at_bytes, count);
+    if (file->stable_bytes < at_bytes + count)
+        file->stable_bytes = at_bytes + count;
     if (at_bytes <= file->dirty_from && at_bytes + count > file->dirty_from)
         file->dirty_from = smaller(at_bytes + count, file->dirty_to);
 }
@@ -114,6 +133,7 @@ static void change_name(struct sim_disk *disk, const char *from, const char *to,
     assert(strlen(from) < SIM_PATH_BYTES && strlen(to) < SIM_PATH_BYTES);
     strcpy(change.from, from);
     strcpy(change.to, to);
+    file->seen_intact = 0;
     names_apply(&disk->cached, &change);
     if (file->is_directory) {
         names_apply(&disk->stable, &change);
@@ -141,6 +161,23 @@ bool sim_disk_rename(struct sim_disk *disk, const char *from, const char *to) {
     if (file)
         change_name(disk, from, to, file);
     return file != NULL;
+}
+
+void sim_disk_set_name(struct sim_disk *disk, const char *from, const char *to,
+                       struct sim_file *file) {
+    struct sim_rename change = {.file = file};
+    strcpy(change.from, from);
+    strcpy(change.to, to);
+    names_apply(&disk->cached, &change);
+    names_apply(&disk->stable, &change);
+}
+
+bool sim_disk_is_settled(const struct sim_disk *disk, const struct sim_file *file) {
+    for (uint32_t i = 0; i < disk->unsynced_count; i++)
+        if (disk->unsynced[i].file == file)
+            return false;
+    return file->size_bytes == file->stable_bytes &&
+           !memcmp(file->cached, file->stable, file->size_bytes);
 }
 
 bool sim_disk_is_linked(const struct sim_disk *disk, const struct sim_file *file) {
@@ -200,6 +237,18 @@ struct sim_disk_losses sim_disk_lose_power(struct sim_disk *disk, struct sim_ran
         losses.torn_files += file_lose_power(disk->stable.at[i].file, random);
     }
     return losses;
+}
+
+void sim_disk_copy(struct sim_disk *to, const struct sim_disk *from) {
+    sim_disk_free(to);
+    for (uint32_t i = 0; i < from->stable.count; i++) {
+        const struct sim_file *file = from->stable.at[i].file;
+        struct sim_file *copy = sim_disk_create(to, from->stable.at[i].path, file->is_directory);
+        sim_file_write(copy, 0, file->stable, file->stable_bytes);
+        sim_file_sync(copy);
+        if (to->unsynced_count)
+            names_apply(&to->stable, &to->unsynced[--to->unsynced_count]);
+    }
 }
 
 void sim_disk_free(struct sim_disk *disk) {

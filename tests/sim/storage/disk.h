@@ -22,6 +22,9 @@ struct sim_file {
     uint8_t *cached, *stable; /* both are zero beyond their sizes */
     size_t size_bytes, stable_bytes, room_bytes;
     size_t dirty_from, dirty_to; /* the two differ only here */
+    uint64_t unreadable;         /* bit per block, until it is written again */
+    uint32_t failures_left;      /* reads, after which all are readable again; 0: they stay so */
+    uint32_t seen_intact;        /* bit per block, under this name; inventory.c keeps it */
     bool is_directory;
     struct sim_file *older;
 };
@@ -60,6 +63,14 @@ void sim_disk_sync_names(struct sim_disk *disk, const char *directory);
 /* The last component of `path` if it is directly in `directory`, or NULL. */
 const char *sim_disk_name_in(const char *path, const char *directory);
 
+/* Replaces `to` with a copy of what is stable on `from`. */
+void sim_disk_copy(struct sim_disk *to, const struct sim_disk *from);
+/* Whether the file's contents and its name are stable. */
+bool sim_disk_is_settled(const struct sim_disk *disk, const struct sim_file *file);
+/* Changes a name in the cache and on the disk at once. "" as in struct sim_rename. */
+void sim_disk_set_name(struct sim_disk *disk, const char *from, const char *to,
+                       struct sim_file *file);
+
 struct sim_disk_losses {
     uint32_t torn_files, lost_names;
 };
@@ -68,7 +79,9 @@ struct sim_disk_losses sim_disk_lose_power(struct sim_disk *disk, struct sim_ran
 void sim_file_resize(struct sim_file *file, size_t size_bytes);
 void sim_file_write(struct sim_file *file, size_t at_bytes, const void *bytes, size_t count);
 void sim_file_sync(struct sim_file *file);
-/* Makes a range stable that lies within the stable size. */
+/* Changes the cache and the disk at once, but not the size. */
+void sim_file_damage(struct sim_file *file, size_t at_bytes, const void *bytes, size_t count);
+bool sim_file_is_readable(const struct sim_file *file, size_t at_bytes, size_t count);
 void sim_file_sync_range(struct sim_file *file, size_t at_bytes, size_t count);
 
 #endif

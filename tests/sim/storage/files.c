@@ -137,18 +137,38 @@ SIM_WRAP(int, posix_fadvise64, int fd, off_t at, off_t count, int advice) {
 
 /* ---- contents ---- */
 
+void sim_files_note_write(struct sim_storage *s, struct sim_file *file, size_t at_bytes,
+                          size_t count) {
+    struct sim_write *write = &s->recent[s->write_count % SIM_RECENT_WRITES];
+    if (count % SIM_BLOCK_BYTES || count > sizeof write->replaced ||
+        at_bytes + count > file->stable_bytes)
+        return;
+    s->write_count++;
+    write->file = file;
+    write->at_bytes = at_bytes;
+    write->count = count;
+    memcpy(write->replaced, file->stable + at_bytes, count);
+}
+
 SIM_WRAP(ssize_t, pread64, int fd, void *bytes, size_t count, off_t offset) {
     struct sim_node *node;
     const struct sim_descriptor *d = sim_files_descriptor(fd, &node);
     if (!d)
         return __real_pread64(fd, bytes, count, offset);
     sim_thread_sleep(node->storage->hung_until_ns);
-    if (node->storage->is_dead)
+    if (node->storage->is_dead && !node->storage->is_inspected)
         return fail(EIO);
     size_t at = (size_t)offset, size = d->file->size_bytes;
     if (at >= size)
         return 0;
     count = count < size - at ? count : size - at;
+    if (!sim_file_is_readable(d->file, at, count)) {
+        if (d->file->failures_left && !node->storage->is_inspected) {
+            node->storage->was_refused = true; /* a start may give up if its readings differ */
+            d->file->unreadable = --d->file->failures_left ? d->file->unreadable : 0;
+        }
+        return fail(EIO);
+    }
     memcpy(bytes, d->file->cached + at, count);
     return (ssize_t)count;
 }
@@ -160,6 +180,7 @@ SIM_WRAP(ssize_t, pwrite64, int fd, const void *bytes, size_t count, off_t offse
         return __real_pwrite64(fd, bytes, count, offset);
     if (may_change(node, (size_t)offset + count > d->file->size_bytes))
         return -1;
+    sim_files_note_write(node->storage, d->file, (size_t)offset, count);
     sim_file_write(d->file, (size_t)offset, bytes, count);
     return (ssize_t)count;
 }

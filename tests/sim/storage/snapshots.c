@@ -8,6 +8,7 @@
 #include <maroon/error.h>
 
 #include "common/io.h"
+#include "dataplane/stages/snapshots_load.h"
 #include "runtime/snapshot/cursor.h"
 #include "runtime/state/state.h"
 
@@ -101,45 +102,55 @@ static int read_state(struct snapshot_chain *chain, struct sim_runtime **ret_sta
 static void restore(struct sim *sim, struct sim_node *node, struct sim_runtime *state) {
     free(node->journal.snapshot);
     node->journal.snapshot = state;
-    storage_level(node->storage->storage, (uint32_t)state->level);
     sim_node_restore(sim, node, state);
     sim_check_executed(sim, node);
 }
 
-static int load_chain(struct sim_storage *s, const char *path, struct sim_runtime **ret_state,
-                      char ret_culprit[SNAPSHOT_PATH_BYTES]) {
-    struct snapshot_chain *chain;
-    int error = snapshot_chain_open(path, &chain, ret_culprit);
-    if (error)
-        return error;
-    error = snapshot_plan_load(&s->plan, chain);
+struct loading {
+    struct snapshot_plan *plan;
+    struct sim_runtime *state;
+};
+
+static int load_chain(void *context, struct snapshot_chain *chain) {
+    struct loading *loading = context;
+    int error = snapshot_plan_load(loading->plan, chain);
     if (!error)
-        error = read_state(chain, ret_state);
-    if (error) {
-        snapshot_plan_clear(&s->plan);
-        strcpy(ret_culprit, chain->damaged->path);
-    }
-    snapshot_chain_release(chain);
+        error = read_state(chain, &loading->state);
+    if (error)
+        snapshot_plan_clear(loading->plan);
     return error;
 }
 
 int sim_snapshots_start(struct sim *sim, struct sim_node *node) {
     struct sim_storage *s = node->storage;
-    char directory[SNAPSHOT_PATH_BYTES], path[SNAPSHOT_PATH_BYTES], culprit[SNAPSHOT_PATH_BYTES];
-    struct sim_runtime *state;
-    uint64_t seq;
+    char directory[SNAPSHOT_PATH_BYTES];
+    struct loading loading = {.plan = &s->plan};
+    struct snapshots_loaded loaded;
+    struct replica_event promise;
     snprintf(directory, sizeof directory, "%s/snapshots", s->data_dir);
     const struct snapshots_config config = {.directory = directory,
                                             .ring_bytes = RING_BYTES,
                                             .verify_interval_ms = sim->config.storage.verify_ms,
-                                            .damaged = &s->snapshot_damaged};
+                                            .damaged = &s->snapshot_damaged,
+                                            .under_repair = &s->is_under_repair};
     int error = snapshots_open(&config, &s->snapshots);
-    if (error || !snapshots_newest(s->snapshots, path, &seq))
-        return error;
-    error = load_chain(s, path, &state, culprit);
     if (!error)
-        restore(sim, node, state);
-    return error;
+        error = snapshots_load(directory, load_chain, &loading, &loaded);
+    if (!error)
+        error = storage_begin(s->storage, loaded.seq, *loaded.damaged, &promise);
+    if (!error && *loaded.damaged)
+        error = snapshots_set_aside(directory, loaded.seq);
+    if (error) {
+        free(loading.state);
+        return error;
+    }
+    s->is_under_repair = storage_is_under_repair(s->storage);
+    s->snapshot_damaged = *loaded.damaged;
+    sim_journal_replayed(sim, node, &promise);
+    sim_node_step(sim, node, &promise);
+    if (loading.state)
+        restore(sim, node, loading.state);
+    return 0;
 }
 
 void sim_snapshots_close(struct sim_storage *s) {
@@ -167,7 +178,7 @@ static int begin(struct sim *sim, struct sim_node *node) {
     int error = snapshots_begin(s->snapshots, NULL);
     if (error)
         return error;
-    s->snapshot_mark = storage_mark(s->storage, state->exec_seq, node->seen.facts.last_seq);
+    s->snapshot_mark = storage_mark(s->storage, node->replica);
     node->journal.unfinished = sim_runtime_copy(state);
     s->plan.next = snapshot_hashes_new(REGION_PAGES);
     s->plan.parent = choose_parent(sim, &s->plan);
@@ -198,21 +209,31 @@ static int written(struct sim *sim, struct sim_node *node, const struct snapshot
     sim->tally[is_delta ? SIM_TALLY_storage_delta : SIM_TALLY_storage_snapshot]++;
     free(node->journal.snapshot);
     node->journal.snapshot = state;
-    storage_cut(s->storage, done->seq, s->snapshot_mark);
+    s->relies_on_bad_snapshot &= is_delta;
+    storage_cut(s->storage, done->seq, s->snapshot_mark, sim->now_ns);
     return 0;
 }
 
-static bool is_due(const struct sim *sim, struct sim_node *node) {
+static bool is_due(struct sim *sim, struct sim_node *node) {
     struct sim_storage *s = node->storage;
     const struct sim_runtime *newest = node->journal.snapshot;
     uint64_t seq = node->runtime->exec_seq;
     if (!seq || seq != node->seen.facts.exec_seq)
         return false;
-    if (!s->snapshot_damaged)
-        return seq >= (newest ? newest->exec_seq : 0) + sim->config.snapshot_epochs;
-    s->snapshot_damaged = false;
-    snapshot_plan_clear(&s->plan);
-    return true;
+    if (s->is_under_repair)
+        return false;
+    if (s->snapshot_damaged) {
+        SIM_COUNT(sim, repair_snapshot);
+        s->snapshot_damaged = false;
+        snapshot_plan_clear(&s->plan);
+        return true;
+    }
+    uint64_t newest_seq = newest ? newest->exec_seq : 0;
+    if (!storage_wants_snapshot(s->storage, sim->now_ns))
+        return seq >= newest_seq + sim->config.snapshot_epochs;
+    if (seq == newest_seq) /* the state is on the disk already */
+        storage_cut(s->storage, seq, storage_mark(s->storage, node->replica), sim->now_ns);
+    return seq != newest_seq;
 }
 
 /* ---- snapshots of peers ---- */
@@ -228,6 +249,34 @@ struct sim_runtime *sim_snapshots_serve(struct sim_node *node) {
         s->snapshot_damaged = true;
     snapshot_chain_release(chain);
     return state;
+}
+
+static bool is_intact(struct sim_storage *s, const char *name) {
+    char path[SNAPSHOT_PATH_BYTES], culprit[SNAPSHOT_PATH_BYTES];
+    struct snapshot_chain *chain = NULL;
+    struct sim_runtime *state = NULL;
+    snprintf(path, sizeof path, "%s/%s", s->data_dir, name);
+    s->is_inspected = true;
+    if (!snapshot_chain_open(path, &chain, culprit))
+        (void)read_state(chain, &state);
+    s->is_inspected = false;
+    snapshot_chain_release(chain);
+    bool is_read = state != NULL;
+    free(state);
+    return is_read;
+}
+
+uint64_t sim_snapshots_intact_seq(struct sim_node *node) {
+    struct sim_storage *s = node->storage;
+    uint64_t best = 0, seq;
+    bool is_delta;
+    for (uint32_t i = s->disk.cached.count; i--;) {
+        const struct sim_name *name = &s->disk.cached.at[i];
+        if (snapshot_path_parse(name->path, &seq, &is_delta) && seq > best &&
+            sim_disk_is_settled(&s->disk, name->file) && is_intact(s, name->path))
+            best = seq;
+    }
+    return best;
 }
 
 void sim_snapshots_take(struct sim_node *node, const struct sim_runtime *state) {

@@ -5,6 +5,8 @@
 
 #include <maroon/error.h>
 
+#include "dataplane/stages/snapshots_load.h"
+
 #define U(x) ((unsigned long long)(x))
 
 void sim_storage_create(struct sim *sim, struct sim_node *node) {
@@ -38,12 +40,14 @@ SIM_WRAP(int, journal_open, const struct journal_config *config, journal_replay_
 
 /* ---- the end of a process ---- */
 
-static void close_all(struct sim *sim, struct sim_node *node) {
+static void close_all(struct sim *sim, struct sim_node *node, bool is_orderly) {
     struct sim_storage *s = node->storage;
-    s->is_dead = true;
-    sim_writer_abandon(sim, node);
+    s->is_dead |= !is_orderly;
+    if (s->is_dead)
+        sim_writer_abandon(sim, node);
     sim_snapshots_close(s);
     storage_close(s->storage);
+    s->is_dead = true;
     s->storage = NULL;
     for (uint32_t i = 0; i < SIM_DESCRIPTORS; i++)
         if (s->descriptors[i].is_open)
@@ -53,8 +57,13 @@ static void close_all(struct sim *sim, struct sim_node *node) {
 void sim_storage_crash(struct sim *sim, struct sim_node *node, bool wipe) {
     struct sim_storage *s = node->storage;
     struct sim_random *random = &sim->random[SIM_STREAM_DISK];
-    close_all(sim, node);
+    bool is_orderly = s->storage && !s->is_dead && sim_random_chance(random, 150000);
+    sim->tally[SIM_TALLY_storage_closed] += is_orderly;
+    close_all(sim, node, is_orderly);
     if (wipe) {
+        memset(s->recent, 0, sizeof s->recent);
+        s->repairs = s->has_latent_damage = s->relies_on_bad_snapshot = node->damaged = false;
+        s->rolled_back_seq = s->segment_end = 0;
         sim_disk_free(&s->disk);
     } else if (sim_random_chance(random, 600000)) {
         struct sim_disk_losses losses = sim_disk_lose_power(&s->disk, random);
@@ -63,6 +72,9 @@ void sim_storage_crash(struct sim *sim, struct sim_node *node, bool wipe) {
         sim->tally[SIM_TALLY_storage_torn] += losses.torn_files;
         sim->tally[SIM_TALLY_storage_name_lost] += losses.lost_names;
     }
+    if (sim_faulty(sim, SIM_FAULT_ROT) &&
+        sim_random_chance(random, sim_under_repair(node) ? 600000 : 300000))
+        sim_damage(sim, node, false, &sim->random[SIM_FAULT_ROT]);
     if (sim_faulty(sim, SIM_FAULT_CRASH) && sim_random_chance(random, 100000))
         s->crash_in_changes =
             sim_random_u32(random, 1, 40); /* during the next start, or soon after */
@@ -70,7 +82,7 @@ void sim_storage_crash(struct sim *sim, struct sim_node *node, bool wipe) {
 
 void sim_storage_end(struct sim *sim) {
     for (uint32_t i = 0; sim->config.storage.is_real && !sim->failed && i < sim_nodes(sim); i++)
-        close_all(sim, &sim->nodes[i]);
+        close_all(sim, &sim->nodes[i], false);
     sim_storage_running = NULL;
 }
 
@@ -80,6 +92,7 @@ void sim_storage_destroy(struct sim_storage *s) {
         return;
     sim_threads_free(s);
     sim_disk_free(&s->disk);
+    sim_disk_free(&s->backup);
     free(s->bodies.slots);
     free(s->bodies.positions);
     free(s->bodies.is_free);
@@ -107,11 +120,12 @@ bool sim_storage_open(struct sim *sim, struct sim_node *node) {
         .segment_bytes = SIM_SEGMENT_BYTES,
         .body_sync_delay_ns = drawn->body_sync_delay_ns,
         .retain_bytes = drawn->retain_bytes,
-        .snapshot_bytes = 2 * SIM_SEGMENT_BYTES,
+        .snapshot_bytes = 4 * SIM_SEGMENT_BYTES,
         .log_epochs = sim->config.replica.log_epochs,
         .bodies = &s->bodies};
     char text[JOURNAL_TEXT_BYTES];
     s->is_dead = s->was_refused = false;
+    s->searched = 0;
     sim_threads_belong_to(node);
     for (uint32_t i = 0; i < s->bodies.count; i++)
         s->bodies.positions[i] = BODIES_NO_POSITION;
@@ -146,10 +160,8 @@ static int replay_step(void *context, struct replica_event *event) {
 static int replay(struct sim *sim, struct sim_node *node, char *text) {
     struct sim_storage *s = node->storage;
     const struct sim_runtime *state = node->runtime;
-    const struct storage_replay how = {.step = replay_step,
-                                       .body_key = &sim->body_key,
-                                       .context = node,
-                                       .snapshot_seq = state->exec_seq};
+    const struct storage_replay how = {
+        .step = replay_step, .body_key = &sim->body_key, .context = node};
     for (uint32_t i = 0; i < state->range_count; i++)
         if (storage_covered(s->storage, state->ranges[i].range, state->ranges[i].position))
             abort();
@@ -166,9 +178,37 @@ static void check_kept(struct sim *sim, struct sim_node *node, const struct sim_
         sim_fail(sim, "10.6 promises", "n%u starts with promise %llu, but %llu was stable",
                  node->index, U(now->promised_stable), U(before->promised_stable));
     uint64_t seq = now->snapshot ? now->snapshot->exec_seq : 0;
-    if (before->snapshot && before->snapshot->exec_seq > seq)
+    if (!node->damaged && before->snapshot && before->snapshot->exec_seq > seq)
         sim_fail(sim, "storage", "n%u starts from snapshot %llu, but relied on %llu", node->index,
                  U(seq), U(before->snapshot->exec_seq));
+}
+
+/* A file that a start finds must outlast a power loss, unless its other name serves as well. */
+static void check_names(struct sim *sim, const struct sim_node *node) {
+    const struct sim_disk *disk = &node->storage->disk;
+    for (uint32_t i = 0; i < disk->unsynced_count; i++) {
+        const struct sim_rename *change = &disk->unsynced[i];
+        if ((strstr(change->to, "/segment-") || !strncmp(change->to, "snapshots/", 10)) &&
+            !strchr(change->to, '.') && !snapshots_is_set_aside(change->from))
+            sim_fail(sim, "storage", "n%u starts with %s, whose name is not stable", node->index,
+                     change->to);
+    }
+}
+
+/* The process has read all damage, and a transient read error is over. */
+static void note_started(struct sim *sim, struct sim_node *node) {
+    struct sim_storage *s = node->storage;
+    for (struct sim_file *file = s->disk.newest; file; file = file->older)
+        if (file->failures_left)
+            file->unreadable = file->failures_left = 0;
+    s->has_latent_damage = s->relies_on_bad_snapshot = false;
+    s->repair_count = storage_counters(s->storage).damage_count;
+    sim->tally[SIM_TALLY_repair_bound] += node->seen.facts.damage.bound_seq != 0;
+    sim->tally[SIM_TALLY_repair_torn] += node->seen.facts.damage.torn_term != 0;
+    SIM_TRACE(sim, sim_name(node->index), "%s; bound (%llu, %llu) torn %llu unread %d, last %llu",
+              journal_describe(storage_journal(s->storage)), U(node->seen.facts.damage.bound_term),
+              U(node->seen.facts.damage.bound_seq), U(node->seen.facts.damage.torn_term),
+              node->seen.facts.damage.has_unread, U(node->seen.facts.last_seq));
 }
 
 bool sim_storage_start(struct sim *sim, struct sim_node *node) {
@@ -184,9 +224,10 @@ bool sim_storage_start(struct sim *sim, struct sim_node *node) {
         stop(sim, node, error, text);
         return false;
     }
-    SIM_TRACE(sim, sim_name(node->index), "%s",
-              journal_describe(storage_journal(node->storage->storage)));
+    note_started(sim, node);
     check_kept(sim, node, &before);
+    if (!node->storage->was_refused)
+        check_names(sim, node);
     sim_journal_free(&before);
     return true;
 }
@@ -217,10 +258,32 @@ static void trim(struct sim *sim, struct sim_node *node) {
     storage_trim(node->storage->storage, floor_seq, sim->now_ns);
 }
 
+void sim_storage_restored(struct sim *sim, struct sim_node *node,
+                          const struct replica_event *event) {
+    storage_restored(node->storage->storage, &event->restored, sim->now_ns);
+}
+
+static void review(struct sim *sim, struct sim_node *node) {
+    struct sim_storage *s = node->storage;
+    storage_check(s->storage, sim->now_ns);
+    if (s->is_under_repair && !storage_is_under_repair(s->storage))
+        SIM_TRACE(sim, sim_name(node->index), "REPAIRED");
+    s->is_under_repair = storage_is_under_repair(s->storage);
+    s->repairs |= level_has(node->runtime->level, FEATURE_STORAGE_REPAIR) &&
+                  node->seen.facts.acknowledged_seq >= node->runtime->exec_seq;
+    if (storage_counters(s->storage).repair_count > s->repair_count) {
+        s->repair_count++;
+        SIM_COUNT(sim, repair_scrubbed);
+    }
+    if (node->damaged)
+        sim_damage_review(node);
+}
+
 void sim_storage_poll(struct sim *sim, struct sim_node *node) {
     struct sim_storage *s = node->storage;
     const char *text = "a snapshot";
     uint64_t position;
+    review(sim, node);
     trim(sim, node);
     int result = s->is_dead ? MRN_ERR_CLOSED : sim_snapshots_poll(sim, node);
     if (!result)

@@ -185,7 +185,8 @@ SIM_WRAP(int, sem_clockwait, sem_t *semaphore, clockid_t clock, const struct tim
         return __real_sem_clockwait(semaphore, clock, limit);
     if (!sem_trywait(semaphore))
         return 0;
-    wait_for(semaphore, (uint64_t)limit->tv_sec * SIM_SECOND + (uint64_t)limit->tv_nsec);
+    /* The journal's keeper waits for a second, which would leave no time for a scrub. */
+    wait_for(semaphore, sim_storage_running->now_ns + sim_storage_running->config.storage.round_ns);
     if (!sem_trywait(semaphore))
         return 0;
     errno = ETIMEDOUT;

@@ -16,10 +16,6 @@ void journal_writer_end(struct journal_writer *writer) {
     (void)writer;
 }
 
-void journal_writer_wait(struct journal_writer *writer) {
-    assert(writer->done.head != writer->done.tail); /* only a dead process closes its journal */
-}
-
 static void finish(struct journal_writer *writer, uint32_t slot, int result) {
     writer->writes[slot].result = result;
     writer->done.slots[writer->done.tail++ % JOURNAL_WRITES_MAX] = (uint8_t)slot;
@@ -51,24 +47,40 @@ void journal_writer_start(struct journal_writer *writer, uint32_t slot,
     sim_file_write(file, write->offset, write->bytes, write->length_bytes);
     node->storage->writer = writer;
     node->storage->writing |= UINT64_C(1) << slot;
-    sim_at(sim, sim_disk_synced_ns(sim, node), SIM_EVENT_SYNC, node->index, node->life, slot, NULL);
+    if (node->up) /* otherwise journal_writer_wait completes it */
+        sim_at(sim, sim_disk_synced_ns(sim, node), SIM_EVENT_SYNC, node->index, node->life, slot,
+               NULL);
+}
+
+static void complete(struct sim *sim, struct sim_node *node, uint32_t slot) {
+    struct sim_storage *s = node->storage;
+    const struct journal_write *write = &s->writer->writes[slot];
+    struct sim_file *file = sim_files_descriptor(write->fd, &node)->file;
+    int number = sim_disk_admit(sim, node, false);
+    if (!number) {
+        sim_files_note_write(s, file, write->offset, write->length_bytes);
+        sim_file_sync_range(file, write->offset, write->length_bytes);
+    }
+    s->writing &= ~(UINT64_C(1) << slot);
+    finish(s->writer, slot, number ? -number : (int)write->length_bytes);
 }
 
 void sim_writer_event(struct sim *sim, struct sim_node *node, uint32_t slot) {
-    struct sim_storage *s = node->storage;
-    const struct journal_write *write = &s->writer->writes[slot];
-    if (s->hung_until_ns > sim->now_ns) {
+    if (node->storage->hung_until_ns > sim->now_ns) {
         sim_at(sim, sim_disk_synced_ns(sim, node), SIM_EVENT_SYNC, node->index, node->life, slot,
                NULL);
         return;
     }
-    int number = sim_disk_admit(sim, node, false);
-    if (!number)
-        sim_file_sync_range(sim_files_descriptor(write->fd, &node)->file, write->offset,
-                            write->length_bytes);
-    s->writing &= ~(UINT64_C(1) << slot);
-    finish(s->writer, slot, number ? -number : (int)write->length_bytes);
+    complete(sim, node, slot);
     sim_node_wake(sim, node, sim->now_ns);
+}
+
+/* The journal is being closed, which takes no virtual time. */
+void journal_writer_wait(struct journal_writer *writer) {
+    struct sim *sim = sim_storage_running;
+    for (struct sim_node *node = sim->nodes; node < sim->nodes + sim_nodes(sim); node++)
+        if (node->storage->writer == writer && node->storage->writing)
+            complete(sim, node, (uint32_t)__builtin_ctzll(node->storage->writing));
 }
 
 void sim_writer_abandon(struct sim *sim, struct sim_node *node) {
