@@ -19,13 +19,16 @@ struct found_epoch {
     size_t at; /* in epoch_bytes */
     uint32_t length_bytes;
     uint32_t parent; /* its index; its own if it continues the requester's log; NONE: unconnected */
-    bool is_current; /* it is the journal's latest connected epoch, or follows that */
+    struct wire_digest sum; /* of its bodies so far */
+    bool is_current;        /* it is the journal's latest connected epoch, or follows that */
 };
 
 struct wanted_body {
     uint64_t id;
     size_t at; /* in body_bytes */
     uint32_t length_bytes;
+    struct wire_digest digest;
+    struct found_epoch *epoch;
 };
 
 struct salvage {
@@ -35,6 +38,7 @@ struct salvage {
     struct dump_bytes chain;               /* indexes of epochs, from the last to the first */
     struct replay_plan *named;             /* by any epoch of the journal */
     struct dump_bytes loose;               /* the other bodies, as in a record */
+    struct wire_body_key body_key;
     struct wire_salvage head, offered;
     size_t sent_count; /* of the chain's first epochs */
 };
@@ -156,7 +160,7 @@ static int choose_chain(struct salvage *s) {
     return is_above(s->offered.last_term, s->offered.last_seq, &s->head) ? MRN_ERR_NOT_FOUND : 0;
 }
 
-static const struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
+static struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
     const uint32_t *end = (const uint32_t *)(const void *)(s->chain.at + s->chain.count);
     return epoch_at(s, *(end - 1 - nth));
 }
@@ -179,16 +183,17 @@ static struct wanted_body *find_wanted(const struct salvage *s, uint64_t id) {
 static int list_bodies(struct salvage *s) {
     size_t count = 0;
     for (; s->sent_count < s->chain.count / sizeof(uint32_t); s->sent_count++) {
-        const struct found_epoch *epoch = chain_at(s, s->sent_count);
+        struct found_epoch *epoch = chain_at(s, s->sent_count);
         const struct wire_epoch_head *head = (const void *)bytes_of(s, epoch);
         const struct wire_interval *intervals = wire_epoch_intervals(bytes_of(s, epoch));
         if (epoch->seq <= s->head.commit_seq && count * WIRE_BODY_MAX_BYTES > s->request->bytes_max)
             break;
         for (uint32_t i = 0; i < head->interval_count; i++)
             for (uint32_t n = 0; n < intervals[i].count; n++, count++)
-                if (!dump_bytes_add(&s->bodies,
-                                    &(struct wanted_body){.id = intervals[i].first_id + n},
-                                    sizeof(struct wanted_body)))
+                if (!dump_bytes_add(
+                        &s->bodies,
+                        &(struct wanted_body){.id = intervals[i].first_id + n, .epoch = epoch},
+                        sizeof(struct wanted_body)))
                     return MRN_ERR_NO_MEMORY;
     }
     if (count)
@@ -196,11 +201,25 @@ static int list_bodies(struct salvage *s) {
     return 0;
 }
 
-/* The last one of an id wins. The requester checks it against the epoch's digest. */
+static struct wire_digest negated(struct wire_digest digest) {
+    return wire_digest_add((struct wire_digest){~digest.low, ~digest.high},
+                           (struct wire_digest){1, 0});
+}
+
+static bool is_complete(const struct salvage *s, const struct found_epoch *epoch) {
+    const struct wire_epoch_head *head = (const void *)bytes_of(s, epoch);
+    return wire_digest_equal(epoch->sum, (struct wire_digest){head->digest_low, head->digest_high});
+}
+
+/* A later body replaces an earlier one of its id, until they match their epoch's digest. */
 static int add_body(struct salvage *s, uint64_t id, const uint8_t *bytes, uint32_t length_bytes) {
     struct wanted_body *body = length_bytes ? find_wanted(s, id) : NULL;
-    if (!body)
+    if (!body || is_complete(s, body->epoch))
         return 0;
+    const struct wire_digest digest = wire_digest_body(&s->body_key, id, bytes, length_bytes);
+    body->epoch->sum =
+        wire_digest_add(wire_digest_add(body->epoch->sum, negated(body->digest)), digest);
+    body->digest = digest;
     body->at = s->body_bytes.count;
     body->length_bytes = length_bytes;
     return dump_bytes_add(&s->body_bytes, bytes, length_bytes) ? 0 : MRN_ERR_NO_MEMORY;
@@ -334,6 +353,7 @@ static int write_all(struct salvage *s) {
 int salvage_read(const struct salvage_request *request) {
     struct salvage s = {.request = request, .named = replay_plan_new()};
     char text[JOURNAL_TEXT_BYTES];
+    wire_body_key_make(&request->digest_key, &s.body_key);
     int error = s.named ? read_offer(&s, add_offered_epoch) : MRN_ERR_NO_MEMORY;
     if (!error)
         error = journal_follow_all(request->directory, find_epoch, &s, text);

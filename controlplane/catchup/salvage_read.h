@@ -15,12 +15,13 @@
 
 #include <stddef.h>
 
-#include "proto/wire.h"
+#include "proto/wire_digest.h"
 
 struct salvage_request {
     const char *directory; /* of the journal */
     uint64_t after_seq;
     struct wire_hash after_hash;
+    struct wire_digest_key digest_key;
     const uint8_t *offer; /* untrusted; may be NULL */
     size_t offer_bytes;
     uint64_t bytes_max;       /* beyond this, the requester must ask again */

@@ -157,6 +157,7 @@ static int read_salvage(struct stretches *s, struct writing *w) {
     struct salvage_request request = {.directory = s->journal.directory,
                                       .after_seq = w->job->after_seq,
                                       .after_hash = w->job->to_hash,
+                                      .digest_key = s->setup.digest_key,
                                       .bytes_max = s->setup.bytes_max,
                                       .stop = &s->stop,
                                       .write = write_bytes,
