@@ -258,7 +258,7 @@ struct wire_promise { /* then the record that applies at last_seq, if any (wire_
 #define WIRE_PROMISE_TORN 4
 #define WIRE_PROMISE_UNSEARCHED 8 /* its salvage has not ended */
 #define WIRE_PROMISE_FRAGMENTS 16 /* of any sender: it has epochs that it cannot acknowledge */
-struct wire_damage { /* the bound; seq 0: none */
+struct wire_damage {              /* the bound; seq 0: none */
     uint64_t term, seq;
 };
 struct wire_damaged_promise {

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/mutant.h"
 #include "dataplane/journal/journal_keeper.h"
 
 #define CHUNK_BLOCKS 256u
@@ -230,8 +231,10 @@ static int judge_tail(struct reader *reader, struct journal_scan *scan, struct j
         const struct journal_block *next =
             block < reader->block_count ? reader_block(reader, block) : NULL;
         /* One that continues the log was unreadable a moment ago. */
-        const bool is_broken = next && (journal_scan_is_broken(scan, next, segment, block) ||
-                                        journal_scan_resumes(scan, next, segment, block));
+        const bool is_broken =
+            next &&
+            (journal_scan_is_broken(scan, next, segment, block) ||
+             (journal_scan_resumes(scan, next, segment, block) && !MUTANT(repair_readings_differ)));
         const bool was_in_use = segment + JOURNAL_AHEAD < segment_end;
         if (is_broken && !reader->is_intact && was_in_use && scan->stable_floor <= scan->next)
             scan->stable_floor = scan->next + 1; /* a crash neither truncates nor deletes a file */

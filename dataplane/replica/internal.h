@@ -449,8 +449,8 @@ struct replica {
         struct replica_damage damage;
         uint64_t nonce, ask_at_ns; /* of RECOVER */
         uint64_t goal_term,
-            goal_seq;      /* the end of a leader's log, which ends the repair; 0: none */
-        uint64_t progress; /* when the current source was asked */
+            goal_seq;       /* the end of a leader's log, which ends the repair; 0: none */
+        uint64_t progress;  /* when the current source was asked */
         uint64_t fenced_ns; /* since when its promise is above the lost log; 0: it is not */
         uint64_t retry_at_ns, retry_ns;
         /* A bit per source that has brought nothing since the last progress: in this round; in this

@@ -35,6 +35,7 @@
 #include "proto/wire_digest.h"
 #include "tests/sim/sim_calls.h"
 #include "tests/sim/sim_health.h"
+#include "tests/sim/sim_journal.h"
 #include "tests/sim/sim_map.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_random.h"
@@ -264,48 +265,6 @@ size_t sim_runtime_used_bytes(const struct sim_runtime *runtime);
 struct sim_runtime *sim_runtime_copy(const struct sim_runtime *runtime); /* malloc'ed */
 void sim_runtime_restore(struct sim_runtime *runtime, const struct sim_runtime *snapshot);
 
-/* ---- journal ---- */
-
-enum sim_record_kind {
-    SIM_RECORD_PROMISE = 1,
-    SIM_RECORD_EPOCH,
-    SIM_RECORD_BODY,
-    SIM_RECORD_DROP,
-    SIM_RECORD_COMMIT
-};
-
-struct sim_record {
-    enum sim_record_kind kind;
-    uint8_t winner;
-    uint32_t length_bytes;
-    uint64_t id;    /* body: id. epoch, commit: seq. promise: term. drop: range */
-    uint64_t token; /* of a promise; an epoch's: commit_seq as it was appended. drop: from */
-    uint32_t held;  /* slots in use when it was appended */
-    struct wire_digest digest; /* of a body, or the first half of an epoch's hash */
-    uint8_t *bytes;
-};
-
-#define SIM_WRITES_MAX 2
-#define SIM_TOKENS 16 /* that a control plane remembers */
-
-struct sim_journal {
-    struct sim_record *records; /* numbers first .. next-1 */
-    uint64_t first, next, room;
-    uint64_t stable;  /* exclusive number */
-    uint64_t base;    /* number of the record at position 0 of this process */
-    uint64_t writing; /* exclusive number of what is under way */
-    uint64_t ends[SIM_WRITES_MAX];
-    uint32_t writes;
-    struct sim_record promise; /* newest promise below `first` */
-    bool promise_kept;
-    struct sim_map epochs, bodies;  /* seq or id -> number + 1 of its newest record */
-    uint64_t top_seq;               /* of the newest epoch record: it cuts what is above */
-    uint64_t promised_stable;       /* highest term of a stable promise */
-    struct sim_runtime *snapshot;   /* complete and stable; NULL: none */
-    struct sim_runtime *unfinished; /* being written */
-    uint64_t unfinished_cut;        /* first record that is needed above it */
-};
-
 /* ---- network ---- */
 
 struct sim_packet {
@@ -325,6 +284,8 @@ struct sim_network {
 
 /* ---- control plane of a node, and the arbiter ---- */
 
+#define SIM_TOKENS 16 /* that a control plane remembers */
+
 struct sim_renewal { /* under way, at the latest until then */
     uint64_t range, owner, until_ns;
 };
@@ -342,7 +303,7 @@ struct sim_control {
     uint64_t incarnation_max;    /* that the arbiter has shown */
     uint64_t revision;           /* newest that the arbiter has shown */
     uint64_t term_base;
-    uint64_t term_floor; /* a term that is led must be above it */
+    uint64_t term_floor;            /* a term that is led must be above it */
     struct sim_published published; /* the newest that it has read */
     bool published_is_news;
     struct sim_renewal renewals[SIM_GATEWAYS_MAX];
@@ -386,8 +347,8 @@ struct sim_request {
     bool won, owned, absent; /* absent: it has no record of the range */
     struct sim_key key;
     uint64_t newest[WIRE_NODES_MAX];
-    uint8_t removed;             /* bit per node: its newest incarnation is marked as removed */
-    struct wire_members members; /* KEEPALIVE of a leader: the committed record */
+    uint8_t removed;                /* bit per node: its newest incarnation is marked as removed */
+    struct wire_members members;    /* KEEPALIVE of a leader: the committed record */
     struct sim_published published; /* the same: its executed epoch; answers: the arbiter's */
     uint32_t expired_count;
     struct {
@@ -803,35 +764,6 @@ void sim_network_send(struct sim *sim, uint8_t from, uint8_t to, uint8_t stage, 
                       uint32_t length_bytes);
 void sim_network_arrive(struct sim *sim, struct sim_packet *packet);
 bool sim_network_open(struct sim *sim, uint8_t from, uint8_t to);
-
-/* ---- sim_journal.c ---- */
-void sim_journal_init(struct sim_journal *journal);
-void sim_journal_free(struct sim_journal *journal);
-void sim_journal_append(struct sim *sim, struct sim_node *node,
-                        const struct replica_action *action);
-void sim_journal_pump(struct sim *sim,
-                      struct sim_node *node); /* starts a write when there is work */
-void sim_journal_synced(struct sim *sim, struct sim_node *node, uint64_t number);
-uint64_t sim_journal_sync_ns(struct sim *sim, const struct sim_node *node);
-/* Records below `number` are stable: tells the replica. */
-void sim_journal_stable(struct sim *sim, struct sim_node *node, uint64_t number);
-/* Notes a record that the real storage has replayed. */
-void sim_journal_replayed(struct sim *sim, struct sim_node *node,
-                          const struct replica_event *event);
-void sim_journal_crash(struct sim *sim, struct sim_node *node);
-void sim_journal_wipe(struct sim_journal *journal);
-/* A snapshot of a peer, complete at once. */
-void sim_journal_snapshot(struct sim_journal *journal, const struct sim_runtime *runtime);
-/* One of our own: takes a while, in which a crash loses it. */
-void sim_journal_snapshot_begin(struct sim *sim, struct sim_node *node);
-void sim_journal_snapshot_end(struct sim_journal *journal);
-bool sim_journal_epoch_stable(const struct sim_journal *journal, uint64_t seq,
-                              const struct wire_hash *hash);
-bool sim_journal_body_stable(const struct sim_journal *journal, uint64_t id,
-                             struct wire_digest *ret_digest);
-static inline struct sim_record *sim_journal_record(const struct sim_journal *j, uint64_t number) {
-    return &j->records[number - j->first];
-}
 
 /* ---- sim_arbiter.c ---- */
 void sim_arbiter_init(struct sim *sim);

@@ -215,6 +215,7 @@ void sim_salvage_ask(struct sim *sim, struct sim_node *node, const struct replic
     if (!request)
         abort();
     *request = (struct salvage_request){.after_seq = action->seq,
+                                        .digest_key = sim->body_key.key,
                                         .bytes_max = 4096u << sim_random_below(random, 10)};
     memcpy(&request->after_hash, action->tail, sizeof request->after_hash);
     sim_at(sim, sim->now_ns + sim_random_exponential(random, SIM_MS), SIM_EVENT_SALVAGE,

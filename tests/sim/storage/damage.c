@@ -82,6 +82,18 @@ static bool choose_place(const struct sim_disk *disk, struct sim_random *random,
     return true;
 }
 
+/* A slot of the store would be valid in the promise file, but for one field. */
+static bool choose_landing(const struct sim_disk *disk, struct sim_random *random,
+                           struct target targets[2]) {
+    const struct sim_name *promise = name_of(disk, sim_disk_find(disk, "journal/promise"));
+    if (!promise || strcmp(targets[0].name.path, "journal/store") ||
+        sim_random_chance(random, 200000))
+        return choose_place(disk, random, &targets[1]);
+    targets[1].name = *promise;
+    targets[1].at_bytes = targets[0].at_bytes;
+    return targets[1].at_bytes < promise->file->size_bytes;
+}
+
 static bool choose(const struct sim_storage *s, bool is_aimed, struct sim_random *random,
                    struct damage *d) {
     d->kind =
@@ -92,7 +104,7 @@ static bool choose(const struct sim_storage *s, bool is_aimed, struct sim_random
         d->kind == LOST || d->kind == MISDIRECTED || is_aimed || sim_random_chance(random, 400000);
     return (is_recent ? choose_write(s, d->write, random, &d->targets[0])
                       : choose_place(&s->disk, random, &d->targets[0])) &&
-           (d->count == 1 || choose_place(&s->disk, random, &d->targets[1]));
+           (d->count == 1 || choose_landing(&s->disk, random, d->targets));
 }
 
 /* ---- making and undoing ---- */

@@ -26,6 +26,26 @@ static void damage_all(struct sim *sim, bool is_aimed, struct sim_random *random
     sim->tally[SIM_TALLY_damage_everywhere] += damaged > 1 && damaged == sim_nodes(sim);
 }
 
+/* The next write had begun, which harms nothing that was acknowledged. */
+static void tear_next_write(struct sim *sim, struct sim_node *node) {
+    struct sim_inventory disk;
+    sim_inventory_take(sim, node, &disk);
+    size_t at = (disk.last_block + 1) * SIM_BLOCK_BYTES;
+    if (disk.last_file && at < disk.last_file->size_bytes &&
+        sim_disk_is_settled(&node->storage->disk, disk.last_file))
+        sim_file_damage(disk.last_file, at, "torn", 4);
+    sim_inventory_free(&disk);
+}
+
+static void tear_all(struct sim *sim, struct sim_random *random) {
+    struct sim_node *lost = &sim->nodes[sim_random_below(random, sim_nodes(sim))];
+    if (sim_faulty(sim, SIM_FAULT_WIPE) && lost->up && sim_loss_allowed(sim, lost))
+        sim_node_crash(sim, lost, true);
+    crash_all(sim);
+    for (uint32_t i = 0; i < sim_nodes(sim); i++)
+        tear_next_write(sim, &sim->nodes[i]);
+}
+
 /* Cuts off as many nodes as a commit can do without, the leader possibly among them. */
 static void set_ambush(struct sim *sim, struct sim_random *random) {
     const struct wire_members *members = &sim->members.committed;
@@ -44,7 +64,7 @@ static void set_ambush(struct sim *sim, struct sim_random *random) {
         (sim->checks.committed > wire_level_newest ? sim->checks.committed : wire_level_newest);
 }
 
-/* The power fails right after a commit, the last writes are damaged, and one node may stay down. */
+/* The power fails right after a commit, the last writes are torn or damaged, and one node may stay down. */
 void sim_damage_ambush(struct sim *sim) {
     struct sim_random *random = &sim->random[SIM_FAULT_ROT];
     if (!sim->disasters.ambush_seq || sim->checks.committed < sim->disasters.ambush_seq ||
@@ -52,7 +72,10 @@ void sim_damage_ambush(struct sim *sim) {
         return;
     SIM_COUNT(sim, damage_ambush);
     sim->disasters.ambush_seq = 0;
-    damage_all(sim, true, random);
+    if (!sim->config.storage.damages_all && sim_random_chance(random, 300000))
+        tear_all(sim, random);
+    else
+        damage_all(sim, true, random);
     memset(sim->network.cut_until_ns, 0, sizeof sim->network.cut_until_ns);
     struct sim_node *late = &sim->nodes[sim_random_below(random, sim_nodes(sim))];
     if (!late->absent && late->incarnation && sim_random_chance(random, 600000))

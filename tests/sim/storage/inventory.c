@@ -115,6 +115,8 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
                     inventory->copies[before].file = file;
                     inventory->copies[before].block = index;
                 }
+                inventory->last_file = file;
+                inventory->last_block = index;
                 inventory->ends_with_mark = !block->used_bytes;
                 file->seen_intact |= 1u << index;
                 if (segment >= node->storage->segment_end)

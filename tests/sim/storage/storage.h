@@ -22,9 +22,9 @@
 #include "tests/sim/sim.h"
 #include "tests/sim/storage/disk.h"
 
-#define SIM_ROOT "/simulated/"  /* followed by the node's index */
-#define SIM_DESCRIPTORS 256     /* of one process */
-#define SIM_THREADS 2           /* the keepers of the journal and of the snapshots */
+#define SIM_ROOT "/simulated/" /* followed by the node's index */
+#define SIM_DESCRIPTORS 256    /* of one process */
+#define SIM_THREADS 2          /* the keepers of the journal and of the snapshots */
 #define SIM_RECENT_WRITES 8
 #define SIM_SEGMENT_BYTES 65536 /* the least that a journal accepts */
 
@@ -66,9 +66,9 @@ struct sim_storage {
     uint64_t backup_incarnation; /* 0: there is no backup */
     uint64_t rolled_back_seq;    /* committed at the last rollback */
 
-    bool is_dead;     /* the process has crashed: every operation fails and changes nothing */
+    bool is_dead;      /* the process has crashed: every operation fails and changes nothing */
     bool is_inspected; /* the simulator reads, which changes nothing */
-    bool was_refused; /* an operation of this process has failed, so it may stop */
+    bool was_refused;  /* an operation of this process has failed, so it may stop */
     struct sim_descriptor descriptors[SIM_DESCRIPTORS];
     struct sim_thread *threads[SIM_THREADS];
     struct journal_writer *writer;
