@@ -94,17 +94,32 @@ static bool choose_landing(const struct sim_disk *disk, struct sim_random *rando
     return targets[1].at_bytes < promise->file->size_bytes;
 }
 
-static bool choose(const struct sim_storage *s, bool is_aimed, struct sim_random *random,
-                   struct damage *d) {
-    d->kind =
-        sim_random_chance(random, 200000) ? FLIP : (enum kind)sim_random_below(random, KIND_COUNT);
+static bool choose_copy(const struct sim_disk *disk, const struct sim_copy *copy,
+                        struct target *ret_target) {
+    const struct sim_name *name = name_of(disk, copy->file);
+    if (name)
+        *ret_target = (struct target){.name = *name, .at_bytes = copy->block * SIM_BLOCK_BYTES};
+    return name != NULL;
+}
+
+static bool choose(const struct sim_storage *s, const struct sim_inventory *disk, uint64_t aim,
+                   struct sim_random *random, struct damage *d) {
+    static const enum kind common[] = {FLIP, FLIP, FLAKY, FLAKY, UNREADABLE, ZEROS};
+    d->kind = aim > SIM_AIM_RECENT || sim_random_chance(random, 400000)
+                  ? common[sim_random_below(random, sizeof common / sizeof *common)]
+                  : (enum kind)sim_random_below(random, KIND_COUNT);
     d->write = recent_write(s, random);
     d->count = 1 + (d->kind == MISDIRECTED);
-    bool is_recent =
-        d->kind == LOST || d->kind == MISDIRECTED || is_aimed || sim_random_chance(random, 400000);
-    return (is_recent ? choose_write(s, d->write, random, &d->targets[0])
-                      : choose_place(&s->disk, random, &d->targets[0])) &&
-           (d->count == 1 || choose_landing(&s->disk, random, d->targets));
+    for (uint32_t i = 0; i < disk->count; i++)
+        if (disk->copies[i].key == aim)
+            return choose_copy(&s->disk, &disk->copies[i], d->targets);
+    if (d->kind == LOST || d->kind == MISDIRECTED)
+        return choose_write(s, d->write, random, d->targets) &&
+               (d->kind == LOST || choose_landing(&s->disk, random, d->targets));
+    if (sim_random_chance(random, 200000))
+        return choose_copy(&s->disk, &disk->promise, d->targets);
+    return aim || sim_random_chance(random, 400000) ? choose_write(s, d->write, random, d->targets)
+                                                    : choose_place(&s->disk, random, d->targets);
 }
 
 /* ---- making and undoing ---- */
@@ -241,10 +256,10 @@ static void note(struct sim *sim, struct sim_node *node, const struct damage *d)
 }
 
 static bool try_damage(struct sim *sim, struct sim_node *node, const struct sim_inventory *before,
-                       bool is_aimed, struct sim_random *random) {
+                       uint64_t aim, struct sim_random *random) {
     struct sim_storage *s = node->storage;
     struct damage d;
-    if (!choose(s, is_aimed, random, &d) || !is_foreseeable(sim, node, &d))
+    if (!choose(s, before, aim, random, &d) || !is_foreseeable(sim, node, &d))
         return false;
     for (uint32_t i = 0; i < d.count; i++)
         save(&d.targets[i]);
@@ -260,13 +275,13 @@ static bool try_damage(struct sim *sim, struct sim_node *node, const struct sim_
     return stays;
 }
 
-void sim_damage(struct sim *sim, struct sim_node *node, bool is_aimed, struct sim_random *random) {
+void sim_damage(struct sim *sim, struct sim_node *node, uint64_t aim, struct sim_random *random) {
     struct sim_inventory before;
     if (!node->storage->repairs || !node->recovered ||
         (!sim->config.storage.damages_all && !sim_loss_allowed(sim, node)))
         return;
     sim_inventory_take(sim, node, &before);
-    for (uint32_t i = 0; i < ATTEMPTS && !try_damage(sim, node, &before, is_aimed, random); i++)
+    for (uint32_t i = 0; i < ATTEMPTS && !try_damage(sim, node, &before, aim, random); i++)
         continue;
     sim_inventory_free(&before);
 }

@@ -13,14 +13,14 @@ static void crash_all(struct sim *sim) {
             sim_node_crash(sim, &sim->nodes[i], false);
 }
 
-static void damage_all(struct sim *sim, bool is_aimed, struct sim_random *random) {
+static void damage_all(struct sim *sim, uint64_t aim, struct sim_random *random) {
     uint64_t first = sim_random_below(random, sim_nodes(sim));
     uint32_t damaged = 0;
     crash_all(sim);
     for (uint32_t i = 0; i < sim_nodes(sim); i++) {
         struct sim_node *node = &sim->nodes[(first + i) % sim_nodes(sim)];
         for (uint32_t times = sim_random_u32(random, 1, 2); times; times--)
-            sim_damage(sim, node, is_aimed, random);
+            sim_damage(sim, node, aim, random);
         damaged += node->storage->has_latent_damage;
     }
     sim->tally[SIM_TALLY_damage_everywhere] += damaged > 1 && damaged == sim_nodes(sim);
@@ -64,6 +64,16 @@ static void set_ambush(struct sim *sim, struct sim_random *random) {
         (sim->checks.committed > wire_level_newest ? sim->checks.committed : wire_level_newest);
 }
 
+/* A record that the same damage may hit on every node, as far as the budget allows. */
+static uint64_t recent_key(struct sim *sim, struct sim_random *random) {
+    struct sim_inventory disk;
+    sim_inventory_take(sim, &sim->nodes[sim->checks.epochs[sim->checks.committed].first], &disk);
+    uint64_t back = sim_random_between(random, 1, 12);
+    uint64_t key = back <= disk.count ? disk.copies[disk.count - back].key : SIM_AIM_RECENT;
+    sim_inventory_free(&disk);
+    return key;
+}
+
 /* The power fails right after a commit, the last writes are torn or damaged, and one node may stay down. */
 void sim_damage_ambush(struct sim *sim) {
     struct sim_random *random = &sim->random[SIM_FAULT_ROT];
@@ -75,7 +85,9 @@ void sim_damage_ambush(struct sim *sim) {
     if (!sim->config.storage.damages_all && sim_random_chance(random, 300000))
         tear_all(sim, random);
     else
-        damage_all(sim, true, random);
+        damage_all(sim,
+                   sim_random_chance(random, 600000) ? SIM_AIM_RECENT : recent_key(sim, random),
+                   random);
     memset(sim->network.cut_until_ns, 0, sizeof sim->network.cut_until_ns);
     struct sim_node *late = &sim->nodes[sim_random_below(random, sim_nodes(sim))];
     if (!late->absent && late->incarnation && sim_random_chance(random, 600000))
@@ -86,9 +98,9 @@ void sim_fault_damage(struct sim *sim, struct sim_random *random) {
     struct sim_node *node = &sim->nodes[sim_random_below(random, sim_nodes(sim))];
     uint64_t choice = sim_random_below(random, 10);
     if (choice < 3)
-        sim_damage(sim, node, false, random);
+        sim_damage(sim, node, SIM_AIM_ANYWHERE, random);
     else if (choice < 5)
-        damage_all(sim, false, random);
+        damage_all(sim, SIM_AIM_ANYWHERE, random);
     else if (!sim->disasters.ambush_seq)
         set_ambush(sim, random);
 }
@@ -119,7 +131,7 @@ void sim_fault_rollback(struct sim *sim) {
     memset(s->recent, 0, sizeof s->recent);
     sim_journal_wipe(&node->journal);
     node->visible_term = 0;
-    s->backup_incarnation = s->segment_end = 0;
+    s->backup_incarnation = s->segment_end = s->kept_seq = 0;
 }
 
 void sim_damage_review(struct sim_node *node) {

@@ -34,10 +34,14 @@ static void note_promise(struct sim_inventory *inventory, const void *bytes, siz
 static void note_record(struct sim *sim, struct sim_inventory *inventory,
                         const struct journal_record *record) {
     const uint8_t *bytes = (const uint8_t *)(record + 1);
-    struct sim_copy copy = {.is_epoch = record->kind == JOURNAL_EPOCH};
+    struct sim_copy copy = {.is_epoch = record->kind == JOURNAL_EPOCH,
+                            .file = inventory->last_file,
+                            .block = inventory->last_block};
     const uint32_t rest_bytes = record->length_bytes - (uint32_t)sizeof copy.number;
-    if (record->kind == JOURNAL_PROMISE)
+    if (record->kind == JOURNAL_PROMISE) {
         note_promise(inventory, bytes, record->length_bytes);
+        inventory->promise = copy;
+    }
     if (copy.is_epoch) {
         struct wire_hash hash = wire_hash_blake2b(bytes + sizeof copy.number, rest_bytes);
         copy.key = key_of(&hash);
@@ -109,14 +113,9 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
         for (uint32_t index = 1; index < SEGMENT_BLOCKS; index++) {
             const struct journal_block *block = block_of(file, index);
             if (block && journal_block_good(block, incarnation, segment, index)) {
-                uint32_t before = inventory->count;
-                note_block(sim, inventory, block, &pending);
-                for (; before < inventory->count; before++) {
-                    inventory->copies[before].file = file;
-                    inventory->copies[before].block = index;
-                }
                 inventory->last_file = file;
                 inventory->last_block = index;
+                note_block(sim, inventory, block, &pending);
                 inventory->ends_with_mark = !block->used_bytes;
                 file->seen_intact |= 1u << index;
                 if (segment >= node->storage->segment_end)

@@ -21,6 +21,7 @@ struct sim_inventory {
     struct sim_map keys;
     uint64_t snapshot_seq;   /* of the newest intact chain */
     uint64_t promise_serial; /* of the newest promise, in the journal or in its own file */
+    struct sim_copy promise; /* the place of the journal's last one */
     uint32_t slot_count;     /* intact ones, in `store` and `promise` */
     /* The journal seems to end before a block that once was intact: that write has left no trace. */
     bool hides_loss;

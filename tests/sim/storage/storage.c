@@ -63,7 +63,7 @@ void sim_storage_crash(struct sim *sim, struct sim_node *node, bool wipe) {
     if (wipe) {
         memset(s->recent, 0, sizeof s->recent);
         s->repairs = s->has_latent_damage = s->relies_on_bad_snapshot = node->damaged = false;
-        s->rolled_back_seq = s->segment_end = 0;
+        s->rolled_back_seq = s->segment_end = s->kept_seq = 0;
         sim_disk_free(&s->disk);
     } else if (sim_random_chance(random, 600000)) {
         struct sim_disk_losses losses = sim_disk_lose_power(&s->disk, random);
@@ -74,7 +74,7 @@ void sim_storage_crash(struct sim *sim, struct sim_node *node, bool wipe) {
     }
     if (sim_faulty(sim, SIM_FAULT_ROT) &&
         sim_random_chance(random, sim_under_repair(node) ? 600000 : 300000))
-        sim_damage(sim, node, false, &sim->random[SIM_FAULT_ROT]);
+        sim_damage(sim, node, SIM_AIM_ANYWHERE, &sim->random[SIM_FAULT_ROT]);
     if (sim_faulty(sim, SIM_FAULT_CRASH) && sim_random_chance(random, 100000))
         s->crash_in_changes =
             sim_random_u32(random, 1, 40); /* during the next start, or soon after */
@@ -177,6 +177,9 @@ static void check_kept(struct sim *sim, struct sim_node *node, const struct sim_
     if (now->promised_stable < before->promised_stable)
         sim_fail(sim, "10.6 promises", "n%u starts with promise %llu, but %llu was stable",
                  node->index, U(now->promised_stable), U(before->promised_stable));
+    if (!sim_under_repair(node) && node->seen.facts.held_seq < node->storage->kept_seq)
+        sim_fail(sim, "storage", "n%u starts without epoch %llu, and does not know it", node->index,
+                 U(node->storage->kept_seq));
     uint64_t seq = now->snapshot ? now->snapshot->exec_seq : 0;
     if (!node->damaged && before->snapshot && before->snapshot->exec_seq > seq)
         sim_fail(sim, "storage", "n%u starts from snapshot %llu, but relied on %llu", node->index,
@@ -265,6 +268,13 @@ void sim_storage_restored(struct sim *sim, struct sim_node *node,
 
 static void review(struct sim *sim, struct sim_node *node) {
     struct sim_storage *s = node->storage;
+    const uint64_t seq = node->seen.facts.acknowledged_seq;
+    struct wire_hash hash;
+    uint32_t length_bytes;
+    if (seq > s->kept_seq && seq <= sim->checks.committed && node->journal.promised_stable &&
+        replica_epoch(node->replica, seq, &length_bytes, &hash) &&
+        !memcmp(&hash, &sim->checks.epochs[seq].hash, sizeof hash))
+        s->kept_seq = seq;
     storage_check(s->storage, sim->now_ns);
     if (s->is_under_repair && !storage_is_under_repair(s->storage))
         SIM_TRACE(sim, sim_name(node->index), "REPAIRED");

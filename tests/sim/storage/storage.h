@@ -57,6 +57,8 @@ struct sim_storage {
 
     struct sim_write recent[SIM_RECENT_WRITES];
     uint64_t write_count;
+    uint64_t
+        kept_seq; /* a committed epoch that a process has acknowledged, and the next must hold */
     uint64_t segment_end;        /* above all in which an inventory has seen an intact block */
     bool repairs;                /* the disk is at a level at which a node repairs itself */
     bool has_latent_damage;      /* no start has read it yet */
@@ -120,8 +122,9 @@ int sim_disk_admit(struct sim *sim, struct sim_node *node, bool takes_room);
 
 /* ---- damage.c ---- */
 
-/* Damages one place, if the budget allows it. `is_aimed`: in a recent write. */
-void sim_damage(struct sim *sim, struct sim_node *node, bool is_aimed, struct sim_random *random);
+/* Damages one place, if the budget allows it. `aim` is one of these, or the key of a struct sim_copy. */
+enum { SIM_AIM_ANYWHERE = 0, SIM_AIM_RECENT };
+void sim_damage(struct sim *sim, struct sim_node *node, uint64_t aim, struct sim_random *random);
 
 /* ---- disasters.c ---- */
 
