@@ -51,6 +51,7 @@ static int salvage(struct journal_log *log, const struct dump_bytes *offer,
     *ret_output = (struct dump_bytes){0};
     return salvage_read(&(struct salvage_request){.directory = directory(log),
                                                   .after_hash = journal_log_genesis,
+                                                  .digest_key = journal_log_digest_key,
                                                   .offer = offer ? offer->at : NULL,
                                                   .offer_bytes = offer ? offer->count : 0,
                                                   .bytes_max = 1 << 24,
@@ -62,7 +63,7 @@ static int salvage(struct journal_log *log, const struct dump_bytes *offer,
 static void assert_chain(const struct dump_bytes *output, uint64_t term, uint64_t last_seq) {
     const struct wire_salvage *head = (const void *)output->at;
     struct wire_hash previous = journal_log_genesis;
-    size_t at = sizeof *head;
+    size_t at = sizeof *head + head->loose_bytes;
     assert_int_equal(head->last_term, term);
     assert_int_equal(head->last_seq, last_seq);
     for (uint64_t seq = 1; seq <= last_seq; seq++) {
@@ -114,10 +115,38 @@ static void an_offer_bridges_a_hole(void **state) {
 static void a_greater_offer_stands(void **state) {
     struct dump_bytes offer, output;
     (void)state;
-    journal_log_fill(&own, 5);
-    journal_log_fill(&peer, 6);
+    journal_log_epoch(&own, 1, &journal_log_genesis, 1, false);
+    journal_log_epoch(&peer, 1, &journal_log_genesis, 2, false);
     assert_int_equal(salvage(&peer, NULL, &offer), 0);
     assert_int_equal(salvage(&own, &offer, &output), MRN_ERR_NOT_FOUND);
+    dump_bytes_free(&offer);
+}
+
+static void a_later_body_does_not_hide_the_right_one(void **state) {
+    struct dump_bytes output;
+    (void)state;
+    journal_log_epoch(&own, 1, &journal_log_genesis, 1, false);
+    journal_log_body(&own, own.next[0], 77);
+    assert_int_equal(salvage(&own, NULL, &output), 0);
+    assert_chain(&output, 1, 1);
+    dump_bytes_free(&output);
+}
+
+static void a_body_without_its_epoch_is_offered(void **state) {
+    struct dump_bytes offer, output;
+    (void)state;
+    journal_log_body(&peer, peer.next[0], 1);
+    assert_int_equal(salvage(&peer, NULL, &offer), 0);
+    const struct wire_salvage *head = (const void *)offer.at;
+    assert_int_equal(head->last_seq, 0);
+    assert_int_equal(offer.count, sizeof *head + head->loose_bytes);
+    assert_int_equal(((const struct wire_record_body *)(head + 1))->id, peer.next[0]);
+
+    journal_log_fill(&own, 1);
+    offer.count--;
+    assert_int_equal(salvage(&own, &offer, &output), MRN_ERR_CORRUPT);
+    ((struct wire_salvage *)offer.at)->loose_bytes--;
+    assert_int_equal(salvage(&own, &offer, &output), MRN_ERR_CORRUPT);
     dump_bytes_free(&offer);
 }
 
@@ -125,6 +154,9 @@ int main(void) {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(leaves_out_replaced_branches, set_up, tear_down),
         cmocka_unit_test_setup_teardown(an_offer_bridges_a_hole, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_later_body_does_not_hide_the_right_one, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_body_without_its_epoch_is_offered, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_greater_offer_stands, set_up, tear_down)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
