@@ -11,6 +11,7 @@
 
 #define EPOCH_COST_BYTES 1024 /* on average, with its bookkeeping */
 #define EPOCHS_MIN 4096       /* more than the uncommitted end of any log */
+#define AMBIGUOUS_MAX 12      /* bodies of one epoch, whose combinations are tried */
 #define NONE UINT32_MAX
 
 struct found_epoch {
@@ -19,16 +20,17 @@ struct found_epoch {
     size_t at; /* in epoch_bytes */
     uint32_t length_bytes;
     uint32_t parent; /* its index; its own if it continues the requester's log; NONE: unconnected */
-    struct wire_digest sum; /* of its bodies so far */
-    bool is_current;        /* it is the journal's latest connected epoch, or follows that */
+    bool is_current; /* it is the journal's latest connected epoch, or follows that */
+};
+
+struct version {
+    size_t at;             /* in body_bytes */
+    uint32_t length_bytes; /* 0: there is none */
 };
 
 struct wanted_body {
     uint64_t id;
-    size_t at; /* in body_bytes */
-    uint32_t length_bytes;
-    struct wire_digest digest;
-    struct found_epoch *epoch;
+    struct version chosen, other; /* a gateway may have sent two bodies under one id */
 };
 
 struct salvage {
@@ -160,7 +162,7 @@ static int choose_chain(struct salvage *s) {
     return is_above(s->offered.last_term, s->offered.last_seq, &s->head) ? MRN_ERR_NOT_FOUND : 0;
 }
 
-static struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
+static const struct found_epoch *chain_at(const struct salvage *s, size_t nth) {
     const uint32_t *end = (const uint32_t *)(const void *)(s->chain.at + s->chain.count);
     return epoch_at(s, *(end - 1 - nth));
 }
@@ -183,17 +185,16 @@ static struct wanted_body *find_wanted(const struct salvage *s, uint64_t id) {
 static int list_bodies(struct salvage *s) {
     size_t count = 0;
     for (; s->sent_count < s->chain.count / sizeof(uint32_t); s->sent_count++) {
-        struct found_epoch *epoch = chain_at(s, s->sent_count);
+        const struct found_epoch *epoch = chain_at(s, s->sent_count);
         const struct wire_epoch_head *head = (const void *)bytes_of(s, epoch);
         const struct wire_interval *intervals = wire_epoch_intervals(bytes_of(s, epoch));
         if (epoch->seq <= s->head.commit_seq && count * WIRE_BODY_MAX_BYTES > s->request->bytes_max)
             break;
         for (uint32_t i = 0; i < head->interval_count; i++)
             for (uint32_t n = 0; n < intervals[i].count; n++, count++)
-                if (!dump_bytes_add(
-                        &s->bodies,
-                        &(struct wanted_body){.id = intervals[i].first_id + n, .epoch = epoch},
-                        sizeof(struct wanted_body)))
+                if (!dump_bytes_add(&s->bodies,
+                                    &(struct wanted_body){.id = intervals[i].first_id + n},
+                                    sizeof(struct wanted_body)))
                     return MRN_ERR_NO_MEMORY;
     }
     if (count)
@@ -201,28 +202,51 @@ static int list_bodies(struct salvage *s) {
     return 0;
 }
 
-static struct wire_digest negated(struct wire_digest digest) {
-    return wire_digest_add((struct wire_digest){~digest.low, ~digest.high},
-                           (struct wire_digest){1, 0});
-}
-
-static bool is_complete(const struct salvage *s, const struct found_epoch *epoch) {
-    const struct wire_epoch_head *head = (const void *)bytes_of(s, epoch);
-    return wire_digest_equal(epoch->sum, (struct wire_digest){head->digest_low, head->digest_high});
-}
-
-/* A later body replaces an earlier one of its id, until they match their epoch's digest. */
 static int add_body(struct salvage *s, uint64_t id, const uint8_t *bytes, uint32_t length_bytes) {
     struct wanted_body *body = length_bytes ? find_wanted(s, id) : NULL;
-    if (!body || is_complete(s, body->epoch))
+    if (!body || (body->chosen.length_bytes == length_bytes &&
+                  !memcmp(s->body_bytes.at + body->chosen.at, bytes, length_bytes)))
         return 0;
-    const struct wire_digest digest = wire_digest_body(&s->body_key, id, bytes, length_bytes);
-    body->epoch->sum =
-        wire_digest_add(wire_digest_add(body->epoch->sum, negated(body->digest)), digest);
-    body->digest = digest;
-    body->at = s->body_bytes.count;
-    body->length_bytes = length_bytes;
+    body->other = body->chosen;
+    body->chosen = (struct version){s->body_bytes.count, length_bytes};
     return dump_bytes_add(&s->body_bytes, bytes, length_bytes) ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+static struct wire_digest digest_of(const struct salvage *s, uint64_t id, struct version version) {
+    return wire_digest_body(&s->body_key, id, s->body_bytes.at + version.at, version.length_bytes);
+}
+
+/* Takes the versions that match the epoch's digest, or else leaves the last ones. */
+static void choose_versions(const struct salvage *s, const struct found_epoch *epoch) {
+    const struct wire_epoch_head *head = (const void *)bytes_of(s, epoch);
+    const struct wire_interval *intervals = wire_epoch_intervals(bytes_of(s, epoch));
+    struct wanted_body *ambiguous[AMBIGUOUS_MAX];
+    struct wire_digest rest = {0, 0}, digests[AMBIGUOUS_MAX][2];
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < head->interval_count; i++)
+        for (uint32_t n = 0; n < intervals[i].count; n++) {
+            struct wanted_body *body = find_wanted(s, intervals[i].first_id + n);
+            if (!body->chosen.length_bytes)
+                return;
+            const struct wire_digest digest = digest_of(s, body->id, body->chosen);
+            if (!body->other.length_bytes || count == AMBIGUOUS_MAX) {
+                rest = wire_digest_add(rest, digest);
+                continue;
+            }
+            digests[count][0] = digest;
+            digests[count][1] = digest_of(s, body->id, body->other);
+            ambiguous[count++] = body;
+        }
+    for (uint32_t others = 1; others < 1u << count; others++) {
+        struct wire_digest sum = rest;
+        for (uint32_t i = 0; i < count; i++)
+            sum = wire_digest_add(sum, digests[i][others >> i & 1]);
+        if (sum.low != head->digest_low || sum.high != head->digest_high)
+            continue;
+        for (uint32_t i = 0; i < count; i++)
+            ambiguous[i]->chosen = others >> i & 1 ? ambiguous[i]->other : ambiguous[i]->chosen;
+        return;
+    }
 }
 
 static int add_loose_body(struct salvage *s, uint64_t id, const uint8_t *bytes,
@@ -322,10 +346,10 @@ static int write_record(const struct salvage *s, const struct found_epoch *epoch
         const struct wire_interval *interval = &intervals[(epoch->seq + i) % interval_count];
         for (uint32_t n = 0; fits && n < interval->count; n++, head.body_count++) {
             const struct wanted_body *body = find_wanted(s, interval->first_id + n);
-            const struct wire_record_body of = {body->id, (uint16_t)body->length_bytes};
+            const struct wire_record_body of = {body->id, (uint16_t)body->chosen.length_bytes};
             fits = dump_bytes_add(record, &of, sizeof of) &&
                    (!of.length_bytes ||
-                    dump_bytes_add(record, s->body_bytes.at + body->at, body->length_bytes));
+                    dump_bytes_add(record, s->body_bytes.at + body->chosen.at, of.length_bytes));
         }
     }
     if (!fits)
@@ -344,8 +368,10 @@ static int write_all(struct salvage *s) {
     int error = request->write(request->context, &s->head, sizeof s->head);
     if (!error && s->loose.count)
         error = request->write(request->context, s->loose.at, s->loose.count);
-    for (size_t i = 0; !error && i < s->sent_count; i++)
+    for (size_t i = 0; !error && i < s->sent_count; i++) {
+        choose_versions(s, chain_at(s, i));
         error = write_record(s, chain_at(s, i), &record);
+    }
     dump_bytes_free(&record);
     return error;
 }

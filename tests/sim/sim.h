@@ -39,8 +39,8 @@
 #include "tests/sim/sim_map.h"
 #include "tests/sim/sim_members.h"
 #include "tests/sim/sim_random.h"
-#include "tests/sim/sim_time.h"
 #include "tests/sim/sim_storage.h"
+#include "tests/sim/sim_time.h"
 
 #define SIM_DELIVERED_MAX 128 /* twice the epochs in flight */
 #define SIM_GATEWAYS_MAX 8
