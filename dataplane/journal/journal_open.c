@@ -158,11 +158,11 @@ static int go_on(struct journal *journal, const struct journal_scan *scan,
     struct journal_keeper *keeper = &journal->keeper;
     struct journal_store_slot *store = &keeper->dir.store;
     journal->generation = scan->generation_max + 1;
-    journal->next = journal->declared = scan->next;
-    if (end->has_hole) { /* beyond any position that the unreadable blocks may have */
-        journal->declared = scan->stable_floor;
+    journal->next = scan->next;
+    /* A torn write must not pass for a stable one before a skip record covers it. */
+    journal->declared = scan->holes.hole_count ? scan->stable_floor : scan->next;
+    if (end->has_hole) /* beyond any position that the unreadable blocks may have */
         journal->next += (uint64_t)journal->generation << 32;
-    }
     journal->stable = journal->marked = journal->next;
     if (end->block == 1)
         enter_segment(journal, end->segment, journal->next);
