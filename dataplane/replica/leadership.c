@@ -37,6 +37,7 @@ void replica_lead_raise_promise(struct replica *r, uint64_t term, uint8_t winner
     r->ack.sent = r->follower_commit.leader_holds = 0;
     r->leader = REPLICA_NODE_NONE;
     replica_lead_append_promise(r);
+    r->promise_position = r->append_position; /* nothing waits for a record of the same promise */
 }
 
 void replica_lead_append_promise(struct replica *r) {
@@ -49,7 +50,6 @@ void replica_lead_append_promise(struct replica *r) {
     a->peer = r->promised_winner;
     a->tail = (const uint8_t *)(MUTANT(repair_forgotten_in_crash) ? &none : &r->repair.damage);
     a->position = r->append_position++;
-    r->promise_position = r->append_position;
 }
 
 static bool promise_stable(const struct replica *r) {
