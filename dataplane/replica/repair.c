@@ -68,9 +68,12 @@ void replica_repair_accept_loss(struct replica *r) {
 
 /* ---- salvage ---- */
 
-/* With k = 1, the lost write may be the record that made other members voters. */
-static uint8_t all_witnesses(const struct wire_members *members) {
-    return members->quorum == 1 ? members->members : wire_members_voting(members);
+/* With k = 1, the lost write may be the record that made other members voters, unless they have never
+ * started. */
+static uint8_t all_witnesses(const struct replica *r, const struct wire_members *members) {
+    const uint8_t registered = r->members.registered;
+    const uint8_t started = wire_nodes_have(registered, r->config.index) ? registered : UINT8_MAX;
+    return wire_members_voting(members) | (members->quorum == 1 ? members->members & started : 0);
 }
 
 static uint8_t live_nodes(const struct replica *r) {
@@ -121,13 +124,14 @@ static uint8_t sources_left(const struct replica *r) {
 }
 
 static bool has_searched(const struct replica *r) {
-    const uint8_t witnesses = all_witnesses(&r->members.now);
-    return (r->repair.searched & witnesses) == witnesses || MUTANT(repair_waived_unsearched);
+    const uint8_t witnesses = all_witnesses(r, &r->members.now);
+    return ((r->repair.searched & witnesses) == witnesses && progress(r) == r->repair.progress) ||
+           MUTANT(repair_waived_unsearched);
 }
 
 /* Without all voters, only an undamaged node's election can succeed. A winner does not salvage. */
 bool replica_repair_may_campaign(const struct replica *r) {
-    const uint8_t witnesses = all_witnesses(&r->members.now);
+    const uint8_t witnesses = all_witnesses(r, &r->members.now);
     return (live_nodes(r) & witnesses) == witnesses && (!needs_salvage(r) || !sources_left(r));
 }
 
@@ -165,7 +169,7 @@ static void end_round(struct replica *r) {
         r->repair.tried = r->repair.tried_fenced = 0;
         r->repair.retry_at_ns = 0;
     }
-    if (r->repair.damage.bound_seq)
+    if (r->repair.damage.bound_seq || has_fragments(r))
         replica_recovery_want_snapshot(r, REPLICA_NODE_NONE);
 }
 
@@ -253,15 +257,24 @@ static bool is_empty_beyond(const struct replica *r, const struct peer *p,
            p->commit_seq <= best->last_seq && !MUTANT(repair_awaits_amnesiac);
 }
 
+/* The best log may have grown since this node's search, and now reach its fragments. */
+static bool has_missed_best(const struct promise *p, const struct promise *best) {
+    return p->flags & WIRE_PROMISE_DAMAGED && p->flags & WIRE_PROMISE_FRAGMENTS &&
+           log_before(p->last_term, p->last_seq, best->last_term, best->last_seq);
+}
+
 /* Whether every voter has shown that it has nothing beyond the best log, not even in fragments. */
 static bool has_every_answer(const struct replica *r, const struct promise *best, uint8_t valid) {
-    const uint8_t witnesses = all_witnesses(&best->members);
+    const uint8_t witnesses = all_witnesses(r, &best->members);
     uint8_t flags = 0;
     for (uint32_t i = 0; i < peers_count(r); i++) {
-        if (wire_nodes_have(valid & witnesses, i))
-            flags |= r->peers[i].promise.flags;
-        else if (wire_nodes_have(witnesses, i) && !is_empty_beyond(r, &r->peers[i], best))
+        const struct peer *p = &r->peers[i];
+        if (!wire_nodes_have(witnesses, i))
+            continue;
+        if (wire_nodes_have(valid, i) ? has_missed_best(&p->promise, best)
+                                      : !is_empty_beyond(r, p, best))
             return false;
+        flags |= wire_nodes_have(valid, i) ? p->promise.flags : 0;
     }
     return !(flags & WIRE_PROMISE_FRAGMENTS) || !(flags & WIRE_PROMISE_UNSEARCHED);
 }
