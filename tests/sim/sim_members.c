@@ -89,8 +89,9 @@ bool sim_members_may_start(struct sim *sim, struct sim_node *node) {
         return false;
     }
     /* The runbook forbids starting an empty node while a restored etcd lacks `members`. */
-    bool forbidden =
-        !node->incarnation && !store->members.generation && sim->members.committed.generation;
+    bool never_restored = node->storage && sim->config.replica.node_count > 1;
+    bool forbidden = !node->incarnation && !store->members.generation &&
+                     sim->members.committed.generation && !never_restored;
     if (forbidden || !sim_arbiter_reachable(sim, node)) {
         sim_at(sim, sim->now_ns + START_RETRY_NS, SIM_EVENT_START, node->index, node->life, 0,
                NULL);
