@@ -96,6 +96,7 @@ static void arbitrate(struct perf_cluster *c, uint8_t index, const struct mailbo
     case MAILBOX_UP_LEARNED:
     case MAILBOX_UP_SALVAGE:
     case MAILBOX_UP_DAMAGE:
+    case MAILBOX_UP_HANDOVER:
     case MAILBOX_UP_RESTORED:
     case MAILBOX_UP_RANGES_FULL:
     case MAILBOX_UP_TRAIL_LOST:
