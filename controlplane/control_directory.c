@@ -9,6 +9,7 @@
 #include "common/files.h"
 #include "common/log.h"
 #include "controlplane/dump/dump_manifest.h"
+#include "dataplane/journal/journal.h"
 #include "maroon/error.h"
 
 int control_directory_lock(const struct control_config *config, int *ret_fd) {
@@ -34,10 +35,12 @@ int control_directory_lock(const struct control_config *config, int *ret_fd) {
  * new one, with a new number, and must recover from peers (protocol.md §7). The directory is
  * locked: another process may have drawn the number and be about to make the journal. */
 void control_directory_check_journal(const struct control_config *config) {
-    char number[MAILBOX_PATH_MAX + 32], journal[MAILBOX_PATH_MAX + 32];
+    char number[MAILBOX_PATH_MAX + 32], journal[MAILBOX_PATH_MAX + 32], text[JOURNAL_TEXT_BYTES];
+    struct journal_identity identity;
     snprintf(number, sizeof number, "%s/incarnation", config->data_dir);
-    snprintf(journal, sizeof journal, "%s/journal/store", config->data_dir);
-    if (config->durable && !access(number, F_OK) && access(journal, F_OK) && errno != EACCES) {
+    snprintf(journal, sizeof journal, "%s/journal", config->data_dir);
+    if (config->durable && !access(number, F_OK) &&
+        journal_identify(journal, &identity, text) == MRN_ERR_NOT_FOUND) {
         mrn_log_warning("journal_missing", "dir=%s do=\"this store is taken for a new one\"",
                         mrn_log_quote(config->data_dir));
         (void)unlink(number);

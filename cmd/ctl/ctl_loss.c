@@ -1,4 +1,5 @@
 /* accept-loss: ends the wait for data that no disk has any more (protocol.md §16). */
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,6 +26,29 @@ static bool show_damage(const struct ctl_options *options, json_t *statuses[CTL_
     return false;
 }
 
+/* Prints where the cluster would continue. A newer dump would outlive the history that it belongs to. */
+static bool show_rest(json_t *statuses[CTL_NODES_MAX]) {
+    uint64_t last_seq = 0, dump_seq = 0;
+    for (int i = 0; i < CTL_NODES_MAX; i++) {
+        const uint64_t seq = ctl_number(statuses[i], "lastSeq");
+        const uint64_t dumped = ctl_number(json_object_get(statuses[i], "dumps"), "pointerSeq");
+        last_seq = seq > last_seq ? seq : last_seq;
+        dump_seq = dumped > dump_seq ? dumped : dump_seq;
+    }
+    if (dump_seq > last_seq)
+        fprintf(stderr,
+                "maroonctl: nothing was changed: the dump of epoch %" PRIu64
+                " is newer than every log. The nodes load it once they can read the object store. "
+                "If it is lost, restore the best data directory into a new cluster\n",
+                dump_seq);
+    else
+        printf("The cluster would continue after epoch %" PRIu64
+               " at best. A node or non-voter that "
+               "is stopped may have more, and cannot rejoin with it afterwards.\n",
+               last_seq);
+    return dump_seq <= last_seq;
+}
+
 static bool tell(const char *node) {
     char *body = NULL;
     const long status = ctl_http(node, "POST", "/v1/accept-loss", &body);
@@ -37,8 +61,8 @@ static bool tell(const char *node) {
 int ctl_accept_loss(const struct ctl_options *options) {
     json_t *statuses[CTL_NODES_MAX];
     (void)ctl_statuses(options, statuses);
-    const bool is_agreed = show_damage(options, statuses) &&
-                           ctl_agreed(options, "Continue without these epochs and all later ones?");
+    const bool is_agreed = show_damage(options, statuses) && show_rest(statuses) &&
+                           ctl_agreed(options, "Give up all later epochs?");
     bool is_done = is_agreed;
     for (int i = 0; is_agreed && i < options->node_count; i++)
         is_done &= !statuses[i] || tell(options->nodes[i]);

@@ -11,6 +11,8 @@ const char *admin_not_ready(const struct mailbox_facts *facts) {
         return "neither leader nor follower";
     if (admin_is_under_repair(facts))
         return "repairing its storage";
+    if (facts->damage.missing_seq)
+        return "a published epoch is missing";
     if (facts->leader == MAILBOX_NODE_NONE)
         return "no known leader";
     if (facts->leader_wait_ns >= READY_WAIT_NS)

@@ -138,7 +138,7 @@ int restore_directory_open(const char *path, bool accept_damage,
                            struct restore_directory *ret_directory, char *text) {
     struct journal_identity journal;
     struct dump_cluster_file file;
-    *ret_directory = (struct restore_directory){.path = path};
+    *ret_directory = (struct restore_directory){.path = path, .accept_damage = accept_damage};
     int error = scan_journal(ret_directory, accept_damage, &journal, text);
     if (error)
         return error;
@@ -182,7 +182,11 @@ int restore_directory_replay(const struct restore_directory *directory, struct r
                                            .digest_key = directory->origin.digest_key};
     snprintf(journal.directory, sizeof journal.directory, "%.490s/journal", directory->path);
     error = dump_journal_read(&journal, &span, execute_record, state, text);
-    if (error == MRN_ERR_UNAVAILABLE && state->seq) { /* the remaining epochs are incomplete */
+    const bool ends_at_hole = error == MRN_ERR_NOT_FOUND && journal.met_hole && state->seq;
+    if (ends_at_hole && !directory->accept_damage)
+        return fail(directory, MRN_ERR_CORRUPT,
+                    "its journal is damaged; --force restores the epochs before the damage", text);
+    if (ends_at_hole || (error == MRN_ERR_UNAVAILABLE && state->seq)) { /* the rest is incomplete */
         text[0] = '\0';
         error = 0;
     }

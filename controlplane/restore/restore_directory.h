@@ -18,6 +18,7 @@ struct restore_directory {
     char snapshot[600];          /* "": the replay starts with the cluster's first epoch */
     uint64_t last_seq;           /* of the journal's last epoch; 0: it has none */
     struct wire_hash last_hash;
+    bool accept_damage;
 };
 
 /* Checks the directory and its journal. If the journal is damaged and `accept_damage` is set, the replay

@@ -404,7 +404,7 @@ int journal_read(const char *directory, journal_replay_fn *replay, void *context
     if (journal_holes_first(&ret_report->holes) < ret_report->stable_floor) {
         const size_t length = strlen(text);
         snprintf(text + length, JOURNAL_TEXT_BYTES - length,
-                 ", which was stable; the node repairs itself from its peers when it starts");
+                 ", which was stable; the node repairs it when it starts, if another copy exists");
         return MRN_ERR_CORRUPT;
     }
     uint64_t record_count = 0;
@@ -413,9 +413,12 @@ int journal_read(const char *directory, journal_replay_fn *replay, void *context
     return journal_say(
         text, 0, directory,
         "good: %" PRIu64 " records at positions %" PRIu64 " to %" PRIu64 " (exclusive), %" PRIu64
-        " segments, stable below %" PRIu64 "; torn tail: %s%s",
+        " segments, stable below %" PRIu64 "; torn tail: %s%s%s",
         record_count, ret_report->first, ret_report->next, ret_report->segment_count,
-        ret_report->stable_floor, *tail ? tail : "none", *tail ? ", cut at the next start" : "");
+        ret_report->stable_floor, *tail ? tail : "none", *tail ? ", cut at the next start" : "",
+        ret_report->holes.skip_count
+            ? "; the node skips some positions, and its status shows whether it has replaced them"
+            : "");
 }
 
 int journal_verify(const char *directory, struct journal_report *ret_report,

@@ -463,6 +463,7 @@ struct replica {
         uint64_t term, seq;
         struct wire_hash hash;
         uint64_t forgiven_seq; /* by an operator */
+        uint64_t retry_at_ns;  /* while it is missing, of the next campaign */
         bool is_missing;
     } published;
 
@@ -821,6 +822,8 @@ uint8_t replica_repair_promise(const struct replica *r, struct wire_damage *ret_
 bool replica_repair_vouched(const struct replica *r, const struct promise *best, uint8_t valid);
 void replica_repair_published(struct replica *r, uint64_t term, uint64_t seq,
                               const struct wire_hash *hash);
+void replica_repair_seek_published(struct replica *r); /* on each tick while it is missing */
+void replica_repair_stop_abandoned(struct replica *r);
 /* Whether a log that ends there, or our own, may contain the published epoch. Both note a failure. */
 bool replica_repair_may_adopt(struct replica *r, uint64_t last_term, uint64_t last_seq);
 bool replica_repair_has_published(struct replica *r);

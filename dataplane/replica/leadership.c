@@ -101,7 +101,8 @@ static bool nobody_hears(struct replica *r, bool *ret_better) {
 static void follower_tick(struct replica *r) {
     if (r->amnesiac || replica_quarantined(r) || r->role != REPLICA_ROLE_FOLLOWER ||
         r->election.campaigning || !r->election.key_known || replica_lead_hears(r) ||
-        !is_voter(r, r->config.index) || (replica_damaged(r) && !replica_repair_may_campaign(r)))
+        !is_voter(r, r->config.index) || (replica_damaged(r) && !replica_repair_may_campaign(r)) ||
+        (r->published.is_missing && r->now_ns < r->published.retry_at_ns))
         return;
     if (!r->silence.silent_ns)
         r->silence.silent_ns = r->now_ns;

@@ -112,7 +112,10 @@ void replica_order_propose_frame(struct replica *r, const struct replica_event_f
         return;
     bool is_new = head->seq > r->matched;
     enum taken taken = take(r, bytes, length);
-    if (taken == TAKEN_AGAIN) {
+    if (taken == TAKEN_AGAIN && head->seq == r->commit_seq + 1 &&
+        propose->commit_seq >= r->commit_seq) {
+        replica_repair_stop_abandoned(r);
+    } else if (taken == TAKEN_AGAIN) {
         /* our predecessor differs, and the leader has executed and released its own */
         if (head->seq <= r->last_seq + 1 && head->seq == r->gone.below &&
             r->gone.term == r->promised_term)
@@ -205,6 +208,10 @@ void replica_order_ack_frame(struct replica *r, const struct replica_event_frame
     }
     if (r->role != REPLICA_ROLE_LEADER ||
         (ack->term != r->promised_term && !MUTANT(old_acks_counted))) {
+        replica_dropped(r, WIRE_DROP_STALE);
+        return;
+    }
+    if (ack->commit_seq > r->last_seq) { /* it has committed another log than ours */
         replica_dropped(r, WIRE_DROP_STALE);
         return;
     }

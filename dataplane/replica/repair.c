@@ -293,12 +293,21 @@ bool replica_repair_vouched(const struct replica *r, const struct promise *best,
 
 /* ---- the published epoch ---- */
 
+void replica_repair_stop_abandoned(struct replica *r) {
+    replica_fail_stop(r, "this node has committed epochs that the cluster continued without; see "
+                         "\"A disk is damaged\" in the runbooks");
+}
+
 /* A volume that was rolled back has lost its promises too. */
 void replica_repair_published(struct replica *r, uint64_t term, uint64_t seq,
                               const struct wire_hash *hash) {
     if (!r->config.durable || (seq && seq == r->published.forgiven_seq) ||
         MUTANT(published_ignored))
         return;
+    if (seq && seq <= r->commit_seq && term > replica_log_term(r, r->commit_seq)) {
+        replica_repair_stop_abandoned(r);
+        return;
+    }
     if (term > r->promised_term && !r->amnesiac)
         replica_lead_raise_promise(r, term, REPLICA_NODE_NONE, 0);
     r->published.term = term;
@@ -313,6 +322,16 @@ static bool holds_published(struct replica *r) {
     return seq <= r->last_seq &&
            (seq < r->base_seq ||
             !memcmp(replica_log_hash(r, seq), &r->published.hash, sizeof r->published.hash));
+}
+
+/* A dump or a non-voter may have the epoch. Another election can wait. */
+void replica_repair_seek_published(struct replica *r) {
+    if (r->commit_seq >= r->published.seq && holds_published(r))
+        r->published.is_missing = false;
+    else if (r->role == REPLICA_ROLE_FOLLOWER)
+        replica_recovery_want_snapshot(r, REPLICA_NODE_NONE);
+    else
+        r->published.retry_at_ns = r->now_ns + RETRY_TIMEOUTS * r->config.timeout_max_ns;
 }
 
 /* A later leader may have published meanwhile, which is no cause for alarm. */

@@ -175,6 +175,8 @@ static void tick_event(struct replica *r) {
     replica_log_advance(r);
     if (replica_damaged(r))
         replica_repair_tick(r);
+    if (r->published.is_missing)
+        replica_repair_seek_published(r);
     if (r->now_ns >= r->health.sample_at_ns)
         replica_health_sample(r);
     replica_lead_tick(r);

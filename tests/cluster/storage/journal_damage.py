@@ -1,6 +1,8 @@
 """Damaged disks, through real nodes. The cluster repairs itself while a good copy exists, and says so. Otherwise it stops and names
 what is missing, until the copy returns or an operator accepts the loss."""
+import json
 import re
+import secrets
 import shutil
 
 from lib import cluster as c
@@ -32,8 +34,9 @@ class Bank:
         self.cluster.wait_equal(120)
 
     def deposit(self, amount):
+        key = secrets.token_hex(8)
         wait_until(lambda: self.cluster.bank("Deposit", {"account": 1, "amount": amount}, timeout=5,
-                                             headers={"Idempotency-Key": f"deposit-{self.total}"}).status == 200, 120, "a deposit")
+                                             headers={"Idempotency-Key": key}).status == 200, 120, "a deposit")
         self.total += amount
 
     def kill(self, *indexes):
@@ -76,12 +79,16 @@ def block_with(bank, index, amount):
 
 def one_hole_each(bank):
     """No journal is whole, so there is no leader to repair from."""
+    last_seq = bank.cluster.status(2)["lastSeq"]
     bank.kill(*NODES)
     for index in NODES:
         blocks = damage.record_blocks(bank.data(index))
         path, offset = blocks[len(blocks) * (index + 1) // 4]
         damage.flip(path, offset + 24)
         assert f"file {path.name}, offset {offset}: bad block" in verify(bank, index, 1).stderr
+    restore = ("restore", bank.cluster.workdir / "restored", "--from-dir", bank.data(2), "--cluster", "other", "--yes", "--json")
+    assert "--force restores" in maroonctl.run(*restore, status=1).stderr
+    assert 1 < int(json.loads(maroonctl.run(*restore, "--force").stdout)["epoch"]) < last_seq
     bank.start(*NODES)
     for index in NODES:
         bank.wait_repair(index)
@@ -130,21 +137,52 @@ def last_write_waits_for_its_holder(bank):
     bank.check()
 
 
-def rollback_waits_for_the_published_epoch(bank):
-    bank.kill(1)
-    shutil.copytree(bank.data(1), bank.data(1).with_suffix(".old"))
-    bank.start(1)
+def roll_back(bank, indexes, deposit):
+    """Kills all nodes after deposit(), and gives these the directories that they had before it."""
+    bank.kill(*indexes)
+    for index in indexes:
+        shutil.copytree(bank.data(index), bank.data(index).with_suffix(".old"))
+    bank.start(*indexes)
     bank.check()
-    bank.kill(2)
-    bank.deposit(2222)
+    deposit()
     seq = bank.cluster.status(0)["commitSeq"]
-    wait_until(lambda: bank.cluster.metric(0, "maroon_published_seq") >= seq, 120, "it is published")
-    bank.kill(0, 1)
-    shutil.rmtree(bank.data(1))
-    bank.data(1).with_suffix(".old").rename(bank.data(1))
+    wait_until(lambda: bank.cluster.metric(0, "maroon_published_seq") >= seq, 120, "the deposit is published")
+    bank.kill(*NODES)
+    for index in indexes:
+        shutil.rmtree(bank.data(index))
+        bank.data(index).with_suffix(".old").rename(bank.data(index))
+
+
+def rollback_waits_for_the_published_epoch(bank):
+    roll_back(bank, [1], lambda: (bank.kill(2), bank.deposit(2222)))
     bank.start(1, 2)
-    bank.wait_alarm([1, 2], "a published epoch is missing")
+    for index in (1, 2):
+        bank.wait_alarm([index], "a published epoch is missing")
+        assert not bank.cluster.status(index)["ready"]
     bank.start(0)
+    bank.check()
+
+
+def abandoned_voter_stops(bank):
+    """It must not acknowledge new epochs under the numbers of its own."""
+    total = bank.total
+    roll_back(bank, [0, 1], lambda: ([bank.deposit(1) for _ in range(30)], bank.cluster.wait_equal(120)))
+    bank.start(0, 1)
+    bank.wait_alarm([0, 1], "a published epoch is missing")
+    assert "does not respond" in bank.cluster.ctl("accept-loss", "--yes")
+    bank.total = total
+    bank.deposit(4444)
+    bank.start(2)
+    assert bank.cluster.nodes[2].popen.wait(120) == 1
+    assert "the cluster continued without" in bank.cluster.nodes[2].tail()
+    shutil.rmtree(bank.data(2))
+    bank.start(2)
+    bank.check()
+
+
+def rollback_recovers_from_a_dump(bank):
+    roll_back(bank, NODES, lambda: (bank.deposit(5555), bank.cluster.ctl("dump", "now")))
+    bank.start(*NODES)
     bank.check()
 
 
@@ -169,29 +207,22 @@ def every_copy_lost(bank):
 
 
 def damaged_identity(bank):
-    """Each of these files has a copy in the other."""
-    for name in ("incarnation", "owner.json"):
+    """Each of these files has a copy in another."""
+    for name in ("incarnation", "owner.json", "journal/store", "journal/promise"):
         bank.kill(2)
-        damage.write(bank.data(2) / name, 0, bytes(64))
+        (bank.data(2) / name).write_bytes(bytes(64))
         bank.start(2)
         bank.check()
 
 
-def empty_directory(bank):
-    old = bank.cluster.status(2)["incarnation"]
-    bank.kill(2)
-    shutil.rmtree(bank.data(2))
-    bank.start(2)
-    bank.check()
-    assert bank.cluster.status(2)["incarnation"] > old
-
-
 def journal_damage(cluster):
-    cluster.start(nodes=3, gateways=1, etcd=1, node_keys=KEYS)
+    store = cluster.workdir / "store"
+    store.mkdir()
+    cluster.start(nodes=3, gateways=1, etcd=1, node_keys={**KEYS, "store-url": f"dir:{store}", "dump-interval-s": 0})
     bank = Bank(cluster)
     bank.fill(4)
     for step in (one_hole_each, scrub, damaged_snapshot, last_write_waits_for_its_holder, rollback_waits_for_the_published_epoch,
-                 every_copy_lost, damaged_identity, empty_directory):
+                 abandoned_voter_stops, every_copy_lost, damaged_identity, rollback_recovers_from_a_dump):
         print(f"--- {step.__name__}", flush=True)
         step(bank)
 
