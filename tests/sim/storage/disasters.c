@@ -131,7 +131,7 @@ void sim_fault_rollback(struct sim *sim) {
     memset(s->recent, 0, sizeof s->recent);
     sim_journal_wipe(&node->journal);
     node->visible_term = 0;
-    s->backup_incarnation = s->segment_end = s->kept_seq = 0;
+    s->backup_incarnation = s->segment_begin = s->segment_end = s->kept_seq = 0;
 }
 
 void sim_damage_review(struct sim_node *node) {

@@ -98,6 +98,7 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
                           uint64_t listed_end, struct sim_inventory *inventory) {
     const struct sim_disk *disk = &node->storage->disk;
     struct pending pending;
+    uint32_t generation = 0;
     uint64_t first = UINT64_MAX, last = 0, segment;
     bool has_ended = false; /* a block that was intact follows the last that is */
     for (uint32_t i = 0; i < disk->cached.count; i++)
@@ -105,6 +106,7 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
             first = segment < first ? segment : first;
             last = segment > last ? segment : last;
         }
+    first = first < node->storage->segment_begin ? node->storage->segment_begin : first;
     for (segment = first; segment <= last; segment++) {
         char path[SIM_PATH_BYTES];
         snprintf(path, sizeof path, "journal/segment-%016" PRIx64, segment);
@@ -112,7 +114,10 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
         pending.count = 0;
         for (uint32_t index = 1; index < SEGMENT_BLOCKS; index++) {
             const struct journal_block *block = block_of(file, index);
-            if (block && journal_block_good(block, incarnation, segment, index)) {
+            bool is_good = block && journal_block_good(block, incarnation, segment, index);
+            bool is_stale = is_good && block->generation < generation; /* of a tail that was cut */
+            if (is_good && !is_stale) {
+                generation = block->generation;
                 inventory->last_file = file;
                 inventory->last_block = index;
                 note_block(sim, inventory, block, &pending);
@@ -129,8 +134,9 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
             if (file && file->failures_left && (index + 1) * sizeof *block <= file->stable_bytes)
                 block =
                     (const struct journal_block *)file->stable + index; /* the error will pass */
-            has_ended = !block || !journal_block_good(block, incarnation, segment, index);
-            inventory->hides_loss = looks_unwritten(block, incarnation, segment, index);
+            has_ended =
+                is_stale || !block || !journal_block_good(block, incarnation, segment, index);
+            inventory->hides_loss = is_stale || looks_unwritten(block, incarnation, segment, index);
         }
     }
     inventory->hides_loss |=
@@ -150,6 +156,8 @@ void sim_inventory_take(struct sim *sim, struct sim_node *node, struct sim_inven
             continue;
         incarnation = slot->identity.incarnation;
         inventory->slot_count++;
+        if (slot->segment_begin > node->storage->segment_begin)
+            node->storage->segment_begin = slot->segment_begin;
         listed_end = slot->segment_end > listed_end ? slot->segment_end : listed_end;
         note_promise(inventory, slot->promise.bytes, slot->promise.length_bytes);
     }

@@ -63,7 +63,7 @@ void sim_storage_crash(struct sim *sim, struct sim_node *node, bool wipe) {
     if (wipe) {
         memset(s->recent, 0, sizeof s->recent);
         s->repairs = s->has_latent_damage = s->relies_on_bad_snapshot = node->damaged = false;
-        s->rolled_back_seq = s->segment_end = s->kept_seq = 0;
+        s->rolled_back_seq = s->segment_begin = s->segment_end = s->kept_seq = 0;
         sim_disk_free(&s->disk);
     } else if (sim_random_chance(random, 600000)) {
         struct sim_disk_losses losses = sim_disk_lose_power(&s->disk, random);
