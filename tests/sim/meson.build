@@ -60,7 +60,8 @@ sim_mutant = executable('sim-mutant', sim_sources, stretch_sources, sim_commit, 
   c_args: ['-DMAROON_MUTANTS', '-Wno-maybe-uninitialized'], link_with: calls_lib, dependencies: [runtime_dep, tasks_proto_dep, replay_plan_dep, gateway_core_dep, proto_dep, sim_storage_dep])
 
 test('sim_short', sim, suite: 'sim', timeout: 400, args: ['--seeds', '100', '--seed-base', '5001', '--mixed', '--jobs', '1'])
-test('sim_storage', sim, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--seed-base', '12000000001', '--jobs', '1'])
+# Poisoning the large buffers of each start would take most of the time.
+test('sim_storage', sim, suite: 'sim', timeout: 400, env: {'MALLOC_PERTURB_': '0'}, args: ['--seeds', '300', '--seed-base', '12000000001', '--jobs', '1'])
 test('sim', sim, suite: ['sim', 'long'], timeout: 800,
   args: ['--seeds', '1250', '--mixed', '--all-faults', '--jobs', '2', '--first', files('seeds.txt')])
 # `make sim-mutants` tries all planted bugs. This test keeps that program and its script working.
