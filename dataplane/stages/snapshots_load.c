@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <maroon/error.h>
 #include <stdio.h>
+#include <unistd.h>
 
 #include "runtime/snapshot/cursor.h"
 
@@ -30,8 +31,9 @@ static void bring_back(const char *directory) {
             continue;
         snprintf(path, sizeof path, "%.*s", (int)(strlen(aside) - strlen(SNAPSHOTS_DAMAGED_SUFFIX)),
                  aside);
-        if (snapshot_path_parse(path, &seq, &is_delta) && seq > newest_seq)
-            (void)rename(aside, path);
+        if (snapshot_path_parse(path, &seq, &is_delta) && seq > newest_seq &&
+            !rename(aside, path))
+            (void)fsync(dirfd(list)); /* if the name is lost, the next start renames it again */
     }
     if (list)
         (void)closedir(list);
