@@ -145,7 +145,7 @@ def roll_back(bank, indexes, deposit):
     bank.start(*indexes)
     bank.check()
     deposit()
-    seq = bank.cluster.status(0)["commitSeq"]
+    seq = max(bank.cluster.status(index)["commitSeq"] for index in (0, 1))
     wait_until(lambda: bank.cluster.metric(0, "maroon_published_seq") >= seq, 120, "the deposit is published")
     bank.kill(*NODES)
     for index in indexes:
@@ -181,8 +181,21 @@ def abandoned_voter_stops(bank):
 
 
 def rollback_recovers_from_a_dump(bank):
-    roll_back(bank, NODES, lambda: (bank.deposit(5555), bank.cluster.ctl("dump", "now")))
+    """Only the deposit after the dump is lost."""
+    dumped = []
+
+    def deposit_around_dump():
+        bank.deposit(5555)
+        dumped.append(bank.cluster.wait_equal(120)[0])
+        bank.cluster.ctl("dump", "now")
+        bank.deposit(7)
+        bank.cluster.wait_equal(120)
+    roll_back(bank, NODES, deposit_around_dump)
     bank.start(*NODES)
+    wait_until(lambda: min(bank.cluster.status(index)["execSeq"] for index in NODES) >= dumped[0], 120, "the nodes load the dump")
+    bank.wait_alarm(NODES, "a published epoch is missing")
+    bank.cluster.ctl("accept-loss", "--yes")
+    bank.total -= 7
     bank.check()
 
 
