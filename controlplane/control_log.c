@@ -27,8 +27,7 @@ void control_log_takeover(const struct mailbox_takeover *t) {
 void control_log_handover(enum handover_reason reason) {
     static const char *const advice[HANDOVER_REASONS] = {
         [HANDOVER_DISK] = "check the disk of data-dir: it is much slower than another voter's",
-        [HANDOVER_EXECUTION] = "check this node's CPU, memory and alarms: another voter executes "
-                               "what it does not",
+        [HANDOVER_EXECUTION] = "check this node's CPU, memory and alarms: its execution stalls",
         [HANDOVER_ETCD] =
             "check this node's route and credentials to etcd: another voter reaches it",
     };

@@ -36,7 +36,7 @@ static void sample(struct replica *r, uint32_t node, uint64_t wall_us) {
 
 /* With an odd number of voters and all their samples, both bounds are the median. */
 static void find_majority(struct replica *r) {
-    uint64_t walls[WIRE_NODES_MAX];
+    uint64_t walls[WIRE_NODES_MAX] = {0};
     uint32_t count = 0, majority = wire_nodes_count(wire_members_voting(&r->members.now)) / 2u + 1;
     sample(r, r->config.index, r->wall_us);
     for (uint32_t i = 0; i < peers_count(r); i++) {

@@ -298,7 +298,7 @@ static bool deliver_place(uint32_t place) {
 /* The callback may clear timers, so the list is updated first. */
 static bool deliver_timer(struct waiter **link) {
     struct waiter *waiter = *link;
-    if (waiter->timer_id == 0) {
+    if (waiter->timer_id == 0) { // NOLINT(clang-analyzer-core.NullDereference): a link of the list
         qjs_settle(ctx, waiter->target, waiter->table != NULL ? JS_FALSE : JS_UNDEFINED, false);
         remove_waiter(link);
         return true;

@@ -48,7 +48,8 @@ def wait_handover(cluster, old, reason):
 
 
 def wait_well(cluster):
-    wait_until(lambda: not any(not_ready(address) for address in cluster.admin_addresses() + cluster.gateway_addresses), 60, "all are ready")
+    wait_until(lambda: not any(not_ready(address) for address in cluster.admin_addresses() + cluster.gateway_addresses),
+               60, "all are ready")
     wait_until(lambda: not any(cluster.status(index)["alarms"] for index in NODES), 60, "no alarm is left")
     cluster.wait_equal()
 

@@ -40,7 +40,8 @@ class Almanac:
 
     def begin(self, method, note, seconds):
         task = self.call(method, note, seconds, status=202, prefer="respond-async")["id"]
-        wait_until(lambda: http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{task}").json().get("state") == "waiting", 60, "it waits")
+        wait_until(lambda: http.request(self.cluster.gateway_addresses[0], f"/v1/tx/{task}").json().get("state") == "waiting",
+                   60, "it waits")
 
     def expect(self, writes):
         """The time must be as expected before, so that what is absent had its chance."""
@@ -145,7 +146,8 @@ def restore(a, rewound_seq):
     cluster = a.cluster
     a.dump()
     query = f"select count(*) from almanac_note where id = {NEW_ROW}"
-    assert cluster.ctl("sql", "--epoch", rewound_seq, "--store-url", a.keys["store-url"], "--format", "csv", query, admin=False).split()[-1] == "1"
+    assert cluster.ctl("sql", "--epoch", rewound_seq, "--store-url", a.keys["store-url"], "--format", "csv", query,
+                       admin=False).split()[-1] == "1"
     for process in cluster.gateways + cluster.nodes:
         process.kill()
     directories = [cluster.workdir / f"n{index}.data" for index in range(3)]

@@ -292,7 +292,7 @@ static void review(struct sim *sim, struct sim_node *node) {
 void sim_storage_poll(struct sim *sim, struct sim_node *node) {
     struct sim_storage *s = node->storage;
     const char *text = "a snapshot";
-    uint64_t position;
+    uint64_t position = 0;
     review(sim, node);
     trim(sim, node);
     int result = s->is_dead ? MRN_ERR_CLOSED : sim_snapshots_poll(sim, node);
