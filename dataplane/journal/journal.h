@@ -231,6 +231,7 @@ struct journal_report {
     /* From level 9. A torn tail is a hole of one position, at or above stable_floor. */
     struct journal_holes holes;
     struct journal_promise promise; /* of the promise file */
+    bool may_lack_segments;         /* after the last one, because the store file was lost */
     struct journal_identity identity;
     uint64_t segment_bytes, segment_count;
     uint64_t first, next;               /* positions */

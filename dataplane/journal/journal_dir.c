@@ -137,9 +137,10 @@ static int read_slots(struct journal_dir *dir, const char *name, bool from_disk,
         number = errno;
     if (from_disk)
         (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-    for (int i = 0; !number && i < JOURNAL_STORE_SLOTS; i++) {
+    const bool is_promise = !strcmp(name, "promise"); /* which binds even if it is not stable */
+    for (int i = 0; (!number || is_promise) && i < JOURNAL_STORE_SLOTS; i++) {
         (void)!pread(fd, &ret_slots[i], sizeof *ret_slots, (off_t)i * JOURNAL_BLOCK_BYTES);
-        if (ret_slots[i].is_promise != !strcmp(name, "promise") && !MUTANT(repair_slots_confused))
+        if (ret_slots[i].is_promise != is_promise && !MUTANT(repair_slots_confused))
             memset(&ret_slots[i], 0, sizeof *ret_slots);
     }
     close(fd);
@@ -225,7 +226,8 @@ int journal_dir_load(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
         slots->identity.incarnation == dir->store.identity.incarnation &&
         journal_store_repairs(slots))
         dir->store.version = slots->version;
-    if (best >= 0 || rebuild_store(dir))
+    dir->is_rebuilt = best < 0 && rebuild_store(dir);
+    if (best >= 0 || dir->is_rebuilt)
         return 0;
     if (!is_missing)
         return journal_say(
@@ -297,8 +299,8 @@ int journal_dir_save(struct journal_dir *dir, char text[JOURNAL_TEXT_BYTES]) {
 int journal_dir_open_promise(struct journal_dir *dir, struct journal_store_slot *ret_slot,
                              int *ret_fd, char text[JOURNAL_TEXT_BYTES]) {
     struct journal_store_slot slots[JOURNAL_STORE_SLOTS];
-    (void)read_slots(dir, "promise", true, slots);
-    const bool is_current = journal_store_intact(&slots[0]) && journal_store_intact(&slots[1]) &&
+    const bool is_current = !read_slots(dir, "promise", true, slots) &&
+                            journal_store_intact(&slots[0]) && journal_store_intact(&slots[1]) &&
                             slots[0].identity.incarnation == dir->store.identity.incarnation &&
                             !memcmp(&slots[0].promise, &slots[1].promise, sizeof slots[0].promise);
     *ret_slot = (struct journal_store_slot){.version = dir->store.version,

@@ -24,6 +24,7 @@
 
 struct journal_dir {
     const char *path; /* the caller's */
+    bool is_rebuilt;  /* the store file was lost */
     const struct journal_faults *faults;
     struct journal_store_slot store;
     int fd;

@@ -382,6 +382,7 @@ static int read_all(const char *directory, journal_replay_fn *replay, void *cont
     if (!error) {
         fill_report(scan, &dir.store, &end, ret_report);
         ret_report->promise = journal_dir_promise(&dir);
+        ret_report->may_lack_segments = dir.is_rebuilt;
         torn_text(ret_tail, scan);
     }
     journal_dir_close(&dir);

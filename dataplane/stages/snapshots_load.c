@@ -31,8 +31,7 @@ static void bring_back(const char *directory) {
             continue;
         snprintf(path, sizeof path, "%.*s", (int)(strlen(aside) - strlen(SNAPSHOTS_DAMAGED_SUFFIX)),
                  aside);
-        if (snapshot_path_parse(path, &seq, &is_delta) && seq > newest_seq &&
-            !rename(aside, path))
+        if (snapshot_path_parse(path, &seq, &is_delta) && seq > newest_seq && !rename(aside, path))
             (void)fsync(dirfd(list)); /* if the name is lost, the next start renames it again */
     }
     if (list)
@@ -84,7 +83,9 @@ int snapshots_load(const char *directory, int (*load)(void *context, struct snap
             return error;
         if (!*ret_loaded->damaged)
             memcpy(ret_loaded->damaged, ret_loaded->path, sizeof ret_loaded->damaged);
-        if (!snapshot_path_parse(ret_loaded->path, &below_seq, &is_delta) || below_seq > seq)
+        /* A missing parent may have been replaced by a newer full file. */
+        if (access(ret_loaded->path, F_OK) ||
+            !snapshot_path_parse(ret_loaded->path, &below_seq, &is_delta) || below_seq > seq)
             below_seq = seq;
     }
 }

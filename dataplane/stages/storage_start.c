@@ -216,6 +216,15 @@ static int survey_journal(struct storage *s, char *text) {
     if (!MUTANT(repair_promise_copy_ignored) &&
         read_promise(start->report.promise.bytes, start->report.promise.length_bytes, &copy))
         keep_newer(&s->promise, &copy);
+    if (!s->promise.term && !s->promise.serial &&
+        journal_holes_first(&s->holes) < start->report.stable_floor) {
+        snprintf(
+            text, JOURNAL_TEXT_BYTES,
+            "journal %.300s: every copy of the node's promise is damaged; keep this directory, "
+            "and see \"A disk is damaged\" in the runbooks",
+            s->directory);
+        return MRN_ERR_CORRUPT;
+    }
     return 0;
 }
 
@@ -304,6 +313,8 @@ int storage_begin(struct storage *s, uint64_t snapshot_seq, bool skipped_snapsho
         s->counters.damage_count += lacks || start->replay_below < start->report.stable_floor;
         s->counts_repair = s->counters.damage_count > 0;
     }
+    if (start->report.may_lack_segments)
+        promise->torn_term = promise->term;
     promise->greatest = start->survey.greatest;
     promise->base_seq = snapshot_seq;
     promise->closed_at = 0;
