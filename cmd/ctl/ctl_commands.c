@@ -491,7 +491,7 @@ const struct ctl_command ctl_commands[] = {
      .summary = "Resume a cluster that waits for lost data",
      .description = "A cluster whose disks are damaged or rolled back stops while it may lack an "
                     "acknowledged write. This command shows what is missing, and lets the nodes "
-                    "that respond continue without it. Those writes are then lost for good, even "
+                    "that respond continue without it. Those writes are then lost forever, even "
                     "if a stopped node has them. Start all nodes first.",
      .examples = {"accept-loss"},
      .flags = {{.name = "--yes"}},

@@ -1,7 +1,7 @@
 /* journal_walk: a cursor over the blocks of a journal that may be in use. Private to the journal.
  *
  * It takes no lock. At a block that does not continue the log, it searches for a later one if there is
- * a sign that the log goes on, and reports the records in between as a hole.
+ * evidence of later records, and reports the records in between as a hole.
  *
  * Threads: one at a time. May block. */
 #ifndef MAROON_JOURNAL_WALK_H

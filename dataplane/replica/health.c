@@ -31,7 +31,7 @@ static void wait_sample(struct wait *wait, uint64_t reached, uint64_t target, ui
         wait->ns += elapsed_ns;
 }
 
-/* Times how long `value` stands still although it should grow. */
+/* Measures how long `value` has not advanced while progress is expected. */
 static void stall_sample(struct wait *wait, uint64_t value, bool should_grow, uint64_t elapsed_ns) {
     wait_sample(wait, value, value + should_grow, elapsed_ns);
 }
