@@ -225,8 +225,10 @@ static bool is_within_budget(struct sim *sim, struct sim_node *node, const struc
     struct sim_inventory after;
     bool has_bad_snapshot = node->storage->relies_on_bad_snapshot || (node->up && hits_snapshot(d));
     sim_inventory_take(sim, node, &after);
+    /* A running node's next write can restore the size of a truncated segment, even if it is lost. */
+    bool hides_loss = after.hides_loss || (after.is_cut_short && node->up);
     bool fits = after.slot_count && after.promise_serial &&
-                after.promise_serial == before->promise_serial && !after.hides_loss &&
+                after.promise_serial == before->promise_serial && !hides_loss &&
                 (!sim->config.storage.damages_all ||
                  keeps_copies(sim, node, before, &after, has_bad_snapshot));
     sim_inventory_free(&after);

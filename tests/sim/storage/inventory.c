@@ -125,7 +125,7 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
                 file->seen_intact |= 1u << index;
                 if (segment >= node->storage->segment_end)
                     node->storage->segment_end = segment + 1;
-                inventory->hides_loss = has_ended = false;
+                inventory->hides_loss = inventory->is_cut_short = has_ended = false;
                 continue;
             }
             pending.count = 0;
@@ -137,6 +137,7 @@ static void note_segments(struct sim *sim, struct sim_node *node, uint64_t incar
             has_ended =
                 is_stale || !block || !journal_block_good(block, incarnation, segment, index);
             inventory->hides_loss = is_stale || looks_unwritten(block, incarnation, segment, index);
+            inventory->is_cut_short = file && index * sizeof *block >= file->stable_bytes;
         }
     }
     inventory->hides_loss |=

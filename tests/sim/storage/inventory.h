@@ -25,6 +25,7 @@ struct sim_inventory {
     uint32_t slot_count;     /* intact ones, in `store` and `promise` */
     /* The journal seems to end before a block that once was intact: that write has left no trace. */
     bool hides_loss;
+    bool is_cut_short;          /* the same, but the end of a truncated file is the trace */
     struct sim_file *last_file; /* of the last intact block; NULL: there is none */
     size_t last_block;
     bool ends_with_mark; /* which says that all before it is stable */
