@@ -30,7 +30,7 @@ namespace {
     X(BOUND_ENDS_BY_SEQ) X(BOUND_VOLATILE) X(TORN_VOLATILE) X(RECOVERED_STALE) \
     X(RECOVERED_OLDER_TERM) X(PUBLISHED_IGNORED) X(PUBLISHED_BY_SEQ) \
     /* Simpler rules that do not work */ \
-    X(RECOVERED_SETS_BOUND) X(CHAIN_FROM_SOURCE_ALONE) X(FRUITLESS_IN_ANY_TERM) \
+    X(RECOVERED_SETS_BOUND) X(CHAIN_FROM_SOURCE_ALONE) \
     X(PROMISE_FROM_DISK_ALONE) X(SKIPPED_DELETED_WITH_REPAIR) \
     /* Premises, dropped to show that they are needed */ \
     X(LATE_COPIES_COUNT) X(ANY_BOUNDS) \
@@ -83,7 +83,7 @@ struct Record {
 struct Promise {
     Epoch log; // 0: none was given
     Epoch bound;
-    bool torn, forbids_waiver;
+    bool torn, has_fragments, is_unsearched;
 };
 struct Node {
     // On disk
@@ -261,8 +261,9 @@ int win(State &s, int i) {
     return term;
 }
 Promise promise_of(const Node &node) {
-    bool must_salvage = under_repair(node) && has_skipped(node) && node.fruitless != all_nodes();
-    return {log_of(node), node.bound, node.torn != 0, must_salvage && !WAIVER_BEFORE_SALVAGE};
+    return {log_of(node), node.bound, node.torn != 0,
+            under_repair(node) && has_skipped(node) && !WAIVER_BEFORE_SALVAGE,
+            under_repair(node) && node.fruitless != all_nodes()};
 }
 // Only the holder of the key publishes, so this is what the winner of `term` reads from etcd.
 Epoch published_before(const State &s, int term) {
@@ -285,13 +286,17 @@ using Promises = std::array<Promise, NODES_MAX>;
 Epoch elect(const State &s, int term, const Promises &promises) {
     Epoch best = 0;
     int given = 0, vouching = 0;
-    bool waiver = !NO_WAIVER;
+    bool has_fragments = false, is_unsearched = false;
     for (const Promise &promise : promises) {
         given += promise.log != 0;
         best = std::max(best, promise.log);
-        waiver &= !promise.forbids_waiver;
+        has_fragments |= promise.has_fragments;
+        is_unsearched |= promise.is_unsearched;
     }
-    waiver &= given == node_count || WAIVER_WITHOUT_ALL;
+    bool waiver = !NO_WAIVER && (given == node_count || WAIVER_WITHOUT_ALL) &&
+                  !(has_fragments && is_unsearched);
+    for (const Promise &promise : promises) // the best log may now reach its fragments
+        waiver &= !promise.has_fragments || promise.log == best;
     for (const Promise &promise : promises)
         vouching += promise.log != 0 && (promise.bound <= best || BOUND_IGNORED) &&
                     (!promise.torn || waiver || TORN_VOUCHES);
@@ -347,9 +352,9 @@ int salvage(State &s, int i, int source, int limit) {
         if (!SALVAGE_KEEPS_PROMISE)
             raise_promise(s, i, term_of(log_of(node)));
     }
-    // A source that may still acknowledge the skipped epochs may also still receive them.
-    bool is_final = from.promised > term_of(greatest(intact(node))) || FRUITLESS_IN_ANY_TERM;
-    if (written == 0 && has_skipped(node) && is_final)
+    // A source that may still acknowledge the lost epochs may also still receive them.
+    int lost_term = std::max<int>(node.torn, term_of(node.bound));
+    if (written == 0 && under_repair(node) && from.promised > lost_term)
         node.fruitless |= 1 << source;
     return written;
 }
