@@ -195,6 +195,9 @@ static bool is_foreseeable(const struct sim *sim, const struct sim_node *node,
     for (uint32_t i = 0; i < d->count; i++)
         if (!sim_disk_is_settled(&s->disk, d->targets[i].name.file))
             return false;
+    const struct sim_file *store = sim_disk_find(&s->disk, "journal/store");
+    if (hits_snapshot(d) && store && !sim_disk_is_settled(&s->disk, store))
+        return false; /* it may release the segments that the snapshot covers */
     bool loses_later_writes = d->kind == DELETED && is_open(s, d->targets[0].name.file);
     return !sim->config.storage.damages_all || !node->up ||
            (!loses_later_writes && (!hits_snapshot(d) || sim_loss_allowed(sim, node)));
