@@ -69,13 +69,20 @@ bool application_open(struct application *application, const void *file, size_t 
            find_schema(application, file, file_bytes) && translate(&application->module, NULL);
 }
 
+bool application_open_code(struct application *application, const void *file, size_t file_bytes) {
+    *application = (struct application){0};
+    return module_open(&application->module, file, file_bytes) && find_call(application) &&
+           translate(&application->module, NULL);
+}
+
 bool application_translate(struct application *application, FILE *out) {
     if (!translate(&application->module, out))
         return false;
     fprintf(out,
             "#ifndef __TINYC__\n__attribute__((visibility(\"default\")))\n#endif\n"
             "u32 maroon_call(M *m, u32 method, u32 request, u32 response) {\n"
-            "return f%u(m, %u, method, request, response);\n}\n",
+            "u32 code;\nfrom_machine(code = f%u(m, %u, method, request, response));\n"
+            "return code;\n}\n",
             application->call, application->module.limits.room);
     return true;
 }

@@ -17,6 +17,8 @@ struct application {
 
 /* Validates the file. Close the application even on failure. */
 bool application_open(struct application *application, const void *file, size_t file_bytes);
+/* The same for a file without a schema, which can be translated but not run. */
+bool application_open_code(struct application *application, const void *file, size_t file_bytes);
 /* Translates a valid application to C, once. Returns false without memory. */
 bool application_translate(struct application *application, FILE *out);
 void application_close(struct application *application);

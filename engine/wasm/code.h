@@ -32,7 +32,8 @@ enum code_move { CODE_STAYS, CODE_LEAVES, CODE_COMES };
 
 struct code_run {
     long long fuel;
-    void (*mark)(struct code_run *run, unsigned line);
+    unsigned *lines; /* those that are marked; saved.c needs twice the space to sort them */
+    unsigned line_count;
     void (*stop)(struct code_run *run, unsigned why); /* does not return */
     void (*copy)(struct code_run *run, unsigned to, unsigned from, unsigned length_bytes);
     void (*fill)(struct code_run *run, unsigned to, unsigned value, unsigned length_bytes);
@@ -50,5 +51,6 @@ struct code_run {
 
 #define CODE_MARKS_AT 4096
 #define CODE_LINE_BYTES 256
+#define CODE_LINE_FUEL 32 /* WASM_LINE_FUEL */
 
 #endif

@@ -7,12 +7,6 @@
 #ifndef MAROON_WASM_CODE_FLOATS_H
 #define MAROON_WASM_CODE_FLOATS_H
 
-#ifdef __TINYC__
-#    define ALWAYS_INLINE static inline
-#else
-#    define ALWAYS_INLINE static inline __attribute__((always_inline))
-#endif
-
 #define sign32 0x80000000U
 #define sign64 0x8000000000000000ULL
 #define NAN32 0x7fc00000U

@@ -20,10 +20,12 @@ typedef long long s64;
 #    define rarely(condition) (condition)
 #    define ANYWHERE
 #    define COLD
+#    define ALWAYS_INLINE static inline
 #else
 #    define rarely(condition) __builtin_expect(!!(condition), 0)
 #    define ANYWHERE __attribute__((aligned(1), may_alias))
 #    define COLD __attribute__((noinline, cold, noreturn))
+#    define ALWAYS_INLINE static inline __attribute__((always_inline))
 #endif
 typedef u8 ANYWHERE at_u8;
 typedef u16 ANYWHERE at_u16;
@@ -33,21 +35,57 @@ typedef s8 ANYWHERE at_s8;
 typedef s16 ANYWHERE at_s16;
 typedef s32 ANYWHERE at_s32;
 
+/* ---- fuel ---- */
+
+/* ABI 2 charges in every basic block. In memory, each charge would wait for the previous store. gcc can
+ * reserve a register instead, which is copied to m->fuel whenever the machine runs. */
+#if defined(__x86_64__) && defined(__GNUC__) && !defined(__clang__) && !defined(__TINYC__)
+register s64 FUEL __asm__("r15");
+#    define store_fuel() (m->fuel = FUEL)
+#    define load_fuel() (FUEL = m->fuel)
+#    define from_machine(call) \
+        s64 saved = FUEL;      \
+        load_fuel();           \
+        call;                  \
+        store_fuel();          \
+        FUEL = saved
+#else
+#    define FUEL m->fuel
+#    define store_fuel() (void)0
+#    define load_fuel() (void)0
+#    define from_machine(call) call
+#endif
+#define into_machine(call) (store_fuel(), call, load_fuel())
+
+/* `spend` charges fuel, and `pay` also checks the balance. */
+#define spend(units) FUEL -= (units)
+#define pay(units)                         \
+    do                                     \
+        if (rarely((FUEL -= (units)) < 0)) \
+            goto no_fuel;                  \
+    while (0)
+
 /* ---- traps ---- */
 
 static COLD void stop_in(M *m, u32 function, u32 why) {
+    store_fuel();
     m->function = function;
     for (;;)
         m->stop(m, why);
 }
-#define stop_fuel(m) stop_in(m, FUNCTION, CODE_STOP_FUEL)
 #define stop_room(m) stop_in(m, FUNCTION, CODE_STOP_ROOM)
-#define stop_memory(m) stop_in(m, FUNCTION, CODE_STOP_MEMORY)
 #define stop_zero(m) stop_in(m, FUNCTION, CODE_STOP_ZERO)
 #define stop_overflow(m) stop_in(m, FUNCTION, CODE_STOP_OVERFLOW)
 #define stop_pointer(m) stop_in(m, FUNCTION, CODE_STOP_POINTER)
 #define stop_unreachable(m) stop_in(m, FUNCTION, CODE_STOP_UNREACHABLE)
 #define stop_saved(m) stop_in(m, FUNCTION, CODE_STOP_SAVED)
+
+/* Ends each function. The frequent checks share these calls, which keeps the code small. */
+#define traps()                           \
+no_fuel:                                  \
+    stop_in(m, FUNCTION, CODE_STOP_FUEL); \
+no_memory:                                \
+    stop_in(m, FUNCTION, CODE_STOP_MEMORY)
 
 /* Precedes every call into the machine, which may trap. */
 #define locate() (m->function = FUNCTION)
@@ -56,41 +94,34 @@ static COLD void stop_in(M *m, u32 function, u32 why) {
 
 #define MARKS ((u8 *)m + CODE_MARKS_AT)
 #define MEMORY (MARKS + MEMORY_BYTES / CODE_LINE_BYTES)
-#define beyond(at, type) rarely(MEMORY_BYTES == 0 || (at) > MEMORY_BYTES - sizeof(type))
-#define load(type, address, offset)                                    \
-    (beyond((u64)(address) + offset, type) ? stop_memory(m) : (void)0, \
-     *(const at_##type *)(MEMORY + ((u64)(address) + offset)))
-#define store(type, address, offset, value)             \
-    do {                                                \
-        at = (u64)(address) + offset;                   \
-        if (beyond(at, type))                           \
-            stop_memory(m);                             \
-        if (rarely(!MARKS[at / CODE_LINE_BYTES]))       \
-            locate(), m->mark(m, at / CODE_LINE_BYTES); \
-        *(at_##type *)(MEMORY + at) = (type)(value);    \
+#define address_of(type, address, offset)                              \
+    at = (u64)(address) + offset;                                      \
+    if (rarely(MEMORY_BYTES == 0 || at > MEMORY_BYTES - sizeof(type))) \
+    goto no_memory
+#define load(type, address, offset, value)         \
+    do {                                           \
+        address_of(type, address, offset);         \
+        value = *(const at_##type *)(MEMORY + at); \
     } while (0)
 
-/* ---- limits ---- */
+/* A call here would keep every variable that outlives a store out of half of the registers. */
+ALWAYS_INLINE void mark(M *m, u32 function, u64 at) {
+    m->function = function;
+    MARKS[at / CODE_LINE_BYTES] = 1;
+    m->lines[m->line_count++] = at / CODE_LINE_BYTES;
+}
+#define store(type, address, offset, value)          \
+    do {                                             \
+        address_of(type, address, offset);           \
+        if (rarely(!MARKS[at / CODE_LINE_BYTES])) {  \
+            mark(m, FUNCTION, at);                   \
+            pay(CODE_LINE_FUEL);                     \
+        }                                            \
+        *(at_##type *)(MEMORY + at) = (type)(value); \
+    } while (0)
 
-/* `spend` charges fuel, and `pay` also checks the balance. ABI 2 charges so often that it matters that
- * gcc -O1 turns the subtraction into a load, a subtraction and a store. */
-#if ABI == 2 && defined(__x86_64__) && defined(__GCC_ASM_FLAG_OUTPUTS__) && !defined(__TINYC__)
-#    define spend(units) __asm__("subq %1, %0" : "+m"(m->fuel) : "e"(units) : "cc")
-#    define pay(units)                                                              \
-        do {                                                                        \
-            _Bool negative;                                                         \
-            __asm__("subq %2, %0" : "+m"(m->fuel), "=@ccs"(negative) : "e"(units)); \
-            if (rarely(negative))                                                   \
-                stop_fuel(m);                                                       \
-        } while (0)
-#else
-#    define spend(units) m->fuel -= (units)
-#    define pay(units)                            \
-        do                                        \
-            if (rarely((m->fuel -= (units)) < 0)) \
-                stop_fuel(m);                     \
-        while (0)
-#endif
+/* ---- the stack ---- */
+
 #define enter(units)                       \
     do                                     \
         if (rarely((room -= (units)) < 0)) \

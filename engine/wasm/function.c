@@ -175,7 +175,8 @@ static void write_body(struct body *body, FILE *out) {
         fwrite(text.bytes, 1, text.length_bytes, out);
         if (body->waits)
             suspend_end(body, room_of(body), coming.bytes, out);
-        fputs("}\n", out);
+        fputs(body->type->result == MODULE_NOTHING ? "return;\ntraps();\n}\n" : "traps();\n}\n",
+              out);
     }
     free(text.bytes);
     free(coming.bytes);

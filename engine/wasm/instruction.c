@@ -85,14 +85,10 @@ static void write_access(struct body *body) {
         body_pop(body, access->value);
     uint32_t value = body->height;
     body_pop(body, MODULE_I32);
-    if (is_store) {
-        body_say(body, "store(%s, i%u, %uU, %c%u);\n", access->type, body->height, offset, letter,
-                 value);
-        return;
-    }
-    body_say(body, "%c%u = load(%s, i%u, %uU);\n", letter, body->height, access->type, body->height,
-             offset);
-    body_push(body, access->value);
+    body_say(body, "%s(%s, i%u, %uU, %c%u);\n", is_store ? "store" : "load", access->type,
+             body->height, offset, letter, is_store ? value : body->height);
+    if (!is_store)
+        body_push(body, access->value);
 }
 
 /* memory.size and memory.grow: it never does. */
@@ -130,8 +126,8 @@ static void write_bulk(struct body *body) {
     for (int i = 0; i < 3; i++)
         body_pop(body, MODULE_I32);
     uint32_t height = body->height;
-    body_say(body, "locate();\nm->%s(m, i%u, i%u, i%u);\n", opcode == MEMORY_COPY ? "copy" : "fill",
-             height, height + 1, height + 2);
+    body_say(body, "locate();\ninto_machine(m->%s(m, i%u, i%u, i%u));\n",
+             opcode == MEMORY_COPY ? "copy" : "fill", height, height + 1, height + 2);
 }
 
 /* ---- numbers ---- */

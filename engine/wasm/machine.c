@@ -71,10 +71,12 @@ void machine_refuel(struct code_run *run) {
     run->fuel = machine->fuel;
 }
 
-static void mark(struct code_run *run, unsigned line) {
-    struct wasm_machine *machine = run->machine;
+static_assert(CODE_LINE_FUEL == WASM_LINE_FUEL, "the generated code includes only code.h");
+
+void machine_mark_line(struct code_run *run, uint32_t line) {
+    const struct wasm_machine *machine = run->machine;
     machine->marks[line] = 1;
-    machine->lines[machine->line_count++] = line;
+    run->lines[run->line_count++] = line;
     machine_pay(run, WASM_LINE_FUEL);
 }
 
@@ -86,7 +88,7 @@ void *machine_mark(struct code_run *run, uint32_t at, uint32_t length_bytes) {
     uint32_t last = (at + length_bytes - 1) / CODE_LINE_BYTES;
     for (uint32_t line = at / CODE_LINE_BYTES; line <= last; line++)
         if (!machine->marks[line])
-            mark(run, line);
+            machine_mark_line(run, line);
     return machine->memory + at;
 }
 
@@ -120,8 +122,8 @@ typedef uint8_t piece __attribute__((vector_size(32), aligned(1)));
 /* Each call does it a few times, and a call of memcpy takes longer than the copy. */
 static inline __attribute__((always_inline)) void put_back(struct wasm_machine *machine) {
     uint8_t *const memory = machine->memory, *const marks = machine->marks;
-    for (const uint32_t *next = machine->lines, *end = next + machine->line_count; next < end;
-         next++) {
+    for (const uint32_t *next = machine->run->lines, *end = next + machine->run->line_count;
+         next < end; next++) {
         uint32_t line = *next, at = line * CODE_LINE_BYTES;
         uint8_t *to = memory + at;
         const uint8_t *from = machine->image + at;
@@ -139,7 +141,7 @@ static inline __attribute__((always_inline)) void put_back(struct wasm_machine *
             memset(to + CODE_LINE_BYTES, 0, SPARE_BYTES);
         }
     }
-    machine->line_count = 0;
+    machine->run->line_count = 0;
 }
 
 __attribute__((noinline)) static void put_back_any(struct wasm_machine *machine) {
@@ -192,7 +194,7 @@ static inline void *begin_request(struct wasm_machine *machine, uint32_t length_
     for (uint32_t line = at / CODE_LINE_BYTES; line <= (at + length_bytes - 1) / CODE_LINE_BYTES;
          line++) {
         machine->marks[line] = 1;
-        machine->lines[machine->line_count++] = line;
+        machine->run->lines[machine->run->line_count++] = line;
         machine_pay(machine->run, WASM_LINE_FUEL);
     }
     return machine->memory + at;
@@ -290,7 +292,6 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     machine->memory_bytes = module->pages * WASM_PAGE_BYTES;
     uint32_t line_count = machine->memory_bytes / CODE_LINE_BYTES;
     machine->run_bytes = CODE_MARKS_AT + line_count + machine->memory_bytes + READ_BYTES;
-    machine->lines = calloc(2 * line_count + 1, sizeof *machine->lines);
     machine->globals = calloc(module->global_count + 1, sizeof *machine->globals);
     machine->words = calloc(SAVED_WORDS(module->limits.room), sizeof *machine->words);
     machine->saved = calloc(1, module->limits.saved_bytes + SAVED_SPARE_BYTES);
@@ -298,9 +299,8 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     void *memory = mmap(NULL, machine->run_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     machine->run = memory != MAP_FAILED ? memory : NULL;
-    if (machine->run == NULL || machine->lines == NULL || machine->globals == NULL ||
-        machine->words == NULL || machine->saved == NULL || machine->spans == NULL ||
-        !make_image(machine, module))
+    if (machine->run == NULL || machine->globals == NULL || machine->words == NULL ||
+        machine->saved == NULL || machine->spans == NULL || !make_image(machine, module))
         return false;
     machine->limits = module->limits;
     machine->fuel = module->limits.fuel;
@@ -313,7 +313,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     for (uint32_t i = 0; i < module->data_count; i++) /* the gaps stay untouched pages */
         memcpy(machine->memory + module->data[i].at, module->data[i].bytes,
                module->data[i].length_bytes);
-    *machine->run = (struct code_run){.mark = mark,
+    *machine->run = (struct code_run){.lines = calloc(2 * line_count + 1, sizeof(unsigned)),
                                       .stop = machine_stop,
                                       .copy = copy,
                                       .fill = fill,
@@ -323,7 +323,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
                                       .machine = machine};
     *machine->spans = machine_span_memory(machine->run);
     stack_route_callbacks(machine->run);
-    return true;
+    return machine->run->lines != NULL;
 }
 
 static bool make_methods(struct wasm_machine *machine, const struct schema *schema) {
@@ -510,13 +510,14 @@ void wasm_close(struct wasm_machine *machine) {
     stack_close(&machine->optimized.stack);
     if (machine->code.object != NULL)
         dlclose(machine->code.object);
-    if (machine->run != NULL)
+    if (machine->run != NULL) {
+        free(machine->run->lines);
         munmap(machine->run, machine->run_bytes);
+    }
     if (machine->schema != NULL)
         schema_close(machine->schema);
     stack_close(&machine->stack);
     trap_names_close(machine->names);
-    free(machine->lines);
     free(machine->image);
     free(machine->globals);
     free(machine->tables);

@@ -31,8 +31,6 @@ struct wasm_machine {
     size_t run_bytes;
     uint8_t *marks, *memory;
     uint32_t memory_bytes;
-    uint32_t *lines; /* the dirty lines; saved.c needs twice the space to sort them */
-    uint32_t line_count;
     uint8_t *image;                          /* the initial contents of memory; the rest is zero */
     uint32_t image_bytes, image_zeros_bytes; /* its leading zeros are the stack */
     uint64_t *globals;
@@ -84,6 +82,9 @@ static inline const void *machine_read(struct code_run *run, uint32_t at, uint32
         machine_stop(run, CODE_STOP_MEMORY);
     return machine->memory + at;
 }
+
+/* Marks a clean line as dirty, as a store of the generated code does. */
+void machine_mark_line(struct code_run *run, uint32_t line);
 
 /* Marks the range's lines as dirty. */
 void *machine_mark(struct code_run *run, uint32_t at, uint32_t length_bytes);

@@ -174,12 +174,12 @@ __attribute__((noinline)) static void radix_sort(uint32_t *lines, uint32_t count
 
 /* Mostly there are few, and almost in order. */
 static void sort_lines(struct wasm_machine *machine) {
-    uint32_t *lines = machine->lines;
-    if (machine->line_count > 64) {
-        radix_sort(lines, machine->line_count);
+    uint32_t *lines = machine->run->lines;
+    if (machine->run->line_count > 64) {
+        radix_sort(lines, machine->run->line_count);
         return;
     }
-    for (uint32_t i = 1; i < machine->line_count; i++) {
+    for (uint32_t i = 1; i < machine->run->line_count; i++) {
         uint32_t line = lines[i], at = i;
         for (; at > 0 && lines[at - 1] > line; at--)
             lines[at] = lines[at - 1];
@@ -219,11 +219,11 @@ static void put_memory(struct wasm_machine *machine, struct writer *w) {
         known ? (uint32_t)machine->run->globals[machine->stack_pointer] / WORD_BYTES : 0;
     uint32_t words = machine->memory_bytes / WORD_BYTES, next = 0;
     uint32_t image_words = (machine->image_bytes + WORD_BYTES - 1) / WORD_BYTES;
-    const uint32_t *lines = machine->lines;
+    const uint32_t *lines = machine->run->lines;
     sort_lines(machine);
-    for (uint32_t i = 0; i < machine->line_count; i++) {
+    for (uint32_t i = 0; i < machine->run->line_count; i++) {
         uint32_t first = larger(lines[i] * LINE_WORDS, free_words);
-        while (i + 1 < machine->line_count && lines[i + 1] == lines[i] + 1)
+        while (i + 1 < machine->run->line_count && lines[i + 1] == lines[i] + 1)
             i++;
         uint32_t end = smaller((lines[i] + 1) * LINE_WORDS + 1, words);
         if (first >= end)
@@ -341,7 +341,7 @@ const unsigned long long *saved_take(struct code_run *run, uint32_t count) {
 }
 
 void saved_begin(struct wasm_machine *machine, const void *saved, uint32_t saved_bytes) {
-    assert(machine->line_count == 0); /* the saved memory is a difference from the image */
+    assert(machine->run->line_count == 0); /* the saved memory is a difference from the image */
     machine->run->move = CODE_COMES;
     if (saved_bytes > machine->limits.saved_bytes)
         damaged(machine);
@@ -359,7 +359,7 @@ static uint64_t take_line(const struct wasm_machine *machine, uint64_t place) {
         damaged(machine);
     uint32_t line = (uint32_t)place / LINE_WORDS;
     if (!machine->marks[line])
-        machine->run->mark(machine->run, line);
+        machine_mark_line(machine->run, line);
     return (uint64_t)(line + 1) * LINE_WORDS;
 }
 

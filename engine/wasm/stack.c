@@ -76,7 +76,6 @@ STACK_UNSANITIZED static uint64_t forward(any_function function, struct code_run
         STACK_UNSANITIZED static uint64_t thunk_##name(struct code_run *run, WORDS) { \
             return forward((any_function)(function), run, a, b, c, d, e, f, g, h);    \
         }
-THUNK(mark, direct.mark)
 THUNK(stop, direct.stop)
 THUNK(copy, direct.copy)
 THUNK(fill, direct.fill)
@@ -95,7 +94,6 @@ static const any_function IMPORT_THUNKS[IMPORT_COUNT] = {
         (direct.name = run->name, run->name = (__typeof__(run->name))(any_function)thunk_##name)
 
 void stack_route_callbacks(struct code_run *run) {
-    ROUTE(mark);
     ROUTE(stop);
     ROUTE(copy);
     ROUTE(fill);

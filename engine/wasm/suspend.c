@@ -28,7 +28,7 @@ void suspend_behind_call(struct body *body, uint32_t pointer) {
     uint32_t count = body->height + (pointer != NOWHERE);
     fprintf(body->coming, "case %u: ", body->calls);
     if (count > 0)
-        fprintf(body->coming, "kept = m->take(m, %u); ", count);
+        fprintf(body->coming, "into_machine(kept = m->take(m, %u)); ", count);
     for (uint32_t i = 0; i < body->height; i++)
         fprintf(body->coming, "%c%u = kept[%u]; ", body_letter(body->stack[i]), i, i);
     if (pointer != NOWHERE)
@@ -47,7 +47,7 @@ void suspend_end(const struct body *body, uint32_t room, const char *coming, FIL
     for (uint32_t i = body->variable_count; i > 0; i--)
         fprintf(out, "*--m->kept = v%u;\n", i - 1);
     fprintf(out, "*--m->kept = place;\n*--m->kept = %u;\n%s", body->place, nothing);
-    fprintf(out, "come:\nenter(%u);\nlocate();\nkept = m->take(m, %u);\n", room,
+    fprintf(out, "come:\nenter(%u);\nlocate();\ninto_machine(kept = m->take(m, %u));\n", room,
             2 + body->variable_count);
     fprintf(out, "if (kept[0] != %u) stop_saved(m);\nplace = kept[1];\n", body->place);
     for (uint32_t i = 0; i < body->variable_count; i++)

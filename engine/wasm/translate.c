@@ -12,12 +12,13 @@ static void write_import(const struct module *module, uint32_t place, FILE *out)
     const struct module_function *function = &module->functions[place];
     const struct module_type *type = &module->types[function->type];
     function_head(module, place, out);
-    fprintf(out, " { %s((", type->result != MODULE_NOTHING ? "return " : "");
+    const bool returns = type->result != MODULE_NOTHING;
+    fprintf(out, " { u64 result; into_machine(%s((", returns ? "result = " : "");
     function_pointer(type, out);
     fprintf(out, ")m->imports[%u])(m, room", function->import);
     for (uint32_t i = 0; i < type->parameter_count; i++)
         fprintf(out, ", v%u", i);
-    fputs("); }\n", out);
+    fputs(returns ? ")); return result; }\n" : ")); }\n", out);
 }
 
 static void write_table(const struct module *module, FILE *out) {

@@ -184,7 +184,7 @@ static void compilers_agree(void **state) {
             node_row = (struct tricks_row){0};
             assert_int_equal(call(machine, CASES[k].trick, CASES[k].value, CASES[k].at), answer);
             assert_int_equal(machine->run->fuel, usual->run->fuel);
-            assert_int_equal(machine->line_count, usual->line_count);
+            assert_int_equal(machine->run->line_count, usual->run->line_count);
         }
         wasm_close(machine);
     }
