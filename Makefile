@@ -61,9 +61,10 @@ build-test: deps-test $(BUILD)/build.ninja
 	@ninja -C $(BUILD) --quiet
 
 .PHONY: typescript
-typescript: ## installs Node.js and builds the engine for applications in TypeScript
+typescript: deps $(BUILD)/build.ninja ## installs Node.js, and builds the TypeScript engine and its machine code
 	@sh deploy/install-deps.sh typescript
-	@sh sdk/typescript/build.sh $(BUILD)/typescript
+	@ninja -C $(BUILD) --quiet wasm-precompile
+	@sh sdk/typescript/build.sh $(BUILD)/typescript $(BUILD)/wasm-precompile
 
 demo: build ## a checkout that survives kill -9 of its node, on this machine; Ctrl-C stops it
 	@exec bash deploy/demo.sh
@@ -122,9 +123,8 @@ test-long: deps-long ## all other tests that CI runs: sanitizers, fuzzers, SDKs,
 test-fresh: ## `make test` in a clean Debian root with git and make only (root, network); FRESH=--user: as a user with sudo; SUITE=trixie
 	@bash tests/deploy/fresh_root.sh $(FRESH) test $(if $(SUITES),SUITES=$(SUITES))
 
-package: ## builds Debian packages into PACKAGE_DIR; TYPESCRIPT=yes: also maroon-typescript
+package: ## builds Debian packages into PACKAGE_DIR; TYPESCRIPT=no: without the TypeScript engine
 	@sh deploy/install-deps.sh package
-	@[ "$(TYPESCRIPT)" != yes ] || sh deploy/install-deps.sh typescript
 	@bash deploy/package.sh build $(PACKAGE_DIR)
 
 test-package: ## builds the packages, and installs and tests them in a clean root (root, network); PACKAGES=DIR: tests those
@@ -155,6 +155,7 @@ soak: build-test deps-long ## runs the slowest tests, and the scenarios at full 
 trained: deps-test ## builds with profile-guided optimization, as for the packages, into build-trained
 	@while echo "building $(TRAINED) with profile-guided optimization, which takes several minutes"; do sleep 20 >/dev/null 2>&1; done & \
 	  trap "kill $$! 2>/dev/null" EXIT INT TERM; python3 perf/train.py $(TRAINED)
+	@ln -sfn $(abspath $(BUILD))/typescript $(TRAINED)/typescript
 
 bench: trained ## benchmarks an optimized build, starting with the user path; PROFILES=user for only that; writes perf/out/
 	@env -u NODE -u GATEWAY -u CTL BUILD=$(TRAINED) sh perf/run.sh

@@ -98,6 +98,7 @@ maroon_gateway = executable('maroon-gateway', gateway_server_sources, kwargs: pr
                  wslay_dep, md_dep, sodium_dep, nghttp2_dep, gnutls_dep, zlib_dep, cjose_dep], link_args: export_api)
 maroonctl_exe = executable('maroonctl', ctl_sources, gateway_outside_rest_sources, kwargs: program,
   dependencies: [common_dep, controlplane_dep, config_dep, version_dep, journal_dep, restore_dep, sql_dep, capture_dep, transcode_dep, tasks_proto_dep, sodium_dep, csv_dep, security_dep], link_args: export_api)
+executable('wasm-precompile', 'engine/wasm/precompile.c', dependencies: [wasm_dep, runtime_dep])
 maroon_reader = executable('maroon-reader', reader_sources, kwargs: program, dependencies: reader_deps,
   link_args: export_api)
 run_command('sh', files('deploy/build-links.sh'), meson.project_build_root(), check: true)

@@ -3,6 +3,7 @@
 #   install-deps.sh run    to build and run a node and a gateway
 #   install-deps.sh develop  the same, and the compiler for applications
 #   install-deps.sh test   the same, and what the tests need (default)
+#   install-deps.sh engine  the same as run, and what builds the TypeScript engine
 #   install-deps.sh typescript  what builds the TypeScript engine, and Node.js
 #   install-deps.sh rust   the distribution's Rust toolchain, with the WebAssembly target (see rust.sh)
 #   install-deps.sh browser  Chromium, for one of the long tests
@@ -35,7 +36,7 @@ fi
 node_packages=
 command -v node >/dev/null && command -v npm >/dev/null || node_packages="nodejs npm"
 test_packages="$test_packages $node_packages"
-typescript_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 xz-utils util-linux ca-certificates $node_packages"
+engine_packages="$develop_packages wasi-libc libclang-rt-dev-wasm32 xz-utils util-linux ca-certificates"
 rust_packages="cargo rustc libstd-rust-dev-wasm32 rust-clippy rustfmt lld gcc libc6-dev protobuf-compiler libprotobuf-dev"
 compose_packages="docker.io docker-compose debootstrap iptables python3 curl jq iproute2 nftables util-linux procps"
 kubernetes_packages="containerd runc containernetworking-plugins podman debootstrap etcd-server etcd-client
@@ -43,7 +44,7 @@ kubernetes_packages="containerd runc containernetworking-plugins podman debootst
 
 peer_packages="redis-server postgresql"
 
-package_packages="$develop_packages libpq-dev build-essential debhelper dpkg-dev fakeroot lintian debootstrap util-linux iproute2 procps"
+package_packages="$engine_packages libpq-dev build-essential debhelper dpkg-dev fakeroot lintian debootstrap util-linux iproute2 procps"
 
 case "${1:-test}" in
 run) packages=$run_packages ;;
@@ -51,7 +52,8 @@ develop) packages="$run_packages $develop_packages" ;;
 package) packages="$run_packages $package_packages" ;;
 test) packages="$run_packages $test_packages $rust_packages" ;;
 rust) packages=$rust_packages ;;
-typescript) packages=$typescript_packages ;;
+engine) packages="$run_packages $engine_packages" ;;
+typescript) packages="$engine_packages $node_packages" ;;
 browser) packages=chromium ;;
 servers) packages="postgresql pgbouncer prometheus" ;;
 peers) packages=$peer_packages ;;
@@ -63,7 +65,7 @@ compose)
         ! docker compose version >/dev/null 2>&1 || packages=$(echo $packages | sed 's/docker-compose//')
     fi
     ;;
-*) echo "usage: $0 run|develop|test|rust|typescript|browser|servers|package|compose|kubernetes|peers" >&2; exit 2 ;;
+*) echo "usage: $0 run|develop|test|rust|engine|typescript|browser|servers|package|compose|kubernetes|peers" >&2; exit 2 ;;
 esac
 [ "${1:-test}" = test ] && [ ! -e "$kernel/complete" ] || kernel_package=
 

@@ -7,8 +7,7 @@
 #                              starts them with shared-cores.conf; purges them.
 #                              Root, and a Debian archive that can be reached. Leaves no file, mount or process behind.
 #                              It also follows the tutorials for TypeScript and Rust, each after installing only its package.
-# TYPESCRIPT=yes builds maroon-typescript, and fails if that is impossible; TYPESCRIPT=no leaves it out. By default, `test` builds it,
-# and `build` does if the engine's compiler and sources are available.
+# TYPESCRIPT=no leaves out maroon-typescript and the engine's machine code, so nodes compile the engine themselves.
 # TRAIN=no skips profile-guided optimization. The programs are then slower, but a repeated build comes from ccache, if it is installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -44,19 +43,6 @@ trap 'exit 143' TERM HUP
 
 fail() { echo "package: $1" >&2; exit 1; }
 
-wants_typescript() {
-    case ${TYPESCRIPT:-auto} in
-    no) return 1 ;;
-    yes) ;;
-    auto) dpkg-query -W -f='${db:Status-Status}\n' wasi-libc libclang-rt-dev-wasm32 2>/dev/null | grep -cx installed | grep -qx 2 || return 1 ;;
-    *) fail "TYPESCRIPT is $TYPESCRIPT; use yes, no or auto" ;;
-    esac
-    # A failure shows now, and not after the long build. debian/rules finds the compiled QuickJS in the cache.
-    sh sdk/typescript/build.sh "$work/engine" && return
-    [ "${TYPESCRIPT:-auto}" = auto ] || fail "the TypeScript engine does not build"
-    return 1
-}
-
 # Builds in a copy: dpkg-buildpackage writes beside and into its tree.
 build() {
     mkdir "$work/maroon"
@@ -67,11 +53,15 @@ build() {
     fi
     sh lib/config/commit.sh >"$work/maroon/.commit"
     profile=
-    if wants_typescript; then
+    case ${TYPESCRIPT:-yes} in
+    no) ;;
+    yes | auto)
+        # A failure shows now, and not after the long build. debian/rules finds the compiled QuickJS in the cache.
+        sh sdk/typescript/build.sh "$work/engine" || fail "the TypeScript engine does not build; TYPESCRIPT=no leaves it out"
         profile=--build-profiles=pkg.maroon.typescript
-    else
-        echo "package: maroon-typescript is left out; \`make package TYPESCRIPT=yes\` builds it"
-    fi
+        ;;
+    *) fail "TYPESCRIPT is $TYPESCRIPT; use yes or no" ;;
+    esac
     if [ "${TRAIN:-yes}" = no ]; then
         export DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS:-} notrain" CCACHE_BASEDIR=$work CCACHE_NOHASHDIR=1
     fi
@@ -198,6 +188,7 @@ develop_in() { # language
     clean_root_enter useradd -m ann
     [ "$1" != typescript ] || fill_npm_cache "$1.md"
     with_reader python3 tests/cluster follow_tutorial "$1.md" || fail "the packages do not behave as docs/tutorial/$1.md says"
+    [ "$1" != typescript ] || [ -z "$(find "$root/home/ann" -name '*-tcc.so' -size +1M)" ] || fail "the shipped engine is not used"
     clean_root_enter userdel -r ann 2>/dev/null
 }
 
@@ -348,7 +339,7 @@ test)
     if [ -n "${2:-}" ]; then
         cp "$2"/*.deb "$work/"
     else
-        TYPESCRIPT=${TYPESCRIPT:-yes} build
+        build
     fi
     # The project has no mail address.
     lintian --allow-root --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog --fail-on error,warning "$work"/*.deb || fail "lintian complains"

@@ -7,10 +7,13 @@ ARG BASE_IMAGE=debian:bookworm-slim
 FROM ${BASE_IMAGE} AS build
 ENV DEBIAN_FRONTEND=noninteractive
 COPY tree/deploy/install-deps.sh /tree/deploy/
-RUN apt-get update -q && sh /tree/deploy/install-deps.sh run && rm -rf /var/lib/apt/lists/*
+RUN apt-get update -q && sh /tree/deploy/install-deps.sh engine
 COPY tree /tree
 RUN meson setup --prefix=/usr /build /tree && ninja -C /build maroon-node maroon-gateway maroon-reader maroonctl \
     && install -D -s -t /out/usr/bin /build/maroon-node /build/maroon-gateway /build/maroon-reader /build/maroonctl
+# The machine code of the TypeScript engine. Fetching QuickJS needs apt's package lists.
+RUN ninja -C /build wasm-precompile && sh /tree/sdk/typescript/build.sh /build/typescript /build/wasm-precompile \
+    && install -D -m 644 -t /out/usr/lib/maroon /build/typescript/*.so
 # The packages of their shared libraries, and of the drivers that DPDK loads when it starts.
 RUN for library in $(ldd /out/usr/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u); do \
         dpkg -S "$library" "/usr$library" 2>/dev/null; done | cut -d: -f1 | sort -u >/out/packages \
@@ -27,7 +30,7 @@ RUN apt-get update -q && DEBIAN_FRONTEND=noninteractive apt-get install -y -q cu
     && rm -rf /var/lib/apt/lists/* /tmp/packages \
     && useradd --system --uid 990 --home-dir /var/lib/maroon --shell /usr/sbin/nologin maroon \
     && install -d -o maroon -g maroon -m 0700 /var/lib/maroon /run/maroon
-COPY --from=build /out/usr/bin /usr/bin
+COPY --from=build /out/usr /usr
 RUN apt-get update -q && apt-get install -y -q libcap2-bin \
     && install -D -t /usr/lib/maroon/packet /usr/bin/maroon-node /usr/bin/maroon-gateway \
     && setcap cap_net_raw,cap_net_admin=ep /usr/lib/maroon/packet/maroon-node \

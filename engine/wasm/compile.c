@@ -4,6 +4,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -27,6 +28,8 @@
 #define KEPT_S 86400   /* what nobody uses: a node that starts again may execute old epochs */
 
 #define FAILURE_KEPT_S (90 * KEPT_S)
+
+#define SHIPPED_DIRECTORY "/usr/lib/maroon"
 
 /* Part of every key. Change it with the trailer or the way that frames.c computes its bound. */
 static const char CACHE_FORMAT[] = "maroon machine code 3";
@@ -140,6 +143,26 @@ static bool is_whole(struct job *job) {
     munmap(bytes, file_bytes);
     job->frames_bytes = trailer.frames_bytes;
     return memcmp(&sum, &trailer.sum, sizeof sum) == 0;
+}
+
+/* Looks for the object in the cache, and then in the read-only directories with shipped code: beside
+ * the program in a build directory, and where packages put it. Leaves its path in job->object. */
+static bool find_object(struct job *job) {
+    char cached[PATH_BYTES], program[PATH_BYTES] = "";
+    if (is_whole(job))
+        return true;
+    memcpy(cached, job->object, PATH_BYTES);
+    const char *name = strrchr(cached, '/') + 1;
+    if (readlink("/proc/self/exe", program, sizeof program - 1) > 0) {
+        snprintf(job->object, PATH_BYTES, "%.800s/typescript/%.160s", dirname(program), name);
+        if (is_whole(job))
+            return true;
+    }
+    snprintf(job->object, PATH_BYTES, SHIPPED_DIRECTORY "/%.160s", name);
+    if (is_whole(job))
+        return true;
+    memcpy(job->object, cached, PATH_BYTES);
+    return false;
 }
 
 static bool append_trailer(const struct job *job, int fd) {
@@ -335,7 +358,7 @@ static void *load_object(struct job *job) {
 
 /* The chosen compiler's object, from the cache or compiled now, with job->frames_bytes. */
 static void *load(struct job *job) {
-    if (!is_whole(job) && !(is_installed(job->compiler->arguments[0]) && make(job)))
+    if (!find_object(job) && !(is_installed(job->compiler->arguments[0]) && make(job)))
         return NULL;
     return load_object(job);
 }
@@ -446,7 +469,7 @@ void *compile_find_optimized(const struct compile_source *source, const char *di
     void *object = NULL;
     for (const struct compiler *next = OPTIMIZING_COMPILERS; next->name && !object; next++) {
         choose(&job, next);
-        object = is_whole(&job) ? load_object(&job) : NULL;
+        object = find_object(&job) ? load_object(&job) : NULL;
     }
     *ret_frames_bytes = job.frames_bytes;
     return object;

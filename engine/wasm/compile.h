@@ -46,7 +46,7 @@ struct compile_source compile_source_of(const struct module *module, const char 
 void *compile(const struct compile_source *source, const struct compiler *compilers,
               const char *directory, size_t *ret_frames_bytes, char ret_error[WASM_ERROR_BYTES]);
 
-/* Like compile, but only loads optimized code that is already in the cache. NULL: there is none. */
+/* Like compile, but only loads optimized code that is cached or shipped. NULL: there is none. */
 void *compile_find_optimized(const struct compile_source *source, const char *directory,
                              size_t *ret_frames_bytes);
 

@@ -1,14 +1,15 @@
 #!/bin/sh
 # Builds the TypeScript engine and copies the build tool next to it.
-#   build.sh OUT_DIR
-#   build.sh --flags    prints the compiler flags for the linter, one per line
+#   build.sh OUT_DIR [WASM_PRECOMPILE]  with that program, also adds the engine's machine code
+#   build.sh --flags                    prints the compiler flags for the linter, one per line
 # QuickJS is compiled once for each combination of its version, the compiler and the flags, into the
 # cache that all checkouts share. Later runs compile only engine/, or nothing if OUT_DIR is up to date.
 # shellcheck disable=SC2086,SC2089,SC2090 # lists of flags are split into words, and their quotes are for C
 set -eu
 
 here=$(cd "$(dirname "$0")" && pwd)
-out=${1:?usage: build.sh OUT_DIR}
+out=${1:?usage: build.sh OUT_DIR [WASM_PRECOMPILE]}
+precompile=${2:-}
 cache=${MAROON_CACHE:-${XDG_CACHE_HOME:-${HOME:-/root}/.cache}/maroon}/quickjs
 clang=${WASM_CC:-clang}
 mkdir -p "$cache/include"
@@ -56,17 +57,22 @@ for file in "$here"/builder/*.mjs; do install_file "$file" "$(basename "$file")"
 install_file "$source/LICENSE" LICENSE.quickjs
 
 stamp=$({ echo "$objects"; cat "$0" "$here"/engine/* "$here"/../../include/maroon/caller.h "$here"/../../include/maroon/module.h; } | digest)
-[ -f "$out/engine.wasm" ] && [ "$(cat "$out/engine.stamp" 2>/dev/null)" = "$stamp" ] && exit 0
+if [ ! -f "$out/engine.wasm" ] || [ "$(cat "$out/engine.stamp" 2>/dev/null)" != "$stamp" ]; then
+    set --
+    for file in "$here"/engine/*.c; do
+        case $file in */interpreter.c | */arena.c) ;; *) set -- "$@" "$file" ;; esac
+    done
+    # arena.c comes last, so that the JavaScript heap lies above all other data and an image ends with it.
+    "$clang" $flags -std=gnu11 -Wall -Wextra -Werror -isystem "$source" -I"$here/../../include" -nostdlib \
+        "$@" "$objects"/*.o \
+        -lc "$("$clang" $target -print-libgcc-file-name)" "$here/engine/arena.c" \
+        -Wl,--no-entry,--stack-first,-z,stack-size=1048576,--initial-memory=67108864,--max-memory=67108864 \
+        -Wl,--export=__heap_base,--export=__stack_pointer,--strip-all -o "$out/engine.wasm.$$"
+    mv "$out/engine.wasm.$$" "$out/engine.wasm"
+    echo "$stamp" >"$out/engine.stamp"
+fi
 
-set --
-for file in "$here"/engine/*.c; do
-    case $file in */interpreter.c | */arena.c) ;; *) set -- "$@" "$file" ;; esac
-done
-# arena.c comes last, so that the JavaScript heap lies above all other data and an image ends with it.
-"$clang" $flags -std=gnu11 -Wall -Wextra -Werror -isystem "$source" -I"$here/../../include" -nostdlib \
-    "$@" "$objects"/*.o \
-    -lc "$("$clang" $target -print-libgcc-file-name)" "$here/engine/arena.c" \
-    -Wl,--no-entry,--stack-first,-z,stack-size=1048576,--initial-memory=67108864,--max-memory=67108864 \
-    -Wl,--export=__heap_base,--export=__stack_pointer,--strip-all -o "$out/engine.wasm.$$"
-mv "$out/engine.wasm.$$" "$out/engine.wasm"
-echo "$stamp" >"$out/engine.stamp"
+[ -n "$precompile" ] || exit 0
+object=$(flock "$cache/code.lock" "$precompile" "$out/engine.wasm" "$cache/code")
+install_file "$object" "${object##*/}"
+find "$out/" -name '*.so' ! -name "${object##*/}" -delete

@@ -2,7 +2,8 @@
 killed. Meanwhile the shop's three versions are deployed over one another: its rows stay, and each waiting checkout finishes in the
 language that began it.
 
-gcc and clang need minutes for the TypeScript engine, so all nodes use tcc for it unless --all-compilers is given."""
+The first node runs the shipped code of the TypeScript engine. clang needs minutes for it, so the second uses tcc unless
+--all-compilers is given."""
 import argparse
 import json
 import os
@@ -17,7 +18,7 @@ from lib.process import wait_until
 from lib.shop import CENTS, SHOP, check_out, orders, start_with_payments, state, wait_ended
 
 parser = argparse.ArgumentParser(description=__doc__)
-parser.add_argument("--all-compilers", action="store_true", help="compile the TypeScript engine with gcc and clang too")
+parser.add_argument("--all-compilers", action="store_true", help="compile the TypeScript engine with clang too")
 parser.add_argument("--rounds", type=int, default=1, help="how often each version of the shop becomes active")
 OPTIONS = parser.parse_args()
 
@@ -41,12 +42,11 @@ def build(cluster, language, command, name):
 
 
 def choose_compilers(cluster, engine_module):
-    if OPTIONS.all_compilers:  # one at a time, because a deployment would not wait for all three on a small machine
-        for index, compiler in enumerate(COMPILERS):
-            cache = cluster.workdir / f"cache{index}"
-            subprocess.run([c.absolute(c.CTL), "app", "sandbox", engine_module], stdin=subprocess.DEVNULL, check=True,
-                           env={**os.environ, "MAROON_COMPILERS": compiler, "XDG_CACHE_HOME": str(cache)})
-            shutil.copytree(cache / "maroon/code", cluster.workdir / f"n{index}.data/code")
+    if OPTIONS.all_compilers:  # in advance, because a deployment would not wait that long
+        cache = cluster.workdir / "cache"
+        subprocess.run([c.absolute(c.CTL), "app", "sandbox", engine_module], stdin=subprocess.DEVNULL, check=True,
+                       env={**os.environ, "MAROON_COMPILERS": "clang", "XDG_CACHE_HOME": str(cache)})
+        shutil.copytree(cache / "maroon/code", cluster.workdir / "n1.data/code")
         cluster.compilers = dict(enumerate(COMPILERS))
         return
     wrappers = cluster.workdir / "bin"
@@ -64,7 +64,7 @@ def check_compilers(cluster):
         used = [path.stem.split("-", 1)[1] for path in (cluster.workdir / f"n{index}.data/code").glob("*.so")]
         others = [name for name in used if name != compiler]
         assert used.count(compiler) >= 4, (compiler, used)
-        assert others == ([] if OPTIONS.all_compilers or compiler == "tcc" else ["tcc"]), (compiler, used)
+        assert others == ([] if OPTIONS.all_compilers or compiler != "clang" else ["tcc"]), (compiler, used)
 
 
 class Client(threading.Thread):

@@ -26,4 +26,3 @@ def download(build):
 def prepare(build, directory):
     """Lets projects below `directory` find their packages."""
     (pathlib.Path(directory) / "node_modules").symlink_to(download(build))
-    os.environ["MAROON_COMPILERS"] = "tcc"  # gcc needs minutes for the engine

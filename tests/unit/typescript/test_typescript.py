@@ -109,6 +109,14 @@ class Project(Case):
         for section in (shop.keys() | engine.keys()) - {custom, data, data_count}:
             self.assertTrue(shop[section] == engine[section], f"section {section} differs")
 
+    def test_engine_needs_no_compiler(self):
+        project = self.create("counter")
+        self.check(project, CTL, "app", "build")
+        nothing = tempfile.mkdtemp(dir=WORK.name)
+        done = subprocess.run([CTL, "app", "sandbox", project / "counter.wasm"], env={"PATH": nothing, "XDG_CACHE_HOME": nothing},
+                              input='{"op":"call","method":0,"request":""}\n', text=True, capture_output=True)
+        self.assertIn('"response":', done.stdout, done)
+
     def test_template_has_the_tested_packages(self):
         template, tested = (json.loads(path.read_text())["devDependencies"]
                             for path in (typescript.ROOT / "examples/typescript/counter/package.json", HERE / "npm/package.json"))
