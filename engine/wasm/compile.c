@@ -46,7 +46,8 @@ static const char CACHE_FORMAT[] = "maroon machine code 3";
 #define SAME                                                                                      \
     "-fwrapv", "-fno-strict-aliasing", "-ffreestanding", "-fno-stack-protector", "-fstack-usage", \
         "-ffp-contract=off", "-w", "-fPIC", "-shared", "-nostdlib", "-x", "c"
-static const char *const GCC[] = {"gcc", "-O1", SAME, NULL};
+/* Collecting garbage early lowers the peak for the TypeScript engine from 1,200 to 860 MiB. */
+static const char *const GCC[] = {"gcc", "-O1", "--param=ggc-min-expand=30", SAME, NULL};
 static const char *const CLANG[] = {"clang", "-O1", SAME, NULL};
 static const char *const TCC[] = {"tcc", "-w", "-shared", "-nostdlib", NULL};
 static const char *const GCC_PLAIN[] = {"gcc", "-O0", SAME, NULL};
