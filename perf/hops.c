@@ -53,10 +53,13 @@ json_t *perf_hops_table(const struct perf_hops *hops) {
     for (uint32_t i = 1; i < STAGE_MARK_COUNT; i++) {
         const struct perf_histogram *h = &hops->hops[i];
         if (h->count)
-            json_array_append_new(table, json_pack("{ss sI sI sf}", "hop", names[i], "p50_ns",
-                                                   (json_int_t)perf_histogram_at(h, 0.5), "p99_ns",
-                                                   (json_int_t)perf_histogram_at(h, 0.99),
-                                                   "mean_ns", (double)h->sum / (double)h->count));
+            json_array_append_new(table,
+                                  json_pack("{ss sI sI sI sI sf}", "hop", names[i], "count",
+                                            (json_int_t)h->count, "p50_ns",
+                                            (json_int_t)perf_histogram_at(h, 0.5), "p99_ns",
+                                            (json_int_t)perf_histogram_at(h, 0.99), "p999_ns",
+                                            (json_int_t)perf_histogram_at(h, 0.999), "mean_ns",
+                                            (double)h->sum / (double)h->count));
     }
     return table;
 }

@@ -24,7 +24,7 @@ void perf_hops_submit(struct perf_hops *hops, uint32_t ticket);
 /* Its result is here: counts its hops if it is the one watched, and watches the next. */
 void perf_hops_result(struct perf_hops *hops, uint32_t ticket, uint64_t id);
 
-/* [{"hop", "p50_ns", "p99_ns", "mean_ns"} ...]; empty without marks. */
+/* [{"hop", "count", "p50_ns", "p99_ns", "p999_ns", "mean_ns"} ...]; empty without marks. */
 json_t *perf_hops_table(const struct perf_hops *hops);
 
 #endif

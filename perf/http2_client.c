@@ -94,12 +94,14 @@ static nghttp2_nv header(const char *name, const char *value) {
 void perf_http2_submit(struct perf_http2 *client, struct perf_http_exchange *exchange) {
     const nghttp2_nv headers[] = {header(":method", "POST"),
                                   header(":scheme", client->stream->tls ? "https" : "http"),
-                                  header(":authority", "perf"), header(":path", client->path),
-                                  header("content-type", "application/json")};
+                                  header(":authority", "perf"),
+                                  header(":path", client->path),
+                                  header("content-type", "application/json"),
+                                  header("idempotency-key", exchange->key ? exchange->key : "")};
+    size_t header_count = sizeof headers / sizeof headers[0] - (exchange->key == NULL);
     nghttp2_data_provider body = {.source.ptr = exchange, .read_callback = read_request};
     exchange->sent_bytes = exchange->response_bytes = exchange->status = 0;
-    check(nghttp2_submit_request(client->session, NULL, headers, sizeof headers / sizeof headers[0],
-                                 &body, exchange));
+    check(nghttp2_submit_request(client->session, NULL, headers, header_count, &body, exchange));
 }
 
 void perf_http2_flush(struct perf_http2 *client) {

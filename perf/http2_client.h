@@ -13,8 +13,9 @@
 #define PERF_HTTP_REQUEST_BYTES 512
 #define PERF_HTTP_RESPONSE_BYTES 4096
 
-/* A request and its response. The caller sets `request` and `request_bytes`. */
+/* A request and its response. The caller sets `key`, `request` and `request_bytes`. */
 struct perf_http_exchange {
+    char *key; /* the Idempotency-Key, or NULL */
     uint32_t request_bytes, sent_bytes, response_bytes, status;
     char request[PERF_HTTP_REQUEST_BYTES];
     char response[PERF_HTTP_RESPONSE_BYTES + 1]; /* ends with a zero byte */

@@ -140,6 +140,7 @@ int probe_client(void) {
         pass(&run, true);
     uint64_t start_ns = perf_clock_ns(), cpu_ns = perf_clock_cpu_ns();
     run.epochs = 0;
+    memset(run.hops.hops, 0, sizeof run.hops.hops);
     perf_stalls_begin(&run.stalls, start_ns);
     json_array_clear(run.gaps);
     signal(SIGINT, on_signal);

@@ -8,7 +8,9 @@
  *
  * --streams=N selects HTTP/2, with N of the `flight` requests on each connection. --ca=FILE selects
  * TLS. With --sum=TEXT the client ignores --seconds, requests every key once, and adds up the numbers
- * that follow TEXT in the responses. */
+ * that follow TEXT in the responses.
+ *
+ * With --idempotent=1 every request has a new Idempotency-Key. Runs with different seeds share none. */
 #include "perf/probe.h"
 
 #include <arpa/inet.h>
@@ -31,6 +33,7 @@
 #define CONNECTIONS_MAX 256
 #define FLIGHT_MAX 4096
 #define PATIENCE_S 30 /* a slow peer answers all of 256 calls at their common end */
+#define UUID "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx"
 
 /* ---- server ---- */
 
@@ -112,6 +115,7 @@ struct call {
     struct connection *connection;
     uint64_t sent_ns;
     char expected[128];
+    char key[sizeof UUID]; /* with HTTP/2 */
 };
 
 static struct run {
@@ -122,7 +126,8 @@ static struct run {
     uint64_t sum, asked;
     uint64_t answered, refused, warm_up;
     const char *body, *expect;
-    uint64_t keys, random;
+    uint64_t keys, seed, random;
+    bool idempotent;
     uint32_t waiting; /* requests in flight */
     bool draining;    /* the time is over: responses are checked, but not timed */
 } run;
@@ -139,6 +144,18 @@ static void write_keys(char *text, const char *pattern, uint64_t *random) {
     }
 }
 
+/* Writes the digits of a UUID from the seed and the number of the request. Odd factors keep distinct
+ * numbers distinct, and make the key as hard to compress as a random one. */
+static void write_idempotency_key(char *key) {
+    const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
+    const uint64_t halves[] = {(run.asked + 1) * odd, run.seed * odd};
+    for (uint32_t i = 0, digit = 0; UUID[i]; i++)
+        if (UUID[i] == 'x') {
+            key[i] = "0123456789abcdef"[halves[digit / 16] >> digit % 16 * 4 & 15];
+            digit++;
+        }
+}
+
 static void ask(struct call *call) {
     struct perf_http_exchange *exchange = &call->exchange;
     if (run.sum_after && run.asked == run.keys)
@@ -149,6 +166,8 @@ static void ask(struct call *call) {
         write_keys(exchange->request + exchange->request_bytes - strlen(run.body), run.body,
                    &run.random);
     }
+    if (exchange->key)
+        write_idempotency_key(exchange->key);
     run.asked++;
     run.waiting++;
     exchange->response_bytes = 0;
@@ -233,14 +252,17 @@ static void start_call(struct call *call, struct connection *connection, const c
         exchange->request_bytes =
             (uint32_t)snprintf(exchange->request, sizeof exchange->request, "%s", run.body);
     else
-        exchange->request_bytes =
-            (uint32_t)snprintf(exchange->request, sizeof exchange->request,
-                               "POST %s HTTP/1.1\r\nhost: perf\r\ncontent-type: "
-                               "application/json\r\ncontent-length: %zu"
-                               "\r\n\r\n%s",
-                               path, strlen(run.body), run.body);
+        exchange->request_bytes = (uint32_t)snprintf(
+            exchange->request, sizeof exchange->request,
+            "POST %s HTTP/1.1\r\nhost: perf\r\n%scontent-type: application/json\r\n"
+            "content-length: %zu\r\n\r\n%s",
+            path, run.idempotent ? "idempotency-key: " UUID "\r\n" : "", strlen(run.body),
+            run.body);
     if (exchange->request_bytes >= sizeof exchange->request)
         probe_die("path and body are too long");
+    if (run.idempotent)
+        exchange->key = connection->http2 ? memcpy(call->key, UUID, sizeof UUID)
+                                          : strstr(exchange->request, UUID);
     ask(call);
 }
 
@@ -256,7 +278,8 @@ int probe_http(void) {
     run.body = body;
     run.expect = probe_text("expect", "");
     run.keys = probe_number("keys", 0);
-    run.random = probe_number("seed", 1);
+    run.random = run.seed = probe_number("seed", 1);
+    run.idempotent = probe_number("idempotent", 0) != 0;
     run.sum_after = probe_text("sum", NULL);
     const char *ca_file = probe_text("ca", NULL);
     uint32_t streams = (uint32_t)probe_number("streams", 0);
