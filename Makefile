@@ -162,12 +162,12 @@ bench: trained ## benchmarks an optimized build, starting with the user path; PR
 
 # A quick run does not wait for profile-guided optimization.
 quick = $(filter --quick,$(ARGS))
-bench-peers: $(if $(quick),deps-test $(BUILD)/build.ninja,trained) ## compares with Redis, PostgreSQL, Restate and DBOS, which it installs (root); ARGS=--quick
+bench-peers: typescript $(if $(quick),deps-test $(BUILD)/build.ninja,trained) ## compares with Redis, PostgreSQL, Restate and DBOS, which it installs (root); ARGS=--quick
 	@sh deploy/install-deps.sh peers
 	@$(if $(quick),ninja -C $(BUILD) bench-programs)
 	@env -u NODE -u GATEWAY -u CTL $(if $(quick),$(BUILD),$(TRAINED))/maroon-perf peers $(ARGS)
 
-bench-page: trained ## measures and rewrites the figures of the performance page and the README (root)
+bench-page: trained typescript ## measures and rewrites the figures of the performance page and the README (root)
 	@sh deploy/install-deps.sh peers
 	@env -u NODE -u GATEWAY -u CTL $(TRAINED)/maroon-perf page $(ARGS)
 

@@ -234,18 +234,19 @@ def epoch(options):
 
 
 def marks_build(*programs):
-    """The build with marks, made by run.sh; None, and said, when it has not got these programs."""
+    """Brings these programs of the build with marks up to date, and returns its directory."""
     build = (ROOT / os.environ.get("MARKS", "build-marks")).resolve()
-    if all((build / program).exists() for program in programs):
-        return build
-    return not_measured("breakdown by hop", "meson setup build-marks -Dperf_marks=true && ninja -C build-marks")
+    if not (build / "build.ninja").exists():
+        print(f"  building {build.name}, which takes a few minutes", file=sys.stderr)
+        subprocess.run(["meson", "setup", build, ROOT, "-Dperf_marks=true", "-Dtests=false", "-Dinstruments=true"],
+                       check=True, stdout=subprocess.DEVNULL)
+    subprocess.run(["ninja", "-C", build, "--quiet", *programs], check=True)
+    return build
 
 
 def hops(options):
     """The breakdown by hop of one process. Under load one transaction at a time is watched."""
     build = marks_build("perf/maroon-perf-probe")
-    if not build:
-        return
     marked, rows = build / "perf/maroon-perf-probe", Rows(options.repeat)
     rows.add("one in flight", lambda: probe(marked, "inproc", flight=1, count=20000))
     rows.add("64 in flight", lambda: probe(marked, "inproc", flight=64, count=100000))
@@ -410,9 +411,12 @@ def main():
     parser.add_argument("--compose-port", type=int, default=int(os.environ.get("GATEWAY_0_PORT", 5000)),
                         help="profile compose: the gateway's published port")
     parser.add_argument("--parts", help="profile compose: only these of http,epoch,throughput,failover; "
-                                        "profile languages: of instructions,throughput,waiting,edit")
+                                        "profile languages: of instructions,throughput,quickjs,waiting,edit")
     parser.add_argument("--rows", help="profile targets: names or codes of rows, e.g. idle-cpu,L3; "
-                                       "peers: of counter,tpcc,workflow,scaling,json,wasm,engine, or part of an engine row's name, e.g. orders")
+                                       "peers: of counter,tpcc,workflow,scaling,json,wasm,engine, or part of an engine row's name, e.g. orders; "
+                                       "page: the sections to measure again, while the others keep their results, "
+                                       "of memory,disk,counter,tpcc,workflow,stages,failover,idle,secured")
+    parser.add_argument("--fabric", choices=("udp", "af_packet"), default="udp", help="profile peers: the fabric of maroon's applications")
     parser.add_argument("--security", choices=("off", "on", "both"), default="both", help="profile peers: which variants to run")
     parser.add_argument("--history", type=int, default=20000000, help="profile targets: transactions of history")
     parser.add_argument("--seconds", type=int, help="duration of each measurement: profiles peers and page (default 3, with --quick 1), "

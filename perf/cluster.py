@@ -201,8 +201,6 @@ def epoch(options):
 def hops(options):
     """The breakdown over processes, whose marks are in a file that all of them map."""
     build = bench.marks_build("maroon-node", "perf/maroon-perf-net")
-    if not build:
-        return
     with Bench(build=build) as cluster:
         cluster.start_network()
         host, servers = cluster.host(), [cluster.host() for _ in range(3)]

@@ -1,13 +1,15 @@
-"""Increments of random string keys: examples/counter with JSON over HTTP, and INCRBY in Redis.
+"""Increments of random string keys: the example `counter` with JSON over HTTP, and INCRBY in Redis.
+In TypeScript, every call has a new idempotency key. In C and in Redis, none has.
 
 Each function starts its system once and yields (load, result) for every round. It fails at the end unless the counters add up
 to the number of responses."""
 import functools
+import pathlib
 from collections.abc import Iterator
 
 import apps
 import peer_systems
-from site_setup import Failed, Result, Site, checked
+from site_setup import UDP, Failed, Result, Site, checked
 
 SERVICE = "counter.v1.Counter"
 KEY = "user-#######@example.com"  # probe_redis.c uses the same keys
@@ -26,17 +28,32 @@ def check_sum(found: int, answered: int) -> None:
         raise Failed(f"the counters add up to {found}, but {answered} increments were acknowledged")
 
 
-def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
-    with Site(secure) as site:
-        site.start_maroon()
-        site.deploy_optimized(apps.build("examples/counter", site.workdir, ".wasm"), SERVICE)
-        add = functools.partial(site.http_load, site.gateway, path=f"/{SERVICE}/Add", expect=KEY, keys=QUICK_KEYS if quick else KEYS)
-        answered = 0
-        for load in list(LOADS) * repeat:
-            result = add(body=f'{{"name":"{KEY}","value":"1"}}', seconds=seconds, warm_up=warm_up(load), **LOADS[load])
-            answered += result["answered"]
-            yield load, result
-        check_sum(add(body=f'{{"name":"{KEY}"}}', sum='"value":"', **LOADS[HTTP2])["sum"], answered)
+def measure(site: Site, module: pathlib.Path, loads: list[str], idempotent: bool, seconds: float,
+            quick: bool) -> Iterator[tuple[str, Result]]:
+    site.start_maroon()
+    site.deploy_optimized(module, SERVICE)
+    add = functools.partial(site.http_load, site.gateway, path=f"/{SERVICE}/Add", expect=KEY, keys=QUICK_KEYS if quick else KEYS)
+    answered = 0
+    for load in loads:
+        result = add(body=f'{{"name":"{KEY}","value":"1"}}', idempotent=int(idempotent), seconds=seconds, warm_up=warm_up(load),
+                     **LOADS[load])
+        answered += result["answered"]
+        yield load, result
+    check_sum(add(body=f'{{"name":"{KEY}"}}', sum='"value":"', **LOADS[HTTP2])["sum"], answered)
+    site.wait_equal(120)
+    if idempotent and (stored := site.metric(0, "maroon_idempotency_keys")) < answered:
+        raise Failed(f"the cluster stores {stored:.0f} idempotency keys for {answered} calls")
+
+
+def in_typescript(seconds: float, secure: bool, quick: bool, repeat: int = 1, fabric: str = UDP) -> Iterator[tuple[str, Result]]:
+    module = apps.typescript("examples/typescript/counter")
+    with Site(secure, fabric=fabric) as site:
+        yield from measure(site, module, list(LOADS) * repeat, True, seconds, quick)
+
+
+def in_c(seconds: float, secure: bool, quick: bool, repeat: int = 1, fabric: str = UDP) -> Iterator[tuple[str, Result]]:
+    with Site(secure, fabric=fabric) as site:
+        yield from measure(site, apps.build("examples/counter", site.workdir, ".wasm"), [MANY, HTTP2] * repeat, False, seconds, quick)
 
 
 def redis(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:

@@ -4,7 +4,7 @@ Maroon runs three nodes on disk. Restate is one server with its default durabili
 the same mock. Each function starts its system once and yields (load, result) for every round. It fails unless every response has
 the sum of three receipts, and the mock has received three calls for each.
 
-Both peers use their TypeScript SDKs, with default settings and telemetry off. The short warm-up of a quick run understates them."""
+All three run TypeScript. The peers have default settings and telemetry off. The short warm-up of a quick run understates them."""
 import functools
 import json
 import pathlib
@@ -15,7 +15,7 @@ from collections.abc import Iterator
 import apps
 import bench
 import peer_systems
-from site_setup import Failed, Result, Site
+from site_setup import UDP, Failed, Result, Site
 from lib import clients, http
 from lib.process import wait_until
 
@@ -64,11 +64,12 @@ def measure(site: Site, mock: str, address: str, path: str, seconds: float, quic
         raise Failed(f"the mock received {calls} calls for {answered} workflows, expected {CALLS} for each")
 
 
-def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
-    with Site(secure) as site:
+def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1, fabric: str = UDP) -> Iterator[tuple[str, Result]]:
+    module = apps.typescript("perf/durable/workflow")
+    with Site(secure, fabric=fabric) as site:
         mock = site.start_mock("mock")
         site.start_maroon(gateway_keys={"outside-file": site.outside_file("workflow.v1.Provider", mock)})
-        site.deploy_optimized(apps.build("perf/durable/workflow", site.workdir, ".wasm"), SERVICE)
+        site.deploy_optimized(module, SERVICE)
         yield from measure(site, mock, site.gateway, f"/{SERVICE}/Run", seconds, quick, repeat)
 
 

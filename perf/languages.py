@@ -3,10 +3,11 @@
 Its parts, which --parts selects:
   instructions  of a transfer on one node, counted by callgrind
   throughput    transfers per second on three nodes, from a C client (needs root)
+  quickjs       the CPU time of TypeScript, beside a native build of its interpreter
   waiting       the size of a waiting TypeScript checkout, and a restart with 100,000 of them
   edit          the time from saving a file until `app dev` serves the change
 
-It needs `make typescript` and `make rust`. The first run takes two more minutes, in which gcc compiles the TypeScript engine."""
+It needs `make typescript` and, for most parts, `make rust`."""
 import argparse
 import concurrent.futures
 import functools
@@ -24,11 +25,13 @@ from typing import Any, Callable
 import bench
 import check_rust
 import machine
+import native_quickjs
 from cluster import Bench
 from lib import cluster as c
 from lib import http
 from lib.process import Process, wait_until
 from lib.local import free_port
+from site_setup import Failed
 
 CTL = bench.BUILD / "maroonctl"
 ACCOUNTS = {"C": "accounts", "Rust": "accounts_rust", "TypeScript": "accounts_ts"}
@@ -101,6 +104,18 @@ def throughput(options: argparse.Namespace, directory: pathlib.Path) -> list[Row
     rows.measure()
     return [[f"transfers per second on three nodes, {flight:,} in flight",
              *(f"{rows.median(f'{language} {flight}', 'per_s') or 0:,.0f}" for language in ACCOUNTS)] for flight in FLIGHTS]
+
+
+def quickjs(options: argparse.Namespace, directory: pathlib.Path) -> list[Row]:
+    try:
+        took_ns = native_quickjs.measure(options.repeat * (1 if options.quick else 5))
+    except Failed as error:
+        bench.not_measured("languages", str(error))
+        return []
+    mean = statistics.geometric_mean(ours / native for ours, native in took_ns.values())
+    return [[f"CPU time / native QuickJS: {title}", "", "", f"{ours / 1000:,.0f} / {native / 1000:,.0f} µs = {ours / native:.2f}"]
+            for title, (ours, native) in took_ns.items()] + [
+        [f"geometric mean of these ratios; the target is {native_quickjs.TARGET}", "", "", f"{mean:.2f}"]]
 
 
 def start_checkouts(address: str, request: dict[str, object], count: int) -> None:
@@ -205,7 +220,7 @@ def edit(options: argparse.Namespace, directory: pathlib.Path) -> list[Row]:
 
 def languages(options: argparse.Namespace) -> None:
     parts: dict[str, Callable[[argparse.Namespace, pathlib.Path], list[Row]]] = {
-        "instructions": instructions, "throughput": throughput, "waiting": waiting, "edit": edit}
+        "instructions": instructions, "throughput": throughput, "quickjs": quickjs, "waiting": waiting, "edit": edit}
     chosen = options.parts.split(",") if options.parts else list(parts)
     if not set(chosen) <= set(parts):
         sys.exit(f"--parts {options.parts}: the profile `languages` has {', '.join(parts)}")

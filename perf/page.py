@@ -1,8 +1,10 @@
 """Profile `page`: measures every figure of docs/concepts/performance.md and README.md, and rewrites their marked blocks. Needs root.
 
 The results and the pages are written after each step, so an interrupted run leaves pages that show only its own figures and name the
-missing steps. --resume then runs those steps. With --quick, the pages go to the output directory and the manual stays as it is."""
+missing steps. --resume then runs those steps. --rows measures whole sections again, so that their ratios still come from one run, and
+keeps the saved results of the others. With --quick, the pages go to the output directory and the manual stays as it is."""
 import argparse
+import dataclasses
 import functools
 import json
 import pathlib
@@ -18,6 +20,7 @@ import cluster
 import counter_peers
 import durable_peers
 import engine_peers
+import epoch_stages
 import machine
 import peer_systems
 import peers
@@ -26,14 +29,15 @@ import tpcc_peers
 from lib.rest import rss_mib
 from peers import Runs, side
 from peers_report import RATE, Measure, Row, Target
-from site_setup import Failed, Site, checked
+from site_setup import AF_PACKET, Failed, Site, checked
 
 PAGES = ("docs/concepts/performance.md", "README.md")
-CHART = "docs/images/peers.svg"
+PEERS_CHART, STAGES_CHART = "docs/images/peers.svg", "docs/images/stages.svg"
 BLOCK = re.compile(r"(<!-- figures:(\w+) -->\n).*?(<!-- /figures -->)", re.DOTALL)
 APPLICATIONS = ("counter", "tpcc", "workflow")
 DURABILITIES = {"memory": "In memory", "disk": "On disk"}
-SECURED = "secured counter"
+SECURED = "secured"  # the counter with encryption
+DPDK = f"over {AF_PACKET}"
 ALONE, POLLING, WRITES = "one in flight", "one in flight, polling", "writes"
 P50, P99 = (Measure(f"{name} latency", f"latency.{name}", 1e-3, "{:,.0f} µs") for name in ("p50", "p99"))
 HEAD = ["workload", "maroon", "compared with", "ratio"]
@@ -82,19 +86,23 @@ def idle(seconds: float, secure: bool, quick: bool, repeat: int) -> Runs:
 
 
 def steps(shrink: int) -> dict[str, peers.System]:
-    """Returns the steps by "VARIANT, SYSTEM". Those that the README needs come first."""
+    """Returns the steps by "SECTION, SYSTEM". Those that the README needs come first."""
     def tpcc(system: type[tpcc_peers.Database]) -> peers.System:
         return peers.in_one_round(functools.partial(tpcc_peers.checked_rows, system, scale=tpcc_peers.Scale(shrink=shrink)))
+
+    def both_fabrics(section: str, system: peers.System) -> dict[str, peers.System]:
+        return {f"{section}, maroon": system, f"{section}, maroon {DPDK}": functools.partial(system, fabric=AF_PACKET)}
 
     return {
         **{f"{durability}, {name}": functools.partial(run, durability)
            for durability in DURABILITIES for name, run in (("maroon", engine), ("Redis", redis))},
-        "counter, maroon": counter_peers.maroon, "counter, Redis": counter_peers.redis,
-        "tpcc, maroon": tpcc(tpcc_peers.Maroon), "tpcc, PostgreSQL": tpcc(tpcc_peers.Postgres),
-        "workflow, maroon": peers.in_one_round(durable_peers.maroon), "workflow, Restate": peers.in_one_round(durable_peers.restate),
-        "workflow, DBOS": peers.in_one_round(durable_peers.dbos),
-        "failover, maroon": failover, "idle, maroon": idle,
-        f"{SECURED}, maroon": counter_peers.maroon, f"{SECURED}, Redis": counter_peers.redis,
+        **both_fabrics("counter", counter_peers.in_typescript),
+        "counter, Redis": counter_peers.redis, f"counter, {peers.IN_C}": counter_peers.in_c,
+        **both_fabrics("tpcc", tpcc(tpcc_peers.Maroon)), "tpcc, PostgreSQL": tpcc(tpcc_peers.Postgres),
+        **both_fabrics("workflow", peers.in_one_round(durable_peers.maroon)),
+        "workflow, Restate": peers.in_one_round(durable_peers.restate), "workflow, DBOS": peers.in_one_round(durable_peers.dbos),
+        "stages, maroon": peers.in_one_round(epoch_stages.measure), "failover, maroon": failover, "idle, maroon": idle,
+        f"{SECURED}, maroon": counter_peers.in_typescript, f"{SECURED}, Redis": counter_peers.redis,
     }
 
 
@@ -111,9 +119,13 @@ def describe_setup(options: argparse.Namespace) -> Setup:
     host = machine.describe()
     return {"machine": f"{host['cores']} cores of {host['cpu']}, {int(host['memory'].split()[0]) / 2**20:.0f} GiB, "
                        f"Linux {host['kernel'].split('-')[0]}, data on {machine.file_system()}",
-            "commit": machine.commit(ignoring=(*PAGES, CHART)), "build": describe_build(), "quick": options.quick,
+            "build": describe_build(), "quick": options.quick,
             "seconds": peers.duration(options), "repeat": options.repeat,
             "shrink": tpcc_peers.QUICK.shrink if options.quick else options.shrink}
+
+
+def section_of(name: str) -> str:
+    return name.partition(",")[0]
 
 
 def pending(setup: Setup, runs: bench.Rows) -> list[str]:
@@ -122,9 +134,10 @@ def pending(setup: Setup, runs: bench.Rows) -> list[str]:
 
 def setup_block(setup: Setup, runs: bench.Rows) -> str:
     seconds, repeat, shrink = setup["seconds"], setup["repeat"], setup["shrink"]
-    facts = {"Machine": setup["machine"], "Build": f"commit `{setup['commit']}`, {setup['build']}",
-             "Rounds": f"medians of {repeat} × {seconds} s. TPC-C, workflows and idle nodes have one round of {repeat * seconds} s, "
-                       f"and workflows on one connection {repeat * seconds / 2:g} s",
+    commits = dict.fromkeys(f"`{result['commit']}`" for results in runs.results.values() for result in results)
+    facts = {"Machine": setup["machine"], "Build": f"commit {' and '.join(commits)}, {setup['build']}",
+             "Rounds": f"medians of {repeat} × {seconds} s. TPC-C, workflows, stages and idle nodes have one round of "
+                       f"{repeat * seconds} s, and workflows on one connection {repeat * seconds / 2:g} s",
              "TPC-C size": f"{tpcc_peers.FULL.warehouses} warehouses"
                            + (f", with 1/{shrink} of the specified items, customers and orders" if shrink > 1 else ""),
              "Command": f"`maroon-perf page --seconds {seconds} --repeat {repeat} --shrink {shrink}{' --quick' * setup['quick']}`",
@@ -138,9 +151,12 @@ def compared(runs: bench.Rows, variant: str, targets: list[Target]) -> list[Row]
     return [row for row in rows if row.ratio]
 
 
-def application_rows(runs: bench.Rows) -> list[Row]:
-    plain = [row for name in APPLICATIONS for row in compared(runs, name, peers.GROUPS[name].targets)]
-    return plain + compared(runs, SECURED, peers.GROUPS["counter"].targets)
+def application_rows(runs: bench.Rows) -> list[tuple[Row, float | None]]:
+    """Returns each row with maroon's figure over the DPDK fabric."""
+    sections = {**{name: peers.GROUPS[name].targets for name in APPLICATIONS}, SECURED: peers.GROUPS["counter"].targets}
+    return [(row, peers.figure(runs, section, dataclasses.replace(row.target.ours, system=f"{row.target.ours.system} {DPDK}"),
+                               row.target.measure))
+            for section, targets in sections.items() for row in compared(runs, section, targets)]
 
 
 def engine_rows(runs: bench.Rows) -> list[Row]:
@@ -150,9 +166,24 @@ def engine_rows(runs: bench.Rows) -> list[Row]:
         Target(f"{title}, {what}", measure, side("maroon", *loads), side("Redis", *loads), 1) for what, measure, loads in measures])]
 
 
-def comparison_block(rows: list[Row]) -> str:
-    return str(bench.markdown(HEAD, [[row.target.title + (", encrypted" if row.security == "on" else ""),
-                                      row.target.measure.text(row.ours), row.peer_text, f"{row.ratio:#.3g}"] for row in rows]))
+def cells(row: Row) -> list[str]:
+    return [row.target.title + (", encrypted" if row.security == "on" else ""), row.target.measure.text(row.ours), row.peer_text,
+            f"{row.ratio:#.3g}"]
+
+
+def applications_block(runs: bench.Rows) -> str:
+    return str(bench.markdown([*HEAD, f"maroon {DPDK}"],
+                              [[*cells(row), row.target.measure.text(dpdk)] for row, dpdk in application_rows(runs)]))
+
+
+def stage_results(runs: bench.Rows) -> list[Any]:
+    return list(runs.results.get(f"stages, maroon, {epoch_stages.LOAD}", []))
+
+
+def stages_block(runs: bench.Rows) -> str:
+    if not (results := stage_results(runs)):
+        return ""
+    return f"![Latency by stage against load](../images/{pathlib.Path(STAGES_CHART).name})\n\n{epoch_stages.table(results)}"
 
 
 def operations_block(runs: bench.Rows) -> str:
@@ -166,11 +197,13 @@ def operations_block(runs: bench.Rows) -> str:
 
 
 def headline_block(setup: Setup, runs: bench.Rows) -> str:
-    titles = {"tpcc": f"TPC-C ({'scaled down, ' * (setup['shrink'] > 1)}not audited): C client; HTTP",
-              "counter": "Counter with JSON: HTTP/1.1; HTTP/2", "workflow": "Workflow with three external calls"}
+    titles = {"counter": "TypeScript counter with idempotency keys: HTTP/1.1; HTTP/2",
+              "workflow": "TypeScript workflow with three external calls",
+              "tpcc": f"TPC-C in C ({'scaled down, ' * (setup['shrink'] > 1)}not audited): C client; HTTP"}
     table = []
     for name, title in titles.items():
-        if rows := [row for row in compared(runs, name, peers.GROUPS[name].targets) if row.target.measure is RATE]:
+        targets = [target for target in peers.GROUPS[name].targets if target.measure is RATE and target.ours.system != peers.IN_C]
+        if rows := compared(runs, name, targets):
             table.append([title, "; ".join({row.target.ours: RATE.text(row.ours) for row in rows}.values()),
                           "; ".join(dict.fromkeys(row.peer_text for row in rows))])
     memory, disk = (P50.text(runs.median(f"{durability}, maroon, {ALONE}", P50.path)) for durability in DURABILITIES)
@@ -178,15 +211,20 @@ def headline_block(setup: Setup, runs: bench.Rows) -> str:
             f"Median epoch latency, from submitting one transaction to its result, is {memory} in memory and {disk} on disk.\n")
 
 
+def page_blocks(setup: Setup, runs: bench.Rows) -> dict[str, str]:
+    return {"applications": applications_block(runs), "engine": bench.markdown(HEAD, list(map(cells, engine_rows(runs)))),
+            "stages": stages_block(runs), "operations": operations_block(runs), "setup": setup_block(setup, runs)}
+
+
 def write_pages(setup: Setup, runs: bench.Rows, root: pathlib.Path) -> None:
-    applications = application_rows(runs)
-    blocks = {"setup": setup_block(setup, runs), "applications": comparison_block(applications),
-              "engine": comparison_block(engine_rows(runs)), "operations": operations_block(runs), "headline": headline_block(setup, runs)}
+    blocks = {**page_blocks(setup, runs), "headline": headline_block(setup, runs)}
     files = {name: BLOCK.sub(lambda found: f"{found[1]}\n{blocks.pop(found[2])}\n{found[3]}", (bench.ROOT / name).read_text())
              for name in PAGES}
     if blocks:
         sys.exit(f"neither {' nor '.join(PAGES)} has a block for {', '.join(blocks)}; restore its <!-- figures:NAME --> markers")
-    files[CHART] = peers_report.chart(applications, "All servers and clients share one machine.")
+    files[PEERS_CHART] = peers_report.chart([row for row, _ in application_rows(runs)], "All servers and clients share one machine.")
+    if results := stage_results(runs):
+        files[STAGES_CHART] = epoch_stages.chart(results)
     for name, text in files.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)
@@ -195,11 +233,11 @@ def write_pages(setup: Setup, runs: bench.Rows, root: pathlib.Path) -> None:
 def saved_results(setup: Setup) -> Any:
     path = bench.OUT / "page.json"
     if not path.exists():
-        sys.exit(f"--resume: {path} does not exist; run without --resume")
+        return {}
     saved = json.loads(path.read_text())
     for key, value in setup.items():
         if saved["setup"][key] != value:
-            sys.exit(f"--resume: {path} was measured with {key} {saved['setup'][key]}, not {value}; run without --resume")
+            sys.exit(f"{path} was measured with {key} {saved['setup'][key]}, not {value}; delete it, or run without --resume and --rows")
     return saved["runs"]
 
 
@@ -209,15 +247,23 @@ def page(options: argparse.Namespace) -> None:
         return
     setup, runs, started = describe_setup(options), bench.Rows(options.repeat), time.monotonic()
     root = bench.OUT if options.quick else bench.ROOT
-    if options.resume:
-        runs.results = saved_results(setup)
-        write_pages(setup, runs, root)
+    commit = machine.commit(ignoring=(*PAGES, PEERS_CHART, STAGES_CHART))
+    known = list(dict.fromkeys(map(section_of, steps(setup["shrink"]))))
+    again = options.rows.split(",") if options.rows else []
+    if not set(again) <= set(known):
+        sys.exit(f"--rows {options.rows}: the profile `page` has {','.join(known)}")
+    if options.resume or again:
+        runs.results = {name: results for name, results in saved_results(setup).items() if section_of(name) not in again}
     for step in pending(setup, runs):
+        if again and section_of(step) not in again and not options.resume:
+            continue
         with peers.progress(f"[{time.monotonic() - started:.0f} s] {step}"):
             results = peers.run_system(step, steps(setup["shrink"])[step], step.startswith(SECURED), options)
         for load, result in results:
-            runs.results.setdefault(f"{step}, {load}", []).append(result)
+            runs.results.setdefault(f"{step}, {load}", []).append({**result, "commit": commit})
         if results:
             bench.save("page", runs, {"setup": setup})
             write_pages(setup, runs, root)
-    print("", comparison_block(application_rows(runs) + engine_rows(runs)), operations_block(runs), setup_block(setup, runs), sep="\n")
+    if options.resume and runs.results:  # also if no step was left
+        write_pages(setup, runs, root)
+    print("", *page_blocks(setup, runs).values(), sep="\n")

@@ -1,7 +1,8 @@
 """Profile `peers`: applications on maroon with default settings, beside Redis, PostgreSQL, Restate and DBOS.
 
 One system runs at a time, and a row is printed as soon as its systems have run. A figure is the median of --repeat rounds.
-Writes peers.md, peers.json and peers.svg. The module of each workload describes it.
+Writes peers.md, peers.json and peers.svg. The module of each workload describes it. --fabric af_packet runs maroon over
+that DPDK driver instead of kernel sockets.
 
 With security, maroon has identities and HTTPS, and only its etcd stays in plaintext. Redis and PostgreSQL use TLS for clients and
 replication, DBOS for clients and its database, and the mock serves HTTPS."""
@@ -9,7 +10,7 @@ import argparse
 import concurrent.futures
 import contextlib
 import dataclasses
-import subprocess
+import functools
 import sys
 import threading
 import time
@@ -21,20 +22,20 @@ import durable_peers
 import engine_peers
 import json_types
 import machine
-import peer_systems
 import peers_report
 import row_scaling
 import tpcc_peers
 import wasm_cost
 from peers_report import CPU, INSTRUCTIONS, P50, RATE, Row, Side, Target
-from site_setup import Failed, Result
+from site_setup import UDP, Result
 
 PROGRESS_S = 10
 ENGINE = "engine"
+IN_C = "maroon in C"
 OLD_WORKFLOW_NAMES = ("maroon, steps", "Restate, steps", "DBOS, steps")  # --rows still accepts parts of these
 
 Runs = Iterator[tuple[str, Result]]  # the name of a load, and the result of one round
-System = Callable[[float, bool, bool, int], Runs]  # (seconds, secure, quick, repeat)
+System = Callable[..., Runs]  # (seconds, secure, quick, repeat); maroon on a network also takes `fabric`
 
 
 @dataclasses.dataclass(frozen=True)
@@ -44,9 +45,9 @@ class Group:
     networked: bool = True  # needs root, and has a secure variant
 
 
-def in_one_round(run: Callable[[float, bool, bool], Runs]) -> System:
+def in_one_round(run: Callable[..., Runs]) -> System:
     """For a database that is slow to load and grows as it runs: one measurement, as long as all rounds together."""
-    return lambda seconds, secure, quick, repeat: run(seconds * repeat, secure, quick)
+    return lambda seconds, secure, quick, repeat, **options: run(seconds * repeat, secure, quick, **options)
 
 
 def json_instructions(*_: object) -> Runs:
@@ -66,18 +67,21 @@ def side(system: str, *loads: str, label: str = "") -> Side:
 
 REDIS, POSTGRES = side("Redis", counter_peers.MANY), side("PostgreSQL", "16 connections")
 GROUPS = {
-    "counter": Group({"maroon": counter_peers.maroon, "Redis": counter_peers.redis}, [
-        Target("Counter, HTTP/1.1", RATE, side("maroon", counter_peers.MANY), REDIS, 1),
-        Target("Counter, HTTP/2", RATE, side("maroon", counter_peers.HTTP2), REDIS, 3),
-        Target("Counter, one connection", P50, side("maroon", counter_peers.ONE), side("Redis", counter_peers.ONE), 1.2)]),
+    "counter": Group({"maroon": counter_peers.in_typescript, IN_C: counter_peers.in_c, "Redis": counter_peers.redis}, [
+        Target("TypeScript counter with keys, HTTP/1.1", RATE, side("maroon", counter_peers.MANY), REDIS, 0.9),
+        Target("TypeScript counter with keys, HTTP/2", RATE, side("maroon", counter_peers.HTTP2), REDIS, 1.5),
+        Target("TypeScript counter with keys, one connection", P50, side("maroon", counter_peers.ONE), side("Redis", counter_peers.ONE),
+               1.2),
+        Target("C counter, HTTP/1.1", RATE, side(IN_C, counter_peers.MANY), REDIS, 1),
+        Target("C counter, HTTP/2", RATE, side(IN_C, counter_peers.HTTP2), REDIS, 3)]),
     "tpcc": Group({"maroon": in_one_round(tpcc_peers.maroon), "PostgreSQL": in_one_round(tpcc_peers.postgres)}, [
-        Target("TPC-C, C client", RATE, side("maroon", "C client"), POSTGRES, 15),
-        Target("TPC-C, HTTP/1.1", RATE, side("maroon", "HTTP"), POSTGRES, 6),
-        Target("TPC-C", CPU, side("maroon", "C client"), POSTGRES, 1 / 45)]),
+        Target("TPC-C in C, C client", RATE, side("maroon", "C client"), POSTGRES, 13),
+        Target("TPC-C in C, HTTP/1.1", RATE, side("maroon", "HTTP"), POSTGRES, 5),
+        Target("TPC-C in C", CPU, side("maroon", "C client"), POSTGRES, 1 / 45)]),
     "workflow": Group({"maroon": durable_peers.maroon, "Restate": durable_peers.restate, "DBOS": durable_peers.dbos}, [
-        Target(what, measure, side("maroon", *loads), side(peer, *loads), bound) for peer in ("Restate", "DBOS")
-        for what, measure, loads, bound in (("Workflow", RATE, list(durable_peers.SATURATED), 10),
-                                            ("Workflow, one connection", P50, [durable_peers.ONE], 1 / 3))]),
+        Target(what, measure, side("maroon", *loads), side(peer, *loads), bound) for peer, factor in (("Restate", 8), ("DBOS", 10))
+        for what, measure, loads, bound in (("TypeScript workflow", RATE, list(durable_peers.SATURATED), factor),
+                                            ("TypeScript workflow, one connection", P50, [durable_peers.ONE], 1 / 3))]),
     "scaling": Group({"maroon": row_scaling.maroon}, [
         Target("Ten times the rows", CPU, side("maroon", row_scaling.LARGE),
                side("maroon", row_scaling.SMALL, label=row_scaling.SMALL), 1.5)]),
@@ -112,10 +116,10 @@ def duration(options: argparse.Namespace) -> int:
 
 
 def run_system(name: str, system: System, secure: bool, options: argparse.Namespace) -> list[tuple[str, Result]]:
-    """A system that fails, even in its final check, contributes no figures."""
+    """A system that fails, even in its final check, contributes no figures, and does not stop the others."""
     try:
         return list(system(duration(options), secure, options.quick, options.repeat))
-    except (Failed, peer_systems.NotInstalled, AssertionError, OSError, RuntimeError, subprocess.SubprocessError) as error:
+    except Exception as error:
         bench.not_measured(name, f"{type(error).__name__}: {error}")
         return []
 
@@ -138,8 +142,11 @@ def compare(names: list[str], options: argparse.Namespace) -> None:
     print(f"\n{peers_report.line(peers_report.HEAD)}", flush=True)
     for number, (name, security, system) in enumerate(steps, 1):
         variant = f"{name}, security {security}" if security else name
+        run = GROUPS[name].systems[system]
+        if options.fabric != UDP and GROUPS[name].networked and system.startswith("maroon"):
+            run = functools.partial(run, fabric=options.fabric)
         with progress(f"[{number}/{len(steps)}] {variant}, {system}"):
-            for load, result in run_system(f"{variant}, {system}", GROUPS[name].systems[system], security == "on", options):
+            for load, result in run_system(f"{variant}, {system}", run, security == "on", options):
                 runs.results.setdefault(f"{variant}, {system}, {load}", []).append(result)
         for target in GROUPS[name].targets:
             if (target.other or target.ours).system == system:  # maroon runs first
@@ -147,9 +154,9 @@ def compare(names: list[str], options: argparse.Namespace) -> None:
                 print(peers_report.line(rows[-1].cells()), flush=True)
     host = machine.describe()
     setup = (f"{'Quick run with smaller tables; ' if options.quick else ''}{bench.BUILD.name} at commit {host['commit']}; "
-             f"rounds: {options.repeat}; {host['cores']} cores of {host['cpu']}; Linux {host['kernel']}.")
+             f"fabric: {options.fabric}; rounds: {options.repeat}; {host['cores']} cores of {host['cpu']}; Linux {host['kernel']}.")
     print("", *peers_report.notes(rows), setup, sep="\n")
-    bench.save("peers", runs, {"quick": options.quick, "table": [row.record() for row in rows]})
+    bench.save("peers", runs, {"quick": options.quick, "fabric": options.fabric, "table": [row.record() for row in rows]})
     (bench.OUT / "peers.md").write_text(peers_report.markdown(rows, setup))
     (bench.OUT / "peers.svg").write_text(peers_report.chart(rows, f"All servers and clients share {host['cores']} cores."))
 

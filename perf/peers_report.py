@@ -4,12 +4,12 @@ import html
 import math
 
 HEAD = ["workload", "security", "maroon", "compared with", "ratio", "target", "result"]
-WIDTHS = [41, 8, 10, 22, 6, 8, 0]
+WIDTHS = [57, 8, 10, 22, 6, 8, 0]
 
 # The chart has no background, and its colors are legible on white and on black.
 TEXT_COLOR = "#768390"
 SERIES = {"off": ("#c9485b", "without encryption"), "on": ("#4a8fd1", "with encryption")}
-WIDTH, PLOT_LEFT, PLOT_RIGHT, PLOT_TOP, ROW_HEIGHT, BAR_HEIGHT = 820, 360, 765, 84, 44, 13
+WIDTH, PLOT_LEFT, PLOT_RIGHT, PLOT_TOP, ROW_HEIGHT, BAR_HEIGHT = 920, 490, 865, 84, 44, 13
 
 
 @dataclasses.dataclass(frozen=True)
@@ -77,9 +77,10 @@ class Row:
 
     def cells(self) -> list[str]:
         target, ratio = self.target, ""
+        inverted = target.bound < 1 and target.measure is not RATE
         if self.ratio:
-            ratio = f"1/{1 / self.ratio:.3g}" if max(target.bound, self.ratio) < 1 else f"{self.ratio:.2f}"
-        bound = f"1/{1 / target.bound:g}" if target.bound < 1 else f"{target.bound:,g}"
+            ratio = f"1/{1 / self.ratio:.3g}" if inverted and self.ratio < 1 else f"{self.ratio:.2f}"
+        bound = f"1/{1 / target.bound:g}" if inverted else f"{target.bound:,g}"
         return [target.title, self.security, target.measure.text(self.ours), self.peer_text, ratio,
                 f"{'>=' if target.measure is RATE else '<='} {bound}", self.verdict]
 
@@ -111,6 +112,11 @@ def svg_bar(x: float, y: float, width: float, color: str) -> str:
     return f'<rect x="{x:.1f}" y="{y}" width="{width:.1f}" height="{BAR_HEIGHT}" rx="2" fill="{color}"/>'
 
 
+def svg_document(width: int, height: int, parts: list[str]) -> str:
+    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}" '
+                      f'font-family="Helvetica, Arial, sans-serif" fill="{TEXT_COLOR}">', *parts, "</svg>\n"])
+
+
 def chart(rows: list[Row], footnote: str) -> str:
     """An SVG of the rows that have a peer. A bar starts at parity, and points to the right if maroon is better."""
     factors = {row: row.ratio if row.target.measure is RATE else 1 / row.ratio for row in rows
@@ -140,5 +146,4 @@ def chart(rows: list[Row], footnote: str) -> str:
             y, (start, end) = top + 6 + place * (BAR_HEIGHT + 2), sorted((x_of(1), x_of(factors[row])))
             parts += [svg_bar(start, y, max(end - start, 1), SERIES[row.security][0]),
                       svg_text(end + 5, y + 11, f"{factors[row]:.{2 if factors[row] < 2 else 1}f}×", weight=600)]
-    return "\n".join([f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{bottom + 36}" viewBox="0 0 {WIDTH} {bottom + 36}" '
-                      f'font-family="Helvetica, Arial, sans-serif" fill="{TEXT_COLOR}">', *parts, "</svg>\n"])
+    return svg_document(WIDTH, bottom + 36, parts)

@@ -5,7 +5,7 @@ import functools
 import statistics
 from collections.abc import Iterator
 
-from site_setup import Result, Site
+from site_setup import UDP, Result, Site
 from user_path import TRANSFER, Accounts
 
 SMALL, LARGE = "small table", "large table"
@@ -13,8 +13,8 @@ SIZES = {SMALL: 100000, LARGE: 1000000}
 QUICK_SIZES = {SMALL: 10000, LARGE: 100000}
 
 
-def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1) -> Iterator[tuple[str, Result]]:
-    with Site(secure) as site:
+def maroon(seconds: float, secure: bool, quick: bool, repeat: int = 1, fabric: str = UDP) -> Iterator[tuple[str, Result]]:
+    with Site(secure, fabric=fabric) as site:
         accounts = Accounts(site, SIZES[LARGE])
         transfer = functools.partial(accounts.call, TRANSFER, 1024, streams=64, warm_up=0)
         for name, size in (QUICK_SIZES if quick else SIZES).items():

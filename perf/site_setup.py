@@ -6,7 +6,7 @@
         site.http_load(site.gateway, path="/counter.v1.Counter/Add", body="{}", flight=16, seconds=1)
 
 A secure site gives the nodes and the gateway identities, and the gateway serves HTTPS. lib.http and site.ctl then use TLS.
-Benchmarks of the engine alone, over DPDK fabrics, use cluster.Bench instead."""
+Benchmarks of the engine alone use cluster.Bench instead."""
 import ctypes
 import pathlib
 import subprocess
@@ -19,7 +19,7 @@ from lib.process import Process, wait_until
 
 Result = dict[str, Any]  # the output of a probe
 MOCK_PORT = 5901
-TEST_FLAGS = ("--fabric=", "--interface=", "--address=", "--durability=")  # where the test library departs from the defaults
+UDP, AF_PACKET = "udp", "af_packet"  # the default fabric, and a DPDK driver
 HOSTS_MAX = 110  # the certificate names the addresses below this one
 
 
@@ -51,10 +51,10 @@ def compiling(nodes: list[Process]) -> bool:
 
 
 class Site(cluster.Cluster):
-    def __init__(self, secure: bool = False, bridged: bool = True) -> None:
+    def __init__(self, secure: bool = False, bridged: bool = True, fabric: str = UDP) -> None:
         """A site that is not `bridged` has only the loopback interface, and its caller starts the servers."""
         super().__init__(secure=secure)
-        self.bridged = bridged
+        self.bridged, self.fabric = bridged, fabric
         self.mock_count = 0
         self.tls: tuple[pathlib.Path, pathlib.Path] | None = None  # a certificate for every host, and its key
         self.ca = ""  # the file that clients trust, if the site is secure
@@ -79,9 +79,12 @@ class Site(cluster.Cluster):
         super().stop()
         http.SECURED.clear()
 
+    def _fabric(self, address: str) -> dict[str, str]:
+        return {} if self.fabric == UDP else {"fabric": self.fabric, "interface": "eth0", "address": f"{address}/24"}
+
     def _node(self, index: int, keys: dict[str, object]) -> Process:
         node: Process = super()._node(index, keys)
-        node.command = [word for word in node.command if not word.startswith(TEST_FLAGS)]
+        node.command = [word for word in node.command if not word.startswith("--durability=")]  # the test library sets it
         node.own_session = False
         return node
 
@@ -121,11 +124,17 @@ class Site(cluster.Cluster):
     def node_urls(self) -> str:
         return ",".join(f"/ip4/{address}/udp/{cluster.PORT}" for address in self.node_addresses)
 
+    def client_settings(self) -> list[str]:
+        """Returns the settings of a C client on the caller's host."""
+        settings = {"node-urls": self.node_urls, **self._fabric(self.network.hosts["client"]),
+                    **({"identity-file": self.make_identities().gateway} if self.secure else {})}
+        return [f"{key}={value}" for key, value in settings.items()]
+
     def start_maroon(self, node_keys: dict[str, object] | None = None, gateway_keys: dict[str, object] | None = None) -> None:
         """The keys are for what a workload cannot run without, such as state-bytes or outside-file."""
         self.start_rest(nodes=3, gateways=0, node_keys=node_keys)
         address = self.network.add_host("g0", 40)
-        keys = {"node-urls": self.node_urls, "http-address": address, **(gateway_keys or {})}
+        keys = {"node-urls": self.node_urls, "http-address": address, **self._fabric(address), **(gateway_keys or {})}
         if self.tls:
             keys |= {"identity-file": self.make_identities().gateway, "http-certificate-file": self.tls[0], "http-key-file": self.tls[1]}
         command = [cluster.absolute(cluster.GATEWAY), *cluster.flags(keys)]

@@ -19,7 +19,7 @@ ROWS = {
         "a single transaction pays for a whole epoch, with its hashes and loop passes", "a lower fixed cost per epoch"),
     "local-latency": Entry("L2", "processes over memif and vhost, in memory: p50 3 x two round trips"),
     "network-latency": Entry(
-        "L3", "namespaces over af_packet, in memory: p50 2 x and p99 4 x two round trips",
+        "L3", "namespaces over af_packet, in memory: p50 1.5 x and p99 4 x two round trips",
         "four polling processes share the cores", "dedicated cores"),
     "disk-latency": Entry(
         "L4", "namespaces over af_packet, on disk: p50 1.3 x two round trips and a sync",

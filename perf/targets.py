@@ -325,7 +325,7 @@ def veth(options):
     blocking = median(udp, "latency.p50") / 1000
     shown = f"2 round trips {floor:.1f} us"
     return [
-        Row("network-latency p50", "<= 2 x floor", spread(values(alone, "latency.p50")), shown, p50 / floor, p50 / (2 * floor),
+        Row("network-latency p50", "<= 1.5 x floor", spread(values(alone, "latency.p50")), shown, p50 / floor, p50 / (1.5 * floor),
             f"one etcd transaction {etcd:.0f} us ({etcd / p50:.0f} x); kernel UDP echo {blocking:.1f} us"),
         Row("network-latency p99", "<= 4 x floor", spread(values(alone, "latency.p99")), shown, p99 / floor, p99 / (4 * floor)),
         Row("loaded-latency af_packet p99", "<= 2 ms", spread(values(half, "latency.p99")), f"unloaded p50 {p50:.1f} us",

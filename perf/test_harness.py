@@ -11,15 +11,19 @@ import socket
 import subprocess
 import sys
 import tempfile
+import threading
 import types
 import unittest
+import uuid
 import xml.etree.ElementTree as xml
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest import mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent))
 import bench  # noqa: E402
 import check  # noqa: E402
 import engine_peers  # noqa: E402
+import epoch_stages  # noqa: E402
 import machine  # noqa: E402
 import page  # noqa: E402
 import peers  # noqa: E402
@@ -293,11 +297,12 @@ class Peers(unittest.TestCase):
                 yield "one connection", alone(p50_us * factor)
         return run
 
-    def measure(self, group="workflow", security="both", **systems):
+    def measure(self, group="workflow", security="both", fabric="udp", **systems):
         if group == "workflow":
             systems = {"maroon": self.system(1000, 10), "Restate": self.system(100, 40), "DBOS": self.system(2000, 20), **systems}
         with mock.patch.dict(peers.GROUPS[group].systems, systems):
-            peers.peers(types.SimpleNamespace(cluster=True, repeat=3, quick=True, seconds=None, rows=group, security=security))
+            peers.peers(types.SimpleNamespace(cluster=True, repeat=3, quick=True, seconds=None, rows=group, security=security,
+                                              fabric=fabric))
         return json.loads((bench.OUT / "peers.json").read_text())["table"]
 
     def test_ratios_and_verdicts(self):
@@ -305,7 +310,14 @@ class Peers(unittest.TestCase):
         self.assertEqual([(row["peer_ratio"], row["verdict"]) for row in rows],
                          [(10, "met"), (0.25, "met"), (0.5, "missed"), (0.5, "missed")] * 2)
         self.assertEqual([(row["security"], row["maroon"]) for row in rows[::4]], [("off", 1000), ("on", 500)])
-        self.assertIn("| Workflow: throughput | on | 500/s | Restate 50/s | 10.00 | >= 10 | met |", (bench.OUT / "peers.md").read_text())
+        self.assertIn("| TypeScript workflow: throughput | on | 500/s | Restate 50/s | 10.00 | >= 8 | met |",
+                      (bench.OUT / "peers.md").read_text())
+
+    def test_the_fabric_applies_only_to_maroon(self):
+        def maroon(*arguments, fabric):
+            return self.system({"af_packet": 700}[fabric], 10)(*arguments)
+        row = self.measure(security="off", fabric="af_packet", maroon=maroon)[0]
+        self.assertEqual((row["maroon"], row["peer_figure"], row["verdict"]), (700, 100, "missed"))
 
     def test_an_absolute_target(self):
         for count, verdict in ((4000, "met"), (4001, "missed")):
@@ -348,8 +360,11 @@ class Page(unittest.TestCase):
         (root / "docs/concepts").mkdir(parents=True)
         for name in page.PAGES:
             shutil.copy(bench.ROOT / name, root / name)
-        self.steps = {name: self.system(7777 if "maroon" in name else 1111) for name in page.steps(1)}
+        self.steps = {name: self.system(5555 if page.DPDK in name else 3333 if peers.IN_C in name else 7777 if "maroon" in name else 1111)
+                      for name in page.steps(1)}
+        self.steps["stages, maroon"] = self.stages
         self.enterContext(mock.patch.multiple(bench, ROOT=root, OUT=root / "out", missing=[]))
+        self.enterContext(mock.patch.object(machine, "commit", return_value="c0ffee0"))
         self.enterContext(mock.patch.object(page, "steps", lambda shrink: self.steps))
         self.enterContext(contextlib.redirect_stderr(io.StringIO()))
         self.enterContext(contextlib.redirect_stdout(io.StringIO()))
@@ -358,21 +373,54 @@ class Page(unittest.TestCase):
         return lambda *_: [(load, {**dict.fromkeys(("per_s", "cpu_ns", "ms", "percent", "mib"), figure), **alone(figure)})
                            for load in self.LOADS]
 
+    @staticmethod
+    def stages(*_):
+        for number, rate in enumerate(epoch_stages.RATES, 1):
+            yield epoch_stages.LOAD, {
+                "per_s": rate, "latency": {"p50": 1e5, "p99": 2e5, "p999": 3e6},
+                "hops": [{"p50_ns": 500 * number, "p99_ns": 1e4 * stage, "p999_ns": 1e5 * stage} for stage in range(1, 7)]}
+
     def pages(self):
         return [(bench.ROOT / name).read_text() for name in page.PAGES]
 
     def measure(self, **options):
-        page.page(types.SimpleNamespace(**{**dict(cluster=True, repeat=3, seconds=2, shrink=5, quick=False, resume=False), **options}))
+        defaults = dict(cluster=True, repeat=3, seconds=2, shrink=5, quick=False, resume=False, rows=None)
+        page.page(types.SimpleNamespace(**{**defaults, **options}))
         return self.pages()
 
     def test_both_pages_get_the_figures_and_keep_their_prose(self):
         before, after = self.pages(), self.measure()
         self.assertEqual(*([page.BLOCK.sub("", text) for text in texts] for texts in (before, after)))
-        for text in ("| 7,777/s | DBOS 1,111/s | 7.00 |", "3 × 2 s", "1/5 of"):
+        for text in ("| 7,777/s | DBOS 1,111/s | 7.00 | 5,555/s |", "| C counter, HTTP/2: throughput | 3,333/s | Redis 1,111/s | 3.00 | - |",
+                     "| Propose | 0.5; 20; 200 | 1.5; 20; 200 | 2.5; 20; 200 |", "3 × 2 s", "1/5 of"):
             self.assertIn(text, after[0])
         self.assertNotIn("Not measured", after[0])
         self.assertIn("7,777 µs in memory", after[1])
-        self.assertLessEqual(len(after[0].split()), 1200)
+        self.assertIn("| --- |\n| TypeScript counter with idempotency keys: HTTP/1.1; HTTP/2 | 7,777/s; 7,777/s | Redis 1,111/s |", after[1])
+        self.assertLessEqual(len(after[0].split()), 1450)
+        self.assertLessEqual(len(after[1].split()), 700)
+
+    def test_the_chart_has_a_line_for_each_stage_and_percentile(self):
+        self.measure()
+        lines = [[tuple(map(float, point.split(","))) for point in part.get("points").split()]
+                 for part in xml.parse(bench.ROOT / page.STAGES_CHART).getroot() if part.tag.endswith("polyline")]
+        curves = [points for points in lines if len(points) == len(epoch_stages.RATES)]
+        self.assertEqual(len(curves), 3 * 7)
+        self.assertGreater(curves[0][0][1], curves[0][-1][1], "a higher latency is drawn higher")
+
+    def test_a_failed_section_keeps_the_others_and_is_repeated_alone(self):
+        whole = self.measure()
+        with mock.patch.dict(self.steps, {"stages, maroon": lambda *_: {}["hops"]}):
+            text = self.measure()[0]
+        self.assertIn("**Not measured:** stages, maroon.", text)
+        self.assertIn("encrypted | 7,777/s", text)
+        self.steps["counter, Redis"] = self.system(2222)
+        self.assertEqual(self.measure(rows="stages"), whole)
+        with mock.patch.object(machine, "commit", return_value="0ddba11"):
+            text = self.measure(rows="counter")[0]
+        for part in ("Redis 2,222/s", "DBOS 1,111/s", "commit `c0ffee0` and `0ddba11`"):
+            self.assertIn(part, text)
+        self.assertRaisesRegex(SystemExit, "has memory,disk,counter", self.measure, rows="countre")
 
     def test_the_readme_quotes_the_page(self):
         for texts in (self.pages(), self.measure()):
@@ -408,6 +456,23 @@ class HttpProbe(unittest.TestCase):
         wait_until(calls, 60, "the mock responds")
         result = bench.probe(PROBE, "http", port=port, ca=certificate, flight=4, keys=50, sum='"balance":"')
         self.assertEqual((result["answered"], result["sum"], calls()), (50, 5000, b"50"))
+
+    def test_every_request_has_its_own_idempotency_key(self):
+        keys = []
+
+        class Handler(BaseHTTPRequestHandler):
+            protocol_version = "HTTP/1.1"
+
+            def do_POST(self):
+                self.rfile.read(int(self.headers["content-length"]))
+                keys.append(self.headers["idempotency-key"])
+                self.wfile.write(b"HTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n")
+        server = self.enterContext(ThreadingHTTPServer(("127.0.0.1", 0), Handler))
+        threading.Thread(target=server.serve_forever).start()
+        self.addCleanup(server.shutdown)
+        for seed in (1, 2):
+            bench.probe(PROBE, "http", port=server.server_port, flight=2, keys=50, sum="-", idempotent=1, seed=seed)
+        self.assertEqual(len(set(map(uuid.UUID, keys))), 100)
 
 
 class Lines(unittest.TestCase):

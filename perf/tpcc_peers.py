@@ -7,7 +7,6 @@
 
 The last command records the leader for `perf report -i node.perf`. BUILD selects another build directory."""
 import argparse
-import atexit
 import collections
 import concurrent.futures
 import contextlib
@@ -20,14 +19,13 @@ import pathlib
 import shutil
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 
 import apps
 import bench
 import peer_systems
-from site_setup import Failed, Result, Site
+from site_setup import UDP, Failed, Result, Site
 from lib.process import wait_until
 
 DRIVER = bench.BUILD / "perf/perf-tpcc"
@@ -54,16 +52,10 @@ class Scale:
 FULL, QUICK = Scale(), Scale(shrink=50)
 
 
-def scratch() -> pathlib.Path:
-    directory = tempfile.mkdtemp(prefix="maroon-tpcc-")
-    atexit.register(shutil.rmtree, directory, ignore_errors=True)
-    return pathlib.Path(directory)
-
-
 @functools.cache
 def module() -> pathlib.Path:
     """Also compiles the module into maroon/code beside it, as each node would otherwise do in the background."""
-    built: pathlib.Path = apps.build("examples/tpcc", scratch(), ".wasm")
+    built: pathlib.Path = apps.build("examples/tpcc", apps.scratch(), ".wasm")
     subprocess.run([bench.BUILD / "maroonctl", "app", "sandbox", built], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, check=True,
                    env={**os.environ, "XDG_CACHE_HOME": str(built.parent), "MAROON_COMPILERS": "gcc,clang"})
     return built
@@ -72,7 +64,7 @@ def module() -> pathlib.Path:
 @functools.cache
 def population(scale: Scale) -> list[pathlib.Path]:
     """One CSV file for each table, named after it. The largest comes first."""
-    directory = scratch()
+    directory = apps.scratch()
     subprocess.run([DRIVER, *scale.flags, "--seed=0", "populate", directory], check=True)
     return sorted(directory.iterdir(), key=lambda path: -path.stat().st_size)
 
@@ -154,8 +146,7 @@ class Maroon(Database):
             mapped = pathlib.Path(f"/proc/{node.pid}/maps").read_text()
             if "-gcc.so" not in mapped and "-clang.so" not in mapped:
                 raise Failed(f"{node.name} runs unoptimized code; install gcc")
-        identity = [f"identity-file={site.make_identities().gateway}"] if site.secure else []
-        self.arguments = {"client": [f"node-urls={site.node_urls}", *identity], "http": [*site.gateway.split(":"), site.ca]}
+        self.arguments = {"client": site.client_settings(), "http": [*site.gateway.split(":"), site.ca]}
 
     def load(self, file: pathlib.Path, *flags: str) -> None:
         gateway = [f"https://{self.site.gateway}", "--ca-file", self.site.ca] if self.site.secure else [self.site.gateway]
@@ -208,8 +199,9 @@ class Postgres(Database):
         return [ticks * 10**9 // os.sysconf("SC_CLK_TCK")]
 
 
-def checked_rows(system: type[Database], seconds: float, secure: bool, quick: bool, scale: Scale = FULL) -> Iterator[tuple[str, Result]]:
-    with Site(secure) as site:
+def checked_rows(system: type[Database], seconds: float, secure: bool, quick: bool, scale: Scale = FULL,
+                 fabric: str = UDP) -> Iterator[tuple[str, Result]]:
+    with Site(secure, fabric=fabric) as site:
         database = system(site, QUICK if quick else scale)
         if not quick:
             os.sync()  # keeps the writeback of the load out of the measurement
@@ -218,8 +210,8 @@ def checked_rows(system: type[Database], seconds: float, secure: bool, quick: bo
     yield from rows
 
 
-def maroon(seconds: float, secure: bool, quick: bool) -> Iterator[tuple[str, Result]]:
-    return checked_rows(Maroon, seconds, secure, quick)
+def maroon(seconds: float, secure: bool, quick: bool, fabric: str = UDP) -> Iterator[tuple[str, Result]]:
+    return checked_rows(Maroon, seconds, secure, quick, fabric=fabric)
 
 
 def postgres(seconds: float, secure: bool, quick: bool) -> Iterator[tuple[str, Result]]:

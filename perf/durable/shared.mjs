@@ -1,4 +1,4 @@
-// The workflow of workflow/workflow.c, for Restate and DBOS.
+// The workflow of workflow/src/index.ts, for Restate and DBOS.
 // PROVIDER is the mock's URL. CERTIFICATE and KEY name PEM files, and turn on TLS.
 import fs from "node:fs";
 import http from "node:http";
