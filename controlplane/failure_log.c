@@ -13,7 +13,17 @@
 
 static void log_line(void *user, const struct app_log_line *line) {
     struct failure_log *log = user;
-    if (!line->read && line->time_us < log->replayed_below_us) {
+    const bool replayed = !line->read && line->time_us < log->replayed_below_us;
+    if (line->kind == APP_LOG_WORK) {
+        if (!replayed)
+            mrn_log_warning("call_near_work_limit",
+                            "method=%s call=%" PRIu64 " epoch=%" PRIu64 " suppressed=%" PRIu32
+                            " message=%s",
+                            mrn_log_quote(line->method), line->call_id, line->epoch,
+                            line->suppressed, mrn_log_quote(line->text));
+        return;
+    }
+    if (replayed) {
         log->replayed_count += 1 + (uint64_t)line->suppressed;
         return;
     }

@@ -13,6 +13,7 @@ static const struct wire_setting_spec SPECS[] = {
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
     {WIRE_SETTING_DUMP_KEEP, "dump-keep", 0, UINT32_MAX},
+    {WIRE_SETTING_MAX_WORK, "max-work", WIRE_MAX_WORK_LEAST, UINT32_MAX},
 };
 
 const struct wire_setting_spec *wire_setting_at(uint32_t place) {
@@ -59,6 +60,12 @@ bool wire_setting_is_room(enum wire_setting setting) {
     return false;
 }
 
+enum level_feature wire_setting_feature(enum wire_setting setting) {
+    return setting == WIRE_SETTING_DUMP_KEEP  ? FEATURE_MEMORY_BUDGET
+           : setting == WIRE_SETTING_MAX_WORK ? FEATURE_METHOD_WORK
+                                              : FEATURE_SETTINGS;
+}
+
 bool wire_setting_only_grows(enum wire_setting setting) {
     return setting == WIRE_SETTING_results_kept || setting == WIRE_SETTING_max_transaction_bytes;
 }
@@ -66,8 +73,7 @@ bool wire_setting_only_grows(enum wire_setting setting) {
 bool wire_setting_refused(const struct wire_setting_spec *spec,
                           const struct wire_setting_fact *fact, uint64_t value,
                           char ret_text[WIRE_SETTING_TEXT_BYTES]) {
-    enum level_feature feature =
-        spec->setting == WIRE_SETTING_DUMP_KEEP ? FEATURE_MEMORY_BUDGET : FEATURE_SETTINGS;
+    enum level_feature feature = wire_setting_feature(spec->setting);
     if (fact->fixed && !level_has(wire_level_newest, feature))
         snprintf(ret_text, WIRE_SETTING_TEXT_BYTES,
                  "%s stays %" PRIu64

@@ -5,6 +5,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "proto/levels.h"
+
 enum wire_setting {
 #define WIRE_SETTING(number, field, name, least, greatest) WIRE_SETTING_##field = (number),
 #include "proto/wire_settings.def"
@@ -13,6 +15,11 @@ enum wire_setting {
 
 /* No rule of execution depends on dump-keep: the state only stores it, from FEATURE_MEMORY_BUDGET on. */
 #define WIRE_SETTING_DUMP_KEEP ((enum wire_setting)9)
+
+/* The highest work limit of any method, from FEATURE_METHOD_WORK on. The state has 0 until it is set. */
+#define WIRE_SETTING_MAX_WORK ((enum wire_setting)10)
+#define WIRE_MAX_WORK_LEAST 10000000 /* the work limit at level 8 */
+#define WIRE_MAX_WORK_DEFAULT 1000000000
 
 /* Added to a setting's number, it marks the initial value of a new cluster. The state takes that
  * only if the setting has never been set, and only if it is higher. From FEATURE_MEMORY_BUDGET on. */
@@ -26,7 +33,7 @@ struct wire_setting_spec {
 
 enum {
 #define WIRE_SETTING(number, field, name, least, greatest) +1
-    WIRE_SETTINGS_COUNT = 1 /* dump-keep */
+    WIRE_SETTINGS_COUNT = 2 /* dump-keep and max-work */
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
 };
@@ -46,6 +53,9 @@ struct wire_setting_fact {
 bool wire_setting_refused(const struct wire_setting_spec *spec,
                           const struct wire_setting_fact *fact, uint64_t value,
                           char ret_text[WIRE_SETTING_TEXT_BYTES]);
+
+/* The feature from which the setting can be changed. */
+enum level_feature wire_setting_feature(enum wire_setting setting);
 
 /* Whether gateways rely on the value, so that it is only ever raised. */
 bool wire_setting_only_grows(enum wire_setting setting);

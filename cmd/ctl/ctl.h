@@ -119,6 +119,8 @@ int ctl_upgrade(const struct ctl_options *options);
 void ctl_level_print(json_t *statuses[CTL_NODES_MAX]);
 int ctl_settings(const struct ctl_options *options);
 int ctl_set(const struct ctl_options *options);
+/* The value of a cluster setting at the first node that has it, or 0. Prints nothing. */
+uint64_t ctl_setting(const struct ctl_options *options, const char *name);
 /* One line for the `usage` of /v1/status or /v1/settings, if `answer` has it. */
 void ctl_usage_print(const json_t *answer);
 /* A line for each alarm of a node; status may be NULL. */

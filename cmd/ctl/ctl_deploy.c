@@ -19,6 +19,7 @@
 #include "ctl/ctl_progress.h"
 #include "proto/levels.h"
 #include "proto/wire_orders.h"
+#include "proto/wire_settings.h"
 #include "schema/plan.h"
 #include "wasm/wasm.h"
 
@@ -416,11 +417,34 @@ static bool has_unsafe_rules(const char *path, const struct file *file) {
     return unsafe;
 }
 
+/* Nodes accept any (maroon.work), so that a lowered max-work prevents no deployment or rollback. */
+static void warn_about_work(const struct ctl_options *options, const struct file *file) {
+    struct schema_error error;
+    struct schema *schema = wasm_schema_open(file->bytes, file->count, &error);
+    uint64_t most = 0;
+    for (uint32_t i = 0; schema && i < schema->method_count; i++) {
+        const struct schema_method *method = &schema->methods[i];
+        if (method->work == SCHEMA_WORK_DEFAULT)
+            continue;
+        most = most ? most : ctl_setting(options, "max-work");
+        most = most ? most : WIRE_MAX_WORK_LEAST; /* nodes of an earlier release */
+        if (method->work > most)
+            fprintf(stderr,
+                    "maroonctl: warning: %s/%s has (maroon.work) = %" PRIu32
+                    ", but max-work limits it to %" PRIu64 "; run `maroonctl set max-work %" PRIu32
+                    "`\n",
+                    method->service, method->name, method->work, most, method->work);
+    }
+    schema_close(schema);
+}
+
 static bool deploy_file(const struct ctl_options *options, const char *path) {
     struct file file;
     if (!read_file(path, &file))
         return false;
     bool there = !has_unsafe_rules(path, &file) && upload(options, &file);
+    if (there)
+        warn_about_work(options, &file);
     free(file.bytes);
     return there && activate(options, file.code) == 0;
 }

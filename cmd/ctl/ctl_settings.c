@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/decimal.h"
 #include "common/text.h"
 #include "controlplane/arbiter/budget.h"
 #include "ctl/ctl.h"
@@ -151,13 +152,33 @@ static bool order(const struct ctl_options *options, const char *name, uint64_t 
     return status == 202;
 }
 
-static bool has_value(const char *node, const char *name, uint64_t value) {
-    json_t *answer = settings_of(node);
+static const json_t *find_setting(const json_t *answer, const char *name) {
     size_t place;
     const json_t *setting;
-    bool has = false;
-    json_array_foreach(json_object_get(answer, "settings"), place, setting) has |=
-        strcmp(ctl_text(setting, "name"), name) == 0 && ctl_number(setting, "value") == value;
+    json_array_foreach(json_object_get(answer, "settings"), place, setting) {
+        if (strcmp(ctl_text(setting, "name"), name) == 0)
+            return setting;
+    }
+    return NULL;
+}
+
+uint64_t ctl_setting(const struct ctl_options *options, const char *name) {
+    uint64_t value = 0;
+    for (int i = 0; i < options->node_count && value == 0; i++) {
+        char *body = NULL;
+        long status = ctl_http(options->nodes[i], "GET", "/v1/settings", &body);
+        json_t *answer = status == 200 && body ? json_loads(body, 0, NULL) : NULL;
+        value = ctl_number(find_setting(answer, name), "value");
+        json_decref(answer);
+        free(body);
+    }
+    return value;
+}
+
+static bool has_value(const char *node, const char *name, uint64_t value) {
+    json_t *answer = settings_of(node);
+    const json_t *setting = find_setting(answer, name);
+    bool has = setting && ctl_number(setting, "value") == value;
     json_decref(answer);
     return has;
 }
@@ -234,13 +255,22 @@ static int set_budget(const struct ctl_options *options, uint64_t budget_bytes) 
     return 0;
 }
 
+/* A setting's value is written like that of its configuration key, but max-work has none. */
+static bool read_value(const char *name, const char *word, uint64_t *ret_value,
+                       char ret_error[CONFIG_ERROR_BYTES]) {
+    if (strcmp(name, "max-work") != 0)
+        return config_number_read(name, word, ret_value, ret_error) == 0;
+    snprintf(ret_error, CONFIG_ERROR_BYTES, "max-work must be a plain number, such as 500000000");
+    return decimal_read(word, ret_value);
+}
+
 int ctl_set(const struct ctl_options *options) {
     char text[CONFIG_ERROR_BYTES];
     const char *name = options->words[1];
     bool is_budget = strcmp(name, "memory-budget") == 0;
     uint64_t value = 0;
     if (!(is_budget && strcmp(options->words[2], "auto") == 0) &&
-        config_number_read(name, options->words[2], &value, text)) {
+        !read_value(name, options->words[2], &value, text)) {
         (void)fprintf(stderr, "maroonctl: %s\n", text);
         return 2;
     }

@@ -54,7 +54,7 @@ static void put_line(void *user, const struct app_log_line *line) {
         fputs(",\"read\":true", page->out);
     else
         fprintf(page->out, ",\"call\":\"%" PRIu64 "\"", line->call_id);
-    if (line->kind != APP_LOG_MESSAGE)
+    if (line->code != MRN_CODE_OK)
         fprintf(page->out, ",\"code\":\"%s\"", mrn_code_text(line->code));
     put_string(page->out, "text", line->text, line->text_bytes);
     if (!text_is_utf8(line->text, line->text_bytes))
@@ -120,8 +120,17 @@ static void calls_by_code(struct metric metric, const struct call_stats *stats) 
     }
 }
 
+/* Every method has a series, so that `increase` sees its first such call. */
+static void near_work_limit(struct metric metric, const struct call_stats *stats) {
+    for (uint32_t i = CALL_STATS_OTHER; i < call_stats_count(stats); i++) {
+        series_begin(metric, call_stats_at(stats, i));
+        fprintf(metric.out, "} %" PRIu64 "\n",
+                atomic_load(&call_stats_at(stats, i)->near_work_limit));
+    }
+}
+
 static void failures_by_kind(struct metric metric, const struct call_stats *stats) {
-    for (uint32_t kind = APP_LOG_SCHEDULED; kind < APP_LOG_KIND_COUNT; kind++)
+    for (uint32_t kind = APP_LOG_SCHEDULED; kind <= APP_LOG_BLOCKED; kind++)
         metric_series(metric, "kind", app_log_kind_name((enum app_log_kind)kind),
                       stats->by_kind[kind]);
 }

@@ -49,6 +49,14 @@ static json_t *setting_json(const struct admin_setup *setup, const char *name, u
     return one;
 }
 
+/* It has no configuration key, and its default depends on the level. */
+static json_t *max_work_json(const struct admin_setup *setup) {
+    const struct wire_setting_fact fact =
+        fact_of(mailbox_status(setup->mailbox), place_of("max-work"));
+    const uint64_t initial = fact.fixed ? WIRE_MAX_WORK_LEAST : WIRE_MAX_WORK_DEFAULT;
+    return setting_json(setup, "max-work", initial, fact.value != 0 ? fact.value : initial);
+}
+
 char *admin_settings_json(const struct admin_setup *setup) {
     struct mailbox_facts facts;
     mailbox_facts_read(mailbox_status(setup->mailbox), &facts);
@@ -62,6 +70,7 @@ char *admin_settings_json(const struct admin_setup *setup) {
 #undef CONTROL_LIMIT
     (void)json_array_append_new(list,
                                 setting_json(setup, "dump-keep", 0, setup->config->dump_keep));
+    (void)json_array_append_new(list, max_work_json(setup));
     (void)json_object_set_new(root, "settings", list);
     (void)json_object_set_new(root, "usage", admin_usage_json(setup));
     (void)json_object_set_new(root, "level", json_integer(facts.level));

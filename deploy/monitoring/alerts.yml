@@ -481,6 +481,12 @@ groups:
         annotations:
           summary: A method has a bug or exceeds a limit
           runbook: docs/how-to/log.md#traps-and-background-failures
+      - alert: MaroonCallsNearWorkLimit
+        expr: max by (job, cluster, method) (increase(maroon_calls_near_work_limit_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: Calls of {{ $labels.method }} use more than 80 % of their work limit
+          runbook: docs/reference/limits.md#work
       - alert: MaroonBackgroundFailures
         expr: max by (job, cluster, kind) (increase(maroon_background_failures_total{kind!="durable"}[10m])) > 0
         labels: {severity: warning}

@@ -241,7 +241,7 @@ static bool write_log(const struct capture_frame *frame, struct buffer *out) {
     write_member(out, ",\"method\":", capture_frame_string(frame, &at));
     write_member(out, ",\"level\":", app_log_level_name((enum mrn_log_level)frame->state));
     write_member(out, ",\"kind\":", app_log_kind_name((enum app_log_kind)frame->number));
-    if (frame->number != APP_LOG_MESSAGE)
+    if (frame->code != MRN_CODE_OK)
         write_code(out, frame);
     write_rest(out, ",\"text\":", frame, at);
     return true;

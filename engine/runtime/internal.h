@@ -180,6 +180,7 @@ struct runtime {
     struct runtime_rules rules; /* this, the spans and places below: of the state as it is */
     uint64_t span_us;
     bool admits;                     /* FEATURE_ADMISSION (runtime/exec/admission.h) */
+    uint32_t max_work;               /* the setting; 0 below FEATURE_METHOD_WORK */
     struct key_indexes *key_indexes; /* runtime/state/key_store.h */
     struct {
         uint64_t count, bytes, byte_seconds;

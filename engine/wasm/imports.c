@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include <maroon/caller.h>
-#include <maroon/log.h>
 #include <maroon/module.h>
 
 #include "proto/reasons.h"
@@ -11,6 +10,7 @@
 #include "wasm/heap.h"
 #include "wasm/saved.h"
 #include "wasm/text.h"
+#include "wasm/work.h"
 
 static const struct {
     const char *name, *parameters, *result;
@@ -122,8 +122,7 @@ static void call_stop(RUN, uint32_t code, uint32_t at) {
 
 static void call_log(RUN, uint32_t level, uint32_t at, uint32_t text_bytes) {
     (void)room;
-    machine_pay(run,
-                WASM_LOG_FUEL + (text_bytes < MRN_LOG_MAX_BYTES ? text_bytes : MRN_LOG_MAX_BYTES));
+    work_log(run, text_bytes);
     mrn_call_log(level, machine_read(run, at, text_bytes), text_bytes);
 }
 
@@ -301,11 +300,16 @@ static uint32_t task_wait(RUN, uint64_t limit_us, uint32_t flags) {
         saved_end(machine);
         return machine->woken;
     }
+    if (limit_us == 0 && (flags & MRN_WAIT_COLLECT) && machine->adjustable) {
+        machine_pay(run, WASM_FACT_FUEL);
+        work_begin_collecting(machine);
+        return 0;
+    }
     machine_pay(run, WASM_WRITE_FUEL);
     if (!module_task_wait(limit_us, flags, &place))
         run->move = CODE_LEAVES;
     else if (limit_us == 0 && (flags & MRN_WAIT_SLEEP))
-        machine_refuel(run); /* another step has begun */
+        work_next_step(machine);
     return place;
 }
 

@@ -50,7 +50,7 @@
 #define WASM_NESTING_MAX 1000U
 
 /* ---- ABI 2 replaces these limits ---- */
-#define WASM_V2_CALL_FUEL 10000000 /* about 5 ms */
+#define WASM_V2_CALL_FUEL 10000000 /* below level 9 */
 #define WASM_V2_CALL_ROOM 131072
 #define WASM_V2_SAVED_MAX_BYTES (5U << 18) /* 1 MiB of data at 9 bytes for 8, and the stack */
 #define WASM_V2_PAGES_MAX 1024U
@@ -59,6 +59,11 @@
 #define WASM_V2_TABLE_MAX 100000U
 #define WASM_V2_VARIABLES_MAX 16000U
 #define WASM_V2_NESTING_MAX 10000U
+
+/* ---- from level 9, where the runtime gives each call of ABI 2 its fuel (work.h) ---- */
+#define WASM_LOGGED_MAX WASM_V2_CALL_FUEL /* the fuel of a step's log lines, which readers buffer */
+#define WASM_COLLECT_LIMITS 2             /* the fuel after MRN_WAIT_COLLECT, in work limits */
+#define WASM_LOCATE_FUEL 1000000          /* for MRN_METHOD_LOCATE */
 
 /* The limits that depend on a module's ABI. */
 struct wasm_limits {

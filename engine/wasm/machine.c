@@ -14,6 +14,7 @@
 #include "wasm/imports.h"
 #include "wasm/saved.h"
 #include "wasm/trap_names.h"
+#include "wasm/work.h"
 
 #define SPARE_BYTES 8 /* a store into a line may end in the next one */
 #define READ_BYTES 32 /* at once, by saved.c */
@@ -21,14 +22,12 @@
 /* ---- what machine code calls ---- */
 
 const char *wasm_trap_location(void *opened) {
-    struct wasm_machine *machine = opened;
-    return machine->trapped ? trap_names_get(machine->names, machine->run->function) : NULL;
+    return ((const struct wasm_machine *)opened)->trap_location;
 }
 
 const char *machine_note_trap(struct code_run *run) {
     struct wasm_machine *machine = run->machine;
-    machine->trapped = true;
-    return wasm_trap_location(machine);
+    return machine->trap_location = trap_names_get(machine->names, run->function);
 }
 
 _Noreturn void machine_stop(struct code_run *run, unsigned why) {
@@ -36,7 +35,6 @@ _Noreturn void machine_stop(struct code_run *run, unsigned why) {
         enum reason reason;
         const char *legacy;
     } STOPS[] = {
-        [CODE_STOP_FUEL] = {REASON_WORK_LIMIT, "the call takes too long"},
         [CODE_STOP_ROOM] = {REASON_DEPTH_LIMIT, "functions call each other too deep"},
         [CODE_STOP_MEMORY] = {REASON_TRAP_MEMORY, "the method uses memory that it does not have"},
         [CODE_STOP_ZERO] = {REASON_TRAP_DIVISION_BY_ZERO, "the method divides by zero"},
@@ -55,20 +53,15 @@ _Noreturn void machine_stop(struct code_run *run, unsigned why) {
         [CODE_STOP_CONVERSION] = {REASON_TRAP_FLOAT_CONVERSION,
                                   "a float does not fit in an integer"},
     };
+    const struct wasm_machine *machine = run->machine;
+    if (why == CODE_STOP_FUEL || machine_is_locating(machine))
+        work_stop(run);
     assert(why < sizeof STOPS / sizeof STOPS[0] && STOPS[why].legacy != NULL);
     const char *function = machine_note_trap(run);
-    const struct wasm_limits *limits = &((const struct wasm_machine *)run->machine)->limits;
-    if (why == CODE_STOP_FUEL || why == CODE_STOP_ROOM)
-        module_stop_reason(STOPS[why].reason, STOPS[why].legacy, "%u|%s",
-                           why == CODE_STOP_FUEL ? limits->fuel : limits->room, function);
+    if (why == CODE_STOP_ROOM)
+        module_stop_reason(STOPS[why].reason, STOPS[why].legacy, "%u|%s", machine->limits.room,
+                           function);
     module_stop_reason(STOPS[why].reason, STOPS[why].legacy, "%s", function);
-}
-
-void machine_refuel(struct code_run *run) {
-    struct wasm_machine *machine = run->machine;
-    assert(run->fuel <= machine->fuel);
-    machine->spent += (uint64_t)(machine->fuel - run->fuel);
-    run->fuel = machine->fuel;
 }
 
 static_assert(CODE_LINE_FUEL == WASM_LINE_FUEL, "the generated code includes only code.h");
@@ -178,9 +171,8 @@ static inline __attribute__((always_inline)) void begin_anew(struct wasm_machine
     machine->run->globals[0] = machine->globals[0]; /* most modules have only a stack pointer */
     for (uint32_t i = 1; i < machine->global_count; i++)
         machine->run->globals[i] = machine->globals[i];
-    machine->run->fuel = machine->fuel;
-    machine->spent = 0;
-    machine->trapped = false;
+    work_begin(machine);
+    machine->trap_location = NULL;
     machine->run->move = CODE_STAYS;
     machine->run->function = machine->entry_function;
     machine->run->kept = machine->kept_end;
@@ -211,6 +203,7 @@ static inline __attribute__((always_inline)) uint32_t run(struct wasm_machine *m
     machine->method = method;
     uint32_t code = stack_run(&machine->stack, machine->call, machine->run, method,
                               machine->heap_at, called->response_at);
+    work_end_step(machine);
     if (machine->run->move == CODE_LEAVES) {
         saved_make(machine);
         return WASM_CALL_WAITS;
@@ -302,6 +295,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     if (machine->run == NULL || machine->globals == NULL || machine->words == NULL ||
         machine->saved == NULL || machine->spans == NULL || !make_image(machine, module))
         return false;
+    machine->abi = module->abi;
     machine->limits = module->limits;
     machine->fuel = module->limits.fuel;
     machine->kept_end = machine->words + SAVED_WORDS_KEPT(module->limits.room);
@@ -455,6 +449,7 @@ static struct wasm_machine *make(struct application *application, const struct r
     }
     machine->stack_pointer = application->stack_pointer;
     machine->entry_function = application->call;
+    machine->locates = module_export(&application->module, "mrn_locate", 0) != NULL;
     disarm_if_heap_is_outside(machine, application->schema);
     /* Requests and responses are copied without a bounds check. */
     for (uint32_t i = 0; i < application->schema->method_count; i++)

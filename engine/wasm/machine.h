@@ -26,6 +26,13 @@ struct machine_method { /* the offsets of its structs; the request is at heap_at
     uint32_t free_at; /* the first byte after them */
 };
 
+struct machine_locating {         /* a module that has run out of fuel is asked where it is */
+    void (*const *imports)(void); /* those of the stopped call; NULL: the module has returned */
+    long long fuel;               /* likewise */
+    uint32_t text_at;
+    char text[WASM_TRAP_LOCATION_BYTES];
+};
+
 struct wasm_machine {
     struct code_run *run; /* the start of a single allocation (code.h) */
     size_t run_bytes;
@@ -47,7 +54,7 @@ struct wasm_machine {
     struct stack stack;                    /* on which `call` runs */
     struct optimizer_subscriber optimized; /* may replace `call` and `stack` between two calls */
     uint32_t entry_function;               /* the index of the exported `call` */
-    bool trapped;                          /* the last call trapped, in run->function */
+    const char *trap_location;             /* of the last call; NULL: it did not trap */
     struct trap_names *names;
     uint32_t stack_pointer; /* a global's index, or UINT32_MAX */
     /* For a waiting call (saved.h): */
@@ -58,11 +65,22 @@ struct wasm_machine {
     const uint8_t *taken_at, *taken_end;
     uint32_t woken; /* the result of mrn_task_wait on resumption */
     struct wasm_limits limits;
-    long long fuel;               /* limits.fuel, in the type of run->fuel */
+    long long fuel;               /* the work limit of the running call */
     unsigned long long *kept_end; /* in `words`: the frames of a waiting call end here */
-    uint64_t spent;               /* fuel used before the last refuel */
+    uint64_t spent;               /* plus `fuel`, less run->fuel: the fuel that the call has used */
+    /* For work.h: */
+    uint32_t abi;
+    uint32_t logged; /* the fuel of this step's log lines */
+    bool collecting; /* this step has used MRN_WAIT_COLLECT */
+    bool adjustable; /* the runtime gave `fuel` */
+    bool locates;    /* the module implements MRN_METHOD_LOCATE */
     struct shared_code code;
+    struct machine_locating locating;
 };
+
+static inline bool machine_is_locating(const struct wasm_machine *machine) {
+    return machine->locating.imports != NULL;
+}
 
 /* wasm_open with other compilers. */
 struct wasm_machine *machine_open(const void *file, size_t file_bytes,
@@ -104,8 +122,5 @@ static inline void machine_pay(struct code_run *run, uint32_t units) {
     if (run->fuel < 0)
         machine_stop(run, CODE_STOP_FUEL);
 }
-
-/* Resets the fuel to its initial amount. wasm_spent still counts the fuel already used. */
-void machine_refuel(struct code_run *run);
 
 #endif

@@ -117,7 +117,7 @@ extern const struct schema_span_calls wasm_span_calls;
 /* The function in which the machine's last wasm_call or wasm_resume trapped, or NULL if it did not.
  * A trap is a stop by the machine itself: a limit, an invalid memory access or division, `unreachable`,
  * or an invalid argument of an import. The result is the name from the module's name section, as
- * printable ASCII, or "function 17" if there is none. It depends only on the module and the call, never
+ * printable ASCII, or "function 17" if there is none, or the module's own text (work.h). It depends only on the module and the call, never
  * on the compiler, and is valid until the machine is used again. For runtime_machine.trap_location. */
 #define WASM_TRAP_LOCATION_BYTES 96 /* at most, with the terminating zero */
 const char *wasm_trap_location(void *machine);

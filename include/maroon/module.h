@@ -48,6 +48,9 @@ void MRN_NODE(mrn_call_log)(uint32_t level, const char *text, uint32_t text_byte
 
 /* ---- ABI 2 only (docs/internals/abi.md) ---- */
 
+/* The `method` that asks a module where the work limit stopped it, if it exports mrn_locate. */
+#define MRN_METHOD_LOCATE UINT32_MAX
+
 /* Copies the message of the latest failure, such as that of mrn_task_answer, without a zero. Returns the
  * number of bytes copied; a message has at most 1,024. */
 uint32_t MRN_NODE(mrn_call_error)(char *ret_text, uint32_t room_bytes);
@@ -113,6 +116,8 @@ uint32_t MRN_NODE(mrn_task_call)(uint32_t method, const void *request);
 /* Only this place ends the wait, besides the limit; MRN_WAIT_OVER: none does. Answers of what was asked
  * before stay for later waits. */
 #define MRN_WAIT_FOR(place) (2U | (uint32_t)(place) << 8)
+/* ABI 2, with a limit of 0: the rest of the step only collects garbage (docs/internals/abi.md). */
+#define MRN_WAIT_COLLECT 4U
 uint32_t MRN_NODE(mrn_task_wait)(uint64_t limit_us, uint32_t flags);
 
 /* The answer at this place, which must be there: a code, and the response with MRN_CODE_OK. Once. */

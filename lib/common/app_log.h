@@ -26,9 +26,10 @@ enum app_log_kind {
     APP_LOG_DURABLE,      /* a client's durable call failed after its first wait */
     APP_LOG_COMPENSATION, /* an attempt of a compensation failed */
     APP_LOG_EXTERNAL,     /* an external call failed, and no method reads its response */
-    APP_LOG_BLOCKED       /* a durable call was paused because of a deployment */
+    APP_LOG_BLOCKED,      /* a durable call was paused because of a deployment */
+    APP_LOG_WORK          /* a call or step came close to its work limit */
 };
-#define APP_LOG_KIND_COUNT (APP_LOG_BLOCKED + 1)
+#define APP_LOG_KIND_COUNT (APP_LOG_WORK + 1)
 
 struct app_log_line {
     uint64_t sequence; /* set by app_log_append */

@@ -30,9 +30,10 @@ struct call_stats_throttle {
 struct method_stats {
     uint64_t ids; /* service id << 32 | method id */
     _Atomic uint64_t by_code[MRN_CODE_COUNT];
-    struct {                       /* the latest runs of a scheduled method */
-        _Atomic uint64_t failures; /* consecutive; 0 if the last run succeeded */
-        _Atomic uint64_t call_id;  /* of the last failed run */
+    _Atomic uint64_t near_work_limit; /* calls and steps */
+    struct {                          /* the latest runs of a scheduled method */
+        _Atomic uint64_t failures;    /* consecutive; 0 if the last run succeeded */
+        _Atomic uint64_t call_id;     /* of the last failed run */
         _Atomic uint32_t code;
     } schedule;
     struct call_stats_throttle throttles[APP_LOG_KIND_COUNT];

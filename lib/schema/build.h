@@ -106,7 +106,7 @@ const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t n
 /* The same for a uint32 option. Returns 0 if it is not set. */
 uint32_t build_option_number(const void *options, uint32_t number);
 uint32_t build_semantics(const Schema__File *file); /* 1 or 2 */
-enum { OPTION_SEMANTICS = 50703, OPTION_IDEMPOTENCY_SPAN = 50706 };
+enum { OPTION_SEMANTICS = 50703, OPTION_IDEMPOTENCY_SPAN = 50706, OPTION_WORK = 50707 };
 struct build_message *build_find_message(struct build *build, const char *type_name);
 struct build_message *build_lookup_message(struct build *build,
                                            const char *type_name);              /* or NULL */

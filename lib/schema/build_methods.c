@@ -53,6 +53,9 @@ static void build_method(struct build *build, const struct build_place *place, c
     to->idempotency_span_s = build_option_number(options, OPTION_IDEMPOTENCY_SPAN);
     if (to->idempotency_span_s > SCHEMA_IDEMPOTENCY_SPAN_MAX_S) /* the generator refuses it */
         to->idempotency_span_s = SCHEMA_IDEMPOTENCY_SPAN_MAX_S;
+    to->work = build_option_number(options, OPTION_WORK);
+    if (to->work < SCHEMA_WORK_DEFAULT)
+        to->work = SCHEMA_WORK_DEFAULT;
     const struct build_use use = {place, PLACE_SERVICE_METHOD, at, service, declared->name};
     to->request = build_used_message(build, &use, declared->input_type, 0);
     to->response = build_used_message(build, &use, declared->output_type, 0);

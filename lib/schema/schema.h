@@ -221,6 +221,7 @@ struct schema_table {
 };
 
 #define SCHEMA_IDEMPOTENCY_SPAN_MAX_S 31536000
+#define SCHEMA_WORK_DEFAULT 100000000 /* a rule of level 9 */
 
 struct schema_method {
     const char *service, *name; /* `service` is fully qualified */
@@ -230,6 +231,7 @@ struct schema_method {
     const char *every;                                     /* its schedule; "": none */
     uint32_t (*call)(const void *request, void *response); /* NULL until it is bound */
     uint32_t idempotency_span_s;                           /* 0: the cluster's setting */
+    uint32_t work;              /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */
     struct schema_access allow; /* (maroon.allow), in either ABI; levels below 8 ignore it */
 };
 

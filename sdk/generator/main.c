@@ -107,6 +107,14 @@ static bool has_watch_option(const Schema__File *file) {
     return false;
 }
 
+static bool has_work_option(const Schema__File *file) {
+    for (size_t s = 0; s < file->n_service; s++)
+        for (size_t m = 0; m < file->service[s]->n_method; m++)
+            if (build_option_number(file->service[s]->method[m]->options, OPTION_WORK) != 0)
+                return true;
+    return false;
+}
+
 /* C stays on ABI 1 for as long as it can, so that it deploys to clusters below level 8. */
 static uint32_t choose_abi(struct plugin_report *report, const struct language *language) {
     const Schema__File *file = report->files[report->file_count - 1];
@@ -128,6 +136,12 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
             plugin_diagnose(report, PLUGIN_ERROR, "",
                             "(maroon.allow) needs ABI 2, because nodes below level 8 would ignore "
                             "the rules; remove `option (maroon.abi) = 1`");
+        return 2;
+    }
+    if (has_work_option(file)) {
+        if (declared == 1)
+            plugin_diagnose(report, PLUGIN_ERROR, "",
+                            "(maroon.work) needs ABI 2; remove `option (maroon.abi) = 1`");
         return 2;
     }
     if (declared == 1)
@@ -224,6 +238,12 @@ static void check_option_ranges(struct plugin_report *report) {
                                 "%s.%s: (maroon.idempotency_span_s) must be at most %d",
                                 file->service[s]->name, method->name,
                                 SCHEMA_IDEMPOTENCY_SPAN_MAX_S);
+            const uint32_t work = build_option_number(method->options, OPTION_WORK);
+            if (work != 0 && work < SCHEMA_WORK_DEFAULT)
+                plugin_diagnose(report, PLUGIN_ERROR, "",
+                                "%s.%s: (maroon.work) is %u, but it must be at least the default "
+                                "of %d",
+                                file->service[s]->name, method->name, work, SCHEMA_WORK_DEFAULT);
         }
 }
 

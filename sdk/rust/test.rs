@@ -283,6 +283,8 @@ impl Drop for Sandbox {
             let _ = self.replies.read_line(&mut text);
             if let Some(line) = Line::parse(&text) {
                 eprint!("{}", line.text("text"));
+                // The harness does not capture this, so a test that passes shows it too.
+                let _ = std::io::stderr().write_all(line.text("warnings").as_bytes());
             }
         }
         let _ = self.process.kill();

@@ -89,6 +89,7 @@ foreach name, scenario : {
   'waits': ['workflows/waits.py', 300, []],
   'long_calls': ['applications/long_calls.py', 600, []],
   'module_sizes': ['applications/module_sizes.py', 900, []],
+  'work_limit': ['applications/work_limit.py', 600, []],
   'drill_kill_node': ['consensus/drill.py', 120, ['kill-node']],
   'drill_partition': ['consensus/drill.py', 120, ['partition']],
   'ctl': ['operations/ctl.py', 120, []],

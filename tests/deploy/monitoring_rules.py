@@ -52,6 +52,7 @@ CASES = {
     "NoRecentDump": tuple({"maroon_commit_seq": rising(step), "maroon_dump_pointer_seq": constant(0)} for step in (100, 0)),
     "CallsFail": tuple({f'maroon_calls_total{{method="m",code="{code}"}}': rising(60)} for code in ("internal", "not_found")),
     "CallsTrap": counter("maroon_call_traps_total"),
+    "CallsNearWorkLimit": counter("maroon_calls_near_work_limit_total"),
     "BackgroundFailures": tuple({f'maroon_background_failures_total{{kind="{kind}"}}': rising(1)} for kind in ("background", "durable")),
     "DurableCallsPileUp": ({"maroon_durable_calls": rising(100)}, {"maroon_durable_calls": constant(50000)}),
     "CompensationsPileUp": ({"maroon_durable_calls_undoing": constant(3)}, {"maroon_durable_calls_undoing": "0 3 3 3 " * 26}),

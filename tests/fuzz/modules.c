@@ -15,6 +15,7 @@
 #include "wasm/imports.h"
 #include "wasm/limits.h"
 #include "wasm/machine.h"
+#include "wasm/work.h"
 
 /* ---- the node: all that a module may ask for, and nothing behind it ---- */
 
@@ -123,6 +124,14 @@ uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
 uint32_t mrn_call_caller(char *ret_bytes, uint32_t room_bytes) {
     memset(ret_bytes, 'c', room_bytes);
     return room_bytes;
+}
+
+uint32_t module_work_limit(void) {
+    return WASM_V2_CALL_FUEL;
+}
+
+void module_near_work_limit(uint64_t used, uint32_t limit) {
+    (void)used, (void)limit;
 }
 
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {

@@ -15,7 +15,7 @@
 
 #define AWAIT_MAX_US (40 * UINT64_C(86400000000)) /* 40 days, for a call that waits for others */
 #define ENCODED_MAX_BYTES SCHEMA_VALUE_MAX_BYTES  /* also the default max-transaction-bytes */
-#define EPOCHS_PER_CPU_CHECK 256
+#define EPOCHS_PER_CPU_CHECK 16
 
 struct app_calls {
     struct app_epochs *epochs;

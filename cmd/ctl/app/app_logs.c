@@ -307,11 +307,22 @@ static void find_failure(void *user, const struct app_log_line *line) {
     *failed |= line->kind == APP_LOG_SCHEDULED || line->kind == APP_LOG_BACKGROUND;
 }
 
-bool app_logs_end_test(bool print) {
+static void print_first_warning(void *user, const struct app_log_line *line) {
+    bool *printed = user;
+    if (line->kind == APP_LOG_WORK && !*printed)
+        print_test_line(NULL, line);
+    *printed |= line->kind == APP_LOG_WORK;
+}
+
+bool app_logs_end_test(enum app_logs_shown shown) {
+    const bool print = shown == APP_LOGS_ALL;
     bool failed = false;
     const struct app_log *log = app_logs_of_tests();
     uint64_t newest = log != NULL ? app_log_newest(log) : 0;
     struct app_log_cursor cursor = {.sequence = seen};
+    if (shown == APP_LOGS_WARNING && newest > seen)
+        (void)app_log_read(log, &(struct app_log_cursor){.sequence = seen}, print_first_warning,
+                           &(bool){false});
     if (print && newest - seen > TEST_LINES_MAX) {
         cursor.sequence = newest - TEST_LINES_MAX;
         printf("  (%" PRIu64 " earlier log lines omitted)\n", cursor.sequence - seen);
@@ -323,7 +334,7 @@ bool app_logs_end_test(bool print) {
 }
 
 struct taking {
-    FILE *to;
+    FILE *to, *warnings;
     bool failed;
 };
 
@@ -332,10 +343,12 @@ static void take_line(void *user, const struct app_log_line *line) {
     find_failure(&taking->failed, line);
     if (taking->to != NULL)
         print_line(taking->to, line);
+    if (taking->warnings != NULL && line->kind == APP_LOG_WORK)
+        print_line(taking->warnings, line);
 }
 
-bool app_logs_take(FILE *to) {
-    struct taking taking = {to, false};
+bool app_logs_take(FILE *to, FILE *warnings) {
+    struct taking taking = {to, warnings, false};
     struct app_log_cursor cursor = {.sequence = seen};
     const struct app_log *log = app_logs_of_tests();
     if (log != NULL && app_log_newest(log) > seen)

@@ -15,12 +15,18 @@ int app_logs(const struct ctl_options *options, const char *name);
  * first call; NULL without memory. */
 struct app_log *app_logs_of_tests(void);
 
+enum app_logs_shown {
+    APP_LOGS_NONE,
+    APP_LOGS_WARNING, /* the first line about a call that neared its work limit */
+    APP_LOGS_ALL
+};
+
 /* After a test's process has exited: prints its lines, or discards them. Returns whether it
  * discarded the failure of a scheduled or background call. */
-bool app_logs_end_test(bool print);
+bool app_logs_end_test(enum app_logs_shown shown);
 
-/* Prints the lines since the last call, or discards them if `to` is NULL. Returns whether a scheduled or
- * background call failed in them. */
-bool app_logs_take(FILE *to);
+/* Prints the lines since the last call, and also prints those about the work limit to `warnings`. Either
+ * may be NULL. Returns whether a scheduled or background call failed in them. */
+bool app_logs_take(FILE *to, FILE *warnings);
 
 #endif

@@ -406,21 +406,26 @@ static int on_request(void *user, uint32_t method, uint32_t number) {
 /* ---- the session ---- */
 
 static bool op_log(struct sandbox *sandbox, const json_t *command, json_t *reply) {
-    char *text = NULL;
-    size_t length_bytes;
+    char *text = NULL, *warning_text = NULL;
+    size_t length_bytes, warning_bytes;
     (void)sandbox, (void)command;
     FILE *lines = ctl_must(open_memstream(&text, &length_bytes));
-    bool failed = app_logs_take(lines);
+    FILE *warnings = ctl_must(open_memstream(&warning_text, &warning_bytes));
+    bool failed = app_logs_take(lines, warnings);
     (void)fclose(lines);
+    (void)fclose(warnings);
     set(reply, "text", text_value(ctl_must(text)));
     set(reply, "failed", json_boolean(failed));
+    if (warning_bytes > 0)
+        set(reply, "warnings", text_value(warning_text));
     free(text);
+    free(warning_text);
     return true;
 }
 
 static bool start_runtime(struct sandbox *sandbox) {
     struct app_calls *calls = NULL;
-    (void)app_logs_take(NULL);
+    (void)app_logs_take(NULL, NULL);
     int error = app_calls_open(sandbox->application, &calls);
     if (error)
         return fail(sandbox, "cannot start the runtime: %s", mrn_error_text(error));

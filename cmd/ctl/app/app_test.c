@@ -64,7 +64,7 @@ static bool has_durable(void) {
 }
 
 /* In a process of its own. Sets *hid_failure if a background call failed and the log is not shown. */
-static bool passes(const struct mrn_test *test, struct app_calls *calls, bool shows_log,
+static bool passes(const struct mrn_test *test, struct app_calls *calls, enum app_logs_shown shown,
                    bool *hid_failure) {
     pid_t pid = app_fork();
     if (pid == 0)
@@ -77,7 +77,7 @@ static bool passes(const struct mrn_test *test, struct app_calls *calls, bool sh
     else if (WEXITSTATUS(status) == 0)
         printf("%s:%u: the test called exit()\n", test->file, test->line);
     bool passed = WIFEXITED(status) && WEXITSTATUS(status) == APP_CHECKS_PASSED;
-    *hid_failure |= app_logs_end_test(shows_log || !passed);
+    *hid_failure |= app_logs_end_test(passed ? shown : APP_LOGS_ALL);
     return passed;
 }
 
@@ -85,8 +85,8 @@ static bool passes(const struct mrn_test *test, struct app_calls *calls, bool sh
 static bool run_test(const struct mrn_test *test, struct app_calls *calls,
                      struct app_calls *crashing, bool shows_log) {
     bool hid_failure = false;
-    bool first = passes(test, calls, shows_log, &hid_failure);
-    bool second = !first || !crashing || passes(test, crashing, false, &hid_failure);
+    bool first = passes(test, calls, shows_log ? APP_LOGS_ALL : APP_LOGS_WARNING, &hid_failure);
+    bool second = !first || !crashing || passes(test, crashing, APP_LOGS_NONE, &hid_failure);
     printf("%s  %s%s\n", first && second ? "ok    " : "FAILED", test->name,
            second ? "" : " (all nodes were killed after each step)");
     if (hid_failure && !shows_log)

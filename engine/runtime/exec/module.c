@@ -164,6 +164,11 @@ uint64_t module_spent(void) {
     return spent(current);
 }
 
+uint32_t module_work_limit(void) {
+    const uint32_t wanted = current->method->work, most = current->runtime->max_work;
+    return wanted < most ? wanted : most;
+}
+
 /* The state is over its limit. Steps check their own room, and the system's methods need none. */
 __attribute__((noinline, cold)) static enum mrn_code admit(const struct module_call *call) {
     if (!call->runtime->admits || call->method->reads ||

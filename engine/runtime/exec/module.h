@@ -53,6 +53,13 @@ const struct row_application *module_enter(const struct row_application *applica
 /* Returns the fuel that the running method has used (runtime_machine.spent). */
 uint64_t module_spent(void);
 
+/* Returns the work limit of the running method, for a module of ABI 2. Below level 9 it returns 0, and the
+ * ABI's own limit applies. */
+uint32_t module_work_limit(void);
+
+/* Reports that the running call or step has used most of that limit. */
+void module_near_work_limit(uint64_t used, uint32_t limit);
+
 /* Stops the call if it is read-only, or has reached its write limit. */
 void module_may_write(void);
 

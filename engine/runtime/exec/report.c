@@ -1,5 +1,6 @@
 #include "runtime/exec/report.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -218,19 +219,48 @@ static const char *trap_location(const struct mrn_context *context) {
     return machine->trap_location != NULL ? machine->trap_location(application->instance) : NULL;
 }
 
-void report_stop(struct mrn_context *context, enum mrn_code code) {
+static struct method_stats *current_stats(const struct mrn_context *context) {
     const struct method_entry *method = context->method;
+    return report_stats(context->runtime, method->application->code, (uint32_t)(method->ids >> 32),
+                        (uint32_t)method->ids);
+}
+
+void report_stop(struct mrn_context *context, enum mrn_code code) {
     const char *function = trap_location(context);
     if (function == NULL)
         return;
     struct failure failure = {
         .kind = APP_LOG_TRAP, .call_id = context->id, .read = is_read(context), .code = code};
     current_names(context, &failure.names);
-    failure.stats = report_stats(context->runtime, method->application->code,
-                                 (uint32_t)(method->ids >> 32), (uint32_t)method->ids);
+    failure.stats = current_stats(context);
     snprintf(failure.prefix, sizeof failure.prefix, "trap in %.200s", function);
     log_stored(context->runtime, failure, context->response + sizeof(uint32_t),
                context->response_bytes);
+}
+
+void module_near_work_limit(uint64_t used, uint32_t limit) {
+    const struct mrn_context *context = module_current->context;
+    const struct runtime *runtime = context->runtime;
+    struct method_stats *stats = current_stats(context);
+    struct names names;
+    char text[PREFIX_BYTES];
+    current_names(context, &names);
+    struct app_log_line line = line_begin(runtime, &names, context->id, is_read(context));
+    line.level = MRN_LOG_WARNING;
+    line.kind = APP_LOG_WORK;
+    line.text = text;
+    line.text_bytes = (size_t)snprintf(
+        text, sizeof text,
+        "used %" PRIu64 "%% of its work limit of %" PRIu32 " units; split the work, or raise %s",
+        used * 100 / limit, limit,
+        limit < runtime->max_work
+            ? "the limit with the method's option (maroon.work)"
+            : "both the method's option (maroon.work) and the setting max-work");
+    append_line(runtime, &line);
+    if (stats != NULL)
+        call_stats_increment(&stats->near_work_limit);
+    if (stats != NULL && runtime->reporting.failures != NULL)
+        forward(runtime->reporting.failures, stats, &line);
 }
 
 /* ---- stored calls ---- */

@@ -3,6 +3,13 @@
 
 #define WAS_SET 0 /* no setting has this number; its slot has a bit for each one that was set */
 
+static uint32_t load_max_work(const struct runtime *runtime) {
+    if (!runtime_has(runtime, FEATURE_METHOD_WORK))
+        return 0;
+    const uint64_t stored = region_growth(runtime)->settings[WIRE_SETTING_MAX_WORK];
+    return stored != 0 ? (uint32_t)stored : WIRE_MAX_WORK_DEFAULT;
+}
+
 void runtime_settings_load(struct runtime *runtime) {
     const struct runtime_config *config = &runtime->config;
     runtime->rules = (struct runtime_rules){
@@ -17,6 +24,7 @@ void runtime_settings_load(struct runtime *runtime) {
     };
     runtime->span_us = config->idempotency_span_us;
     runtime->admits = runtime_has(runtime, FEATURE_ADMISSION);
+    runtime->max_work = load_max_work(runtime);
     if (!runtime_grows(runtime))
         return;
 #define WIRE_SETTING(number, field, name, least, greatest) \
@@ -84,6 +92,8 @@ static uint64_t value_of(const struct runtime *runtime, enum wire_setting settin
 #include "proto/wire_settings.def"
 #undef WIRE_SETTING
     }
+    if (setting == WIRE_SETTING_MAX_WORK)
+        return runtime->max_work != 0 ? runtime->max_work : WIRE_MAX_WORK_LEAST;
     return region_growth(runtime)->settings[setting];
 }
 
@@ -97,8 +107,7 @@ void runtime_setting_fact(const struct runtime *runtime, enum wire_setting setti
                     ? runtime_context_transaction_most(runtime)
                     : 0,
         .busy_s = grows && busy(runtime, setting) ? runtime->rules.idempotency_span_s : 0,
-        .fixed = setting == WIRE_SETTING_DUMP_KEEP ? !runtime_has(runtime, FEATURE_MEMORY_BUDGET)
-                                                   : !grows,
+        .fixed = !grows || !runtime_has(runtime, wire_setting_feature(setting)),
         .was_set = region_growth(runtime)->settings[WAS_SET] >> setting & 1};
 }
 

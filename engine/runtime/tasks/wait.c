@@ -76,8 +76,8 @@ bool tasks_watch_over(const struct task_step *step, uint32_t flags, uint32_t *re
 
 /* ---- the wait ---- */
 
-/* Whether the step has used a quarter of its fuel. A wait for a response that has arrived then ends
- * the step anyway, so a method can collect any number of them in a loop. */
+/* Whether the step has used a quarter of the lowest limit that it can have. A wait for a response that
+ * has arrived then ends the step anyway, so a method can collect any number of them in a loop. */
 static bool should_yield(void) {
     uint64_t fuel =
         module_current->application->schema->abi == 2 ? WASM_V2_CALL_FUEL : WASM_CALL_FUEL;

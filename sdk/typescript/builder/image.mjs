@@ -9,7 +9,7 @@ const SECTION = { custom: 0, data: 11, dataCount: 12 };
 const HEADER_BYTES = 8;
 /** A new segment takes about 10 bytes, and work when a node loads the module. */
 const GAP_BYTES = 64;
-const SDK_NAME = "maroon-sdk"; // as in engine/image.c
+const SDK_NAME = "maroon-sdk"; // as in engine/engine.h
 
 /**
  * `mrn_text_convert` of maroon/module.h, for the top level.

@@ -1,10 +1,12 @@
 /* One call of a method, from the request to the response or the error. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <maroon/code.h>
 
 #include "engine.h"
+#include "heap.h"
 #include "text.h"
 
 void call_refuse(enum need need, const char *owner, const char *name) {
@@ -26,6 +28,42 @@ void call_refuse(enum need need, const char *owner, const char *name) {
                           owner, dot, name, engine.method->name);
 }
 
+/* ---- limits ---- */
+
+#define FILE_MAX_BYTES 80 /* the node keeps 95 bytes of a location */
+
+static char location[FILE_MAX_BYTES + sizeof ":2147483647"];
+
+static bool note_own_line(const char *file, int line) {
+    size_t length = strlen(file);
+    if (strcmp(file, SDK_NAME) == 0 || strstr(file, "node_modules/") == file)
+        return false;
+    snprintf(location, sizeof location, "%s:%d",
+             length > FILE_MAX_BYTES ? file + length - FILE_MAX_BYTES : file, line);
+    return true;
+}
+
+/* Returns the innermost running line of the author's code, or else the method's first line, or NULL. */
+__attribute__((noinline)) const char *EXPORT(mrn_locate)(void) {
+    return engine.method != NULL && qjs_visit_lines(ctx, engine.method->function, note_own_line)
+               ? location
+               : NULL;
+}
+
+/* QuickJS could not even create an exception, if small objects have filled the heap. */
+void heap_on_full(void) {
+    char text[300];
+    if (engine.method == NULL)
+        return;
+    const char *line = mrn_locate();
+    snprintf(
+        text, sizeof text,
+        "out of memory: the JavaScript heap is limited to %u MiB, and frees cycles only when a "
+        "call waits; allocate less, or split the work (stopped in %s)",
+        HEAP_ARENA_BYTES >> 20, line != NULL ? line : engine.method->name);
+    mrn_call_stop(MRN_CODE_INTERNAL, text);
+}
+
 /* ---- promises ---- */
 
 /* The promises that had no handler when they were rejected, the newest first. */
@@ -42,7 +80,7 @@ void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst
         return;
     struct rejection *rejection = malloc(sizeof *rejection);
     if (rejection == NULL)
-        mrn_call_stop(MRN_CODE_INTERNAL, "the call ran out of memory");
+        abort();
     bool from_call = JS_IsError(context, reason) &&
                      JS_GetOwnProperty(context, NULL, reason, engine.from_call) > 0;
     *rejection = (struct rejection){rejections, JS_DupValue(context, promise), from_call};
@@ -144,6 +182,8 @@ static uint32_t settle(JSValue *result) {
 
 /* Nothing is freed at the end, because the node resets the memory. */
 uint32_t EXPORT(call_v2)(uint32_t position, char *request, char *response) {
+    if (position == MRN_METHOD_LOCATE)
+        return (uintptr_t)mrn_locate();
     const struct method *method = engine.method = &layout.methods[position];
     JSValue argument = decode_message(method->request, request);
     if (JS_IsException(argument))

@@ -14,6 +14,8 @@
 /* Raise it, here and in runtime/native.ts, when the engine and the SDK of the last release no longer fit. */
 #define ENGINE_VERSION 2
 
+#define SDK_NAME "maroon-sdk" /* the file of generated code, which errors leave out */
+
 #define EXPORT(name) __attribute__((export_name(#name))) name
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 

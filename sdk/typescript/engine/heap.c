@@ -107,18 +107,21 @@ static inline void *take_new(uint32_t bytes) {
     return payload;
 }
 
-__attribute__((noinline)) static void *allocate_slowly(size_t wanted_bytes) {
-    if (wanted_bytes > HEAP_ARENA_BYTES)
-        return NULL;
-    uint32_t bytes = round_size(wanted_bytes);
+static inline void *take_any(uint32_t bytes) {
     void *payload = take_large(bytes);
-    if (payload == NULL)
-        payload = take_new(bytes);
+    return payload != NULL ? payload : take_new(bytes);
+}
+
+__attribute__((noinline)) static void *allocate_slowly(size_t wanted_bytes) {
+    uint32_t bytes = round_size(wanted_bytes < HEAP_ARENA_BYTES ? wanted_bytes : HEAP_ARENA_BYTES);
+    void *payload = take_any(bytes);
     if (payload != NULL)
         return payload;
     (void)heap_scrub();
-    payload = take_large(bytes);
-    return payload != NULL ? payload : take_new(bytes);
+    payload = take_any(bytes);
+    if (payload == NULL)
+        heap_on_full();
+    return payload;
 }
 
 __attribute__((always_inline)) static inline void *allocate(size_t wanted_bytes) {

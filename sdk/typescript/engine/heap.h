@@ -4,7 +4,7 @@
  * The rest belongs to the call. A waiting call is saved as its difference from the image, so free memory
  * must be zero by then.
  *
- * Threads: one. Errors: malloc returns NULL when the arena is full. */
+ * Threads: one. Errors: when the arena is full, malloc calls heap_on_full, and then returns NULL. */
 #ifndef MAROON_TYPESCRIPT_HEAP_H
 #define MAROON_TYPESCRIPT_HEAP_H
 
@@ -17,6 +17,9 @@
 extern char heap_arena[HEAP_ARENA_BYTES]; /* arena.c */
 
 extern const JSMallocFunctions HEAP_FUNCTIONS;
+
+/* Defined in call.c. It ends the call, and returns only while the image is built. */
+void heap_on_full(void);
 
 /* Merges neighboring free blocks and zeroes them, in time proportional to their number. Returns the bytes
  * that the call still uses. */

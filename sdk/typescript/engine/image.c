@@ -9,8 +9,7 @@
 #include "engine.h"
 #include "heap.h"
 
-#define BUNDLE_NAME "bundle"  /* in stack traces of the top level */
-#define SDK_NAME "maroon-sdk" /* runtime/errors.ts hides frames with this name */
+#define BUNDLE_NAME "bundle" /* in stack traces of the top level */
 
 /* The bytes are an error message if `failed` is set. */
 static struct outcome {

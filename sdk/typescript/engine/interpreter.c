@@ -1,5 +1,17 @@
 #include "interpreter.h"
 
+/* QuickJS polls for interrupts at each call and branch, and the engine has none. It notes its position only
+ * at calls, so a loop without one would have no line when the work limit stops it. These macros turn the
+ * polls into such notes. They tell them apart by their argument, and rename the function's definition. */
+#define js_poll_interrupts(argument) POLL_##argument)
+#define POLL_JSContext unused_poll(JSContext
+#define POLL_caller_ctx (sf->cur_pc = NULL, 0
+#define POLL_ctx (sf->cur_pc = pc + 1, 0
+
+/* For the polls outside the interpreter's loop, which has variables of these names. */
+static struct { const uint8_t *cur_pc; } sf[1];
+static const uint8_t pc[1];
+
 #include <quickjs.c> /* NOLINT(bugprone-suspicious-include): its structures are private */
 
 /* How many atoms and shapes a call can add before a table of the image has to move. A moved table would
@@ -238,6 +250,29 @@ int qjs_add_fast_promise_all(JSContext *ctx) {
             return -1;
     }
     return 0;
+}
+
+/* ---- positions ---- */
+
+/* `next`: the instruction after the current one, or NULL for the start of the function. */
+static bool visit_function(JSContext *ctx, JSValueConst function, const uint8_t *next,
+                           qjs_line_visitor *visit) {
+    char file[256];
+    int column;
+    if (!JS_IsObject(function) || !js_class_has_bytecode(JS_VALUE_GET_OBJ(function)->class_id))
+        return false;
+    JSFunctionBytecode *code = JS_VALUE_GET_OBJ(function)->u.func.function_bytecode;
+    uint32_t offset = next != NULL ? (uint32_t)(next - code->byte_code_buf) - 1 : UINT32_MAX;
+    return code->has_debug && visit(JS_AtomGetStr(ctx, file, sizeof file, code->debug.filename),
+                                    find_line_num(ctx, code, offset, &column));
+}
+
+bool qjs_visit_lines(JSContext *ctx, JSValueConst last, qjs_line_visitor *visit) {
+    for (JSStackFrame *frame = ctx->rt->current_stack_frame; frame != NULL;
+         frame = frame->prev_frame)
+        if (visit_function(ctx, frame->cur_func, frame->cur_pc, visit))
+            return true;
+    return visit_function(ctx, last, NULL, visit);
 }
 
 /* ---- source maps ---- */

@@ -70,6 +70,15 @@ bool qjs_is_handled(JSValueConst promise);
 /* Gives Promise.all and Promise.allSettled a fast path for an array of ordinary promises. */
 int qjs_add_fast_promise_all(JSContext *ctx);
 
+/* ---- positions ---- */
+
+/* Returns true to end the walk. Lines count from 1. */
+typedef bool qjs_line_visitor(const char *file, int line);
+/* Visits the latest call or branch of each running function, innermost first, and then the start of the
+ * function `last`. Allocates nothing, so it works wherever QuickJS was stopped. Returns whether the visitor
+ * ended the walk. */
+bool qjs_visit_lines(JSContext *ctx, JSValueConst last, qjs_line_visitor *visit);
+
 /* ---- building an image ---- */
 
 struct qjs_position {

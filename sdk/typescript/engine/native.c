@@ -113,7 +113,7 @@ static JSAtom define_symbol(JSValueConst native, const char *name) {
     return atom;
 }
 
-/* Everything but `eval`. Compiling takes most of a step's fuel, and libraries that generate code, such as
+/* Everything but `eval`. Compiling takes much of a step's fuel, and libraries that generate code, such as
  * zod, take their ordinary path when they find that they cannot. */
 static void add_standard_library(void) {
     JS_AddIntrinsicBaseObjects(ctx);

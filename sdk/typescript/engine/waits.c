@@ -335,8 +335,9 @@ static void end_step(void) {
     (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
 }
 
-/* Collecting small objects costs about 7 units of fuel per byte, so many of them get a step of their own.
- * That step may have to be saved with its garbage. Objects shrink when they are saved, and text grows. */
+/* Collecting small objects costs about 7 units of fuel per byte. Below level 9 that counts toward the work
+ * limit, so many of them get a step of their own. That step may have to be saved with its garbage. Objects
+ * shrink when they are saved, and text grows. */
 static bool collects_apart(uint32_t used_bytes) {
     if (used_bytes < COLLECT_APART_BYTES)
         return false;
@@ -346,11 +347,13 @@ static bool collects_apart(uint32_t used_bytes) {
 }
 
 static void shrink_heap(void) {
+    const bool counts =
+        mrn_task_wait(0, MRN_WAIT_COLLECT | MRN_WAIT_FOR(MRN_WAIT_OVER)) == MRN_WAIT_OVER;
     decode_forget_shapes();
     uint32_t used_bytes = heap_scrub();
     if (used_bytes < waits.collect_at_bytes)
         return;
-    if (collects_apart(used_bytes))
+    if (counts && collects_apart(used_bytes))
         end_step();
     JS_RunGC(engine.runtime);
     used_bytes = heap_scrub();

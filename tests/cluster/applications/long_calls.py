@@ -11,7 +11,7 @@ from lib import http, scenario
 from lib.process import wait_until
 
 FIRST_VERSION = (0x1122334455667701).to_bytes(8, "little")
-LONG_CALLS = 64  # together they take longer than the nodes wait for a silent leader
+LONG_CALLS = 8  # together they take longer than the nodes wait for a silent leader
 
 
 def call(cluster, method, value=0):
@@ -83,7 +83,7 @@ def long_calls(cluster):
     term = cluster.status(leader)["term"]
     with concurrent.futures.ThreadPoolExecutor(LONG_CALLS) as pool:
         messages = set(pool.map(lambda i: call(cluster, "SleepAndSum" if i % 4 == 0 else "Sum", 2**63), range(LONG_CALLS)))
-    assert all("the limit is 10000000 units of work" in str(message) for message in messages), messages
+    assert all("the limit is 100000000 units of work" in str(message) for message in messages), messages
     cluster.wait_equal(300)
     assert (cluster.leader(), cluster.status(leader)["term"]) == (leader, term)
 

@@ -83,6 +83,9 @@ class Sdk(Case):
     def test_libraries(self):
         self.run_project("libraries")
 
+    def test_work(self):
+        self.run_project("work")
+
 
 class Project(Case):
     def test_template(self):

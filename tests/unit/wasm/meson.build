@@ -29,7 +29,7 @@ test('wasm_differential_abi_2', find_program('python3'), env: {'PYTHONDONTWRITEB
   args: [files('test_differential.py'), wasm_run, tricks_wasm, '--abi', '2', '--seeds', '4'])
 test('wasm_released_level_8', find_program('python3'), env: {'PYTHONDONTWRITEBYTECODE': '1'}, timeout: 900, suite: 'unit',
   args: [files('test_released.py'), wasm_run, files('../../released/level-8/generated.wasm', '../../released/level-8/fuel.txt')])
-foreach name : ['stack', 'differential', 'abi_2']
+foreach name : ['stack', 'differential', 'abi_2', 'work']
   test('wasm_' + name, find_program('python3'), args: [files('test_' + name + '.py'), wasm_run, tricks_wasm],
     env: {'PYTHONDONTWRITEBYTECODE': '1'}, timeout: 900, suite: name == 'differential' ? slow_unit : 'unit')
 endforeach

@@ -7,7 +7,7 @@ import sys
 
 SKIP = 77
 HEAP_AT = 32768  # the request and the response lie here, in the first page
-Call = collections.namedtuple("Call", "outcome fuel location waits touched_bytes stack_bytes")
+Call = collections.namedtuple("Call", "outcome fuel location waits touched_bytes stack_bytes near_limit")
 FLOAT_TRAP = "a float does not fit in an integer"
 TRAPS = {  # how wabt's message begins: ours
     "out of bounds memory access": "the method uses memory that it does not have",
@@ -68,10 +68,10 @@ class Bench:
         self.runner, self.work = pathlib.Path(runner).resolve(), pathlib.Path(work)
         self.schema = schema_section(tricks)
 
-    def assemble(self, name, fields, names=True, heap_at=HEAP_AT, abi=1):
+    def assemble(self, name, fields, names=True, heap_at=HEAP_AT, abi=1, entry=ENTRY):
         """`fields` must define the memory and (func $run (param i64) (result i64))."""
         text, module = self.work / f"{name}.wat", self.work / f"{name}.wasm"
-        entry = ENTRY.replace('"call"', '"call_v2"') if abi == 2 else ENTRY
+        entry = entry.replace('"call"', '"call_v2"') if abi == 2 else entry
         text.write_text(f'(module\n{fields}\n(global (export "__heap_base") i32 (i32.const {heap_at})){entry})\n')
         subprocess.run(["wat2wasm", *["--debug-names"] * names, text, "-o", module], check=True)
         module.write_bytes(module.read_bytes() + self.schema)

@@ -11,13 +11,15 @@
 
 #include "proto/reasons.h"
 #include "wasm/imports.h"
+#include "wasm/work.h"
 
 jmp_buf node_out;
 uint32_t node_stopped;
 char node_message[200];
 struct tricks_row node_row;
 bool node_suspends;
-uint32_t node_waits, node_woken;
+uint32_t node_waits, node_woken, node_work_limit;
+uint64_t node_near_limit;
 
 uint64_t mrn_call_id(void) {
     return 17;
@@ -114,6 +116,15 @@ uint32_t mrn_task_ask(uint32_t method, const void *request) {
 
 uint32_t mrn_task_call(uint32_t method, const void *request) {
     return mrn_task_ask(method, request);
+}
+
+uint32_t module_work_limit(void) {
+    return node_work_limit;
+}
+
+void module_near_work_limit(uint64_t used, uint32_t limit) {
+    assert_int_equal(limit, node_work_limit);
+    node_near_limit = used;
 }
 
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place) {

@@ -18,4 +18,7 @@ extern bool node_suspends;
 extern uint32_t node_waits; /* so many were there */
 extern uint32_t node_woken; /* the last one returns this, which follows from its limit */
 
+extern uint32_t node_work_limit; /* 0: as below level 9 */
+extern uint64_t node_near_limit; /* the fuel that was last reported as close to it */
+
 #endif

@@ -7,7 +7,8 @@
  * module as `app test` or a node does; the module that the variable BESIDE names is open meanwhile. Calls are made from a thread with a
  * tiny stack. Each wait suspends its call, which is saved and resumed. A call prints, between tabs: its
  * value or error, the fuel of its last step, the function that trapped, the number of waits, the stack
- * that calls have touched so far, and the stack's size without the room for imports. */
+ * that calls have touched so far, the stack's size without the room for imports, and the fuel that was
+ * reported as close to the work limit, or 0. The variable WORK_LIMIT gives that limit, as level 9 does. */
 #include <inttypes.h>
 #include <pthread.h>
 #include <stdio.h>
@@ -52,7 +53,7 @@ static bool call(struct wasm_machine *machine, uint64_t value, struct tricks_ans
     static struct tricks_request request;
     static uint8_t saved[WASM_V2_SAVED_MAX_BYTES];
     request.value = value;
-    node_waits = 0;
+    node_near_limit = node_waits = 0;
     if (setjmp(node_out) != 0)
         return false;
     for (uint32_t code = wasm_call(machine, 0, &request, answer); code == WASM_CALL_WAITS;) {
@@ -66,6 +67,8 @@ static void *call_all(void *opened) {
     static struct tricks_answer answer;
     struct wasm_machine *machine = opened;
     const struct stack *stack = &machine->stack;
+    const char *limit = getenv("WORK_LIMIT");
+    node_work_limit = limit != NULL ? (uint32_t)strtoul(limit, NULL, 10) : 0;
     node_suspends = true;
     for (char line[32]; fgets(line, sizeof line, stdin) != NULL;) {
         memset(&answer, 0, sizeof answer);
@@ -74,9 +77,9 @@ static void *call_all(void *opened) {
         else
             printf("%s", node_message);
         const char *location = wasm_trap_location(machine);
-        printf("\t%" PRIu64 "\t%s\t%u\t%zu\t%zu\n", wasm_spent(machine), location ? location : "",
-               node_waits, touched_bytes(stack),
-               (size_t)(stack->top - stack->bottom) - STACK_IMPORTS_BYTES);
+        printf("\t%" PRIu64 "\t%s\t%u\t%zu\t%zu\t%" PRIu64 "\n", wasm_spent(machine),
+               location ? location : "", node_waits, touched_bytes(stack),
+               (size_t)(stack->top - stack->bottom) - STACK_IMPORTS_BYTES, node_near_limit);
         (void)fflush(stdout);
     }
     return NULL;

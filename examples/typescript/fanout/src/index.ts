@@ -1,4 +1,4 @@
-import { Code, Failure, type Group, type GroupBooking, groups, hotel, id, type Room, sleep, type Stay } from "../gen";
+import { Code, Failure, type Group, type GroupBooking, groups, hotel, id, type Room, type Stay } from "../gen";
 
 const GUESTS_MAX = 1000;
 
@@ -10,7 +10,6 @@ export async function bookGroup({ guests }: Group): Promise<GroupBooking> {
   // A child that has already succeeded does not compensate, so the parent releases the rooms too.
   const group = id();
   for (const guest of guests) hotel.release.onFailure({ group, guest });
-  await sleep(0); // 1,000 compensations and 1,000 children together would exceed the work limit of one step.
 
   // The first failure fails this call. That cancels the children that still run, and they compensate.
   const rooms = await Promise.all(guests.map((guest) => groups.bookGuest({ group, guest })));

@@ -71,7 +71,7 @@ test("methods cannot exceed their options", async (t) => {
   await assert.rejects(run("child"), internal("kinds.work needs a durable method"));
 });
 
-test("the documented amounts of work fit in a step, and more ends only the call", async (t) => {
+test("ordinary amounts of work fit in a step, and more ends only the call", async (t) => {
   const { run, sandbox } = await open(t);
   await assert.rejects(run("logThenSpin"), { code: Code.ResourceExhausted });
   assert.match(await sandbox.log(), /before the loop/);

@@ -1,0 +1,60 @@
+import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
+import { test } from "node:test";
+import { Code, start } from "../gen/testing";
+
+function stoppedAt(marker: string, summary = "the call takes too long: the limit is 100000000 .*\\(maroon.work\\)") {
+  const line = readFileSync("src/index.ts", "utf8")
+    .split("\n")
+    .findIndex((text) => text.endsWith(`// line: ${marker}`));
+  return { message: new RegExp(`^${summary}.*\\(stopped in src/index\\.ts:${line + 1}\\)$`) };
+}
+
+test("the documented amounts of work fit in one call", async (t) => {
+  const { work } = await start(t);
+  assert.deepEqual(await work.run({ name: "loop", size: 95_000 }), { value: 500 });
+  assert.deepEqual(await work.run({ name: "sort", size: 4500 }), { value: 10_006 });
+  for (let i = 0; i < 2; i++) await work.run({ name: "fill", size: 5000 });
+  await work.run({ name: "change", size: 9000 });
+  const { items } = await work.list({ size: 10_000 });
+  assert.deepEqual([items.length, items[8999]?.cents, items[9999]], [10_000, 1, { id: 9999, name: "item 9999", cents: 9999 }]);
+});
+
+test("built-in functions take inputs of everyday size", async (t) => {
+  const { work, sandbox } = await start(t);
+  const lengths = { split: 951, btoa: 6840, parse: 1000 };
+  for (const [name, value] of Object.entries(lengths)) assert.deepEqual(await work.run({ name }), { value });
+  assert.equal(await sandbox.log(), "");
+});
+
+test("the error names the innermost line of the application", async (t) => {
+  const { work, sandbox } = await start(t);
+  await assert.rejects(work.run({ name: "loop", size: 1e9 }), { code: Code.ResourceExhausted, ...stoppedAt("loop") });
+  assert.match(await sandbox.log(), /trap in src\/index\.ts:\d+: resource_exhausted/);
+  await assert.rejects(work.run({ name: "sort", size: 10_000 }), stoppedAt("sort"));
+  await assert.rejects(work.run({ name: "inBuiltIn", size: 40 }), stoppedAt("built-in"));
+  await assert.rejects(work.run({ name: "inSdk", size: 1e6 }), stoppedAt("sdk"));
+  await assert.rejects(work.runAndWait({ name: "loop", size: 1e9 }), stoppedAt("loop"));
+  await sandbox.log();
+});
+
+test("a method that nears its limit is reported, and can raise it", async (t) => {
+  const { work, sandbox } = await start(t);
+  await work.run({ name: "loop", size: 90_000 });
+  assert.match(await sandbox.log(), /warning work.v1.Work\/Run .* used \d\d% of its work limit of 100000000 units/);
+  await work.runLonger({ name: "loop", size: 130_000 });
+  assert.equal(await sandbox.log(), "");
+});
+
+test("collecting garbage before a wait does not count", async (t) => {
+  const { work, sandbox } = await start(t);
+  assert.deepEqual(await work.runAndWait({ name: "cycles", size: 60_000 }), { value: 60_000 });
+  assert.match(await sandbox.log(), /^[^\n]* used [89]\d% of its work limit[^\n]*\n$/);
+});
+
+test("the heap and the changes of a call have their own limits", async (t) => {
+  const { work } = await start(t);
+  await assert.rejects(work.run({ name: "hoard", size: 1e6 }), stoppedAt("hoard", "out of memory: .* limited to 44 MiB"));
+  await assert.rejects(work.runLonger({ name: "fill", size: 1e6 }), { message: /^the call changes too much at once/ });
+  assert.deepEqual(await work.list({ size: 1 }), { items: [] });
+});
