@@ -5,6 +5,7 @@ import re
 from lib import cluster as c
 from lib import http, maroonctl, released, scenario
 from lib.process import wait_until
+from lib.reader import READER, Reader
 
 M = 1_000_000
 SERVICE = "effort.v1.Effort"
@@ -78,6 +79,7 @@ def limits(cluster):
 def maximum(cluster, module):
     assert re.search(rf"^max-work +{1000 * M} +- +cluster creation$", cluster.ctl("settings"), re.M)
     assert "max-work" not in deploy(cluster, module)
+    reader = Reader(cluster)
     assert "max-work is from" in cluster.try_ctl("set", "max-work", 10 * M - 1).stderr
     assert "plain number" in cluster.try_ctl("set", "max-work", "20M").stderr
     cluster.ctl("set", "max-work", 20 * M)
@@ -88,6 +90,10 @@ def maximum(cluster, module):
     for method in "Plain", "Steps":
         check_limit(cluster, method, 20)
     cluster.wait_equal()
+    reader.wait_current()
+    lines = reader.request(f"/v1/logs?method={SERVICE}/Plain&level=warning").json()["lines"][-2:]
+    assert [(line["kind"], line.get("code")) for line in lines] == [("work", None), ("trap", "resource_exhausted")], lines
+    assert all(f"{20 * M} units" in line["text"] for line in lines), lines
 
 
 def run(cluster):
@@ -100,4 +106,4 @@ def run(cluster):
     maximum(cluster, module)
 
 
-scenario.application(run)
+scenario.application(run, [READER])

@@ -116,6 +116,21 @@ class Project(Case):
         self.assertRegex(output, rf"used rustc 1\..* in {TOOLCHAIN}, .* of {other}/cargo .* `rustup target add wasm32-unknown-unknown`")
         self.edit(f"{project}/src/lib.rs", broken, "mod generated;")
 
+    def test_work_limit(self):
+        self.edit("demo/demo.proto", "returns (Number);", "returns (Number) { option (maroon.work) = 120000000; }")
+        self.edit("demo/src/lib.rs", "        let mut number", "        burn(request.value);\n        let mut number")
+        with open(self.home / "demo/src/lib.rs", "a") as source:
+            source.write("#[inline(never)]\nfn burn(passes: u64) { for i in 0..passes { unsafe { std::ptr::read_volatile(&i) }; } }\n")
+        with open(self.home / "demo/src/tests.rs", "a") as tests:
+            tests.write("""#[test]
+                fn grows_until_it_fails() {
+                    let mut app = Sandbox::new();
+                    let mut sizes = (0..30).map(|step| (4e6 * 1.15f64.powi(step)) as u64);
+                    let error = format!("{:?}", sizes.find_map(|size| app.call(demo::ADD, &number(size)).err()));
+                    assert!(error.contains("is 120000000 units") && error.contains("(stopped in demo::burn)"), "{error}");
+                }""")
+        self.assertRegex(self.app("test", "demo", "grows_*"), r"warning demo.v1.Demo/Add .* of its work limit of 120000000 units")
+
     def test_a_keyword_is_no_name(self):
         self.assertIn("already uses `match`", self.app("new", "match", "--lang", "rust", succeeds=False))
 
