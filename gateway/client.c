@@ -75,7 +75,7 @@ static void take_frame(void *context, struct net_received *received,
         gateway_limits_take(g, node, frame);
     else if (!(g->members.member_slots >> node & 1))
         drop = WIRE_DROP_STALE;
-    else if (frame->kind == WIRE_READ_RESULT)
+    else if (frame->kind == WIRE_READ_RESULT || frame->kind == WIRE_READ_PENDING)
         drop = gateway_reads_frame(&g->reads, g->now_us, node, g->leader, frame);
     else {
         gateway_calls_reads_listen(g, node, frame);

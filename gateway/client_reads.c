@@ -6,8 +6,6 @@
 
 #include <maroon/error.h>
 
-#define ANSWER_MAX_BYTES 65536 /* nodes leave longer ones to the order */
-
 /* ---- what the core of reads wants ---- */
 
 static void send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
@@ -24,7 +22,8 @@ static uint8_t *room(void *context, struct gateway_read *read, uint32_t length_b
         return gateway_watches_room(&g->watches, read, length_bytes);
     struct call *call = read->user;
     free(call->answer_memory);
-    call->answer_memory = length_bytes <= ANSWER_MAX_BYTES ? malloc(length_bytes) : NULL;
+    call->answer_memory =
+        length_bytes <= gateway_limits_result_bytes() ? malloc(length_bytes) : NULL;
     return call->answer_memory;
 }
 

@@ -7,8 +7,6 @@
 #include "gateway/client_internal.h"
 #include <maroon/error.h>
 
-static_assert(GATEWAY_WATCH_RESPONSE_MAX_BYTES == WIRE_WATCH_RESPONSE_MAX_BYTES, "one limit");
-
 struct gateway_watch {
     struct watched_read core; /* first */
     mrn_gateway_callback callback;

@@ -9,7 +9,7 @@
  * An answer with a `code` other than 0 is the method's own error, such as a refusal by an access rule.
  * The watch continues until it is closed. An answer with an `error` is the last one:
  *
- *   MRN_ERR_TOO_LARGE     the response exceeds GATEWAY_WATCH_RESPONSE_MAX_BYTES
+ *   MRN_ERR_TOO_LARGE     the response exceeds 64 KiB, and the cluster is below level 9
  *   MRN_ERR_UNSUPPORTED   the method does not exist (any more), or may write. Nodes of earlier
  *                         releases also report a response that is too large in this way.
  *   MRN_ERR_NO_CALLERS    the watch has a caller, and the cluster's level does not support callers
@@ -25,8 +25,6 @@
 #define MAROON_GATEWAY_CLIENT_WATCH_H
 
 #include <maroon/gateway.h>
-
-#define GATEWAY_WATCH_RESPONSE_MAX_BYTES 65536
 
 struct gateway_watch;
 

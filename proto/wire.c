@@ -105,6 +105,8 @@ static enum wire_drop check_read_result(const struct wire_frame *frame) {
     uint64_t piece = frame->length_bytes - sizeof *p;
     if (p->outcome != WIRE_READ_DONE)
         return allowed(p->outcome <= WIRE_READ_ORDERED && !piece);
+    if (p->pulled && (p->offset_bytes % WIRE_READ_PIECE_BYTES || piece != wire_read_piece_bytes(p)))
+        return WIRE_DROP_FRAME_VALUE;
     return allowed((uint64_t)p->offset_bytes + piece <= p->total_bytes &&
                    (piece || !p->total_bytes));
 }
@@ -264,6 +266,8 @@ static const struct shape shapes[] = {
     [WIRE_TRUST] = {EXACT(wire_trust), check_trust},
     [WIRE_REVOKED] = {sizeof(struct wire_revoked), WIRE_REVOKED_NAMES_MAX_BYTES, check_revoked},
     [WIRE_DIRECTORY] = {EXACT(wire_directory), check_directory},
+    [WIRE_READ_PENDING] = {EXACT(wire_read_pending), NULL},
+    [WIRE_READ_PULL] = {EXACT(wire_read_pull), NULL},
 };
 #define SHAPE_COUNT (sizeof shapes / sizeof shapes[0])
 

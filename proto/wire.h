@@ -273,6 +273,8 @@ static inline uint32_t wire_promise_bytes(uint8_t flags) {
 /* From level 7 on: the leader can acknowledge the epoch itself, and leaves it to who gets this to tell
  * the results. */
 #define WIRE_PROPOSE_TELL 1
+#define WIRE_PROPOSE_ANSWER \
+    2                 /* the leader runs a long call: send the results once it is committed */
 struct wire_propose { /* then the epoch's canonical bytes */
     uint64_t term;    /* of the leader; the epoch holds its term of creation */
     uint64_t commit_seq;
@@ -471,9 +473,10 @@ struct wire_pong {
  * it (protocol.md §8). Several nodes may be asked under one nonce: equal epochs give equal
  * answers. In a READ_AS the request's bytes start with a caller (caller_write_prefix in caller.h). */
 #define WIRE_READ_TRACKED 1 /* also return the read set (wire_watch.h); earlier builds ignore it */
-struct wire_read {          /* then the request's bytes, at most WIRE_READ_MAX_BYTES */
-    uint64_t nonce;         /* echoed */
-    uint64_t from_seq;      /* the state must have this epoch */
+#define WIRE_READ_PULLS 2 /* the gateway takes READ_PENDING; ignored below FEATURE_PENDING_READS */
+struct wire_read {        /* then the request's bytes, at most WIRE_READ_MAX_BYTES */
+    uint64_t nonce;       /* echoed */
+    uint64_t from_seq;    /* the state must have this epoch */
     uint32_t service, method; /* wire_name_id of each */
 };
 
@@ -492,9 +495,36 @@ struct wire_read_result { /* DONE: then a piece of the result's bytes, from offs
     /* The node honored WIRE_READ_TRACKED. With ORDERED, `code` is then RESOURCE_EXHAUSTED if the
      * response is too large, and otherwise UNIMPLEMENTED. */
     uint32_t tracked : 1;
-    uint32_t reserved : 15;
+    uint32_t pulled : 1; /* it answers a READ_PULL */
+    uint32_t reserved : 14;
     uint32_t total_bytes;
     uint32_t offset_bytes;
+};
+
+#define WIRE_READ_PUSHED_BYTES 65536 /* a longer response is large: the gateway pulls it */
+#define WIRE_READ_PIECE_BYTES 1168   /* of a large response, except for its last piece */
+#define WIRE_READ_REPORT_US 4000     /* between two READ_PENDINGs for a read */
+
+/* The length of the piece that starts at offset_bytes. */
+static inline uint32_t wire_read_piece_bytes(const struct wire_read_result *result) {
+    uint32_t left_bytes = result->total_bytes - result->offset_bytes;
+    return left_bytes < WIRE_READ_PIECE_BYTES ? left_bytes : WIRE_READ_PIECE_BYTES;
+}
+
+#define WIRE_READ_PENDING_CONFIRM 1 /* without a READ_PULL, the node will soon drop the read */
+struct wire_read_pending {
+    uint64_t nonce;
+    uint64_t epoch_seq;   /* of the large response */
+    uint32_t total_bytes; /* of the large response; 0: the read is queued or running */
+    uint32_t slot;        /* the node's name for the read */
+};
+
+#define WIRE_READ_PULL_CANCEL 1 /* the gateway no longer needs the read */
+struct wire_read_pull {
+    uint64_t nonce;
+    uint64_t pieces; /* bit i requests piece first_piece + i; 0 only confirms the read */
+    uint32_t first_piece;
+    uint32_t slot; /* of the READ_PENDING */
 };
 
 /* An epoch's canonical bytes: this head, then `control_count` controls, then the bytes of an order if
@@ -582,6 +612,8 @@ WIRE_SIZE(wire_ping, 16);
 WIRE_SIZE(wire_pong, 64);
 WIRE_SIZE(wire_read, 24);
 WIRE_SIZE(wire_read_result, 36);
+WIRE_SIZE(wire_read_pending, 24);
+WIRE_SIZE(wire_read_pull, 24);
 WIRE_SIZE(wire_epoch_head, 82);
 WIRE_SIZE(wire_control, 17);
 WIRE_SIZE(wire_interval, 10);

@@ -25,8 +25,9 @@
 #define WIRE_WATCH_RECORD_US 10000000 /* a node records changes for so long after a tracked read */
 #define WIRE_WATCH_READ_HASHES_MAX 1000
 #define WIRE_WATCH_CHANGE_HASHES_MAX 16384
-#define WIRE_WATCH_RESPONSE_MAX_BYTES 65536
-#define WIRE_WATCH_ANSWER_MAX_BYTES (WIRE_WATCH_RESPONSE_MAX_BYTES + 8192) /* with its list */
+#define WIRE_WATCH_LIST_MAX_BYTES 8192 /* of a read set */
+/* The greatest max-transaction-bytes and the margin of a result, with a read set. */
+#define WIRE_WATCH_ANSWER_MAX_BYTES ((4 << 20) + 4096 + WIRE_WATCH_LIST_MAX_BYTES)
 
 #define WIRE_WATCH_WHOLE_TABLE 0x8000 /* in a table of a read set: any change to it matters */
 

@@ -116,6 +116,7 @@ try plan_histories "$BUILD/tests/unit/runtime/test_runtime_plan_histories" 1000 
 try etcd_flat env MAROON_TICKS=57600 "$BUILD/tests/unit/controlplane/test_controlplane_arbiter_publish"
 try sim_storage "$BUILD/tests/sim/sim" --seed-base 12000000001 --seeds 100000 --jobs 2 --keep-going
 try sim_channels "$BUILD/tests/sim/sim-channels" --seeds 10000 --all-faults
+try sim_reads "$BUILD/tests/sim/reads/sim-reads" --seeds 3000 --all-faults
 try sim_watches "$BUILD/tests/sim/watches/sim-watches" --seeds 3000 --all-faults
 try model_channels "$BUILD/tests/model/channels" 3
 try fuzz_auth sh "$here/fuzz/run.sh" "$BUILD" auth -max_total_time=600 -max_len=9000

@@ -2,7 +2,6 @@
 #include "controlplane/admin/admin.h"
 #include "controlplane/admin/admin_damage.h"
 
-#define READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
 #define READY_WAIT_NS UINT64_C(2000000000)
 #define ALARM_WAIT_NS UINT64_C(5000000000) /* longer than a slow failover */
 
@@ -21,10 +20,10 @@ const char *admin_not_ready(const struct mailbox_facts *facts) {
         return "the journal is stalled";
     if (facts->commit_wait_ns >= READY_WAIT_NS)
         return "commits have stopped";
-    if (facts->commit_seq > facts->exec_seq + READY_LAG_EPOCHS)
+    if (facts->commit_seq > facts->exec_seq + MAILBOX_READY_LAG_EPOCHS && !facts->lags_by_long_call)
         return "execution lags behind commits";
     for (int i = 0; i < WIRE_NODES_MAX; i++)
-        if (facts->peer_commit_seq[i] > facts->commit_seq + READY_LAG_EPOCHS)
+        if (facts->peer_commit_seq[i] > facts->commit_seq + MAILBOX_READY_LAG_EPOCHS)
             return "commits lag behind a peer";
     return NULL;
 }

@@ -58,8 +58,24 @@ void replica_follower_commit_proposed(struct replica *r, struct epoch *e) {
         e->teller = r->follower_commit.teller = choose(r, e->seq);
 }
 
+/* A long read on the leader would delay all results. The leader still sends them later, in case this
+ * follower is busy too. */
+static bool answers_for_leader(const struct replica *r, uint8_t peer) {
+    uint8_t best = REPLICA_NODE_NONE;
+    if (!r->health.runs_long_call || !level_has(r->level, FEATURE_HEALTH) ||
+        MUTANT(health_long_call_delays))
+        return false;
+    for (uint8_t i = 0; i < peers_count(r); i++)
+        if (is_peer(r, i) && is_voter(r, i) && !(r->differing >> i & 1) &&
+            (best == REPLICA_NODE_NONE || r->peers[i].exec_seq > r->peers[best].exec_seq))
+            best = i;
+    return best == peer;
+}
+
 uint8_t replica_follower_commit_flags(const struct replica *r, uint8_t peer,
                                       const struct epoch *e) {
+    if (e->teller == REPLICA_NODE_NONE)
+        return answers_for_leader(r, peer) ? WIRE_PROPOSE_ANSWER : 0;
     return e->teller == peer && e->term == r->promised_term ? WIRE_PROPOSE_TELL : 0;
 }
 
@@ -84,9 +100,11 @@ uint64_t replica_follower_commit_delay_ns(const struct replica *r, uint8_t peer)
 /* ---- follower ---- */
 
 void replica_follower_commit_heard(struct replica *r, uint64_t seq, uint8_t flags) {
-    if (!(flags & WIRE_PROPOSE_TELL) || seq > r->matched || seq <= r->base_seq)
+    if (!(flags & (WIRE_PROPOSE_TELL | WIRE_PROPOSE_ANSWER)) || seq > r->matched ||
+        seq <= r->base_seq)
         return;
-    r->follower_commit.leader_holds = max_u64(r->follower_commit.leader_holds, seq);
+    if (flags & WIRE_PROPOSE_TELL)
+        r->follower_commit.leader_holds = max_u64(r->follower_commit.leader_holds, seq);
     epoch_at(r, seq)->teller = r->config.index;
 }
 

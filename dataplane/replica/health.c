@@ -56,7 +56,8 @@ static bool commit_expected(const struct replica *r, uint64_t commit_seq) {
 static void sample_self(struct replica *r, uint64_t elapsed_ns) {
     struct wait *own = r->health.own;
     wait_sample(&own[HANDOVER_DISK], r->stable_position, awaited_position(r), elapsed_ns);
-    stall_sample(&own[HANDOVER_EXECUTION], r->exec_seq, r->delivered_seq > r->exec_seq, elapsed_ns);
+    stall_sample(&own[HANDOVER_EXECUTION], r->exec_seq, r->delivered_seq > r->exec_seq,
+                 r->health.runs_long_call && !MUTANT(health_long_call_blamed) ? 0 : elapsed_ns);
     stall_sample(&own[HANDOVER_ETCD], r->health.etcd_ns, true, elapsed_ns);
 
     bool leads = r->role == REPLICA_ROLE_LEADER;

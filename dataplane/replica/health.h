@@ -21,8 +21,9 @@ struct suspended { /* a term that we stopped leading for lack of contact */
 
 struct health {
     uint64_t sample_at_ns, sampled_ns;
-    bool stalled;     /* we lead, commit nothing, and say so to peers and gateways */
-    uint64_t etcd_ns; /* when etcd last responded */
+    bool stalled;        /* we lead, commit nothing, and say so to peers and gateways */
+    bool runs_long_call; /* as of the last TICK */
+    uint64_t etcd_ns;    /* when etcd last responded */
     struct wait own[HANDOVER_REASONS], leader, commit;
     uint64_t term, handover_at_ns; /* of the last term that we led, as is `peers` */
     struct peer_health peers[WIRE_NODES_MAX];

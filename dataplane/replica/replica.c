@@ -163,12 +163,15 @@ static void frame_event(struct replica *r, const struct replica_event_frame *fra
     case WIRE_READ_AS:
     case WIRE_TX_QUERY_AS:
     case WIRE_READ_RESULT:
+    case WIRE_READ_PENDING:
+    case WIRE_READ_PULL:
     case WIRE_DIRECTORY:
     case WIRE_LIMITS: replica_dropped(r, WIRE_DROP_FRAME_ROLE); break;
     }
 }
 
-static void tick_event(struct replica *r) {
+static void tick_event(struct replica *r, bool runs_long_call) {
+    r->health.runs_long_call = runs_long_call;
     if (r->stopped)
         return;
     r->loading = false;
@@ -233,7 +236,7 @@ void replica_step(struct replica *r, const struct replica_event *event,
     if (event->kind != REPLICA_EVENT_BODY && event->kind != REPLICA_EVENT_BODIES)
         r->run.left = 0;
     switch (event->kind) {
-    case REPLICA_EVENT_TICK: tick_event(r); break;
+    case REPLICA_EVENT_TICK: tick_event(r, event->tick.runs_long_call); break;
     case REPLICA_EVENT_BODY: replica_bodies_event(r, &event->body, 1); break;
     case REPLICA_EVENT_BODIES:
         assert(event->bodies.count <= REPLICA_BODIES_MAX);

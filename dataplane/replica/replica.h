@@ -230,6 +230,9 @@ struct replica_event {
     uint64_t now_ns;  /* monotonic */
     uint64_t wall_us; /* since 1970; may jump */
     union {
+        struct {
+            bool runs_long_call; /* execution is busy with one call, and so is not stalled */
+        } tick;
         struct replica_event_body body;
         struct {
             const struct replica_event_body *each;

@@ -135,11 +135,14 @@ static void queue_piece(struct stage *s, struct ingress *to, struct answer *answ
 
 void stage_put_piece(struct stage *s, struct ingress *to, struct answer *answer,
                      const uint8_t *bytes, uint32_t length) {
+    const bool held = standby_hold(&s->standby);
     answer->length_bytes = (uint16_t)length;
     if (to->worker == s->execute.worker)
         stage_ingress_piece(to, answer, bytes);
     else
         queue_piece(s, to, answer, bytes, length);
+    if (held)
+        standby_release(&s->standby);
 }
 
 static void put_result(struct stage *s, uint32_t gateway, const struct runtime_result *result,
@@ -184,7 +187,8 @@ static void answer_first(struct stage *s, const struct runtime_result *result) {
 /* Calls can take a millisecond, and an epoch has thousands: heartbeats and votes go on in between. The clock takes
  * as long as a part of a short call. While they are short the time stamp counter, which takes less, says behind every
  * fourth whether a look is worth it. */
-static void perhaps_pause(struct execute *x) {
+static void perhaps_pause(struct stage *s) {
+    struct execute *x = &s->execute;
     if (x->unlooked) {
         x->unlooked--;
         return;
@@ -198,6 +202,7 @@ static void perhaps_pause(struct execute *x) {
     x->unlooked = are_short ? 3 : 0;
     x->looked_ticks = are_short ? ticks : 0;
     x->looked_ns = now_ns;
+    standby_next_call(&s->standby, now_ns);
     x->ended = now_ns >= x->end_ns;
     if (x->ended)
         runtime_pause(x->runtime);
@@ -223,7 +228,7 @@ static void executed(void *user, const struct runtime_result *result) {
     s->execute.transactions += !result->ended;
     if (!result->ended || result->owner)
         answer_first(s, result);
-    perhaps_pause(&s->execute);
+    perhaps_pause(s);
 }
 
 /* How long calls of the method usually wait. */
@@ -247,8 +252,8 @@ static void stepped(void *user, const struct runtime_step *step) {
     if (step->waited_us) /* else it only followed another one */
         learn_wait(s, step);
     /* the next step may be near, as after a body: threads stay awake for it */
-    atomic_store_explicit(&s->body_ns, s->execute.worker->now_ns, memory_order_relaxed);
-    perhaps_pause(&s->execute);
+    atomic_store_explicit(&s->body_ns, s->execute.looked_ns, memory_order_relaxed);
+    perhaps_pause(s);
 }
 
 void stage_execute_begin(struct stage *s) {
@@ -366,7 +371,9 @@ static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
     epoch.bodies = x->bodies;
     epoch.body_count = d->count;
     atomic_store_explicit(&s->status->executing_seq, seq, memory_order_release);
+    standby_lend(&s->standby);
     int error = runtime_execute_epoch(x->runtime, &epoch, executed, s);
+    standby_reclaim(&s->standby);
     atomic_fetch_add_explicit(&s->status->transactions_executed, x->transactions - before,
                               memory_order_relaxed);
     x->waits = error == MRN_ERR_AGAIN; /* and nothing was changed */
@@ -543,6 +550,7 @@ static uint32_t take_orders(struct stage *s, uint32_t *work) {
 uint32_t stage_execute_poll(struct stage *s) {
     struct execute *x = &s->execute;
     uint32_t work = x->unfinished_seq != 0;
+    x->began_ns = x->worker->now_ns;
     finish_epoch(s);
     uint32_t epochs = take_orders(s, &work);
     if (epochs) {

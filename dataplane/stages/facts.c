@@ -256,6 +256,9 @@ static void health(struct stage *s, const struct replica_facts *f, struct mailbo
     m->leader_wait_ns = f->leader_wait_ns;
     m->commit_wait_ns = f->commit_wait_ns;
     m->journal_wait_ns = f->journal_wait_ns;
+    m->lags_by_long_call = /* `m` still has the positions of the last time */
+        s->gossip.worker->now_ns < atomic_load_explicit(&s->catch_up_ns, memory_order_relaxed) &&
+        (m->lags_by_long_call || m->commit_seq <= m->exec_seq + MAILBOX_READY_LAG_EPOCHS);
     for (uint32_t reason = 0; reason < HANDOVER_REASONS; reason++) {
         if (m->handovers[reason] == f->handovers[reason])
             continue;
@@ -388,6 +391,8 @@ void stage_facts_poll(struct stage *s) {
     m->logical_time_us = f.logical_time_us;
     m->time = f.time;
     m->level = f.level;
+    atomic_store_explicit(&s->may_pull, level_has(f.level, FEATURE_PENDING_READS),
+                          memory_order_relaxed);
     if (f.level > WIRE_LEVEL_FIRST)
         net_session_leave_first(s->gossip.port.sessions);
     m->commit_hash = f.commit_hash;

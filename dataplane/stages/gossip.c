@@ -419,8 +419,22 @@ static void hand_out_slots(struct stage *s) {
 
 /* ---- the stage ---- */
 
+#define CATCH_UP_MIN_NS UINT64_C(20000000) /* two rounds of stage_reads_judge */
+
 void stage_gossip_send(struct stage *s) {
     outbox_flush(&s->gossip.port.outbox, s->gossip.worker->now_us);
+}
+
+/* Execution gets as long to catch up after a long call as the call took, within limits. */
+static bool note_long_call(struct stage *s) {
+    const uint64_t now_ns = s->gossip.worker->now_ns;
+    const uint64_t ran_ns = standby_long_call_ns(&s->standby, now_ns);
+    if (!ran_ns)
+        return false;
+    uint64_t until_ns = now_ns + CATCH_UP_MIN_NS + (ran_ns < FRESH_NS ? ran_ns : FRESH_NS);
+    if (until_ns > atomic_load_explicit(&s->catch_up_ns, memory_order_relaxed))
+        atomic_store_explicit(&s->catch_up_ns, until_ns, memory_order_relaxed);
+    return true;
 }
 
 uint32_t stage_gossip_poll(struct stage *s) {
@@ -433,7 +447,8 @@ uint32_t stage_gossip_poll(struct stage *s) {
     work += stage_control_poll(s);
     work += stage_done_poll(s);
     work += stage_learn_poll(s);
-    struct replica_event event = {.kind = REPLICA_EVENT_TICK};
+    struct replica_event event = {.kind = REPLICA_EVENT_TICK,
+                                  .tick.runs_long_call = note_long_call(s)};
     stage_step(s, &event);
     if (s->gossip.storage) /* proposals go before our own write: starting one is a long call */
         outbox_flush(&s->gossip.port.outbox, s->gossip.worker->now_us);

@@ -182,19 +182,16 @@ static void take_question(struct ingress *in, struct net_peer *peer, uint32_t nu
 }
 
 static void take_read(struct ingress *in, uint32_t number, const struct wire_frame *frame) {
-    struct read read;
-    read.gateway = number;
-    read.length_bytes = (uint16_t)(frame->length_bytes - sizeof read.head);
-    read.prefix_bytes = 0;
-    read.tracked = frame->flags & WIRE_READ_TRACKED;
-    memcpy(&read.head, frame->payload, sizeof read.head);
-    memcpy(read.bytes, frame->payload + sizeof read.head, read.length_bytes);
-    if (frame->kind == WIRE_READ_AS) {
-        memcpy(&read.prefix_bytes, read.bytes, sizeof read.prefix_bytes);
-        read.prefix_bytes += sizeof read.prefix_bytes;
-    }
-    if (!queue_put(&in->reads, &read))
+    struct read *read =
+        read_table_open(&in->read_table, in->worker->now_us, number, frame,
+                        atomic_load_explicit(&in->stage->may_pull, memory_order_relaxed));
+    if (!read) {
         port_drop(&in->port, WIRE_DROP_RING_FULL);
+        return;
+    }
+    bool taken = queue_put(&in->reads, (const void *)&read);
+    assert(taken); /* the ring has room for the whole table */
+    (void)taken;
 }
 
 static void take_frame(void *context, struct net_received *received,
@@ -216,6 +213,8 @@ static void take_frame(void *context, struct net_received *received,
         take_question(in, peer, number, frame);
     else if (frame->kind == WIRE_READ || frame->kind == WIRE_READ_AS)
         take_read(in, number, frame);
+    else if (frame->kind == WIRE_READ_PULL)
+        read_table_pull(&in->read_table, in->worker->now_us, number, frame);
     else if (frame->kind == WIRE_TX_QUERY_AS)
         take_query_as(in, number, frame);
     else
@@ -245,6 +244,8 @@ uint32_t stage_ingress_poll(struct ingress *in) {
 }
 
 /* ---- out ---- */
+
+#define EXECUTE_SILENT_NS UINT64_C(20000000) /* without a pass or a long call, it has stalled */
 
 /* Of ours; the peer's part of the number counts. */
 static struct net_peer *gateway_of(struct ingress *in, uint32_t number) {
@@ -280,15 +281,42 @@ static struct net_peer *result_peer(struct ingress *in, uint64_t range, uint64_t
     return NULL;
 }
 
+static void send_to_gateway(void *context, uint32_t gateway, enum wire_kind kind, uint8_t flags,
+                            const void *payload, uint32_t payload_bytes, const void *tail,
+                            uint32_t tail_bytes) {
+    struct ingress *in = context;
+    struct net_peer *peer = gateway_of(in, gateway);
+    if (peer)
+        outbox_frame(&in->port.outbox, peer, in->worker->now_us, kind, flags, payload,
+                     payload_bytes, tail, tail_bytes);
+}
+
+int stage_ingress_open(struct ingress *in) {
+    return read_table_init(&in->read_table, send_to_gateway, in);
+}
+
+static void send_read(struct ingress *in, const struct answer *a, const uint8_t *bytes) {
+    const struct wire_read_result *head = &a->result.read;
+    if (a->kind == ANSWER_READ_RETURN) {
+        read_table_offer(&in->read_table, a->result.of);
+        return;
+    }
+    send_to_gateway(in, a->gateway, WIRE_READ_RESULT, 0, head, sizeof *head, bytes,
+                    a->length_bytes);
+    if (head->offset_bytes + a->length_bytes == head->total_bytes)
+        read_table_close(&in->read_table, a->result.of);
+}
+
 static inline void send_piece(struct ingress *in, const struct answer *a, const uint8_t *bytes) {
+    if (a->kind != ANSWER_RESULT) {
+        send_read(in, a, bytes);
+        return;
+    }
     struct net_peer *peer =
         a->gateway != GATEWAY_NONE
             ? gateway_of(in, a->gateway)
             : result_peer(in, wire_tx_range(a->result.head.id), a->result.owner);
-    if (peer && a->kind == ANSWER_READ)
-        send(in, peer, WIRE_READ_RESULT, &a->result.read, sizeof a->result.read, bytes,
-             a->length_bytes);
-    else if (peer) {
+    if (peer) {
         outbox_frame(&in->port.outbox, peer, in->worker->now_us, WIRE_RESULT, a->frame_flags,
                      &a->result.head, sizeof a->result.head, bytes, a->length_bytes);
         in->results_sent++;
@@ -325,6 +353,7 @@ static void send_answer(struct ingress *in, const struct answer *a) {
         break;
     case ANSWER_GRANT: send_grant(in, &a->grant); break;
     case ANSWER_RESULT:
+    case ANSWER_READ_RETURN:
     case ANSWER_READ: send_result(in, a); break;
     }
 }
@@ -346,8 +375,19 @@ void stage_ingress_piece(struct ingress *in, const struct answer *answer, const 
     send_piece(in, answer, bytes);
 }
 
+/* A thread that loads a snapshot sets its pass_ns far ahead. */
+static bool executes(const struct stage *s, uint64_t now_ns) {
+    const struct worker *w = s->execute.worker;
+    uint64_t pass_ns = atomic_load_explicit(&w->pass_ns, memory_order_relaxed);
+    return standby_long_call_ns(&s->standby, now_ns) ||
+           (pass_ns + EXECUTE_SILENT_NS > now_ns && pass_ns < now_ns + EXECUTE_SILENT_NS);
+}
+
 uint32_t stage_ingress_send(struct ingress *in) {
     uint32_t count = drain(in, &in->answers) + drain(in, &in->results) + in->results_sent;
+    if (read_table_is_due(&in->read_table, in->worker->now_us))
+        read_table_report(&in->read_table, in->worker->now_us,
+                          executes(in->stage, in->worker->now_ns));
     outbox_flush(&in->port.outbox, in->worker->now_us);
     if (in->results_sent)
         atomic_fetch_add_explicit(&in->stage->status->results_sent, in->results_sent,

@@ -10,6 +10,7 @@
  *   wiring.def which stages and rings there are: read it first
  *   open.c     what all of it is made of, in order
  *   stage.c    threads, the pass of a thread
+ *   standby.c  runs the stages that share the thread of execute during a long call
  *   ingress.c  gateways: bodies in, answers and results out. One for each receive queue
  *   fetch.c    nodes: missing bodies in and out
  *   gossip.c   nodes: frames in and out; what comes of the replica's steps
@@ -41,10 +42,12 @@
 #include "dataplane/replica/replica.h"
 #include "dataplane/stages/bodies.h"
 #include "dataplane/stages/fresh.h"
+#include "dataplane/stages/read_table.h"
 #include "dataplane/stages/served.h"
 #include "dataplane/stages/snapshot_plan.h"
 #include "dataplane/stages/snapshots.h"
 #include "dataplane/stages/stage.h"
+#include "dataplane/stages/standby.h"
 #include "dataplane/stages/storage.h"
 #include "dataplane/stages/trail.h"
 #include "dataplane/stages/usage.h"
@@ -133,23 +136,14 @@ static inline void parcel_address(struct parcel *parcel, const struct net_receiv
     parcel->flags = frame->flags;
 }
 
-/* To execute: a READ. */
-struct read {
-    uint32_t gateway;
-    uint16_t length_bytes;
-    uint16_t prefix_bytes; /* of `bytes`: the caller of a READ_AS, which was checked; else 0 */
-    bool tracked;          /* WIRE_READ_TRACKED */
-    struct wire_read head;
-    uint8_t bytes[WIRE_READ_MAX_BYTES];
-};
-
 /* To ingress, for a gateway. */
 enum answer_kind {
     ANSWER_FRAME = 1,
     ANSWER_PROGRESS,
     ANSWER_GRANT,
     ANSWER_RESULT,
-    ANSWER_READ,
+    ANSWER_READ,        /* the last piece returns the read to its table */
+    ANSWER_READ_RETURN, /* for read_table_offer */
     ANSWER_TX_STATE
 };
 struct answer {
@@ -172,7 +166,10 @@ struct answer {
                 struct wire_result head;
                 struct wire_read_result read;
             };
-            uint64_t owner; /* gateway is GATEWAY_NONE: whose it is */
+            union {
+                uint64_t owner;  /* gateway is GATEWAY_NONE: whose it is */
+                struct read *of; /* READ, READ_RETURN */
+            };
             union {
                 uint8_t bytes[RESULT_INLINE_BYTES];
                 uint8_t *piece; /* of more: one of execute's, given back */
@@ -257,6 +254,7 @@ struct ingress {
     uint32_t stepped_count;     /* of bodies that went past the queue in this pass */
     uint32_t directory_version; /* of `directory`; 0: there is none yet */
     struct wire_directory directory;
+    struct read_table read_table;
 #define WIRING_QUEUE_RING(name, type, room, from, to, wakes, carries) struct queue name;
 #include "dataplane/stages/wiring.def"
 };
@@ -318,15 +316,11 @@ struct gossip {
     uint64_t fresh_at_ns; /* when it is looked at again */
 };
 
-#define READS_HELD_MAX 64
-struct reads { /* those that wait for their epoch */
-    struct held_read {
-        uint64_t until_ns;
-        struct read read;
-    } * held;
-    uint32_t held_count, turn; /* turn: of the ingresses */
-    int64_t credit_ns;         /* of time, by what epochs took; < 0: they took more than that */
-    uint64_t record_until_ns;  /* the runtime records changes for watches; 0: it does not */
+struct reads {
+    struct read *held, *last_held; /* a list of those that cannot run yet */
+    uint32_t turn;                 /* of the ingresses */
+    int64_t credit_ns;             /* of time, by what epochs took; < 0: they took more than that */
+    uint64_t record_until_ns;      /* the runtime records changes for watches; 0: it does not */
 };
 
 /* Then the other stages on the thread have their turn, as soon as a transaction ends. */
@@ -363,6 +357,7 @@ struct execute {
     struct deployed *deployed;
     bool waits;            /* `waiting` cannot be executed yet: machine code is missing */
     bool under_way;        /* a part of `waiting` is executed: the state is for nobody to see */
+    uint64_t began_ns;     /* of this pass; the standby advances the worker's clock */
     uint64_t end_ns;       /* of this pass */
     bool ended;            /* it is */
     uint64_t looked_ns;    /* at the clock, */
@@ -415,6 +410,7 @@ struct stage {
     struct gossip gossip;
     struct fetch fetch;
     struct execute execute;
+    struct standby standby;
 #define WIRING_RING(name, type, room, from, to, wakes, carries) struct queue name;
 #include "dataplane/stages/wiring.def"
     /* deliver_max, from the first again when none is under way: warm */
@@ -427,6 +423,8 @@ struct stage {
     _Atomic bool peer_behind;        /* one lacks epochs that memory keeps no more */
     _Atomic int trail_error;         /* of status->trails_lost, the newest */
     _Atomic uint64_t reads_until_ns; /* the state may be shown until then */
+    _Atomic uint64_t catch_up_ns;    /* until then, a long call explains why execution lags */
+    _Atomic bool may_pull;           /* the level has FEATURE_PENDING_READS */
     _Atomic uint64_t
         body_ns; /* when the last body came, to a millisecond, or a durable call went on */
     struct {
@@ -496,6 +494,7 @@ static inline void stage_refusals(struct port *port, enum wire_stage stage, uint
 void stage_return_slot(struct stage *s, const struct worker *worker, uint32_t *ready,
                        uint32_t *ready_count, uint32_t slot);
 
+int stage_ingress_open(struct ingress *in); /* its read table */
 uint32_t stage_ingress_poll(struct ingress *in);
 uint32_t stage_ingress_send(struct ingress *in); /* answers and results; flushes */
 /* A piece of a result or a read's answer, past the queue. Only on the thread of this ingress. */

@@ -81,7 +81,9 @@ void stage_memory_plan(const struct config *g, struct stage_memory *ret_memory) 
                             (sizeof(struct delivery) + (uint64_t)WIRE_EPOCH_BODIES_MAX *
                                                            sizeof(struct replica_delivered_body)),
         .results_bytes = RESULT_AHEAD_BYTES + (uint64_t)PIECES_COUNT * RESULT_PIECE_BYTES +
-                         (uint64_t)WIRE_EPOCH_BODIES_MAX * sizeof(struct runtime_body),
+                         (uint64_t)WIRE_EPOCH_BODIES_MAX * sizeof(struct runtime_body) +
+                         g->ingress_queues * (READ_TABLE_READS * sizeof(struct read) +
+                                              READ_TABLE_KEPT_BYTES + runtime.max_result_bytes),
     };
     if (runtime_memory_plan(&runtime, &ret_memory->runtime)) /* runtime_open will say so */
         ret_memory->runtime = (struct runtime_memory){0};
@@ -133,6 +135,7 @@ void stage_memory_print(const struct stage_memory *m, const char *begin, FILE *o
     line(&to, "pages, undo log", r->other_bytes, "taken as the state is used");
     line(&to, "replica", m->replica_bytes, "log-epochs, ranges-max, body-slots");
     line(&to, "deliveries", m->deliveries_bytes, "deliver-max epochs of 4096 bodies");
-    line(&to, "results", m->results_bytes, "on the way to gateways");
+    line(&to, "results", m->results_bytes,
+         "and reads, on the way to gateways; taken as they are used");
     line(&to, "sum", m->most_bytes, "and about 25 MiB of program and libraries");
 }

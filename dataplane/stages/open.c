@@ -263,7 +263,8 @@ static void close_memory(void *context) {
     free(s->execute.bodies);
     free(s->execute.result_buffer);
     free(s->execute.pieces);
-    free(s->execute.reads.held);
+    for (uint32_t i = 0; i < s->ingress_count; i++)
+        read_table_free(&s->ingress[i].read_table);
 }
 
 static int take_memory(struct stage *s, const struct replica_config *c, size_t replica_bytes) {
@@ -274,11 +275,13 @@ static int take_memory(struct stage *s, const struct replica_config *c, size_t r
     x->bodies = calloc(WIRE_EPOCH_BODIES_MAX, sizeof *x->bodies);
     x->result_buffer = malloc(RESULT_AHEAD_BYTES);
     x->pieces = malloc((size_t)PIECES_COUNT * RESULT_PIECE_BYTES);
-    x->reads.held = malloc(READS_HELD_MAX * sizeof *x->reads.held);
     s->deliveries = calloc(c->deliver_max, sizeof *s->deliveries);
     if (!g->replica_memory || !g->actions || !x->bodies || !x->result_buffer || !x->pieces ||
-        !x->reads.held || !s->deliveries)
+        !s->deliveries)
         return MRN_ERR_NO_MEMORY;
+    for (uint32_t i = 0; i < s->ingress_count; i++)
+        if (stage_ingress_open(&s->ingress[i]))
+            return MRN_ERR_NO_MEMORY;
     stage_warm(g->replica_memory, replica_bytes < WARM_BYTES ? replica_bytes : WARM_BYTES);
     stage_warm(g->actions, sizeof *g->actions);
     for (uint32_t i = 0; i < c->deliver_max; i++) {

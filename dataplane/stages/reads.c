@@ -10,6 +10,7 @@
 #define JUDGE_NS UINT64_C(10000000)
 #define HOLD_NS UINT64_C(10000000) /* so long one waits for its epoch */
 
+static_assert(WIRE_READ_PIECE_BYTES <= RESULT_PIECE_BYTES, "a piece fits the ring");
 static_assert(SERVED_ANSWER_BYTES <= RESULT_AHEAD_BYTES &&
                   WIRE_SCHEMA_PIECE_BYTES <= RESULT_AHEAD_BYTES,
               "the buffer has room for what the node tells of itself");
@@ -24,26 +25,39 @@ void stage_reads_judge(struct stage *s) {
     atomic_store_explicit(&s->reads_until_ns, until_ns, memory_order_relaxed);
 }
 
-static void answer(struct stage *s, const struct read *read, struct wire_read_result head,
+static void count_answer(struct stage *s, const struct read *read) {
+    if (read->head.service != WIRE_WATCH_SERVICE)
+        atomic_fetch_add_explicit(&s->status->reads_answered, 1, memory_order_relaxed);
+}
+
+/* Returns a read that was cancelled, or has a kept response, to its ingress. */
+static void give_back(struct stage *s, struct read *read) {
+    struct answer answer = {
+        .kind = ANSWER_READ_RETURN, .gateway = read->gateway, .result.of = read};
+    stage_put_piece(s, stage_ingress_of(s, read->gateway, 0), &answer, NULL, 0);
+}
+
+/* The read is its ingress's again after the last piece. */
+static void answer(struct stage *s, struct read *read, struct wire_read_result head,
                    const uint8_t *bytes) {
     struct ingress *to = stage_ingress_of(s, read->gateway, 0);
     struct answer answer; /* nobody reads what is not set */
     answer.kind = ANSWER_READ;
     answer.frame_kind = 0;
     answer.gateway = read->gateway;
+    answer.result.of = read;
     head.nonce = read->head.nonce;
+    if (head.outcome == WIRE_READ_DONE)
+        count_answer(s, read);
     do {
-        uint32_t piece = head.total_bytes - head.offset_bytes;
-        piece = piece < RESULT_PIECE_BYTES ? piece : RESULT_PIECE_BYTES;
+        uint32_t piece = wire_read_piece_bytes(&head);
         answer.result.read = head;
         stage_put_piece(s, to, &answer, bytes + head.offset_bytes, piece);
         head.offset_bytes += piece;
     } while (head.offset_bytes < head.total_bytes);
-    if (head.outcome == WIRE_READ_DONE && read->head.service != WIRE_WATCH_SERVICE)
-        atomic_fetch_add_explicit(&s->status->reads_answered, 1, memory_order_relaxed);
 }
 
-static void refuse(struct stage *s, const struct read *read, int error) {
+static void refuse(struct stage *s, struct read *read, int error) {
     bool others_may = error == MRN_ERR_CLOSED || error == MRN_ERR_AGAIN;
     struct wire_read_result head = {.outcome = others_may ? WIRE_READ_BEHIND : WIRE_READ_ORDERED,
                                     .tracked = read->tracked,
@@ -54,7 +68,7 @@ static void refuse(struct stage *s, const struct read *read, int error) {
     answer(s, read, head, NULL);
 }
 
-static void answer_of_node(struct stage *s, const struct read *read) {
+static void answer_of_node(struct stage *s, struct read *read) {
     struct execute *x = &s->execute;
     struct wire_read_result head = {.epoch_seq = runtime_exec_seq(x->runtime)};
     uint32_t length_bytes;
@@ -65,18 +79,43 @@ static void answer_of_node(struct stage *s, const struct read *read) {
     answer(s, read, head, x->result_buffer);
 }
 
-static void answer_of_state(struct stage *s, const struct read *read) {
+static struct read_table *table_of(struct stage *s, const struct read *read) {
+    return &stage_ingress_of(s, read->gateway, 0)->read_table;
+}
+
+static void keep(struct stage *s, struct read *read, const struct wire_read_result *head,
+                 const uint8_t *bytes) {
+    if (!read_table_keep(table_of(s, read), read, head, bytes)) {
+        refuse(s, read, MRN_ERR_AGAIN);
+        return;
+    }
+    count_answer(s, read);
+    give_back(s, read);
+}
+
+/* Of a response for a gateway that does not pull. */
+static bool is_too_large(const struct read *read, const struct runtime_result *result) {
+    if (result->length_bytes <= WIRE_READ_PUSHED_BYTES)
+        return false;
+    return !read->tracked ||
+           result->length_bytes - wire_watch_list_bytes((const void *)result->bytes) >
+               WIRE_READ_PUSHED_BYTES;
+}
+
+static void answer_of_state(struct stage *s, struct read *read) {
     struct runtime_result result;
     uint32_t caller_at = read->prefix_bytes ? sizeof read->prefix_bytes : 0;
     if (read->tracked)
         s->execute.reads.record_until_ns =
             s->execute.worker->now_ns + WIRE_WATCH_RECORD_US * UINT64_C(1000);
+    standby_lend(&s->standby);
     int error = (read->tracked ? runtime_read_tracked : runtime_read_as)(
         s->execute.runtime, read->tracked ? 0 : read->head.nonce,
         (const char *)read->bytes + caller_at, read->prefix_bytes - caller_at, read->head.service,
         read->head.method, read->bytes + read->prefix_bytes,
         read->length_bytes - read->prefix_bytes, &result);
-    if (!error && !read->tracked && result.length_bytes > RESULT_AHEAD_BYTES)
+    standby_reclaim(&s->standby);
+    if (!error && !read->pulls && is_too_large(read, &result))
         error = MRN_ERR_TOO_LARGE;
     if (error) {
         refuse(s, read, error);
@@ -89,39 +128,65 @@ static void answer_of_state(struct stage *s, const struct read *read) {
                                     .total_bytes = result.length_bytes};
     if (read->head.service != WIRE_WATCH_SERVICE)
         runtime_report_read(s->execute.runtime, read->head.service, read->head.method, result.code);
-    answer(s, read, head, result.bytes);
+    if (read->pulls && head.total_bytes > WIRE_READ_PUSHED_BYTES)
+        keep(s, read, &head, result.bytes);
+    else
+        answer(s, read, head, result.bytes);
 }
 
-/* False: it waits for its epoch. */
-static bool take(struct stage *s, const struct read *read, bool may_wait) {
+/* A node that lags because of a long call is no worse than the others, which have run it too or will
+ * have their own. The read waits for it to catch up. */
+static bool may_wait(const struct stage *s, const struct read *read, uint64_t now_ns, bool shown) {
+    return (shown && now_ns < read->until_ns) ||
+           (now_ns < atomic_load_explicit(&s->catch_up_ns, memory_order_relaxed) &&
+            now_ns < read->until_ns + STANDBY_CALL_MAX_NS);
+}
+
+/* False: it waits for its epoch, or for room for its response. */
+static bool take(struct stage *s, struct read *read) {
     const struct execute *x = &s->execute;
-    uint64_t until_ns = atomic_load_explicit(&s->reads_until_ns, memory_order_relaxed);
+    const uint64_t until_ns = atomic_load_explicit(&s->reads_until_ns, memory_order_relaxed);
     /* Not the time of the pass: the process may have been paused since. */
-    bool shown = !x->handed_over && stage_clock_ns() < until_ns;
-    if (shown && read->head.from_seq > runtime_exec_seq(x->runtime) && may_wait)
-        return false;
-    if (!shown || read->head.from_seq > runtime_exec_seq(x->runtime))
+    const uint64_t now_ns = stage_clock_ns();
+    const bool shown = !x->handed_over && now_ns < until_ns;
+    if (atomic_load_explicit(&read->cancelled, memory_order_relaxed)) {
+        give_back(s, read);
+    } else if (!shown || read->head.from_seq > runtime_exec_seq(x->runtime)) {
+        if (may_wait(s, read, now_ns, shown))
+            return false;
         refuse(s, read, MRN_ERR_AGAIN);
-    else if (served_is(read->head.service))
+    } else if (served_is(read->head.service)) {
         answer_of_node(s, read);
-    else
+    } else {
+        if (!read_table_has_room(table_of(s, read)))
+            return false;
         answer_of_state(s, read);
+    }
     return true;
+}
+
+static void hold(struct reads *r, struct read *read) {
+    read->next_held = NULL;
+    *(r->held ? &r->last_held->next_held : &r->held) = read;
+    r->last_held = read;
 }
 
 static uint32_t look_at_held(struct stage *s, uint64_t end_ns) {
     struct reads *r = &s->execute.reads;
-    uint32_t kept = 0, count = r->held_count;
-    for (uint32_t i = 0; i < count; i++) {
-        if (stage_clock_ns() < end_ns &&
-            take(s, &r->held[i].read, s->execute.worker->now_ns < r->held[i].until_ns))
+    struct read *kept = NULL;
+    uint32_t count = 0;
+    for (struct read *read = r->held, *next; read && stage_clock_ns() < end_ns; read = next) {
+        next = read->next_held;
+        if (!take(s, read)) {
+            kept = read;
             continue;
-        if (kept != i)
-            r->held[kept] = r->held[i];
-        kept++;
+        }
+        count++;
+        *(kept ? &kept->next_held : &r->held) = next;
+        if (!next)
+            r->last_held = kept;
     }
-    r->held_count = kept;
-    return count - kept;
+    return count;
 }
 
 bool stage_reads_wait(const struct stage *s) {
@@ -170,8 +235,10 @@ static uint32_t answer_question(struct stage *s) {
         answer_clock(s, q);
         return 1;
     }
+    standby_lend(&s->standby);
     q->error = runtime_read(s->execute.runtime, q->service, q->method, q->request, q->request_bytes,
                             &result);
+    standby_reclaim(&s->standby);
     if (!q->error && result.length_bytes > sizeof q->answer)
         q->error = MRN_ERR_NO_SPACE;
     q->code = result.code;
@@ -193,15 +260,15 @@ static void stop_recording_if_idle(struct execute *x) {
 
 uint32_t stage_reads_poll(struct stage *s, bool executed) {
     struct reads *r = &s->execute.reads;
-    struct read read;
+    struct read *read;
     uint32_t work = answer_question(s), empty = 0;
     if (r->record_until_ns)
         stop_recording_if_idle(&s->execute);
-    if (!r->held_count && !stage_reads_wait(s) && !epochs_first(s)) {
+    if (!r->held && !stage_reads_wait(s) && !epochs_first(s)) {
         r->credit_ns = 0;
         return work;
     }
-    uint64_t begun_ns = stage_clock_ns(), epochs_ns = begun_ns - s->execute.worker->now_ns;
+    uint64_t begun_ns = stage_clock_ns(), epochs_ns = begun_ns - s->execute.began_ns;
     if (executed)
         r->credit_ns += (int64_t)(epochs_ns > TURN_NS ? epochs_ns : TURN_NS);
     if (s->execute.under_way || epochs_first(s))
@@ -211,15 +278,15 @@ uint32_t stage_reads_poll(struct stage *s, bool executed) {
     work += look_at_held(s, end_ns);
     while (empty < s->ingress_count && stage_clock_ns() < end_ns) {
         struct queue *queue = &s->ingress[r->turn++ % s->ingress_count].reads;
-        if (!queue_take(queue, &read, 1)) {
+        if (!queue_take(queue, (void *)&read, 1)) {
             empty++;
             continue;
         }
         empty = 0;
         work++;
-        if (!take(s, &read, r->held_count < READS_HELD_MAX))
-            r->held[r->held_count++] =
-                (struct held_read){s->execute.worker->now_ns + HOLD_NS, read};
+        read->until_ns = begun_ns + HOLD_NS;
+        if (!take(s, read))
+            hold(r, read);
     }
     r->credit_ns -= (int64_t)(stage_clock_ns() - begun_ns);
     if (r->credit_ns > 0 && !stage_reads_wait(s))

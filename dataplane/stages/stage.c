@@ -25,6 +25,7 @@
 #define BURST_FULL_BODIES 256
 #define BURST_WAIT_US 150
 #define SLEEP_LEAST_US 20
+#define STANDBY_SLEEP_LEAST_US 100
 #define SLEEP_MAX_US (PASS_INTERVAL_NS / 1000)
 /* At rest, where a packet or a message wakes it. Timers that it does not name as its next deadline
  * may be late by so much then. */
@@ -218,6 +219,10 @@ static uint64_t pass(struct worker *w) {
     return work + w->work;
 }
 
+static bool stands_in(const struct worker *w) {
+    return w == w->stage->execute.worker && !runs(w, STAGE_EXECUTE);
+}
+
 /* Does something lie in a queue to this thread? */
 static bool waited_for(const struct worker *w) {
     const struct stage *s = w->stage;
@@ -225,7 +230,8 @@ static bool waited_for(const struct worker *w) {
     bool asked = queue_count(&s->fetched);
     for (uint32_t i = 0; i < s->ingress_count; i++)
         asked |= queue_count(&s->ingress[i].asks) != 0;
-    return (in && (queue_count(&in->answers) || queue_count(&in->results))) ||
+    return (stands_in(w) && !standby_is_needed(&s->standby, w->now_ns)) ||
+           (in && (queue_count(&in->answers) || queue_count(&in->results))) ||
            (runs(w, WIRE_STAGE_FETCH) && queue_count(&s->parcels_out)) ||
            (runs(w, WIRE_STAGE_GOSSIP) &&
             (asked || queue_count(&s->parcels_in) || queue_count(&s->dones))) ||
@@ -247,6 +253,8 @@ static uint64_t may_sleep_us(const struct worker *w) {
     uint64_t max_us = alone ? SLEEP_ALONE_US : w->rests || w->blocks ? s->rest_us : SLEEP_MAX_US;
     if (s->gossip.storage && !storage_idle(s->gossip.storage))
         max_us = SLEEP_MAX_US; /* the journal has timers of its own */
+    if (w->ingress && !TAILQ_EMPTY(&w->ingress->read_table.open))
+        max_us = SLEEP_MAX_US; /* so have reads */
     return wait_us < max_us ? wait_us : max_us;
 }
 
@@ -273,7 +281,8 @@ static bool handshake_waits(const struct worker *w) {
 static void sleep_us(struct worker *w, uint64_t wait_us) {
     struct stage *s = w->stage;
     bool secured = s->gossip.port.secure != NULL; /* then the TLS engine wakes this thread too */
-    bool alone = s->worker_count == 1 && !secured, hears = runs(w, WIRE_STAGE_GOSSIP);
+    bool alone = s->worker_count == 1 && !secured && !stands_in(w);
+    bool hears = runs(w, WIRE_STAGE_GOSSIP);
     bool news = false, woken = false;
     int fds[3], count = 0;
     if (!alone) {
@@ -314,6 +323,8 @@ static void look_out(struct worker *w) {
  * transactions come, even few, their next hop is near. */
 static void idle(struct worker *w) {
     struct stage *s = w->stage;
+    if (runs(w, STAGE_EXECUTE))
+        standby_idle(&s->standby, w->now_ns);
     if (s->setup.config->poll == CONFIG_POLL_BUSY ||
         (!w->rests && w->idle_passes < IDLE_PASSES_BEFORE_YIELD))
         return;
@@ -400,6 +411,25 @@ static void *run(void *argument) {
     return NULL;
 }
 
+/* The standby thread continues the passes of the execution thread, without execution. It never spins,
+ * because the call may share its core. */
+static void stand_in(void *context) {
+    struct worker *w = context;
+    struct stage *s = w->stage;
+    const uint64_t began_ns = w->now_ns, ticks_at = w->ticks.at;
+    const bool blocks = w->blocks;
+    w->stages &= ~(1u << STAGE_EXECUTE);
+    w->blocks = true;
+    while (standby_is_needed(&s->standby, stage_clock_ns()) &&
+           !atomic_load_explicit(&s->failed, memory_order_relaxed))
+        if (!pass(w))
+            sleep_us(w, may_sleep_us(w) + STANDBY_SLEEP_LEAST_US);
+    w->stages |= 1u << STAGE_EXECUTE;
+    w->blocks = blocks;
+    w->ticks.at = ticks_at;
+    w->busy_ns += w->now_ns - began_ns;
+}
+
 /* ---- threads ---- */
 
 static void pin(const struct worker *w) {
@@ -428,6 +458,12 @@ int stage_run(struct stage *s) {
     /* A joining node has no configured peers, and their HELLOs may be waiting already. */
     stage_directory_apply(s, &s->gossip.port, WIRE_NODES_ALL);
     stage_directory_apply(s, &s->fetch.port, WIRE_NODES_ALL);
+    struct worker *executes = s->execute.worker;
+    int error = executes->stages == 1u << STAGE_EXECUTE
+                    ? 0
+                    : standby_start(&s->standby, &executes->sleeper, stand_in, executes);
+    if (error)
+        stage_fail(s, error, "the standby thread cannot be started");
     for (; started < s->worker_count; started++) {
         struct worker *w = &s->workers[started];
         char name[16];
@@ -442,6 +478,8 @@ int stage_run(struct stage *s) {
     run_thread(&s->workers[0]);
     for (uint32_t i = 1; i < started; i++)
         pthread_join(s->workers[i].thread, NULL);
+    standby_stop(
+        &s->standby); /* last: the kernel cancels the journal writes of a thread that ends */
     return atomic_load(&s->failed) ? s->failed_error : 0;
 }
 
@@ -463,9 +501,11 @@ void stage_stop(struct stage *s, bool save) {
 }
 
 uint64_t stage_pass_ns(const struct stage *s) {
-    uint64_t oldest = UINT64_MAX;
+    uint64_t oldest = UINT64_MAX, now_ns = stage_clock_ns();
     for (uint32_t i = 0; i < s->worker_count; i++) {
         uint64_t at = atomic_load_explicit(&s->workers[i].pass_ns, memory_order_relaxed);
+        if (&s->workers[i] == s->execute.worker && standby_long_call_ns(&s->standby, now_ns))
+            at = now_ns;
         oldest = at < oldest ? at : oldest;
     }
     return oldest;

@@ -209,16 +209,21 @@ static void part_send(struct gateway_core *c, const struct part *p, uint8_t node
                   p->length_bytes);
 }
 
-static void part_send_all(struct gateway_core *c, const struct part *p, const struct segment *s,
+/* Returns whether any node needed it. */
+static bool part_send_all(struct gateway_core *c, const struct part *p, const struct segment *s,
                           bool again) {
     const uint8_t first = c->leader != 255 ? c->leader : c->first_member; /* all wait for it */
     uint8_t node = first;
+    bool sent = false;
     do {
         if (!again || (wire_nodes_have(voters_and_leader(c), node) &&
-                       s->received[node] <= wire_tx_offset(p->id)))
+                       s->received[node] <= wire_tx_offset(p->id))) {
             part_send(c, p, node, 0);
+            sent = true;
+        }
         node = c->next_member[node];
     } while (node != first);
+    return sent;
 }
 
 /* The leader has to send the others a proposal in any case: with the body in it, each of them gets one
@@ -239,17 +244,16 @@ static void part_send_first(struct gateway_core *c, struct part *p, const struct
     if (goes_alone(c, p, now_us))
         part_send(c, p, c->passer, WIRE_TX_ALONE);
     else
-        part_send_all(c, p, s, false);
+        (void)part_send_all(c, p, s, false);
 }
 
 /* Whatever was lost: for a while nothing depends on the leader alone. */
 static void part_send_again(struct gateway_core *c, struct part *p, const struct segment *s,
                             uint64_t now_us) {
-    if (!s->given_up)
-        part_send_all(c, p, s, true);
+    if (!s->given_up && part_send_all(c, p, s, true))
+        c->resent++;
     c->alone_from_us = now_us + ALONE_PAUSE_US;
     p->sent_us = now_us;
-    c->resent++;
 }
 
 static uint64_t first_wait_us(const struct gateway_core *c) {

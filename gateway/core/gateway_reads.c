@@ -15,6 +15,8 @@
 #define RECHECK_US 100000 /* between probes of a node that lags */
 #define SHORT_BYTES 2048  /* responses up to this length need no window */
 #define STALL_US 1000000  /* after this much silence, queued reads become transactions */
+#define BUSY_US (2 * WIRE_READ_REPORT_US)
+#define PULLS_PER_WAIT 4 /* an unanswered READ_PULL is repeated so often within a timeout */
 
 void gateway_reads_init(struct gateway_reads *r, const struct gateway_reads_shell *shell,
                         uint8_t node_count) {
@@ -66,17 +68,19 @@ static void order(struct gateway_reads *r, struct gateway_read *read, bool silen
 
 /* ---- asking ---- */
 
-/* Reads are spread over the nodes that are known to have the epoch. One that may lack it is asked
- * only when none has it: the leader first. 255: nobody. */
+/* Reads are spread over the nodes that are known to have the epoch, busy ones last. One that may lack
+ * it is asked only when none has it: the leader first. 255: nobody. */
 static uint8_t choose_among(struct gateway_reads *r, uint64_t now_us, uint64_t from_seq,
                             uint8_t leader, uint32_t nodes) {
-    uint8_t best = 255;
+    uint8_t best = 255, busy = 255;
     for (uint8_t i = 0; i < r->node_count; i++) {
         uint8_t node = (uint8_t)((r->turn + i) % r->node_count);
         const struct gateway_reads_node *n = &r->nodes[node];
         if (!n->able || !(nodes >> node & 1) || now_us < n->away_until_us)
             continue;
-        if (n->exec_seq >= from_seq) {
+        if (n->exec_seq >= from_seq && now_us < n->busy_until_us) {
+            busy = busy == 255 ? node : busy;
+        } else if (n->exec_seq >= from_seq) {
             r->turn = (uint8_t)(node + 1);
             return node;
         }
@@ -84,7 +88,10 @@ static uint8_t choose_among(struct gateway_reads *r, uint64_t now_us, uint64_t f
             (best != leader && n->exec_seq > r->nodes[best].exec_seq))
             best = node;
     }
-    return best;
+    if (busy == 255)
+        return best;
+    r->turn = (uint8_t)(busy + 1);
+    return busy;
 }
 
 /* A local node that keeps up is asked even if it is not known to have the epoch: it will in a moment. */
@@ -110,7 +117,24 @@ static uint32_t avoided_at_first(const struct gateway_reads *r, const struct gat
 }
 
 static uint8_t flags_of(const struct gateway_read *read) {
-    return read->tracked ? WIRE_READ_TRACKED : 0;
+    return WIRE_READ_PULLS | (read->tracked ? WIRE_READ_TRACKED : 0);
+}
+
+static void send_pull(struct gateway_reads *r, uint8_t node, uint8_t flags,
+                      struct wire_read_pull pull) {
+    r->shell.send(r->shell.context, node, WIRE_READ_PULL, flags, &pull, sizeof pull, NULL, 0);
+}
+
+/* Gives up the large response that a node keeps for the read, if there is one. */
+static void release(struct gateway_reads *r, struct gateway_read *read) {
+    if (read->own.phase == GATEWAY_READ_ASKED)
+        return;
+    if (!MUTANT(pending_not_cancelled))
+        send_pull(r, read->own.node, WIRE_READ_PULL_CANCEL,
+                  (struct wire_read_pull){.nonce = read->own.nonce, .slot = read->own.slot});
+    r->pull_count -= read->own.phase == GATEWAY_READ_PULLED;
+    read->own.phase = GATEWAY_READ_ASKED;
+    read->own.memory = NULL;
 }
 
 static void send_as(struct gateway_reads *r, const struct gateway_read *read,
@@ -125,6 +149,7 @@ static void send_as(struct gateway_reads *r, const struct gateway_read *read,
 
 static void ask(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
                 struct gateway_read *read) {
+    release(r, read);
     uint8_t before = read->own.try_count ? read->own.node : (uint8_t)255;
     uint32_t avoided = read->own.try_count ? 1u << before : avoided_at_first(r, read);
     uint8_t node = choose(r, now_us, read->from_seq, leader, avoided);
@@ -174,7 +199,7 @@ static void learn_size(struct gateway_reads *r, const struct gateway_read *read,
         bytes += (before - bytes) / 8 * 7;
     *size_of(r, read) = (struct gateway_reads_size){
         read->service, read->method,
-        bytes < GATEWAY_READS_WINDOW_BYTES ? bytes : GATEWAY_READS_WINDOW_BYTES};
+        bytes < WIRE_READ_PUSHED_BYTES ? bytes : WIRE_READ_PUSHED_BYTES};
 }
 
 /* No node answers reads now, but one did a moment ago. Long reads wait for it: as transactions, they
@@ -199,6 +224,7 @@ static void start(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
     while (r->slots[slot_of(r->counter)]);
     read->own.nonce = r->counter;
     read->own.started_us = now_us;
+    read->own.reported = false;
     read->own.window_bytes = bytes;
     r->slots[slot_of(r->counter)] = read;
     r->count++;
@@ -250,6 +276,7 @@ void gateway_reads_cancel(struct gateway_reads *r, struct gateway_read *read) {
     struct gateway_read **slot = &r->slots[slot_of(read->own.nonce)];
     if (!read->own.nonce || *slot != read)
         return;
+    release(r, read);
     *slot = NULL;
     r->count--;
     r->window_bytes -= read->own.window_bytes;
@@ -279,15 +306,13 @@ static bool assemble(struct gateway_reads *r, struct gateway_read *read, uint8_t
     return read->own.have_bytes == result->total_bytes;
 }
 
-static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read,
-                     uint8_t node, const struct wire_read_result *result, const uint8_t *piece,
-                     uint32_t bytes) {
-    bool whole = bytes == result->total_bytes;
-    read->own.sent_us = now_us; /* the rest is on its way */
-    if (!result->offset_bytes)
-        learn_size(r, read, result->total_bytes);
-    if (!whole && !assemble(r, read, node, result, piece, bytes))
-        return;
+/* Timeouts follow the time until a node responds, and not the time that a reported read takes. */
+static void learn_latency(struct gateway_reads *r, uint64_t latency_us) {
+    r->latency_us = (7 * r->latency_us + latency_us + 7) / 8;
+}
+
+static void finish(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read,
+                   uint8_t node, const struct wire_read_result *result, const uint8_t *bytes) {
     const struct gateway_reads_done done = {.tracked = result->tracked,
                                             .node = node,
                                             .code = result->code,
@@ -295,31 +320,150 @@ static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_re
                                             .epoch_seq = result->epoch_seq,
                                             .logical_time_us = result->logical_time_us,
                                             .latency_us = now_us - read->own.since_us,
-                                            .bytes = whole ? piece : read->own.memory};
-    r->latency_us = (7 * r->latency_us + (now_us - read->own.started_us) + 7) / 8;
+                                            .bytes = bytes};
+    if (!read->own.reported)
+        learn_latency(r, now_us - read->own.started_us);
     gateway_reads_saw(r, result->epoch_seq);
     end(r, read, &done);
+}
+
+static void answered(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read,
+                     uint8_t node, const struct wire_read_result *result, const uint8_t *piece,
+                     uint32_t bytes) {
+    if (read->own.phase != GATEWAY_READ_ASKED)
+        return; /* two nodes were asked */
+    bool whole = bytes == result->total_bytes;
+    read->own.sent_us = now_us; /* the rest is on its way */
+    if (!result->offset_bytes)
+        learn_size(r, read, result->total_bytes);
+    if (whole || assemble(r, read, node, result, piece, bytes))
+        finish(r, now_us, read, node, result, whole ? piece : read->own.memory);
+}
+
+static struct gateway_read *find(const struct gateway_reads *r, uint64_t nonce) {
+    struct gateway_read *read = r->slots[slot_of(nonce)];
+    return read && read->own.nonce == nonce ? read : NULL;
+}
+
+static void node_responds(struct gateway_reads_node *n) {
+    if (!n->able)
+        n->probe_at_us = 0;
+    n->able = true;
+    n->silent_count = 0;
+}
+
+/* ---- pending reads, and large responses ---- */
+
+static void pull_window(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read) {
+    read->own.pulled_us = now_us;
+    send_pull(r, read->own.node, 0,
+              (struct wire_read_pull){read->own.nonce, read->own.pull.missing, read->own.pull.first,
+                                      read->own.slot});
+}
+
+static void start_pull(struct gateway_reads *r, uint64_t now_us, struct gateway_read *read) {
+    read->own.memory = r->shell.room(r->shell.context, read, read->own.total_bytes);
+    if (!read->own.memory) {
+        order(r, read, true);
+        return;
+    }
+    read->own.phase = GATEWAY_READ_PULLED;
+    read->own.progress_us = now_us;
+    r->pull_count++;
+    read_pull_begin(&read->own.pull, read->own.total_bytes);
+    pull_window(r, now_us, read);
+}
+
+static enum wire_drop take_pulled(struct gateway_reads *r, uint64_t now_us, uint8_t node,
+                                  const struct wire_read_result *result, const uint8_t *piece) {
+    struct gateway_read *read = find(r, result->nonce);
+    if (!read || read->own.phase != GATEWAY_READ_PULLED ||
+        result->total_bytes != read->own.total_bytes ||
+        ((node != read->own.node || result->epoch_seq != read->own.epoch_seq) &&
+         !MUTANT(pending_piece_unchecked)))
+        return WIRE_DROP_STALE;
+    enum read_pull_step step =
+        read_pull_take(&read->own.pull, result->offset_bytes / WIRE_READ_PIECE_BYTES);
+    if (step == READ_PULL_IGNORE)
+        return WIRE_DROP_STALE;
+    memcpy(read->own.memory + result->offset_bytes, piece, wire_read_piece_bytes(result));
+    read->own.sent_us = read->own.pulled_us = read->own.progress_us = now_us;
+    if (step == READ_PULL_ASK)
+        pull_window(r, now_us, read);
+    else if (step == READ_PULL_DONE)
+        finish(r, now_us, read, node, result, read->own.memory);
+    return WIRE_DROP_NONE;
+}
+
+/* The next tick starts to pull it, if it is its turn. */
+static void take_offer(struct gateway_reads *r, struct gateway_read *read, uint8_t node,
+                       const struct wire_read_pending *offer) {
+    read->own.phase = GATEWAY_READ_OFFERED;
+    read->own.node = node;
+    read->own.slot = offer->slot;
+    read->own.epoch_seq = offer->epoch_seq;
+    read->own.total_bytes = offer->total_bytes;
+    r->nodes[node].lags = false;
+    learn_size(r, read, offer->total_bytes);
+}
+
+/* Any node that has the read will do, until one of them offers a response. */
+static bool is_wanted(const struct gateway_read *read, uint8_t node,
+                      const struct wire_read_pending *pending) {
+    return read && (read->own.phase == GATEWAY_READ_ASKED ||
+                    (node == read->own.node && pending->slot == read->own.slot));
+}
+
+static enum wire_drop take_pending(struct gateway_reads *r, uint64_t now_us, uint8_t node,
+                                   const struct wire_frame *frame) {
+    struct wire_read_pending pending;
+    memcpy(&pending, frame->payload, sizeof pending);
+    const struct wire_read_pull reply = {.nonce = pending.nonce, .slot = pending.slot};
+    struct gateway_read *read = find(r, pending.nonce);
+    node_responds(&r->nodes[node]);
+    if (!pending.total_bytes)
+        r->nodes[node].busy_until_us = now_us + BUSY_US;
+    if (!pending.nonce || MUTANT(pending_report_ignored))
+        return WIRE_DROP_NONE;
+    if (!is_wanted(read, node, &pending)) {
+        if (!MUTANT(pending_not_cancelled))
+            send_pull(r, node, WIRE_READ_PULL_CANCEL, reply);
+        return WIRE_DROP_NONE;
+    }
+    if (pending.total_bytes && pending.epoch_seq < read->from_seq)
+        return WIRE_DROP_FRAME_VALUE;
+    if (frame->flags & WIRE_READ_PENDING_CONFIRM && !MUTANT(pending_unconfirmed))
+        send_pull(r, node, 0, reply);
+    const uint64_t waited_us = now_us - read->own.started_us;
+    if (!read->own.reported)
+        learn_latency(r, waited_us > WIRE_READ_REPORT_US ? waited_us - WIRE_READ_REPORT_US : 0);
+    read->own.reported = true;
+    read->own.sent_us = now_us;
+    if (pending.total_bytes && read->own.phase == GATEWAY_READ_ASKED)
+        take_offer(r, read, node, &pending);
+    return WIRE_DROP_NONE;
 }
 
 enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uint8_t node,
                                    uint8_t leader, const struct wire_frame *frame) {
     struct wire_read_result result;
+    if (frame->kind == WIRE_READ_PENDING)
+        return take_pending(r, now_us, node, frame);
     memcpy(&result, frame->payload, sizeof result);
+    if (result.pulled && result.outcome == WIRE_READ_DONE)
+        return take_pulled(r, now_us, node, &result, frame->payload + sizeof result);
     struct gateway_reads_node *n = &r->nodes[node];
-    if (!n->able)
-        n->probe_at_us = 0;
     if (result.nonce || !n->able || !lag_matters(r, node)) { /* rechecks must not delay retries */
         n->heard_us = r->heard_us = now_us;
         n->heard_nonce = result.nonce;
     }
-    n->able = true;
+    node_responds(n);
     n->lags = result.outcome == WIRE_READ_BEHIND;
-    n->silent_count = 0;
     n->exec_seq = result.epoch_seq; /* also less than before: it may have restarted */
     if (!result.nonce)
         return WIRE_DROP_NONE;
-    struct gateway_read *read = r->slots[slot_of(result.nonce)];
-    if (!read || read->own.nonce != result.nonce)
+    struct gateway_read *read = find(r, result.nonce);
+    if (!read)
         return WIRE_DROP_STALE; /* two nodes were asked */
     if (read->tracked)
         n->untracked = !result.tracked;
@@ -333,7 +477,7 @@ enum wire_drop gateway_reads_frame(struct gateway_reads *r, uint64_t now_us, uin
     case WIRE_READ_BEHIND:
         if (result.epoch_seq >= read->from_seq)
             n->away_until_us = now_us + AWAY_US;
-        if (node == read->own.node)
+        if (node == read->own.node && read->own.phase == GATEWAY_READ_ASKED)
             ask(r, now_us, leader, read);
         break;
     case WIRE_READ_ORDERED:
@@ -367,7 +511,8 @@ static void probe(struct gateway_reads *r, uint64_t now_us) {
         uint64_t pause_us = n->probe_pause_us ? 2 * n->probe_pause_us : PROBE_FIRST_US;
         n->probe_pause_us = pause_us < PROBE_MOST_US ? pause_us : PROBE_MOST_US;
         n->probe_at_us = now_us + n->probe_pause_us;
-        r->shell.send(r->shell.context, i, WIRE_READ, 0, &nothing, sizeof nothing, NULL, 0);
+        r->shell.send(r->shell.context, i, WIRE_READ, WIRE_READ_PULLS, &nothing, sizeof nothing,
+                      NULL, 0);
     }
 }
 
@@ -392,10 +537,38 @@ static void retry(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
         ask(r, now_us, leader, read);
 }
 
+/* May end the read. */
+static void check_timers(struct gateway_reads *r, uint64_t now_us, uint8_t leader,
+                         struct gateway_read *read, uint64_t wait_us) {
+    const struct gateway_reads_node *n = &r->nodes[read->own.node];
+    const bool pulled = read->own.phase == GATEWAY_READ_PULLED;
+    const bool busy = now_us < n->busy_until_us;
+    if (now_us - read->own.sent_us >= wait_us && !(busy && MUTANT(pending_covers_all))) {
+        /* A node answers in order. While it answers earlier reads, this one is waiting its turn. */
+        bool silent = now_us - n->heard_us >= wait_us;
+        if (silent || n->heard_nonce >= read->own.nonce || read->own.phase != GATEWAY_READ_ASKED)
+            retry(r, now_us, leader, read, silent && !busy);
+    } else if (pulled && now_us - read->own.progress_us >= STALL_US) {
+        retry(r, now_us, leader, read, false); /* the path takes reports, but no full packets */
+    } else if (pulled && now_us - read->own.pulled_us >= wait_us / PULLS_PER_WAIT &&
+               !MUTANT(pending_pull_not_repeated)) {
+        pull_window(r, now_us, read);
+    }
+}
+
+/* After a pause, reports may wait behind other packets, or the nodes may have been paused too. A grace
+ * period never follows another directly, so a thread that is always slow still has timeouts. */
+static void note_tick(struct gateway_reads *r, uint64_t now_us) {
+    if (now_us - r->ticked_us >= WAIT_LEAST_US / 2 && r->ticked_us >= r->grace_until_us)
+        r->grace_until_us = now_us + BUSY_US;
+    r->ticked_us = now_us;
+}
+
 void gateway_reads_tick(struct gateway_reads *r, uint64_t now_us, uint8_t leader) {
-    uint64_t wait_us = 8 * r->latency_us;
+    uint64_t wait_us = 8 * r->latency_us, oldest_offer = UINT64_MAX;
     wait_us = wait_us < WAIT_LEAST_US ? WAIT_LEAST_US : wait_us;
     wait_us = wait_us > WAIT_MOST_US ? WAIT_MOST_US : wait_us;
+    note_tick(r, now_us);
     if (r->wanted)
         probe(r, now_us);
     for (uint32_t i = 0, left = r->count; left && i < GATEWAY_READS_MAX; i++) {
@@ -403,13 +576,14 @@ void gateway_reads_tick(struct gateway_reads *r, uint64_t now_us, uint8_t leader
         if (!read)
             continue;
         left--;
-        if (now_us - read->own.sent_us < wait_us)
-            continue;
-        /* A node answers in order. While it answers earlier reads, this one is waiting its turn. */
-        const struct gateway_reads_node *n = &r->nodes[read->own.node];
-        bool silent = now_us - n->heard_us >= wait_us;
-        if (silent || n->heard_nonce >= read->own.nonce)
-            retry(r, now_us, leader, read, silent);
+        if (read->own.phase == GATEWAY_READ_OFFERED && read->own.nonce < oldest_offer)
+            oldest_offer = read->own.nonce;
+        if (now_us >= r->grace_until_us)
+            check_timers(r, now_us, leader, read, wait_us);
     }
+    struct gateway_read *offered = find(r, oldest_offer);
+    if (offered && offered->own.phase == GATEWAY_READ_OFFERED &&
+        (r->pull_count < GATEWAY_READS_PULLS_MAX || MUTANT(pending_pulls_unlimited)))
+        start_pull(r, now_us, offered);
     start_queued(r, now_us, leader);
 }

@@ -13,7 +13,13 @@
  * Zones: nodes of the gateway's zone are asked first, unless they lag; then the voters. A non-voter is
  * asked only if it is in that zone and does not lag.
  *
- * Flow control: a node sends a whole response at once, and what the socket cannot hold is lost. Reads
+ * Pending reads: a node reports each read that it has queued or is running. That read does not time
+ * out, and new reads prefer other nodes.
+ *
+ * Large responses stay with the node, which reports their length. The gateway pulls at most
+ * GATEWAY_READS_PULLS_MAX at a time, the oldest first, and allocates their buffers only then.
+ *
+ * Flow control: a node sends any other response at once, and what the socket cannot hold is lost. Reads
  * of a method that recently had a long response therefore share a window of bytes, and wait for it in
  * a queue. Other reads wait only while all slots are in use.
  *
@@ -26,6 +32,7 @@
 #include <stdint.h>
 #include <sys/queue.h>
 
+#include "gateway/core/read_pull.h"
 #include "proto/caller.h"
 #include "proto/wire_members.h"
 
@@ -33,6 +40,9 @@
 #define GATEWAY_READS_QUEUED_MAX 16384
 #define GATEWAY_READS_WINDOW_BYTES 196608 /* fits a socket under Linux's default rmem_max */
 #define GATEWAY_READS_SIZES 1024
+#define GATEWAY_READS_PULLS_MAX 2
+
+enum gateway_read_phase { GATEWAY_READ_ASKED = 0, GATEWAY_READ_OFFERED, GATEWAY_READ_PULLED };
 
 struct gateway_read {
     uint32_t service, method, length_bytes;
@@ -49,7 +59,11 @@ struct gateway_read {
         uint8_t *memory;       /* holds a long response */
         uint8_t node, try_count;
         uint8_t source; /* the node whose answer `memory` holds */
-        bool queued;
+        bool queued, reported;
+        enum gateway_read_phase phase; /* after ASKED, `node` keeps a large response in `slot` */
+        uint32_t slot;
+        struct read_pull pull;
+        uint64_t pulled_us, progress_us; /* the latest READ_PULL or piece; the latest new piece */
         TAILQ_ENTRY(gateway_read) link;
     } own;
 };
@@ -86,6 +100,7 @@ struct gateway_reads_node {
     uint64_t probe_at_us, probe_pause_us;
     uint32_t silent_count;          /* tries in a row without an answer */
     uint64_t away_until_us;         /* it has the epochs, but refuses reads for lack of a leader */
+    uint64_t busy_until_us;         /* it has reported a read as queued or running */
     uint64_t heard_us, heard_nonce; /* of its latest READ_RESULT */
 };
 
@@ -108,8 +123,9 @@ struct gateway_reads {
     uint8_t non_voters; /* of the eligible */
     bool wanted;        /* a read was requested, so nodes are probed */
     uint64_t newest_seq, latency_us, counter;
-    uint64_t heard_us; /* the latest READ_RESULT of any node */
-    uint32_t count, queued_count, window_bytes;
+    uint64_t heard_us;                  /* the latest READ_RESULT of any node */
+    uint64_t ticked_us, grace_until_us; /* no read times out just after a pause of this thread */
+    uint32_t count, queued_count, pull_count, window_bytes;
     TAILQ_HEAD(, gateway_read) queue;
     struct gateway_reads_size sizes[GATEWAY_READS_SIZES]; /* a cache; only long ones enter it */
     struct gateway_reads_node nodes[WIRE_NODES_MAX];
@@ -133,7 +149,7 @@ void gateway_reads_begin(struct gateway_reads *reads, uint64_t now_us, uint8_t l
 /* Cancels a read without calling `done`. */
 void gateway_reads_cancel(struct gateway_reads *reads, struct gateway_read *read);
 
-/* A READ_RESULT of a node. Returns WIRE_DROP_NONE, or STALE. */
+/* A READ_RESULT or READ_PENDING of a node. Returns WIRE_DROP_NONE, STALE or FRAME_VALUE. */
 enum wire_drop gateway_reads_frame(struct gateway_reads *reads, uint64_t now_us, uint8_t node,
                                    uint8_t leader, const struct wire_frame *frame);
 

@@ -8,6 +8,10 @@
 #include "transcode/transcode.h"
 #include <maroon/error.h>
 
+/* watches-max bounds the memory of smaller responses. */
+#define LARGE_BYTES 65536
+#define LARGE_TOTAL_BYTES ((size_t)64 << 20)
+
 LIST_HEAD(members, query_member);
 LIST_HEAD(bucket, query);
 
@@ -33,6 +37,7 @@ static struct {
     struct query_listener listener;
     struct bucket *buckets;
     uint32_t bucket_mask, count;
+    size_t large_bytes;                        /* of the large responses that queries hold */
     uint8_t secret[crypto_shorthash_KEYBYTES]; /* clients choose the keys */
 } all;
 
@@ -58,7 +63,13 @@ uint32_t queries_count(void) {
 
 /* ---- members ---- */
 
+static size_t large_bytes(size_t response_bytes) {
+    return response_bytes > LARGE_BYTES ? response_bytes : 0;
+}
+
 static void drop_response(struct query *query) {
+    if (query->response)
+        all.large_bytes -= large_bytes(query->response_bytes);
     free(query->response);
     free(query->json);
     query->response = NULL;
@@ -128,8 +139,8 @@ static void fail_joined(struct query *query, const struct mrn_gateway_answer *an
     }
 }
 
-/* Returns false if there is no memory. */
-static bool keep_response(struct query *query, const struct mrn_gateway_answer *answer) {
+/* Returns 0, MRN_ERR_FULL or MRN_ERR_NO_MEMORY. */
+static int keep_response(struct query *query, const struct mrn_gateway_answer *answer) {
     struct wire_hash hash = wire_hash_blake2b(answer->bytes, answer->length_bytes);
     query->epoch_seq = answer->epoch_seq;
     if (memcmp(&hash, &query->hash, sizeof hash) != 0) {
@@ -143,22 +154,30 @@ static bool keep_response(struct query *query, const struct mrn_gateway_answer *
         }
     }
     if (query->response || !query->pending_count)
-        return true;
+        return 0;
+    if (all.large_bytes + large_bytes(answer->length_bytes) > LARGE_TOTAL_BYTES)
+        return MRN_ERR_FULL;
     query->response = malloc(answer->length_bytes + 1);
+    if (!query->response)
+        return MRN_ERR_NO_MEMORY;
+    all.large_bytes += large_bytes(answer->length_bytes);
     query->response_bytes = answer->length_bytes;
-    if (query->response && answer->length_bytes)
+    if (answer->length_bytes)
         memcpy(query->response, answer->bytes, answer->length_bytes);
-    return query->response != NULL;
+    return 0;
 }
 
 static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
     struct query *query = user;
     query->answered = true;
     admit(query, answer);
-    if (answer->error || answer->code)
+    if (answer->error || answer->code) {
         fail_joined(query, answer);
-    else if (!keep_response(query, answer))
-        fail_joined(query, &(struct mrn_gateway_answer){.error = MRN_ERR_NO_MEMORY});
+    } else {
+        int error = keep_response(query, answer);
+        if (error)
+            fail_joined(query, &(struct mrn_gateway_answer){.error = error});
+    }
     release(query);
 }
 

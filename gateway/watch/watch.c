@@ -96,8 +96,8 @@ static void fail_for_error(struct watch *w, int error) {
     switch (error) {
     case MRN_ERR_TOO_LARGE:
         fail_with(w, MRN_CODE_RESOURCE_EXHAUSTED, 422, "LIMIT_EXCEEDED",
-                  pb_text("the response is longer than 64 KiB, the limit for a watch; return "
-                          "fewer rows, or watch one page at a time"));
+                  pb_text("the response is longer than 64 KiB, the limit for a watch below "
+                          "level 9; run `maroonctl upgrade`, or watch one page at a time"));
         break;
     case MRN_ERR_UNSUPPORTED:
         fail(w, MRN_CODE_UNIMPLEMENTED, "UNSUPPORTED",
@@ -107,6 +107,11 @@ static void fail_for_error(struct watch *w, int error) {
     case MRN_ERR_UNAVAILABLE:
         fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE",
              "the gateway now serves another cluster, such as a restored one; connect again");
+        break;
+    case MRN_ERR_FULL:
+        fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE",
+             "the gateway holds 64 MiB of large responses for watches whose clients read slowly; "
+             "connect again, or watch one page at a time");
         break;
     default: /* the other values of enum mrn_error */
         fail(w, MRN_CODE_UNAVAILABLE, "NOT_AVAILABLE", mrn_error_text(error));

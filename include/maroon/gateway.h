@@ -132,8 +132,8 @@ struct mrn_gateway_read {
 
 /* Asks one node, which answers from its state: no transaction, no id. The answer has seen all that
  * this gateway's answers before had seen. What no node answers so becomes a transaction, and its answer
- * has an id: a method that may write, a request of more than one packet, an answer of more than 64 KiB,
- * nodes of an earlier build. For what must be the newest state at any gateway use mrn_gateway_submit.
+ * has an id: a method that may write, a request of more than one packet, an answer of more than 64 KiB
+ * below level 9, nodes of an earlier build. For what must be the newest state at any gateway use mrn_gateway_submit.
  * Returns as mrn_gateway_submit; error TIMEOUT without an id: no answer came in time. */
 int mrn_gateway_read(struct mrn_gateway *gateway, const struct mrn_gateway_read *read,
                      mrn_gateway_callback callback, void *user);

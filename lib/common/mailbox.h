@@ -287,6 +287,8 @@ enum mailbox_node_role {
 
 #define MAILBOX_FACTS_RANGES_MAX 64 /* ranges shown in /v1/status; the rest is counted */
 
+#define MAILBOX_READY_LAG_EPOCHS 64 /* behind what peers have committed, or in execution */
+
 struct mailbox_facts {
     enum mailbox_node_role role;
     uint8_t node_index, leader; /* leader: index or MAILBOX_NODE_NONE */
@@ -309,6 +311,7 @@ struct mailbox_facts {
     uint64_t takeover_delay_us; /* what this node would wait before it tries */
     uint64_t election_timeout_us;
     uint64_t leader_wait_ns, commit_wait_ns, journal_wait_ns; /* as in replica_facts */
+    bool lags_by_long_call; /* execution kept up until a long call, which runs or has just ended */
     uint64_t handovers[HANDOVER_REASONS];
     struct mailbox_takeover takeover;
     uint64_t quarantined_seq;                  /* 0: this node is not */

@@ -86,6 +86,8 @@ static uint32_t payload_bytes(struct mutator *m, enum wire_kind kind) {
     case WIRE_RANGE_CLOSE: return sizeof(struct wire_range_close);
     case WIRE_LIMITS: return sizeof(struct wire_limits);
     case WIRE_DIRECTORY: return sizeof(struct wire_directory);
+    case WIRE_READ_PENDING: return sizeof(struct wire_read_pending);
+    case WIRE_READ_PULL: return sizeof(struct wire_read_pull);
     case WIRE_PING: return sizeof(struct wire_ping);
     case WIRE_PONG: return sizeof(struct wire_pong);
     case WIRE_TX_QUERY_AS: return sizeof(struct wire_tx_query_as);

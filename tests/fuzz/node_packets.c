@@ -125,7 +125,8 @@ static bool role_may(uint8_t stage, uint8_t kind) {
     return stage == WIRE_STAGE_INGRESS &&
            (kind == WIRE_TX || kind == WIRE_RANGE_RENEW || kind == WIRE_RANGE_REQUEST ||
             kind == WIRE_RANGE_CLOSE || kind == WIRE_TX_QUERY || kind == WIRE_READ ||
-            kind == WIRE_LIMITS || kind == WIRE_READ_AS || kind == WIRE_TX_QUERY_AS);
+            kind == WIRE_LIMITS || kind == WIRE_READ_AS || kind == WIRE_READ_PULL ||
+            kind == WIRE_TX_QUERY_AS);
 }
 
 static void expect(const struct mutate_endpoint *to, const uint8_t *packet, uint32_t length) {

@@ -78,4 +78,5 @@ executable('sim-channels-mutant', sim_channels_sources, channel_world_sources, n
   dependencies: [proto_dep, packet_cipher_dep], build_by_default: false)
 test('sim_channels', sim_channels, suite: 'sim', timeout: 400, args: ['--seeds', '300', '--all-faults'])
 
+subdir('reads')
 subdir('watches')

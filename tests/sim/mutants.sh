@@ -4,8 +4,8 @@
 # count. Seeds are mixed (sim --mixed). All bugs get a short run first; those that live get longer ones, so that the many
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
-# Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, and bugs
-# of revocation to tests/cluster/security/revocation.py.
+# Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, bugs
+# of pending reads to sim-reads-mutant, and bugs of revocation to tests/cluster/security/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -55,6 +55,7 @@ test_of() {
     case $1 in
     revocation_*) echo revocation ;;
     watch_*) echo watches ;;
+    pending_*) echo reads ;;
     *) if echo "$of_channels" | grep -qx "$1"; then echo channels; else echo replica; fi ;;
     esac
 }
@@ -75,7 +76,7 @@ run() {
         output=$("$program" --mutant "$1" $first $mixed --seeds "$2" --seed-base $((${kind:-0} + before + 1)) \
             --jobs "$jobs" --no-shrink 2>&1)
         ;;
-    watches) output=$("$build/tests/sim/watches/sim-watches-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
+    watches | reads) output=$("$build/tests/sim/$3/sim-$3-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     revocation) # A scenario with real processes. Each run counts as one seed.
         ran=$((before + 1))

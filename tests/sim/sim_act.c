@@ -186,6 +186,8 @@ static void act_deliver(struct sim *sim, struct sim_node *node, uint64_t seq, ui
                  (unsigned long long)seq, (unsigned long long)node->delivered_seq);
     node->delivered_seq = seq;
     node->tellers[seq % SIM_DELIVERED_MAX] = teller;
+    sim->health.answered +=
+        teller == node->index && sim_health_runs_long_call(sim, sim->health.leader);
     SIM_TRACE(sim, sim_name(node->index), "  DELIVER %llu", (unsigned long long)seq);
     sim_check_deliver(sim, node, seq);
 }

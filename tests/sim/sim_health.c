@@ -29,6 +29,7 @@ static const struct plan {
     {LEADER, SIM_DISK_SLOW, .lasts_ms = 4000, .terms = 1},
     {LEADER, SIM_EXEC_HANGS, .lasts_ms = 2500, .terms = 1},
     {LEADER, SIM_NO_ETCD, .lasts_ms = 7500, .terms = 1},
+    {LEADER, SIM_LONG_CALL, .lasts_ms = 4000},
     {ALL, SIM_DISK_HANGS, .lasts_ms = 5000, .stops = true},
     {ALL, SIM_DISK_SLOW, .lasts_ms = 5000},
     {ALL, SIM_EXEC_HANGS, .lasts_ms = 3000},
@@ -95,12 +96,18 @@ bool sim_health_delays(struct sim *sim, const struct sim_event *event) {
     uint64_t at_ns = sim->health.nodes[event->target].until_ns;
     if (disk && ailment == SIM_DISK_SLOW) /* it finishes writes only at these times */
         at_ns = (sim->now_ns + SLOW_SYNC_NS - 1) / SLOW_SYNC_NS * SLOW_SYNC_NS;
-    else if (ailment != (disk ? SIM_DISK_HANGS : SIM_EXEC_HANGS))
+    else if (disk ? ailment != SIM_DISK_HANGS
+                  : ailment != SIM_EXEC_HANGS && ailment != SIM_LONG_CALL)
         return false;
     if (at_ns == sim->now_ns)
         return false;
     sim_at(sim, at_ns, event->kind, event->target, event->life, event->number, event->data);
     return true;
+}
+
+bool sim_health_runs_long_call(const struct sim *sim, uint8_t node) {
+    return sim->health.nodes[node].ailment == SIM_LONG_CALL &&
+           sim->now_ns < sim->health.nodes[node].until_ns;
 }
 
 static void afflict(struct sim *sim, uint8_t node, enum sim_ailment ailment, uint64_t until_ns) {
@@ -194,6 +201,8 @@ static void check_outcome(struct sim *sim, const struct plan *plan) {
         check_progress(sim, plan);
         check_reports(sim, false);
     }
+    if (plan->ailment == SIM_LONG_CALL && !h->answered)
+        sim_fail(sim, "health progress", "no follower sends results during the leader's long call");
     if (plan->ailment == SIM_DISK_HANGS && sim->nodes[h->leader].control.attempt != h->attempts)
         sim_fail(sim, "health flapping", "n%u campaigned while its disk hung", h->leader);
 }

@@ -21,12 +21,20 @@ struct sim_health_config {
     bool noisy;
 };
 
-enum sim_ailment { SIM_WELL = 0, SIM_DISK_HANGS, SIM_DISK_SLOW, SIM_EXEC_HANGS, SIM_NO_ETCD };
+enum sim_ailment {
+    SIM_WELL = 0,
+    SIM_DISK_HANGS,
+    SIM_DISK_SLOW,
+    SIM_EXEC_HANGS,
+    SIM_NO_ETCD,
+    SIM_LONG_CALL
+};
 
 struct sim_health {
     uint64_t began_ns; /* 0: not yet */
     uint8_t leader;    /* at that time */
     uint64_t attempts; /* its campaigns until then */
+    uint64_t answered; /* epochs whose results a follower sent during the leader's long call */
     uint64_t terms;    /* that had a leader until then */
     bool interfered;   /* the plan's second fault has happened */
     struct {
@@ -40,5 +48,6 @@ void sim_health_draw(struct sim_config *config, uint64_t seed);
 void sim_fault_health(struct sim *sim);
 /* Queues the event again, and returns true, if a node's disk or execution is not ready for it. */
 bool sim_health_delays(struct sim *sim, const struct sim_event *event);
+bool sim_health_runs_long_call(const struct sim *sim, uint8_t node);
 
 #endif

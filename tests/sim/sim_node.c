@@ -478,6 +478,7 @@ void sim_node_pass(struct sim *sim, struct sim_node *node) {
     }
     sim_stretch_poll(sim, node);
     struct replica_event tick = {.kind = REPLICA_EVENT_TICK};
+    tick.tick.runs_long_call = sim_health_runs_long_call(sim, node->index);
     sim_node_step(sim, node, &tick);
     sim_node_flush(sim, node);
     sim_fault_flushed(sim, node);

@@ -2,12 +2,11 @@
 #include "runtime/watch/private.h"
 
 static_assert(sizeof(struct wire_watch_list) + WATCH_TABLES * sizeof(uint16_t) +
-                      WIRE_WATCH_READ_HASHES_MAX * sizeof(uint32_t) +
-                      WIRE_WATCH_RESPONSE_MAX_BYTES <=
-                  WIRE_WATCH_ANSWER_MAX_BYTES,
-              "a read set and its response fit an answer");
-static_assert(WIRE_WATCH_CHANGE_HASHES_MAX * sizeof(uint32_t) <= WIRE_WATCH_RESPONSE_MAX_BYTES,
-              "so does a list of changes");
+                      WIRE_WATCH_READ_HASHES_MAX * sizeof(uint32_t) <=
+                  WIRE_WATCH_LIST_MAX_BYTES,
+              "the longest read set");
+static_assert(WIRE_WATCH_CHANGE_HASHES_MAX * sizeof(uint32_t) <= WIRE_READ_PUSHED_BYTES,
+              "older gateways take a list of changes");
 
 int runtime_watch_open(struct runtime *runtime) {
     runtime->watch = runtime_state_reserve(sizeof *runtime->watch);
@@ -70,7 +69,7 @@ int runtime_read_tracked(struct runtime *runtime, uint64_t nonce, const char *ca
         return error;
     if (watch->read_set.tried_to_write)
         return MRN_ERR_UNSUPPORTED;
-    if (ret_result->length_bytes > WIRE_WATCH_RESPONSE_MAX_BYTES)
+    if (ret_result->length_bytes > sizeof watch->answer - WIRE_WATCH_LIST_MAX_BYTES)
         return MRN_ERR_TOO_LARGE;
     add_durable_calls(runtime, service, method);
     uint32_t list_bytes = read_set_write(&watch->read_set, watch->answer);

@@ -12,7 +12,7 @@
 
 /* Like runtime_read_as, between epochs, but the result's bytes start with the read set. It also answers
  * WIRE_WATCH_CHANGES, and runs handlers without a schema unless they try to write (UNSUPPORTED).
- * TOO_LARGE: the response exceeds WIRE_WATCH_RESPONSE_MAX_BYTES. */
+ * TOO_LARGE: the answer could exceed WIRE_WATCH_ANSWER_MAX_BYTES. */
 int runtime_read_tracked(struct runtime *runtime, uint64_t nonce, const char *caller,
                          uint32_t caller_bytes, uint32_t service, uint32_t method,
                          const void *request, size_t request_bytes,

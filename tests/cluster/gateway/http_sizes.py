@@ -19,7 +19,6 @@ from lib.process import wait_until
 PROTO = {"content-type": "application/proto"}
 BLOB_BYTES = 262000  # max_bytes in sizes.proto
 READ_BYTES = 1184  # of a request that one node answers
-READ_ANSWER_BYTES = 65536
 PART_BYTES = 61440  # a longer response of a durable call is read in parts
 PATTERN = bytes(range(251)) * (BLOB_BYTES // 251 + 1)
 
@@ -80,8 +79,7 @@ def check_sweep(address, every):
         read = check_call(address, SIZES + "Peek", bodies, DATA[:length])
         assert "maroon-tx-id" in read.headers or len(bodies[1]) <= READ_BYTES, length
         bodies = json.dumps({"length": length}), b"\x08" + varint(length)
-        read = check_call(address, SIZES + "Make", bodies, PATTERN[:length])
-        assert "maroon-tx-id" in read.headers or len(read.body) <= READ_ANSWER_BYTES, length
+        check_call(address, SIZES + "Make", bodies, PATTERN[:length])
     for length in (*lengths(PART_BYTES - 4, every), PART_BYTES - 3, BLOB_BYTES):
         check_call(address, SIZES + "MakeLater", (json.dumps({"length": length}), b"\x08" + varint(length)), PATTERN[:length])
 

@@ -216,9 +216,11 @@ class Watches(SharedCluster):
                 ("Get", {}, {"last-event-id": "17"}, 400, "Last-Event-ID"), ("Get", {}, {"maroon-epoch": "x"}, 400, "Maroon-Epoch"),
                 ("Get", {"text": "x" * 1200}, {}, 413, "1184"), ("Get", {"nothing": 1}, {}, 400, "nothing"),
                 ("Get", {}, {"origin": "https://other.example"}, 403, "http-allowed-origins"), ("Who", {}, {}, 401, ""),
-                ("List", {"shelf": 30}, {}, 422, "64 KiB"), ("WatchGet", {}, {"accept": "*/*"}, 415, "is a stream")):
+                ("WatchGet", {}, {"accept": "*/*"}, 415, "is a stream")):
             refused = self.watch(method, message, headers)
             assert refused.status == status and words in refused.error()[2], (method, headers, refused.status)
+        with self.watch("List", {"shelf": 30}) as large:
+            assert len(json.dumps(large.next())) > 80000
         assert self.metric("transactions_submitted_total") == submitted, "a watch never becomes a transaction"
         either = http.call(self.address, SERVICE, "Get", {}, headers={"accept": "application/json, text/event-stream"})
         assert either.headers["content-type"] == "application/json", either

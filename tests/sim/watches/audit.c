@@ -8,7 +8,7 @@
 static struct probe {
     struct request request;
     uint64_t response_hash;
-    uint8_t read_set[WIRE_WATCH_ANSWER_MAX_BYTES - WIRE_WATCH_RESPONSE_MAX_BYTES];
+    uint8_t read_set[WIRE_WATCH_LIST_MAX_BYTES];
 } probes[PROBES];
 
 static struct runtime_result read_tracked(uint32_t service, uint32_t method, const void *request,

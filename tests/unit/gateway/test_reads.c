@@ -32,11 +32,13 @@ struct world {
 static void on_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
                     const void *payload, uint32_t payload_bytes, const void *tail,
                     uint32_t tail_bytes) {
-    assert_int_equal(flags, 0);
     struct world *w = context;
     struct wire_read head;
     (void)tail;
+    if (kind == WIRE_READ_PULL)
+        return;
     assert_int_equal(kind, WIRE_READ);
+    assert_false(flags & WIRE_READ_TRACKED);
     assert_int_equal(payload_bytes, sizeof head);
     assert_true(w->sent_count < SENT_MAX && tail_bytes <= WIRE_READ_MAX_BYTES);
     memcpy(&head, payload, sizeof head);
@@ -337,6 +339,63 @@ static void test_a_slow_node_is_asked_once(void **state) {
     free(w);
 }
 
+static void report(struct world *w, uint8_t node, uint64_t nonce, uint32_t total_bytes) {
+    const struct wire_read_pending pending = {nonce, 10, total_bytes, 0};
+    const struct wire_frame frame = {WIRE_READ_PENDING, 0, sizeof pending, (const void *)&pending};
+    assert_int_equal(gateway_reads_frame(&w->reads, w->now_us, node, LEADER, &frame),
+                     WIRE_DROP_NONE);
+}
+
+/* The read takes two seconds, which does not lengthen the timeout of later ones. */
+static void test_a_busy_node_is_avoided(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read slow, read;
+    begin(w, &slow, 0);
+    const struct sent first = w->sent[0];
+    for (uint32_t i = 0; i < 500; i++) {
+        pass_time(w, WIRE_READ_REPORT_US);
+        report(w, first.node, first.nonce, 0);
+        begin(w, &read, 0);
+        assert_int_not_equal(w->sent[w->sent_count - 1].node, first.node);
+        gateway_reads_cancel(&w->reads, &read);
+    }
+    say(w, first.node, first.nonce, 10, WIRE_READ_DONE, 0, 0, 0);
+    assert_true(w->sent_count == 501 && w->done_count == 1 && !w->done.ordered);
+    begin(w, &read, 0);
+    pass_time(w, 20000);
+    assert_int_equal(w->sent_count, 503);
+    free(w);
+}
+
+static void test_a_pause_of_the_gateway(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read read;
+    begin(w, &read, 0);
+    w->now_us += 50000;
+    pass_time(w, WIRE_READ_REPORT_US);
+    assert_int_equal(w->sent_count, 1);
+    w->now_us += 50000;
+    pass_time(w, 1000);
+    assert_int_equal(w->sent_count, 2);
+    free(w);
+}
+
+/* The path takes reports, but no packet of full size. */
+static void test_a_response_that_never_arrives(void **state) {
+    (void)state;
+    struct world *w = world_new();
+    struct gateway_read read;
+    begin(w, &read, 0);
+    for (uint32_t i = 0; i < 1000 && !w->done_count; i++) {
+        report(w, w->sent[w->sent_count - 1].node, w->sent[0].nonce, sizeof w->memory);
+        pass_time(w, WIRE_READ_REPORT_US);
+    }
+    assert_true(w->sent_count == 3 && w->ordered_count == 1 && w->reads.pull_count == 0);
+    free(w);
+}
+
 /* A gateway may start long before its nodes. */
 static void test_a_node_that_begins_is_asked_at_once(void **state) {
     (void)state;
@@ -404,6 +463,9 @@ int main(void) {
         cmocka_unit_test(test_many_at_once),
         cmocka_unit_test(test_bursts_of_long_responses),
         cmocka_unit_test(test_a_slow_node_is_asked_once),
+        cmocka_unit_test(test_a_busy_node_is_avoided),
+        cmocka_unit_test(test_a_pause_of_the_gateway),
+        cmocka_unit_test(test_a_response_that_never_arrives),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

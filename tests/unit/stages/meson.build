@@ -4,8 +4,10 @@ test('stages_lacking', executable('test_lacking', 'test_lacking.c', dependencies
   link_args: '-Wl,--wrap=replica_leads'), suite: 'unit')
 test('stages_fresh', executable('test_fresh', 'test_fresh.c', objects: stages_lib.extract_objects('fresh.c'), include_directories: root_inc,
   dependencies: [replica_dep, cmocka_dep]), suite: 'unit')
-test('stages_reads', executable('test_reads', 'test_reads.c', objects: stages_lib.extract_objects('reads.c'), include_directories: root_inc,
+test('stages_reads', executable('test_reads', 'test_reads.c', objects: stages_lib.extract_objects('reads.c', 'read_table.c'), include_directories: root_inc,
   dependencies: [common_dep, cmocka_dep]), suite: 'unit')
+test('stages_standby', executable('test_standby', 'test_standby.c', objects: stages_lib.extract_objects('standby.c'),
+    include_directories: root_inc, dependencies: [common_dep, cmocka_dep, threads_dep]), suite: 'unit', timeout: 60)
 test('stages_served', executable('test_served', 'test_served.c', objects: stages_lib.extract_objects('served.c'), include_directories: root_inc,
   link_with: deployed_test_lib, dependencies: runtime_test_dep), suite: 'unit')
 test('stages_usage', executable('test_usage', 'test_usage.c', objects: stages_lib.extract_objects('usage.c'), include_directories: root_inc,

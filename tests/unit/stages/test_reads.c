@@ -15,6 +15,7 @@
 
 #define US UINT64_C(1000)
 #define QUEUED 1024
+#define HELD 64
 #define TURN_MOST_NS (100 * US) /* reads may have so much of a pass, however short epochs are */
 
 /* ---- the rest of the node ---- */
@@ -23,6 +24,7 @@ static uint64_t clock_ns, read_ns;
 static uint64_t reads_count, exec_seq;
 static int read_error;
 static bool recording;
+static uint32_t response_bytes, answers_count;
 static uint8_t outcome; /* of the last answer */
 static struct question question;
 
@@ -33,7 +35,8 @@ uint64_t stage_clock_ns(void) {
 int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, const void *request,
                  size_t request_bytes, struct runtime_result *ret_result) {
     (void)runtime, (void)service, (void)method, (void)request, (void)request_bytes;
-    *ret_result = (struct runtime_result){.code = MRN_CODE_OK};
+    static const uint8_t response[1 << 20];
+    *ret_result = (struct runtime_result){.bytes = response, .length_bytes = response_bytes};
     clock_ns += read_ns;
     reads_count++;
     return read_error;
@@ -73,9 +76,30 @@ uint64_t runtime_exec_seq(const struct runtime *runtime) {
 
 void stage_put_piece(struct stage *s, struct ingress *to, struct answer *answer,
                      const uint8_t *bytes, uint32_t length) {
-    (void)s, (void)to, (void)bytes, (void)length;
+    (void)s, (void)bytes, (void)length;
+    if (answer->kind == ANSWER_READ_RETURN) {
+        read_table_offer(&to->read_table, answer->result.of);
+        return;
+    }
     outcome = answer->result.read.outcome;
-    assert_true(read_error || outcome == WIRE_READ_DONE);
+    answers_count++;
+    read_table_close(&to->read_table, answer->result.of);
+}
+
+static void on_send(void *context, uint32_t gateway, enum wire_kind kind, uint8_t flags,
+                    const void *payload, uint32_t payload_bytes, const void *tail,
+                    uint32_t tail_bytes) {
+    (void)context, (void)gateway, (void)flags, (void)payload, (void)payload_bytes;
+    (void)tail, (void)tail_bytes;
+    assert_int_equal(kind, WIRE_READ_PENDING);
+}
+
+void standby_lend(struct standby *standby) {
+    (void)standby;
+}
+
+void standby_reclaim(struct standby *standby) {
+    (void)standby;
 }
 
 struct question *mailbox_question(const struct mailbox *mailbox) {
@@ -117,33 +141,40 @@ static struct stage *begin(void) {
     assert_non_null(s);
     s->status = &status;
     s->execute.worker = &worker;
-    s->execute.reads.held = calloc(READS_HELD_MAX, sizeof *s->execute.reads.held);
+    assert_int_equal(read_table_init(&s->ingress[0].read_table, on_send, NULL), 0);
     s->ingress_count = 1;
-    assert_int_equal(queue_open(&s->ingress[0].reads, QUEUED, sizeof(struct read)), 0);
+    assert_int_equal(queue_open(&s->ingress[0].reads, QUEUED, sizeof(struct read *)), 0);
     assert_int_equal(queue_open(&s->orders, 2, sizeof(struct order)), 0);
     atomic_store(&s->reads_until_ns, UINT64_MAX);
     clock_ns = 1000000 * US;
-    reads_count = exec_seq = 0;
+    reads_count = exec_seq = read_ns = response_bytes = answers_count = 0;
     return s;
 }
 
 static void end(struct stage *s) {
     queue_close(&s->ingress[0].reads);
     queue_close(&s->orders);
-    free(s->execute.reads.held);
+    read_table_free(&s->ingress[0].read_table);
     free(s);
 }
 
+static struct read *add(struct stage *s, uint8_t flags, uint64_t from_seq) {
+    const struct wire_read head = {.from_seq = from_seq};
+    const struct wire_frame frame = {WIRE_READ, flags, sizeof head, (const uint8_t *)&head};
+    struct read *read = read_table_open(&s->ingress[0].read_table, clock_ns / US, 0, &frame, true);
+    assert_true(read && queue_put(&s->ingress[0].reads, (const void *)&read));
+    return read;
+}
+
 static void fill(struct stage *s, uint32_t count) {
-    static const struct read read;
     while (queue_count(&s->ingress[0].reads) < count)
-        assert_true(queue_put(&s->ingress[0].reads, &read));
+        add(s, 0, 0);
 }
 
 /* As stage_execute_poll: an epoch that takes so long, unless reads are first. Returns whether it was executed. */
 static bool pass(struct stage *s, uint64_t epoch_ns) {
     bool executed = epoch_ns && !stage_reads_first(s);
-    s->execute.worker->now_ns = clock_ns;
+    s->execute.began_ns = s->execute.worker->now_ns = clock_ns;
     clock_ns += executed ? epoch_ns : 0;
     stage_reads_poll(s, executed);
     return executed;
@@ -205,14 +236,13 @@ static void test_without_epochs_they_go_on(void **state) {
 static void test_held_ones_share_too(void **state) {
     (void)state;
     struct stage *s = begin();
-    const struct read read = {.head.from_seq = 1};
     read_ns = 50 * US;
-    for (uint32_t i = 0; i < READS_HELD_MAX; i++)
-        assert_true(queue_put(&s->ingress[0].reads, &read));
+    for (uint32_t i = 0; i < HELD; i++)
+        add(s, 0, 1);
     pass(s, 0);
     assert_int_equal(reads_count, 0);
     exec_seq = 1;
-    for (uint64_t before = 0; reads_count < READS_HELD_MAX; before = reads_count) {
+    for (uint64_t before = 0; reads_count < HELD; before = reads_count) {
         pass(s, 0);
         assert_in_range(reads_count - before, 1, TURN_MOST_NS / read_ns);
     }
@@ -240,8 +270,7 @@ static void test_none_within_an_epoch(void **state) {
 static void test_recording_stops_when_nobody_asks(void **state) {
     (void)state;
     struct stage *s = begin();
-    const struct read read = {.tracked = true};
-    assert_true(queue_put(&s->ingress[0].reads, &read));
+    add(s, WIRE_READ_TRACKED, 0);
     pass(s, 0);
     clock_ns += (WIRE_WATCH_RECORD_US - 10000) * US;
     fill(s, 1); /* an ordinary read does not prolong it */
@@ -273,12 +302,66 @@ static void test_what_this_node_cannot_answer(void **state) {
     end(s);
 }
 
+/* The state is too old to be shown, or lacks the read's epoch. */
+static void test_they_wait_after_a_long_call(void **state) {
+    (void)state;
+    struct stage *s = begin();
+    atomic_store(&s->reads_until_ns, clock_ns);
+    atomic_store(&s->catch_up_ns, clock_ns + 500000 * US);
+    add(s, 0, 0);
+    add(s, 0, 1);
+    pass(s, 0);
+    clock_ns += 400000 * US;
+    pass(s, 0);
+    assert_int_equal(answers_count, 0);
+    atomic_store(&s->reads_until_ns, UINT64_MAX);
+    pass(s, 0);
+    assert_true(answers_count == 1 && outcome == WIRE_READ_DONE);
+    clock_ns += 100000 * US;
+    pass(s, 0);
+    assert_true(answers_count == 2 && outcome == WIRE_READ_BEHIND);
+    end(s);
+}
+
+static void test_a_cancelled_one_does_not_run(void **state) {
+    (void)state;
+    struct stage *s = begin();
+    atomic_store(&add(s, WIRE_READ_PULLS, 0)->cancelled, true);
+    pass(s, 0);
+    assert_true(reads_count == 0 && TAILQ_EMPTY(&s->ingress[0].read_table.open));
+    end(s);
+}
+
+static void test_large_responses_wait_for_room(void **state) {
+    (void)state;
+    struct stage *s = begin();
+    response_bytes = 1 << 20;
+    add(s, 0, 0); /* of an older gateway */
+    pass(s, 0);
+    assert_true(answers_count == 1 && outcome == WIRE_READ_ORDERED);
+    reads_count = 0;
+    struct read *first = add(s, WIRE_READ_PULLS, 0);
+    for (uint32_t i = 0; i < HELD; i++)
+        add(s, WIRE_READ_PULLS, 0);
+    pass(s, 0);
+    assert_int_equal(reads_count, READ_TABLE_KEPT_BYTES / response_bytes);
+    read_table_close(&s->ingress[0].read_table, first);
+    clock_ns += 500000 * US;
+    pass(s, 0);
+    assert_int_equal(reads_count, READ_TABLE_KEPT_BYTES / response_bytes + 1);
+    assert_int_equal(answers_count, 1);
+    end(s);
+}
+
 int main(void) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(test_they_share_with_epochs),
                                        cmocka_unit_test(test_long_ones_share_too),
                                        cmocka_unit_test(test_without_epochs_they_go_on),
                                        cmocka_unit_test(test_held_ones_share_too),
                                        cmocka_unit_test(test_none_within_an_epoch),
+                                       cmocka_unit_test(test_they_wait_after_a_long_call),
+                                       cmocka_unit_test(test_a_cancelled_one_does_not_run),
+                                       cmocka_unit_test(test_large_responses_wait_for_room),
                                        cmocka_unit_test(test_recording_stops_when_nobody_asks),
                                        cmocka_unit_test(test_what_this_node_cannot_answer)};
     return cmocka_run_group_tests(tests, NULL, NULL);
