@@ -84,6 +84,8 @@ void standby_stop(struct standby *b) {
 /* ---- the execution thread ---- */
 
 void standby_next_call(struct standby *b, uint64_t now_ns) {
+    if (atomic_load_explicit(&b->state, memory_order_relaxed) == STANDBY_OWNED)
+        return; /* epochs also run at the start and the end, without other stages */
     atomic_store_explicit(&b->call_ns, now_ns, memory_order_relaxed);
     if (!b->started || b->due_ns >= now_ns + STANDBY_CALL_LONG_NS)
         return;

@@ -29,7 +29,7 @@ struct world {
 static void on_send(void *context, uint8_t node, enum wire_kind kind, uint8_t flags,
                     const void *payload, uint32_t payload_bytes, const void *tail,
                     uint32_t tail_bytes) {
-    assert_int_equal(flags, 0);
+    assert_int_equal(flags, WIRE_READ_PULLS);
     struct world *w = context;
     struct wire_read head;
     (void)node;

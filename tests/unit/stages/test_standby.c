@@ -104,6 +104,7 @@ static void test_a_hung_call_is_not_covered(void **state) {
     while (atomic_load(&standby.state) != STANDBY_LENT)
         usleep(100);
     standby_reclaim(&standby);
+    standby_next_call(&standby, now_ns() - STANDBY_CALL_LONG_NS); /* nothing is lent */
     assert_int_equal(standby_long_call_ns(&standby, now_ns()), 0);
 }
 
