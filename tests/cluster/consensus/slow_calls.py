@@ -74,15 +74,15 @@ def long_reads(cluster):
     undisturbed(cluster, "long reads", attempt, {"runs of Read": 6})
 
 
-def long_transaction(cluster, ms, reads):
+def long_transaction(cluster, method, ms, reads):
     """Reads queue behind it on all nodes. After a second, the nodes must also confirm again that their state is fresh."""
     def attempt(pool):
         committed = cluster.status(0)["commitSeq"]
-        write = pool.submit(long_call, cluster, "Write", ms)
+        write = pool.submit(long_call, cluster, method, ms)
         wait_until(lambda: cluster.status(0)["commitSeq"] > committed, 60, "the transaction is committed")
         futures = [pool.submit(call, cluster, "Quick", {}) for _ in range(reads)]
         return watch_health(cluster, [write]) + not_reads(futures)
-    undisturbed(cluster, f"a transaction of {ms} ms", attempt, {"runs of Quick": reads})
+    undisturbed(cluster, f"the transaction {method}", attempt, {"runs of Quick": reads})
 
 
 def long_read_under_load(cluster):
@@ -121,8 +121,9 @@ def dead_node(cluster):
 def run(cluster):
     folder = cluster.copy_application(c.ROOT / "tests/cluster/apps/slow")
     if WASM:  # for its higher work limit; nodes load no native code of this ABI
-        with open(folder / "slow.proto", "a") as schema:
-            schema.write("option (maroon.abi) = 2;\n")
+        schema, longest = folder / "slow.proto", "Longest(Duration) returns (Duration)"
+        schema.write_text(schema.read_text().replace(f"{longest};", f"{longest} {{ option (maroon.work) = 1000000000; }}")
+                          + "option (maroon.abi) = 2;\n")
     cluster.ctl("app", "build", folder, admin=False)
     keys = dict(word.split("=") for word in sys.argv[1:] if "=" in word)
     if WASM:
@@ -133,9 +134,9 @@ def run(cluster):
         cluster.start(etcd=1, node_keys={**keys, "applications": folder / "slow.so"})
     wait_until(lambda: is_read(answer := call(cluster, "Quick", {})) and answer.status == 200, 60, "nodes serve reads")
     long_reads(cluster)
-    long_transaction(cluster, 200, 300)
+    long_transaction(cluster, "Write", 200, 300)
+    long_transaction(cluster, "Longest", 2500, 3)
     if not WASM:
-        long_transaction(cluster, 2500, 3)
         long_read_under_load(cluster)
     cluster.wait_equal()
     assert not any(cluster.status(index)["alarms"] for index in NODES), cluster.status(0)["alarms"]

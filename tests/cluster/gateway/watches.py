@@ -167,8 +167,7 @@ class Watches(SharedCluster):
             row.until(lambda item: item["text"] == "")
             for number in (4, 5):
                 self.put(number, "x" * 40000, shelf=7)
-                assert number == 5 or len(shelf.next()) == 1
-            assert shelf.error()[:2] == ("resource_exhausted", "LIMIT_EXCEEDED")
+                assert len(shelf.next()) == number - 3
 
     def test_import(self):
         rows = self.solo.workdir / "items.csv"

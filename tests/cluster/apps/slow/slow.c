@@ -20,6 +20,10 @@ enum mrn_code slow_read(const struct slow_duration *request, struct slow_duratio
     return slow_write(request, response);
 }
 
+enum mrn_code slow_longest(const struct slow_duration *request, struct slow_duration *response) {
+    return slow_write(request, response);
+}
+
 enum mrn_code slow_quick(const struct slow_duration *request, struct slow_duration *response) {
     *response = *request;
     return MRN_CODE_OK;
