@@ -127,7 +127,7 @@ def upgrade(cluster):
     old_node, old_gateway = released.programs("ec82abc2")
     module = cluster.build_application(c.ROOT / "tests/cluster/apps/large")
     cluster.node_programs = dict.fromkeys(range(3), old_node)
-    cluster.start(etcd=1, node_keys=c.CALM)
+    cluster.start(etcd=1, node_keys={**c.CALM, "lcore-execute": 1})  # responses then cross a ring
     cluster.deploy(module)
     check_old_limit(cluster)
     for index in range(3):
