@@ -8,6 +8,7 @@
 #include "common/clock.h"
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
+#include "runtime/exec/module.h"
 #include <rte_cycles.h>
 #include <sodium.h>
 
@@ -459,6 +460,7 @@ int stage_run(struct stage *s) {
     stage_directory_apply(s, &s->gossip.port, WIRE_NODES_ALL);
     stage_directory_apply(s, &s->fetch.port, WIRE_NODES_ALL);
     struct worker *executes = s->execute.worker;
+    s->standby.work_limit = &module_last_work_limit;
     int error = executes->stages == 1u << STAGE_EXECUTE
                     ? 0
                     : standby_start(&s->standby, &executes->sleeper, stand_in, executes);

@@ -12,8 +12,9 @@
  * While the stages are lent, the execution thread obeys the rules for a thread of its own: it uses
  * neither them nor its struct worker, except between standby_hold and standby_release.
  *
- * A call counts as hung after STANDBY_CALL_MAX_NS. The standby then stops, so that peers, gateways and
- * the watchdog notice.
+ * A call counts as hung after STANDBY_CALL_MAX_NS plus the longest time that its work limit permits. The
+ * standby then stops, so that peers, gateways and the watchdog notice. A valid transaction must never get
+ * there, because it would end every node, and again after each restart.
  *
  * Threads: the execution thread, unless noted. Without standby_start, nothing takes the stages. */
 #ifndef MAROON_STAGE_STANDBY_H
@@ -29,6 +30,7 @@
 
 #define STANDBY_CALL_LONG_NS UINT64_C(2000000)
 #define STANDBY_CALL_MAX_NS UINT64_C(10000000000)
+#define STANDBY_WORK_UNIT_MAX_NS UINT64_C(200) /* a cache miss on a busy machine */
 
 /* Each change of the state releases the stages, or acquires them. */
 enum standby_state {
@@ -50,6 +52,7 @@ struct standby { /* starts zeroed */
     struct sleeper *sleeper;
     void (*stand_in)(void *context);
     void *context;
+    const _Atomic uint32_t *work_limit; /* of the current call, or an earlier one; NULL: none */
 };
 
 /* Before the execution thread runs. The standby thread calls `stand_in`, which must run the stages while
@@ -86,7 +89,11 @@ static inline void standby_release(struct standby *standby) {
 static inline uint64_t standby_long_call_ns(const struct standby *standby, uint64_t now_ns) {
     uint64_t call_ns = atomic_load_explicit(&standby->call_ns, memory_order_relaxed);
     uint64_t ran_ns = now_ns - call_ns;
-    return call_ns && ran_ns >= STANDBY_CALL_LONG_NS && ran_ns < STANDBY_CALL_MAX_NS ? ran_ns : 0;
+    if (!call_ns || ran_ns < STANDBY_CALL_LONG_NS)
+        return 0;
+    uint64_t units =
+        standby->work_limit ? atomic_load_explicit(standby->work_limit, memory_order_relaxed) : 0;
+    return ran_ns < STANDBY_CALL_MAX_NS + units * STANDBY_WORK_UNIT_MAX_NS ? ran_ns : 0;
 }
 
 /* The standby thread: whether to run another pass. */

@@ -1,6 +1,7 @@
 /* Calls of methods with a schema, and what they may call: include/maroon/app.h. */
 #include <assert.h>
 #include <inttypes.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -164,9 +165,13 @@ uint64_t module_spent(void) {
     return spent(current);
 }
 
+_Atomic uint32_t module_last_work_limit;
+
 uint32_t module_work_limit(void) {
     const uint32_t wanted = current->method->work, most = current->runtime->max_work;
-    return wanted < most ? wanted : most;
+    const uint32_t limit = wanted < most ? wanted : most;
+    atomic_store_explicit(&module_last_work_limit, limit, memory_order_relaxed);
+    return limit;
 }
 
 /* The state is over its limit. Steps check their own room, and the system's methods need none. */

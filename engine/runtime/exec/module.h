@@ -56,6 +56,8 @@ uint64_t module_spent(void);
 /* Returns the work limit of the running method, for a module of ABI 2. Below level 9 it returns 0, and the
  * ABI's own limit applies. */
 uint32_t module_work_limit(void);
+/* Its latest result in this process. Any thread may read it, to tell a long call from a hung one. */
+extern _Atomic uint32_t module_last_work_limit;
 
 /* Reports that the running call or step has used most of that limit. */
 void module_near_work_limit(uint64_t used, uint32_t limit);

@@ -98,6 +98,11 @@ static void test_a_hung_call_is_not_covered(void **state) {
     assert_int_equal(standby_long_call_ns(&standby, call_ns - 1), 0);
     assert_int_equal(standby_long_call_ns(&standby, call_ns + STANDBY_CALL_LONG_NS - 1), 0);
     assert_int_equal(standby_long_call_ns(&standby, call_ns + STANDBY_CALL_MAX_NS), 0);
+    const _Atomic uint32_t work_limit = UINT32_MAX;
+    const struct standby metered = {.call_ns = call_ns, .work_limit = &work_limit};
+    const uint64_t max_ns = STANDBY_CALL_MAX_NS + UINT32_MAX * STANDBY_WORK_UNIT_MAX_NS;
+    assert_int_equal(standby_long_call_ns(&metered, call_ns + max_ns - 1), max_ns - 1);
+    assert_int_equal(standby_long_call_ns(&metered, call_ns + max_ns), 0);
     run_until_taken_over(0);
     atomic_store(&standby.call_ns, now_ns() - STANDBY_CALL_MAX_NS);
     sleeper_wake(&sleeper);
