@@ -148,11 +148,14 @@ static bool take_one(const struct schema_message *message, const struct schema_f
     if (field->kind == SCHEMA_TEXT && !bytes_are_text(bytes.at, length_bytes))
         return bytes_say(d->error, "%s.%s is not UTF-8, or has a zero in it", message->name,
                          field->name);
-    memcpy(to, bytes.at, length_bytes);
-    memset(to + length_bytes, 0, field->value_bytes - length_bytes);
-    uint32_t length = (uint32_t)length_bytes;
-    if (field->length_offset != SCHEMA_NOWHERE)
+    uint32_t length = (uint32_t)length_bytes, earlier = UINT32_MAX;
+    if (field->length_offset != SCHEMA_NOWHERE) {
+        memcpy(&earlier, whole + field->length_offset, sizeof earlier);
         memcpy(whole + field->length_offset, &length, sizeof length);
+    }
+    memcpy(to, bytes.at, length_bytes);
+    if (earlier > length) /* otherwise the rest is still zero */
+        memset(to + length_bytes, 0, field->value_bytes - length_bytes);
     return true;
 }
 
