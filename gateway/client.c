@@ -77,7 +77,10 @@ static void take_frame(void *context, struct net_received *received,
         drop = WIRE_DROP_STALE;
     else if (frame->kind == WIRE_READ_RESULT || frame->kind == WIRE_READ_PENDING)
         drop = gateway_reads_frame(&g->reads, g->now_us, node, g->leader, frame);
-    else {
+    else if (frame->kind == WIRE_RESULT && frame->flags & WIRE_RESULT_LEASE) {
+        gateway_calls_reads_listen(g, node, frame);
+        gateway_calls_leased(g, frame);
+    } else {
         gateway_calls_reads_listen(g, node, frame);
         if (frame->kind == WIRE_RESULT && gateway_tasks_frame(&g->tasks, g->now_us, frame))
             return;

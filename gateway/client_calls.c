@@ -353,6 +353,10 @@ static void observe(struct mrn_gateway *g, const struct mrn_gateway_event *event
 
 void gateway_calls_done(struct mrn_gateway *g, const struct gateway_core_done *done) {
     gateway_reads_saw(&g->reads, done->epoch_seq);
+    if (done->epoch_seq) {
+        g->last_result.submitted_us = g->now_us - done->latency_us;
+        g->last_result.logical_time_us = done->logical_time_us;
+    }
     struct mrn_gateway_answer answer = {.id = done->id,
                                         .epoch_seq = done->epoch_seq,
                                         .logical_time_us = done->logical_time_us,

@@ -135,6 +135,11 @@ struct mrn_gateway {
     bool has_tasks;                         /* nodes answer for durable calls: level 5 or more */
     _Atomic(void (*)(void *)) begun;        /* gateway_on_begun */
     void *begun_user;
+    _Atomic(gateway_lease_callback) leased; /* gateway_on_lease */
+    void *leased_user;
+    struct {
+        uint64_t submitted_us, logical_time_us;
+    } last_result;
     _Atomic(const struct gateway_guest *) guest; /* gateway_host */
     uint64_t published_us;                       /* the facts */
     bool expects;                                /* something is to come from the nodes */
@@ -201,6 +206,8 @@ void gateway_calls_watches_open(struct mrn_gateway *g);
 struct gateway_watch_stats gateway_calls_watch_stats(const struct mrn_gateway *g);
 
 /* ---- client_tasks.c: durable calls that go on ---- */
+/* Handles a RESULT with WIRE_RESULT_LEASE. */
+void gateway_calls_leased(struct mrn_gateway *g, const struct wire_frame *frame);
 void gateway_calls_tasks_open(struct mrn_gateway *g);
 /* The transaction of an outstanding call was answered with "begun". */
 void gateway_calls_begun(struct mrn_gateway *g, struct call *call,

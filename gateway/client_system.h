@@ -60,6 +60,13 @@ bool gateway_heard_newer(struct mrn_gateway *gateway);
  * this gateway's durable calls first waits, since it may have made an external call. */
 void gateway_on_begun(struct mrn_gateway *gateway, void (*begun)(void *user), void *user);
 
+/* Call once, before the first offer (proto/tasks.proto). `leased` runs on the library's thread for each
+ * lease that the nodes send. Of `answer`, it may use the bytes, which start with a wire_lease, and the
+ * epoch and its time. The lease did not begin before `since_us`, by gateway_clock_us. */
+typedef void (*gateway_lease_callback)(void *user, const struct mrn_gateway_answer *answer,
+                                       uint64_t since_us);
+void gateway_on_lease(struct mrn_gateway *gateway, gateway_lease_callback leased, void *user);
+
 /* Work that the library's thread runs for the program between its passes, to avoid thread
  * switches. Neither function may block. */
 struct gateway_guest {

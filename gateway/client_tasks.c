@@ -118,6 +118,26 @@ void gateway_calls_tasks_expire(struct mrn_gateway *g) {
     }
 }
 
+/* The packet may have waited for long, so its arrival says nothing about the age of the lease. But a
+ * transaction executes after it is submitted, which relates logical time to this gateway's clock. */
+void gateway_calls_leased(struct mrn_gateway *g, const struct wire_frame *frame) {
+    gateway_lease_callback leased = atomic_load(&g->leased);
+    struct wire_result result;
+    memcpy(&result, frame->payload, sizeof result);
+    const struct mrn_gateway_answer answer = {.id = MRN_GATEWAY_ID_NONE,
+                                              .epoch_seq = result.epoch_seq,
+                                              .logical_time_us = result.logical_time_us,
+                                              .bytes = frame->payload + sizeof result,
+                                              .length_bytes = frame->length_bytes - sizeof result};
+    const uint64_t submitted_us = g->last_result.submitted_us;
+    const uint64_t earlier_us = g->last_result.logical_time_us > result.logical_time_us
+                                    ? g->last_result.logical_time_us - result.logical_time_us
+                                    : 0;
+    gateway_reads_saw(&g->reads, result.epoch_seq);
+    if (leased)
+        leased(g->leased_user, &answer, submitted_us > earlier_us ? submitted_us - earlier_us : 0);
+}
+
 /* ---- questions by id ---- */
 
 bool gateway_calls_look(struct mrn_gateway *g, struct call *call,
@@ -224,6 +244,11 @@ bool gateway_heard_newer(struct mrn_gateway *g) {
 
 uint32_t gateway_lasting(struct mrn_gateway *g) {
     return atomic_load_explicit(&g->lasting_count, memory_order_relaxed);
+}
+
+void gateway_on_lease(struct mrn_gateway *g, gateway_lease_callback leased, void *user) {
+    g->leased_user = user;
+    atomic_store(&g->leased, leased);
 }
 
 void gateway_on_begun(struct mrn_gateway *g, void (*begun)(void *user), void *user) {

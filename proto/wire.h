@@ -334,6 +334,9 @@ struct wire_recovered { /* then the record that applies at last_seq, if any (wir
 #define WIRE_RESULT_HAS_CALLER 1 /* the call was not anonymous */
 /* With HAS_CALLER: the answer to the TX_QUERY_AS whose nonce replaces logical_time_us. */
 #define WIRE_RESULT_AUTHORIZED 2
+/* Not the result of a transaction: the bytes are a wire_lease, and the id only names a range of the
+ * gateway. Only a gateway that has made an offer gets it (tasks.proto). */
+#define WIRE_RESULT_LEASE 4
 struct wire_result { /* then a piece of the result's bytes, from offset_bytes */
     uint64_t id;
     uint64_t epoch_seq;
@@ -344,6 +347,15 @@ struct wire_result { /* then a piece of the result's bytes, from offset_bytes */
     uint32_t owner_mark : 24; /* of who sent the transaction, or as its TX_QUERY named him */
     uint32_t total_bytes;
     uint32_t offset_bytes;
+};
+
+#define WIRE_LEASE_MAX_BYTES 1168
+struct wire_lease { /* then the response of Tasks/Asked, if it fits */
+    uint64_t ask;
+    uint32_t service; /* wire_name_id */
+    uint32_t number;
+    uint8_t more; /* 1: further calls of the service are waiting */
+    uint8_t reserved[7];
 };
 
 struct wire_sealed {
@@ -598,6 +610,7 @@ WIRE_SIZE(wire_handover, 8);
 WIRE_SIZE(wire_recover, 16);
 WIRE_SIZE(wire_recovered, 152);
 WIRE_SIZE(wire_result, 40);
+WIRE_SIZE(wire_lease, 24);
 WIRE_SIZE(wire_sealed, 16);
 WIRE_SIZE(wire_not_owner, 20);
 WIRE_SIZE(wire_tx_query, 20);

@@ -5,6 +5,7 @@
 #include "dataplane/stages/internal.h"
 #include "dataplane/stages/marks.h"
 #include "runtime/exec/import.h"
+#include "runtime/leases.h"
 #include "runtime/reclaim.h"
 #include "runtime/reporting.h"
 #include "runtime/tables/row_values.h"
@@ -172,10 +173,23 @@ static void put_result(struct stage *s, uint32_t gateway, const struct runtime_r
 }
 
 /* "The leader sends the result", or who was chosen; "other nodes answer when they are asked". */
-static void answer_first(struct stage *s, const struct runtime_result *result) {
+static bool sends_results(const struct stage *s) {
     uint8_t teller = s->execute.teller;
-    if (teller == REPLICA_NODE_NONE ? !atomic_load_explicit(&s->leads, memory_order_relaxed)
-                                    : teller != s->setup.identity->node_index)
+    return teller == REPLICA_NODE_NONE ? atomic_load_explicit(&s->leads, memory_order_relaxed)
+                                       : teller == s->setup.identity->node_index;
+}
+
+static void send_leases(struct stage *s) {
+    static_assert(WIRE_LEASE_MAX_BYTES <= RESULT_PIECE_BYTES, "a lease is one frame");
+    uint8_t buffer[WIRE_LEASE_MAX_BYTES];
+    for (uint32_t i = 0; i < runtime_lease_count(s->execute.runtime) && sends_results(s); i++) {
+        const struct runtime_result lease = runtime_lease(s->execute.runtime, i, buffer);
+        put_result(s, GATEWAY_NONE, &lease, WIRE_RESULT_LEASE, buffer, 0, lease.length_bytes);
+    }
+}
+
+static void answer_first(struct stage *s, const struct runtime_result *result) {
+    if (!sends_results(s))
         return;
     stage_watch_executed(result->id);
     uint32_t ahead =
@@ -386,6 +400,7 @@ static void execute_epoch(struct stage *s, uint64_t seq, uint32_t delivery) {
         stage_fail(s, error, "the runtime cannot execute a committed epoch");
         return;
     }
+    send_leases(s);
     atomic_fetch_add_explicit(&s->status->transactions_committed, x->transactions,
                               memory_order_relaxed);
     if (epoch.order)

@@ -18,7 +18,7 @@ task_legacy = custom_target('task_legacy', input: task_legacy_set, output: 'task
 snapshot_chain_lib = static_library('snapshot_chain', 'snapshot/chain.c', 'snapshot/cursor.c', 'snapshot/hashes.c',
   include_directories: root_inc, dependencies: proto_dep)
 runtime_lib = static_library('runtime',
-  'capacity.c', 'derive.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
+  'capacity.c', 'derive.c', 'leases.c', 'legacy.c', 'level.c', 'reclaim.c', 'runtime.c', 'stored_calls.c', 'stored_rows.c',
   'deploy/activate.c', 'deploy/admin_commands.c', 'deploy/catalogue.c', 'deploy/compatibility.c', 'deploy/deployment.c',
   'deploy/collection.c', 'deploy/engines.c', 'deploy/loaded_versions.c', 'deploy/prune_job.c',
   'deploy/pruned_values.c', 'deploy/remove.c', 'deploy/row_migration.c', 'deploy/staged_version.c', 'deploy/upload.c', 'deploy/usage.c', 'deploy/waste.c',
@@ -36,7 +36,7 @@ runtime_lib = static_library('runtime',
   'tasks/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
   'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
-  'tasks/observe.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
+  'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
   'tasks/finished.c', 'tasks/room.c', 'tasks/wait.c', 'tasks/wake.c',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
@@ -47,6 +47,7 @@ runtime_lib = static_library('runtime',
 # With planted bugs (lib/common/mutant.h) they are compiled anew, for the simulator.
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
+offers_sources = files('tasks/offers.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
 watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')

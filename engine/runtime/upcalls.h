@@ -38,6 +38,10 @@ uint64_t tasks_key_time_us(const struct runtime *runtime);
  * paused. */
 int tasks_run_due(struct execution *execution);
 int tasks_run_woken(struct execution *execution);
+/* The epoch has transactions in this range, so the offers of its gateway stand (tasks/offers.h). */
+void tasks_offers_hear(struct runtime *runtime, uint64_t range, uint64_t owner);
+/* After the last step: leases the external calls that are due to the gateways whose offers stand. */
+void tasks_offers_serve(struct runtime *runtime);
 /* Deletes an epoch's share of the expired rows. Requires deployment->expiring_count > 0. NO_MEMORY. */
 int tasks_expire(struct runtime *runtime, uint32_t transaction_count);
 /* Executes an admin command of kind CALL: Tasks/Change. */

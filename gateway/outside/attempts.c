@@ -584,7 +584,9 @@ static void fetch_ask(void *context) {
         loop_timer_set(call->of->loop, &call->timer, OUTSIDE_RESEND_MS, fetch_ask, call);
 }
 
-void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns) {
+void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns,
+                        const struct mrn_gateway_answer *ask) {
+    bool has_room = outside_queue_room(queue) > 0; /* it may have shrunk since it was offered */
     struct outside_call *call = calloc(1, sizeof *call);
     if (!call) /* its lease expires, and another gateway claims it */
         return;
@@ -596,8 +598,10 @@ void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claim
     if (queue->outage.probing && !queue->probe)
         queue->probe = call;
     outside_leases_add(call);
-    if (may_send(call))
-        fetch_ask(call);
-    else
+    if (!has_room || !may_send(call))
         outside_call_give_back(call);
+    else if (ask)
+        on_ask(call, ask);
+    else
+        fetch_ask(call);
 }

@@ -1,7 +1,9 @@
 /* Finds waiting calls with Tasks/Waiting, and takes them with Tasks/Claim.
  *
  * Neither response names a service, so each request is for one. Every service thus has its own
- * pipeline, and none can delay another. Only the idle services share a single Waiting. */
+ * pipeline, and none can delay another. Only the idle services share a single Waiting.
+ *
+ * While a service's offer stands (offers.c), its calls arrive by themselves, and polling is only a check. */
 #include "gateway/outside/internal.h"
 
 #include <stdio.h>
@@ -10,6 +12,7 @@
 
 #include "common/log.h"
 #include "gateway/server/catalog.h"
+#include "proto/levels.h"
 #include "proto/wire.h"
 
 #define LOOK_BUSY_MS 5 /* while there is work, and for a moment after */
@@ -18,6 +21,8 @@
 #define LOOK_FAILED_MS 500
 #define BUSY_NS UINT64_C(2000000000)
 #define RECOUNT_NS UINT64_C(1000000000)
+#define CHECK_NS UINT64_C(50000000)   /* the same while an offer stands */
+#define FLOWING_NS UINT64_C(20000000) /* since its last lease, an offer may be stuck */
 #define PAUSE_LEAST_MS 10
 #define PAUSE_MOST_MS 1000
 #define LEASE_LEAST_US 1000000
@@ -66,24 +71,24 @@ static bool may_call(const struct outside_queue *queue) {
     return queue->limit && (!queue->needs_level || queue->of->nodes_track_doubt);
 }
 
-/* Returns how many more calls the service may have. A probe does not wait for earlier requests. */
-static uint32_t room_of(const struct outside_queue *queue) {
+/* A probe does not wait for earlier requests. */
+uint32_t outside_queue_room(const struct outside_queue *queue) {
     uint32_t calls = outside_queue_calls(queue);
     uint32_t room = queue->limit > calls ? queue->limit - calls : 0;
     return queue->outage.probing ? room && !queue->probe : room;
 }
 
-/* Returns how many calls to claim now. Fetching them shares the gateway's window of reads with its
- * clients, so claims stay at most one batch ahead of it. */
-static uint32_t claimable(const struct outside_queue *queue) {
-    uint32_t room = room_of(queue);
+/* Fetching calls shares the gateway's window of reads with its clients, so claims stay at most one batch
+ * ahead of it. */
+uint32_t outside_queue_claimable(const struct outside_queue *queue) {
+    uint32_t room = outside_queue_room(queue);
     if (queue->calls[OUTSIDE_FETCHING] > OUTSIDE_BATCH_CALLS || outside_leases_overdue(queue->of))
         return 0;
     return room < OUTSIDE_BATCH_CALLS ? room : OUTSIDE_BATCH_CALLS;
 }
 
 static bool is_active(const struct outside_queue *queue) {
-    return queue->asking || queue->waiting ||
+    return queue->asking || queue->waiting || outside_offer_stands(queue) ||
            (queue->active_ns && loop_now_ns(queue->of->loop) - queue->active_ns < BUSY_NS);
 }
 
@@ -100,7 +105,7 @@ void outside_claims_look(struct outside *o) {
 void outside_claims_wake(void *context) {
     struct outside *o = context;
     o->active_ns = loop_now_ns(o->loop);
-    outside_claims_look(o);
+    outside_run_within(o, &o->look_timer, outside_offers_stand(o) ? LOOK_BUSY_MS : 0, look);
 }
 
 static bool has_external_services(void) {
@@ -113,7 +118,8 @@ static bool has_external_services(void) {
 /* A method may make its next call after a short wait. Polling adds about a quarter to that wait. */
 static uint64_t look_pause_ms(const struct outside *o) {
     uint64_t quiet_ns = loop_now_ns(o->loop) - o->active_ns;
-    uint64_t pause_ms = 1 + quiet_ns / OUTSIDE_NS_PER_MS / 4;
+    uint64_t pause_ms =
+        outside_offers_stand(o) ? LOOK_BUSY_MS : 1 + quiet_ns / OUTSIDE_NS_PER_MS / 4;
     if (!LIST_EMPTY(&o->calls) || quiet_ns < BUSY_NS)
         return pause_ms < LOOK_BUSY_MS ? pause_ms : LOOK_BUSY_MS;
     return has_external_services() ? LOOK_IDLE_MS : LOOK_RARELY_MS;
@@ -152,6 +158,8 @@ static bool read_waiting(struct outside *o, const struct mrn_gateway_answer *a,
     }
     *ret_count = response->count;
     o->nodes_track_doubt = response->level != 0;
+    o->nodes_take_offers = level_has(response->level, FEATURE_OFFERS);
+    outside_offers_compare(o, response);
     log_untaken(o, response->untaken);
     maroon__v1__waiting_response__free_unpacked(response, NULL);
     return true;
@@ -167,7 +175,7 @@ static void on_counted(void *context, const struct mrn_gateway_answer *a) {
     if (!read_waiting(o, a, &queue->waiting))
         return;
     queue->counted_ns = now_ns;
-    if (queue->waiting <= room_of(queue))
+    if (queue->waiting <= outside_queue_room(queue))
         queue->backlog_ns = 0;
     else if (!queue->backlog_ns)
         queue->backlog_ns = now_ns;
@@ -195,11 +203,15 @@ static void take_calls(struct outside_queue *queue, const Maroon__V1__ClaimRespo
     o->lease_ns =
         1000 * (response->lease_us > LEASE_LEAST_US ? response->lease_us : LEASE_LEAST_US);
     for (size_t i = 0; i < response->n_asks; i++) {
+        if ((queue->offer.claiming &&
+             !outside_offer_accept(queue, queue->offer.claimed_lease + (uint32_t)i)) ||
+            !response->asks[i]->id)
+            continue;
         struct outside_call *call = outside_leases_find(o, response->asks[i]->id);
         if (call) /* its earlier lease was lost */
             call->claimed_ns = 0;
         else
-            outside_call_begin(queue, response->asks[i]->id, queue->asked_ns);
+            outside_call_begin(queue, response->asks[i]->id, queue->asked_ns, NULL);
     }
 }
 
@@ -215,7 +227,7 @@ static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
     struct outside_queue *queue = context;
     struct outside *o = queue->of;
     queue->asking = false;
-    o->claim_count--;
+    o->claim_count -= queue->asked_for > 0;
     Maroon__V1__ClaimResponse *response =
         a->error || a->code ? NULL
                             : maroon__v1__claim_response__unpack(NULL, a->length_bytes, a->bytes);
@@ -228,21 +240,32 @@ static void on_claimed(void *context, const struct mrn_gateway_answer *a) {
         outside_claims_wake(o);
     } else
         back_off(queue);
+    queue->offer.claiming = false;
+    queue->offer.stands_ns = response ? 1000 * response->offer_us : 0;
     if (response)
         maroon__v1__claim_response__free_unpacked(response, NULL);
 }
 
-static void claim(struct outside_queue *queue, uint32_t count) {
+static void claim(struct outside_queue *queue) {
     struct outside *o = queue->of;
+    struct outside_offer *offer = &queue->offer;
     Maroon__V1__ClaimRequest request = MAROON__V1__CLAIM_REQUEST__INIT;
     request.gateway = o->number;
-    request.max = queue->asked_for = count;
+    request.offers = outside_offer_wanted(queue) || outside_offer_needs_claim(queue);
+    if (request.offers) {
+        offer->made = outside_offer_wanted(queue);
+        request.next_lease = offer->claimed_lease = offer->known_end = offer->next_lease;
+        request.max = outside_offer_update(queue) - offer->next_lease;
+    } else
+        request.max = outside_queue_claimable(queue);
+    queue->asked_for = request.max;
     request.long_messages = o->nodes_track_doubt;
     request.services = &queue->id;
     request.n_services = 1;
     queue->asked_ns = loop_now_ns(o->loop);
     queue->asking = nodes_call(o->nodes, "Claim", &request, on_claimed, queue) != NULL;
-    o->claim_count += queue->asking;
+    offer->claiming = queue->asking && request.offers;
+    o->claim_count += queue->asking && request.max > 0;
 }
 
 /* ---- looking ---- */
@@ -251,16 +274,19 @@ static bool may_ask(const struct outside_queue *queue) {
     return !queue->asking && may_call(queue) && !queue->of->draining;
 }
 
-/* Sends the service's next request, if one is due. Without room, its calls are only counted now and then. */
+/* Sends the service's next request, if one is due. Without room, its calls are only counted now and then.
+ * A backlog needs no Claim while the offer keeps bringing its calls. */
 static void poll_queue(struct outside_queue *queue) {
     uint64_t now_ns = loop_now_ns(queue->of->loop);
     if (!may_ask(queue) || now_ns < queue->paused_until_ns)
         return;
-    uint32_t count = claimable(queue);
-    if (now_ns - queue->counted_ns >= RECOUNT_NS || (count && !queue->waiting))
+    uint32_t count = outside_queue_claimable(queue);
+    bool stands = outside_offer_stands(queue);
+    if (now_ns - queue->counted_ns >= (stands ? CHECK_NS : RECOUNT_NS) ||
+        (count && !queue->waiting && !stands))
         count_waiting(queue);
-    else if (count)
-        claim(queue, count);
+    else if (count && queue->waiting && (!stands || now_ns - queue->offer.leased_ns >= FLOWING_NS))
+        claim(queue);
 }
 
 static void on_scanned(void *context, const struct mrn_gateway_answer *a) {
@@ -284,9 +310,12 @@ static void look(void *context) {
     uint32_t idle[SERVICES_MAX];
     Maroon__V1__WaitingRequest request = MAROON__V1__WAITING_REQUEST__INIT;
     bool any_active = false;
+    look_in(o, look_pause_ms(o));
+    for (struct outside_queue *q = SLIST_FIRST(&o->queues); q; q = SLIST_NEXT(q, link))
+        if (!q->asking && outside_offer_needs_claim(q))
+            claim(q);
     if (o->draining)
         return;
-    look_in(o, look_pause_ms(o));
     request.services = idle;
     for (uint32_t i = 0; o->services && i < o->services->count; i++) {
         struct outside_queue *queue = o->services->entries[i]->queue;

@@ -1,6 +1,6 @@
-/* Shared by outside.c (the thread and the file), claims.c (which calls to take), leases.c (keeping
- * them), attempts.c (one call, from its claim to its last attempt), requests.c (the HTTP request of an
- * attempt) and reports.c (what the nodes are told).
+/* Shared by outside.c (the thread and the file), claims.c (which calls to take), offers.c (getting
+ * them without a Claim), leases.c (keeping them), attempts.c (one call, from its claim to its last
+ * attempt), requests.c (the HTTP request of an attempt) and reports.c (what the nodes are told).
  *
  * A gateway may have many thousands of calls. Only the renewal of leases and the shutdown visit them all.
  *
@@ -21,7 +21,8 @@
 #include "gateway/outside/services.h"
 #include "proto/tasks.pb-c.h"
 
-#define OUTSIDE_BATCH_CALLS 100 /* as many as one Claim can take or renew */
+#define OUTSIDE_BATCH_CALLS 100    /* as many as one Claim can take or renew */
+#define OUTSIDE_ROUNDS_PER_LEASE 3 /* of renewals */
 #define OUTSIDE_BUCKET_BITS 14
 #define OUTSIDE_NS_PER_MS UINT64_C(1000000)
 #define OUTSIDE_RESEND_MS 100 /* after a node failed to respond */
@@ -47,6 +48,17 @@ enum outside_stage {
     OUTSIDE_STAGE_COUNT
 };
 
+struct outside_offer { /* lease numbers wrap around */
+    bool made;         /* and not withdrawn */
+    bool claiming;     /* the Claim in flight lists leases from `claimed_lease` on */
+    uint32_t claimed_lease;
+    uint32_t next_lease; /* the first that this gateway has not received */
+    uint32_t end;        /* of those that it has offered to take */
+    uint32_t known_end;  /* of those that the nodes are known to have given */
+    uint64_t stands_ns;  /* ClaimResponse.offer_us */
+    uint64_t leased_ns;  /* when the last lease arrived without a Claim */
+};
+
 /* This gateway's view of the calls of one service. It outlives reloads of the file. */
 struct outside_queue {
     SLIST_ENTRY(outside_queue) link;
@@ -54,8 +66,9 @@ struct outside_queue {
     char name[SERVICES_NAME_BYTES];
     uint32_t id;    /* wire_name_id */
     uint32_t limit; /* at-once, or what the descriptors allow; 0: the service is no longer listed */
-    bool needs_level;
+    bool needs_level, keyless;
     uint32_t calls[OUTSIDE_STAGE_COUNT];
+    struct outside_offer offer;
 
     bool asking;                    /* a Waiting or a Claim is in flight */
     uint64_t asked_ns;              /* when the last one was sent */
@@ -78,7 +91,7 @@ struct outside_call {
     struct outside_queue *queue;
     uint64_t id;
     enum outside_stage stage;
-    uint64_t claimed_ns;  /* when its Claim was sent; 0: another gateway may have had it since */
+    uint64_t claimed_ns;  /* its lease began no earlier; 0: another gateway may have had it since */
     bool renewed;         /* a renewal has named it */
     Maroon__V1__Ask *ask; /* NULL: not fetched yet */
     uint64_t fetched_us, fetched_ns; /* when it was, by the cluster's clock and by the loop's */
@@ -117,13 +130,14 @@ struct outside {
     uint64_t number; /* identifies this gateway to the nodes */
     uint64_t other_descriptors;
     bool draining;
+    uint64_t withdrawn_by_ns; /* until when a stopping gateway waits to withdraw its offers */
     struct loop_timer look_timer, renew_timer, tick_timer, batch_timer;
 
     SLIST_HEAD(, outside_queue) queues;
     bool scanning;        /* a Waiting for the idle services is in flight */
     uint64_t scanned_ns;  /* when it was sent */
     uint64_t active_ns;   /* when there last was a reason to expect new calls */
-    uint32_t claim_count; /* in flight */
+    uint32_t claim_count; /* in flight, for new calls */
 
     LIST_HEAD(outside_calls, outside_call) calls;
     struct outside_calls buckets[1 << OUTSIDE_BUCKET_BITS]; /* by id */
@@ -137,7 +151,8 @@ struct outside {
     TAILQ_HEAD(, outside_call) reports; /* waiting to be sent */
     uint32_t report_count;              /* in flight */
 
-    bool nodes_track_doubt;            /* the cluster's level reports every call that is in doubt */
+    bool nodes_track_doubt; /* the cluster's level reports every call that is in doubt */
+    bool nodes_take_offers;
     char untaken[SERVICES_NAME_BYTES]; /* a service whose calls no gateway claims */
     struct {
         _Atomic uint64_t calls, attempts, answered, not_done, unknown, held, late, services, away;
@@ -153,8 +168,10 @@ static inline void outside_run_within(struct outside *o, struct loop_timer *time
 
 /* ---- attempts.c ---- */
 
-/* Starts work on a call that a Claim sent at `claimed_ns` has returned. */
-void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns);
+/* Starts work on a call whose lease began at `claimed_ns` or later, or returns it if the service has no
+ * room. `ask` is the response of Asked, or NULL if that is still to be read. */
+void outside_call_begin(struct outside_queue *queue, uint64_t id, uint64_t claimed_ns,
+                        const struct mrn_gateway_answer *ask);
 void outside_call_set_stage(struct outside_call *call, enum outside_stage stage);
 /* Cancels whatever the call is waiting for. */
 void outside_call_abort(struct outside_call *call);
@@ -203,6 +220,9 @@ struct outside_queue *outside_queue_of(struct outside *o, const char *service);
 /* Returns how many calls count against the service's limit, and that limit. */
 uint32_t outside_queue_calls(const struct outside_queue *queue);
 uint32_t outside_queue_limit(const struct outside_queue *queue);
+/* Returns how many more calls the service may have, and how many of them to ask for now. */
+uint32_t outside_queue_room(const struct outside_queue *queue);
+uint32_t outside_queue_claimable(const struct outside_queue *queue);
 /* Returns for how long the service has had a backlog. */
 uint64_t outside_queue_backlog_s(const struct outside_queue *queue);
 /* Looks for waiting calls soon, and from then on periodically. */
@@ -211,6 +231,26 @@ void outside_claims_look(struct outside *o);
 void outside_claims_wake(void *context);
 /* Returns whether calls of this service are safe only from level 8 on. */
 bool outside_needs_level(const struct services_entry *service);
+
+/* ---- offers.c ---- */
+
+bool outside_offer_wanted(const struct outside_queue *queue);
+/* Returns the end of the offer, which the caller is about to send to the nodes. */
+uint32_t outside_offer_update(struct outside_queue *queue);
+/* Returns whether leases were missed, or the offer must be withdrawn. */
+bool outside_offer_needs_claim(const struct outside_queue *queue);
+/* Returns whether the nodes would send a new call that the gateway has room for. */
+bool outside_offer_stands(const struct outside_queue *queue);
+/* The same for all listed services. */
+bool outside_offers_stand(const struct outside *o);
+/* Returns whether the nodes may have any offer of this gateway. */
+bool outside_offers_remain(const struct outside *o);
+/* Looks for missed leases. */
+void outside_offers_compare(struct outside *o, const Maroon__V1__WaitingResponse *response);
+/* Counts a lease as received. Returns false, and does nothing, unless it is the next one. */
+bool outside_offer_accept(struct outside_queue *queue, uint32_t number);
+/* The nodes_lease_callback; `context` is the struct outside. */
+void outside_offers_take(void *context, const struct mrn_gateway_answer *a, uint64_t leased_ns);
 
 /* ---- leases.c ---- */
 

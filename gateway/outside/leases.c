@@ -5,7 +5,6 @@
  * claim, but requests in flight finish, because the nodes accept a response from any gateway. */
 #include "gateway/outside/internal.h"
 
-#define ROUNDS_PER_LEASE 3
 #define FAILED_PAUSE_MS 500
 
 static void renew(void *context);
@@ -30,7 +29,8 @@ bool outside_call_is_leased(const struct outside_call *call) {
 }
 
 static void schedule_round(struct outside *o) {
-    uint64_t now_ns = loop_now_ns(o->loop), due_ns = o->leased_ns + o->lease_ns / ROUNDS_PER_LEASE;
+    uint64_t now_ns = loop_now_ns(o->loop),
+             due_ns = o->leased_ns + o->lease_ns / OUTSIDE_ROUNDS_PER_LEASE;
     if (!o->renewal_count)
         loop_timer_set(o->loop, &o->renew_timer,
                        due_ns > now_ns ? (due_ns - now_ns) / OUTSIDE_NS_PER_MS : 0, renew, o);

@@ -28,11 +28,14 @@ struct nodes_question {
     void *context;
     struct mrn_gateway_answer answer;
     uint8_t *bytes;
+    bool is_lease; /* nobody asked */
+    uint64_t leased_ns;
 };
 
 struct nodes {
     struct mrn_gateway *gateway;
     void (*woken)(void *context);
+    nodes_lease_callback leased;
     void *context;
     int wake_fd;
     _Atomic bool begun;
@@ -69,6 +72,14 @@ static void on_answer(void *user, const struct mrn_gateway_answer *answer) {
         nodes_wake(n);
 }
 
+static void on_lease(void *user, const struct mrn_gateway_answer *answer, uint64_t since_us) {
+    struct nodes_question *q = malloc(sizeof *q);
+    if (!q) /* like a lost packet */
+        return;
+    *q = (struct nodes_question){.nodes = user, .is_lease = true, .leased_ns = since_us * 1000};
+    on_answer(q, answer);
+}
+
 static void on_begun(void *user) {
     struct nodes *n = user;
     if (!atomic_exchange(&n->begun, true))
@@ -93,7 +104,9 @@ static void on_wake(void *context, int fd, uint32_t events) {
     (void)!read(fd, &count, sizeof count);
     for (struct nodes_question *q = take(n), *next; q; q = next) {
         next = q->next;
-        if (q->callback)
+        if (q->is_lease)
+            n->leased(n->context, &q->answer, q->leased_ns);
+        else if (q->callback)
             q->callback(q->context, &q->answer);
         free(q->bytes);
         free(q);
@@ -103,12 +116,13 @@ static void on_wake(void *context, int fd, uint32_t events) {
 }
 
 struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
-                         void (*woken)(void *context), void *context) {
+                         void (*woken)(void *context), nodes_lease_callback leased, void *context) {
     struct nodes *n = calloc(1, sizeof *n);
     if (!n)
         return NULL;
     n->gateway = gateway;
     n->woken = woken;
+    n->leased = leased;
     n->context = context;
     n->last = &n->first;
     pthread_mutex_init(&n->mutex, NULL);
@@ -118,6 +132,7 @@ struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
         return NULL;
     }
     gateway_on_begun(gateway, on_begun, n);
+    gateway_on_lease(gateway, on_lease, n);
     return n;
 }
 

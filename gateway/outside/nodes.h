@@ -20,9 +20,14 @@ struct nodes_question;
  * unknown. */
 typedef void (*nodes_callback)(void *context, const struct mrn_gateway_answer *answer);
 
-/* `woken` is called when a durable call of this gateway has begun to wait. NULL: no memory. */
+/* Like gateway_lease_callback, with the loop's clock. If answer->error is set, the lease is lost. */
+typedef void (*nodes_lease_callback)(void *context, const struct mrn_gateway_answer *answer,
+                                     uint64_t since_ns);
+
+/* `woken` is called when a durable call of this gateway has begun to wait. Leases and responses keep
+ * their order. NULL: no memory. */
 struct nodes *nodes_open(struct loop *loop, struct mrn_gateway *gateway,
-                         void (*woken)(void *context), void *context);
+                         void (*woken)(void *context), nodes_lease_callback leased, void *context);
 
 /* Wakes the loop from another thread. */
 void nodes_wake(struct nodes *nodes);

@@ -76,6 +76,7 @@ static void set_limits(struct outside *o) {
         const struct services_entry *service = services_find(services, q->name);
         q->limit = service ? capped(service, cap) : 0;
         q->needs_level = service && outside_needs_level(service);
+        q->keyless = service && !*service->key_header;
         if (!service)
             q->waiting = q->backlog_ns = 0;
     }
@@ -250,8 +251,10 @@ bool outside_check(const char *file, char ret_text[OUTSIDE_TEXT_BYTES]) {
     return services != NULL;
 }
 
+/* If the nodes do not confirm that an offer is withdrawn, they will not hear of the gateway again either. */
 static bool is_idle(const struct outside *o) {
-    return LIST_EMPTY(&o->calls) && !o->claim_count;
+    return LIST_EMPTY(&o->calls) && !o->claim_count &&
+           (!outside_offers_remain(o) || loop_now_ns(o->loop) >= o->withdrawn_by_ns);
 }
 
 /* Returns how many requests remain in flight. */
@@ -279,6 +282,8 @@ static bool awaits_responses(const struct outside *o) {
 static void drain(struct outside *o) {
     uint64_t until_ns = loop_now_ns(o->loop) + o->lease_ns;
     uint32_t sent = give_back_calls(o, false);
+    o->withdrawn_by_ns = loop_now_ns(o->loop) + STOP_MS * OUTSIDE_NS_PER_MS;
+    outside_claims_look(o);
     if (sent)
         mrn_log_info("outside_draining", "requests=%u", sent);
     while (!atomic_load(&ends) && !is_idle(o) &&
@@ -335,7 +340,8 @@ bool outside_start(struct mrn_gateway *gateway, const char *file, uint64_t other
     TAILQ_INIT(&o->reports);
     o->loop = loop_create();
     o->http = o->loop ? http_client_create(o->loop) : NULL;
-    o->nodes = o->http ? nodes_open(o->loop, gateway, outside_claims_wake, o) : NULL;
+    o->nodes =
+        o->http ? nodes_open(o->loop, gateway, outside_claims_wake, outside_offers_take, o) : NULL;
     if (!o->nodes)
         return false;
     struct services *services = *file ? open_file(o, text) : NULL;

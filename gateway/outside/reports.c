@@ -198,6 +198,7 @@ static struct nodes_question *submit(struct outside_call *call) {
         select_part(call, part_bytes, &request);
     request.task = call->ask ? call->ask->task : 0;
     request.again = report->again;
+    request.offer_end = outside_offer_update(call->queue);
     if (call->ask && call->ask->level) {
         request.retry_after_us = report->retry_after_ms * 1000;
         request.attempts = call->attempts;
@@ -219,16 +220,16 @@ static void send_report(struct outside_call *call) {
         on_refused(call, "max-transaction-bytes was lowered");
         return;
     }
+    if (settles(call))
+        outside_call_set_stage(call, OUTSIDE_SETTLING);
     call->question = submit(call);
     if (!call->question) {
+        outside_call_set_stage(call, OUTSIDE_DECIDED);
         loop_timer_set(o->loop, &call->timer, OUTSIDE_RESEND_MS, resend_report, call);
         return;
     }
     o->report_count++;
-    if (!settles(call))
-        return;
-    outside_call_set_stage(call, OUTSIDE_SETTLING);
-    if (call->queue->waiting)
+    if (call->stage == OUTSIDE_SETTLING && call->queue->waiting)
         outside_claims_wake(o);
 }
 

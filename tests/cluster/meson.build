@@ -110,6 +110,7 @@ foreach name, scenario : {
   'holds': ['workflows/holds.py', 400, []],
   'holds_upgrade': ['workflows/holds.py', 900, ['--upgrade']],
   'durable_limits': ['workflows/durable_limits.py', 400, []],
+  'offers': ['workflows/offers.py', 300, []],
   'outside_kills': ['workflows/outside_kills.py', 300, []],
   'outside_table': ['workflows/outside_table.py', 400, []],
   'outside_table_released': ['workflows/outside_table.py', 900, ['--released']],

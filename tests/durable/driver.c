@@ -2,17 +2,19 @@
  *
  * Each input line is "COMMAND NUMBER [SERVICE METHOD [HEX]]". Its output is any number of lines
  * "ID CODE HEX", and then the time at which the runtime next needs an epoch. The state check runs
- * after every epoch. */
+ * after every epoch. A lease is a line with the code LEASE_CODE. */
 #include <inttypes.h>
 #include <sodium.h>
 #include <stdio.h>
 
 #include "runtime/exec/read.h"
+#include "runtime/leases.h"
 #include "runtime/tasks/tasks.h"
 #include "tests/unit/runtime/orders.h"
 #include "wasm/wasm.h"
 
 #define MESSAGE_BYTES 16384
+#define LEASE_CODE 255
 
 static struct version versions[2];
 static struct wasm_machine *machines[2];
@@ -57,6 +59,7 @@ static void deploy(const struct version *version, const struct version *replaces
 static void create(uint32_t level) {
     struct runtime_config config = small_config();
     config.application_count = 0;
+    config.ranges_max = 64;
     config.idempotency_span_us = 5000000; /* results are forgotten while related calls run */
     config.machine = (struct runtime_machine){.find = find,
                                               .call = wasm_call,
@@ -87,6 +90,11 @@ static void print_result(uint64_t id, uint32_t code, const void *bytes, size_t l
 static void print_results(void) {
     for (const struct kept *r = feed->results; r < feed->results + feed->result_count; r++)
         print_result(r->id, r->code, r->bytes, r->length_bytes);
+    for (uint32_t i = 0; i < runtime_lease_count(feed->runtime); i++) {
+        uint8_t buffer[WIRE_LEASE_MAX_BYTES];
+        const struct runtime_result lease = runtime_lease(feed->runtime, i, buffer);
+        print_result(lease.owner, LEASE_CODE, lease.bytes, lease.length_bytes);
+    }
 }
 
 /* Reads at once, or adds a transaction to the next epoch. */
@@ -106,6 +114,18 @@ static void call(bool reads, char *words) {
     else
         result.id = feed_call(feed, service, method, bytes, length_bytes);
     print_result(result.id, result.code, result.bytes, result.length_bytes);
+}
+
+/* Also prints the range's next id: a long request takes several. */
+static void submit_with_id(uint64_t id, char *words) {
+    const uint64_t next_id = feed->next_id;
+    const uint32_t low_water = feed->low_water;
+    feed->next_id = id;
+    feed->low_water = wire_tx_offset(id);
+    call(false, words);
+    print_result(feed->next_id, 0, "", 0);
+    feed->next_id = next_id;
+    feed->low_water = low_water;
 }
 
 static uint64_t count_system_rows(void) {
@@ -135,6 +155,12 @@ static void obey(const char *command, uint64_t number, char *words) {
         restore(number);
     } else if (strcmp(command, "rows") == 0) {
         print_result(count_system_rows(), 0, "", 0);
+    } else if (strcmp(command, "pauses") == 0) {
+        feed->pauses = (uint32_t)number;
+    } else if (strcmp(command, "open") == 0) {
+        feed_open(feed, wire_tx_range(number), strtoull(words, NULL, 10));
+    } else if (number != 0) {
+        submit_with_id(number, words);
     } else {
         call(strcmp(command, "read") == 0, words);
     }

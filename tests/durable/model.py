@@ -1,11 +1,13 @@
 """Runs seeded random programs of durable calls under faults, and checks the documented guarantees. See README.md."""
 import argparse
 import collections
+import os
 import pathlib
 import sys
 import tempfile
 
 import guarantees
+import offers
 from runtime import Runtime
 from world import World
 
@@ -20,12 +22,17 @@ def main():
     parser.add_argument("--first", type=int, default=1)
     parser.add_argument("--level", choices=("newest", "8", "upgrade"), default="newest", help="upgrade: from 8, while calls wait")
     parser.add_argument("--trace", action="store_true", help="print the history")
+    parser.add_argument("--mutant", help="a planted bug of offers, from lib/common/mutants.def")
     options = parser.parse_args()
+    os.environ["PLANTED_BUG"] = options.mutant or "none"
     folder = options.build / "tests/durable"
     seen, broken = collections.Counter(), collections.Counter()
     old = options.level != "newest"
     with tempfile.TemporaryDirectory() as cache:
-        runtime = Runtime(folder / "driver", cache, folder / "plays_1.wasm", folder / "plays_2.wasm")
+        driver = folder / ("driver-mutant" if options.mutant else "driver")
+        runtime = Runtime(driver, cache, folder / "plays_1.wasm", folder / "plays_2.wasm")
+        offers.check_capacity(runtime)
+        offers.check_paused_epochs(runtime)
         for seed in range(options.first, options.first + options.seeds):
             world = World(runtime, seed, 8 if old else 0, upgrades=options.level == "upgrade")
             try:

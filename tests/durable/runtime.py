@@ -66,9 +66,9 @@ class Runtime:
         self.due_us = int(line[0])
         return results
 
-    def submit(self, service, method, message):
-        """Adds a transaction to the next epoch, and returns its id."""
-        return self.command("submit", 0, service, method, encode(message).hex())[0][0]
+    def submit(self, service, method, message, call=0):
+        """Adds a transaction to the next epoch, and returns its id. With an id of the caller's own, it returns the next one."""
+        return self.command("submit", call, service, method, encode(message).hex())[-1][0]
 
     def read(self, service, method, message):
         """Returns the response, or None after an error."""

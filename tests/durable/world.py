@@ -5,12 +5,13 @@ import itertools
 import random
 
 import programs
+from offers import PROVIDER_ID, TASKS, Gateway
 from runtime import decode, items
 
-PLAYS, TASKS = "plays.v1.Plays", "maroon.v1.Tasks"
-PROVIDER_ID = 0x4fd150e2  # wire_name_id("plays.v1.Provider")
+PLAYS = "plays.v1.Plays"
 SECOND = 1_000_000
 OK, CANCELED, FAILED_PRECONDITION, UNAVAILABLE, CODES = 0, 1, 9, 14, 17
+LEASE = 255  # the code with which driver.c prints one
 UNKNOWN, ANSWERED, NOT_DONE, LEFT = range(4)  # enum Outcome
 CANCEL, RETRY, PAUSE, RESUME, RESOLVE, RECONCILE = 1, 2, 3, 4, 7, 8  # enum Change
 PHASES = ("started", "finished", "undone", "touched")
@@ -55,17 +56,24 @@ class World:
     def __init__(self, runtime, seed, level, upgrades=False):
         self.runtime, self.random = runtime, random.Random(seed)
         self.now_us = self.epoch_us = SECOND
-        self.timers, self.serial = [], itertools.count(2)
+        self.timers, self.serial = [], itertools.count(10)
         self.callbacks = {}  # by the id of a transaction in the next epoch
         self.provider = Provider(self)
         self.programs, self.history, self.roots = [], [], {}
         self.events, self.version, self.dumped = 0, 1, None
         self.seen = collections.Counter()
+        self.gateways = {}  # those that make offers, by number, even after they have died
+        self.senders = set()  # of them, those with a transaction in the next epoch
+        self.holders = {}  # by external call: the gateway whose lease has not ended with an Answer
+        self.changing = self.all_paused = False
         runtime.command("create", level)
+        if not level:
+            self.add_gateways()
         self.epoch()
         faults = [self.touch] * 6 + [self.crash, self.deploy, self.outage, self.cancel, self.cancel, self.pause, self.pause_all]
         self.plan = [self.start] * 8 + self.random.choices(self.random.sample(faults, 7), k=25)
         self.plan += [self.upgrade] if upgrades else [self.dump, self.dump, self.restore, self.restore] * self.random.randrange(2)
+        self.plan += [self.replace_gateway] * 3
         self.random.shuffle(self.plan)
 
     def record(self, what, program=None, op=None, value=0, call=0):
@@ -86,16 +94,24 @@ class World:
         if self.now_us - self.epoch_us > 30 * SECOND:
             self.record("outage", value=self.now_us - self.epoch_us)
         self.epoch_us = self.now_us
+        while self.senders:
+            self.senders.pop().heard_us = self.now_us
         results = self.runtime.command(*command or ("epoch", self.now_us))
         while page := items(self.runtime.read(PLAYS, "Trace", {1: self.events})):
             self.history += [Record(PHASES[e[4]], e[2], e[3], e[5], e[6], e[7], e[8]) for e in page]
             self.events += len(page)
         callbacks, self.callbacks = self.callbacks, {}
         for call, code, data in results:
-            if callbacks.get(call):
+            if code == LEASE:
+                self.gateways[call].leased(data)
+            elif callbacks.get(call):
                 callbacks[call](code, data)
             elif code < CODES and (call in self.roots or call not in callbacks):
                 self.record("ended", value=code, call=call)
+        asks = {ask: decode(self.runtime.read(TASKS, "Asked", {1: ask})) for ask in self.holders}
+        self.holders = {ask: found[6] for ask, found in asks.items() if found[6]}
+        if any(gateway.stands() for gateway in self.gateways.values()) and all(asks[ask][7] > self.now_us for ask in self.holders):
+            assert not decode(self.waiting())[1], "a call waits although an offer stands"
 
     def advance(self, duration_us):
         """Runs timers, gateways and epochs. Timers that are due together share an epoch."""
@@ -108,8 +124,7 @@ class World:
                 _, _, action, arguments = heapq.heappop(self.timers)
                 action(*arguments)
             self.epoch()
-            if all(timer[2] != self.claim for timer in self.timers) and decode(self.runtime.read(TASKS, "Waiting", {1: [PROVIDER_ID]}))[1]:
-                self.later(self.random.choice((0.001, 0.5)), self.claim)
+            self.poll()
 
     def run(self):
         """Returns the number of rows that the runtime still has for durable calls, long after all should have ended."""
@@ -134,17 +149,59 @@ class World:
         effect = decode(found[9])
         return Request(ask, found[2], found[4], found[5], effect[1], effect[2], gateway)
 
-    def claim(self):
+    def waiting(self):
+        return self.runtime.read(TASKS, "Waiting", {1: [PROVIDER_ID]})
+
+    def poll(self):
+        if all(timer[2] != self.claim for timer in self.timers):
+            waiting = self.waiting()
+            missed = [gateway for gateway in self.living() if gateway.has_missed(waiting)]
+            if missed or decode(waiting)[1]:
+                self.later(self.random.choice((0.001, 0.5)), self.claim, self.random.choice(missed or [None, *self.living()]))
+
+    def living(self):
+        return [gateway for gateway in self.gateways.values() if gateway.alive]
+
+    def add_gateways(self):
+        while sum(not gateway.draining for gateway in self.living()) < 2:
+            gateway = Gateway(self)
+            self.gateways[gateway.number] = gateway
+
+    def replace_gateway(self):
+        """It dies, or drains."""
+        if not self.gateways:
+            return False
+        gateway = self.random.choice(self.living())
+        gateway.alive = gateway.draining = self.random.random() < 0.5
+        if gateway.draining:
+            gateway.claim()
+        self.add_gateways()
+        return True
+
+    def release(self, ask, gateway):
+        if self.holders.get(ask) == gateway:
+            del self.holders[ask]
+
+    def claim(self, offering):
+        """Unless `offering` is a gateway with room, the Claim comes from an older gateway."""
+        if offering and offering.alive and not offering.claiming and (offering.room() or offering.has_missed(self.waiting())):
+            offering.claim()
+            return
         gateway = next(self.serial)
 
         def claimed(code, data):
             assert code == OK, data
             for request in filter(None, (self.fetch(ask[1], gateway) for ask in items(data))):
+                self.holders[request.ask] = gateway
                 self.attempt(request)
         self.submit(TASKS, "Claim", {1: gateway, 2: 100, 4: [PROVIDER_ID], 5: 1}, claimed)
 
     def answer(self, request, outcome, code=OK, message=b""):
-        self.submit(TASKS, "Answer", {1: request.ask, 2: request.gateway, 3: outcome, 4: code, 5: message, 7: request.call})
+        answer = {1: request.ask, 2: request.gateway, 3: outcome, 4: code, 5: message, 7: request.call}
+        if request.gateway not in self.gateways:
+            self.submit(TASKS, "Answer", answer, lambda *_: self.release(request.ask, request.gateway))
+        elif self.gateways[request.gateway].alive:
+            self.gateways[request.gateway].answer(answer)
 
     def attempt(self, request):
         fate = self.random.choice(["answered"] * 10 + ["no connection", "shutdown", "timeout", "crash", "unusable"])
@@ -153,20 +210,25 @@ class World:
                 self.record("unreachable", request.program, request.op)
             self.later(1, self.answer, request, *((LEFT,) if fate == "shutdown" else (NOT_DONE, UNAVAILABLE)))
             return
+        if fate == "crash" and request.gateway in self.gateways:
+            self.gateways[request.gateway].calls.remove(request.ask)
         if fate in ("timeout", "unusable"):
             self.later(1, self.answer, request, UNKNOWN, OK, fate.encode() + b": as planned")
         self.provider.receive(request, lambda code: fate == "answered" and self.later(0.01, self.answer, request, ANSWERED, code))
 
     # ---- clients ----
 
+    def send(self, method, message):
+        return self.random.choice([self, *self.living()]).submit(PLAYS, method, message)
+
     def start(self):
         number, program = len(self.programs), programs.generate(self.random, self.random.choice([programs.racy] * 4 + [programs.steady]))
         self.programs.append(program)
-        self.roots[self.submit(PLAYS, "Run", {1: number, 3: [dict(enumerate(op, 1)) for op in program.ops]})] = number
+        self.roots[self.send("Run", {1: number, 3: [dict(enumerate(op, 1)) for op in program.ops]})] = number
 
     def touch(self):
         for number in range(len(self.programs))[-4:]:
-            self.submit(PLAYS, "Touch", {1: number, 2: self.random.randrange(programs.CELLS)})
+            self.send("Touch", {1: number, 2: self.random.randrange(programs.CELLS)})
 
     # ---- operators ----
 
@@ -175,7 +237,11 @@ class World:
         if change in (CANCEL, RESUME):
             self.record("canceled" if change == CANCEL else "resumed", call=call)
         self.submit(TASKS, "Change", {1: change, 2: call, 5: resolution or {}})
+        self.changing = True
         self.epoch()
+        self.changing = False
+        if not call and change in (PAUSE, RESUME):
+            self.all_paused = change == PAUSE
         if change == PAUSE:
             self.record("paused", call=call)
 
@@ -229,6 +295,8 @@ class World:
 
     def upgrade(self):
         self.runtime.command("raise", 9)
+        self.epoch()
+        self.add_gateways()
 
     # ---- failures ----
 
@@ -240,17 +308,20 @@ class World:
 
     def dump(self):
         self.runtime.command("dump")
-        self.dumped = list(self.history), dict(self.roots), self.events, self.version, self.epoch_us
+        self.dumped = list(self.history), dict(self.roots), self.events, self.version, self.epoch_us, dict(self.holders)
 
     def restore(self):
-        """The old cluster and its gateways stop, and the provider finishes their requests."""
+        """The old cluster stops, and the provider finishes its requests. The gateways move to the new cluster without their calls."""
         if not self.dumped:
             return False
         for request, _ in list(self.provider.waiting.values()):
             self.provider.process(request)
         self.timers.clear()
         self.runtime.command("restore", next(self.serial))
-        self.history, self.roots, self.events, self.version, self.epoch_us = self.dumped
+        self.history, self.roots, self.events, self.version, self.epoch_us, self.holders = self.dumped
+        self.all_paused = True
+        for gateway in self.gateways.values():
+            gateway.join()
         self.dumped = None
         if items(self.runtime.read(TASKS, "List", {})):
             self.record("paused")

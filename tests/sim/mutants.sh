@@ -4,8 +4,8 @@
 # count. Seeds are mixed (sim --mixed). All bugs get a short run first; those that live get longer ones, so that the many
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
-# Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, bugs
-# of pending reads to sim-reads-mutant, and bugs of revocation to tests/cluster/security/revocation.py.
+# Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, bugs of pending reads
+# to sim-reads-mutant, bugs of offers to tests/durable/model.py, and bugs of revocation to tests/cluster/security/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -56,6 +56,7 @@ test_of() {
     revocation_*) echo revocation ;;
     watch_*) echo watches ;;
     pending_*) echo reads ;;
+    offer_*) echo durable ;;
     *) if echo "$of_channels" | grep -qx "$1"; then echo channels; else echo replica; fi ;;
     esac
 }
@@ -78,6 +79,14 @@ run() {
         ;;
     watches | reads) output=$("$build/tests/sim/$3/sim-$3-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
+    durable)
+        ran=$((before + $2))
+        echo "$ran" >"$counts/$1"
+        failed=
+        output=$(python3 tests/durable/model.py "$build" --mutant "$1" --first $((before + 1)) --seeds "$2" 2>&1) || failed=model.py
+        message=$(echo "$output" | head -n 1 | cut -c 1-110)
+        return
+        ;;
     revocation) # A scenario with real processes. Each run counts as one seed.
         ran=$((before + 1))
         echo "$ran" >"$counts/$1"

@@ -7,8 +7,9 @@
 
 #define CATALOGUE_ORDER 3 /* pages, as an order */
 #define VERSIONS_HEAD_OFFSET ((STATE_PAGE_BYTES << CATALOGUE_ORDER) - sizeof(struct versions_head))
+#define OFFERS_OFFSET (VERSIONS_HEAD_OFFSET - sizeof(struct offers))
 #define LATER_FIRST (RUNTIME_CODE_NONE + 1) /* slot */
-static_assert(sizeof(struct catalogue) <= VERSIONS_HEAD_OFFSET, "both fit their pages");
+static_assert(sizeof(struct catalogue) <= OFFERS_OFFSET, "all three fit their pages");
 static_assert(CATALOGUE_TABLES_MAX == REGION_TABLES_MAX, "each table has a record");
 
 static const struct deployed_head *head_of(const struct runtime *runtime) {
@@ -41,6 +42,10 @@ const struct versions_head *runtime_versions_head(const struct runtime *runtime)
 struct versions_head *runtime_versions_head_change(struct runtime *runtime) {
     return runtime_state_change(&runtime->state, versions_head_offset(runtime),
                                 sizeof(struct versions_head));
+}
+
+uint64_t runtime_offers_offset(const struct runtime *runtime) {
+    return ((uint64_t)head_of(runtime)->page << STATE_PAGE_SHIFT) + OFFERS_OFFSET;
 }
 
 int runtime_catalogue_begin(struct runtime *runtime) {
@@ -264,6 +269,8 @@ bool runtime_catalogue_holds(const struct runtime *runtime) {
         return !deploys && head_of(runtime)->page == 0;
     const struct catalogue *catalogue = runtime_catalogue(runtime);
     bool holds = catalogue != NULL && runtime_waste_holds(runtime) && versions_head_holds(runtime);
+    const struct offers *offers = runtime_state_at(&runtime->state, runtime_offers_offset(runtime));
+    holds &= offers->count <= (runtime_has(runtime, FEATURE_OFFERS) ? CATALOGUE_OFFERS_MAX : 0);
     for (uint32_t i = 0; holds && i < runtime_code_slots(runtime); i++)
         holds = code_holds(runtime, runtime_code_record(runtime, i));
     for (uint32_t i = 0; holds && i < RUNTIME_APPLICATIONS_MAX; i++)

@@ -2,7 +2,7 @@
  * owner of each table number, and the outcomes of recent admin commands.
  *
  *   page 0:  header | table heads | struct growth | struct deployed_head
- *   region:  ... | struct catalogue, struct versions_head | runs of pages with modules and schemas ...
+ *   region:  ... | struct catalogue, offers, versions_head | runs of pages with modules and schemas ...
  *
  * A module is known by its slot. The first RUNTIME_CODES_MAX slots are in struct catalogue. Since
  * level 9, any number more follow RUNTIME_CODE_NONE, in an array that doubles when it is full.
@@ -24,6 +24,7 @@
 #define RUNTIME_APPLICATIONS_MAX (CATALOGUE_SYSTEM + 1)
 #define CATALOGUE_OUTCOMES 16
 #define CATALOGUE_LOADED_MAX 32
+#define CATALOGUE_OFFERS_MAX 64
 #define CATALOGUE_ENGINE (RUNTIME_CODE_REPLACED + 1) /* a record's status: see engines.c */
 #define CATALOGUE_CHANGES UINT16_MAX /* as a table's `place`: it holds the last change number */
 
@@ -142,6 +143,20 @@ struct versions_head {
     struct prune_job prunes[RUNTIME_CODES_MAX];
 };
 
+struct offer { /* of one gateway, for the calls of one service (runtime/tasks/offers.h) */
+    uint64_t gateway;
+    uint64_t owner, range;    /* of the gateway's last transaction */
+    uint64_t heard_us;        /* logical time of that transaction */
+    uint32_t service;         /* wire_name_id */
+    uint32_t next_lease, end; /* the numbers of the leases that it can still get, modulo 2^32 */
+    uint32_t reserved;
+};
+
+struct offers {
+    uint32_t count, reserved;
+    struct offer list[CATALOGUE_OFFERS_MAX]; /* the most recently heard first */
+};
+
 struct runtime;
 
 /* Returns NULL if the cluster's level has no catalogue. */
@@ -151,6 +166,9 @@ struct catalogue *runtime_catalogue_change(struct runtime *runtime);
 /* Both require a catalogue. */
 const struct versions_head *runtime_versions_head(const struct runtime *runtime);
 struct versions_head *runtime_versions_head_change(struct runtime *runtime);
+
+/* Returns where the state has struct offers. Requires a catalogue. */
+uint64_t runtime_offers_offset(const struct runtime *runtime);
 
 /* Creates the catalogue. Errors as for runtime_growth_begin. */
 int runtime_catalogue_begin(struct runtime *runtime);

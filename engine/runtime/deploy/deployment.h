@@ -64,6 +64,13 @@ struct module_facts {
     bool child_calls;
 };
 
+#define EPOCH_LEASES_MAX 256 /* belongs to the level */
+
+struct epoch_lease { /* runtime/leases.h */
+    uint64_t ask;
+    uint32_t offer_index, number, request_bytes;
+};
+
 struct deployment {
     struct known_turn turns[KNOWN_TURNS];
     struct task_step *step;      /* of the running call, if it is durable (runtime/tasks/) */
@@ -84,6 +91,8 @@ struct deployment {
     struct deployed_application applications[RUNTIME_APPLICATIONS_MAX];
     uint32_t expiring_count;
     struct expiring_table expiring[ROWS_TABLES_MAX];
+    uint32_t lease_count; /* of the last epoch */
+    struct epoch_lease leases[EPOCH_LEASES_MAX];
 };
 
 /* ---- deployment.c ---- */

@@ -431,6 +431,8 @@ static int64_t execute_interval(struct execution *execution, const struct runtim
     interval.result = (struct runtime_result){.owner = interval.range->owner,
                                               .epoch_seq = execution->epoch->seq,
                                               .logical_time_us = execution->epoch->logical_time_us};
+    if (runtime->deployment != NULL)
+        tasks_offers_hear(runtime, range, interval.range->owner);
     uint32_t done = 0;
     runtime->digests.count = 0; /* an error may have left some */
     while (done < count && wire_tx_range(bodies[done].id) == range && !runtime->pause) {
@@ -581,6 +583,8 @@ static int execute_phases(struct execution *execution) {
 /* All that comes after the last transaction. */
 static int epoch_end(struct execution *execution) {
     struct runtime *runtime = execution->runtime;
+    if (runtime->deployment != NULL)
+        tasks_offers_serve(runtime);
     if (runtime->deployment != NULL && !runtime->deployment->settled)
         runtime_deployment_move(runtime,
                                 execution->epoch->body_count > 0 ? ROWS_MOVED : ROWS_MOVED_IDLE);

@@ -10,11 +10,11 @@
 #include "runtime/exec/report.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/offers.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/room.h"
 #include "schema/external_routes.h"
 
-#define LEASE_US (10 * UINT64_C(1000000))
 #define PAUSED_US (60 * UINT64_C(1000000)) /* until a call that is paused is looked at again */
 #define LOOKED_AT_MAX 1000                 /* for one claim */
 #define COUNTED_MAX 1000
@@ -65,8 +65,11 @@ uint64_t tasks_externals_free_us(const struct runtime *runtime) {
     return least_us;
 }
 
-/* It is not made while its call is paused. */
-static bool is_paused(const struct runtime *runtime, const struct maroon_outside *ask) {
+bool tasks_externals_due(const struct runtime *runtime, uint64_t service) {
+    return next_free(runtime, service, 0) <= tasks_service_us(runtime);
+}
+
+bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask) {
     struct maroon_task task;
     return tasks_read(runtime, ask->task, &task) && task.stage == MAROON_STAGE_PAUSED;
 }
@@ -90,7 +93,8 @@ static bool is_under_way(const struct runtime *runtime, uint64_t service) {
     uint64_t now_us = tasks_service_us(runtime);
     struct maroon_outside ask = {.id = 0};
     for (uint32_t i = 0;
-         next_ask(runtime, service, now_us + 1, &ask) && ask.free_us <= now_us + LEASE_US; i++)
+         next_ask(runtime, service, now_us + 1, &ask) && ask.free_us <= now_us + TASKS_LEASE_US;
+         i++)
         if (ask.gateway != 0 || i == UNTAKEN_LOOKED_AT)
             return true;
     return false;
@@ -103,7 +107,7 @@ static bool waits_long(const struct runtime *runtime, uint64_t service, char ret
     for (uint32_t i = 0; i < UNTAKEN_LOOKED_AT && next_ask(runtime, service, 0, &ask) &&
                          ask.free_us <= now_us && now_us - ask.free_us >= UNTAKEN_US;
          i++) {
-        if (is_paused(runtime, &ask))
+        if (tasks_external_is_paused(runtime, &ask))
             continue;
         pieces_read(runtime, ask.text, PIECE_ASK, 0, ret_name,
                     ask.names_bytes < 200 ? ask.names_bytes : 200);
@@ -133,7 +137,7 @@ static void renew(const struct maroon_claim_request *request, uint64_t now_us,
         struct maroon_outside ask;
         if (maroon_outside_get(request->held[i], &ask) && !ask.answered &&
             ask.gateway == request->gateway) {
-            ask.free_us = now_us + LEASE_US;
+            ask.free_us = now_us + TASKS_LEASE_US;
             maroon_outside_save(&ask);
         } else {
             response->over[response->over_count++] = request->held[i];
@@ -178,6 +182,28 @@ static bool needs_long_messages(const struct runtime *runtime, const struct maro
     return schema != NULL ? schema->abi == 2 : has_active_routes(runtime, ask->service);
 }
 
+bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark) {
+    struct runtime *runtime = runtime_here();
+    const bool paused = tasks_external_is_paused(runtime, ask);
+    if (ask->gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
+        tasks_claim_ended(ask, 0, true);
+    ask->gateway = paused ? 0 : gateway;
+    ask->free_us = tasks_service_us(runtime) + (paused ? PAUSED_US : TASKS_LEASE_US);
+    if (!paused) {
+        ask->code = mark;
+        if (ask->taken++ == 0 && !tasks_is_legacy(runtime))
+            ask->claimed_us = region(runtime)->logical_time_us;
+        tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, ask);
+    }
+    tasks_claim_save(ask);
+    return !paused;
+}
+
+static bool makes_offer(const struct maroon_claim_request *request) {
+    return request->offers && request->services_count == 1 &&
+           runtime_has(runtime_here(), FEATURE_OFFERS);
+}
+
 static void take(const struct maroon_claim_request *request, uint64_t service, uint64_t now_us,
                  uint32_t *looked_at, struct maroon_claim_response *response) {
     struct runtime *runtime = runtime_here();
@@ -191,20 +217,10 @@ static void take(const struct maroon_claim_request *request, uint64_t service, u
         if ((!request->long_messages && needs_long_messages(runtime, &ask)) ||
             !tasks_claim_fits(runtime, &ask))
             continue;
-        if (ask.gateway != 0 && !tasks_is_legacy(runtime)) /* its lease was lost */
-            tasks_claim_ended(&ask, 0, true);
-        if (is_paused(runtime, &ask)) {
-            ask.gateway = 0;
-            ask.free_us = now_us + PAUSED_US;
-        } else {
-            ask.gateway = request->gateway;
-            ask.free_us = now_us + LEASE_US;
-            if (ask.taken++ == 0 && !tasks_is_legacy(runtime))
-                ask.claimed_us = region(runtime)->logical_time_us;
+        uint32_t mark =
+            makes_offer(request) ? tasks_lease_mark(request->next_lease + response->asks_count) : 0;
+        if (tasks_external_lease(&ask, request->gateway, mark))
             response->asks[response->asks_count++].id = ask.id;
-            tasks_observe_external(runtime, RUNTIME_EVENT_EXTERNAL_ATTEMPT, &ask);
-        }
-        tasks_claim_save(&ask);
     }
 }
 
@@ -216,10 +232,14 @@ enum mrn_code tasks_claim(const struct maroon_claim_request *request,
     if (request->gateway == 0)
         return mrn_fail(module_current->context, MRN_CODE_INVALID_ARGUMENT,
                         "the gateway has no number");
-    response->lease_us = LEASE_US;
+    response->lease_us = TASKS_LEASE_US;
     renew(request, now_us, response);
+    if (makes_offer(request))
+        tasks_offer_list_missed(request, response);
     for (uint32_t i = 0; tasks_head(runtime)->paused == 0 && i < request->services_count; i++)
         take(request, request->services[i], now_us, &looked_at, response);
+    if (makes_offer(request))
+        tasks_offer_store(request, response);
     return MRN_CODE_OK;
 }
 
@@ -236,6 +256,7 @@ enum mrn_code tasks_waiting(const struct maroon_waiting_request *request,
             response->count += tasks_claim_fits(runtime, &ask);
     }
     (void)tasks_untaken_first(runtime, response->untaken);
+    tasks_offers_show(request, response);
     response->level = tasks_is_legacy(runtime) ? 0 : runtime_level(runtime);
     return MRN_CODE_OK;
 }
@@ -563,6 +584,7 @@ enum mrn_code tasks_answer(const struct maroon_answer_request *request,
             count_late(request->task);
         return MRN_CODE_OK;
     }
+    tasks_offer_update(request, ask.service);
     /* That it was not done is known only if nobody else can have done it. */
     bool known = request->outcome == MAROON_OUTCOME_ANSWERED ||
                  (request->outcome == MAROON_OUTCOME_NOT_DONE && is_sole_claim(&ask, request));

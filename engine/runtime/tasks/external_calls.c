@@ -4,7 +4,8 @@
  *                                ^--- outcome unknown, or lease expired ---'
  *                                ^--- task retry --- held <--- unusable response
  *
- * This file has the method's side. The gateway's side is in claims.c. */
+ * This file has the method's side. The gateway's side is in claims.c, and in offers.c, which claims
+ * calls for gateways that have offered to take them. */
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>

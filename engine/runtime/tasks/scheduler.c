@@ -8,6 +8,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/offers.h"
 #include "runtime/tasks/orphans.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/rewind.h"
@@ -205,6 +206,7 @@ static void run_changed(struct execution *execution, uint64_t row) {
 void tasks_found(struct runtime *runtime) {
     struct turn turn;
     const struct generations *outside = &tasks_table(runtime, TASKS_TABLE_OUTSIDE)->rows;
+    tasks_offers_clear(runtime);
     if (tasks_head(runtime)->living > 0 || runtime_generations_count(outside) > 0 ||
         first_of(runtime, TURN_TIME, &turn) || tasks_expiry_us(runtime) != UINT64_MAX)
         runtime_catalogue_change(runtime)->tasks.paused = 1;

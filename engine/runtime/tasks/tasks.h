@@ -379,6 +379,16 @@ void tasks_claim_ended(const struct maroon_outside *ask, uint32_t attempts, bool
 
 /* ---- claims.c ---- */
 
+#define TASKS_LEASE_US (10 * UINT64_C(1000000))
+
+/* Whether a call of this service is due. */
+bool tasks_externals_due(const struct runtime *runtime, uint64_t service);
+/* Whether its durable call is paused, so that it must not be made. */
+bool tasks_external_is_paused(const struct runtime *runtime, const struct maroon_outside *ask);
+/* Within module_system: leases a call that is due and has room. `mark` is 0 or a tasks_lease_mark.
+ * Returns false, and postpones the call, if it is paused. */
+bool tasks_external_lease(struct maroon_outside *ask, uint64_t gateway, uint32_t mark);
+
 /* Writes the call's Idempotency-Key. */
 void tasks_external_key(const struct maroon_outside *ask, char ret_key[65]);
 

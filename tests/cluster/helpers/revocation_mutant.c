@@ -1,4 +1,4 @@
-/* Chooses the planted bug of a node or of maroonctl by $PLANTED_BUG, for revocation.py. */
+/* Chooses the planted bug of a program by $PLANTED_BUG, for revocation.py and tests/durable. */
 #include <stdlib.h>
 #include <string.h>
 
