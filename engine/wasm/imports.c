@@ -229,10 +229,13 @@ static uint64_t row_count(RUN, uint32_t table) {
     return mrn_row_count(table);
 }
 
+static uint32_t scan_bytes(const struct schema_index *index) {
+    return (uint32_t)(sizeof(struct mrn_scan) + index->words * sizeof(uint64_t));
+}
+
 static void *scan_at(struct code_run *run, const struct schema_index *index, uint32_t at) {
     check_aligned(run, at, sizeof(uint64_t));
-    return machine_write(run, at,
-                         (uint32_t)(sizeof(struct mrn_scan) + index->words * sizeof(uint64_t)));
+    return machine_write(run, at, scan_bytes(index));
 }
 
 static void scan_begin(RUN, uint32_t table, uint32_t index, uint32_t given, uint32_t fixed,
@@ -245,12 +248,29 @@ static void scan_begin(RUN, uint32_t table, uint32_t index, uint32_t given, uint
     mrn_scan_begin(table, index, given, fixed, flags, like, scan);
 }
 
+/* A skip searches the index for both of its ends, so it costs a second read. */
+__attribute__((noinline)) static uint32_t scan_skip(struct code_run *run, struct mrn_scan *scan,
+                                                    uint32_t at) {
+    machine_pay(run, WASM_READ_FUEL);
+    check_aligned(run, at, sizeof(uint64_t));
+    const struct mrn_skip *request = machine_read(run, at, sizeof *request);
+    if (request->end != MRN_END_NONE)
+        (void)machine_read(run, at,
+                           (uint32_t)sizeof *request +
+                               scan_bytes(index_at(run, scan->table, scan->index)));
+    const uint32_t count = mrn_scan_next(scan, row_at(run, scan->table, at));
+    machine_pay(run, count * WASM_SKIP_FUEL);
+    return count;
+}
+
 static uint32_t scan_next(RUN, uint32_t scan, uint32_t ret_row) {
     struct mrn_scan head;
     (void)room;
     machine_pay(run, WASM_READ_FUEL);
     memcpy(&head, machine_read(run, scan, sizeof head), sizeof head);
     void *whole = scan_at(run, index_at(run, head.table, head.index), scan);
+    if ((head.flags & MRN_SCAN_SKIP) && module_scans_skip())
+        return scan_skip(run, whole, ret_row);
     return mrn_scan_next(whole, row_at(run, head.table, ret_row));
 }
 

@@ -21,6 +21,7 @@ bool import_is(uint32_t import, const struct module_type *type);
 /* Provided by the runtime (runtime/exec/module.h). */
 bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place);
 const struct schema_message *module_task_response(uint32_t place);
+bool module_scans_skip(void);
 
 /* For code_run.imports. */
 extern void (*const import_functions[IMPORT_COUNT])(void);

@@ -7,6 +7,7 @@
 #ifndef MAROON_MODULE_H
 #define MAROON_MODULE_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #define MRN_MODULE_VERSION 1
@@ -93,6 +94,38 @@ enum { MRN_SCAN_DOWN = 1, MRN_SCAN_BEHIND = 2 }; /* without the position itself 
 void MRN_NODE(mrn_scan_begin)(uint32_t table, uint32_t index, uint32_t given, uint32_t fixed,
                               uint32_t flags, const void *row, void *ret_scan);
 uint32_t MRN_NODE(mrn_scan_next)(void *scan, void *ret_row);
+
+/* While a scan has the flag MRN_SCAN_SKIP, mrn_scan_next finds this request at `ret_row`, passes over some
+ * rows and returns their number. It clears the flag unless it has found the end. It may also read a row to
+ * `ret_row`. Below level 9 it always does, and ignores the request (docs/internals/abi.md). */
+struct mrn_skip {
+    uint64_t count; /* the most rows to pass; at least 1 */
+    uint64_t end;   /* unless it is MRN_END_NONE, a scan follows whose position is the end */
+};
+enum { MRN_SCAN_SKIP = 4 };
+enum { MRN_END_NONE, MRN_END_INCLUDED, MRN_END_EXCLUDED };
+
+#ifdef __wasm__
+#    define MRN_RELEASE_SPANS mrn_call_release
+#else
+#    define MRN_RELEASE_SPANS NULL
+#endif
+
+/* Passes over up to `count` rows, and returns their number. `row` is scratch memory for one row. `release`
+ * is MRN_RELEASE_SPANS if rows have spans, and otherwise NULL. */
+static inline uint64_t mrn_skip_rows(struct mrn_scan *scan, uint64_t count, void *row,
+                                     void (*release)(const void *from)) {
+    const void *mark = release != NULL ? mrn_call_alloc(0) : NULL;
+    struct mrn_skip skip = {count, MRN_END_NONE};
+    while (skip.count > 0 && !(scan->flags & MRN_SCAN_SKIP)) {
+        scan->flags |= MRN_SCAN_SKIP;
+        skip.count -= mrn_scan_next(scan, __builtin_memcpy(row, &skip, sizeof skip));
+        if (release != NULL)
+            release(mark);
+    }
+    scan->flags &= ~(uint32_t)MRN_SCAN_SKIP;
+    return count - skip.count;
+}
 
 /* ---- durable calls ---- */
 

@@ -237,5 +237,8 @@ void plugin_header(struct plugin_text *text, const char *base) {
     for (uint32_t i = 0; i < schema->method_count; i++)
         write_method(text, &schema->methods[i]);
     plugin_write_waits(text);
+    fputc('\n', text->out);
+    for (uint32_t i = 0; i < schema->table_count; i++)
+        plugin_skips(text, i);
     fputs("#endif\n", text->out);
 }

@@ -151,6 +151,8 @@ struct plugin_text {
 
 void plugin_header(struct plugin_text *text, const char *base);
 void plugin_rows(struct plugin_text *text, uint32_t table);
+/* Comes last, because these functions give way to any other of the same name. */
+void plugin_skips(struct plugin_text *text, uint32_t table);
 void plugin_write_waits(struct plugin_text *text);
 /* Whether a method of it is durable. */
 bool plugin_waits(const struct schema *schema);

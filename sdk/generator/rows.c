@@ -267,3 +267,34 @@ void plugin_rows(struct plugin_text *text, uint32_t table) {
     if (r.table->index_count > 0)
         scans(&r);
 }
+
+/* Returns false if something of the schema has the function's name. */
+static bool begin_if_free(const struct rows *r, const char *comment, const char *word) {
+    char name[2 * PLUGIN_NAME_BYTES];
+    snprintf(name, sizeof name, "%s_%s", r->name, word);
+    if (plugin_is_taken(&r->text->functions, name))
+        return false;
+    fprintf(r->text->out, "/* %s */\nstatic inline uint64_t %s(", comment, name);
+    return true;
+}
+
+void plugin_skips(struct plugin_text *text, uint32_t table) {
+    struct rows r = {.text = text, .table = &text->schema->tables[table], .number = table};
+    const char *release = r.table->message->spans ? "MRN_RELEASE_SPANS" : "NULL";
+    plugin_type_name(text->schema, r.table->message->name, r.name);
+    if (r.table->index_count == 0)
+        return;
+    if (begin_if_free(&r,
+                      "Passes over up to `count` rows without reading them. Returns their number.",
+                      "scan_skip"))
+        fprintf(text->out,
+                "struct %s_scan *scan, uint64_t count) {\n    struct %s row;\n"
+                "    return mrn_skip_rows(&scan->scan, count, &row, %s);\n}\n\n",
+                r.name, r.name, release);
+    if (begin_if_free(&r, "Returns the number of remaining rows, without reading them.",
+                      "scan_count"))
+        fprintf(text->out,
+                "struct %s_scan scan) {\n    struct %s row;\n"
+                "    return mrn_skip_rows(&scan.scan, UINT64_MAX, &row, %s);\n}\n\n",
+                r.name, r.name, release);
+}

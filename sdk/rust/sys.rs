@@ -50,6 +50,9 @@ pub const MESSAGE_MAX_BYTES: usize = 1024;
 pub const OUTSIDE: u32 = 0x10000;
 pub const SCAN_DOWN: u32 = 1;
 pub const SCAN_BEHIND: u32 = 2;
+pub const SCAN_SKIP: u32 = 4;
+pub const END_INCLUDED: u64 = 1;
+pub const END_EXCLUDED: u64 = 2;
 pub const WAIT_OVER: u32 = u32::MAX;
 pub const WAIT_SLEEP: u32 = 1;
 

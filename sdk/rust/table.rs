@@ -118,8 +118,24 @@ struct Cursor<const WORDS: usize> {
     position: [u64; WORDS],
 }
 
+impl<const WORDS: usize> Cursor<WORDS> {
+    fn is_excluded(&self) -> bool {
+        self.flags & sys::SCAN_BEHIND != 0
+    }
+}
+
+/// A `struct mrn_skip` and its end. The node may overwrite it with a row.
+#[repr(C)]
+struct Skip<Flat, const WORDS: usize> {
+    count: u64,
+    end_kind: u64,
+    end: Cursor<WORDS>,
+    room: MaybeUninit<Flat>,
+}
+
 /// The rows of an index in ascending order; `rev()` gives the descending order. The method may
-/// change rows or wait during a scan, which then continues from its position.
+/// change rows or wait during a scan, which then continues from its position. `count()`, `nth()`
+/// and `skip()` pass over rows without reading them.
 #[derive(Clone)]
 #[must_use = "a scan reads nothing until it is iterated"]
 pub struct Scan<R, const WORDS: usize> {
@@ -156,6 +172,38 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
         Scan { ends, finished: false, rows: PhantomData }
     }
 
+    fn is_past_end(&self, down: bool) -> bool {
+        match self.ends[0].position.cmp(&self.ends[1].position) {
+            Ordering::Less => false,
+            Ordering::Equal => self.ends[usize::from(!down)].is_excluded(),
+            Ordering::Greater => true,
+        }
+    }
+
+    /// Passes over up to `count` rows, and returns their number.
+    #[inline(never)]
+    fn pass(&mut self, down: bool, count: usize) -> usize {
+        let mut left = count;
+        while left > 0 && !self.finished {
+            let end = self.ends[usize::from(!down)].clone();
+            let end_kind = if end.is_excluded() { sys::END_EXCLUDED } else { sys::END_INCLUDED };
+            let room = MaybeUninit::<R::Flat>::uninit();
+            let mut skip = Skip { count: left as u64, end_kind, end, room };
+            let cursor = &mut self.ends[usize::from(down)];
+            cursor.flags |= sys::SCAN_SKIP;
+            let (scan, request) = (std::ptr::addr_of_mut!(*cursor), std::ptr::addr_of_mut!(skip));
+            let passed = unsafe { sys::mrn_scan_next(scan.cast(), request.cast()) };
+            self.finished = cursor.flags & sys::SCAN_SKIP != 0;
+            unsafe { flat::release::<R>() };
+            if self.is_past_end(down) {
+                self.finished = true;
+            } else {
+                left -= passed as usize;
+            }
+        }
+        count - left
+    }
+
     #[inline(never)]
     fn advance(&mut self, down: bool) -> Option<R> {
         if self.finished {
@@ -164,12 +212,7 @@ impl<R: Row, const WORDS: usize> Scan<R, WORDS> {
         let mut row = MaybeUninit::<R::Flat>::uninit();
         let cursor = std::ptr::addr_of_mut!(self.ends[usize::from(down)]).cast();
         let found = unsafe { sys::mrn_scan_next(cursor, row.as_mut_ptr().cast()) } != 0;
-        self.finished = !found
-            || match self.ends[0].position.cmp(&self.ends[1].position) {
-                Ordering::Less => false,
-                Ordering::Equal => self.ends[usize::from(!down)].flags & sys::SCAN_BEHIND != 0,
-                Ordering::Greater => true,
-            };
+        self.finished = !found || self.is_past_end(down);
         let value = (!self.finished).then(|| unsafe { R::load(row.as_ptr().cast()) });
         unsafe { flat::release::<R>() };
         value
@@ -183,6 +226,15 @@ impl<R: Row, const WORDS: usize> Iterator for Scan<R, WORDS> {
         self.advance(false)
     }
 
+    fn nth(&mut self, n: usize) -> Option<R> {
+        self.pass(false, n);
+        self.advance(false)
+    }
+
+    fn count(mut self) -> usize {
+        self.pass(false, usize::MAX)
+    }
+
     fn last(mut self) -> Option<R> {
         self.advance(true)
     }
@@ -190,6 +242,11 @@ impl<R: Row, const WORDS: usize> Iterator for Scan<R, WORDS> {
 
 impl<R: Row, const WORDS: usize> DoubleEndedIterator for Scan<R, WORDS> {
     fn next_back(&mut self) -> Option<R> {
+        self.advance(true)
+    }
+
+    fn nth_back(&mut self, n: usize) -> Option<R> {
+        self.pass(true, n);
         self.advance(true)
     }
 }

@@ -124,6 +124,9 @@ bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place);
  * destination. Stops the call if the place has no request. */
 const struct schema_message *module_task_response(uint32_t place);
 
+/* Whether mrn_scan_next obeys MRN_SCAN_SKIP, so that an engine can check the request. */
+bool module_scans_skip(void);
+
 /* Returns the table with this index in the schema. Stops the call if there is none. */
 static inline const struct row_table *module_table(uint32_t number) {
     const struct row_application *application = module_current->application;

@@ -6,24 +6,26 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/scan_visits.h"
 #include "runtime/internal.h"
+#include "runtime/tables/words.h"
 #include "runtime/watch/hooks.h"
 
 struct scan {
     struct mrn_scan head;
     uint64_t key[BTREE_KEY_WORDS_MAX]; /* so many as the index has */
 };
-#define SCAN_GIVEN_SHIFT 8 /* flags above: parts of the position that count */
-#define SCAN_SHORT 3       /* rows: one that has given more will go on */
-/* From level 9 on, bits 2 to 7 and 18 to 31 of the flags hold a tag (scan_visits.h). */
-#define SCAN_TAG_LOW UINT32_C(0x000000fc)
-#define SCAN_TAG_HIGH UINT32_C(0xfffc0000)
+#define SCAN_GIVEN_SHIFT 8  /* flags above: parts of the position that count */
+#define SCAN_SHORT 3        /* rows: one that has given more will go on */
+#define SKIP_ROWS_MAX 65536 /* per request, because its fuel is charged afterwards */
+/* From level 9 on, bits 3 to 7 and 17 to 31 of the flags hold a tag (scan_visits.h). */
+#define SCAN_TAG_LOW UINT32_C(0x000000f8)
+#define SCAN_TAG_HIGH UINT32_C(0xfffe0000)
 
 static uint32_t tag_to_flags(uint32_t tag) {
-    return (tag << 2 & SCAN_TAG_LOW) | (tag << (32 - SCAN_TAG_BITS) & SCAN_TAG_HIGH);
+    return (tag << 3 & SCAN_TAG_LOW) | (tag << (32 - SCAN_TAG_BITS) & SCAN_TAG_HIGH);
 }
 
 static uint32_t tag_of_flags(uint32_t flags) {
-    return (flags & SCAN_TAG_LOW) >> 2 | (flags & SCAN_TAG_HIGH) >> (32 - SCAN_TAG_BITS);
+    return (flags & SCAN_TAG_LOW) >> 3 | (flags & SCAN_TAG_HIGH) >> (32 - SCAN_TAG_BITS);
 }
 
 /* The runtime's own scans see the rows as they are. */
@@ -141,6 +143,12 @@ static bool scan_read(const struct scan *scan, const struct row_table *table,
     return runtime_generations_read_found(&table->rows, row->key, &row->finding, ret_row);
 }
 
+/* Sets the flags for a position that is the whole key of a row that the scan has passed. */
+static inline void scan_pass(struct scan *scan, const struct schema_index *code) {
+    scan->head.flags =
+        (scan->head.flags & MRN_SCAN_DOWN) | MRN_SCAN_BEHIND | code->part_count << SCAN_GIVEN_SHIFT;
+}
+
 /* Reads the row of `found`, if there is one, and moves the scan there. `over`: row and scan have memory
  * in common. */
 static inline uint32_t scan_advance(struct scan *scan, const struct row_table *table,
@@ -157,8 +165,7 @@ static inline uint32_t scan_advance(struct scan *scan, const struct row_table *t
     bool there = scan_read(scan, table, index, btree, found, fixed_bytes,
                            table->to_code != NULL ? row : ret_row);
     assert(there);
-    scan->head.flags =
-        (scan->head.flags & MRN_SCAN_DOWN) | MRN_SCAN_BEHIND | code->part_count << SCAN_GIVEN_SHIFT;
+    scan_pass(scan, code);
     if (table->to_code == NULL) {
         for (uint32_t i = 0; i < code->words; i++)
             scan->key[i] = found[i];
@@ -206,8 +213,7 @@ static uint32_t next_plain(struct scan *scan, const struct row_table *table,
         assert(there);
         (void)there;
     }
-    scan->head.flags = (scan->head.flags & MRN_SCAN_DOWN) | MRN_SCAN_BEHIND |
-                       index->part_count << SCAN_GIVEN_SHIFT;
+    scan_pass(scan, index);
     struct_copy(scan->key, found, index->words * sizeof found[0]);
     return 1;
 }
@@ -226,6 +232,23 @@ __attribute__((noinline)) static uint32_t next_over(struct scan *scan,
     return there;
 }
 
+/* The range may point to the scan's key, or to `converted`. */
+static struct scan_range range_of(const struct scan *scan, const struct row_table *table,
+                                  const struct schema_index *code, uint64_t *converted) {
+    struct scan_range range = {.table = table,
+                               .index = index_place(table, scan->head.index),
+                               .position = scan->key,
+                               .fixed_bytes = scan->head.fixed_bytes,
+                               .down = (scan->head.flags & MRN_SCAN_DOWN) != 0,
+                               .inclusive = !(scan->head.flags & MRN_SCAN_BEHIND)};
+    if (table->to_rows != NULL) {
+        range.fixed_bytes =
+            scan_position(scan, code, &table->schema->indexes[range.index], converted);
+        range.position = converted;
+    }
+    return range;
+}
+
 /* After the transaction has added index entries. It works on a copy, as the scan may overlap the row. */
 __attribute__((noinline)) static uint32_t next_unvisited(struct scan *scan,
                                                          const struct row_table *table,
@@ -234,17 +257,7 @@ __attribute__((noinline)) static uint32_t next_unvisited(struct scan *scan,
     uint64_t converted[BTREE_KEY_WORDS_MAX];
     struct scan copy;
     memcpy(&copy, scan, scan_bytes(code));
-    struct scan_range range = {.table = table,
-                               .index = index_place(table, copy.head.index),
-                               .position = copy.key,
-                               .fixed_bytes = copy.head.fixed_bytes,
-                               .down = (copy.head.flags & MRN_SCAN_DOWN) != 0,
-                               .inclusive = !(copy.head.flags & MRN_SCAN_BEHIND)};
-    if (table->to_rows != NULL) {
-        range.fixed_bytes =
-            scan_position(&copy, code, &table->schema->indexes[range.index], converted);
-        range.position = converted;
-    }
+    const struct scan_range range = range_of(&copy, table, code, converted);
     uint32_t tag = tag_of_flags(copy.head.flags);
     const uint64_t *found = scan_visits_next(&range, &tag);
     uint32_t there =
@@ -253,6 +266,79 @@ __attribute__((noinline)) static uint32_t next_unvisited(struct scan *scan,
     memcpy(scan, &copy, scan_bytes(code));
     return there;
 }
+
+/* ---- skipping ---- */
+
+bool module_scans_skip(void) {
+    return scans_are_stable();
+}
+
+static bool is_within(const uint64_t *key, struct btree_bound end, uint32_t words, bool down) {
+    return words_below(down ? end.key : key, down ? key : end.key, words, end.inclusive);
+}
+
+/* The end of the fixed prefix or the requested end, whichever comes first. Its key is in `ret_key`. */
+static struct btree_bound skip_end(const struct scan *scan, const struct schema_index *code,
+                                   const struct scan_range *range, const struct mrn_skip *request,
+                                   uint64_t *ret_key) {
+    const uint32_t words = range->table->schema->indexes[range->index].words;
+    const struct btree_bound prefix_end = {ret_key, true};
+    for (uint32_t i = 0; i < words; i++) {
+        const uint32_t kept = range->fixed_bytes > 8 * i ? range->fixed_bytes - 8 * i : 0;
+        const uint64_t rest = kept < 8 ? UINT64_MAX >> 8 * kept : 0;
+        ret_key[i] = range->down ? range->position[i] & ~rest : range->position[i] | rest;
+    }
+    if (request->end == MRN_END_NONE)
+        return prefix_end;
+    uint64_t converted[BTREE_KEY_WORDS_MAX];
+    struct scan end;
+    memcpy(&end, request + 1, scan_bytes(code));
+    end.head.index = scan->head.index;
+    const uint64_t *key = range_of(&end, range->table, code, converted).position;
+    if (!is_within(key, prefix_end, words, range->down))
+        return prefix_end;
+    return (struct btree_bound){memcpy(ret_key, key, words * sizeof key[0]),
+                                request->end == MRN_END_INCLUDED};
+}
+
+/* `room` has the request, and may overlap the scan. */
+__attribute__((noinline)) static uint32_t skip_rows(struct scan *scan,
+                                                    const struct row_table *table,
+                                                    const struct schema_index *code, void *room) {
+    uint64_t converted[BTREE_KEY_WORDS_MAX], end_key[BTREE_KEY_WORDS_MAX];
+    const struct mrn_skip *request = room;
+    struct scan copy;
+    memcpy(&copy, scan, scan_bytes(code));
+    const struct scan_range range = range_of(&copy, table, code, converted);
+    const struct schema_index *index = &table->schema->indexes[range.index];
+    if (range.fixed_bytes > index->words * sizeof end_key[0] || request->count == 0)
+        return 0;
+    const struct btree_bound end = skip_end(&copy, code, &range, request, end_key);
+    const bool tracked = may_revisit(table);
+    uint32_t tag = tag_of_flags(copy.head.flags);
+    const uint64_t *last = tracked ? scan_visits_next(&range, &tag) : NULL;
+    const bool singly = tracked && !scan_visits_undisturbed(tag);
+    const uint32_t most = singly                           ? 1
+                          : request->count < SKIP_ROWS_MAX ? (uint32_t)request->count
+                                                           : SKIP_ROWS_MAX;
+    const uint32_t count =
+        singly ? last != NULL && is_within(last, end, index->words, range.down)
+               : runtime_btree_skip(&module_rows()->btrees[table->first_index + range.index],
+                                    (struct btree_bound){range.position, range.inclusive}, end,
+                                    range.down, most, &last);
+    if (count > 0 && runtime_index_same(code, index)) {
+        scan_pass(&copy, code);
+        memcpy(copy.key, last, code->words * sizeof last[0]);
+    } else if (count > 0) { /* only the row can give the position in the narrower index */
+        (void)scan_advance(&copy, table, code, range.index, last, range.fixed_bytes, room, false);
+    }
+    copy.head.flags = (copy.head.flags & ~(SCAN_TAG_LOW | SCAN_TAG_HIGH)) | tag_to_flags(tag) |
+                      (count < most ? (uint32_t)MRN_SCAN_SKIP : 0);
+    memcpy(scan, &copy, scan_bytes(code));
+    return count;
+}
+
+/* ---- the next row ---- */
 
 /* Adds the scan's fixed prefix to the read set, and the row that it is about to return. */
 __attribute__((noinline, cold)) static void track_next(const struct scan *scan) {
@@ -281,6 +367,8 @@ uint32_t mrn_scan_next(void *at, void *ret_row) {
         track_next(scan);
     const struct row_table *table = module_table(scan->head.table);
     const struct schema_index *code = index_at(table, scan->head.index);
+    if ((scan->head.flags & MRN_SCAN_SKIP) && module_scans_skip())
+        return skip_rows(scan, table, code, ret_row);
     if (may_revisit(table))
         return next_unvisited(scan, table, code, ret_row);
     if (scan_over(scan, code, ret_row, table))

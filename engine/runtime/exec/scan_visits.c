@@ -154,3 +154,7 @@ const uint64_t *scan_visits_next(const struct scan_range *range, uint32_t *tag) 
         count_work(visits);
     }
 }
+
+bool scan_visits_undisturbed(uint32_t tag) {
+    return record_of(current_visits(), tag)->moved == NULL;
+}

@@ -32,4 +32,7 @@ uint32_t scan_visits_begin(void);
  * to an earlier transaction. */
 const uint64_t *scan_visits_next(const struct scan_range *range, uint32_t *tag);
 
+/* After scan_visits_next: whether the scan may return every entry that is ahead of it. */
+bool scan_visits_undisturbed(uint32_t tag);
+
 #endif

@@ -750,3 +750,64 @@ const uint64_t *runtime_btree_near(const struct btree *btree, int32_t places) {
     return runtime_btree_is_packed(btree) ? unpack(btree, node, (uint32_t)place, COPY_NEAR)
                                           : key_at(btree, node, (uint32_t)place);
 }
+
+/* ---- counting ---- */
+
+/* Finds the gap before a key or, with `after`, the gap after it. */
+static void find_gap(struct btree *btree, const uint64_t *key, bool after,
+                     struct btree_path *path) {
+    struct packed_key packed;
+    if (runtime_btree_is_packed(btree)) {
+        const bool there = descend_packed(btree, key, path, &packed);
+        path->steps[0].place += there && after;
+    } else {
+        struct node *leaf = find_leaf(btree, key, path);
+        path->steps[0].place = rank(btree, key_at(btree, leaf, 0), leaf->count, key, after);
+    }
+}
+
+/* Moves the path to the start of the next leaf, or to the end of the previous one. It must exist. */
+static void enter_next_leaf(const struct btree *btree, struct btree_path *path, bool down) {
+    uint32_t level = 1;
+    while (path->steps[level].place ==
+           (down ? 0 : node_at(btree, path->steps[level].node)->count - 1u))
+        level++;
+    path->steps[level].place += down ? UINT32_MAX : 1;
+    for (; level > 0; level--) {
+        const uint32_t child =
+            *child_at(btree, node_at(btree, path->steps[level].node), path->steps[level].place);
+        path->steps[level - 1].node = child;
+        path->steps[level - 1].place =
+            down ? node_at(btree, child)->count - (level > 1 ? 1u : 0) : 0;
+    }
+}
+
+uint32_t runtime_btree_skip(struct btree *btree, struct btree_bound from, struct btree_bound to,
+                            bool down, uint32_t most, const uint64_t **ret_last) {
+    struct btree_path path, end;
+    const int order = compare(btree, from.key, to.key);
+    if (order == 0 ? !from.inclusive || !to.inclusive : (order < 0) == down)
+        return 0;
+    find_gap(btree, from.key, from.inclusive == down, &path);
+    find_gap(btree, to.key, to.inclusive != down, &end);
+    uint32_t count = 0, *place = &path.steps[0].place;
+    for (;; enter_next_leaf(btree, &path, down)) {
+        const bool is_last = path.steps[0].node == end.steps[0].node;
+        const uint32_t stop = is_last ? end.steps[0].place
+                              : down  ? 0
+                                      : node_at(btree, path.steps[0].node)->count;
+        const uint32_t ahead = down ? *place - stop : stop - *place;
+        const uint32_t taken = ahead < most - count ? ahead : most - count;
+        count += taken;
+        *place += down ? -taken : taken;
+        if (is_last || count == most)
+            break;
+    }
+    if (count == 0)
+        return 0;
+    btree->last.run = 0;
+    *ret_last = down ? read_from(btree, &path, *place) : read_before(btree, &path, *place);
+    if (runtime_btree_is_packed(btree))
+        *ret_last = unpack(btree, node_at(btree, btree->last.node), btree->last.place, COPY_FOUND);
+    return count;
+}

@@ -88,6 +88,15 @@ bool runtime_btree_shrink(struct btree *btree);
 const uint64_t *runtime_btree_above(struct btree *btree, const uint64_t *key, bool with);
 const uint64_t *runtime_btree_below(struct btree *btree, const uint64_t *key, bool with);
 
+struct btree_bound {
+    const uint64_t *key;
+    bool inclusive;
+};
+/* Counts the keys from one bound to the other, up to `most`. If there are any, it reads the last of them
+ * to *ret_last. O(log keys), plus the header of each leaf in between. */
+uint32_t runtime_btree_skip(struct btree *btree, struct btree_bound from, struct btree_bound to,
+                            bool down, uint32_t most, const uint64_t **ret_last);
+
 /* Returns the key at distance `places` from the one that was read last, or NULL if it is not
  * nearby. If that key was removed, the distance counts from its successor. O(1). */
 const uint64_t *runtime_btree_near(const struct btree *btree, int32_t places);

@@ -15,12 +15,25 @@ struct cursor {
     uint32_t fixed;     /* the number of leading fields that all rows share */
     uint32_t direction; /* MRN_SCAN_DOWN or 0 */
     bool end_excluded;
+    uint64_t remaining;      /* of its limit; 0 once it has reached its end */
     struct scan *scan, *end; /* `end` may be NULL */
     uint64_t storage[];
 };
 
 /* The arguments of native.scan. */
-enum { TABLE, INDEX, WHERE, REVERSE, START, START_EXCLUDED, END, END_EXCLUDED, ARGUMENT_COUNT };
+enum {
+    TABLE,
+    INDEX,
+    WHERE,
+    REVERSE,
+    START,
+    START_EXCLUDED,
+    END,
+    END_EXCLUDED,
+    OFFSET,
+    LIMIT,
+    ARGUMENT_COUNT
+};
 
 static JSClassID cursor_class;
 
@@ -135,8 +148,55 @@ static bool open_cursor(struct cursor *cursor, JSValueConst *argv) {
     return true;
 }
 
+static size_t scan_bytes(uint32_t words) {
+    return sizeof(struct scan) + words * sizeof(uint64_t);
+}
+
 static size_t cursor_bytes(uint32_t words) {
-    return sizeof(struct cursor) + 2 * (sizeof(struct scan) + words * sizeof(uint64_t));
+    return sizeof(struct cursor) + 2 * scan_bytes(words);
+}
+
+static bool is_past_end(const struct cursor *cursor) {
+    if (cursor->end == NULL)
+        return false;
+    for (uint32_t i = 0; i < cursor->words; i++)
+        if (cursor->scan->position[i] != cursor->end->position[i])
+            return (cursor->scan->position[i] < cursor->end->position[i]) ==
+                   (cursor->direction == MRN_SCAN_DOWN);
+    return cursor->end_excluded;
+}
+
+/* Passes over up to `count` rows, and returns their number. */
+static uint64_t skip(const struct cursor *cursor, uint64_t count) {
+    const struct message *message = cursor->table->row;
+    struct mrn_skip *request = __builtin_alloca_with_align(
+        sizeof *request + scan_bytes(cursor->words) + message->bytes, 64);
+    uint64_t left = count;
+    uint32_t *flags = &cursor->scan->head.flags;
+    while (left > 0 && !(*flags & MRN_SCAN_SKIP)) {
+        *request = (struct mrn_skip){left, MRN_END_NONE};
+        if (cursor->end != NULL) {
+            request->end = cursor->end_excluded ? MRN_END_EXCLUDED : MRN_END_INCLUDED;
+            memcpy(request + 1, cursor->end, scan_bytes(cursor->words));
+        }
+        void *mark = scratch_begin(message);
+        *flags |= MRN_SCAN_SKIP;
+        const uint32_t passed = mrn_scan_next(cursor->scan, request);
+        scratch_end(mark);
+        if (is_past_end(cursor))
+            break;
+        left -= passed;
+    }
+    *flags &= ~(uint32_t)MRN_SCAN_SKIP;
+    return count - left;
+}
+
+/* The SDK has checked that the value is a number from 0 on. */
+static uint64_t row_count_of(JSValueConst number) {
+    if (JS_VALUE_GET_TAG(number) == JS_TAG_INT)
+        return (uint64_t)JS_VALUE_GET_INT(number);
+    const double value = JS_VALUE_GET_FLOAT64(number);
+    return value < 0x1p63 ? (uint64_t)value : UINT64_MAX;
 }
 
 /* Returns an object that owns the cursor. */
@@ -166,10 +226,14 @@ static JSValue native_scan(NATIVE_PARAMETERS) {
                               .direction = JS_ToBool(ctx, argv[REVERSE]) ? MRN_SCAN_DOWN : 0,
                               .end_excluded = JS_ToBool(ctx, argv[END_EXCLUDED]),
                               .scan = (struct scan *)cursor->storage};
-    if (open_cursor(cursor, argv))
-        return wrap_cursor(cursor);
-    js_free(ctx, cursor);
-    return JS_EXCEPTION;
+    if (!open_cursor(cursor, argv)) {
+        js_free(ctx, cursor);
+        return JS_EXCEPTION;
+    }
+    const uint64_t offset = row_count_of(argv[OFFSET]);
+    if (offset == 0 || skip(cursor, offset) == offset)
+        cursor->remaining = row_count_of(argv[LIMIT]);
+    return wrap_cursor(cursor);
 }
 
 static JSValue native_copy(NATIVE_PARAMETERS) {
@@ -184,25 +248,47 @@ static JSValue native_copy(NATIVE_PARAMETERS) {
     return wrap_cursor(copy);
 }
 
-static bool is_past_end(const struct cursor *cursor) {
-    for (uint32_t i = 0; i < cursor->words; i++)
-        if (cursor->scan->position[i] != cursor->end->position[i])
-            return (cursor->scan->position[i] < cursor->end->position[i]) ==
-                   (cursor->direction == MRN_SCAN_DOWN);
-    return cursor->end_excluded;
+/* Returns the next row, or undefined. */
+static JSValue next_row(struct cursor *cursor, char *row) {
+    if (cursor->remaining == 0)
+        return JS_UNDEFINED;
+    void *mark = scratch_begin(cursor->table->row);
+    bool found = mrn_scan_next(cursor->scan, row) != 0 && !is_past_end(cursor);
+    JSValue object = found ? decode_row(cursor->table, row) : JS_UNDEFINED;
+    cursor->remaining = found ? cursor->remaining - 1 : 0;
+    scratch_end(mark);
+    return object;
 }
 
 static JSValue native_next(NATIVE_PARAMETERS) {
-    const struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    return cursor != NULL ? next_row(cursor, STACK_STRUCT(cursor->table->row)) : JS_EXCEPTION;
+}
+
+static JSValue native_rest(NATIVE_PARAMETERS) {
+    struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
+    JSValue rows = cursor != NULL ? JS_NewArray(ctx) : JS_EXCEPTION;
+    if (JS_IsException(rows))
+        return rows;
+    char *room = STACK_STRUCT(cursor->table->row);
+    for (uint32_t count = 0;; count++) {
+        JSValue row = next_row(cursor, room);
+        if (JS_IsUndefined(row))
+            return rows;
+        if (JS_IsException(row) || JS_SetPropertyUint32(ctx, rows, count, row) < 0) {
+            JS_FreeValue(ctx, rows);
+            return JS_EXCEPTION;
+        }
+    }
+}
+
+static JSValue native_count(NATIVE_PARAMETERS) {
+    struct cursor *cursor = JS_GetOpaque2(ctx, argv[0], cursor_class);
     if (cursor == NULL)
         return JS_EXCEPTION;
-    char *row = STACK_STRUCT(cursor->table->row);
-    void *mark = scratch_begin(cursor->table->row);
-    bool found =
-        mrn_scan_next(cursor->scan, row) != 0 && (cursor->end == NULL || !is_past_end(cursor));
-    JSValue object = found ? decode_row(cursor->table, row) : JS_UNDEFINED;
-    scratch_end(mark);
-    return object;
+    const uint64_t count = skip(cursor, cursor->remaining);
+    cursor->remaining = 0;
+    return JS_NewInt64(ctx, (int64_t)count);
 }
 
 static void free_cursor(JSRuntime *runtime, JSValue object) {
@@ -215,4 +301,6 @@ void scans_define(JSValueConst native) {
     engine_define(native, "scan", native_scan, ARGUMENT_COUNT, 0);
     engine_define(native, "copy", native_copy, 1, 0);
     engine_define(native, "next", native_next, 1, 0);
+    engine_define(native, "rest", native_rest, 1, 0);
+    engine_define(native, "count", native_count, 1, 0);
 }

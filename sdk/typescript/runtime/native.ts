@@ -1,7 +1,7 @@
 // The engine's functions. Tables, indexes and methods are named by their positions in the layout.
 import type { Layout } from "./layout";
 
-const ENGINE_VERSION = 2;
+const ENGINE_VERSION = 3;
 
 /** The position of a scan. */
 export type Cursor = { readonly cursor: unique symbol };
@@ -45,9 +45,14 @@ interface Native {
     startExcluded: boolean,
     end: object | undefined,
     endExcluded: boolean,
+    offset: number,
+    limit: number,
   ): Cursor;
   copy(cursor: Cursor): Cursor;
   next(cursor: Cursor): object | undefined;
+  /** These two return the remaining rows or their number, and leave the cursor at its end. */
+  rest(cursor: Cursor): object[];
+  count(cursor: Cursor): number;
 
   sleep(delayMs: number): Promise<void>;
   sleepUntil(timeMs: number): Promise<void>;

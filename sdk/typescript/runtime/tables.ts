@@ -37,7 +37,9 @@ export interface ScanOptions<Position> {
   before?: Position | undefined;
   /** Start at the upper bound. */
   reverse?: boolean | undefined;
-  /** The greatest number of rows. */
+  /** The number of rows to pass over at the start, without reading them. */
+  offset?: number | undefined;
+  /** The greatest number of rows, after the offset. */
   limit?: number | undefined;
 }
 
@@ -47,9 +49,11 @@ export interface Scan<Row> extends IterableIterator<Row> {
   toArray(): Row[];
   /** Returns the first of the remaining rows, and does not advance the scan. */
   first(): Row | undefined;
+  /** Returns the number of remaining rows, and does not advance the scan. It reads them only after `map` or `filter`. */
+  count(): number;
   /** Returns a scan of the results of a function, which runs as each row is read. */
   map<Result>(convert: (row: Row, index: number) => Result): Scan<Result>;
-  /** Returns a scan of the rows that pass a test. The option `limit` counts the other rows too. */
+  /** Returns a scan of the rows that pass a test. The options `offset` and `limit` count the other rows too. */
   filter(test: (row: Row, index: number) => unknown): Scan<Row>;
 }
 
@@ -77,6 +81,12 @@ abstract class BaseScan<Row> implements Scan<Row> {
 
   toArray(): Row[] {
     return [...this];
+  }
+
+  count(): number {
+    let count = 0;
+    for (const rest = this.copy(); !rest.next().done;) count++;
+    return count;
   }
 
   map<Result>(convert: (row: Row, index: number) => Result): Scan<Result> {
@@ -116,47 +126,45 @@ class DerivedScan<Row, Result> extends BaseScan<Result> {
 }
 
 class RowScan extends BaseScan<object> {
-  constructor(
-    private readonly cursor: Cursor,
-    private remaining: number,
-  ) {
+  constructor(private readonly cursor: Cursor) {
     super();
   }
 
   copy(): RowScan {
-    return new RowScan(native.copy(this.cursor), this.remaining);
-  }
-
-  override first(): object | undefined {
-    return this.remaining >= 1 ? native.next(native.copy(this.cursor)) : undefined;
-  }
-
-  private advance(): object | undefined {
-    const row = this.remaining-- >= 1 ? native.next(this.cursor) : undefined;
-    if (row === undefined) this.remaining = 0;
-    return row;
+    return new RowScan(native.copy(this.cursor));
   }
 
   next(): IteratorResult<object, undefined> {
-    const value = this.advance();
+    const value = native.next(this.cursor);
     return value === undefined ? { done: true, value } : { done: false, value };
   }
 
+  override first(): object | undefined {
+    return native.next(native.copy(this.cursor));
+  }
+
   override toArray(): object[] {
-    const rows: object[] = [];
-    for (let row = this.advance(); row !== undefined; row = this.advance()) rows[rows.length] = row;
-    return rows;
+    return native.rest(this.cursor);
+  }
+
+  override count(): number {
+    return native.count(native.copy(this.cursor));
   }
 }
 
+function refuseCount(option: string, value: unknown): never {
+  throw new RangeError(`a scan's ${option} must be a number from 0 on, and is ${value}`);
+}
+
 function scan(table: number, index: number, where: object | undefined, options: ScanOptions<object> = {}): RowScan {
-  const { from, after, to, before, reverse, limit = Infinity } = options;
+  const { from, after, to, before, reverse, offset = 0, limit = Infinity } = options;
   if ((from && after) || (to && before)) throw new TypeError("a scan takes either from or after, and either to or before");
-  if (typeof limit !== "number" || !(limit >= 0)) throw new RangeError(`a scan's limit must be a number from 0 on, and is ${limit}`);
+  if (typeof offset !== "number" || !(offset >= 0)) refuseCount("offset", offset);
+  if (typeof limit !== "number" || !(limit >= 0)) refuseCount("limit", limit);
   const cursor = reverse
-    ? native.scan(table, index, where, true, to ?? before, !to, from ?? after, !from)
-    : native.scan(table, index, where, false, from ?? after, !from, to ?? before, !to);
-  return new RowScan(cursor, limit);
+    ? native.scan(table, index, where, true, to ?? before, !to, from ?? after, !from, offset, limit)
+    : native.scan(table, index, where, false, from ?? after, !from, to ?? before, !to, offset, limit);
+  return new RowScan(cursor);
 }
 
 function createIndex(table: number, index: number, uniqueFields: string[] | undefined): object {
@@ -168,7 +176,7 @@ function createIndex(table: number, index: number, uniqueFields: string[] | unde
       if (values[i] === undefined) return undefined;
       where[uniqueFields[i]!] = values[i];
     }
-    return native.next(native.scan(table, index, where, false, undefined, false, undefined, false));
+    return native.next(native.scan(table, index, where, false, undefined, false, undefined, false, 0, 1));
   };
   return open;
 }

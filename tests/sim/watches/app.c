@@ -115,7 +115,7 @@ static uint64_t digest_post(uint64_t digest, const struct board_post *post) {
     return sim_random_mix(digest ^ post->mrn_change) + post->value;
 }
 
-/* Any index, position, fixed prefix, direction and limit. */
+/* Any index, position, fixed prefix, direction, offset and limit, or a count. */
 static uint64_t scan_posts(uint64_t number) {
     struct board_post like = choose_post(&number), post;
     struct board_post_scan scan;
@@ -123,6 +123,9 @@ static uint64_t scan_posts(uint64_t number) {
     const uint32_t fixed = choose(&number, given + 1), flags = choose(&number, 4);
     uint64_t digest = 0;
     mrn_scan_begin(POST_TABLE, index, given, fixed, flags, &like, &scan);
+    if (choose(&number, 4) == 0)
+        return board_post_scan_count(scan);
+    (void)board_post_scan_skip(&scan, choose(&number, 2) * 2);
     for (uint32_t left = 1 + choose(&number, 6); left > 0 && board_post_next(&scan, &post); left--)
         digest = digest_post(digest, &post);
     return digest;

@@ -44,4 +44,9 @@ keys_job keys_check_unset_lookup;
 const struct schema_table *keys_table(uint32_t table);
 const struct schema_field *keys_field(const struct schema_table *table, const char *name);
 
+static inline uint64_t keys_skip(void *scan, uint64_t count) {
+    uint64_t row[ROW_WORDS];
+    return mrn_skip_rows(scan, count, row, NULL);
+}
+
 #endif

@@ -102,6 +102,35 @@ static void look(struct model *model, uint32_t i) {
     expect(model, runtime_btree_below(&model->btree, key, true), model->there[i] ? i : below);
 }
 
+/* Counts from one key towards another, which need not exist, and continues from the last one. */
+static void count_keys(struct model *model, uint64_t *seed) {
+    uint64_t from_key[BTREE_KEY_WORDS_MAX], to_key[BTREE_KEY_WORDS_MAX];
+    const uint64_t *last = NULL;
+    const uint32_t reach = draw(seed) % 2 ? 3 : KEYS, most = 1 + (uint32_t)(draw(seed) % reach);
+    const int64_t first = (int64_t)(draw(seed) % KEYS);
+    const int64_t end = (first + (int64_t)(draw(seed) % reach) + KEYS - 1) % KEYS;
+    const struct btree_bound from = {from_key, draw(seed) % 2}, to = {to_key, draw(seed) % 2};
+    const int64_t step = draw(seed) % 2 ? 1 : -1;
+    key_of(&model->btree, (uint32_t)first, from_key);
+    key_of(&model->btree, (uint32_t)end, to_key);
+    uint32_t count = 0;
+    int64_t at = from.inclusive ? first - step : first;
+    for (int64_t i = at + step; (end - i) * step >= !to.inclusive && count < most; i += step)
+        if (model->there[i]) {
+            count++;
+            at = i;
+        }
+    assert_int_equal(runtime_btree_skip(&model->btree, from, to, step < 0, most, &last), count);
+    if (count == 0)
+        return;
+    expect(model, last, at);
+    do
+        at += step;
+    while (at >= 0 && at < KEYS && !model->there[at]);
+    expect(model,
+           (step < 0 ? runtime_btree_below : runtime_btree_above)(&model->btree, last, false), at);
+}
+
 /* Removed where it was read: the next one is at hand, also when others come. */
 static void take(struct model *model, uint32_t i, uint32_t other) {
     uint64_t key[BTREE_KEY_WORDS_MAX];
@@ -142,6 +171,8 @@ static void test_random_changes(void **state) {
                 change(model, i, draw(&seed) % 8 < (turn % 2 == 0 ? 7 : 1));
                 if (step % 16 == 0)
                     look(model, (uint32_t)(draw(&seed) % KEYS));
+                if (step % 32 == 0)
+                    count_keys(model, &seed);
                 if (model->there[i])
                     take(model, i, (i + (uint32_t)(draw(&seed) % 20)) % KEYS);
             }

@@ -155,13 +155,44 @@ static struct row rows[ROWS_MAX];
 static const struct row *sorted[ROWS_MAX];
 static uint32_t row_count;
 
+/* `wanted` has the `count` rows of the scan. */
+static void check_skips(const uint64_t *begun, const struct row *const *wanted, uint32_t count) {
+    struct {
+        struct mrn_scan head;
+        uint64_t key[BTREE_KEY_WORDS_MAX];
+    } scan;
+    const uint32_t offset = below(count + 2), last = below(count + 1);
+    struct row row;
+    assert_int_equal(keys_skip(memcpy(&scan, begun, sizeof scan), UINT64_MAX), count);
+    assert_int_equal(keys_skip(memcpy(&scan, begun, sizeof scan), offset),
+                     offset < count ? offset : count);
+    assert_int_equal(mrn_scan_next(&scan, &row), offset < count);
+    const struct schema_table *table = keys_table(scan.head.table);
+    if (offset < count)
+        assert_memory_equal(&row, wanted[offset], table->message->bytes);
+    if (last == count || !module_scans_skip())
+        return;
+    struct mrn_skip *request = (struct mrn_skip *)&row;
+    const bool included = below(2) == 0;
+    *request = (struct mrn_skip){UINT64_MAX, included ? MRN_END_INCLUDED : MRN_END_EXCLUDED};
+    mrn_scan_begin(scan.head.table, scan.head.index, table->indexes[scan.head.index].part_count, 0,
+                   0, wanted[last], request + 1);
+    memcpy(&scan, begun, sizeof scan);
+    scan.head.flags |= MRN_SCAN_SKIP;
+    assert_int_equal(mrn_scan_next(&scan, request), last + included);
+}
+
 static void check_scan(uint32_t table, uint32_t number, uint32_t given, uint32_t fixed,
                        uint32_t flags, const struct row *from) {
     const struct schema_table *schema = keys_table(table);
     const struct schema_index *index = &schema->indexes[number];
     uint64_t scan[2 + BTREE_KEY_WORDS_MAX];
+    uint64_t begun[2 + BTREE_KEY_WORDS_MAX];
+    const struct row *returned[ROWS_MAX];
+    uint32_t count = 0;
     struct row row;
     mrn_scan_begin(table, number, given, fixed, flags, from, scan);
+    memcpy(begun, scan, sizeof begun);
     for (uint32_t i = 0; i < row_count; i++) {
         const struct row *wanted = sorted[flags & MRN_SCAN_DOWN ? row_count - 1 - i : i];
         int order = compare_parts(index, given, wanted, from);
@@ -172,8 +203,10 @@ static void check_scan(uint32_t table, uint32_t number, uint32_t given, uint32_t
         if (!mrn_scan_next(scan, &row) || memcmp(&row, wanted, schema->message->bytes) != 0)
             fail_msg("%s: given %u, fixed %u, flags %u: row %u differs", index->name, given, fixed,
                      flags, i);
+        returned[count++] = wanted;
     }
     assert_false(mrn_scan_next(scan, &row));
+    check_skips(begun, returned, count);
 }
 
 static uint32_t check_scans(void *user) {
@@ -241,6 +274,7 @@ static void scans_follow_the_fields_at_the_limits(void **state) {
     write_all(UINT32_MAX);
     check_all(UINT32_MAX);
     keys_restart();
+    orders_raise_level(keys_feed, wire_level_newest);
     check_all(UINT32_MAX);
     keys_close();
 }
@@ -286,6 +320,8 @@ static void a_narrower_version_scans_wider_indexes(void **state) {
     keys_deploy(KEYS_NARROW);
     write_all(12);
     keys_restart();
+    check_all(12);
+    orders_raise_level(keys_feed, wire_level_newest);
     check_all(12);
     keys_close();
 }

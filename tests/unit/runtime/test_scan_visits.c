@@ -75,20 +75,37 @@ static void write_page(int page) {
     mrn_row_save(KEYS_PAGE, row);
 }
 
-static void advance(struct scan *scan) {
-    uint64_t row[ROW_WORDS];
+/* Moves the model's scan. Returns the page, or -1 at the end. */
+static int pass_page(struct scan *scan) {
     int next = -1;
     for (int page = 0; page < PAGES; page++)
         if (scan->due[page] && matches(scan, page) && rank(scan, page) > scan->position &&
             (next < 0 || rank(scan, page) < rank(scan, next)))
             next = page;
+    if (next >= 0)
+        scan->position = rank(scan, next);
+    return next;
+}
+
+static void skip_pages(struct scan *scan, uint64_t most) {
+    uint64_t count = 0;
+    while (count < most && pass_page(scan) >= 0)
+        count++;
+    assert_int_equal(keys_skip(scan->cursor, most), count);
+}
+
+static void advance(struct scan *scan) {
+    uint64_t row[ROW_WORDS];
+    struct scan copy = *scan;
+    if (below(4) == 0)
+        skip_pages(&copy, UINT64_MAX);
+    if (below(4) == 0)
+        skip_pages(scan, (uint64_t)below(4));
+    const int next = pass_page(scan);
     assert_int_equal(mrn_scan_next(scan->cursor, row) ? *(char *)row - 'a' : -1, next);
-    if (next < 0) {
+    if (next < 0)
         scan->direction = 0;
-        return;
-    }
-    scan->position = rank(scan, next);
-    if (below(2) == 0)
+    else if (below(2) == 0)
         write_page(next);
 }
 

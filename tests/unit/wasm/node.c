@@ -96,6 +96,10 @@ void mrn_scan_begin(uint32_t table, uint32_t index, uint32_t given, uint32_t fix
     *(struct mrn_scan *)ret_scan = (struct mrn_scan){table, index, fixed, flags};
 }
 
+bool module_scans_skip(void) {
+    return true;
+}
+
 uint32_t mrn_scan_next(void *scan, void *ret_row) {
     struct mrn_scan *head = scan;
     bool first = !(head->flags & MRN_SCAN_BEHIND);

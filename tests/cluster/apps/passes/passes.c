@@ -44,8 +44,15 @@ enum mrn_code passes_list(const struct passes_list_request *request,
         return MRN_CODE_OK;
     }
     struct passes_pass_scan scan = begin(request->scan, &request->from);
+    struct passes_pass_scan last = scan;
+    const uint64_t count = passes_pass_scan_count(scan);
     while (response->numbers_count < 100 && passes_pass_next(&scan, &row))
         response->numbers[response->numbers_count++] = (int32_t)row.number;
+    if (count != response->numbers_count)
+        return mrn_fail(MRN_CODE_INTERNAL, "the count differs from the number of rows");
+    if (count > 0 && (passes_pass_scan_skip(&last, count - 1) != count - 1 ||
+                      !passes_pass_next(&last, &row) || row.number != response->numbers[count - 1]))
+        return mrn_fail(MRN_CODE_INTERNAL, "the skip does not lead to the last row");
     return MRN_CODE_OK;
 }
 

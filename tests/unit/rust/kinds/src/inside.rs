@@ -95,6 +95,13 @@ fn rows() {
 #[track_caller]
 fn assert_rows(scan: impl DoubleEndedIterator<Item = Entry> + Clone, expected: &[i32]) {
     assert!(scan.clone().map(|row| row.at).eq(expected.iter().copied()));
+    assert!(scan.clone().count() == expected.len());
+    for n in 0..=expected.len() + 1 {
+        assert!(scan.clone().skip(n).map(|row| row.at).eq(expected.iter().copied().skip(n)));
+        let mut rest = scan.clone();
+        assert!(rest.nth_back(n).map(|row| row.at) == expected.iter().copied().nth_back(n));
+        assert!(rest.count() == expected.len().saturating_sub(n + 1));
+    }
     assert!(scan.rev().map(|row| row.at).eq(expected.iter().rev().copied()));
 }
 
@@ -127,6 +134,7 @@ fn scans() {
         row.score += 10.0;
         row.save();
     }
+    assert!(scan.clone().count() == 5);
     assert!(scan.map(|row| row.score).eq([10.5, 10.5, 11.0, 11.0, 11.5]));
 
     let mut scan = Entry::by_key("b");
@@ -138,6 +146,7 @@ fn scans() {
 #[track_caller]
 fn assert_sales<const WORDS: usize>(scan: maroon::Scan<Sale, WORDS>, ids: std::ops::Range<u32>) {
     assert!(scan.clone().map(|row| row.id).eq(ids.clone()));
+    assert!(scan.clone().count() == ids.len());
     assert!(scan.rev().map(|row| row.id).eq(ids.rev()));
 }
 

@@ -18,6 +18,25 @@ export const tables = {
       .byScore(where as object, options as object)
       .toArray()
       .map(label),
+  countByScore: ({ where, options }: JsonObject) => entries.byScore(where as object, options as object).count(),
+  countRemaining() {
+    const scan = entries.byKey({ default: "a" }, { offset: 1, limit: 4 });
+    const counts = [scan.count(), scan.filter(({ position }) => position > 0).count()];
+    scan.next();
+    counts.push(scan.count(), scan.toArray().length, scan.count());
+    const begun = entries.byKey({ default: "b" }, { before: { position: 3 } });
+    entries.insert({ default: "b", position: -5, code: "new" });
+    entries.delete("b", 0);
+    return [...counts, begun.count(), begun.toArray().length, entries.byKey({ default: "b" }).count()];
+  },
+  fillMany(first: number) {
+    for (let position = first; position < first + 400; position++) entries.insert({ default: "many", position, code: `${position}` });
+  },
+  countMany(offset: number) {
+    let total = 0;
+    for (let i = 0; i < 100; i++) total += entries.byKey({ default: "many" }).count();
+    return [total, entries.byKey({ default: "many" }, { offset }).first()!.position];
+  },
   byKey: ({ where, options }: JsonObject) => Array.from(entries.byKey(where as object, options as object), label),
   byDue: () => [
     entries.byDue({ due: undefined }).toArray().length,

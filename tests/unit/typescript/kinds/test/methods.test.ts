@@ -109,10 +109,30 @@ test("scans agree with a filter for all bounds", async (t) => {
       .filter((row) => (!from || compare(row, from) >= 0) && (!after || compare(row, after) > 0))
       .filter((row) => (!to || compare(row, to) <= 0) && (!before || compare(row, before) < 0))
       .map((row) => `b${row.position}`);
-    const scan = (reverse: boolean) => run("byScore", { where: { default: "b" }, options: { ...options, reverse } });
-    assert.deepEqual(await scan(false), expected, JSON.stringify(options));
-    assert.deepEqual(await scan(true), expected.reverse(), JSON.stringify(options));
+    for (const reverse of [false, true]) {
+      const ordered = reverse ? [...expected].reverse() : expected;
+      for (const page of [{}, { offset: 1 }, { offset: 2, limit: 2 }] as { offset?: number; limit?: number }[]) {
+        const argument = { where: { default: "b" }, options: { ...options, ...page, reverse } };
+        const wanted = ordered.slice(page.offset).slice(0, page.limit);
+        assert.deepEqual(await run("byScore", argument), wanted, JSON.stringify(argument));
+        assert.equal(await run("countByScore", argument), wanted.length, JSON.stringify(argument));
+      }
+    }
   }
+});
+
+test("a count agrees with the remaining rows", async (t) => {
+  const { run } = await open(t);
+  await run("fillEntries");
+  await assert.rejects(run("byKey", { options: { offset: -1 } }), internal("offset must be a number from 0 on, and is -1"));
+  assert.deepEqual(await run("byKey", { options: { offset: 1e30 } }), []);
+  assert.deepEqual(await run("countRemaining"), [4, 2, 3, 3, 0, 4, 4, 6]);
+});
+
+test("one call counts and skips more rows than it could read", async (t) => {
+  const { run } = await open(t);
+  for (let first = 0; first < 100_000; first += 400) await run("fillMany", first);
+  assert.deepEqual(await run("countMany", 99_998), [100 * 100_000, 99_998]);
 });
 
 test("other kinds of scans", async (t) => {
