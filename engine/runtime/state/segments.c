@@ -3,6 +3,10 @@
 #include <assert.h>
 #include <string.h>
 
+/* Lookups in a larger array would miss the TLB. Segments are not aligned, so even large ones must share
+ * huge pages with their neighbors. */
+#define HUGE_FROM_BYTES (UINT64_C(256) << 10)
+
 void runtime_segments_shape(struct segments *segments, uint64_t offset, uint32_t first_count,
                             uint32_t element_bytes) {
     assert(element_bytes > 0);
@@ -28,8 +32,12 @@ uint64_t runtime_segments_room(const struct segments *segments) {
     return first_of(segments, segments->more_count);
 }
 
+static uint64_t segment_bytes(const struct segments *segments, uint32_t nth) {
+    return (uint64_t)segments->element_bytes << (segments->unit_shift + nth);
+}
+
 uint32_t runtime_segments_order(const struct segments *segments, uint32_t nth) {
-    return runtime_pages_order((uint64_t)segments->element_bytes << (segments->unit_shift + nth));
+    return runtime_pages_order(segment_bytes(segments, nth));
 }
 
 /* Wraps around below 0, and back when an element's place is added. */
@@ -43,14 +51,6 @@ uint64_t runtime_segments_run(const struct segments *segments, uint32_t element)
     return first_of(segments, runtime_segments_nth(segments, element) + 1) - element;
 }
 
-/* Arrays fill from their start, so huge pages waste at most one page per array. Segments that are
- * smaller than such a page get none. */
-static void use_huge_pages(const struct segments *segments, const struct state *state, uint32_t nth,
-                           uint32_t page) {
-    runtime_span_large(state->base + ((uint64_t)page << STATE_PAGE_SHIFT),
-                       (uint64_t)segments->element_bytes << (segments->unit_shift + nth));
-}
-
 bool runtime_segments_load(struct segments *segments, const struct state *state,
                            uint64_t list_offset, uint64_t pages_offset) {
     const struct segment_list *list = runtime_state_at(state, list_offset);
@@ -62,7 +62,8 @@ bool runtime_segments_load(struct segments *segments, const struct state *state,
         if (order >= PAGES_ORDERS || list->pages[n] + (UINT64_C(1) << order) > state->page_count)
             return false;
         segments->zeroth[n] = zeroth(segments, n, list->pages[n]);
-        use_huge_pages(segments, state, n, list->pages[n]);
+        runtime_span_large(state->base + ((uint64_t)list->pages[n] << STATE_PAGE_SHIFT),
+                           segment_bytes(segments, n));
     }
     segments->more_count = n;
     for (; n < SEGMENTS_MAX; n++)
@@ -83,7 +84,9 @@ bool runtime_segments_add(struct segments *segments, struct state *state) {
     struct segment_list *list = runtime_state_change(state, segments->list_offset, sizeof *list);
     list->pages[nth] = page;
     segments->zeroth[nth] = zeroth(segments, nth, page);
-    use_huge_pages(segments, state, nth, page);
+    if (segment_bytes(segments, nth) >= HUGE_FROM_BYTES)
+        runtime_state_use_huge_pages(state, (uint64_t)page << STATE_PAGE_SHIFT,
+                                     segment_bytes(segments, nth));
     segments->more_count++;
     return true;
 }

@@ -263,6 +263,16 @@ int runtime_state_extend(struct state *state, uint64_t page_count) {
     return 0;
 }
 
+void runtime_state_use_huge_pages(struct state *state, uint64_t offset, uint64_t length_bytes) {
+    const uint64_t before_bytes = (uintptr_t)(state->base + offset) % SPAN_LARGE_BYTES;
+    const uint64_t start = before_bytes <= offset ? offset - before_bytes : offset;
+    uint64_t end = offset + length_bytes;
+    const uint64_t after_bytes = -(uintptr_t)(state->base + end) % SPAN_LARGE_BYTES;
+    if (runtime_span_extend(&state->base_span, end + after_bytes) == 0)
+        end += after_bytes;
+    runtime_span_large(state->base + start, end - start);
+}
+
 void runtime_state_touch_page(struct state *state, uint64_t page) {
     assert(page < state->page_count);
     uint8_t flags = state->flags[page];

@@ -102,6 +102,10 @@ int runtime_state_prepare(struct state *state, uint64_t page_count);
  * system refuses the memory. */
 int runtime_state_extend(struct state *state, uint64_t page_count);
 
+/* Requests huge pages for a range and for its neighbors in the same huge pages, also beyond the end of the
+ * region. Nothing moves. */
+void runtime_state_use_huge_pages(struct state *state, uint64_t offset, uint64_t length_bytes);
+
 void runtime_state_touch_page(struct state *state, uint64_t page);
 
 /* Up to `count` pages from `page` on are made resident by one call instead of a fault each; nothing

@@ -1,5 +1,7 @@
 /* Sweeps release the pages that hold only zeros, and change neither content nor hashes. */
+#include <stdio.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 #include "runtime/internal.h"
 #include "runtime/reclaim.h"
@@ -97,6 +99,41 @@ static void a_partly_released_block_does_not_become_a_huge_page_again(void **ope
     assert_int_equal(state->sweep.split_count, 0);
 }
 
+/* Whether one mapping that asks for huge pages has the whole block of this address. */
+static bool may_be_huge(uintptr_t address) {
+    const uintptr_t block = address / SPAN_LARGE_BYTES * SPAN_LARGE_BYTES;
+    FILE *maps = fopen("/proc/self/smaps", "re");
+    bool inside = false, advised = false;
+    unsigned long first, end;
+    assert_non_null(maps);
+    for (char line[512]; fgets(line, sizeof line, maps) != NULL;)
+        if (sscanf(line, "%lx-%lx", &first, &end) == 2)
+            inside = first <= block && block + SPAN_LARGE_BYTES <= end;
+        else if (inside && strstr(line, "VmFlags:") != NULL)
+            advised = strstr(line, " hg") != NULL;
+    assert_int_equal(fclose(maps), 0);
+    return advised;
+}
+
+static void a_table_smaller_than_a_huge_page_gets_one(void **unused) {
+    struct state state;
+    struct segments segments;
+    (void)unused;
+    if (access("/sys/kernel/mm/transparent_hugepage", F_OK) != 0)
+        skip();
+    assert_int_equal(runtime_state_open(&state, (uint64_t)PAGES * STATE_PAGE_BYTES, 4096), 0);
+    *(struct pages_head *)page_change(&state, 1) =
+        (struct pages_head){.page_count = PAGES, .page_limit = 2 * PAGES};
+    runtime_segments_shape(&segments, 0, 0, STATE_PAGE_BYTES);
+    assert_true(
+        runtime_segments_load(&segments, &state, UINT64_C(2) * STATE_PAGE_BYTES, STATE_PAGE_BYTES));
+    for (uint32_t i = 0; i < 8; i++) { /* segments of 4 to 512 KiB */
+        assert_true(runtime_segments_add(&segments, &state));
+        assert_int_equal(may_be_huge((uintptr_t)state.base + state.length_bytes - 1), i >= 6);
+    }
+    runtime_state_close(&state);
+}
+
 static int discard(void *user, const void *bytes, size_t length_bytes) {
     (void)user, (void)bytes, (void)length_bytes;
     return 0;
@@ -130,6 +167,7 @@ int main(void) {
                                         close_state),
         cmocka_unit_test_setup_teardown(a_partly_released_block_does_not_become_a_huge_page_again,
                                         open_full, close_state),
+        cmocka_unit_test(a_table_smaller_than_a_huge_page_gets_one),
         cmocka_unit_test(a_snapshot_in_progress_keeps_released_pages)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
