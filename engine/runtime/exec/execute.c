@@ -335,6 +335,8 @@ static uint32_t execute_any(struct execution *execution, struct interval *interv
     struct request request;
     if (count > BODIES_AHEAD)
         cache_fetch(bodies[BODIES_AHEAD].bytes, bodies[BODIES_AHEAD].length_bytes);
+    if (count > 1)
+        runtime_lookahead_prefetch_key(runtime, &bodies[1]);
     request_make(runtime, bodies, count, flags_known(runtime), &request);
     if (request.malformed == NULL && request.header.low_water > interval->range->low_water)
         runtime_results_low_water(runtime, interval->range_offset, request.header.low_water);

@@ -287,3 +287,16 @@ uint32_t runtime_lookahead_prefetch(struct runtime *runtime, const struct runtim
     runtime->lookahead.found_count += runtime_table_prefetch(group.lookups, group.count);
     return done;
 }
+
+/* A caller's key is stored under a hash that would cost more than the cache miss. */
+void runtime_lookahead_prefetch_key(const struct runtime *runtime,
+                                    const struct runtime_body *body) {
+    struct wire_body_header header;
+    if (body->length_bytes < sizeof header + sizeof(struct wire_body_extension))
+        return;
+    memcpy(&header, body->bytes, sizeof header);
+    if ((header.flags & (WIRE_BODY_EXTENDED | WIRE_BODY_CALLER)) == WIRE_BODY_EXTENDED)
+        runtime_key_store_prefetch(runtime,
+                                   (const uint8_t *)body->bytes + sizeof header +
+                                       offsetof(struct wire_body_extension, idempotency_key));
+}

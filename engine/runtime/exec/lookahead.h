@@ -70,4 +70,7 @@ void runtime_lookahead_learn(struct runtime *runtime, uint32_t table, const void
 uint32_t runtime_lookahead_prefetch(struct runtime *runtime, const struct runtime_body *bodies,
                                     uint32_t count);
 
+/* Prefetches the slot of the body's idempotency key, if it has one. */
+void runtime_lookahead_prefetch_key(const struct runtime *runtime, const struct runtime_body *body);
+
 #endif

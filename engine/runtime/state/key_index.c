@@ -47,6 +47,12 @@ uint64_t *runtime_key_index_next(const struct key_index *index, uint64_t hash,
     return NULL;
 }
 
+void runtime_key_index_prefetch(const struct key_index *index, uint64_t hash) {
+    const struct key_index_shard *shard = &index->shards[hash >> SHARD_SHIFT];
+    if (shard->count > 0)
+        __builtin_prefetch(&shard->slots[home_of(shard, hash << KEY_INDEX_VALUE_BITS)]);
+}
+
 bool runtime_key_index_insert(struct key_index *index, uint64_t hash, uint64_t value) {
     struct key_index_shard *shard = &index->shards[hash >> SHARD_SHIFT];
     assert(value != 0 && value <= KEY_INDEX_VALUE_MASK);

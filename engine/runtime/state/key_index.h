@@ -28,6 +28,8 @@ struct key_index {
  * none. A slot is valid until the next insertion or removal. */
 uint64_t *runtime_key_index_next(const struct key_index *index, uint64_t hash,
                                  const uint64_t *previous);
+/* Brings the first candidate's slot into the cache. */
+void runtime_key_index_prefetch(const struct key_index *index, uint64_t hash);
 /* `value` must not be 0. False: no memory. */
 bool runtime_key_index_insert(struct key_index *index, uint64_t hash, uint64_t value);
 void runtime_key_index_remove(struct key_index *index, uint64_t hash, const uint64_t *slot);

@@ -7,6 +7,7 @@
 
 #define SHARE_FACTOR 8
 #define RESULT_MAX_BYTES ((UINT32_C(1) << 24) - 1)
+#define PREFETCH_FROM_COUNT 32768 /* the index of fewer keys stays in the cache */
 /* Per epoch; the rest makes another epoch due. */
 #define EXPIRED_MAX 16384
 #define EXPIRED_MAX_BYTES (UINT64_C(8) << 20)
@@ -139,6 +140,11 @@ static void unindex_record(struct runtime *runtime, const struct stored_key *key
     if (key->call.id != 0)
         remove_position(&indexes->by_call, hash_of(runtime, &key->call.id, sizeof key->call.id),
                         position);
+}
+
+void runtime_key_store_prefetch(const struct runtime *runtime, const uint8_t key[16]) {
+    if (head_of(runtime)->count >= PREFETCH_FROM_COUNT)
+        runtime_key_index_prefetch(&runtime->key_indexes->by_key, hash_of(runtime, key, 16));
 }
 
 bool runtime_key_store_find(const struct runtime *runtime, const uint8_t key[16],

@@ -67,6 +67,8 @@ bool runtime_key_store_fits_call(const struct runtime *runtime, uint32_t length_
 void runtime_key_store_add(struct runtime *runtime, const struct stored_key *key,
                            const void *result, uint32_t span_s);
 
+/* Prepares the cache for finding or adding the key. */
+void runtime_key_store_prefetch(const struct runtime *runtime, const uint8_t key[16]);
 bool runtime_key_store_find(const struct runtime *runtime, const uint8_t key[16],
                             struct stored_key *ret_key);
 bool runtime_key_store_find_call(const struct runtime *runtime, uint64_t id,
