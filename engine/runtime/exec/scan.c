@@ -283,6 +283,7 @@ static struct btree_bound skip_end(const struct scan *scan, const struct schema_
                                    uint64_t *ret_key) {
     const uint32_t words = range->table->schema->indexes[range->index].words;
     const struct btree_bound prefix_end = {ret_key, true};
+    assert(words > 0);
     for (uint32_t i = 0; i < words; i++) {
         const uint32_t kept = range->fixed_bytes > 8 * i ? range->fixed_bytes - 8 * i : 0;
         const uint64_t rest = kept < 8 ? UINT64_MAX >> 8 * kept : 0;
