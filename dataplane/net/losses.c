@@ -1,6 +1,10 @@
-/* What the ports lost themselves: frames that came while their receive ring was full. */
+/* What the ports lost themselves: frames that came while their receive ring was full. On af_packet, a
+ * filter keeps other traffic out of that ring. */
+#include <linux/filter.h>
+#include <linux/if_ether.h>
 #include <linux/if_packet.h>
 #include <net/if.h>
+#include <netinet/in.h>
 #include <sys/socket.h>
 
 #include "dataplane/net/internal.h"
@@ -23,6 +27,24 @@ static int packet_socket(const char *interface, int from) {
     return -1;
 }
 
+/* The kernel's own traffic, such as HTTP and snapshots, would be copied into the ring and could fill
+ * it. If this fails, those frames are dropped later. */
+static void ignore_other_traffic(int fd) {
+    struct sock_filter code[] = {
+        BPF_STMT(BPF_LD | BPF_H | BPF_ABS, 2 * ETH_ALEN), /* EtherType */
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_ARP, 3, 0),
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, ETH_P_IP, 0, 3),
+        BPF_STMT(BPF_LD | BPF_B | BPF_ABS, ETH_HLEN + 9), /* IP protocol */
+        BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, IPPROTO_UDP, 0, 1),
+        BPF_STMT(BPF_RET | BPF_K, UINT32_MAX),
+        BPF_STMT(BPF_RET | BPF_K, 0),
+    };
+    const struct sock_fprog program = {sizeof code / sizeof code[0], code};
+    const int on = 1;
+    (void)setsockopt(fd, SOL_SOCKET, SO_ATTACH_FILTER, &program, sizeof program);
+    (void)setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &on, sizeof on);
+}
+
 void net_losses_open(struct net *net, uint32_t number) {
     struct net_port *p = &net->ports[number];
     int after = 0; /* the driver opens one for each queue, in their order */
@@ -31,6 +53,8 @@ void net_losses_open(struct net *net, uint32_t number) {
                                ? packet_socket(net->config.ports[number].device, after)
                                : -1;
         after = p->packet_fds[q] + 1;
+        if (p->packet_fds[q] >= 0)
+            ignore_other_traffic(p->packet_fds[q]);
     }
 }
 

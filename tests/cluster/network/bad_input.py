@@ -33,9 +33,20 @@ def overflow(cluster):
     wait_until(lambda: drops(cluster, 0)["port_full"] > before, 60, f"frames that did not fit are counted ({sent} sent)")
 
 
+def ignores_tcp(cluster):
+    """The admin port shares the interface, and each request takes several frames in both directions."""
+    requests, before = 100, drops(cluster, 0)
+    for _ in range(requests):
+        http.request(cluster.admin(0), "/healthz")
+    blast(cluster, 1)
+    after = wait_until(lambda: (now := drops(cluster, 0))["magic"] > before["magic"] and now, 60, "the counters are published")
+    assert after["not_ours"] + after["outgoing"] - before["not_ours"] - before["outgoing"] < requests, (before, after)
+
+
 def bad_input(cluster):
     cluster.start(nodes=3, gateways=1)
     cluster.network.add_host("x", 70)
+    ignores_tcp(cluster)
     before = drops(cluster, 0)
     load = cluster.start_load(seconds=SECONDS, connections=8, timeout=SECONDS + 120)
     sent = blast(cluster, SECONDS)
