@@ -285,6 +285,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     machine->memory_bytes = module->pages * WASM_PAGE_BYTES;
     uint32_t line_count = machine->memory_bytes / CODE_LINE_BYTES;
     machine->run_bytes = CODE_MARKS_AT + line_count + machine->memory_bytes + READ_BYTES;
+    machine->lines = calloc(2 * line_count + 1, sizeof *machine->lines);
     machine->globals = calloc(module->global_count + 1, sizeof *machine->globals);
     machine->words = calloc(SAVED_WORDS(module->limits.room), sizeof *machine->words);
     machine->saved = calloc(1, module->limits.saved_bytes + SAVED_SPARE_BYTES);
@@ -292,8 +293,9 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     void *memory = mmap(NULL, machine->run_bytes, PROT_READ | PROT_WRITE,
                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     machine->run = memory != MAP_FAILED ? memory : NULL;
-    if (machine->run == NULL || machine->globals == NULL || machine->words == NULL ||
-        machine->saved == NULL || machine->spans == NULL || !make_image(machine, module))
+    if (machine->run == NULL || machine->lines == NULL || machine->globals == NULL ||
+        machine->words == NULL || machine->saved == NULL || machine->spans == NULL ||
+        !make_image(machine, module))
         return false;
     machine->abi = module->abi;
     machine->limits = module->limits;
@@ -307,7 +309,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
     for (uint32_t i = 0; i < module->data_count; i++) /* the gaps stay untouched pages */
         memcpy(machine->memory + module->data[i].at, module->data[i].bytes,
                module->data[i].length_bytes);
-    *machine->run = (struct code_run){.lines = calloc(2 * line_count + 1, sizeof(unsigned)),
+    *machine->run = (struct code_run){.lines = machine->lines,
                                       .stop = machine_stop,
                                       .copy = copy,
                                       .fill = fill,
@@ -317,7 +319,7 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
                                       .machine = machine};
     *machine->spans = machine_span_memory(machine->run);
     stack_route_callbacks(machine->run);
-    return machine->run->lines != NULL;
+    return true;
 }
 
 static bool make_methods(struct wasm_machine *machine, const struct schema *schema) {
@@ -505,14 +507,13 @@ void wasm_close(struct wasm_machine *machine) {
     stack_close(&machine->optimized.stack);
     if (machine->code.object != NULL)
         dlclose(machine->code.object);
-    if (machine->run != NULL) {
-        free(machine->run->lines);
+    if (machine->run != NULL)
         munmap(machine->run, machine->run_bytes);
-    }
     if (machine->schema != NULL)
         schema_close(machine->schema);
     stack_close(&machine->stack);
     trap_names_close(machine->names);
+    free(machine->lines);
     free(machine->image);
     free(machine->globals);
     free(machine->tables);

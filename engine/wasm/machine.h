@@ -38,6 +38,7 @@ struct wasm_machine {
     size_t run_bytes;
     uint8_t *marks, *memory;
     uint32_t memory_bytes;
+    uint32_t *lines;                         /* owns run->lines */
     uint8_t *image;                          /* the initial contents of memory; the rest is zero */
     uint32_t image_bytes, image_zeros_bytes; /* its leading zeros are the stack */
     uint64_t *globals;
