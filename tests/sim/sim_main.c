@@ -205,8 +205,8 @@ static uint64_t mixed_seed(uint64_t seed, uint64_t turn) {
                                      0, SIM_SEED_AMNESIA, 0, SIM_SEED_RETURN, 0, SIM_SEED_DEAD};
     if (turn % 96 == 34) /* rare kinds */
         return SIM_SEED_CONTEST + seed;
-    if (turn % 24 == 5)
-        return SIM_SEED_HEALTH + seed;
+    if (turn % 24 == 5) /* consecutive seeds, because the remainder selects a plan */
+        return SIM_SEED_HEALTH + seed / 24;
     if (turn % 96 == 82)
         return SIM_SEED_TIME + seed;
     if (turn % 48 == 10)
