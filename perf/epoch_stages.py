@@ -11,6 +11,7 @@ from peers_report import TEXT_COLOR, svg_document, svg_text
 from site_setup import Failed, Result, checked
 
 RATES = (3000, 10000, 30000, 100000, 300000)  # about evenly spaced on a logarithmic axis
+SAMPLES_MIN = 1000  # for p99.9
 LOAD = "open loop"
 TOTAL = "Total"
 STAGES = ("Receive", "Propose", "Acknowledge", "Commit", "Execute", "Respond")  # each ends at the next mark of marks.h
@@ -29,6 +30,8 @@ def measure(seconds: float, secure: bool, quick: bool) -> Iterator[tuple[str, Re
             result = checked(running.client(host, flight=4096, rate=rate, warm_up=rate // 2, seconds=seconds))
             if len(result["hops"]) != len(STAGES):
                 raise Failed(f"at {rate} per second, the client saw {len(result['hops'])} stages instead of {len(STAGES)}")
+            if not quick and (samples := result["hops"][0]["count"]) < SAMPLES_MIN:
+                raise Failed(f"at {rate} per second, only {samples} transactions passed all marks")
             yield LOAD, result
 
 

@@ -161,7 +161,8 @@ static void act(struct stage *s, const struct replica_action *a) {
         storage_append(s->gossip.storage, a, s->gossip.worker->now_ns);
         break;
     case REPLICA_ACTION_DELIVER:
-        if (replica_leads(s->gossip.replica))
+        if (a->peer == REPLICA_NODE_NONE ? replica_leads(s->gossip.replica)
+                                         : a->peer == s->setup.identity->node_index)
             stage_watch_committed(a->seq);
         deliver(s, a->seq, a->peer);
         break;

@@ -24,7 +24,7 @@ enum stage_mark {
     STAGE_MARK_RECEIVED,   /* the first node has the body */
     STAGE_MARK_PROPOSED,   /* the leader sends the epoch */
     STAGE_MARK_STABLE,     /* the first follower acknowledges it */
-    STAGE_MARK_COMMITTED,  /* the leader has k acknowledgements */
+    STAGE_MARK_COMMITTED,  /* the node that sends the results has committed it */
     STAGE_MARK_EXECUTED,   /* its result is there */
     STAGE_MARK_RESULT,     /* and at the gateway */
     STAGE_MARK_COUNT
@@ -91,9 +91,12 @@ static inline void stage_watch_stable(uint64_t seq) {
         stage_watch_mark(STAGE_MARK_STABLE);
 }
 
+/* On the node that sends the results. A follower that does so commits before it acknowledges. */
 static inline void stage_watch_committed(uint64_t seq) {
-    if (stage_watch->seq == seq)
-        stage_watch_mark(STAGE_MARK_COMMITTED);
+    if (stage_watch->seq != seq)
+        return;
+    stage_watch_mark(STAGE_MARK_STABLE);
+    stage_watch_mark(STAGE_MARK_COMMITTED);
 }
 
 static inline void stage_watch_executed(uint64_t id) {
