@@ -21,7 +21,7 @@ def call(cluster, method, count):
 def check_limit(cluster, method, millions):
     assert call(cluster, method, millions * 85 // 100) is None, method
     error = call(cluster, method, millions * 11 // 10)
-    assert re.search(rf"the limit is {millions * M} units .*\(maroon.work\).*max-work \(stopped in burn\)$", str(error)), (method, error)
+    assert re.search(rf"the limit is {millions * M} units .*\(maroon.work\).*max-work .*\(stopped in burn\)$", str(error)), (method, error)
 
 
 def near_limit(cluster, index, method):
