@@ -8,6 +8,7 @@
 #                              Root, and a Debian archive that can be reached. Leaves no file, mount or process behind.
 #                              It also follows the tutorials for TypeScript and Rust, each after installing only its package.
 # TYPESCRIPT=no leaves out maroon-typescript and the engine's machine code, so nodes compile the engine themselves.
+# TYPESCRIPT=auto does so only if the engine does not build.
 # TRAIN=no skips profile-guided optimization. The programs are then slower, but a repeated build comes from ccache, if it is installed.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -57,10 +58,15 @@ build() {
     no) ;;
     yes | auto)
         # A failure shows now, and not after the long build. debian/rules finds the compiled QuickJS in the cache.
-        sh sdk/typescript/build.sh "$work/engine" || fail "the TypeScript engine does not build; TYPESCRIPT=no leaves it out"
-        profile=--build-profiles=pkg.maroon.typescript
+        if sh sdk/typescript/build.sh "$work/engine"; then
+            profile=--build-profiles=pkg.maroon.typescript
+        elif [ "${TYPESCRIPT:-yes}" = auto ]; then
+            echo "package: the TypeScript engine does not build, and is left out"
+        else
+            fail "the TypeScript engine does not build; TYPESCRIPT=no leaves it out"
+        fi
         ;;
-    *) fail "TYPESCRIPT is $TYPESCRIPT; use yes or no" ;;
+    *) fail "TYPESCRIPT is $TYPESCRIPT; use yes, no or auto" ;;
     esac
     if [ "${TRAIN:-yes}" = no ]; then
         export DEB_BUILD_OPTIONS="${DEB_BUILD_OPTIONS:-} notrain" CCACHE_BASEDIR=$work CCACHE_NOHASHDIR=1
