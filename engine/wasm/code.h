@@ -37,7 +37,7 @@ struct code_run {
     void (*stop)(struct code_run *run, unsigned why); /* does not return */
     void (*copy)(struct code_run *run, unsigned to, unsigned from, unsigned length_bytes);
     void (*fill)(struct code_run *run, unsigned to, unsigned value, unsigned length_bytes);
-    void (*const *imports)(void); /* by their places in imports.def */
+    void (*const *imports)(void); /* in the module's order */
     void *machine;
     unsigned move;     /* enum code_move */
     unsigned function; /* index of the function that called the machine last: where a trap is */

@@ -25,7 +25,9 @@ uint32_t import_find(const uint8_t *name, uint32_t name_bytes, uint32_t abi) {
     while (i < IMPORT_COUNT && (strlen(IMPORTS[i].name) != name_bytes ||
                                 memcmp(IMPORTS[i].name, name, name_bytes) != 0))
         i++;
-    return abi == 1 && i >= IMPORT_mrn_call_release ? IMPORT_COUNT : i;
+    if (abi == 1 && i >= IMPORT_mrn_call_release)
+        return IMPORT_COUNT;
+    return (abi == 3) == (i >= IMPORT_mrn_abi) ? i : IMPORT_COUNT;
 }
 
 static bool is_type(char letter, uint8_t type) {
@@ -43,6 +45,12 @@ bool import_is(uint32_t import, const struct module_type *type) {
 /* ---- as the machine code calls them: with `run`, and the room that is left ---- */
 
 #define RUN struct code_run *run, int32_t room
+
+static uint64_t call_abi(RUN) {
+    (void)room;
+    machine_pay(run, WASM_FACT_FUEL);
+    return 3;
+}
 
 static uint64_t call_id(RUN) {
     (void)room;
@@ -359,6 +367,7 @@ static void task_on_failure(RUN, uint32_t method, uint32_t request) {
 typedef void (*function)(void);
 
 void (*const import_functions[IMPORT_COUNT])(void) = {
+    [IMPORT_mrn_abi] = (function)call_abi,
     [IMPORT_mrn_call_id] = (function)call_id,
     [IMPORT_mrn_call_time_us] = (function)call_time_us,
     [IMPORT_mrn_call_random] = (function)call_random,

@@ -14,7 +14,10 @@ enum import {
     IMPORT_COUNT
 };
 
-/* Returns the import's index in imports.def, or IMPORT_COUNT if this ABI does not have it. */
+#define IMPORT_MODULE_V3 "maroon_v3"
+
+/* Returns the import's index in imports.def, or IMPORT_COUNT if this ABI does not have it. `abi` is 3
+ * only for the imports of IMPORT_MODULE_V3. */
 uint32_t import_find(const uint8_t *name, uint32_t name_bytes, uint32_t abi);
 bool import_is(uint32_t import, const struct module_type *type);
 
@@ -23,7 +26,7 @@ bool module_task_wait(uint64_t limit_us, uint32_t flags, uint32_t *ret_place);
 const struct schema_message *module_task_response(uint32_t place);
 bool module_scans_skip(void);
 
-/* For code_run.imports. */
+/* By their indexes in imports.def. */
 extern void (*const import_functions[IMPORT_COUNT])(void);
 
 #endif

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "proto/levels.h"
+#include "wasm/imports.h"
 #include "wasm/limits.h"
 #include "wasm/reader.h"
 #include "wasm/wasm.h"
@@ -15,7 +16,8 @@ static bool is_named(const uint8_t *name, uint32_t name_bytes, const char *wante
     return name != NULL && name_bytes == strlen(wanted) && memcmp(name, wanted, name_bytes) == 0;
 }
 
-/* Stops at the first entry that makes the module invalid at every level. */
+/* `wanted` is a function of "maroon", or NULL for any import of ABI 3. Stops at the first entry that
+ * makes the module invalid at every level. */
 static bool imports_function(struct reader imports_section, const char *wanted) {
     struct reader *imports = &imports_section;
     uint32_t count = reader_u32(imports);
@@ -25,7 +27,9 @@ static bool imports_function(struct reader imports_section, const char *wanted) 
         const uint8_t *name = reader_name(imports, &name_bytes);
         if (reader_byte(imports) != IMPORT_KIND_FUNCTION)
             return false;
-        if (is_named(module, module_bytes, "maroon") && is_named(name, name_bytes, wanted))
+        if (wanted == NULL
+                ? is_named(module, module_bytes, IMPORT_MODULE_V3)
+                : is_named(module, module_bytes, "maroon") && is_named(name, name_bytes, wanted))
             return true;
         (void)reader_u32(imports); /* its type */
     }
@@ -82,8 +86,13 @@ bool wasm_calls_children(const void *file, size_t file_bytes) {
     return file_imports(file, file_bytes, "mrn_task_call");
 }
 
+bool wasm_uses_abi_3(const void *file, size_t file_bytes) {
+    return file_imports(file, file_bytes, NULL);
+}
+
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level) {
     return (!level_has(level, FEATURE_ABI_2) && wasm_abi(file, file_bytes) == 2) ||
+           (!level_has(level, FEATURE_ABI_3) && wasm_uses_abi_3(file, file_bytes)) ||
            (!level_has(level, FEATURE_LOGGING) && file_imports(file, file_bytes, "mrn_call_log")) ||
            (!level_has(level, FEATURE_CHILD_CALLS) && wasm_calls_children(file, file_bytes));
 }

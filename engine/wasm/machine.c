@@ -319,6 +319,10 @@ static bool make_memory(struct wasm_machine *machine, const struct module *modul
                                       .machine = machine};
     *machine->spans = machine_span_memory(machine->run);
     stack_route_callbacks(machine->run);
+    /* Bound here, so that modules that differ only in their imports have the same machine code. */
+    for (uint32_t i = 0; i < module->import_count; i++)
+        machine->imports[i] = machine->run->imports[module->functions[i].import];
+    machine->run->imports = machine->imports;
     return true;
 }
 

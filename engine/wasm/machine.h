@@ -77,6 +77,7 @@ struct wasm_machine {
     bool locates;    /* the module implements MRN_METHOD_LOCATE */
     struct shared_code code;
     struct machine_locating locating;
+    void (*imports[WASM_IMPORTS_MAX])(void); /* owns run->imports */
 };
 
 static inline bool machine_is_locating(const struct wasm_machine *machine) {

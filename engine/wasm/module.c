@@ -126,7 +126,10 @@ static void read_imports(struct module *module, struct reader *reader) {
         if (reader->wrong)
             return;
         bool ours = room_bytes == 6 && memcmp(room, "maroon", 6) == 0;
-        function->import = ours ? import_find(name, name_bytes, module->abi) : IMPORT_COUNT;
+        bool v3 = module->abi == 2 && room_bytes == strlen(IMPORT_MODULE_V3) &&
+                  memcmp(room, IMPORT_MODULE_V3, room_bytes) == 0;
+        function->import =
+            ours || v3 ? import_find(name, name_bytes, v3 ? 3 : module->abi) : IMPORT_COUNT;
         if (kind != 0 || function->import == IMPORT_COUNT) {
             module_fail(module,
                         "it needs %.*s of %.*s, which a node does not have: see maroon/app.h for "

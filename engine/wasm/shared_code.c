@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "wasm/application.h"
+#include "wasm/imports.h"
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct shared_code *listed;
@@ -45,7 +46,8 @@ struct wire_hash shared_code_key(const struct application *application,
         add(&key, module->table, module->table_size * sizeof *module->table);
     for (uint32_t i = 0; i < module->function_count; i++) {
         const struct module_function *function = &module->functions[i];
-        add(&key, (const uint32_t[]){function->type, function->import}, 2 * sizeof(uint32_t));
+        const bool waits = i < module->import_count && function->import == IMPORT_mrn_task_wait;
+        add(&key, (const uint32_t[]){function->type, waits}, 2 * sizeof(uint32_t));
         if (i >= module->import_count)
             add(&key, function->body.at, (size_t)(function->body.end - function->body.at));
     }

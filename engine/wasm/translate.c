@@ -15,7 +15,7 @@ static void write_import(const struct module *module, uint32_t place, FILE *out)
     const bool returns = type->result != MODULE_NOTHING;
     fprintf(out, " { u64 result; into_machine(%s((", returns ? "result = " : "");
     function_pointer(type, out);
-    fprintf(out, ")m->imports[%u])(m, room", function->import);
+    fprintf(out, ")m->imports[%u])(m, room", place);
     for (uint32_t i = 0; i < type->parameter_count; i++)
         fprintf(out, ", v%u", i);
     fputs(returns ? ")); return result; }\n" : ")); }\n", out);

@@ -68,6 +68,8 @@ enum wasm_verdict wasm_check(const void *file, size_t file_bytes, char ret_error
 /* Whether the file uses an ABI or an import that `level` lacks. A cluster at that level must
  * refuse the file, even if wasm_check accepts it. Reads only imports and exports; any thread. */
 bool wasm_needs_upgrade(const void *file, size_t file_bytes, uint32_t level);
+/* Whether the module has an import of ABI 3. In all other respects, such a module is of ABI 2. */
+bool wasm_uses_abi_3(const void *file, size_t file_bytes);
 /* Whether the module imports mrn_task_call. */
 bool wasm_calls_children(const void *file, size_t file_bytes);
 #define WASM_UPGRADE_ADVICE                                                                       \

@@ -43,8 +43,8 @@ STACK_UNSANITIZED static void refuse_import(struct code_run *run) {
     run->stop(run, CODE_STOP_FUEL);
 }
 
-__extension__ static void (*const NO_IMPORTS[IMPORT_COUNT])(void) = {
-    [0 ... IMPORT_COUNT - 1] = (void (*)(void))refuse_import};
+__extension__ static void (*const NO_IMPORTS[WASM_IMPORTS_MAX])(void) = {
+    [0 ... WASM_IMPORTS_MAX - 1] = (void (*)(void))refuse_import};
 
 STACK_UNSANITIZED static uint32_t call_locate(struct code_run *run, uint32_t method,
                                               uint32_t request, uint32_t response) {

@@ -34,8 +34,11 @@ struct mrn_module {
 #ifdef __wasm__ /* an application's file names it by itself */
 #    define MRN_NODE(name) \
         __attribute__((import_module("maroon"), import_name(MRN_TEXT(name)))) name
+#    define MRN_NODE_3(name) \
+        __attribute__((import_module("maroon_v3"), import_name(MRN_TEXT(name)))) name
 #else
 #    define MRN_NODE(name) name
+#    define MRN_NODE_3(name) name
 #endif
 
 uint64_t MRN_NODE(mrn_call_id)(void);
@@ -165,5 +168,12 @@ void MRN_NODE(mrn_task_on_failure)(uint32_t method, const void *request);
 
 /* An author's time span as a limit or delay: negative values other than "forever" become 0. */
 #define MRN_SPAN_US(span_us) ((span_us) > INT64_MAX && (span_us) != UINT64_MAX ? 0 : (span_us))
+
+/* ---- ABI 3, for schemas with (maroon.semantics) = 2 (docs/internals/abi.md) ---- */
+
+#ifdef __wasm__
+/* Returns 3. Every module of ABI 3 imports it, so that clusters below level 9 refuse the module. */
+uint64_t MRN_NODE_3(mrn_abi)(void);
+#endif
 
 #endif

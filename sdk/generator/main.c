@@ -121,7 +121,10 @@ static uint32_t choose_abi(struct plugin_report *report, const struct language *
     uint32_t declared = build_option_number(file->options, ABI_OPTION);
     if (declared > 2)
         plugin_diagnose(report, PLUGIN_ERROR, "", "(maroon.abi) must be 1 or 2");
-    if (!language->has_abi_1 || declared >= 2)
+    if (declared == 1 && build_semantics(file) == 2)
+        plugin_diagnose(report, PLUGIN_ERROR, "",
+                        "(maroon.semantics) = 2 needs ABI 3; remove `option (maroon.abi) = 1`");
+    if (!language->has_abi_1 || declared >= 2 || build_semantics(file) == 2)
         return 2;
     if (has_watch_option(file)) {
         if (declared == 1)

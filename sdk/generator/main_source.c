@@ -70,6 +70,10 @@ void plugin_main_source(struct plugin_text *text, const char *base, const uint8_
     fprintf(out, "\n%s", WASM_HEAD);
     for (uint32_t group = (schema->method_count + CASES_MAX - 1) / CASES_MAX; group-- > 0;)
         write_switch(text, group);
+    if (schema->semantics >= 2)
+        fputs("__attribute__((export_name(\"abi\"))) uint64_t mrn_module_abi(void);\n"
+              "uint64_t mrn_module_abi(void) {\n    return mrn_abi();\n}\n\n",
+              out);
     fputs("#else\n\n", out);
     for (uint32_t i = 0; i < schema->method_count; i++) {
         schema_method_name(&schema->methods[i], name);

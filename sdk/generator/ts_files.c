@@ -75,7 +75,7 @@ static void write_manifest(struct ts *ts, const struct plugin_output *output) {
                                    location != NULL ? location->span[1] + 1 : 1));
         ts_print(ts, " }");
     }
-    ts_print(ts, "\n  ],\n  \"schema\": \"");
+    ts_print(ts, "\n  ],\n  \"semantics\": %u,\n  \"schema\": \"", ts->schema->semantics);
     for (size_t i = 0; i < output->set_bytes; i++)
         ts_print(ts, "%02x", output->set[i]);
     ts_print(ts, "\"\n}\n");

@@ -38,6 +38,7 @@ pub struct App;
 #[doc(hidden)]
 pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
+    pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};
     pub use super::task::{ask, begin, call, changed, on_failure, watch};
 }

@@ -1,9 +1,9 @@
 //! The node's functions, as `maroon/module.h` declares them. In a native build they panic.
 
 macro_rules! imports {
-    ($(fn $name:ident($($parameter:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
+    ($module:literal: $(fn $name:ident($($parameter:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
         #[cfg(target_arch = "wasm32")]
-        #[link(wasm_import_module = "maroon")]
+        #[link(wasm_import_module = $module)]
         extern "C" {
             $(pub fn $name($($parameter: $type),*) $(-> $result)?;)*
         }
@@ -17,6 +17,7 @@ macro_rules! imports {
 }
 
 imports! {
+    "maroon":
     fn mrn_call_id() -> u64;
     fn mrn_call_time_us() -> u64;
     fn mrn_call_random() -> u64;
@@ -43,6 +44,11 @@ imports! {
     fn mrn_task_answer(place: u32, response: *mut u8) -> u32;
     fn mrn_task_begin(method: u32, request: *const u8, delay_us: u64) -> u64;
     fn mrn_task_on_failure(method: u32, request: *const u8);
+}
+
+imports! {
+    "maroon_v3":
+    fn mrn_abi() -> u64;
 }
 
 pub const CALLER_MAX_BYTES: usize = 512;

@@ -90,6 +90,12 @@ void app_wasm_explain_abi(const void *file, size_t file_bytes) {
     const void *set = wasm_schema(file, file_bytes, &set_bytes, error.text);
     if (set == NULL || wasm_abi(file, file_bytes) != 2)
         return;
+    if (wasm_uses_abi_3(file, file_bytes)) {
+        fputs("maroonctl: the module needs level 9, because its .proto file has "
+              "`option (maroon.semantics) = 2;`\n",
+              stderr);
+        return;
+    }
     if (memmem(file, file_bytes, C_ENTRY, sizeof C_ENTRY - 1) == NULL) {
         fputs("maroonctl: the module uses ABI 2, as all modules in TypeScript and Rust do\n",
               stderr);

@@ -16,7 +16,7 @@ import { checkTypes } from "./types.mjs";
 async function writeModule(output) {
   const manifest = readManifest();
   const engine = readFileSync(new URL("engine.wasm", import.meta.url));
-  const module = createModule(engine, await bundle(manifest), Buffer.from(manifest.schema, "hex"));
+  const module = createModule(engine, await bundle(manifest), manifest);
   mkdirSync(dirname(output), { recursive: true });
   writeFileSync(output, module);
 }

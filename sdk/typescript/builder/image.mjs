@@ -1,11 +1,11 @@
 // @ts-check
 // Runs a bundle's top level in the engine, and writes a module that starts from the resulting memory.
-// Only the data segments and the schema differ from the engine, so nodes can reuse its machine code.
+// Only the data segments, the schema and the imports differ from the engine, so nodes can reuse its machine code.
 import { isUtf8 } from "node:buffer";
 import { BuildError } from "./project.mjs";
 import { MAPPING_LENGTH } from "./source-map.mjs";
 
-const SECTION = { custom: 0, data: 11, dataCount: 12 };
+const SECTION = { custom: 0, import: 2, data: 11, dataCount: 12 };
 const HEADER_BYTES = 8;
 /** A new segment takes about 10 bytes, and work when a node loads the module. */
 const GAP_BYTES = 64;
@@ -49,8 +49,9 @@ class Engine {
           throw new Error(`it called ${name}`);
         }),
     ]);
+    const maroon = Object.fromEntries(imports);
     /** @type {Record<string, any>} */
-    this.exports = new WebAssembly.Instance(module, { maroon: Object.fromEntries(imports) }).exports;
+    this.exports = new WebAssembly.Instance(module, { maroon, maroon_v3: maroon }).exports;
     this.memory = Buffer.from(this.exports.memory.buffer);
   }
 
@@ -139,10 +140,38 @@ function dataSection(memory, start, end) {
 }
 
 /**
+ * Returns an import section in which each import of ABI 3 is replaced by an older one of the same type, so that
+ * the module deploys at level 8. The SDK of such a module never calls them.
+ * @param {Buffer} content of the engine's section, whose counts, lengths and types each take one byte
+ */
+function withoutAbi3(content) {
+  const imports = [];
+  for (let at = 1; at < content.length;) {
+    const nameAt = at + 1 + content[at];
+    const end = nameAt + 1 + content[nameAt] + 2;
+    imports.push({
+      older: content.toString("utf8", at + 1, nameAt) === "maroon",
+      name: content.toString("utf8", nameAt + 1, end - 2),
+      type: content[end - 1],
+      bytes: content.subarray(at, end),
+    });
+    at = end;
+  }
+  const standIns = imports.filter(({ older, name }) => older && name !== "mrn_task_wait");
+  const entries = imports.map((entry) => {
+    const chosen = entry.older ? entry : standIns.find(({ type }) => type === entry.type);
+    if (chosen === undefined) throw new Error(`no import of ABI 2 has the type of ${entry.name}`);
+    return chosen.bytes;
+  });
+  return section(SECTION.import, [content.subarray(0, 1), ...entries]);
+}
+
+/**
  * Returns the header and all sections other than data and custom sections.
  * @param {Buffer} engine
+ * @param {number} semantics
  */
-function codeOf(engine) {
+function codeOf(engine, semantics) {
   const parts = [engine.subarray(0, HEADER_BYTES)];
   for (let at = HEADER_BYTES; at < engine.length;) {
     const start = at++;
@@ -152,7 +181,8 @@ function codeOf(engine) {
       more = engine[at++] > 127;
     }
     at += lengthBytes;
-    if (!Object.values(SECTION).includes(engine[start])) parts.push(engine.subarray(start, at));
+    if (engine[start] === SECTION.import && semantics < 2) parts.push(withoutAbi3(engine.subarray(at - lengthBytes, at)));
+    else if (![SECTION.custom, SECTION.data, SECTION.dataCount].includes(engine[start])) parts.push(engine.subarray(start, at));
   }
   return parts;
 }
@@ -160,9 +190,9 @@ function codeOf(engine) {
 /**
  * @param {Buffer} engine
  * @param {{code: string, map: import("./source-map.mjs").SourceMap}} bundle
- * @param {Buffer} schema
+ * @param {import("./project.mjs").Manifest} manifest
  */
-export function createModule(engine, { code, map }, schema) {
+export function createModule(engine, { code, map }, { schema, semantics }) {
   const module = new WebAssembly.Module(new Uint8Array(engine));
   // A path outside the project would make the module depend on where it is built.
   const files = map.files.map((file) => (file.startsWith("gen/") ? SDK_NAME : file.replace(/^.*node_modules\//, "node_modules/")));
@@ -179,8 +209,8 @@ export function createModule(engine, { code, map }, schema) {
 
   const name = Buffer.from("maroon.schema");
   return Buffer.concat([
-    ...codeOf(engine),
+    ...codeOf(engine, semantics),
     dataSection(loader.memory, stackTop.value, arena.byteOffset + arena.length),
-    section(SECTION.custom, [leb128(name.length), name, schema]),
+    section(SECTION.custom, [leb128(name.length), name, Buffer.from(schema, "hex")]),
   ]);
 }

@@ -10,6 +10,7 @@ export const ENTRY = "src/index.ts";
 /**
  * What the generator tells the builder.
  * @typedef {object} Manifest
+ * @property {number} semantics the option (maroon.semantics)
  * @property {string} schema the descriptor set, in hexadecimal
  * @property {{name: string, export: string, location: string}[]} methods
  */

@@ -180,6 +180,10 @@ static uint32_t settle(JSValue *result) {
     return MRN_CODE_OK;
 }
 
+uint64_t EXPORT(abi)(void) {
+    return mrn_abi();
+}
+
 /* Nothing is freed at the end, because the node resets the memory. */
 uint32_t EXPORT(call_v2)(uint32_t position, char *request, char *response) {
     if (position == MRN_METHOD_LOCATE)

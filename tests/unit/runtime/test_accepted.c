@@ -68,12 +68,13 @@ static void test_limits(void **state) {
 
 static void test_imports(void **state) {
     (void)state;
-    static const char IMPORTS[] =
+    char imports[] =
 #define IMPORT(name, parameters, result) #name " " parameters ":" result "\n"
 #include "wasm/imports.def"
 #undef IMPORT
         ;
-    assert_string_equal(IMPORTS, "mrn_call_id :l\n"
+    *strstr(imports, "mrn_abi :l\n") = '\0'; /* the rest is of ABI 3 */
+    assert_string_equal(imports, "mrn_call_id :l\n"
                                  "mrn_call_time_us :l\n"
                                  "mrn_call_random :l\n"
                                  "mrn_call_alloc l:i\n"
