@@ -19,14 +19,14 @@ set -eu
 
 run_packages="gcc tcc libc6-dev make meson ninja-build pkg-config python3 curl
   libdpdk-dev libnuma-dev libbsd-dev libsodium-dev liburing-dev
-  libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libprotobuf-dev
+  libprotobuf-c-dev protobuf-c-compiler protobuf-compiler libprotobuf-dev tzdata
   libcurl4-openssl-dev libjansson-dev libmicrohttpd-dev libwslay-dev libmimalloc-dev libexpat1-dev libmd-dev libzstd-dev
   libnghttp2-dev libgnutls28-dev zlib1g-dev libcjose-dev libcsv-dev libsqlite3-dev"
 [ "$(uname -m)" != x86_64 ] || run_packages="$run_packages libipsec-mb-dev"
 develop_packages="clang lld"
 test_packages="$develop_packages wabt libclang-rt-dev clang-format clang-tidy libcmocka-dev valgrind jq util-linux procps
   etcd-server etcd-client iproute2 nftables ethtool openssl nghttp2-client systemd dbus
-  tzdata debootstrap flake8 mypy shellcheck ccache kmod libpq-dev"
+  debootstrap flake8 mypy shellcheck ccache kmod libpq-dev"
 kernel_package= kernel=/var/cache/maroon/kernel
 if [ "$(uname -m)" = x86_64 ]; then
     test_packages="$test_packages qemu-system-x86"

@@ -227,6 +227,29 @@ static bool add_row(void *user, const json_t *page, const json_t *task) {
     return true;
 }
 
+#define SCHEDULE_BYTES 160
+
+/* "0 3 * * *", or "0 3 * * * in Europe/Berlin". */
+static const char *schedule_text(const json_t *method, char ret_text[SCHEDULE_BYTES]) {
+    const char *zone = ctl_said(method, "zone");
+    snprintf(ret_text, SCHEDULE_BYTES, "%s%s%s", ctl_said(method, "every"), *zone ? " in " : "",
+             zone);
+    return ret_text;
+}
+
+/* Prints nothing unless the method is scheduled. */
+static void print_schedule(const struct ctl_options *options, const char *name) {
+    json_t *answer = ctl_task_ask(options, "/v1/tasks/clock", false);
+    const json_t *method;
+    char text[SCHEDULE_BYTES];
+    size_t place;
+    json_array_foreach(json_object_get(answer, "methods"), place, method) {
+        if (!strcmp(ctl_said(method, "method"), name))
+            printf("schedule    %s\n", schedule_text(method, text));
+    }
+    json_decref(answer);
+}
+
 /* Methods that run by the clock; nothing of nodes that do not tell. */
 static void print_clock(const struct ctl_options *options) {
     json_t *answer = ctl_task_ask(options, "/v1/tasks/clock", false);
@@ -239,13 +262,13 @@ static void print_clock(const struct ctl_options *options) {
                       "SKIPPED", "FAILING");
     }
     json_array_foreach(methods, place, method) {
-        char at[CTL_SPAN_BYTES], failing[128] = "-";
+        char at[CTL_SPAN_BYTES], schedule[SCHEDULE_BYTES], failing[128] = "-";
         uint64_t next_us = ctl_number(method, "nextUs");
         if (ctl_number(method, "failures"))
             snprintf(failing, sizeof failing, "%" PRIu64 " failed in a row: %.32s in call %" PRIu64,
                      ctl_number(method, "failures"), ctl_said(method, "failedCode"),
                      ctl_number(method, "failedCall"));
-        ctl_table_row(&table, 6, ctl_said(method, "method"), ctl_said(method, "every"),
+        ctl_table_row(&table, 6, ctl_said(method, "method"), schedule_text(method, schedule),
                       next_us ? ctl_task_time(next_us, at) : "paused",
                       ctl_number(method, "running") ? ctl_text(method, "running") : "-",
                       ctl_text(method, "leftOut"), failing);
@@ -444,7 +467,8 @@ static void print_stage(const json_t *answer) {
                ctl_text(answer, "lateAnswers"));
 }
 
-static void print_call(const json_t *answer, const json_t *externals) {
+static void print_call(const struct ctl_options *options, const json_t *answer,
+                       const json_t *externals) {
     char at[CTL_SPAN_BYTES];
     const json_t *external;
     size_t place;
@@ -454,6 +478,7 @@ static void print_call(const json_t *answer, const json_t *externals) {
     } else {
         printf("method      %s, version %s\n", ctl_said(answer, "method"),
                ctl_text(answer, "version"));
+        print_schedule(options, ctl_said(answer, "method"));
         print_stage(answer);
         printf("started     %s UTC\n", ctl_task_time(ctl_number(answer, "begunUs"), at));
     }
@@ -483,7 +508,7 @@ int ctl_task_show(const struct ctl_options *options) {
         (void)json_dumpf(answer, stdout, JSON_INDENT(2));
         printf("\n");
     } else if (shown) {
-        print_call(answer, externals);
+        print_call(options, answer, externals);
     }
     json_decref(externals);
     json_decref(answer);

@@ -271,6 +271,8 @@ static json_t *clock_json(const struct mailbox_status *status, const struct ques
         json_t *object = json_object();
         set_text(object, "method", methods[i].name);
         set_text(object, "every", methods[i].every);
+        if (*methods[i].zone)
+            set_text(object, "zone", methods[i].zone);
         admin_number(object, "nextUs", methods[i].next_us);
         admin_number(object, "running", methods[i].running);
         admin_number(object, "leftOut", methods[i].left_out);

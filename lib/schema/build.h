@@ -105,6 +105,10 @@ const ProtobufCMessageUnknownField *build_option(const void *options, uint32_t n
                                                  ProtobufCWireType wire);
 /* The same for a uint32 option. Returns 0 if it is not set. */
 uint32_t build_option_number(const void *options, uint32_t number);
+/* The content of a length-delimited option; NULL if it is absent or empty. */
+const uint8_t *build_option_bytes(const void *options, uint32_t number, size_t *ret_bytes);
+/* (maroon.zone), and its periods (clock.h), which the generator adds. */
+enum { OPTION_ZONE = 50709, OPTION_ZONE_PERIODS = 50791 };
 uint32_t build_semantics(const Schema__File *file); /* 1 or 2 */
 enum { OPTION_SEMANTICS = 50703, OPTION_IDEMPOTENCY_SPAN = 50706, OPTION_WORK = 50707 };
 struct build_message *build_find_message(struct build *build, const char *type_name);

@@ -35,6 +35,13 @@ static void check_kind(struct build *build, const struct build_place *place, int
                      method->service, method->name, method->request->name);
 }
 
+static struct schema_zone read_zone(const Schema__MethodOptions *options) {
+    size_t name_bytes, periods_bytes;
+    const uint8_t *name = build_option_bytes(options, OPTION_ZONE, &name_bytes);
+    const uint8_t *periods = build_option_bytes(options, OPTION_ZONE_PERIODS, &periods_bytes);
+    return schema_zone_read(name, name_bytes, periods, periods_bytes);
+}
+
 static void build_method(struct build *build, const struct build_place *place, const char *service,
                          const Schema__Method *declared, int32_t at, struct schema_method *to) {
     const Schema__MethodOptions *options = declared->options;
@@ -50,6 +57,8 @@ static void build_method(struct build *build, const struct build_place *place, c
     to->durable = options != NULL && options->durable;
     to->internal = options != NULL && options->internal;
     to->every = options != NULL && options->every != NULL ? options->every : "";
+    if (build->schema->semantics >= 2)
+        to->zone = read_zone(options);
     to->idempotency_span_s = build_option_number(options, OPTION_IDEMPOTENCY_SPAN);
     if (to->idempotency_span_s > SCHEMA_IDEMPOTENCY_SPAN_MAX_S) /* the generator refuses it */
         to->idempotency_span_s = SCHEMA_IDEMPOTENCY_SPAN_MAX_S;

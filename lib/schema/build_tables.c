@@ -16,8 +16,7 @@ bool build_is_ordered(const Schema__Table *declared) {
     return option != NULL && option->data[0] != 0;
 }
 
-/* The content of a length-delimited option; NULL if it is absent or empty. */
-static const uint8_t *delimited_option(const void *options, uint32_t number, size_t *ret_bytes) {
+const uint8_t *build_option_bytes(const void *options, uint32_t number, size_t *ret_bytes) {
     const ProtobufCMessageUnknownField *option =
         build_option(options, number, PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED);
     size_t prefix_bytes = 1;
@@ -31,7 +30,7 @@ static const uint8_t *delimited_option(const void *options, uint32_t number, siz
 }
 
 const char *build_expires(const Schema__Table *declared, size_t *ret_bytes) {
-    return (const char *)delimited_option(declared, OPTION_EXPIRES, ret_bytes);
+    return (const char *)build_option_bytes(declared, OPTION_EXPIRES, ret_bytes);
 }
 
 static bool is_single(const struct schema_field *field, enum schema_kind kind) {
@@ -257,7 +256,7 @@ static bool sorts_by_flag(const struct build *build, const Schema__Index *declar
     if (!build->stored)
         return true;
     size_t count;
-    const uint8_t *flags = delimited_option(declared, OPTION_OPTIONAL_PARTS, &count);
+    const uint8_t *flags = build_option_bytes(declared, OPTION_OPTIONAL_PARTS, &count);
     return nth < count && flags[nth] != 0;
 }
 
@@ -266,7 +265,7 @@ static uint32_t slot_bound_of(const struct build *build, const Schema__Index *de
                               size_t nth) {
     size_t length_bytes;
     uint16_t bound = 0;
-    const uint8_t *bounds = delimited_option(declared, OPTION_SLOT_BOUNDS, &length_bytes);
+    const uint8_t *bounds = build_option_bytes(declared, OPTION_SLOT_BOUNDS, &length_bytes);
     if (build->stored && nth < length_bytes / sizeof bound)
         memcpy(&bound, bounds + nth * sizeof bound, sizeof bound);
     return bound;

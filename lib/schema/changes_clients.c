@@ -180,6 +180,15 @@ void changes_method_name(const struct schema_method *method, char ret_name[SCHEM
              method->name);
 }
 
+static void compare_zones(struct changes *c, const char *name, const struct schema_zone *a,
+                          const struct schema_zone *n) {
+    if (strcmp(a->name, n->name) != 0)
+        changes_add(c, 0, name, "", "now in the zone %s", *n->name != '\0' ? n->name : "UTC");
+    else if (schema_zone_hash(a) != schema_zone_hash(n))
+        changes_add(c, 0, name, "it was built with another release of tzdata",
+                    "other rules for the zone %s", n->name);
+}
+
 /* What a method may do, and who calls it. */
 static void compare_kinds(struct changes *c, const char *name, const struct schema_method *a,
                           const struct schema_method *n) {
@@ -190,6 +199,8 @@ static void compare_kinds(struct changes *c, const char *name, const struct sche
         changes_add(c, n->internal ? SCHEMA_BREAKS_CLIENTS : 0, name,
                     n->internal ? "calls from outside are refused" : "", "%s internal",
                     n->internal ? "+" : "-");
+    if (*n->every != '\0')
+        compare_zones(c, name, &a->zone, &n->zone);
     if (strcmp(a->every, n->every) == 0)
         return;
     if (*n->every == '\0')

@@ -1,5 +1,6 @@
 #include "schema/clock.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -7,6 +8,8 @@
 #define HOUR_MINUTES 60
 #define DAY_MINUTES 1440
 #define DAYS_MAX 15000 /* 29 February is a Sunday each 28 years, or after 40 */
+#define NEVER (UINT64_C(1) << 62)
+#define ALL_HOURS ((UINT32_C(1) << 24) - 1)
 
 static const uint8_t MONTH_DAYS[] = {31, 29, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
 
@@ -147,8 +150,8 @@ static bool fits_day(const struct schema_clock *clock, uint64_t day) {
     return clock->any_day || clock->any_weekday ? in_month && in_week : in_month || in_week;
 }
 
-uint64_t schema_clock_next(const struct schema_clock *clock, uint64_t after_us) {
-    uint64_t minute = after_us / MINUTE_US + 1;
+/* The first matching minute since 1970, from `minute` on; NEVER if there is none. */
+static uint64_t first_match(const struct schema_clock *clock, uint64_t minute) {
     uint64_t day = minute / DAY_MINUTES, end = day + DAYS_MAX;
     for (uint32_t from = (uint32_t)(minute % DAY_MINUTES); day < end; day++, from = 0) {
         if (!fits_day(clock, day))
@@ -156,7 +159,71 @@ uint64_t schema_clock_next(const struct schema_clock *clock, uint64_t after_us) 
         for (uint32_t i = from; i < DAY_MINUTES; i++)
             if ((clock->hours >> i / HOUR_MINUTES & 1) != 0 &&
                 (clock->minutes >> i % HOUR_MINUTES & 1) != 0)
-                return (day * DAY_MINUTES + i) * MINUTE_US;
+                return day * DAY_MINUTES + i;
     }
-    return UINT64_MAX;
+    return NEVER;
+}
+
+uint64_t schema_clock_next(const struct schema_clock *clock, uint64_t after_us) {
+    const uint64_t minute = first_match(clock, after_us / MINUTE_US + 1);
+    return minute == NEVER ? UINT64_MAX : minute * MINUTE_US;
+}
+
+/* ---- time zones ---- */
+
+struct schema_zone schema_zone_read(const void *name, size_t name_bytes, const void *periods,
+                                    size_t periods_bytes) {
+    const struct schema_zone_period *list = periods;
+    const size_t count = periods_bytes / sizeof *list;
+    struct schema_zone zone = {.periods = list, .period_count = (uint32_t)count};
+    bool valid = name_bytes > 0 && name_bytes < sizeof zone.name && count > 0 &&
+                 count <= SCHEMA_ZONE_PERIODS_MAX && list[0].start_minute == 0;
+    for (size_t i = 0; valid && i < count; i++)
+        valid = abs(list[i].offset_minutes) < DAY_MINUTES &&
+                (i == 0 || list[i].start_minute > list[i - 1].start_minute);
+    for (size_t i = 0; valid && i < name_bytes; i++) {
+        zone.name[i] = ((const char *)name)[i];
+        valid = zone.name[i] > ' ' && zone.name[i] <= '~';
+    }
+    return valid ? zone : (struct schema_zone){0};
+}
+
+uint64_t schema_zone_hash(const struct schema_zone *zone) {
+    const uint8_t *bytes = (const uint8_t *)zone->periods;
+    uint64_t hash = UINT64_C(0xcbf29ce484222325); /* FNV-1a */
+    for (size_t i = 0; i < zone->period_count * sizeof *zone->periods; i++)
+        hash = (hash ^ bytes[i]) * UINT64_C(0x100000001b3);
+    return zone->period_count > 0 ? hash | 1 : 0;
+}
+
+static int64_t first_local_match(const struct schema_clock *clock, int64_t local_minute) {
+    return (int64_t)first_match(clock, local_minute > 0 ? (uint64_t)local_minute : 0);
+}
+
+/* The first run from `minute` on, if the period with this index never ended. */
+static int64_t first_run(const struct schema_zone *zone, uint32_t index,
+                         const struct schema_clock *clock, int64_t minute) {
+    const int64_t start = zone->periods[index].start_minute;
+    const int64_t offset = zone->periods[index].offset_minutes;
+    /* The local time at which the previous period ended. */
+    const int64_t reached = start + zone->periods[index > 0 ? index - 1 : 0].offset_minutes;
+    if (minute <= start && first_local_match(clock, reached) < start + offset)
+        return start;
+    int64_t from = (minute > start ? minute : start) + offset;
+    if (from < reached && clock->hours != ALL_HOURS)
+        from = reached;
+    return first_local_match(clock, from) - offset;
+}
+
+uint64_t schema_zone_next(const struct schema_zone *zone, const struct schema_clock *clock,
+                          uint64_t after_us) {
+    const int64_t minute = (int64_t)(after_us / MINUTE_US + 1);
+    for (uint32_t i = 0; i < zone->period_count; i++) {
+        const int64_t end =
+            i + 1 < zone->period_count ? zone->periods[i + 1].start_minute : INT64_MAX;
+        const int64_t run = minute < end ? first_run(zone, i, clock, minute) : end;
+        if (run < end)
+            return (uint64_t)run > UINT64_MAX / MINUTE_US ? UINT64_MAX : (uint64_t)run * MINUTE_US;
+    }
+    return schema_clock_next(clock, after_us);
 }

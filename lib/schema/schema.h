@@ -30,6 +30,7 @@
 #include <maroon/module.h>
 
 #include "schema/access.h"
+#include "schema/clock.h"
 
 #define SCHEMA_ERROR_BYTES 512
 #define SCHEMA_NAME_BYTES 512
@@ -229,6 +230,7 @@ struct schema_method {
     bool reads;                                            /* NO_SIDE_EFFECTS */
     bool durable, internal;                                /* maroon/options.proto */
     const char *every;                                     /* its schedule; "": none */
+    struct schema_zone zone;                               /* of `every` */
     uint32_t (*call)(const void *request, void *response); /* NULL until it is bound */
     uint32_t idempotency_span_s;                           /* 0: the cluster's setting */
     uint32_t work;              /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */

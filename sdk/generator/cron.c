@@ -185,7 +185,7 @@ static void translate(struct schedule *s) {
            (words[count] = strtok_r(count == 0 ? copy : NULL, " \t\r\n", &rest)) != NULL)
         count++;
     if (count > 0 && strstr(words[0], "TZ=") != NULL)
-        REFUSE(s, "time zones are not supported; write the time in UTC");
+        REFUSE(s, "name the time zone in the option (maroon.zone) instead");
     else if (count > 0 && *words[0] == '@')
         translate_shorthand(s, count == 1 ? words[0] : s->text);
     else if (count > FIELD_COUNT)
@@ -226,11 +226,12 @@ void plugin_translate_schedules(struct plugin_report *report, Schema__File *file
         for (size_t m = 0; m < file->service[i]->n_method; m++) {
             Schema__Method *method = file->service[i]->method[m];
             char name[3 * PLUGIN_NAME_BYTES];
-            if (method->options == NULL || method->options->every == NULL ||
-                *method->options->every == '\0')
+            if (method->options == NULL)
                 continue;
             snprintf(name, sizeof name, "%s%s%s.%s", file->package != NULL ? file->package : "",
                      file->package != NULL ? "." : "", file->service[i]->name, method->name);
-            check_method(report, name, &method->options->every);
+            plugin_embed_zone(report, name, method->options);
+            if (method->options->every != NULL && *method->options->every != '\0')
+                check_method(report, name, &method->options->every);
         }
 }

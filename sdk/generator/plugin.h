@@ -70,10 +70,13 @@ void plugin_write_c(struct plugin_output *output);
 void plugin_write_rust(struct plugin_output *output);
 void plugin_write_typescript(struct plugin_output *output);
 
-/* ---- cron.c, proto2.c: checks ---- */
+/* ---- cron.c, zones.c, proto2.c: checks ---- */
 
 /* Checks each (maroon.every) in the file, and replaces it if nodes need another spelling. */
 void plugin_translate_schedules(struct plugin_report *report, Schema__File *file);
+/* Checks the method's (maroon.zone), if it has one, and adds the zone's periods. Changes $TZ. */
+void plugin_embed_zone(struct plugin_report *report, const char *method,
+                       Schema__MethodOptions *options);
 void plugin_check_proto2(struct plugin_report *report, const struct schema *schema);
 
 /* ---- routes.c ---- */

@@ -105,6 +105,7 @@ foreach name, scenario : {
   'schema_limits': ['applications/schema_limits.py', 600, []],
   'languages': ['applications/languages.py', 900, []],
   'shop': ['applications/shop.py', 240, []],
+  'time_zones': ['workflows/time_zones.py', 240, []],
   'checkout': ['workflows/checkout.py', 240, []],
   'outside': ['workflows/outside.py', 240, []],
   'holds': ['workflows/holds.py', 400, []],

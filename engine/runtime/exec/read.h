@@ -35,6 +35,7 @@ int runtime_read(struct runtime *runtime, uint32_t service, uint32_t method, con
 struct runtime_clock_method {
     char name[200];    /* "shop.v1.Shop/Close" */
     char every[104];   /* the schedule, as written in the .proto */
+    char zone[48];     /* of the schedule; "": UTC */
     uint64_t next_us;  /* logical time of its next run; 0: calls are paused */
     uint64_t running;  /* the id of its last call, if still running; otherwise 0 */
     uint64_t left_out; /* runs skipped because of an overlap or a full state */

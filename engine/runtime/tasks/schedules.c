@@ -1,5 +1,5 @@
 /* Methods that are called by the clock: (maroon.every). Each has a row among those of calls, whose turn is
- * its next time. */
+ * its next time. Schedule.later holds the hash of its time zone. */
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,12 +11,22 @@
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
-static uint64_t next_turn(const char *every, uint64_t after_us) {
+static const struct schema_zone *zone_of(const struct runtime *runtime,
+                                         const struct maroon_schedule *schedule) {
+    static const struct schema_zone UTC;
+    const struct method_entry *method =
+        runtime_method_find(runtime, schedule->service, schedule->method);
+    return runtime_has(runtime, FEATURE_TIME_ZONES) && method != NULL ? &method->schema->zone
+                                                                      : &UTC;
+}
+
+static uint64_t next_turn(const struct runtime *runtime, const struct maroon_schedule *schedule) {
+    const uint64_t now_us = region(runtime)->logical_time_us;
     struct schema_clock clock;
-    const char *wrong = schema_clock_parse(every, &clock);
+    const char *wrong = schema_clock_parse(schedule->every, &clock);
     assert(wrong == NULL); /* the schema was read */
     (void)wrong;
-    return turn_make(TURN_TIME, schema_clock_next(&clock, after_us));
+    return turn_make(TURN_TIME, schema_zone_next(zone_of(runtime, schedule), &clock, now_us));
 }
 
 /* ---- which there are ---- */
@@ -24,8 +34,11 @@ static uint64_t next_turn(const char *every, uint64_t after_us) {
 static void begin(struct runtime *runtime, const struct method_entry *method,
                   struct maroon_schedule *schedule) {
     uint64_t now_us = region(runtime)->logical_time_us;
+    memset(schedule->every, 0, sizeof schedule->every);
+    memcpy(schedule->every, method->schema->every, strlen(method->schema->every));
+    schedule->later = schema_zone_hash(zone_of(runtime, schedule));
     struct maroon_task task = {.id = tasks_id(runtime),
-                               .turn = next_turn(method->schema->every, now_us),
+                               .turn = next_turn(runtime, schedule),
                                .begun_us = now_us,
                                .changed_us = now_us,
                                .service = schedule->service,
@@ -35,8 +48,6 @@ static void begin(struct runtime *runtime, const struct method_entry *method,
         (void)maroon_task_delete(schedule->task);
     tasks_store(runtime, &task);
     schedule->task = task.id;
-    memset(schedule->every, 0, sizeof schedule->every);
-    memcpy(schedule->every, method->schema->every, strlen(method->schema->every));
     maroon_schedule_save(schedule);
 }
 
@@ -63,7 +74,8 @@ static void fit(void *user) {
         if (method->handler == NULL || method->schema == NULL || *method->schema->every == '\0')
             continue;
         if (!maroon_schedule_get((uint32_t)(method->ids >> 32), (uint32_t)method->ids, &schedule) ||
-            strcmp(schedule.every, method->schema->every) != 0)
+            strcmp(schedule.every, method->schema->every) != 0 ||
+            schedule.later != schema_zone_hash(zone_of(runtime, &schedule)))
             begin(runtime, method, &schedule);
     }
 }
@@ -82,7 +94,7 @@ uint64_t tasks_schedule_next_turn(const struct runtime *runtime, const struct ma
     bool there = maroon_schedule_get(task->service, task->method, &schedule);
     assert(there);
     (void)there;
-    return next_turn(schedule.every, region(runtime)->logical_time_us);
+    return next_turn(runtime, &schedule);
 }
 
 /* ---- its time has come ---- */
@@ -113,7 +125,7 @@ static void run(void *user) {
             turn_make(TURN_WOKEN, tasks_queue(runtime)));
     maroon_schedule_save(&schedule);
     task->changed_us = region(runtime)->logical_time_us;
-    task->turn = next_turn(schedule.every, task->changed_us); /* what was missed is one run */
+    task->turn = next_turn(runtime, &schedule); /* what was missed is one run */
     tasks_store(runtime, task);
 }
 
@@ -130,6 +142,9 @@ void tasks_schedule_run(struct runtime *runtime, struct maroon_task *task) {
 }
 
 /* ---- for operators ---- */
+
+static_assert(sizeof(((struct runtime_clock_method *)NULL)->zone) == SCHEMA_ZONE_NAME_BYTES,
+              "it fits");
 
 static int compare_next(const void *a, const void *b) {
     const struct runtime_clock_method *left = a, *right = b;
@@ -153,6 +168,7 @@ uint32_t runtime_clock_methods(struct runtime *runtime, struct runtime_clock_met
         *method = (struct runtime_clock_method){.left_out = schedule.missed};
         tasks_method_name(runtime, 0, schedule.service, schedule.method, method->name);
         snprintf(method->every, sizeof method->every, "%s", schedule.every);
+        memcpy(method->zone, zone_of(runtime, &schedule)->name, sizeof method->zone);
         if (tasks_head(runtime)->paused == 0 && tasks_read(runtime, schedule.task, &task))
             method->next_us = turn_at(task.turn);
         if (tasks_read(runtime, schedule.running, &task) && task.stage != MAROON_STAGE_ENDED)

@@ -76,6 +76,8 @@ def main():
     said = ctl("task", "list")
     assert said.stdout.splitlines()[-1].split() == ["shop.v1.Shop/Close", "0", "3", "*", "*", "*", "2001-09-09", "01:46:40", "6", "2",
                                                     "-"], said
+    ANSWERS["/v1/tasks/clock"]["methods"][0].update(method=CALLS[0]["method"], zone="Europe/Berlin")
+    assert "schedule    0 3 * * * in Europe/Berlin" in (said := ctl("task", "show", "1")).stdout, said
     del ANSWERS["/v1/tasks/clock"]  # as on nodes of an older build
     assert (said := ctl("task", "list")).stdout.splitlines()[-1] == "not ended: 6" and not said.stderr, said
     said = ctl("task", "show", "1", "--history")

@@ -170,6 +170,20 @@ def scheduled(schedules):
     return generate(f"message M {{}} service S {{ {methods} }}")
 
 
+def zones():
+    def zoned(name, every='option (maroon.every) = "@daily";'):
+        return f'{{ {every} option (maroon.zone) = "{name}"; }}'
+    check_annotated(f"""option (maroon.semantics) = 2; message M {{}} service S {{
+  rpc A(M) returns (M) {zoned("Europe/Berlin")}
+  rpc B(M) returns (M) {zoned("Europe/Berlim")}  // "Europe/Berlim" is not a time zone in
+  rpc C(M) returns (M) {zoned("Europe")}  // is not a time zone
+  rpc D(M) returns (M) {zoned("localtime")}  // is not a time zone
+  rpc E(M) returns (M) {zoned("Etc/../UTC")}  // is not a time zone
+  rpc F(M) returns (M) {zoned("UTC", "")}  // add a schedule
+}}""")
+    check_annotated(f"message M {{}} service S {{ rpc A(M) returns (M) {zoned('UTC')} }}  // needs `option (maroon.semantics) = 2;`")
+
+
 def schedules():
     translated = {"5/15 * * * *": "5-59/15 * * * *", "0 9 * * mon-sun": "0 9 * * 1-7", "0 22-2 * * *": "0 22-23,0-2 * * *",
                   "0 0 1 nov-feb *": "0 0 1 11-12,1-2 *", "0 0 * * Friday-Monday": "0 0 * * 5-6,0-1", "0 0 ? * 7-2": "0 0 * * 0-2",
@@ -188,7 +202,7 @@ def schedules():
               "0 */5 * * *": "one interval is 4 instead of 5"}
     refused = {"0 0 L * *": "L, W and #", "0 0 15W * *": "L, W and #", "0 0 * * 5L": "L, W and #", "0 0 * * mon#2": "L, W and #",
                "0 0 12 * * *": "seconds and years", "@reboot": "shorthand is not supported", "@every 5m": "shorthand is not supported",
-               "CRON_TZ=Asia/Tokyo 0 6 * * *": "UTC", "*/0 * * * *": "at least 1", "0 22-4/2 * * *": "wraps around",
+               "CRON_TZ=Asia/Tokyo 0 6 * * *": "(maroon.zone)", "*/0 * * * *": "at least 1", "0 22-4/2 * * *": "wraps around",
                "1,,2 * * * *": "`` is not supported as the minute", "H * * * *": "`H` is not supported", "0 0 * * mo": "`mo` is not",
                "0 0 0 * *": "must be 1 to 31", "0 0 * * 8": "must be 0 to 7", "0 0 30 2 *": "no month has", "* * *": "needs five fields"}
     for cases, accepted in ((warned, True), (refused, False)):
@@ -338,7 +352,7 @@ service T {{ option (maroon.external) = true; {read} rpc J(M) returns (stream M)
 
 def main():
     with tempfile.TemporaryDirectory() as directory, contextlib.chdir(directory):
-        for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, names,
+        for test in (abi_2_errors, choice_of_abi, all_errors_in_one_run, well_known_types, proto2_imports, schedules, zones, names,
                      access_rules, unreadable_options, streams):
             test()
 

@@ -101,6 +101,7 @@ const scheduleCard = (schedules) =>
           "mono",
         ],
         ["Schedule", (schedule) => schedule.every, "mono"],
+        ["Time zone", (schedule) => schedule.zone ?? "UTC"],
         ["Next run", (schedule) => dateTime(schedule.nextUs)],
         ["Running", (schedule) => schedule.running !== "0" && callLink(schedule.running)],
       ],
