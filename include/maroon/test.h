@@ -73,6 +73,23 @@
 /* Whether the call is still waiting. Does not advance the time. */
 #define mrn_waits(task) (!mrn_test_ended(task))
 
+/* ---- rows and versions: these need the module, so they fail with --native ---- */
+
+/* mrn_seed(shop_item, &item): stores a row, or replaces the one with its key. */
+#define mrn_seed(table, ...)                         \
+    ((void)sizeof((table##_insert(__VA_ARGS__), 0)), \
+     mrn_test_seed(MRN_TEST_PLACE, #table, __VA_ARGS__))
+
+/* A version is a path relative to the project: a module, a folder with the files that differ from the
+ * project's, or "." for the project itself. This starts the test again in that version. */
+#define mrn_start_with(version) mrn_test_start_with(MRN_TEST_PLACE, version)
+
+/* Deploys a version as `maroonctl app deploy` does. A refusal fails the test. */
+#define mrn_deploy(version) ((void)mrn_test_deploy(MRN_TEST_PLACE, version, "", 1))
+
+/* The same with a list as for --allow. Returns whether it was deployed; mrn_message() has the plan. */
+#define mrn_try_deploy(version, allow) mrn_test_deploy(MRN_TEST_PLACE, version, allow, 0)
+
 /* ---- external services: a mock does not respond until the test sets its response ---- */
 
 /* mrn_answer(payments_pay, &receipt): sets the response, also for requests that are already waiting. */
@@ -143,6 +160,9 @@ void mrn_test_answer(const char *place, const char *method, enum mrn_code code, 
                      const void *response);
 uint32_t mrn_test_asked(const char *place, const char *method);
 void mrn_test_request(const char *place, const char *method, uint32_t number, void *ret_request);
+void mrn_test_seed(const char *place, const char *table, const void *row);
+void mrn_test_start_with(const char *place, const char *version);
+int mrn_test_deploy(const char *place, const char *version, const char *allow, int required);
 void mrn_test_check(const char *place, const char *condition, int holds);
 void mrn_test_texts(const char *place, const char *what, const char *actual, const char *expected);
 void mrn_test_numbers(const char *place, const char *what, mrn_test_number actual,

@@ -103,7 +103,13 @@ static void write_test_clients(struct ts *ts, struct methods methods) {
 }
 
 void ts_write_test_clients(struct ts *ts) {
-    ts_print(ts, "\ninterface $Application {\n  readonly sandbox: $.Sandbox;\n");
+    ts_print(ts, "\ninterface $Application {\n  readonly sandbox: $.Sandbox<{\n");
+    for (uint32_t i = 0; i < ts->schema->table_count; i++) {
+        const struct schema_table *table = &ts->schema->tables[i];
+        ts_print(ts, "    %s: %s;\n", ts_table_name(ts, table),
+                 ts_name_of(ts, table->message->name));
+    }
+    ts_print(ts, "%s  }>;\n", ts->schema->table_count > 0 ? "" : "    [table: string]: never;\n");
     write_test_clients(ts, methods_of(ts, false));
     write_test_clients(ts, methods_of(ts, true));
     ts_print(ts, "}\n");

@@ -12,6 +12,7 @@ use std::process::{Child, ChildStdout, Command, Stdio};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use super::table::Row;
 use super::test_image::{decode, encode};
 use super::test_line::{quote, Line};
 use super::{sys, Code, Message, Method, Result, Status, Timestamp};
@@ -27,6 +28,7 @@ pub struct Sandbox {
     mocks: BTreeMap<u64, Mock>,
     /// A command is unanswered, because a mock panicked or the process ended.
     interrupted: bool,
+    crashes: bool,
 }
 
 /// A call that [`Sandbox::begin`] started.
@@ -118,7 +120,8 @@ impl Sandbox {
         command.args(["app", "sandbox"]).arg(module()).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn().expect(NO_MAROONCTL);
         let replies = BufReader::new(process.stdout.take().expect("the output is a pipe"));
-        let mut sandbox = Sandbox { process, replies, mocks: BTreeMap::new(), interrupted: true };
+        let mocks = BTreeMap::new();
+        let mut sandbox = Sandbox { process, replies, mocks, interrupted: true, crashes: false };
         assert_eq!(sandbox.reply().number("protocol"), 1, "the SDK does not match maroonctl");
         sandbox
     }
@@ -127,8 +130,43 @@ impl Sandbox {
     #[track_caller]
     pub fn with_crashes() -> Sandbox {
         let mut sandbox = Sandbox::new();
-        sandbox.command(r#""op":"reset","crash":true"#);
-        sandbox
+        sandbox.crashes = true;
+        sandbox.starting_with(".")
+    }
+
+    /// Starts again in another version. A version is a path relative to the project: a module, a
+    /// folder with the files that differ from the project's, or "." for the project itself.
+    #[track_caller]
+    pub fn starting_with(mut self, version: &str) -> Sandbox {
+        let (version, crash) = (quote(version), self.crashes);
+        self.command(&format!(r#""op":"reset","version":{version},"crash":{crash}"#));
+        self
+    }
+
+    /// Deploys a version as `maroonctl app deploy` does. Panics if that is refused.
+    #[track_caller]
+    pub fn deploy(&mut self, version: &str) {
+        if let Err(refusal) = self.try_deploy(version, &[]) {
+            panic!("cannot deploy {version}:\n{}", refusal.message());
+        }
+    }
+
+    /// The same with the values of `--allow`. Returns the plan, or the refusal with the plan.
+    #[track_caller]
+    pub fn try_deploy(&mut self, version: &str, allow: &[&str]) -> Result<String> {
+        let (version, allow) = (quote(version), quote(&allow.join(",")));
+        let reply = self.command(&format!(r#""op":"deploy","version":{version},"allow":{allow}"#));
+        let plan = reply.text("plan").to_owned();
+        match reply.text("deployed") {
+            "true" => Ok(plan),
+            _ => Err(Status::failed_precondition(plan)),
+        }
+    }
+
+    /// Stores a row, or replaces the one with its key.
+    #[track_caller]
+    pub fn seed<R: Row>(&mut self, row: &R) {
+        self.command(&format!(r#""op":"seed","table":{},"row":"{}""#, R::TABLE, encode(row)));
     }
 
     fn send(&mut self, members: &str) {

@@ -9,9 +9,12 @@
 
 #include <maroon/caller.h>
 
+#include "ctl/app/app_admin.h"
 #include "ctl/app/app_epochs.h"
+#include "ctl/ctl.h"
 #include "proto/reasons.h"
 #include "runtime/runtime.h"
+#include "schema/plan.h"
 
 #define AWAIT_MAX_US (40 * UINT64_C(86400000000)) /* 40 days, for a call that waits for others */
 #define ENCODED_MAX_BYTES SCHEMA_VALUE_MAX_BYTES  /* also the default max-transaction-bytes */
@@ -20,6 +23,7 @@
 struct app_calls {
     struct app_epochs *epochs;
     struct app_outside *outside;
+    const struct app_version *project;
     const struct schema *schema;
     uint8_t *buffer; /* for app_calls_encode */
     /* The method of each call. Their ids are consecutive. */
@@ -27,29 +31,40 @@ struct app_calls {
     uint64_t first_id, call_count, call_capacity;
     clock_t cpu_deadline; /* 0: none */
     uint32_t serve_count;
-    bool cpu_exceeded;
+    bool cpu_exceeded, crashes;
+    char *text; /* see start_text */
+    size_t text_bytes;
     struct mrn_gateway_caller caller;
     char message[REASON_TEXT_BYTES];
-    char error[SCHEMA_ERROR_BYTES + 64];
+    char error[SCHEMA_ERROR_BYTES + APPLICATIONS_ERROR_BYTES];
 };
 
-int app_calls_open(const struct mrn_application *application, struct app_calls **ret_calls) {
-    struct app_calls *calls = calloc(1, sizeof *calls);
-    if (!calls)
-        return MRN_ERR_NO_MEMORY;
-    calls->schema = application->schema;
-    int error = app_epochs_open(application, &calls->epochs);
-    if (!error) {
-        calls->buffer = malloc(ENCODED_MAX_BYTES);
-        calls->outside = app_outside_open(calls->schema, calls->epochs);
-        error = calls->buffer && calls->outside ? 0 : MRN_ERR_NO_MEMORY;
-    }
-    if (error) {
+/* Returns a stream for a text of any length. Once it is closed, `calls->text` has the text. */
+static FILE *start_text(struct app_calls *calls) {
+    free(calls->text);
+    return ctl_must(open_memstream(&calls->text, &calls->text_bytes));
+}
+
+struct app_calls *app_calls_open(const struct app_version *project, const struct app_version *first,
+                                 char ret_error[APPLICATIONS_ERROR_BYTES]) {
+    struct app_calls *calls = ctl_must(calloc(1, sizeof *calls));
+    bool started = !first->file;
+    calls->project = project;
+    calls->schema = project->application->schema;
+    FILE *refusal = start_text(calls);
+    int error = app_epochs_open(first->file ? NULL : first->application, &calls->epochs);
+    if (!error && first->file)
+        error = app_admin_deploy(calls->epochs, first, 0, refusal, &started);
+    (void)fclose(refusal);
+    if (error || !started) {
+        snprintf(ret_error, APPLICATIONS_ERROR_BYTES, "cannot start the application: %.400s",
+                 error ? mrn_error_text(error) : strtok(calls->text, "\n"));
         app_calls_close(calls);
-        return error;
+        return NULL;
     }
-    *ret_calls = calls;
-    return 0;
+    calls->buffer = ctl_must(malloc(ENCODED_MAX_BYTES));
+    calls->outside = ctl_must(app_outside_open(calls->schema, calls->epochs));
+    return calls;
 }
 
 void app_calls_close(struct app_calls *calls) {
@@ -58,6 +73,7 @@ void app_calls_close(struct app_calls *calls) {
     app_outside_close(calls->outside);
     app_epochs_close(calls->epochs);
     free(calls->methods);
+    free(calls->text);
     free(calls->buffer);
     free(calls);
 }
@@ -71,7 +87,21 @@ struct app_outside *app_calls_outside(struct app_calls *calls) {
 }
 
 void app_calls_crash(struct app_calls *calls) {
+    calls->crashes = true;
     app_epochs_crash(calls->epochs);
+}
+
+const char *app_calls_restart(struct app_calls **calls, const char *version) {
+    struct app_calls *old = *calls;
+    const struct app_version *first = app_versions_named(version, old->error);
+    struct app_calls *fresh = first ? app_calls_open(old->project, first, old->error) : NULL;
+    if (!fresh)
+        return old->error;
+    if (old->crashes)
+        app_calls_crash(fresh);
+    app_calls_close(old);
+    *calls = fresh;
+    return NULL;
 }
 
 void app_calls_limit_cpu(struct app_calls *calls, uint32_t limit_s) {
@@ -148,6 +178,34 @@ const char *app_calls_skip(struct app_calls *calls, uint64_t time_us) {
     if (__builtin_add_overflow(app_calls_now_us(calls), time_us, &until_us) || until_us > INT64_MAX)
         return "the time would overflow; skip less time";
     return pass(calls, until_us);
+}
+
+/* ---- versions and rows ---- */
+
+const char *app_calls_deploy(struct app_calls *calls, const char *version, const char *allow,
+                             bool *ret_deployed, const char **ret_plan) {
+    uint32_t allowed = 0;
+    if (*allow && !schema_allow_parse(allow, &allowed))
+        return "allow must be a comma-separated list of package, stored-values and waiting-calls";
+    const struct app_version *next = app_versions_named(version, calls->error);
+    if (!next)
+        return calls->error;
+    FILE *plan = start_text(calls);
+    int error = app_admin_deploy(calls->epochs, next, allowed, plan, ret_deployed);
+    (void)fclose(plan);
+    char *text = calls->text; /* mock functions may replace it */
+    calls->text = NULL;
+    const char *failure = error ? explain(calls, error) : app_calls_skip(calls, 0);
+    free(calls->text);
+    *ret_plan = calls->text = text;
+    return failure;
+}
+
+const char *app_calls_seed(struct app_calls *calls, uint32_t table, struct app_bytes row) {
+    FILE *refusal = start_text(calls);
+    int error = app_admin_seed(calls->epochs, calls->schema, table, row, refusal);
+    (void)fclose(refusal);
+    return error ? explain(calls, error) : *calls->text ? calls->text : app_calls_skip(calls, 0);
 }
 
 /* ---- the caller ---- */

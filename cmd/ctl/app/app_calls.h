@@ -1,9 +1,10 @@
 /* app_calls: calls an application's methods for tests, with encoded messages. Each call is an epoch of
  * its own (app_epochs.h), and external services are mocks (app_outside.h). The same calls always have the
- * same results. A method is identified by its position in the schema.
+ * same results. Methods, tables and messages are those of the project's schema, whichever version is
+ * active. A method or table is identified by its position there.
  *
  * Threads: one. A forked process continues with its own copy of the state.
- * Ownership: the application must outlive it.
+ * Ownership: the project's version must outlive it.
  * Errors: functions return NULL, or a message that is valid until the next call. */
 #ifndef MAROON_CTL_APP_CALLS_H
 #define MAROON_CTL_APP_CALLS_H
@@ -12,14 +13,14 @@
 #include <stdint.h>
 
 #include "ctl/app/app_outside.h"
+#include "ctl/app/app_versions.h"
 #include "schema/spans.h"
 
 struct app_calls;
-struct mrn_application;
 
-/* Starts with empty tables, at the newest level. The application must have a schema. Returns 0 or an
- * error of maroon/error.h. */
-int app_calls_open(const struct mrn_application *application, struct app_calls **ret_calls);
+/* Starts the version `first` with empty tables, at the newest level. Returns NULL with a message. */
+struct app_calls *app_calls_open(const struct app_version *project, const struct app_version *first,
+                                 char ret_error[APPLICATIONS_ERROR_BYTES]);
 void app_calls_close(struct app_calls *calls);
 
 const struct schema *app_calls_schema(const struct app_calls *calls);
@@ -27,6 +28,17 @@ struct app_outside *app_calls_outside(struct app_calls *calls);
 
 /* From now on all nodes are killed after each step, and started again. */
 void app_calls_crash(struct app_calls *calls);
+
+/* Replaces *calls with a new start in the named version (app_versions.h). It still crashes if it did. */
+const char *app_calls_restart(struct app_calls **calls, const char *version);
+
+/* Deploys the named version, and migrates the rows. `allow` is as for --allow. *ret_plan is the plan,
+ * followed by the reason if the deployment was refused, and is valid until the next call. */
+const char *app_calls_deploy(struct app_calls *calls, const char *version, const char *allow,
+                             bool *ret_deployed, const char **ret_plan);
+
+/* Stores a row, or replaces the one with its key, and runs the calls that wait for it. */
+const char *app_calls_seed(struct app_calls *calls, uint32_t table, struct app_bytes row);
 
 /* Makes calls fail once this process has used `limit_s` more seconds of CPU time. */
 void app_calls_limit_cpu(struct app_calls *calls, uint32_t limit_s);

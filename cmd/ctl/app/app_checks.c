@@ -10,10 +10,10 @@
 #include <unistd.h>
 
 #include "common/text.h"
-#include "proto/reasons.h"
 
 #define PROCESSOR_MAX_S 60 /* of a test: a year may pass in 10, more is a loop without end */
 #define TEXT_BYTES 1100
+#define MESSAGE_BYTES 65536 /* of a call, or a deployment's plan */
 #define HEAP_MAX_BYTES (UINT64_C(4) << 30)
 
 static struct mrn_test *first;
@@ -21,7 +21,7 @@ static struct mrn_test *first;
 /* The process of a test. */
 static struct app_calls *all_calls;
 static struct schema_heap heap; /* the spans of responses, which last until the test ends */
-static char last_message[REASON_TEXT_BYTES];
+static char last_message[MESSAGE_BYTES];
 static const char *volatile last_place = "", *volatile method_running;
 
 /* ---- tests ---- */
@@ -294,4 +294,52 @@ void mrn_test_request(const char *place, const char *method, uint32_t number, vo
     if (number >= app_outside_count(outside, position))
         check_made(place, method, "it was not called that many times");
     decode(place, method, type, app_outside_request(outside, position, number), ret_request);
+}
+
+/* ---- versions and rows ---- */
+
+void mrn_test_start_with(const char *place, const char *version) {
+    last_place = place;
+    check_made(place, "mrn_start_with", app_calls_restart(&all_calls, version));
+}
+
+int mrn_test_deploy(const char *place, const char *version, const char *allow, int required) {
+    const char *plan = "";
+    bool deployed = false;
+    last_place = place;
+    check_made(place, "mrn_deploy",
+               app_calls_deploy(all_calls, version, allow ? allow : "", &deployed, &plan));
+    if (required && !deployed) {
+        tell(place, "mrn_deploy:\n");
+        fputs(plan, stdout);
+        end();
+    }
+    snprintf(last_message, sizeof last_message, "%s", plan);
+    return deployed;
+}
+
+/* `name` is that of the table's struct. */
+static uint32_t find_table(const char *place, const struct schema *schema, const char *name) {
+    char dotted[SCHEMA_NAME_BYTES], own[SCHEMA_NAME_BYTES];
+    for (uint32_t i = 0; i < schema->table_count; i++) {
+        const char *full = schema->tables[i].message->name;
+        const char *brief = schema_table_name(schema, &schema->tables[i]);
+        snprintf(dotted, sizeof dotted, "%s.%.400s", schema->name, brief);
+        schema_snake(brief == full ? full : dotted, own);
+        if (!strcmp(own, name))
+            return i;
+    }
+    check_made(place, name, "the schema has no such table");
+    return 0;
+}
+
+void mrn_test_seed(const char *place, const char *table, const void *row) {
+    const struct schema *schema = app_calls_schema(all_calls);
+    const uint32_t position = find_table(place, schema, table);
+    struct app_bytes bytes;
+    last_place = place;
+    check_made(
+        place, table,
+        app_calls_encode(all_calls, schema->tables[position].message, row, &heap.memory, &bytes));
+    check_made(place, table, app_calls_seed(all_calls, position, bytes));
 }

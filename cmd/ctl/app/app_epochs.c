@@ -5,9 +5,11 @@
 
 #include "common/buffer.h"
 #include "ctl/app/app_logs.h"
+#include "ctl/app/app_versions.h"
 #include "proto/caller.h"
 #include "runtime/reporting.h"
 #include "runtime/runtime.h"
+#include "runtime/wasm_machine.h"
 
 #define CLIENTS 1 /* their range of ids */
 #define GATEWAYS 2
@@ -78,21 +80,49 @@ static void take(void *user, const struct runtime_result *result) {
     epochs->results[range] = kept;
 }
 
-static int execute(struct app_epochs *epochs, uint64_t time_us, const struct wire_control *control,
-                   const struct runtime_body *body) {
+/* Completes the epoch's head. */
+static int execute_epoch(struct app_epochs *epochs, uint64_t time_us, struct runtime_epoch epoch) {
     epochs->seq++;
     epochs->epoch_us = time_us > epochs->epoch_us ? time_us : epochs->epoch_us + 1;
-    epochs->stepped = false;
-    struct runtime_epoch epoch = {.seq = epochs->seq,
-                                  .term = 1,
-                                  .logical_time_us = epochs->epoch_us,
-                                  .hash = wire_hash_blake2b(&epochs->seq, sizeof epochs->seq),
-                                  .controls = control,
-                                  .control_count = control != NULL,
-                                  .bodies = body,
-                                  .body_count = body != NULL};
-    int error = runtime_execute_epoch(epochs->runtime, &epoch, take, epochs);
+    epochs->stepped = epoch.order != NULL;
+    epoch.seq = epochs->seq;
+    epoch.term = 1;
+    epoch.logical_time_us = epochs->epoch_us;
+    epoch.hash = wire_hash_blake2b(&epochs->seq, sizeof epochs->seq);
+    int error;
+    do /* all machine code is ready, and each attempt builds a part of the missing indexes */
+        error = runtime_execute_epoch(epochs->runtime, &epoch, take, epochs);
+    while (error == MRN_ERR_AGAIN);
     return !error && epochs->crashes && epochs->stepped ? crash(epochs) : error;
+}
+
+static int execute(struct app_epochs *epochs, uint64_t time_us, const struct wire_control *control,
+                   const struct runtime_body *body) {
+    return execute_epoch(epochs, time_us,
+                         (struct runtime_epoch){.controls = control,
+                                                .control_count = control != NULL,
+                                                .bodies = body,
+                                                .body_count = body != NULL});
+}
+
+int app_epochs_order(struct app_epochs *epochs, void *order, uint32_t order_bytes,
+                     struct runtime_order_outcome *ret_outcome) {
+    const struct wire_control control = {WIRE_CONTROL_ORDER, WIRE_RANGE_NONE, order_bytes};
+    const struct wire_order_head head = {wire_order_kind(order), epochs->seq};
+    memcpy(order, &head, sizeof head);
+    int error = execute_epoch(
+        epochs, epochs->now_us,
+        (struct runtime_epoch){
+            .controls = &control, .control_count = 1, .order = order, .order_bytes = order_bytes});
+    epochs->now_us = epochs->epoch_us;
+    return error || runtime_order_outcome(epochs->runtime, head.nonce, ret_outcome)
+               ? error
+               : MRN_ERR_NOT_FOUND;
+}
+
+static void *find_machine(void *user, const struct wire_hash *hash) {
+    (void)user;
+    return app_versions_find(hash)->application->schema->machine;
 }
 
 static int begin(struct app_epochs *epochs) {
@@ -121,7 +151,8 @@ int app_epochs_open(const struct mrn_application *application, struct app_epochs
         return MRN_ERR_NO_MEMORY;
     epochs->application = application;
     config.applications = &epochs->application;
-    config.application_count = 1;
+    config.application_count = application != NULL;
+    config.machine = runtime_wasm_machine(find_machine, NULL, NULL);
     epochs->epoch_us = BEGIN_US;
     epochs->request_max_bytes = config.max_transaction_bytes;
     epochs->buffer = malloc(sizeof(struct wire_body_header) + CALLER_PREFIX_MAX_BYTES +
@@ -153,7 +184,9 @@ void app_epochs_close(struct app_epochs *epochs) {
 
 int app_epochs_call(struct app_epochs *epochs, const struct app_transaction *transaction,
                     uint64_t *ret_id) {
-    uint64_t range = transaction->caller == APP_GATEWAY ? GATEWAYS : CLIENTS;
+    uint64_t range = transaction->caller == APP_GATEWAY || transaction->caller == APP_OPERATOR
+                         ? GATEWAYS
+                         : CLIENTS;
     uint32_t offset = epochs->offsets[range]++;
     struct wire_body_header header = {
         .service = wire_name_id(transaction->service, strlen(transaction->service)),

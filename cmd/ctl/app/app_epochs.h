@@ -15,6 +15,7 @@ struct app_epochs;
 struct mrn_application;
 struct mrn_gateway_caller;
 struct runtime;
+struct runtime_order_outcome;
 
 struct app_result {
     struct app_result *next;
@@ -27,7 +28,8 @@ struct app_result {
 enum app_caller {
     APP_CLIENT,
     APP_INSIDER, /* may call internal methods */
-    APP_GATEWAY  /* a gateway's own call; does not affect other calls' ids or times */
+    APP_GATEWAY, /* a gateway's own call; does not affect other calls' ids or times */
+    APP_OPERATOR /* the same, but at the current time */
 };
 
 struct app_transaction {
@@ -38,7 +40,8 @@ struct app_transaction {
     const struct mrn_gateway_caller *identity; /* NULL: anonymous */
 };
 
-/* Starts with empty tables, at the newest level. */
+/* Starts with empty tables, at the newest level. Without a native `application`, it runs the modules of
+ * app_versions.h once they are deployed. */
 int app_epochs_open(const struct mrn_application *application, struct app_epochs **ret_epochs);
 void app_epochs_close(struct app_epochs *epochs);
 
@@ -49,6 +52,10 @@ void app_epochs_crash(struct app_epochs *epochs);
 /* Executes an epoch with one transaction, at the current time. */
 int app_epochs_call(struct app_epochs *epochs, const struct app_transaction *transaction,
                     uint64_t *ret_id);
+
+/* Executes an epoch with an admin command (proto/wire_orders.h), after setting its nonce. */
+int app_epochs_order(struct app_epochs *epochs, void *order, uint32_t order_bytes,
+                     struct runtime_order_outcome *ret_outcome);
 
 /* Advances the clock to `until_us`, and executes everything that becomes due. `serve` is called
  * before each advance, and may call app_epochs_call and this function. */

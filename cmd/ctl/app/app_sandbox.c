@@ -9,8 +9,6 @@
 
 #include <maroon/error.h>
 
-#include "applications/applications.h"
-#include "ctl/app/app_cache.h"
 #include "ctl/app/app_calls.h"
 #include "ctl/app/app_image.h"
 #include "ctl/app/app_logs.h"
@@ -20,10 +18,10 @@
 #define PROTOCOL_VERSION 1
 #define EVENT_DEPTH_MAX 32
 #define COMMAND_CPU_MAX_S 60
-#define ERROR_BYTES 1024
+#define ERROR_BYTES 4096
 
 struct sandbox {
-    const struct mrn_application *application;
+    const struct app_version *project;
     const struct schema *schema;
     struct app_calls *calls;
     struct app_image image;
@@ -297,6 +295,31 @@ static bool op_time(struct sandbox *sandbox, const json_t *command, json_t *repl
     return true;
 }
 
+/* ---- versions and rows ---- */
+
+static bool op_deploy(struct sandbox *sandbox, const json_t *command, json_t *reply) {
+    const char *version, *allow, *plan;
+    bool deployed;
+    if (!read_text(sandbox, command, "version", &version) ||
+        !read_text(sandbox, command, "allow", &allow) ||
+        !succeeded(sandbox, app_calls_deploy(sandbox->calls, version, allow, &deployed, &plan)))
+        return false;
+    set(reply, "deployed", json_boolean(deployed));
+    set(reply, "plan", text_value(plan));
+    return true;
+}
+
+static bool op_seed(struct sandbox *sandbox, const json_t *command, json_t *reply) {
+    const struct schema *schema = sandbox->schema;
+    struct app_bytes row;
+    uint64_t table;
+    (void)reply;
+    if (!read_number(sandbox, command, "table", &table) || table >= schema->table_count)
+        return fail(sandbox, "`table` must be a position among the %u tables", schema->table_count);
+    return read_message(sandbox, command, "row", schema->tables[table].message, &row) &&
+           succeeded(sandbox, app_calls_seed(sandbox->calls, (uint32_t)table, row));
+}
+
 /* ---- mocks ---- */
 
 static bool deliver_answers(struct sandbox *sandbox) {
@@ -423,12 +446,13 @@ static bool op_log(struct sandbox *sandbox, const json_t *command, json_t *reply
     return true;
 }
 
-static bool start_runtime(struct sandbox *sandbox) {
-    struct app_calls *calls = NULL;
+static bool start_runtime(struct sandbox *sandbox, const char *version) {
+    const struct app_version *first = app_versions_named(version, sandbox->error);
     (void)app_logs_take(NULL, NULL);
-    int error = app_calls_open(sandbox->application, &calls);
-    if (error)
-        return fail(sandbox, "cannot start the runtime: %s", mrn_error_text(error));
+    struct app_calls *calls =
+        first ? app_calls_open(sandbox->project, first, sandbox->error) : NULL;
+    if (!calls)
+        return false;
     app_calls_close(sandbox->calls);
     sandbox->calls = calls;
     app_outside_listen(app_calls_outside(calls), on_request, sandbox);
@@ -437,12 +461,14 @@ static bool start_runtime(struct sandbox *sandbox) {
 
 static bool op_reset(struct sandbox *sandbox, const json_t *command, json_t *reply) {
     const json_t *crash = json_object_get(command, "crash");
+    const char *version;
     (void)reply;
     if (crash && !json_is_boolean(crash))
         return fail(sandbox, "`crash` must be true or false");
     if (sandbox->event_depth > 0)
         return fail(sandbox, "cannot reset during an event; send `return` or `hold` first");
-    if (!start_runtime(sandbox))
+    if (!read_text(sandbox, command, "version", &version) ||
+        !start_runtime(sandbox, *version ? version : "."))
         return false;
     if (json_is_true(crash))
         app_calls_crash(sandbox->calls);
@@ -459,6 +485,7 @@ static operation find_operation(const json_t *command) {
         {"time", op_time},       {"mock", op_mock},     {"intercept", op_intercept},
         {"respond", op_respond}, {"asked", op_asked},   {"request", op_request},
         {"log", op_log},         {"reset", op_reset},   {"as", op_as},
+        {"deploy", op_deploy},   {"seed", op_seed},
     };
     for (size_t i = 0; i < sizeof OPERATIONS / sizeof *OPERATIONS; i++)
         if (is_op(command, OPERATIONS[i].name))
@@ -484,12 +511,11 @@ static void execute(struct sandbox *sandbox, const json_t *command) {
 }
 
 static bool load(struct sandbox *sandbox, const char *module) {
-    char error[APPLICATIONS_ERROR_BYTES];
-    sandbox->application = app_cache_load(module, error);
-    if (!sandbox->application)
-        return fail(sandbox, "%s", error);
-    sandbox->schema = sandbox->application->schema;
-    return app_image_open(&sandbox->image) ? start_runtime(sandbox)
+    sandbox->project = app_versions_start(".", module, sandbox->error);
+    if (!sandbox->project)
+        return false;
+    sandbox->schema = sandbox->project->application->schema;
+    return app_image_open(&sandbox->image) ? start_runtime(sandbox, ".")
                                            : fail(sandbox, "out of memory");
 }
 

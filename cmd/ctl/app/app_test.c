@@ -11,10 +11,7 @@
 
 #include <dlfcn.h>
 
-#include <maroon/error.h>
-
 #include "applications/applications.h"
-#include "ctl/app/app_cache.h"
 #include "ctl/app/app_checks.h"
 #include "ctl/app/app_logs.h"
 #include "ctl/app/app_process.h"
@@ -54,9 +51,7 @@ static bool load_tests(const char *directory, const char *object) {
     return loaded;
 }
 
-static bool has_durable(void) {
-    uint32_t count;
-    const struct schema *schema = applications_list(&count)[0]->schema;
+static bool has_durable(const struct schema *schema) {
     for (uint32_t i = 0; i < schema->method_count; i++)
         if (schema->methods[i].durable)
             return true;
@@ -133,29 +128,36 @@ static bool uses_module(const char *directory, enum app_test_code code) {
     return false;
 }
 
-/* The application that is called: the object itself, or what a node makes of the other file. */
-static bool choose(const char *directory, const char *object, enum app_test_code code,
-                   char ret_error[APPLICATIONS_ERROR_BYTES]) {
+/* The version that tests call: the module, or else the shared object. NULL with a message. */
+static const struct app_version *choose(const char *directory, const char *object,
+                                        enum app_test_code code,
+                                        char ret_error[APPLICATIONS_ERROR_BYTES]) {
+    static struct app_version native;
     char file[APP_PATH_BYTES], room[APP_PATH_BYTES];
-    if (!uses_module(directory, code))
-        return applications_choose(app_listable(directory, object, room), ret_error);
+    uint32_t count;
+    if (!uses_module(directory, code)) {
+        if (!applications_choose(app_listable(directory, object, room), ret_error))
+            return NULL;
+        native.application = applications_list(&count)[0];
+        return &native;
+    }
     snprintf(ret_error, APPLICATIONS_ERROR_BYTES,
              "%.200s does not build for a node; --native tests its native build alone", directory);
-    return app_build(directory, ".wasm", file) && app_cache_load(file, ret_error);
+    return app_build(directory, ".wasm", file) ? app_versions_start(directory, file, ret_error)
+                                               : NULL;
 }
 
 /* With runtimes of their own. */
-static int open_and_run(const char *pattern) {
-    uint32_t count;
-    const struct mrn_application *application = applications_list(&count)[0];
-    struct app_calls *calls = NULL, *crashing = NULL;
-    int error = app_calls_open(application, &calls), status = 1;
-    if (!error && has_durable())
-        error = app_calls_open(application, &crashing);
+static int open_and_run(const struct app_version *project, const char *pattern) {
+    char error[APPLICATIONS_ERROR_BYTES];
+    const bool durable = has_durable(project->application->schema);
+    struct app_calls *calls = app_calls_open(project, project, error);
+    struct app_calls *crashing = calls && durable ? app_calls_open(project, project, error) : NULL;
+    int status = 1;
     if (crashing)
         app_calls_crash(crashing);
-    if (error)
-        fprintf(stderr, "maroonctl: cannot start the runtime: %s\n", mrn_error_text(error));
+    if (!calls || (durable && !crashing))
+        fprintf(stderr, "maroonctl: %s\n", error);
     else
         status = run_tests(calls, crashing, pattern);
     app_calls_close(calls);
@@ -173,16 +175,16 @@ int app_test(const char *directory, const char *pattern, enum app_test_code code
     if (!app_build(directory, ".so", object))
         return 1;
     char *whole = realpath(object, NULL);
-    uint32_t count;
+    const struct app_version *project = whole ? choose(directory, whole, code, error) : NULL;
     int status = 1;
     if (!whole)
         fprintf(stderr, "maroonctl: %s: %s\n", object, strerror(errno));
-    else if (!choose(directory, whole, code, error))
+    else if (!project)
         fprintf(stderr, "maroonctl: %s\n", error);
-    else if (!applications_list(&count)[0]->schema)
+    else if (!project->application->schema)
         fprintf(stderr, "maroonctl: %s has no schema, which `app test` needs\n", object);
     else if (load_tests(directory, whole))
-        status = open_and_run(pattern);
+        status = open_and_run(project, pattern);
     free(whole);
     return status;
 }

@@ -39,7 +39,8 @@ export interface Mock<Request, Response> {
   requests(): Promise<Request[]>;
 }
 
-export interface Sandbox {
+/** `Tables` has the row of each table, by the table's name. */
+export interface Sandbox<Tables = unknown> {
   /** Makes the following calls as this caller. An empty id is anonymous, as a test is at first. */
   actAs(id: string, details?: { roles?: readonly string[]; claims?: Readonly<Record<string, string>> }): Promise<void>;
   /** Advances the time, and runs the timers and scheduled methods that become due. */
@@ -47,11 +48,20 @@ export interface Sandbox {
   now(): Promise<Date>;
   /** Returns the lines of the application's log since the last use. Lines that a test does not read are printed after it. */
   log(): Promise<string>;
+  /** Stores rows, and replaces those that have their keys: `seed({ items: [{ sku: "tea" }] })`. */
+  seed(rows: { readonly [Table in keyof Tables]?: readonly Init<Tables[Table]>[] }): Promise<void>;
+  /**
+   * Deploys a version, by default the project itself, as `maroonctl app deploy` does. Returns the plan, or rejects with it.
+   * See `StartOptions.version`.
+   */
+  deploy(version?: string, options?: { allow?: readonly ("package" | "stored-values" | "waiting-calls")[] }): Promise<string>;
 }
 
 export interface StartOptions {
   /** Crash and restart the cluster after every step. */
   crash?: boolean;
+  /** Start in another version: a module, or a folder with the files that differ. The path is relative to the project. */
+  version?: string;
 }
 
 /** The part of the context of `node:test` that the library uses. */
@@ -86,7 +96,7 @@ class Session {
     idle.push(this.connection);
   }
 
-  readonly sandbox: Sandbox = {
+  readonly sandbox: Sandbox<Record<string, object>> = {
     actAs: async (id, { roles = [], claims = {} } = {}) => {
       const members = Object.fromEntries(Object.entries(claims).map(([name, value]) => [`claim:${name}`, value]));
       await this.send({ op: "as", id, roles: roles.join(), ...members });
@@ -97,6 +107,18 @@ class Session {
     },
     now: async () => new Date(Math.floor(Number((await this.send({ op: "time" }))["time_us"]) / 1000)),
     log: async () => String((await this.send({ op: "log" }))["text"]),
+    seed: async (tables) => {
+      for (const [name, rows = []] of Object.entries(tables)) {
+        const table = this.layout.tables.findIndex((candidate) => candidate.name === name);
+        if (table < 0) throw new RangeError(`seed: the schema has no table ${name}`);
+        for (const row of rows) await this.send({ op: "seed", table, row: encodeImage(this.layout, this.layout.tables[table]!.row, row) });
+      }
+    },
+    deploy: async (version = ".", { allow = [] } = {}) => {
+      const { deployed, plan } = await this.send({ op: "deploy", version, allow: allow.join() });
+      if (deployed !== true) throw new Error(`cannot deploy ${version}:\n${plan}`);
+      return String(plan);
+    },
   };
 
   /** The failure is created before the command, so that its stack has the line of the test. */
@@ -168,7 +190,7 @@ class Session {
 /** Returns an object with `sandbox` and a client for each service. `module` applies without $APP_MODULE. */
 export async function startApplication(layout: Layout, module: string, context: TestContext, options: StartOptions): Promise<unknown> {
   const connection = idle.pop() ?? (await Connection.open(process.env["APP_MODULE"] || module));
-  await connection.send({ op: "reset", crash: options.crash === true });
+  await connection.send({ op: "reset", crash: options.crash === true, version: options.version });
   const session = new Session(layout, connection);
   context.after(() => session.end(context));
   const services = new Map<string, Record<string, unknown>>();

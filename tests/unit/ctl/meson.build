@@ -26,3 +26,8 @@ import_embedded = custom_target('import_embedded', input: import_set, output: 'i
   command: [embed_py, 'import_set', '@INPUT@'])
 test('ctl_import', executable('test_ctl_import', 'test_import.c', import_embedded, objects: maroonctl_exe.extract_objects(ctl_import_file_sources),
   dependencies: [common_dep, transcode_dep, csv_dep, cmocka_dep]), suite: 'unit', timeout: 60)
+
+foreach name, cases : {'versions_c': 'C', 'versions_typescript': 'TypeScript', 'versions_rust': 'Rust'}
+  test(name, find_program('python3'), suite: ['sdk', 'long'], timeout: 600, depends: protoc_gen_maroon,
+    args: [files('test_app_versions.py'), maroonctl_exe, cases], env: {'PYTHONDONTWRITEBYTECODE': '1'})
+endforeach
