@@ -8,9 +8,11 @@ import subprocess
 import tempfile
 
 import bench
+from lib.apps import drop_semantics
 from lib.paths import cache
 
 ORDERS_STATE_BYTES = 1 << 29  # orders that nobody wants stay in the book
+CONFIGURED = ("examples/bank", "examples/orderbook", "examples/tpcc")  # nodes load these by the key `applications`, which needs ABI 1
 
 
 def scratch() -> pathlib.Path:
@@ -25,6 +27,8 @@ def copy(source: str, directory: pathlib.Path) -> pathlib.Path:
     place = directory / pathlib.Path(source).name
     shutil.copytree(bench.ROOT / source, place,
                     ignore=shutil.ignore_patterns("*.so", "*.wasm", "*_main.c", "*.h", "target", "node_modules"))
+    if source in CONFIGURED:
+        drop_semantics(place)
     if (place / f"{place.name}.c").exists():
         (place / "Makefile").write_text((bench.ROOT / "examples/counter/Makefile").read_text().replace("counter", place.name))
     if (place / "src/index.ts").exists():

@@ -9,6 +9,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/cluster"))
 from lib import cluster as c  # noqa: E402
 from lib import http  # noqa: E402
+from lib.apps import drop_semantics
 
 SHOP = "shop.v1.Shop"
 ORDERS = 10
@@ -35,7 +36,7 @@ def main() -> None:
     with c.Cluster() as cluster:
         work = cluster.workdir / "shop"
         shutil.copytree(c.ROOT / "examples/shop", work)
-        subprocess.run([c.absolute(c.CTL), "app", "build", work], check=True, stdout=subprocess.DEVNULL)
+        subprocess.run([c.absolute(c.CTL), "app", "build", drop_semantics(work)], check=True, stdout=subprocess.DEVNULL)
         cluster.start(nodes=3, gateways=1, node_keys={"applications": work / "shop.wasm"})
         request = prepare(cluster)
         address = cluster.network.add_host("reads", 90)

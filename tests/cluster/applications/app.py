@@ -8,7 +8,7 @@ import subprocess
 import threading
 
 from lib import cluster as c
-from lib import http, local, scenario
+from lib import apps, http, local, scenario
 from lib.process import Process, wait_until
 
 SERVICE = "tally.v1.Tally"
@@ -110,6 +110,7 @@ def asks(cluster, ctl, port):
     assert http.call(address, bank, "Balance", {"name": "bob"}).json()["balance"] == "30"
     dev.signal(signal.SIGINT)
     assert dev.popen.wait(60) == 0
+    subprocess.run([ctl, "app", "build", apps.drop_semantics(work / "transfer")], check=True, stdout=subprocess.DEVNULL)
     words = ["--applications", "transfer.so", "--port", str(port), "--admin", "off"]
     native = subprocess.run([ctl.parent / "maroon-node", *words], cwd=work / "transfer", stderr=subprocess.PIPE, text=True, timeout=60,
                             check=False)
@@ -129,7 +130,7 @@ def without_schema(cluster, root):
 
 def loaded(cluster, root, ctl, work, port):
     """By the key `applications`, instead of what is built in."""
-    subprocess.run([ctl, "app", "build", work], check=True, stdout=subprocess.DEVNULL)
+    subprocess.run([ctl, "app", "build", apps.drop_semantics(work)], check=True, stdout=subprocess.DEVNULL)
     programs = {name: next(root.glob(f"**/bin/{name}")) for name in ("maroon-node", "maroon-gateway")}
     settings = ["--applications", f"{work / 'tally.so'},{without_schema(cluster, root)}"]
     node = Process("node", [programs["maroon-node"], *settings, "--port", port, "--admin", f"127.0.0.1:{port + 1}"], cluster.workdir)

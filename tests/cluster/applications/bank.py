@@ -1,10 +1,9 @@
 """examples/bank beside the built-in `bank`: the same calls get the same answers, to the byte."""
 import json
 import random
-import shutil
 
 from lib import cluster as c
-from lib import http, local, maroonctl, scenario
+from lib import apps, http, local, maroonctl, scenario
 from lib.process import Process, wait_until
 
 SERVICE = "bank.v1.Bank"
@@ -47,8 +46,7 @@ def calls():
 
 
 def bank(cluster):
-    work = cluster.workdir / "example"
-    shutil.copytree(c.ROOT / "examples/bank", work)
+    work = apps.drop_semantics(cluster.copy_application(c.ROOT / "examples/bank"))
     maroonctl.run("app", "build", work)
     addresses = [start(cluster, "built-in", "bank"), start(cluster, "ported", str(work / "bank.so"))]
     seen = set()

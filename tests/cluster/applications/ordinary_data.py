@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from lib import cluster as c
-from lib import http, local, released, scenario
+from lib import apps, http, local, released, scenario
 from lib.cases import SharedCluster
 from lib.process import Process
 from lib.solo import Solo
@@ -181,6 +181,7 @@ def run_released(cluster):
     solo.ctl("upgrade")
     solo.deploy("market")
     solo.ctl("app", "new", "tally")
+    apps.drop_semantics(solo.workdir / "tally")
     solo.ctl("app", "deploy", "tally", "--yes")  # the old gateway has to learn this one together with the other
 
     port = local.free_port()

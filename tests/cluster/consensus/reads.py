@@ -5,7 +5,7 @@ import threading
 import urllib.parse
 
 from lib import cluster as c
-from lib import http, scenario
+from lib import apps, http, scenario
 from lib.process import wait_until
 
 SHOP = "shop.v1.Shop"
@@ -99,7 +99,7 @@ def check_headers(cluster, client):
 
 
 def reads(cluster):
-    module = cluster.build_application(c.ROOT / "examples/shop")
+    module = apps.build(apps.drop_semantics(cluster.copy_application(c.ROOT / "examples/shop")))
     cluster.start(nodes=3, gateways=2, node_keys={**c.CALM, "applications": module, "durability": "disk"})
     for address in cluster.gateway_addresses:
         (service,) = http.request(address, "/v1/services").json()["services"]

@@ -49,3 +49,12 @@ def share_code(data_dir):
         directory.mkdir(mode=0o700, parents=True, exist_ok=True)
     if not (data_dir / "code").exists():
         (data_dir / "code").symlink_to(shared.resolve())
+
+
+def drop_semantics(folder):
+    """Removes (maroon.semantics) = 2 from a copy of an example in C. It then uses ABI 1, as the key `applications` and older releases
+    need. Returns the folder."""
+    schema, option = folder / f"{folder.name}.proto", "option (maroon.semantics) = 2;\n"
+    assert option in schema.read_text(), schema
+    schema.write_text(schema.read_text().replace(option, ""))
+    return folder

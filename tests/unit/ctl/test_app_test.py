@@ -389,6 +389,8 @@ def not_there(work):
     subprocess.run([CTL, "app", "new", "bare"], cwd=work, stdout=subprocess.DEVNULL, check=True)
     source = work / "bare/bare.c"
     first = source.read_text()
+    schema = source.with_suffix(".proto")
+    schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", ""))
 
     def build(text):
         source.write_text(text)
