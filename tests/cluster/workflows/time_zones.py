@@ -92,11 +92,18 @@ def check_nodes(cluster, module):
     shifted = cluster._environment
     cluster._environment = lambda name: {**shifted(name), "TZ": {"n0": "Asia/Kathmandu", "n1": "America/Adak"}.get(name, "UTC")}
     set_time(gap - QUARTER * 2 / 3)
-    cluster.start(nodes=3, etcd=1, node_keys=c.CALM)
+    cluster.compilers = dict.fromkeys(range(3), "tcc")
+    cluster.start(nodes=3, etcd=1, node_keys={**c.CALM, "durability": "disk"})
     cluster.deploy(module)
     expect_next_runs(gap - QUARTER, str)
     assert "30 2 * * * in Europe/Berlin" in cluster.ctl("task", "list")
+    for node in cluster.nodes:  # after an outage, logical time follows the clocks at once
+        node.kill()
     set_time(gap + QUARTER / 15)
+    for node in cluster.nodes:
+        node.start()
+    for index in range(3):
+        cluster.wait_executed(index)
     expect_next_runs(gap, str)
     cluster.wait_equal()
     log = cluster.ctl("app", "logs")
