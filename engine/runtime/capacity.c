@@ -5,9 +5,10 @@
 static void add_calls(const struct runtime *runtime, struct runtime_capacity *capacity) {
     const struct tasks_head *head = tasks_head(runtime);
     const uint32_t table_count = tasks_application(runtime)->table_count;
-    for (uint32_t i = 0; i < table_count && i <= TASKS_TABLE_CHILD; i++)
-        capacity->calls_bytes +=
-            runtime_table_owned_bytes(tasks_table(runtime, i)->rows.list[0].rows);
+    for (uint32_t i = 0; i < table_count; i++)
+        if (i != TASKS_TABLE_LARGE_CHUNK && i != TASKS_TABLE_SMALL_CHUNK)
+            capacity->calls_bytes +=
+                runtime_table_owned_bytes(tasks_table(runtime, i)->rows.list[0].rows);
     capacity->rows_bytes -= capacity->calls_bytes;
     capacity->calls_bytes -= head->finished_bytes;
     capacity->finished_bytes = head->finished_bytes;

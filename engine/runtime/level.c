@@ -13,7 +13,7 @@ static int begin_level_9(struct runtime *runtime) {
                               runtime_key_store_upgraded_bytes(runtime));
     int error = runtime_rows_upgrade(runtime);
     runtime_growth_stay_ahead(runtime);
-    return error;
+    return error != 0 ? error : runtime_queues_begin(runtime);
 }
 
 int runtime_level_raise(struct runtime *runtime, uint64_t level) {

@@ -39,6 +39,7 @@ runtime_lib = static_library('runtime',
   'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
   'tasks/finished.c', 'tasks/room.c', 'tasks/wait.c', 'tasks/wake.c',
+  'tasks/queues.c', 'tasks/queues_check.c', 'tasks/queues_deploy.c',
   'watch/change_ring.c', 'watch/read_set.c', 'watch/tracked_read.c',
   task_legacy,
   task_schema[0], objects: task_schema_lib.extract_all_objects(recursive: false),
@@ -48,6 +49,7 @@ runtime_lib = static_library('runtime',
 tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 offers_sources = files('tasks/offers.c')
+queues_sources = files('tasks/queues.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
 watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')

@@ -11,13 +11,17 @@
 
 /* ---- the built-in application `maroon`, whose rows are the durable calls ---- */
 
-/* Returns a new copy of its schema; NULL: out of memory. */
+/* Returns a new copy of its schema; NULL: out of memory. Its table_count is that of level 8, and may be
+ * raised to TASKS_TABLES. */
 struct schema *tasks_schema(void);
 static inline const struct row_application *tasks_application(const struct runtime *runtime) {
     return &runtime->deployment->applications[CATALOGUE_SYSTEM].rows;
 }
 static inline const struct row_table *tasks_table(const struct runtime *runtime, uint32_t table) {
     return &tasks_application(runtime)->tables[table];
+}
+static inline bool tasks_has_queues(const struct runtime *runtime) {
+    return tasks_application(runtime)->table_count > TASKS_TABLE_QUEUE;
 }
 /* Reads a call's row, also outside module_system. False: there is no such call. */
 bool tasks_read(const struct runtime *runtime, uint64_t id, struct maroon_task *ret_task);
@@ -65,6 +69,9 @@ bool tasks_step_relays(const struct task_step *step);
 void tasks_step_begin(struct runtime *runtime, uint64_t id, const struct method_entry *method,
                       const void *request, uint32_t request_bytes,
                       const struct wire_body_extension *key);
+/* Follows tasks_step_begin. If the method has a queue, adds the call to it instead of running it, and
+ * returns true with a result like that of tasks_suspend. */
+bool tasks_enqueue(struct mrn_context *context, enum mrn_code *ret_code);
 /* Stores everything that a waiting method needs to resume. Returns WIRE_CODE_BEGUN, with the call's
  * ID as the context's response, or an error code. */
 enum mrn_code tasks_suspend(struct mrn_context *context, const struct row_application *application);
@@ -77,6 +84,11 @@ void tasks_wake(struct runtime *runtime, const struct row_table *table, const vo
 
 /* Updates the scheduled methods after an application has changed its version. */
 void tasks_schedules_fit(struct runtime *runtime);
+/* The same for queues. */
+void tasks_queues_fit(struct runtime *runtime);
+/* Returns false, and writes a stored reason, if the version would rekey or reorder occupied queues. */
+bool tasks_queues_allow(const struct runtime *runtime, const struct schema *next,
+                        char ret_reason[REASON_STORED_BYTES]);
 /* Discards the cached views through which calls of older versions see the tables. */
 void tasks_views_close(struct deployment *deployment);
 

@@ -159,7 +159,8 @@ uint32_t MRN_NODE(mrn_task_wait)(uint64_t limit_us, uint32_t flags);
 /* The answer at this place, which must be there: a code, and the response with MRN_CODE_OK. Once. */
 uint32_t MRN_NODE(mrn_task_answer)(uint32_t place, void *ret_response);
 
-/* Another call, which begins so much after this step is done. Returns its id. */
+/* Another call, which begins so much after this step is done. Returns its id, or 0 if the method's
+ * queue is full; mrn_call_error then has the message. */
 uint64_t MRN_NODE(mrn_task_begin)(uint32_t method, const void *request, uint64_t delay_us);
 
 /* Called when this call fails, newest first, each until it succeeds. */

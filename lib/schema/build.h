@@ -151,6 +151,9 @@ bool build_has_rules(const Schema__File *file);
 void build_access(struct build *build, const struct build_place *place, int32_t at,
                   const Schema__Method *declared, bool external, struct schema_method *method);
 
+/* queue.c: sets method->queue if the option is valid. */
+void build_queue(struct build *build, const Schema__Method *declared, struct schema_method *method);
+
 /* build_watch.c */
 /* Returns whether the rpc at this position of the service is a declared stream, and checks it if so. */
 bool build_stream(struct build *build, const struct build_place *place, const char *service_name,

@@ -68,6 +68,7 @@ static void build_method(struct build *build, const struct build_place *place, c
     const struct build_use use = {place, PLACE_SERVICE_METHOD, at, service, declared->name};
     to->request = build_used_message(build, &use, declared->input_type, 0);
     to->response = build_used_message(build, &use, declared->output_type, 0);
+    build_queue(build, declared, to);
 }
 
 static bool is_external(const Schema__Service *service) {

@@ -84,6 +84,7 @@ enum schema_coding { /* a value's protobuf encoding */
 struct schema_message;
 struct schema_enum;
 struct schema_span_calls;
+struct schema_queue;
 
 struct schema_field {
     const char *name;
@@ -233,8 +234,9 @@ struct schema_method {
     struct schema_zone zone;                               /* of `every` */
     uint32_t (*call)(const void *request, void *response); /* NULL until it is bound */
     uint32_t idempotency_span_s;                           /* 0: the cluster's setting */
-    uint32_t work;              /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */
-    struct schema_access allow; /* (maroon.allow), in either ABI; levels below 8 ignore it */
+    uint32_t work;                    /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */
+    struct schema_access allow;       /* (maroon.allow), in either ABI; levels below 8 ignore it */
+    const struct schema_queue *queue; /* queue.h; NULL: it has none */
 };
 
 struct schema {

@@ -293,6 +293,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
     if (schema != NULL) {
         plugin_check_proto2(&report, schema);
         plugin_check_access(&report, schema);
+        plugin_check_queues(&report, schema);
         language->write(&(struct plugin_output){schema, set, set_bytes, &report, answer});
     }
     /* Each diagnostic starts a line: protoc prints a prefix first, and editors look for the location. */

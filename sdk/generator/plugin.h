@@ -92,6 +92,10 @@ void plugin_warn_ignored_routes(struct plugin_report *report);
 bool plugin_has_rules(const struct plugin_report *report);
 void plugin_check_access(struct plugin_report *report, const struct schema *schema);
 
+/* ---- queues.c ---- */
+
+void plugin_check_queues(struct plugin_report *report, const struct schema *schema);
+
 /* ---- expand.c: table options that stand for something else ---- */
 
 /* Whether a table has `ordered` or `expires`, which need ABI 2. */

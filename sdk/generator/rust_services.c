@@ -66,17 +66,21 @@ static const char *constant_name(struct rust *rust, const struct schema_method *
     return rust_format(rust, "%s", name);
 }
 
-static void write_background_calls(struct rust *rust, const char *constant, const char *request) {
+static void write_background_calls(struct rust *rust, const char *constant, const char *request,
+                                   bool has_queue) {
+    const char *type = has_queue ? "maroon::Result<u64>" : "u64";
+    const char *function = has_queue ? "enqueue" : "begin";
     rust_print(
         rust,
         "\n        /// Starts an independent call when this transaction commits, and returns "
-        "its id.\n"
-        "        pub fn begin(request: &%s) -> u64 {\n"
-        "            internal::begin(%s, std::time::Duration::ZERO, request)\n        }\n\n"
+        "its id.%s\n"
+        "        pub fn begin(request: &%s) -> %s {\n"
+        "            internal::%s(%s, std::time::Duration::ZERO, request)\n        }\n\n"
         "        /// As `begin`, after a delay.\n"
-        "        pub fn later(delay: std::time::Duration, request: &%s) -> u64 {\n"
-        "            internal::begin(%s, delay, request)\n        }\n",
-        request, constant, request, constant);
+        "        pub fn later(delay: std::time::Duration, request: &%s) -> %s {\n"
+        "            internal::%s(%s, delay, request)\n        }\n",
+        has_queue ? " Fails if the queue is full." : "", request, type, function, constant, request,
+        type, function, constant);
 }
 
 static void write_calls(struct rust *rust, const struct service *service, uint32_t position) {
@@ -102,7 +106,7 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
         service->external ? "an external" : "a child", name, request, response, constant, name,
         request, response, constant);
     if (!service->external && !method->reads)
-        write_background_calls(rust, constant, request);
+        write_background_calls(rust, constant, request, method->queue != NULL);
     if (service->external || (!method->durable && !method->reads))
         rust_print(rust,
                    "\n        /// Registers a compensation, which runs if the durable call fails.\n"

@@ -56,10 +56,15 @@ static void write_own(struct plugin_text *text, uint32_t place) {
     if (method->reads)
         return;
     describe(text, method, &called);
-    if (begin(text, "uint64_t ", called.name, "_begin", called.by))
+    const char *type = "uint64_t ";
+    if (method->queue != NULL) {
+        fputs("/* These two return 0 if the queue is full. */\n", out);
+        type = "__attribute__((warn_unused_result)) uint64_t ";
+    }
+    if (begin(text, type, called.name, "_begin", called.by))
         fprintf(out, "const struct %s *request) {\n    return mrn_task_begin(%u, request, 0);\n}\n",
                 called.request, place);
-    if (begin(text, "uint64_t ", called.name, "_later", called.by))
+    if (begin(text, type, called.name, "_later", called.by))
         fprintf(out,
                 "uint64_t delay_us, const struct %s *request) {\n"
                 "    return mrn_task_begin(%u, request, MRN_SPAN_US(delay_us));\n}\n",

@@ -40,5 +40,5 @@ pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
     pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};
-    pub use super::task::{ask, begin, call, changed, on_failure, watch};
+    pub use super::task::{ask, begin, call, changed, enqueue, on_failure, watch};
 }

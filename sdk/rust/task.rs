@@ -194,6 +194,14 @@ pub fn begin<Q: Message, R>(method: Method<Q, R>, delay: Duration, request: &Q) 
     unsafe { flat::lend(request, |at| sys::mrn_task_begin(method.number, at, micros(delay))) }
 }
 
+/// `begin` for a method whose queue may be full.
+pub fn enqueue<Q: Message, R>(method: Method<Q, R>, delay: Duration, request: &Q) -> Result<u64> {
+    match begin(method, delay, request) {
+        0 => Err(read_error(Code::ResourceExhausted as u32)),
+        id => Ok(id),
+    }
+}
+
 #[inline(never)]
 pub fn on_failure<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q) {
     unsafe { flat::lend(request, |at| sys::mrn_task_on_failure(method.number, at)) }

@@ -132,6 +132,9 @@ static uint64_t count_system_rows(void) {
     uint64_t count = 0;
     for (uint32_t table = TASKS_TABLE_TASK; table <= TASKS_TABLE_CHILD; table++)
         count += runtime_generations_count(&tasks_table(feed->runtime, table)->rows);
+    for (uint32_t table = TASKS_TABLE_QUEUE_KEY;
+         tasks_has_queues(feed->runtime) && table <= TASKS_TABLE_QUEUE_CALL; table++)
+        count += runtime_generations_count(&tasks_table(feed->runtime, table)->rows);
     return count;
 }
 

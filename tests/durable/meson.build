@@ -1,8 +1,8 @@
 plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['plays.h', 'plays_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
 durable_model = [executable('driver', 'driver.c', task_schema[0], dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
-# With the planted bugs of offers. `make sim-mutants` builds it.
-executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, task_schema[0], c_args: '-DMAROON_MUTANTS',
+# With the planted bugs of offers and queues. `make sim-mutants` builds it.
+executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, task_schema[0], c_args: '-DMAROON_MUTANTS',
   include_directories: runtime_inc, dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib, build_by_default: false)
 foreach version : ['1', '2']
   durable_model += custom_target('plays_' + version, input: ['plays/plays.c', plays[1]], output: 'plays_' + version + '.wasm',
@@ -17,3 +17,4 @@ foreach name, words : {'agreement_c': ['c'], 'agreement_rust': ['rust'], 'agreem
   test('durable_' + name, python, args: [files(name.split('_')[0] + '.py'), words], suite: ['cluster', 'long'], timeout: 400,
     env: cluster_environment)
 endforeach
+subdir('queued')

@@ -5,7 +5,7 @@
 # cheap ones are known soon and the budget goes to the few. A bug that needs a state which one kind of seeds is made for
 # (README.md) gets that kind in its short run.
 # Bugs of encrypted channels go to sim-channels-mutant instead, bugs of watches to sim-watches-mutant, bugs of pending reads
-# to sim-reads-mutant, bugs of offers to tests/durable/model.py, and bugs of revocation to tests/cluster/security/revocation.py.
+# to sim-reads-mutant, bugs of offers and queues to tests/durable, and bugs of revocation to tests/cluster/security/revocation.py.
 # usage: mutants.sh [name...]    SEEDS_EACH (default "300 1500 6000": of the rounds), JOBS (2), BUILD (build), PROGRAM
 # Rounds are counted in seeds, so that a busy machine gives the same table, only later.
 # Ends with status 1 when a bug lives, or when the same seeds fail without one.
@@ -56,7 +56,8 @@ test_of() {
     revocation_*) echo revocation ;;
     watch_*) echo watches ;;
     pending_*) echo reads ;;
-    offer_*) echo durable ;;
+    offer_*) echo model ;;
+    queue_*) echo queues ;;
     *) if echo "$of_channels" | grep -qx "$1"; then echo channels; else echo replica; fi ;;
     esac
 }
@@ -79,11 +80,11 @@ run() {
         ;;
     watches | reads) output=$("$build/tests/sim/$3/sim-$3-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
     channels) output=$("$build/tests/sim/sim-channels-mutant" --mutant "$1" --seeds "$2" --seed-base $((before + 1)) 2>&1) ;;
-    durable)
+    model | queues)
         ran=$((before + $2))
         echo "$ran" >"$counts/$1"
         failed=
-        output=$(python3 tests/durable/model.py "$build" --mutant "$1" --first $((before + 1)) --seeds "$2" 2>&1) || failed=model.py
+        output=$(python3 "tests/durable/$3.py" "$build" --mutant "$1" --first $((before + 1)) --seeds "$2" 2>&1) || failed=$3.py
         message=$(echo "$output" | head -n 1 | cut -c 1-110)
         return
         ;;

@@ -6,6 +6,7 @@
 
 #include "runtime/internal.h"
 #include "runtime/upcalls.h"
+#include "schema/queue.h"
 
 /* ---- its tables ---- */
 
@@ -167,14 +168,17 @@ int runtime_system_begin(struct runtime *runtime) {
     return done ? 0 : MRN_ERR_NO_MEMORY;
 }
 
-uint32_t runtime_system_tables_short(const struct runtime *runtime) {
-    if (runtime->deployment == NULL || !tasks_is_legacy(runtime))
-        return 0;
+static uint32_t numbers_short(const struct runtime *runtime, uint32_t needed) {
     const struct table_record *tables = runtime_catalogue(runtime)->tables;
-    uint32_t needed = tasks_legacy_tables_added(runtime);
     for (uint32_t i = runtime->table_count; i < REGION_TABLES_MAX && needed > 0; i++)
         needed -= tables[i].application == 0;
     return needed;
+}
+
+uint32_t runtime_system_tables_short(const struct runtime *runtime) {
+    if (runtime->deployment == NULL || !tasks_is_legacy(runtime))
+        return 0;
+    return numbers_short(runtime, tasks_legacy_tables_added(runtime));
 }
 
 /* The switch hands the indexes over to the new schema, so its cost does not depend on the rows. */
@@ -182,6 +186,7 @@ static int system_switch(struct runtime *runtime, struct schema *schema,
                          const struct schema_stored *made) {
     struct deployment *deployment = runtime->deployment;
     struct schema *before = deployment->codes[RUNTIME_CODE_NONE];
+    const bool was_legacy = tasks_is_legacy(runtime);
     deployment->codes[RUNTIME_CODE_NONE] = schema;
     deployment->applications[CATALOGUE_SYSTEM].staged.made = *made;
     int error = runtime_deployment_switch(runtime, CATALOGUE_SYSTEM);
@@ -190,18 +195,21 @@ static int system_switch(struct runtime *runtime, struct schema *schema,
     if (error != 0)
         return error;
     runtime_layouts_trim(runtime, CATALOGUE_SYSTEM);
-    tasks_holds_adopt(runtime);
+    if (was_legacy)
+        tasks_holds_adopt(runtime);
     return 0;
 }
 
-int runtime_system_upgrade(struct runtime *runtime) {
-    if (!runtime_has(runtime, FEATURE_SYSTEM_TABLES) || !tasks_is_legacy(runtime) ||
-        runtime_system_tables_short(runtime) > 0)
+/* Adds tables until there are `table_count`. Does nothing without table numbers or a page for that. */
+static int system_extend(struct runtime *runtime, uint32_t table_count) {
+    if (numbers_short(runtime, table_count - tasks_application(runtime)->table_count) > 0)
         return 0;
     const struct schema *stored = runtime->deployment->applications[CATALOGUE_SYSTEM].stored;
     struct schema *schema = tasks_schema();
     struct schema_stored made = {0};
     struct schema_error error;
+    if (schema != NULL)
+        schema->table_count = table_count;
     bool done = schema != NULL && schema_stored_next(stored, schema, false, &made, &error);
     for (uint32_t i = 0; done && i < stored->table_count; i++)
         assert(made.before[i] == i &&
@@ -211,6 +219,33 @@ int runtime_system_upgrade(struct runtime *runtime) {
     free(made.bytes);
     schema_close(schema);
     return done ? 0 : MRN_ERR_NO_MEMORY;
+}
+
+int runtime_system_upgrade(struct runtime *runtime) {
+    return runtime_has(runtime, FEATURE_SYSTEM_TABLES) && tasks_is_legacy(runtime)
+               ? system_extend(runtime, TASKS_LEVEL_8_TABLES)
+               : 0;
+}
+
+/* The first queue brings its tables, so the step to level 9 needs no table numbers. */
+uint32_t runtime_queue_tables_wanted(const struct runtime *runtime, const struct schema *schema) {
+    return runtime_has(runtime, FEATURE_QUEUES) && schema != NULL && schema_has_queues(schema)
+               ? TASKS_TABLES - tasks_application(runtime)->table_count
+               : 0;
+}
+
+static int add_queue_tables(struct runtime *runtime, const struct schema *schema) {
+    return runtime_queue_tables_wanted(runtime, schema) > 0 ? system_extend(runtime, TASKS_TABLES)
+                                                            : 0;
+}
+
+int runtime_queues_begin(struct runtime *runtime) {
+    int error = 0;
+    for (uint32_t i = 0; i < runtime->config.application_count && error == 0; i++)
+        error = add_queue_tables(runtime, runtime->config.applications[i]->schema);
+    if (error == 0)
+        tasks_queues_fit(runtime);
+    return error;
 }
 
 /* ---- orders ---- */
@@ -225,6 +260,12 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
         runtime_order_refuse(outcome, MRN_CODE_INVALID_ARGUMENT, RUNTIME_NO_APPLICATION);
         return 0;
     }
+    error = add_queue_tables(runtime, runtime->deployment->codes[place]);
+    if (error == 0 && runtime_queue_tables_wanted(runtime, runtime->deployment->codes[place]) > 0)
+        runtime_order_refuse(outcome, MRN_CODE_RESOURCE_EXHAUSTED,
+                             "the state has no room for the tables of queues: raise state-bytes");
+    if (error != 0 || outcome->code != MRN_CODE_OK)
+        return error;
     struct catalogue *catalogue = runtime_catalogue_change(runtime);
     struct code_record *code = runtime_code_record_change(runtime, place);
     struct application_record *application = &catalogue->applications[code->application - 1];
@@ -247,11 +288,12 @@ int runtime_activate(struct runtime *runtime, const struct wire_order_activate *
     application->active = place + 1;
     uint32_t number = code->application - 1;
     error = runtime_deployment_switch(runtime, number);
-    if (error == 0)
-        runtime_layouts_trim(runtime, number);
-    if (error == 0)
-        tasks_schedules_fit(runtime);
-    return error;
+    if (error != 0)
+        return error;
+    runtime_layouts_trim(runtime, number);
+    tasks_schedules_fit(runtime);
+    tasks_queues_fit(runtime);
+    return 0;
 }
 
 /* ---- the step to level 8 ---- */

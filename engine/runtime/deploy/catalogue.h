@@ -93,6 +93,7 @@ struct tasks_head {
     /* Since level 9 (runtime/tasks/rewind.h): */
     uint64_t rewound_us;                   /* by how much time went back; 0: no pass is running */
     uint64_t rewind_call, rewind_external; /* the ids of the calls at which the pass continues */
+    uint64_t refit_key; /* the next key of a queue to get its new limits; 0: all have them */
 };
 
 struct catalogue {

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "runtime/internal.h"
+#include "runtime/upcalls.h"
 
 /* Gateways identify a service by name and nodes by ID, so no other application may use either. */
 static bool names_free(const struct runtime *runtime, uint32_t application,
@@ -56,6 +57,15 @@ static bool rules_allowed(const struct runtime *runtime, const struct schema *sc
     return false;
 }
 
+static bool queues_allowed(const struct runtime *runtime, const struct schema *schema,
+                           struct runtime_order_outcome *outcome) {
+    char reason[REASON_STORED_BYTES];
+    if (tasks_queues_allow(runtime, schema, reason))
+        return true;
+    runtime_order_refuse(outcome, MRN_CODE_FAILED_PRECONDITION, "%s", reason);
+    return false;
+}
+
 /* Returns how many more table numbers the version needs: one for each new table, and one for
  * each table whose layout changes. */
 static uint32_t tables_wanted(const struct runtime *runtime, uint32_t application) {
@@ -64,7 +74,8 @@ static uint32_t tables_wanted(const struct runtime *runtime, uint32_t applicatio
         runtime_deployed_table(runtime, application, CATALOGUE_CHANGES, 0) == REGION_TABLES_MAX;
     for (uint32_t i = 0; i < a->staged.made.table_count; i++)
         wanted += a->staged.made.before[i] == SCHEMA_NOWHERE || a->staged.tables[i].to_rows != NULL;
-    return wanted;
+    return wanted +
+           runtime_queue_tables_wanted(runtime, runtime->deployment->codes[a->staged.code - 1]);
 }
 
 /* A version that moves no rows can replace the newest layout. One that does leaves a slot for the
@@ -153,7 +164,7 @@ int runtime_activation_check(struct runtime *runtime, const struct wire_order_ac
         return 0;
     }
     const struct schema *schema = runtime->deployment->codes[code];
-    if (!rules_allowed(runtime, schema, outcome))
+    if (!rules_allowed(runtime, schema, outcome) || !queues_allowed(runtime, schema, outcome))
         return 0;
     int error = runtime_staged_ready(runtime, code, false, rows_max);
     if (error != 0)

@@ -197,9 +197,12 @@ static int codes_open(struct runtime *runtime) {
         runtime_deployment_add(runtime, i, schema);
     }
     bool legacy = catalogue->applications[CATALOGUE_SYSTEM].versions == 1;
-    runtime->deployment->codes[RUNTIME_CODE_NONE] =
-        legacy ? tasks_legacy_open(runtime->deployment) : tasks_schema();
-    return runtime->deployment->codes[RUNTIME_CODE_NONE] != NULL ? 0 : MRN_ERR_NO_MEMORY;
+    struct schema *system = legacy ? tasks_legacy_open(runtime->deployment) : tasks_schema();
+    if (system != NULL && !legacy &&
+        runtime_deployed_table(runtime, CATALOGUE_SYSTEM, TASKS_TABLE_QUEUE, 0) < REGION_TABLES_MAX)
+        system->table_count = TASKS_TABLES;
+    runtime->deployment->codes[RUNTIME_CODE_NONE] = system;
+    return system != NULL ? 0 : MRN_ERR_NO_MEMORY;
 }
 
 static int application_open(struct runtime *runtime, uint32_t place) {

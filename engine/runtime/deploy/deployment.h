@@ -74,6 +74,7 @@ struct epoch_lease { /* runtime/leases.h */
 struct deployment {
     struct known_turn turns[KNOWN_TURNS];
     struct task_step *step;      /* of the running call, if it is durable (runtime/tasks/) */
+    uint64_t refused_call;       /* id + 1 of the last transaction that met a full queue */
     bool task_stuck;             /* tasks_transact_turn has failed in this turn */
     bool ready;                  /* every module that an epoch can run is compiled */
     bool settled;                /* all rows have the newest layouts */
@@ -286,6 +287,10 @@ int runtime_system_begin(struct runtime *runtime);
  * refused, so if table numbers are short this does nothing, and is tried again after every order.
  * NO_MEMORY. */
 int runtime_system_upgrade(struct runtime *runtime);
+/* Returns how many table numbers the system takes when this version is activated. */
+uint32_t runtime_queue_tables_wanted(const struct runtime *runtime, const struct schema *schema);
+/* At the step to level 9: sets up the queues of the configuration's applications. NO_MEMORY. */
+int runtime_queues_begin(struct runtime *runtime);
 /* Returns how many more free table numbers runtime_system_upgrade needs, at any level. */
 uint32_t runtime_system_tables_short(const struct runtime *runtime);
 

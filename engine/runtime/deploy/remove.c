@@ -128,5 +128,6 @@ int runtime_remove(struct runtime *runtime, const struct wire_order_prune *order
         if (has_code(runtime, application, i))
             runtime_code_drop(runtime, i); /* the last one takes the name with it */
     tasks_schedules_fit(runtime);
+    tasks_queues_fit(runtime);
     return runtime->state.failed ? MRN_ERR_NO_MEMORY : 0;
 }

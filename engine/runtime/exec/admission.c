@@ -45,6 +45,8 @@ void runtime_admit_call(struct mrn_context *context) {
 bool runtime_is_refusal(const struct mrn_context *context, enum mrn_code code) {
     if (code != MRN_CODE_RESOURCE_EXHAUSTED || !context->runtime->admits)
         return false;
+    if (context->runtime->deployment->refused_call == context->id + 1)
+        return true;
     uint32_t reason = reason_number(context->response + sizeof(uint32_t), context->response_bytes);
     return reason == REASON_NO_ROOM_FOR_ROWS || reason == REASON_NO_ROOM_FOR_CALL;
 }

@@ -31,7 +31,8 @@ enum mrn_code runtime_admit(struct mrn_context *context, int64_t exempt_bytes);
 /* Within a method that has stored a durable call: stops it if that is new work, and has no room. */
 void runtime_admit_call(struct mrn_context *context);
 
-/* Whether the context's result is one of these refusals, which a retry may not get again. */
+/* Whether the context's result is one of these refusals, or stems from a full queue. A retry may then get
+ * another result. */
 bool runtime_is_refusal(const struct mrn_context *context, enum mrn_code code);
 
 #endif

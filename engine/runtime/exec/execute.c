@@ -254,7 +254,8 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
     if (tasks && method->schema->durable)
         tasks_step_begin(runtime, id, method, request->bytes, request->length_bytes,
                          request->keyed ? &request->extension : NULL);
-    code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
+    if (!tasks || method->schema->queue == NULL || !tasks_enqueue(&runtime->context, &code))
+        code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
     bool stores = request->keyed && runtime_idempotency_admit(runtime, &code);
     transaction_end(runtime, code);
     if (stores)

@@ -3,6 +3,7 @@
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 
@@ -159,6 +160,7 @@ const char *tasks_check(const struct runtime *runtime) {
     if (!tasks_turns_known(runtime))
         return "tasks: another call has its turn first";
     broken = tasks_children_check(runtime);
+    broken = broken != NULL ? broken : tasks_queues_check(runtime);
     broken = broken != NULL ? broken : check_holds(runtime);
     return broken != NULL ? broken : check_later(runtime, sums.undos);
 }

@@ -10,6 +10,7 @@
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
+#include "runtime/tasks/queues.h"
 
 static struct runtime *runtime_here(void) {
     return module_current->context->runtime;
@@ -106,6 +107,7 @@ uint32_t mrn_task_call(uint32_t method, const void *request) {
         module_stop(MRN_CODE_INTERNAL, "a method that the schema does not have");
     if (tasks_open_children(&step->task) == TASKS_CHILDREN_MAX)
         module_stop_reason(REASON_CHILDREN_LIMIT, NULL, "%d", TASKS_CHILDREN_MAX);
+    tasks_queue_check_child(runtime_here(), step->task.id, &schema->methods[method]);
     struct deferred_call *deferred = tasks_defer(step, &schema->methods[method], false, request);
     deferred->child = true;
     deferred->outside_place = method;
@@ -191,15 +193,12 @@ bool tasks_child_collect(uint32_t place, void *ret_response, uint32_t *ret_code)
 
 void tasks_child_start(struct runtime *runtime, struct maroon_task *parent,
                        const struct deferred_call *deferred, bool succeeded) {
-    const struct schema_method *method = deferred->method;
     uint32_t code = runtime->context.method->application->code;
     struct maroon_child link = {.parent = parent->id,
                                 .state = CHILD_RUNNING,
                                 .place = deferred->place,
                                 .method = deferred->outside_place};
-    link.id = tasks_begin(runtime, wire_name_id(method->service, strlen(method->service)),
-                          wire_name_id(method->name, strlen(method->name)), code, deferred->bytes,
-                          deferred->request_bytes, turn_make(TURN_WOKEN, tasks_queue(runtime)));
+    link.id = tasks_queue_begin_child(runtime, parent->id, deferred, code);
     if (succeeded)
         link.state = abandoned(parent, tasks_has_guardian(runtime, parent->id));
     maroon_child_insert(&link);

@@ -9,6 +9,7 @@
 #include "runtime/tasks/children.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/observe.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
@@ -82,6 +83,7 @@ void tasks_waits_text(const struct runtime *runtime, const struct maroon_task *t
     text[0] = '\0';
     if (kind == TURN_WOKEN)
         snprintf(text, 200, "its turn");
+    tasks_queue_text(runtime, task->id, text);
     if (task->watches > 0 && maroon_watch_get(task->first_watch, &watch))
         watch_text(task, &watch, text, 160);
     else if (task->asks > 0 || tasks_is_compensating(task))

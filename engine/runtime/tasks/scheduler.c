@@ -10,6 +10,7 @@
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/offers.h"
 #include "runtime/tasks/orphans.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/rewind.h"
 #include "runtime/tasks/room.h"
@@ -172,6 +173,8 @@ static void postpone_changed(void *user) {
 static void run_step(struct execution *execution, uint64_t id, uint32_t woken) {
     struct runtime *runtime = execution->runtime;
     struct runtime_step step;
+    if (tasks_queue_holds_back(runtime, id))
+        return;
     if (!tasks_version_load(runtime, id)) {
         execution->progress.spent = SPENT_MAX; /* the call keeps its turn */
         return;
@@ -201,6 +204,14 @@ static void run_changed(struct execution *execution, uint64_t row) {
         run_step(execution, watch.task, watch.place);
 }
 
+static void run_queued(struct execution *execution) {
+    const uint64_t id = tasks_queues_serve(execution->runtime);
+    if (id == 0)
+        return;
+    run_step(execution, id, 0);
+    tasks_queue_started(execution->runtime, id);
+}
+
 /* ---- an epoch's share ---- */
 
 void tasks_found(struct runtime *runtime) {
@@ -228,13 +239,19 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
     bool paused = head->paused != 0;
     if (!paused && (first_of(runtime, TURN_WOKEN, &turn) || first_changed(runtime, &turn)))
         return now_us;
-    if (tasks_externals_discarded(runtime) || tasks_rewind_is_due(head))
+    if (tasks_externals_discarded(runtime) || tasks_rewind_is_due(head) || head->refit_key != 0)
         return now_us;
     if (runtime->admits && (runtime_key_store_has_expired(runtime, tasks_service_us(runtime)) ||
                             tasks_forget_is_due(runtime)))
         return now_us;
     if (!paused && first_due(runtime, &turn))
         due_us = turn.at;
+    const uint64_t queued_us = paused ? QUEUE_NEVER : tasks_queues_due_us(runtime);
+    if (queued_us != QUEUE_NEVER) {
+        const uint64_t service_us = tasks_service_us(runtime);
+        const uint64_t start_us = now_us + (queued_us > service_us ? queued_us - service_us : 0);
+        due_us = start_us < due_us ? start_us : due_us;
+    }
     const bool parked = !paused && head->parked > 0;
     if (parked) {
         uint64_t at_us = tasks_parked_due_us(runtime), service_us = tasks_service_us(runtime);
@@ -252,7 +269,7 @@ uint64_t runtime_due_us(const struct runtime *runtime) {
         due_us = free_us + tasks_head(runtime)->leaped_us; /* gateways poll for it with reads */
     bool counts_service = runtime_key_store_count(runtime) > 0 || parked || free_us != UINT64_MAX ||
                           first_of(runtime, TURN_SERVICE, &turn) ||
-                          first_of(runtime, TURN_FORGET, &turn);
+                          first_of(runtime, TURN_FORGET, &turn) || tasks_queues_count_time(runtime);
     return counts_service && now_us + TICK_US < due_us ? now_us + TICK_US : due_us;
 }
 
@@ -320,6 +337,8 @@ int tasks_run_due(struct execution *execution) {
     tasks_externals_sweep(runtime);
     if (tasks_rewind_is_due(tasks_head(runtime)))
         tasks_rewind_continue(runtime);
+    if (tasks_head(runtime)->refit_key != 0)
+        tasks_queues_refit(runtime);
     return 0;
 }
 
@@ -335,10 +354,15 @@ int tasks_run_woken(struct execution *execution) {
         bool is_woken = first_of(runtime, TURN_WOKEN, &woken);
         bool is_changed = first_changed(runtime, &changed);
         uint64_t parked = tasks_head(runtime)->parked > 0 ? tasks_next_parked(runtime) : 0;
-        if (!is_woken && !is_changed && parked == 0)
+        bool is_queued = tasks_queues_due_us(runtime) <= tasks_service_us(runtime);
+        if (!is_woken && !is_changed && parked == 0 && !is_queued)
             return 0;
+        /* Starts from queues alternate with other steps, so that neither kind starves. */
+        bool prefers_queued = (execution->epoch->seq + execution->progress.step_count) % 2 == 0;
         if (parked != 0) {
             run_step(execution, parked, tasks_get(runtime, parked).woken);
+        } else if (is_queued && (prefers_queued || (!is_woken && !is_changed))) {
+            run_queued(execution);
         } else if (is_woken && (!is_changed || woken.at < changed.at)) {
             struct maroon_task task;
             (void)tasks_read(runtime, woken.id, &task);

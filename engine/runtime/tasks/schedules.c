@@ -8,6 +8,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/tasks.h"
 #include "schema/clock.h"
 
@@ -106,6 +107,15 @@ struct run {
     bool left_out; /* set: nothing was begun */
 };
 
+/* A schedule has one call at a time, so a full backlog does not refuse it. */
+static uint64_t begin_run(struct runtime *runtime, const struct maroon_task *task) {
+    const struct method_entry *method = runtime_method_find(runtime, task->service, task->method);
+    struct queue_ticket ticket;
+    tasks_queue_look(runtime, method->schema, NULL, 0, &ticket);
+    return tasks_queue_begin(runtime, &ticket, method->schema, method->application->code, NULL, 0,
+                             turn_make(TURN_WOKEN, tasks_queue(runtime)));
+}
+
 static void run(void *user) {
     struct run *r = user;
     struct runtime *runtime = r->runtime;
@@ -119,10 +129,7 @@ static void run(void *user) {
     if (r->left_out)
         schedule.missed++;
     else
-        schedule.running = tasks_begin(
-            runtime, task->service, task->method,
-            runtime_method_find(runtime, task->service, task->method)->application->code, NULL, 0,
-            turn_make(TURN_WOKEN, tasks_queue(runtime)));
+        schedule.running = begin_run(runtime, task);
     maroon_schedule_save(&schedule);
     task->changed_us = region(runtime)->logical_time_us;
     task->turn = next_turn(runtime, &schedule); /* what was missed is one run */

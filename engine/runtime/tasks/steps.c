@@ -13,6 +13,7 @@
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/room.h"
 #include "runtime/tasks/tasks.h"
@@ -122,6 +123,14 @@ static void store_first(struct runtime *runtime, struct task_step *step) {
         tasks_caller_store(runtime, task);
     pieces_write(task->id, PIECE_TASK, 0, step->request, task->request_bytes);
     count_living(runtime, task, 1);
+}
+
+void tasks_store_unstarted(struct runtime *runtime, struct task_step *step) {
+    store_first(runtime, step);
+    step->task.changed_us = step->task.begun_us;
+    step->task.turn = TURN_NEVER;
+    tasks_reserve(runtime, &step->task, pieces_room(MESSAGE_MAX_BYTES));
+    tasks_store(runtime, &step->task);
 }
 
 static void store_watches(struct runtime *runtime, struct task_step *step) {
@@ -292,6 +301,7 @@ void tasks_end(struct runtime *runtime, struct maroon_task *task, uint32_t code)
     task->result = code;
     task->changed_us = region(runtime)->logical_time_us;
     task->turn = tasks_forget_turn(runtime, task);
+    tasks_queue_leave(runtime, task->id);
     tasks_child_ended(runtime, task);
     if (runtime_has(runtime, FEATURE_SETTLED_CHILDREN))
         tasks_wind_down(runtime, task);
@@ -530,7 +540,7 @@ static bool step_other(struct execution *execution, struct maroon_task *task, ui
     if (tasks_child_link(runtime, id, &link) && link.canceled)
         (void)runtime_fail_reason(&runtime->context, REASON_PARENT_FAILED, NULL, "%" PRIu64,
                                   link.parent);
-    else
+    else if (!tasks_queue_fail_refused(runtime, task))
         (void)mrn_fail(&runtime->context, MRN_CODE_CANCELED, "an operator canceled it");
     failed(execution, (enum mrn_code)task->result);
     tasks_tell(execution, id);

@@ -14,6 +14,8 @@ struct schema *tasks_schema(void) {
     struct schema *schema = schema_open(module->schema, module->schema_bytes, &error);
     if (schema == NULL)
         return NULL;
+    assert(schema->table_count == TASKS_TABLES);
+    schema->table_count = TASKS_LEVEL_8_TABLES;
     assert(schema->method_count == module->entry_count);
     for (uint32_t i = 0; i < schema->method_count; i++)
         schema->methods[i].call = module->entries[i].call;
@@ -48,6 +50,11 @@ uint64_t tasks_queue(struct runtime *runtime) {
     const uint64_t *queued = &tasks_head(runtime)->queued;
     uint64_t offset = (uint64_t)((const uint8_t *)queued - runtime->state.base);
     return ++*(uint64_t *)runtime_state_write(&runtime->state, offset, sizeof *queued);
+}
+
+uint64_t tasks_method_ids(const struct schema_method *method) {
+    return (uint64_t)wire_name_id(method->service, strlen(method->service)) << 32 |
+           wire_name_id(method->name, strlen(method->name));
 }
 
 uint64_t tasks_id(struct runtime *runtime) {

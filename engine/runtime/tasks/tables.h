@@ -30,7 +30,12 @@ enum {
     TASKS_TABLE_DELIVERY = 9, /* level 8 */
     TASKS_TABLE_CHILD = 10,
     TASKS_TABLE_LARGE_CHUNK = 11,
-    TASKS_TABLE_SMALL_CHUNK = 12
+    TASKS_TABLE_SMALL_CHUNK = 12,
+    TASKS_TABLE_QUEUE = 13, /* level 9, once a queue has been deployed */
+    TASKS_TABLE_QUEUE_KEY = 14,
+    TASKS_TABLE_QUEUE_CALL = 15
 };
+#define TASKS_LEVEL_8_TABLES 13
+#define TASKS_TABLES 16
 
 #endif

@@ -117,6 +117,8 @@ struct tasks_head *tasks_head_write(struct runtime *runtime);
 uint64_t tasks_service_us(const struct runtime *runtime);
 /* Allocates the next position in the scheduler's queue. */
 uint64_t tasks_queue(struct runtime *runtime);
+/* Returns service << 32 | method, as in struct method_entry. */
+uint64_t tasks_method_ids(const struct schema_method *method);
 /* Allocates an id for a call that no client submitted. */
 uint64_t tasks_id(struct runtime *runtime);
 /* Stores a call's row, even if the row has changed since it was read. Runs within module_system
@@ -232,6 +234,9 @@ static inline void tasks_take_back(struct runtime *runtime, const struct maroon_
 void tasks_reserve(struct runtime *runtime, struct maroon_task *task, uint32_t bytes);
 /* Returns the cluster's id. Together with it, a call's id is globally unique. */
 uint64_t tasks_cluster(const struct runtime *runtime);
+
+/* Stores a client's call before its first step, without a turn. Within module_system. */
+void tasks_store_unstarted(struct runtime *runtime, struct task_step *step);
 
 /* Starts a call that no client submitted, and returns its id. The call inherits the context's
  * caller. Within module_enter or module_system. */

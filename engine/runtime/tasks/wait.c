@@ -4,6 +4,7 @@
 #include "runtime/exec/admission.h"
 #include "runtime/exec/module.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/queues.h"
 #include "runtime/tasks/restored.h"
 #include "runtime/tasks/tasks.h"
 #include "wasm/limits.h"
@@ -133,10 +134,14 @@ uint64_t mrn_task_begin(uint32_t method, const void *request, uint64_t delay_us)
         turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
     uint32_t code = application->code;
     (void)module_enter(tasks_application(runtime));
-    uint64_t id = tasks_begin(runtime, wire_name_id(called->service, strlen(called->service)),
-                              wire_name_id(called->name, strlen(called->name)), code, bytes,
-                              length_bytes, turn);
-    if (runtime->admits)
+    struct queue_ticket ticket;
+    uint64_t id = 0;
+    tasks_queue_look(runtime, called, bytes, length_bytes, &ticket);
+    if (ticket.is_full && called->queue != NULL) /* a version without it expects no refusal */
+        tasks_queue_refuse(runtime, &ticket);
+    else
+        id = tasks_queue_begin(runtime, &ticket, called, code, bytes, length_bytes, turn);
+    if (runtime->admits && id != 0)
         runtime_admit_call(context);
     (void)module_enter(application);
     module_scratch_release(mark);

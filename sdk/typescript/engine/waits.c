@@ -179,10 +179,23 @@ static const struct method *method_of(int magic) {
     return magic & EXTERNAL ? &layout.externals[magic & ~EXTERNAL] : &layout.methods[magic];
 }
 
+static JSValue new_failure(uint32_t code);
+
+static JSValue begin(uint32_t position, const char *request, uint64_t delay_us) {
+    uint64_t id = mrn_task_begin(position, request, delay_us);
+    if (id != 0)
+        return JS_NewBigUint64(ctx, id);
+    JSValue failure = new_failure(MRN_CODE_RESOURCE_EXHAUSTED); /* its queue is full */
+    if (JS_IsException(failure))
+        return failure;
+    JS_DeleteProperty(ctx, failure, engine.from_call, 0); /* no promise will deliver it later */
+    return JS_Throw(ctx, failure);
+}
+
 static JSValue submit(int magic, enum action action, const char *request, uint64_t delay_us) {
     uint32_t position = (uint32_t)(magic & ~EXTERNAL);
     if (action == ACTION_BEGIN)
-        return JS_NewBigUint64(ctx, mrn_task_begin(position, request, delay_us));
+        return begin(position, request, delay_us);
     if (action == ACTION_COMPENSATE) {
         mrn_task_on_failure(magic & EXTERNAL ? MRN_OUTSIDE + position : position, request);
         return JS_UNDEFINED;

@@ -1,0 +1,494 @@
+#include "runtime/tasks/queues.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "common/mutant.h"
+#include "runtime/exec/module.h"
+#include "runtime/tasks/observe.h"
+#include "runtime/tasks/room.h"
+#include "schema/pb_reader.h"
+
+#define CARRY_US 100000 /* of the rate that a late start has left unused */
+#define REFIT_KEYS 250  /* per epoch */
+
+/* ---- keys ---- */
+
+bool tasks_queue_first(const struct runtime *runtime, uint32_t index, uint64_t owner,
+                       struct maroon_queue_call *ret_call) {
+    const uint64_t from[4] = {QUEUE_IN_LINE, owner};
+    const uint64_t *found =
+        runtime_btree_above(tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, index), from, true);
+    return found != NULL && found[0] == QUEUE_IN_LINE && found[1] == owner &&
+           tasks_queue_row(runtime, TASKS_TABLE_QUEUE_CALL, found[3], ret_call);
+}
+
+static uint64_t later_of(uint64_t a_us, uint64_t b_us) {
+    return a_us > b_us ? a_us : b_us;
+}
+
+static uint64_t next_start_us(const struct maroon_queue *queue,
+                              const struct maroon_queue_key *key) {
+    return key->started_us != 0 ? key->started_us + queue->interval_us : 0;
+}
+
+static uint64_t free_slots(const struct maroon_queue *queue, const struct maroon_queue_key *key) {
+    return queue->concurrency > key->running ? queue->concurrency - key->running : 0;
+}
+
+static bool is_idle(const struct maroon_queue_key *key) {
+    return key->queued + key->running == 0;
+}
+
+uint64_t tasks_queue_key_due_us(const struct runtime *runtime, const struct maroon_queue *queue,
+                                const struct maroon_queue_key *key) {
+    struct maroon_queue_call first;
+    const bool has_slot = queue->concurrency == 0 || free_slots(queue, key) > 0;
+    if (!is_idle(key) &&
+        (!has_slot || !tasks_queue_first(runtime, QUEUE_CALL_BY_KEY, key->id, &first)))
+        return QUEUE_NEVER;
+    return later_of(next_start_us(queue, key), tasks_service_us(runtime));
+}
+
+/* Stores a key after any change to it or to its line. A key that stays due keeps its turn. */
+static void key_store(struct runtime *runtime, const struct maroon_queue *queue,
+                      struct maroon_queue_key *key) {
+    const uint64_t now_us = tasks_service_us(runtime);
+    const uint64_t due_us = tasks_queue_key_due_us(runtime, queue, key);
+    if (is_idle(key) && (due_us == now_us || MUTANT(queue_forgets_rate))) {
+        (void)maroon_queue_key_delete(key->id);
+        return;
+    }
+    if (due_us != later_of(key->due_us, now_us)) {
+        key->due_us = due_us;
+        key->number = tasks_queue(runtime);
+    }
+    maroon_queue_key_save(key);
+}
+
+/* Changes the counts of a key and of its queue, and stores both. */
+static void count(struct runtime *runtime, struct maroon_queue *queue, struct maroon_queue_key *key,
+                  int32_t queued, int32_t running) {
+    queue->queued += (uint32_t)queued;
+    queue->running += (uint32_t)running;
+    key->queued += (uint64_t)queued;
+    key->running += (uint64_t)running;
+    maroon_queue_save(queue);
+    key_store(runtime, queue, key);
+}
+
+static void count_call(struct runtime *runtime, const struct maroon_queue_call *call,
+                       int32_t queued, int32_t running) {
+    struct maroon_queue queue;
+    struct maroon_queue_key key;
+    (void)maroon_queue_get(call->method, &queue);
+    (void)maroon_queue_key_get(call->queue_key, &key);
+    count(runtime, &queue, &key, queued, running);
+}
+
+/* ---- the key of a request ---- */
+
+static struct pb_value find_value(const struct schema_field *field, struct bytes request) {
+    const unsigned wire_type = field->coding == SCHEMA_DELIMITED ? PB_DELIMITED
+                               : field->coding != SCHEMA_FIXED   ? PB_VARINT
+                               : field->value_bytes == 8         ? PB_FIXED64
+                                                                 : PB_FIXED32;
+    struct pb_value value = {0};
+    for (struct pb_reader reader = {.rest = request}; pb_next(&reader);)
+        if (reader.number == field->number && reader.wire_type == wire_type)
+            value = reader.value;
+    return value;
+}
+
+/* A number has several encodings, and only one text. */
+static void print_number(const struct schema_field *field, uint64_t bits, char *ret_text,
+                         size_t room_bytes) {
+    const bool is_narrow = field->value_bytes == 4;
+    if (is_narrow)
+        bits = (uint32_t)bits;
+    if (field->coding == SCHEMA_ZIGZAG)
+        bits = bits >> 1 ^ (0 - (bits & 1));
+    if (field->kind == SCHEMA_BOOL)
+        snprintf(ret_text, room_bytes, "%s", bits != 0 ? "true" : "false");
+    else if (field->kind == SCHEMA_UINT32 || field->kind == SCHEMA_UINT64)
+        snprintf(ret_text, room_bytes, "%" PRIu64, bits);
+    else
+        snprintf(ret_text, room_bytes, "%" PRId64, is_narrow ? (int32_t)bits : (int64_t)bits);
+}
+
+/* Returns the bytes that identify the key, and writes its text. `field` may be NULL. */
+static struct bytes read_key(const struct schema_field *field, struct bytes request,
+                             struct maroon_queue_key *key) {
+    if (field == NULL)
+        return bytes_of(NULL, 0);
+    const struct pb_value value = find_value(field, request);
+    if (field->coding != SCHEMA_DELIMITED) {
+        print_number(field, value.bits, key->text, sizeof key->text);
+        return bytes_of(key->text, strlen(key->text));
+    }
+    const struct bytes bytes = pb_bytes(value);
+    if (field->kind != SCHEMA_BYTES && field->span != SCHEMA_SPAN_BYTES)
+        (void)tasks_copy_message(key->text, sizeof key->text, bytes.at, pb_length(bytes));
+    else
+        for (size_t i = 0; i < pb_length(bytes) && 2 * i + 2 < sizeof key->text; i++)
+            snprintf(key->text + 2 * i, 3, "%02x", bytes.at[i]);
+    return bytes;
+}
+
+/* The request may be that of another version, in which the field is absent or not a key. */
+static const struct schema_field *key_field(const struct schema_message *request, uint32_t number) {
+    for (uint32_t i = 0; i < request->field_count; i++)
+        if (request->fields[i].number == number)
+            return &request->fields[i];
+    return NULL;
+}
+
+/* ---- new calls ---- */
+
+static bool find_queue(const struct runtime *runtime, const struct schema_method *method,
+                       struct maroon_queue *ret_queue) {
+    return tasks_has_queues(runtime) &&
+           tasks_queue_row(runtime, TASKS_TABLE_QUEUE, tasks_method_ids(method), ret_queue);
+}
+
+void tasks_queue_look(const struct runtime *runtime, const struct schema_method *method,
+                      const uint8_t *request, uint32_t request_bytes,
+                      struct queue_ticket *ret_ticket) {
+    const struct maroon_queue *queue = &ret_ticket->queue;
+    struct maroon_queue_key *key = &ret_ticket->key;
+    ret_ticket->is_full = false;
+    ret_ticket->has_queue = find_queue(runtime, method, &ret_ticket->queue);
+    if (!ret_ticket->has_queue)
+        return;
+    struct maroon_queue_key fresh = {.method = queue->method, .due_us = QUEUE_NEVER};
+    const struct bytes value = read_key(key_field(method->request, queue->key_number),
+                                        bytes_of(request, request_bytes), &fresh);
+    const struct wire_hash hash = wire_hash_blake2b(value.at, pb_length(value));
+    memcpy(&fresh.id, hash.bytes, sizeof fresh.id);
+    fresh.id = later_of(fresh.id ^ queue->method, 1);
+    while (tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, fresh.id, key) &&
+           key->method != queue->method) /* a collision must not mix the counts of two queues */
+        fresh.id = later_of(fresh.id + 1, 1);
+    if (key->method != queue->method)
+        *key = fresh;
+    /* Calls for which a slot is free do not count, so it does not matter how soon they start. */
+    const uint64_t slots = free_slots(queue, key) + MUTANT(queue_overfills);
+    ret_ticket->is_full =
+        key->queued >= queue->backlog + slots || queue->queued >= queue->total_backlog + slots;
+}
+
+uint32_t tasks_queue_refusal(const struct queue_ticket *ticket,
+                             char ret_text[QUEUE_REFUSAL_BYTES]) {
+    const struct maroon_queue *queue = &ticket->queue;
+    const bool of_key =
+        queue->backlog < queue->total_backlog && ticket->key.queued >= queue->backlog;
+    const bool names_key = of_key && queue->key_number != 0;
+    return (uint32_t)snprintf(ret_text, QUEUE_REFUSAL_BYTES,
+                              "the queue of %s is full%s%s%s: its %s is %" PRIu32 "; retry later",
+                              queue->name, names_key ? " for the key \"" : "",
+                              names_key ? ticket->key.text : "", names_key ? "\"" : "",
+                              of_key ? "backlog" : "total_backlog",
+                              of_key ? queue->backlog : queue->total_backlog);
+}
+
+void tasks_queue_refuse(struct runtime *runtime, const struct queue_ticket *ticket) {
+    char text[QUEUE_REFUSAL_BYTES];
+    (void)tasks_queue_refusal(ticket, text);
+    (void)runtime_fail(&runtime->context, MRN_CODE_RESOURCE_EXHAUSTED, text);
+    runtime->deployment->refused_call = runtime->context.id + 1;
+}
+
+static void line_up(struct runtime *runtime, struct maroon_queue_call *call) {
+    call->state = QUEUE_IN_LINE;
+    if (call->number != 0 && !MUTANT(queue_place_lost))
+        return;
+    call->number = tasks_queue(runtime);
+    call->since_us = tasks_service_us(runtime);
+}
+
+static void add(struct runtime *runtime, struct queue_ticket *ticket, uint64_t id, bool delayed) {
+    struct maroon_queue_call call = {.task = id,
+                                     .state = QUEUE_ASIDE,
+                                     .method = ticket->queue.method,
+                                     .queue_key = ticket->key.id};
+    if (!delayed)
+        line_up(runtime, &call);
+    maroon_queue_call_insert(&call);
+    count(runtime, &ticket->queue, &ticket->key, 1, 0);
+}
+
+uint64_t tasks_queue_begin(struct runtime *runtime, struct queue_ticket *ticket,
+                           const struct schema_method *method, uint32_t code, const void *request,
+                           uint32_t request_bytes, uint64_t turn) {
+    const uint64_t ids = tasks_method_ids(method);
+    const bool delayed = turn_kind(turn) != TURN_WOKEN;
+    const uint64_t id =
+        tasks_begin(runtime, (uint32_t)(ids >> 32), (uint32_t)ids, code, request, request_bytes,
+                    ticket->has_queue && !delayed ? TURN_NEVER : turn);
+    if (ticket->has_queue)
+        add(runtime, ticket, id, delayed);
+    return id;
+}
+
+/* ---- calls of clients ---- */
+
+static void enqueue(void *user) {
+    struct runtime *runtime = user;
+    struct task_step *step = runtime->deployment->step;
+    const struct schema_method *method = runtime->context.method->schema;
+    const uint32_t request_bytes = step->task.request_bytes;
+    struct queue_ticket ticket;
+    char text[SCHEMA_ERROR_BYTES];
+    void *request = memset(module_scratch(method->request->bytes), 0, method->request->bytes);
+    if (!schema_decode_spans(method->request, step->request, request_bytes, request,
+                             &module_scratch_memory, text))
+        module_stop(MRN_CODE_INVALID_ARGUMENT, text);
+    tasks_queue_look(runtime, method, step->request, request_bytes, &ticket);
+    if (ticket.is_full) {
+        tasks_queue_refuse(runtime, &ticket);
+        (void)tasks_queue_refusal(&ticket, text);
+        module_stop(MRN_CODE_RESOURCE_EXHAUSTED, text);
+    }
+    tasks_store_unstarted(runtime, step);
+    add(runtime, &ticket, step->task.id, false);
+    tasks_check_room(runtime);
+    if (tasks_observed(runtime))
+        tasks_observe_wait(runtime, &step->task);
+}
+
+bool tasks_enqueue(struct mrn_context *context, enum mrn_code *ret_code) {
+    struct maroon_queue queue;
+    if (!find_queue(context->runtime, context->method->schema, &queue))
+        return false;
+    *ret_code = module_system(context, enqueue, context->runtime);
+    if (*ret_code == MRN_CODE_OK) {
+        (void)mrn_respond_bytes(context, &context->id, sizeof context->id);
+        *ret_code = (enum mrn_code)WIRE_CODE_BEGUN;
+    }
+    return true;
+}
+
+/* ---- children ---- */
+
+static bool find_call(const struct runtime *runtime, uint64_t id,
+                      struct maroon_queue_call *ret_call) {
+    return tasks_has_queues(runtime) &&
+           tasks_queue_row(runtime, TASKS_TABLE_QUEUE_CALL, id, ret_call);
+}
+
+/* Positions rise from parent to child, so the nearest holder has the highest one. */
+void tasks_queue_check_child(const struct runtime *runtime, uint64_t parent,
+                             const struct schema_method *method) {
+    struct maroon_queue_call call;
+    struct maroon_queue held, wanted;
+    if (find_call(runtime, parent, &call) && find_queue(runtime, method, &wanted) &&
+        tasks_queue_row(runtime, TASKS_TABLE_QUEUE, call.method, &held) && wanted.position != 0 &&
+        wanted.position <= held.position)
+        module_stop_reason(REASON_QUEUE_ORDER, NULL, "%.150s|%.150s", wanted.name, held.name);
+}
+
+/* A refused child stores its error in place of its request. */
+uint64_t tasks_queue_begin_child(struct runtime *runtime, uint64_t parent,
+                                 const struct deferred_call *deferred, uint32_t code) {
+    const uint64_t turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
+    struct queue_ticket ticket;
+    struct maroon_queue_call above;
+    tasks_queue_look(runtime, deferred->method, deferred->bytes, deferred->request_bytes, &ticket);
+    if (ticket.is_full) {
+        char text[QUEUE_REFUSAL_BYTES];
+        const uint32_t text_bytes = tasks_queue_refusal(&ticket, text);
+        ticket.has_queue = false;
+        struct maroon_task child =
+            tasks_get(runtime, tasks_queue_begin(runtime, &ticket, deferred->method, code, text,
+                                                 text_bytes, turn));
+        child.result = MRN_CODE_RESOURCE_EXHAUSTED;
+        tasks_store(runtime, &child);
+        return child.id;
+    }
+    const uint64_t id = tasks_queue_begin(runtime, &ticket, deferred->method, code, deferred->bytes,
+                                          deferred->request_bytes, turn);
+    if (!ticket.has_queue && find_call(runtime, parent, &above) && !MUTANT(queue_ancestor_lost))
+        maroon_queue_call_insert(
+            &(struct maroon_queue_call){.task = id, .state = QUEUE_BELOW, .method = above.method});
+    return id;
+}
+
+bool tasks_queue_fail_refused(struct runtime *runtime, const struct maroon_task *task) {
+    char text[QUEUE_REFUSAL_BYTES] = "";
+    if (task->result != MRN_CODE_RESOURCE_EXHAUSTED || task->request_bytes >= sizeof text)
+        return false;
+    pieces_read(runtime, task->id, PIECE_TASK, 0, text, task->request_bytes);
+    (void)runtime_fail(&runtime->context, MRN_CODE_RESOURCE_EXHAUSTED, text);
+    return true;
+}
+
+void tasks_queue_leave(struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    if (!find_call(runtime, id, &call))
+        return;
+    (void)maroon_queue_call_delete(id);
+    if (call.state == QUEUE_RUNNING)
+        count_call(runtime, &call, 0, MUTANT(queue_slot_leaked) ? 0 : -1);
+    else if (call.state != QUEUE_BELOW)
+        count_call(runtime, &call, -1, 0);
+}
+
+/* ---- a call's own turn ---- */
+
+static void join_line(void *user) {
+    struct runtime *runtime = module_current->runtime;
+    struct maroon_task *task = user;
+    struct maroon_queue_call call;
+    if (maroon_queue_call_get(task->id, &call)) {
+        line_up(runtime, &call);
+        maroon_queue_call_save(&call);
+        count_call(runtime, &call, 0, 0);
+    } else {
+        struct queue_ticket ticket;
+        const uint64_t mark = module_scratch_mark();
+        uint8_t *request = module_scratch(task->request_bytes);
+        pieces_read(runtime, task->id, PIECE_TASK, 0, request, task->request_bytes);
+        tasks_queue_look(runtime, tasks_method_of(runtime, 0, task->service, task->method), request,
+                         task->request_bytes, &ticket);
+        module_scratch_release(mark);
+        add(runtime, &ticket, task->id, false);
+    }
+    tasks_turn(task, TURN_NEVER);
+}
+
+/* Whether this is a delayed call whose method got its queue during the delay. */
+static bool predates_queue(const struct runtime *runtime, const struct maroon_task *task) {
+    struct maroon_queue queue;
+    if (task->steps > 0 || turn_kind(task->turn) != TURN_TIME)
+        return false;
+    const struct schema_method *method = tasks_method_of(runtime, 0, task->service, task->method);
+    return method != NULL && find_queue(runtime, method, &queue);
+}
+
+static bool may_start(const struct maroon_task *task) {
+    return task->stage == MAROON_STAGE_WAITING && task->result == MRN_CODE_OK;
+}
+
+bool tasks_queue_holds_back(struct runtime *runtime, uint64_t id) {
+    struct maroon_queue_call call;
+    if (!tasks_has_queues(runtime))
+        return false;
+    const bool has_row = find_call(runtime, id, &call);
+    if (has_row && call.state >= QUEUE_RUNNING)
+        return false;
+    struct maroon_task task = tasks_get(runtime, id);
+    if (!may_start(&task) || (!has_row && !predates_queue(runtime, &task)))
+        return false;
+    tasks_transact_turn(runtime, join_line, &task);
+    tasks_set_aside(runtime, id);
+    return true;
+}
+
+/* ---- starting calls ---- */
+
+/* Returns the index entry {due_us, number, id} of the key that is due first, or NULL. */
+static const uint64_t *first_key(const struct runtime *runtime) {
+    static const uint64_t FROM[3];
+    return tasks_has_queues(runtime)
+               ? runtime_btree_above(
+                     tasks_queue_index(runtime, TASKS_TABLE_QUEUE_KEY, QUEUE_KEY_BY_DUE), FROM,
+                     true)
+               : NULL;
+}
+
+uint64_t tasks_queues_due_us(const struct runtime *runtime) {
+    const uint64_t *first = first_key(runtime);
+    return first != NULL ? first[0] : QUEUE_NEVER;
+}
+
+/* A line that does not move must still grow older, or no alarm would report it. */
+bool tasks_queues_count_time(const struct runtime *runtime) {
+    static const uint64_t FROM[4];
+    if (!tasks_has_queues(runtime))
+        return false;
+    const uint64_t *call = runtime_btree_above(
+        tasks_queue_index(runtime, TASKS_TABLE_QUEUE_CALL, QUEUE_CALL_BY_KEY), FROM, true);
+    return (call != NULL && call[0] == QUEUE_IN_LINE) ||
+           tasks_queues_due_us(runtime) != QUEUE_NEVER;
+}
+
+static void serve(void *user) {
+    struct runtime *runtime = module_current->runtime;
+    const uint64_t now_us = tasks_service_us(runtime);
+    struct maroon_queue_key key;
+    struct maroon_queue queue;
+    struct maroon_queue_call call;
+    (void)maroon_queue_key_get(first_key(runtime)[2], &key);
+    (void)maroon_queue_get(key.method, &queue); /* an idle key may outlive it */
+    key.due_us = QUEUE_NEVER;                   /* its next turn follows those of other keys */
+    if (tasks_queue_key_due_us(runtime, &queue, &key) > now_us ||
+        !tasks_queue_first(runtime, QUEUE_CALL_BY_KEY, key.id, &call)) {
+        key_store(runtime, &queue, &key);
+        return;
+    }
+    struct maroon_task task = tasks_get(runtime, call.task);
+    const bool starts = may_start(&task);
+    call.state = starts ? QUEUE_RUNNING : QUEUE_ASIDE;
+    maroon_queue_call_save(&call);
+    tasks_wake_up(runtime, &task, 0);
+    if (starts) {
+        const uint64_t carried_us =
+            now_us > CARRY_US && !MUTANT(queue_rate_hoarded) ? now_us - CARRY_US : 0;
+        key.started_us = later_of(later_of(next_start_us(&queue, &key), call.since_us), carried_us);
+        *(uint64_t *)user = task.id;
+    }
+    count(runtime, &queue, &key, -(int32_t)starts, starts);
+}
+
+uint64_t tasks_queues_serve(struct runtime *runtime) {
+    uint64_t id = 0;
+    return tasks_try(runtime, serve, &id) ? id : 0;
+}
+
+static void give_up_slot(void *user) {
+    struct maroon_queue_call call;
+    (void)maroon_queue_call_get(*(const uint64_t *)user, &call);
+    call.state = QUEUE_ASIDE;
+    maroon_queue_call_save(&call);
+    count_call(module_current->runtime, &call, 1, -1);
+}
+
+void tasks_queue_started(struct runtime *runtime, uint64_t id) {
+    const struct maroon_task task = tasks_get(runtime, id);
+    if (task.stage == MAROON_STAGE_PAUSED && task.steps == 0 && !MUTANT(queue_bug_keeps_slot))
+        (void)tasks_try(runtime, give_up_slot, &id);
+}
+
+/* ---- new limits ---- */
+
+static void refit_batch(void *user) {
+    struct runtime *runtime = user;
+    struct maroon_queue_key_scan scan = maroon_queue_key_all_from(tasks_head(runtime)->refit_key);
+    struct maroon_queue_key key;
+    struct maroon_queue queue;
+    for (uint32_t keys = 0; maroon_queue_key_next(&scan, &key); keys++) {
+        if (keys == REFIT_KEYS) {
+            tasks_head_write(runtime)->refit_key = key.id;
+            return;
+        }
+        (void)maroon_queue_get(key.method, &queue);
+        if (!MUTANT(queue_limits_stale))
+            key_store(runtime, &queue, &key);
+    }
+    tasks_head_write(runtime)->refit_key = 0;
+}
+
+void tasks_queues_refit(struct runtime *runtime) {
+    (void)tasks_try(runtime, refit_batch, runtime); /* or else again in the next epoch */
+}
+
+/* ---- for operators ---- */
+
+void tasks_queue_text(const struct runtime *runtime, uint64_t id, char text[160]) {
+    struct maroon_queue_call call;
+    struct maroon_queue_key key;
+    if (!find_call(runtime, id, &call) || call.state != QUEUE_IN_LINE)
+        return;
+    (void)tasks_queue_row(runtime, TASKS_TABLE_QUEUE_KEY, call.queue_key, &key);
+    snprintf(text, 160, *key.text != '\0' ? "queue (key %s)" : "queue%s", key.text);
+}

@@ -1,0 +1,263 @@
+"""Runs seeded random jobs through queues under faults, and checks the limits after every epoch. See README.md."""
+import argparse
+import collections
+import dataclasses
+import itertools
+import os
+import pathlib
+import random
+import sys
+import tempfile
+
+from runtime import Runtime, decode, fields, items
+
+JOBS, TASKS = "queued.v1.Jobs", "maroon.v1.Tasks"
+SECOND = 1_000_000
+CARRY_US = SECOND // 10
+OK, EXHAUSTED, CODES = 0, 8, 17
+CANCEL, PAUSE, RESUME, MOVE = 1, 3, 4, 5  # enum Change
+PAUSED = 3  # enum Stage
+METHODS = ("Outer", "Plain", "Inner", "Paced")
+OUTER, PLAIN, INNER, PACED = range(4)
+Limits = collections.namedtuple("Limits", "concurrency interval_us backlog total", defaults=(10000, 10000))
+LIMITS = {1: {OUTER: Limits(1, 0, 4, 7), INNER: Limits(2, SECOND // 5, 5), PACED: Limits(0, SECOND // 2)},  # by version
+          2: {OUTER: Limits(3, 0, 3), INNER: Limits(1, 0, 8), PACED: Limits(0, 3 * SECOND)}}
+ROUTES = [[OUTER], [OUTER], [INNER], [PACED], [PACED], [OUTER, INNER], [OUTER, PLAIN, INNER, PACED], [PLAIN, OUTER], [PLAIN, INNER]] * 2
+ROUTES += [[OUTER, OUTER], [OUTER, INNER, OUTER], [INNER, PLAIN, OUTER], [OUTER, PLAIN, OUTER]]  # these could deadlock
+
+
+@dataclasses.dataclass
+class Call:
+    route: list  # the methods of its ancestors, and then its own
+    tenant: int
+    accepted_us: int
+    delay_us: int = 0
+    started: bool = False
+    paused: bool = False
+    ending: bool = False
+    quiet_us: int = 0  # since when it has not been paused
+
+    @property
+    def key(self):
+        return self.route[-1], self.tenant
+
+    @property
+    def is_ready(self):
+        return not (self.started or self.paused or self.ending or self.delay_us)
+
+
+class World:
+    def __init__(self, runtime, seed):
+        self.runtime, self.random = runtime, random.Random(seed)
+        self.now_us, self.version, self.events, self.all_paused = SECOND, 1, 0, False
+        self.calls, self.jobs = {}, {}  # the living calls by id; (route, tenant) by job
+        self.starts = collections.defaultdict(list)  # by key: the times of the starts since the last deployment
+        self.serial, self.dumped, self.seen = itertools.count(10, 10), None, collections.Counter()
+        runtime.command("create", 0)
+        self.epoch()
+
+    def run(self):
+        faults = [self.cancel, self.pause, self.pause, self.resume, self.resume, self.move, self.pause_all, self.deploy, self.crash,
+                  self.outage, self.dump, self.restore]
+        for action in self.random.choices([self.submit] * 5 + [self.burst] * 2 + self.random.sample(faults, 8), k=70):
+            action()
+            self.advance(self.random.choice((1, 1000, 50_000, SECOND // 3, SECOND)))
+        if self.all_paused:
+            self.pause_all()
+        for _ in range(100):
+            for call in [call for call, state in self.calls.items() if state.paused]:
+                self.random.choice((self.resume, self.cancel))(call)
+            self.advance(20 * SECOND)
+            if not self.calls and not self.runtime.command("rows")[0][0]:
+                return
+        raise AssertionError(f"calls never end, or their rows stay: {self.calls}")
+
+    # ---- epochs ----
+
+    def epoch(self, *command, accept=lambda results: None):
+        self.now_us += 1
+        results = self.runtime.command(*command or ("epoch", self.now_us))
+        accept(results)
+        started = []
+        while page := items(self.runtime.read(JOBS, "Trace", {1: self.events})):
+            self.events += len(page)
+            for event in page:
+                if event[3]:
+                    self.adopt(event[2] + 1, event[4])
+                elif not self.calls[event[4]].started:  # a moved call starts again in its slot
+                    self.calls[event[4]].started = True
+                    started.append(self.calls[event[4]])
+        for call, code, _ in results:
+            if code < CODES and self.calls.pop(call, None):
+                self.seen["refused child"] += code == EXHAUSTED
+        self.read_stages()
+        for call in started:
+            self.check_start(call)
+        if self.runtime.due_us > self.now_us and not self.all_paused:
+            self.check_progress()
+
+    def adopt(self, job, parent):
+        route, tenant = self.jobs[job]
+        queues = [method for method in route if method != PLAIN]
+        assert queues == sorted(set(queues)), f"a child call along {route} was accepted, although it could deadlock"
+        child = max(decode(value)[1] for field, value in fields(self.runtime.read(TASKS, "Show", {1: parent})) if field == 11)
+        self.calls[child] = Call(route, tenant, self.now_us)
+
+    def read_stages(self):
+        page = {3: 0}
+        for call in self.calls.values():
+            call.quiet_us = self.now_us if call.paused else call.quiet_us
+            call.paused = False
+        while True:
+            data = self.runtime.read(TASKS, "List", {1: page[3], 3: PAUSED})
+            for line in items(data):
+                self.calls[line[1]].paused = True
+            if not (page := decode(data))[3]:
+                break
+
+    def advance(self, duration_us):
+        end_us = self.now_us + duration_us
+        while self.now_us < end_us or self.runtime.due_us <= self.now_us + 1:
+            self.now_us = max(self.now_us, min(end_us, self.runtime.due_us - 1 + self.random.choice((0, 0, 2000))))
+            self.epoch()
+
+    # ---- checks ----
+
+    def of_key(self, key):
+        return [call for call in self.calls.values() if call.key == key]
+
+    def free_slots(self, key):
+        return max(0, LIMITS[self.version][key[0]].concurrency - sum(call.started for call in self.of_key(key)))
+
+    def check_start(self, call):
+        assert self.now_us >= call.accepted_us + call.delay_us, f"{call} started before its delay ended"
+        if not (limits := LIMITS[self.version].get(call.key[0])):
+            return
+        self.seen["start"] += 1
+        running = sum(other.started for other in self.of_key(call.key))
+        assert not limits.concurrency or running <= limits.concurrency, f"{running} calls of {call.key} run at once"
+        for count, then_us in enumerate(reversed(self.starts[call.key]), 1):
+            assert self.now_us - then_us >= count * limits.interval_us - CARRY_US, f"{call.key} exceeds its rate"
+        self.starts[call.key].append(self.now_us)
+        for other in self.of_key(call.key):
+            assert not (other.is_ready and other.accepted_us < call.accepted_us + call.delay_us and other.quiet_us < self.now_us), \
+                f"{call} overtook {other}"
+
+    def check_progress(self):
+        for call in self.calls.values():
+            limits = LIMITS[self.version].get(call.key[0])
+            if limits and call.is_ready and (not limits.concurrency or self.free_slots(call.key)):
+                assert self.runtime.due_us <= self.now_us + limits.interval_us, f"{call} waits although a slot is free"
+
+    # ---- clients ----
+
+    def submit(self, route=None, tenant=None):
+        route, tenant = route or self.random.choice(ROUTES), self.random.randrange(3) if tenant is None else tenant
+        self.advance(0)
+        job, spawns = next(self.serial), self.random.random() < 0.5
+        delay_ms = self.random.choice((0, 0, 1, 2500)) if spawns else 0
+        self.jobs.update({job + depth: (route[:depth + 1], tenant) for depth in range(len(route))})
+        key, limits = (route[0], tenant), LIMITS[self.version].get(route[0])
+        queued = [call for call in self.calls.values() if call.key[0] == route[0] and not call.started]
+        is_full = bool(limits) and (sum(call.key == key for call in queued) >= limits.backlog + self.free_slots(key) or
+                                    len(queued) >= limits.total + self.free_slots(key))
+        request = {1: job, 2: tenant, 3: route, 4: self.random.choice((0, 1, 400, 3000)), 5: delay_ms,
+                   6: int(self.random.random() < 0.15), 7: int(self.random.random() < 0.1)}
+        sent = self.runtime.submit(JOBS, "Spawn" if spawns else METHODS[route[0]], request)
+
+        def accept(results):
+            code, data = next(result[1:] for result in results if result[0] == sent)
+            assert (code == EXHAUSTED) == is_full, f"the code is {code} with {len(queued)} calls queued for {key[0]}"
+            self.seen["refused"] += is_full
+            if not is_full:
+                self.calls[decode(data)[4] if spawns else sent] = Call(route[:1], tenant, self.now_us, delay_ms * 1000)
+        self.epoch(accept=accept)
+
+    def burst(self):
+        route, tenant = self.random.choice(ROUTES), self.random.randrange(3)
+        for _ in range(self.random.randint(2, 7)):
+            self.submit(route, tenant)
+
+    # ---- operators and failures ----
+
+    def change(self, change, call=0):
+        self.runtime.submit(TASKS, "Change", {1: change, 2: call})
+        self.epoch()
+
+    def any_call(self, wanted=lambda call: True):
+        return self.random.choice([call for call, state in self.calls.items() if wanted(state)] or [0])
+
+    def cancel(self, call=0):
+        if (call := call or self.any_call()) in self.calls:
+            self.calls[call].ending = True
+            self.change(CANCEL, call)
+
+    def pause(self):
+        if call := self.any_call():
+            self.change(PAUSE, call)
+
+    def resume(self, call=0):
+        if call := call or self.any_call(lambda call: call.paused):
+            self.change(RESUME, call)
+
+    def move(self):
+        if call := self.any_call(lambda call: len(call.route) == 1 and not call.delay_us):
+            self.calls[call].quiet_us = self.now_us + 1
+            self.change(MOVE, call)
+
+    def pause_all(self):
+        self.all_paused = not self.all_paused
+        for call in self.calls.values():  # those that were resumed meanwhile return to the line only now
+            call.quiet_us = call.quiet_us and self.now_us + 1
+        self.change(PAUSE if self.all_paused else RESUME)
+
+    def deploy(self):
+        self.version = 3 - self.version
+        self.starts.clear()
+        self.epoch("deploy", self.version)
+
+    def crash(self):
+        self.runtime.command("crash")
+
+    def outage(self):
+        self.now_us += self.random.choice((5, 100)) * SECOND
+
+    def dump(self):
+        self.runtime.command("dump")
+        self.dumped = {call: dataclasses.replace(state) for call, state in self.calls.items()}, self.events, self.version, self.all_paused
+
+    def restore(self):
+        if not self.dumped:
+            return
+        self.runtime.command("restore", next(self.serial))
+        (self.calls, self.events, self.version, self.all_paused), self.dumped = self.dumped, None
+        self.all_paused |= bool(self.calls)
+        self.starts.clear()
+        self.epoch()
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("build", type=pathlib.Path)
+    parser.add_argument("--seeds", type=int, default=40)
+    parser.add_argument("--first", type=int, default=1)
+    parser.add_argument("--mutant", help="a planted bug of queues, from lib/common/mutants.def")
+    options = parser.parse_args()
+    os.environ["PLANTED_BUG"] = options.mutant or "none"
+    folder, seen = options.build / "tests/durable", collections.Counter()
+    with tempfile.TemporaryDirectory() as cache:
+        driver = folder / ("driver-mutant" if options.mutant else "driver")
+        runtime = Runtime(driver, cache, folder / "queued/queued_1.wasm", folder / "queued/queued_2.wasm")
+        for seed in range(options.first, options.first + options.seeds):
+            world = World(runtime, seed)
+            try:
+                world.run()
+            except AssertionError as error:
+                sys.exit(f"{error}\nreplay: python3 {__file__} {options.build} --first {seed} --seeds 1")
+            seen += world.seen
+        runtime.close()
+    print(f"{options.seeds} seeds: {dict(seen)}")
+
+
+if __name__ == "__main__":
+    main()
