@@ -34,7 +34,7 @@ runtime_lib = static_library('runtime',
   'tables/generations.c', 'tables/indexes.c', 'tables/packed_leaf.c', 'tables/prefetch.c', 'tables/readahead.c',
   'tables/row_blobs.c', 'tables/row_values.c', 'tables/rows.c',
   'tasks/blocked.c', 'tasks/callers.c', 'tasks/change.c', 'tasks/check.c', 'tasks/children.c', 'tasks/children_check.c',
-  'tasks/claims.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
+  'tasks/claims.c', 'tasks/cleanup.c', 'tasks/compensations.c', 'tasks/deferred_calls.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/inline_steps.c', 'tasks/legacy.c', 'tasks/list.c', 'tasks/messages.c',
   'tasks/observe.c', 'tasks/offers.c', 'tasks/orphans.c', 'tasks/parts.c', 'tasks/pieces.c', 'tasks/restored.c', 'tasks/rewind.c',
   'tasks/scheduler.c', 'tasks/schedules.c', 'tasks/select.c', 'tasks/steps.c', 'tasks/system.c', 'tasks/versions.c',
@@ -50,6 +50,7 @@ tasks_sources = files('tasks/children.c', 'tasks/expiry.c',
   'tasks/external_calls.c', 'tasks/holds.c', 'tasks/scheduler.c', 'tasks/compensations.c', 'tasks/wake.c')
 offers_sources = files('tasks/offers.c')
 queues_sources = files('tasks/queues.c')
+cleanup_sources = files('tasks/cleanup.c', 'tasks/compensations.c')
 callers_sources = files('exec/callers.c', 'exec/execute.c', 'exec/read.c', 'tasks/callers.c')
 watch_sources = files('watch/change_ring.c', 'watch/read_set.c')
 blobs_sources = files('exec/row_slots.c', 'tables/row_blobs.c')

@@ -77,6 +77,9 @@ bool tasks_enqueue(struct mrn_context *context, enum mrn_code *ret_code);
 enum mrn_code tasks_suspend(struct mrn_context *context, const struct row_application *application);
 /* The method has returned OK: stores the external calls that its last step requested. */
 enum mrn_code tasks_deferred_commit(struct mrn_context *context);
+/* The method of such a transaction has succeeded without a wait. If it has cleanups, this stores the
+ * call and returns like tasks_suspend. */
+enum mrn_code tasks_step_finish(struct mrn_context *context);
 /* The current call has changed a row: wakes the calls that watch it. */
 void tasks_wake(struct runtime *runtime, const struct row_table *table, const void *stored);
 

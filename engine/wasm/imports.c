@@ -364,6 +364,24 @@ static void task_on_failure(RUN, uint32_t method, uint32_t request) {
     mrn_task_on_failure(method, request_at(run, method, request));
 }
 
+static void task_on_end(RUN, uint32_t method, uint32_t request) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    mrn_task_on_end(method, request_at(run, method, request));
+}
+
+static uint32_t task_cancel(RUN, uint64_t id) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    return mrn_task_cancel(id);
+}
+
+static void task_expire(RUN, uint32_t place) {
+    (void)room;
+    machine_pay(run, WASM_WRITE_FUEL);
+    mrn_task_expire(place);
+}
+
 typedef void (*function)(void);
 
 void (*const import_functions[IMPORT_COUNT])(void) = {
@@ -392,5 +410,8 @@ void (*const import_functions[IMPORT_COUNT])(void) = {
     [IMPORT_mrn_task_answer] = (function)task_answer,
     [IMPORT_mrn_task_begin] = (function)task_begin,
     [IMPORT_mrn_task_on_failure] = (function)task_on_failure,
+    [IMPORT_mrn_task_on_end] = (function)task_on_end,
+    [IMPORT_mrn_task_cancel] = (function)task_cancel,
+    [IMPORT_mrn_task_expire] = (function)task_expire,
     [IMPORT_mrn_text_convert] = (function)machine_convert_text,
 };

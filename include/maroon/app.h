@@ -167,6 +167,33 @@ static inline uint32_t mrn_wait_any(struct mrn_task *task, uint64_t limit_us) {
     return mrn_task_wait(MRN_SPAN_US(limit_us), 0);
 }
 
+/* ---- with (maroon.semantics) = 2 ---- */
+
+#if defined(MRN_SEMANTICS_1) && __has_attribute(unavailable) /* from the generated header */
+#    define MRN_NEEDS_SEMANTICS_2 \
+        __attribute__((unavailable("add `option (maroon.semantics) = 2;` to the .proto file")))
+#else
+#    define MRN_NEEDS_SEMANTICS_2
+#endif
+
+/* Cancels another call of this application when the transaction commits. Returns false for the current
+ * call, and for one that is ending, unknown or another application's. Needs no durable method. */
+MRN_NEEDS_SEMANTICS_2 static inline bool mrn_cancel(uint64_t id) {
+    return mrn_task_cancel(id) != 0;
+}
+
+/* Waits up to `limit_us` for the call that an _ask function started, and then stops it if that is safe.
+ * Returns `place`, for the _answer function. That returns MRN_CODE_DEADLINE_EXCEEDED only if none of the
+ * call's writes is in flight, and so may wait longer. */
+MRN_NEEDS_SEMANTICS_2 static inline uint32_t mrn_timeout(struct mrn_task *task, uint32_t place,
+                                                         uint64_t limit_us) {
+    if (mrn_task_wait(MRN_SPAN_US(limit_us), MRN_WAIT_FOR(place)) == MRN_WAIT_OVER) {
+        mrn_sleep(task, 0); /* a result in the deadline's epoch wins */
+        mrn_task_expire(place);
+    }
+    return place;
+}
+
 /* ---- strings and lists ---- */
 
 /* response->orders_count = mrn_list(response->orders, shop_order_next, &scan): fills an array with the

@@ -177,4 +177,13 @@ void MRN_NODE(mrn_task_on_failure)(uint32_t method, const void *request);
 uint64_t MRN_NODE_3(mrn_abi)(void);
 #endif
 
+/* Like mrn_task_on_failure, but the call is also made when this call succeeds. */
+void MRN_NODE_3(mrn_task_on_end)(uint32_t method, const void *request);
+/* Cancels another call of this application when the step commits. Returns 0 if there is none that can be
+ * canceled. */
+uint32_t MRN_NODE_3(mrn_task_cancel)(uint64_t id);
+/* The timeout of the external call or child that an earlier step started at this place has passed. Its
+ * outcome must still be awaited and collected, and may be MRN_CODE_DEADLINE_EXCEEDED. */
+void MRN_NODE_3(mrn_task_expire)(uint32_t place);
+
 #endif

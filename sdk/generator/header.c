@@ -221,8 +221,8 @@ void plugin_header(struct plugin_text *text, const char *base) {
     plugin_take(&text->functions, macro, "the header's include guard");
     fprintf(text->out,
             "/* Made from %s by protoc-gen-maroon: changes here are lost. */\n"
-            "#ifndef %s_MAROON_H\n#define %s_MAROON_H\n\n#include <maroon/app.h>\n\n",
-            schema->file, guard, guard);
+            "#ifndef %s_MAROON_H\n#define %s_MAROON_H\n\n%s#include <maroon/app.h>\n\n",
+            schema->file, guard, guard, schema->semantics < 2 ? "#define MRN_SEMANTICS_1\n" : "");
     for (uint32_t i = 0; i < schema->enum_count; i++)
         write_enum(text, schema->enums[i]);
     write_span_types(text);

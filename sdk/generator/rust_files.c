@@ -48,9 +48,11 @@ static void write_schema_section(struct rust *rust, const struct plugin_output *
 static void write_root(struct rust *rust, const struct plugin_output *output) {
     rust_print(rust, "%s", PREAMBLE);
     if (rust->schema->semantics >= 2)
-        rust_print(rust, "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"abi\"]\n"
-                         "extern \"C\" fn module_abi() -> u64 {\n    unsafe { "
-                         "maroon::internal::mrn_abi() }\n}\n\n");
+        rust_print(rust,
+                   "#[cfg(target_arch = \"wasm32\")]\n#[export_name = \"abi\"]\n"
+                   "extern \"C\" fn module_abi() -> u64 {\n    unsafe { "
+                   "maroon::internal::mrn_abi() }\n}\n\n"
+                   "impl maroon::internal::HasOptionMaroonSemantics2 for &maroon::App {}\n\n");
     write_schema_section(rust, output);
 }
 

@@ -113,6 +113,12 @@ static void write_calls(struct rust *rust, const struct service *service, uint32
                    "        pub fn on_failure(task: &mut maroon::Task, request: &%s) {\n"
                    "            internal::on_failure(task, %s, request);\n        }\n",
                    request, constant);
+    if (rust->schema->semantics >= 2 && (service->external || (!method->durable && !method->reads)))
+        rust_print(rust,
+                   "\n        /// Like `on_failure`, but it also runs on success.\n"
+                   "        pub fn on_end(task: &mut maroon::Task, request: &%s) {\n"
+                   "            internal::on_end(task, %s, request);\n        }\n",
+                   request, constant);
     rust_print(rust, "    }\n");
 }
 

@@ -26,6 +26,8 @@ static void write_index(struct ts *ts) {
     if (ts->schema->table_count > 0)
         ts_print(ts, "import { createTable as $createTable } from \"./maroon/tables\";\n");
     ts_write_type_imports(ts);
+    if (ts->schema->semantics >= 2)
+        ts_print(ts, "export * from \"./maroon/cleanup\";\n");
     ts_print(ts, "export * from \"./maroon\";\n\n$native.define($layout);\n");
     ts_write_tables(ts);
     ts_write_clients(ts);

@@ -40,8 +40,11 @@ static void write_client(struct ts *ts, struct methods methods, uint32_t i) {
              methods.external ? "externalMethod" : "ownMethod", i, both_types(ts, method));
     if (!methods.external && !method->reads)
         ts_print(ts, " & $.Startable<%s>", request);
-    if (methods.external || (!method->reads && !method->durable))
+    bool compensates = methods.external || (!method->reads && !method->durable);
+    if (compensates)
         ts_print(ts, " & $.Compensation<%s>", request);
+    if (compensates && ts->schema->semantics >= 2)
+        ts_print(ts, " & $.Cleanup<%s>", request);
     ts_print(ts, ",\n");
 }
 

@@ -47,6 +47,16 @@ static bool begin(struct plugin_text *text, const char *type, const char *name, 
     return true;
 }
 
+/* `prefix` precedes the method's position. */
+static void write_cleanup(struct plugin_text *text, const struct called *called, const char *prefix,
+                          uint32_t place) {
+    if (text->schema->semantics >= 2 && begin(text, "void ", called->name, "_on_end", called->by))
+        fprintf(text->out,
+                "struct mrn_task *task, const struct %s *request) {\n"
+                "    (void)task;\n    mrn_task_on_end(%s%u, request);\n}\n",
+                called->request, prefix, place);
+}
+
 /* ---- methods of the application ---- */
 
 static void write_own(struct plugin_text *text, uint32_t place) {
@@ -75,6 +85,8 @@ static void write_own(struct plugin_text *text, uint32_t place) {
                 "struct mrn_task *task, const struct %s *request) {\n"
                 "    (void)task;\n    mrn_task_on_failure(%u, request);\n}\n",
                 called.request, place);
+    if (plugin_waits(text->schema) && !method->durable)
+        write_cleanup(text, &called, "", place);
     fputc('\n', out);
 }
 
@@ -134,8 +146,10 @@ static void write_outside(struct plugin_text *text, uint32_t place) {
         called.name, called.request, called.response, called.name, called.name);
     fprintf(out,
             "static inline void %s_on_failure(struct mrn_task *task, const struct %s *request) {\n"
-            "    (void)task;\n    mrn_task_on_failure(MRN_OUTSIDE + %u, request);\n}\n\n",
+            "    (void)task;\n    mrn_task_on_failure(MRN_OUTSIDE + %u, request);\n}\n",
             called.name, called.request, place);
+    write_cleanup(text, &called, "MRN_OUTSIDE + ", place);
+    fputc('\n', out);
 }
 
 /* ---- child calls ---- */

@@ -27,7 +27,7 @@ pub use caller::{caller, Caller};
 pub use flat::Message;
 pub use status::{Code, Result, Status};
 pub use table::{Change, Scan};
-pub use task::{Event, Pending, Task, FOREVER};
+pub use task::{cancel, Event, Pending, Task, FOREVER};
 pub use time::Timestamp;
 pub use value::Value;
 
@@ -40,5 +40,8 @@ pub mod internal {
     pub use super::call::{enter, serve, serve_durable};
     pub use super::sys::mrn_abi;
     pub use super::table::{count, delete, get, insert, overwrite, save, Bound, Row};
-    pub use super::task::{ask, begin, call, changed, enqueue, on_failure, watch};
+    pub use super::task::{ask, begin, call, changed, enqueue, on_end, on_failure, watch};
+
+    /// The generated code implements it if the schema has `option (maroon.semantics) = 2;`.
+    pub trait HasOptionMaroonSemantics2 {}
 }

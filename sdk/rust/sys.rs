@@ -49,6 +49,9 @@ imports! {
 imports! {
     "maroon_v3":
     fn mrn_abi() -> u64;
+    fn mrn_task_on_end(method: u32, request: *const u8);
+    fn mrn_task_cancel(id: u64) -> u32;
+    fn mrn_task_expire(place: u32);
 }
 
 pub const CALLER_MAX_BYTES: usize = 512;

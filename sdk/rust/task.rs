@@ -1,15 +1,28 @@
 //! Durable calls: waits, external calls, child calls and compensations.
 
+use std::cell::RefCell;
 use std::marker::PhantomData;
-use std::mem::MaybeUninit;
+use std::mem::{ManuallyDrop, MaybeUninit};
 use std::time::Duration;
 
 use super::flat::{self, Message};
+use super::internal::HasOptionMaroonSemantics2;
 use super::table::Row;
-use super::{sys, Code, Method, Result, Status, Timestamp};
+use super::{sys, App, Code, Method, Result, Status, Timestamp};
 
 /// As a timeout: none.
 pub const FOREVER: Duration = Duration::MAX;
+
+/// The node's limit on uncollected external calls, and on uncollected children.
+const OPEN_MAX: usize = 1000;
+
+/// Collects the outcome at a place, and drops it.
+type Discard = fn(u32);
+
+thread_local! {
+    /// The calls whose `Pending` was dropped.
+    static ABANDONED: RefCell<Vec<(u32, Discard)>> = RefCell::default();
+}
 
 /// The permission to wait, which only durable methods get. Each wait commits the current step, and
 /// other calls run before it ends: read rows again afterwards.
@@ -17,6 +30,8 @@ pub struct Task {
     /// The calls from `ask` that are not answered yet, in the order of their places. The node ends
     /// only one wait for any event per call, so the task must remember which have finished.
     open: Vec<(u32, State)>,
+    /// Rows are watched for the next wait.
+    watching: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -35,7 +50,14 @@ pub struct Event(u32);
 #[must_use = "collect the response with `answer` or `Task::join`"]
 pub struct Pending<R> {
     place: u32,
+    discard: Discard,
     response: PhantomData<R>,
+}
+
+impl<R> Drop for Pending<R> {
+    fn drop(&mut self) {
+        ABANDONED.with(|calls| calls.borrow_mut().push((self.place, self.discard)));
+    }
 }
 
 /// Rounds up, so that a wait never ends early.
@@ -46,11 +68,12 @@ fn micros(span: Duration) -> u64 {
 
 impl Task {
     pub(super) fn new() -> Task {
-        Task { open: Vec::new() }
+        Task { open: Vec::new(), watching: false }
     }
 
     fn wait(&mut self, limit: Duration, flags: u32) -> Option<u32> {
         super::heap::prepare_wait();
+        self.watching = false;
         Some(unsafe { sys::mrn_task_wait(micros(limit), flags) }).filter(|&p| p != sys::WAIT_OVER)
     }
 
@@ -62,6 +85,26 @@ impl Task {
         if let Some(position) = self.find(place) {
             self.open[position].1 = state;
         }
+    }
+
+    /// At the limit, discards an abandoned call that has finished, such as the loser of a race.
+    /// Until then, `wait_any` can still report it.
+    fn make_room(&mut self) {
+        if self.open.len() < OPEN_MAX {
+            return;
+        }
+        let mut abandoned = ABANDONED.with(RefCell::take);
+        let finished = abandoned.iter().position(|&(place, _)| {
+            // Asking the node would end the watches.
+            matches!(self.find(place), Some(at) if self.open[at].1 != State::Running)
+                || (!self.watching
+                    && unsafe { sys::mrn_task_wait(0, sys::wait_for(place)) } == place)
+        });
+        if let Some((place, discard)) = finished.map(|at| abandoned.remove(at)) {
+            self.open.retain(|call| call.0 != place);
+            discard(place);
+        }
+        ABANDONED.with(|calls| calls.replace(abandoned));
     }
 
     /// Sleeps. Time passes even while the cluster is down. A sleep of zero only ends the step.
@@ -91,7 +134,15 @@ impl Task {
         &mut self,
         calls: impl IntoIterator<Item = Pending<R>>,
     ) -> Result<Vec<R>> {
-        let places: Vec<u32> = calls.into_iter().map(|call| call.place).collect();
+        let places: Vec<u32> = calls.into_iter().map(Pending::into_place).collect();
+        let responses = self.join_places(&places);
+        for place in places.into_iter().filter(|&place| self.find(place).is_some()) {
+            drop(Pending::<R>::new(place));
+        }
+        responses
+    }
+
+    fn join_places<R: Message>(&mut self, places: &[u32]) -> Result<Vec<R>> {
         let mut responses: Vec<Option<R>> = places.iter().map(|_| None).collect();
         let mut running = places.len();
         for (&place, response) in places.iter().zip(&mut responses) {
@@ -124,6 +175,14 @@ impl Task {
 }
 
 impl<R: Message> Pending<R> {
+    fn new(place: u32) -> Self {
+        Pending { place, discard: |place| drop(read_answer::<R>(place)), response: PhantomData }
+    }
+
+    fn into_place(self) -> u32 {
+        ManuallyDrop::new(self).place
+    }
+
     /// What [`Task::wait_any`] returns when this call finishes.
     pub fn event(&self) -> Event {
         Event(self.place)
@@ -140,8 +199,23 @@ impl<R: Message> Pending<R> {
 
     /// Returns the call's outcome, after waiting for it if necessary.
     pub fn answer(self, task: &mut Task) -> Result<R> {
-        task.wait(FOREVER, sys::wait_for(self.place));
-        task.collect(self.place)
+        let place = self.into_place();
+        task.wait(FOREVER, sys::wait_for(place));
+        task.collect(place)
+    }
+
+    /// Like `answer`, but stops the call after the timeout and returns `deadline_exceeded`. That
+    /// never happens while a write is in flight: a request that may have been sent is awaited, and
+    /// a child is canceled and awaited.
+    pub fn with_timeout(self, task: &mut Task, timeout: Duration) -> Result<R>
+    where
+        for<'a> &'a App: HasOptionMaroonSemantics2,
+    {
+        if !self.ready(task, timeout) {
+            task.sleep(Duration::ZERO); // a result in the deadline's epoch wins
+            unsafe { sys::mrn_task_expire(self.place) };
+        }
+        self.answer(task)
     }
 }
 
@@ -173,10 +247,15 @@ fn start<Q: Message>(number: u32, request: &Q) -> u32 {
     }
 }
 
-pub fn ask<Q: Message, R>(task: &mut Task, method: Method<Q, R>, request: &Q) -> Pending<R> {
+pub fn ask<Q: Message, R: Message>(
+    task: &mut Task,
+    method: Method<Q, R>,
+    request: &Q,
+) -> Pending<R> {
+    task.make_room();
     let place = start(method.number, request);
     task.open.push((place, State::Running));
-    Pending { place, response: PhantomData }
+    Pending::new(place)
 }
 
 pub fn call<Q: Message, R: Message>(
@@ -184,6 +263,7 @@ pub fn call<Q: Message, R: Message>(
     method: Method<Q, R>,
     request: &Q,
 ) -> Result<R> {
+    task.make_room();
     let place = start(method.number, request);
     task.wait(FOREVER, sys::wait_for(place));
     read_answer(place)
@@ -208,7 +288,22 @@ pub fn on_failure<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q
 }
 
 #[inline(never)]
-pub fn watch<R: Row>(_: &mut Task, row: &R) -> Event {
+pub fn on_end<Q: Message, R>(_: &mut Task, method: Method<Q, R>, request: &Q) {
+    unsafe { flat::lend(request, |at| sys::mrn_task_on_end(method.number, at)) }
+}
+
+/// Cancels another call of this application when the transaction commits. Returns false for the
+/// current call, and for one that is ending, unknown or another application's.
+pub fn cancel(id: u64) -> bool
+where
+    for<'a> &'a App: HasOptionMaroonSemantics2,
+{
+    unsafe { sys::mrn_task_cancel(id) != 0 }
+}
+
+#[inline(never)]
+pub fn watch<R: Row>(task: &mut Task, row: &R) -> Event {
+    task.watching = true;
     Event(unsafe { flat::lend(row, |at| sys::mrn_task_watch(R::TABLE, at)) })
 }
 

@@ -1,10 +1,11 @@
 """Checks a history against docs/concepts/guarantees.md and durable-execution.md. Each check quotes the sentences that it covers, and
 yields a message for each violation by one call."""
-from programs import WAITS, Kind
+from programs import ON_END, WAITS, Kind
 from world import CANCELED, OK, PHASES
 
 WON_TIMEOUT, WON_CELL = 0, 1
 CHECKS = []
+OTHER_CAUSES = []  # functions that return whether a call may have failed for another reason
 
 
 def check(function):
@@ -17,7 +18,7 @@ class Call:
 
     def __init__(self, world, number, start, family):
         self.history, self.provider, self.number, self.start, self.family = world.history, world.provider, number, start, family
-        self.program = world.programs[number]
+        self.program, self.seen = world.programs[number], world.seen
         self.ops = self.program.ops
         self.records = [(at, record) for at, record in enumerate(self.history)
                         if record.program == number and record.what != "touched" and self.program.routine_of[record.op] == start]
@@ -45,6 +46,10 @@ class Call:
         """Returns the call and the operation that start this call."""
         op = self.program.starter[self.start]
         return self.family[self.program.routine_of[op]], op
+
+    def has_timeout(self, op):
+        """Whether the call that this operation started is collected with a timeout."""
+        return any(other.kind == Kind.JOIN and other.a == op and other.b > 1 for other in self.ops)
 
     def work(self, op):
         return self.provider.ledger[self.number, op]
@@ -80,6 +85,7 @@ def failures_have_a_cause(call):
     rest = [op for at, op in enumerate(call.ops) if call.program.routine_of[at] == call.start and at >= max(call.started, default=0)]
     relays = any(op.kind == Kind.JOIN and op.b for op in rest)
     fails = any(op.kind in (Kind.FAIL, Kind.UPDATE) for op in rest) and CANCELED not in (code for _, code in call.ends)
+    canceled = canceled or any(cause(call) for cause in OTHER_CAUSES)
     if not (canceled or relays or fails) and all(call.family[start].succeeded for start in call.program.ancestors(call.start)):
         yield f"it ended with {call.ends}"
 
@@ -144,11 +150,14 @@ def settled_compensations(call):
 @check
 def compensations_run_newest_first(call):
     """A call that fails runs the compensations of its committed steps, newest first. Each is retried until it succeeds, after a
-    definite error under a new key, and blocks the remaining ones. Its writes commit once. The client gets the error after the last."""
-    wanted = [op for op in reversed(call.started) if call.ops[op].kind in (Kind.UNDO, Kind.REFUND) and not call.succeeded]
+    definite error under a new key, and blocks the remaining ones. Its writes commit once. The client gets the error after the last.
+    Cleanups also run on success, before the result is delivered."""
+    wanted = [op for op in reversed(call.started)
+              if call.ops[op].kind in (Kind.UNDO, Kind.REFUND) and (not call.succeeded or call.ops[op].a == ON_END)]
     settled = settled_compensations(call)
     undone = [record.op for _, record in call.compensations if record.what == "undone"]
-    if [record.op for _, record in settled] != wanted or len(set(undone)) != len(undone) or call.succeeded and call.compensations:
+    unwanted = any(record.op not in wanted for _, record in call.compensations)
+    if [record.op for _, record in settled] != wanted or len(set(undone)) != len(undone) or unwanted:
         yield f"it ran {call.compensations} instead of {wanted}"
     for done, compensation in settled:
         if any(at < done and record.op < compensation.op for at, record in call.compensations) or any(at < done for at, _ in call.ends):
@@ -159,7 +168,7 @@ def compensations_run_newest_first(call):
 def compensations_follow_actions(call):
     """Compensations run once the call's children and their descendants have ended, and every external call that any of them may have
     sent has an outcome."""
-    for begun, compensation in call.compensations[:1]:
+    for begun, compensation in call.compensations[:not call.succeeded]:
         for other in [call] + call.descendants():
             processed = set()
             for at, record in other.records:
@@ -184,7 +193,8 @@ def work_is_done_once(call):
 def unawaited_calls_are_sent(call):
     """The external calls of a call that succeeds are made, whether or not it awaits them."""
     tried = {record.op for _, record in call.records if record.what in ("processed", "unreachable")}
-    yield from (f"operation {op} was dropped" for op in set(call.started) - tried if call.succeeded and call.ops[op].kind == Kind.PAY)
+    yield from (f"operation {op} was dropped" for op in set(call.started) - tried
+                if call.succeeded and call.ops[op].kind == Kind.PAY and not call.has_timeout(op))
 
 
 @check

@@ -1,14 +1,18 @@
 plays = custom_target('plays_maroon', input: 'plays/plays.proto', output: ['plays.h', 'plays_main.c'], depends: protoc_gen_maroon,
   depend_files: '../../include/maroon/options.proto', command: maroon_out + ['-I@CURRENT_SOURCE_DIR@/plays', '@INPUT@'])
 durable_model = [executable('driver', 'driver.c', task_schema[0], dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib)]
-# With the planted bugs of offers and queues. `make sim-mutants` builds it.
-executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, task_schema[0], c_args: '-DMAROON_MUTANTS',
+# With the planted bugs of offers, queues and cleanups. `make sim-mutants` builds it.
+executable('driver-mutant', 'driver.c', '../cluster/helpers/revocation_mutant.c', offers_sources, queues_sources, cleanup_sources,
+  task_schema[0], c_args: '-DMAROON_MUTANTS',
   include_directories: runtime_inc, dependencies: [runtime_test_dep, sodium_dep], link_with: deployed_test_lib, build_by_default: false)
 foreach version : ['1', '2']
   durable_model += custom_target('plays_' + version, input: ['plays/plays.c', plays[1]], output: 'plays_' + version + '.wasm',
     env: {'CFLAGS': '-O2 -DVERSION=' + version + ' -I' + meson.current_build_dir()}, build_by_default: true,
     command: [maroonctl_exe, 'app', 'wasm', '@OUTPUT@', '@INPUT@'])
 endforeach
+subdir('semantics_2')
+test('durable_model_cleanup', python, args: [files('model.py'), meson.project_build_root(), '--cleanup', '--seeds', '100'], suite: 'sim',
+  timeout: 300, env: cluster_environment, depends: durable_model)
 foreach level, seeds : {'newest': '200', '8': '150', 'upgrade': '40'}
   test('durable_model_' + level, python, args: [files('model.py'), meson.project_build_root(), '--level', level, '--seeds', seeds],
     suite: level == '8' ? ['sim', 'long'] : 'sim', timeout: 300, env: cluster_environment, depends: durable_model)

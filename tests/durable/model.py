@@ -6,6 +6,7 @@ import pathlib
 import sys
 import tempfile
 
+import cleanup
 import guarantees
 import offers
 from runtime import Runtime
@@ -22,19 +23,22 @@ def main():
     parser.add_argument("--first", type=int, default=1)
     parser.add_argument("--level", choices=("newest", "8", "upgrade"), default="newest", help="upgrade: from 8, while calls wait")
     parser.add_argument("--trace", action="store_true", help="print the history")
-    parser.add_argument("--mutant", help="a planted bug of offers, from lib/common/mutants.def")
+    parser.add_argument("--mutant", help="a planted bug, from lib/common/mutants.def")
+    parser.add_argument("--cleanup", action="store_true", help="programs with cleanups, cancellations and timeouts")
     options = parser.parse_args()
+    options.cleanup |= (options.mutant or "").startswith("cleanup_")
     os.environ["PLANTED_BUG"] = options.mutant or "none"
     folder = options.build / "tests/durable"
     seen, broken = collections.Counter(), collections.Counter()
     old = options.level != "newest"
     with tempfile.TemporaryDirectory() as cache:
         driver = folder / ("driver-mutant" if options.mutant else "driver")
-        runtime = Runtime(driver, cache, folder / "plays_1.wasm", folder / "plays_2.wasm")
-        offers.check_capacity(runtime)
-        offers.check_paused_epochs(runtime)
+        runtime = Runtime(driver, cache, *(folder / ("semantics_2" if options.cleanup else "") / f"plays_{n}.wasm" for n in (1, 2)))
+        if not options.cleanup:
+            offers.check_capacity(runtime)
+            offers.check_paused_epochs(runtime)
         for seed in range(options.first, options.first + options.seeds):
-            world = World(runtime, seed, 8 if old else 0, upgrades=options.level == "upgrade")
+            world = (cleanup.CleanupWorld if options.cleanup else World)(runtime, seed, 8 if old else 0, upgrades=options.level == "upgrade")
             try:
                 rows = world.run()
                 found = guarantees.violations(world)
@@ -42,7 +46,8 @@ def main():
                     assert old and name in BROKEN_AT_LEVEL_8, f"{name}: {message}"
                 assert rows == 0, f"{rows} rows of durable calls are never deleted"
             except AssertionError as error:
-                sys.exit(f"{error}\nreplay: python3 {__file__} {options.build} --level {options.level} --first {seed} --seeds 1 --trace")
+                sys.exit(f"{error}\nreplay: python3 {__file__} {options.build} --level {options.level} --first {seed} --seeds 1 --trace"
+                         + " --cleanup" * options.cleanup)
             finally:
                 if options.trace:
                     print(*world.history, sep="\n")

@@ -9,6 +9,7 @@ Kind = enum.IntEnum("Kind", "RETURN FAIL SLEEP WAIT UNTIL TOUCH UPDATE PAY CHILD
 Op = collections.namedtuple("Op", "kind a b", defaults=(0, 0))
 WAITS = (Kind.SLEEP, Kind.WAIT, Kind.UNTIL, Kind.UPDATE, Kind.JOIN, Kind.RACE)
 CELLS = 2
+ON_END = 7  # as `a` of UNDO and REFUND
 OPS_MAX = 200
 NEVER_MS = 3_600_000
 

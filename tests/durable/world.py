@@ -221,8 +221,11 @@ class World:
     def send(self, method, message):
         return self.random.choice([self, *self.living()]).submit(PLAYS, method, message)
 
+    def generate(self):
+        return programs.generate(self.random, self.random.choice([programs.racy] * 4 + [programs.steady]))
+
     def start(self):
-        number, program = len(self.programs), programs.generate(self.random, self.random.choice([programs.racy] * 4 + [programs.steady]))
+        number, program = len(self.programs), self.generate()
         self.programs.append(program)
         self.roots[self.send("Run", {1: number, 3: [dict(enumerate(op, 1)) for op in program.ops]})] = number
 

@@ -256,6 +256,8 @@ static enum mrn_code execute_checked(struct execution *execution, uint64_t id,
                          request->keyed ? &request->extension : NULL);
     if (!tasks || method->schema->queue == NULL || !tasks_enqueue(&runtime->context, &code))
         code = runtime_handle(&runtime->context, request->bytes, request->length_bytes);
+    if (code == MRN_CODE_OK && tasks && method->schema->durable)
+        code = tasks_step_finish(&runtime->context);
     bool stores = request->keyed && runtime_idempotency_admit(runtime, &code);
     transaction_end(runtime, code);
     if (stores)

@@ -109,7 +109,7 @@ static void end_with(struct runtime *runtime, struct maroon_task *task, uint32_t
 
 /* A child that an operator paused stays paused, and fails when it is resumed. */
 bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task) {
-    if (task->result != MRN_CODE_OK)
+    if (task->result != MRN_CODE_OK || tasks_is_compensating(task))
         return false;
     if (task->turn == TURN_BLOCKED)
         resume(runtime, task);
@@ -139,7 +139,7 @@ static bool retry(struct runtime *runtime, struct maroon_task *task, bool named)
 static bool apply(struct runtime *runtime, struct maroon_task *task,
                   const struct maroon_change_request *request) {
     enum maroon_change what = request->change;
-    bool ends = task->stage == MAROON_STAGE_UNDOING || task->result != MRN_CODE_OK;
+    bool ends = tasks_is_compensating(task) || task->result != MRN_CODE_OK;
     if (task->stage == MAROON_STAGE_ENDED) /* external calls that it did not wait for may be open */
         return what == MAROON_CHANGE_RETRY && !tasks_is_legacy(runtime) &&
                retry(runtime, task, request->id != 0);

@@ -227,7 +227,7 @@ void tasks_children_cancel(struct runtime *runtime, struct maroon_task *parent) 
         struct maroon_task child = tasks_get(runtime, link.id);
         if (!tasks_cancel_child(runtime, &child))
             continue;
-        link.canceled = 1;
+        link.canceled |= CHILD_CANCELED;
         maroon_child_save(&link);
     }
 }

@@ -32,6 +32,9 @@ enum child_state {
     CHILD_SETTLING
 };
 
+/* The bits of Child.canceled. */
+enum { CHILD_CANCELED = 1, CHILD_OVERDUE = 2 /* cleanup.h */ };
+
 /* Returns the number of children whose outcome the call can still collect. */
 static inline uint32_t tasks_open_children(const struct maroon_task *task) {
     return (uint32_t)task->children & TASKS_OPEN_CHILDREN_MASK;

@@ -40,7 +40,8 @@ static const char *check_link(const struct runtime *runtime, const struct maroon
     if (child.code != parent.code)
         return "tasks: a child call does not run in its parent's version";
     if (stage_of(runtime, &parent) == MAROON_STAGE_UNDOING &&
-        (ended || child.result == MRN_CODE_OK))
+        (ended ||
+         (child.result == MRN_CODE_OK && stage_of(runtime, &child) != MAROON_STAGE_UNDOING)))
         return "tasks: a failed call has a child call that is not canceled";
     return NULL;
 }

@@ -8,6 +8,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/offers.h"
@@ -438,7 +439,7 @@ static void keep_answer(struct maroon_task *task, struct maroon_outside *ask,
 void tasks_external_settled(struct maroon_task *task, const struct maroon_outside *ask) {
     struct runtime *runtime = runtime_here();
     tasks_external_delete(ask);
-    if (task->stage != MAROON_STAGE_ENDED && --task->asks == 0) {
+    if (task->stage != MAROON_STAGE_ENDED && --task->asks == 0 && task->result != MRN_CODE_OK) {
         tasks_wake_up(runtime, task, 0);
         return;
     }
@@ -496,9 +497,11 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
     }
     tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
     if (ask->taken == 0 && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&
-        (tasks_is_compensating(&task) ||
-         (task.stage == MAROON_STAGE_ENDED && task.result != MRN_CODE_OK)))
+        task.result != MRN_CODE_OK &&
+        (tasks_is_compensating(&task) || task.stage == MAROON_STAGE_ENDED))
         tasks_external_settled(&task, ask);
+    else if (tasks_drops_overdue(ask))
+        settle(ask, answer_of(MRN_CODE_DEADLINE_EXCEEDED, TASKS_OVERDUE_TEXT));
     else
         tasks_claim_save(ask);
 }

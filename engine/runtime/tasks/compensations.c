@@ -8,6 +8,7 @@
 #include "runtime/exec/module.h"
 #include "runtime/exec/read.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
 #include "runtime/tasks/orphans.h"
@@ -28,7 +29,7 @@ uint64_t tasks_pause_us(uint32_t attempts) {
 
 /* ---- while the method runs ---- */
 
-void mrn_task_on_failure(uint32_t method, const void *request) {
+static void defer(uint32_t method, const void *request, bool cleans) {
     struct task_step *step = tasks_waiting_step();
     const struct schema *schema = module_current->application->schema;
     bool outside = (method & MRN_OUTSIDE) != 0;
@@ -43,6 +44,7 @@ void mrn_task_on_failure(uint32_t method, const void *request) {
     struct deferred_call *deferred = tasks_defer(
         step, outside ? &schema->outside[place] : &schema->methods[place], outside, request);
     deferred->undoes = true;
+    deferred->cleans = cleans;
     deferred->outside_place = outside ? place : 0;
     step->compensation_count++;
     step->compensation_bytes += deferred->names_bytes + deferred->request_bytes;
@@ -53,6 +55,15 @@ void mrn_task_on_failure(uint32_t method, const void *request) {
         !tasks_has_large_calls(module_current->runtime))
         module_stop(MRN_CODE_RESOURCE_EXHAUSTED,
                     "the requests of the call's undo steps have more than 1 MiB");
+}
+
+void mrn_task_on_failure(uint32_t method, const void *request) {
+    defer(method, request, false);
+}
+
+void mrn_task_on_end(uint32_t method, const void *request) {
+    tasks_check_cleanup_allowed();
+    defer(method, request, true);
 }
 
 void tasks_compensation_store(struct maroon_task *task, const struct deferred_call *deferred,
@@ -67,7 +78,8 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
         .method = wire_name_id(method->name, strlen(method->name)),
         .outside_place = deferred->outside ? tasks_take_key(task, deferred->outside_place) : 0,
         .names_bytes = deferred->names_bytes,
-        .request_bytes = deferred->request_bytes};
+        .request_bytes = deferred->request_bytes,
+        .later = deferred->cleans ? TASKS_CLEANUP : 0};
     task->undo_bytes += undo.names_bytes + undo.request_bytes;
     maroon_on_failure_insert(&undo);
     if (!tasks_observed(module_current->runtime))
@@ -80,17 +92,35 @@ void tasks_compensation_store(struct maroon_task *task, const struct deferred_ca
                                          .name = name});
 }
 
+static void delete_row(struct maroon_task *task, const struct maroon_on_failure *undo) {
+    task->undo_bytes -= undo->names_bytes + undo->request_bytes;
+    pieces_cut(undo->text, PIECE_ASK, undo->names_bytes + undo->request_bytes, 0);
+    (void)maroon_on_failure_delete(task->id, undo->number);
+}
+
 static void forget(struct maroon_task *task) {
     struct maroon_on_failure undo;
     (void)maroon_on_failure_get(task->id, --task->undos, &undo);
-    task->undo_bytes -= undo.names_bytes + undo.request_bytes;
-    pieces_cut(undo.text, PIECE_ASK, undo.names_bytes + undo.request_bytes, 0);
-    (void)maroon_on_failure_delete(task->id, task->undos);
+    delete_row(task, &undo);
 }
 
+/* The cleanups are renumbered to close the gaps. */
 void tasks_compensations_delete(struct maroon_task *task) {
-    while (task->undos > 0)
-        forget(task);
+    struct maroon_on_failure undo;
+    for (uint32_t number = task->undos; number-- > 0;) {
+        (void)maroon_on_failure_get(task->id, number, &undo);
+        if ((undo.later & TASKS_CLEANUP) == 0 || MUTANT(cleanup_skipped_on_success)) {
+            delete_row(task, &undo);
+            task->undos--;
+        }
+    }
+    for (uint32_t number = 0, next = 0; next < task->undos; number++) {
+        if (!maroon_on_failure_get(task->id, number, &undo) || next++ == number)
+            continue;
+        (void)maroon_on_failure_delete(task->id, number);
+        undo.number = next - 1;
+        maroon_on_failure_insert(&undo);
+    }
 }
 
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts) {
@@ -161,7 +191,7 @@ static void failed(void *user) {
 static void wait_for_answers(void *user) {
     struct compensating *u = user;
     (void)tasks_externals_retry(&u->task);
-    if (tasks_orphans_cancel(u->runtime, &u->task))
+    if (u->task.result != MRN_CODE_OK && tasks_orphans_cancel(u->runtime, &u->task))
         tasks_wake_up(u->runtime, &u->task, 0);
     else
         tasks_turn(&u->task, TURN_NEVER);
@@ -224,13 +254,21 @@ static bool skip_outside(struct runtime *runtime, struct maroon_task *task, uint
     return true;
 }
 
-bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
+/* A finishing call waits only for a cleanup's own request. */
+static bool awaits_external(const struct maroon_task *task) {
     struct maroon_outside_scan scan = maroon_outside_by_task(task->id);
     struct maroon_outside ask;
+    while (maroon_outside_next(&scan, &ask))
+        if (ask.undoes || task->result != MRN_CODE_OK)
+            return true;
+    return false;
+}
+
+bool tasks_compensation_skip(struct runtime *runtime, struct maroon_task *task, uint64_t step) {
     struct maroon_on_failure undo;
     if (!tasks_is_compensating(task))
         return false;
-    if (maroon_outside_next(&scan, &ask))
+    if (awaits_external(task))
         return skip_outside(runtime, task, step);
     if (task->undos == 0 || !maroon_on_failure_get(task->id, task->undos - 1, &undo) ||
         undo.text != step || undo.attempts == 0)
@@ -306,10 +344,8 @@ bool tasks_awaits_descendants(const struct maroon_task *task) {
 
 static void read_newest(void *user) {
     struct compensating *u = user;
-    struct maroon_outside_scan scan = maroon_outside_by_task(u->task.id);
-    struct maroon_outside ask;
-    u->waits = (u->task.undos > 0 && maroon_outside_next(&scan, &ask)) ||
-               tasks_awaits_descendants(&u->task);
+    u->waits = (tasks_awaits_requests(&u->task) && awaits_external(&u->task)) ||
+               (u->task.result != MRN_CODE_OK && tasks_awaits_descendants(&u->task));
     if (u->task.undos > 0)
         (void)maroon_on_failure_get(u->task.id, u->task.undos - 1, &u->undo);
 }

@@ -104,7 +104,7 @@ struct deferred_call *tasks_defer(struct task_step *step, const struct schema_me
 void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool succeeded) {
     for (const struct deferred_call *deferred = step->first_deferred; deferred != NULL;
          deferred = deferred->next) {
-        if (deferred->undoes && succeeded)
+        if (deferred->undoes && succeeded && !deferred->cleans)
             continue;
         if (deferred->child) {
             tasks_child_start(runtime, &step->task, deferred, succeeded);

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/restored.h"
 
@@ -31,7 +32,8 @@ static bool find_orphan(const struct maroon_task *task, enum child_state last,
 }
 
 bool tasks_awaited_orphan(const struct maroon_task *task, struct maroon_child *ret_link) {
-    return find_orphan(task, task->undos > 0 ? CHILD_SETTLING : CHILD_STOPPING, ret_link);
+    return find_orphan(task, tasks_awaits_requests(task) ? CHILD_SETTLING : CHILD_STOPPING,
+                       ret_link);
 }
 
 bool tasks_orphans_cancel(struct runtime *runtime, const struct maroon_task *task) {
@@ -52,7 +54,7 @@ static void notify(struct runtime *runtime, uint64_t id) {
     struct maroon_task guardian = tasks_get(runtime, id);
     struct maroon_child link;
     guardian.children |= TASKS_ADOPTS;
-    if (tasks_is_compensating(&guardian) &&
+    if (tasks_has_failed(&guardian) &&
         (!tasks_awaited_orphan(&guardian, &link) || link.state == CHILD_ADOPTED))
         tasks_wake_up(runtime, &guardian, 0);
     else

@@ -23,8 +23,8 @@
 /* Whether an ancestor may have to wait for what this call leaves behind. Anywhere. */
 bool tasks_has_guardian(const struct runtime *runtime, uint64_t id);
 
-/* Finds an orphan that a failed call must wait for. Without compensations, it does not wait for
- * external calls. */
+/* Finds an orphan that a failed call must wait for. tasks_awaits_requests decides whether that
+ * includes external calls. */
 bool tasks_awaited_orphan(const struct maroon_task *task, struct maroon_child *ret_link);
 
 /* Cancels a batch of a failed call's orphans. Returns whether more remain. */

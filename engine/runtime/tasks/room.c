@@ -178,7 +178,7 @@ bool tasks_claims_have_room(const struct runtime *runtime) {
 
 bool tasks_claim_fits(const struct runtime *runtime, const struct maroon_outside *ask) {
     return (ask->room_bytes & (ROOM_WHILE_CLAIMED | ROOM_IS_RESERVED)) != ROOM_WHILE_CLAIMED ||
-           claim_fits(runtime, ask->task, ask->room_bytes ^ ROOM_WHILE_CLAIMED);
+           claim_fits(runtime, ask->task, ask->room_bytes & ROOM_BYTES_MASK);
 }
 
 bool tasks_response_fits(const struct runtime *runtime, const struct maroon_outside *ask,

@@ -40,13 +40,15 @@ void tasks_offer_favor(struct runtime *runtime, const struct maroon_task *task);
 /* Flags in Outside.room_bytes. A call of an earlier level has neither: its Task reserves the room. */
 #define ROOM_WHILE_CLAIMED (UINT32_C(1) << 31)
 #define ROOM_IS_RESERVED (UINT32_C(1) << 30)
+#define ROOM_IS_OVERDUE (UINT32_C(1) << 29) /* cleanup.h */
+#define ROOM_BYTES_MASK (ROOM_IS_OVERDUE - 1)
 
 /* Returns the room that the call's Task reserves for the response, and that its claim does. */
 static inline uint32_t tasks_queued_room(const struct maroon_outside *ask) {
-    return ask->room_bytes & ROOM_WHILE_CLAIMED ? 0 : ask->room_bytes;
+    return ask->room_bytes & ROOM_WHILE_CLAIMED ? 0 : ask->room_bytes & ROOM_BYTES_MASK;
 }
 static inline uint32_t tasks_claimed_room(const struct maroon_outside *ask) {
-    return ask->room_bytes & ROOM_IS_RESERVED ? ask->room_bytes & (ROOM_IS_RESERVED - 1) : 0;
+    return ask->room_bytes & ROOM_IS_RESERVED ? ask->room_bytes & ROOM_BYTES_MASK : 0;
 }
 
 /* Whether the state has room for one more claim, and for this one. */

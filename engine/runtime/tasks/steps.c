@@ -9,6 +9,7 @@
 #include "runtime/tasks/blocked.h"
 #include "runtime/tasks/callers.h"
 #include "runtime/tasks/children.h"
+#include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/finished.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
@@ -334,18 +335,35 @@ static void keep_answer(const struct ending *e) {
     task->saved_bytes = e->length_bytes;
 }
 
+static void start_compensating(struct runtime *runtime, struct maroon_task *task, uint32_t code) {
+    tasks_unwatch(task);
+    tasks_externals_end(task, code == MRN_CODE_OK ? TASK_SUCCEEDS : failure_of(runtime, task));
+    if (code == MRN_CODE_OK && tasks_open_children(task) > 0)
+        tasks_children_release(runtime, task);
+    tasks_head_write(runtime)->undoing++;
+    task->stage = MAROON_STAGE_UNDOING;
+    task->result = code;
+    task->changed_us = region(runtime)->logical_time_us;
+    task->turn = turn_make(TURN_WOKEN, tasks_queue(runtime));
+    tasks_reserve(runtime, task, pieces_room(MESSAGE_MAX_BYTES));
+    tasks_store(runtime, task);
+}
+
 static void succeed(void *user) {
     const struct ending *e = user;
     tasks_take_back(e->runtime, e->task);
     tasks_reserve(e->runtime, e->task, 0);
     tasks_compensations_delete(e->task);
     keep_answer(e);
-    tasks_end(e->runtime, e->task, MRN_CODE_OK);
+    if (e->task->undos > 0)
+        start_compensating(e->runtime, e->task, MRN_CODE_OK);
+    else
+        tasks_end(e->runtime, e->task, MRN_CODE_OK);
     const struct schema_message *response = e->runtime->context.method->schema->response;
     bool unreserved = e->length_bytes > (response->spans ? MESSAGE_MAX_BYTES : PARTS_PART_BYTES);
     if (unreserved || e->runtime->admits)
         tasks_check_room(e->runtime);
-    if (tasks_has_key(e->task) && e->runtime->admits)
+    if (tasks_has_key(e->task) && e->runtime->admits && e->runtime->deployment->step->stored)
         tasks_check_key_room(e->runtime, e->length_bytes);
 }
 
@@ -356,19 +374,10 @@ static void fail(void *user) {
     keep_answer(e);
     if (tasks_open_children(task) > 0)
         tasks_children_cancel(e->runtime, task);
-    if (task->undos == 0 && !tasks_awaits_descendants(task)) {
+    if (tasks_awaits_requests(task) || tasks_awaits_descendants(task))
+        start_compensating(e->runtime, task, e->code);
+    else
         tasks_end(e->runtime, task, e->code);
-        return;
-    }
-    tasks_unwatch(task);
-    tasks_externals_end(task, failure_of(e->runtime, task));
-    tasks_head_write(e->runtime)->undoing++;
-    task->stage = MAROON_STAGE_UNDOING;
-    task->result = e->code;
-    task->changed_us = region(e->runtime)->logical_time_us;
-    task->turn = turn_make(TURN_WOKEN, tasks_queue(e->runtime));
-    tasks_reserve(e->runtime, task, pieces_room(MESSAGE_MAX_BYTES));
-    tasks_store(e->runtime, task);
 }
 
 /* Leaves the result in the context's response. */
@@ -492,7 +501,8 @@ static void failed(struct execution *execution, enum mrn_code code) {
         message, sizeof message, context->response + sizeof(uint32_t), context->response_bytes);
     struct ending ending = {runtime, &task, message, length_bytes, (uint32_t)code};
     read_again(runtime, &task);
-    report_task_failed(runtime, &task, code, message, length_bytes);
+    if (task.woken != TASKS_CANCELED_BY_CODE)
+        report_task_failed(runtime, &task, code, message, length_bytes);
     tasks_observe(runtime, (struct runtime_event){.kind = RUNTIME_EVENT_FAILURE,
                                                   .call = task.id,
                                                   .code = (uint32_t)code,
@@ -536,12 +546,7 @@ static bool step_other(struct execution *execution, struct maroon_task *task, ui
     if (task->result == MRN_CODE_OK)
         return false;
     uint64_t id = task->id;
-    struct maroon_child link;
-    if (tasks_child_link(runtime, id, &link) && link.canceled)
-        (void)runtime_fail_reason(&runtime->context, REASON_PARENT_FAILED, NULL, "%" PRIu64,
-                                  link.parent);
-    else if (!tasks_queue_fail_refused(runtime, task))
-        (void)mrn_fail(&runtime->context, MRN_CODE_CANCELED, "an operator canceled it");
+    tasks_explain_cancellation(runtime, task);
     failed(execution, (enum mrn_code)task->result);
     tasks_tell(execution, id);
     return true;
@@ -555,6 +560,31 @@ static enum mrn_code check_long_response(struct mrn_context *context) {
     return runtime_fail_reason(context, REASON_DURABLE_RESPONSE_LIMIT,
                                "the response is larger than 60 KiB, which a durable call may give",
                                "%u|%u", context->response_bytes, most_bytes);
+}
+
+static void store_finishing(void *user) {
+    const struct ending *e = user;
+    store_first(e->runtime, e->runtime->deployment->step);
+    e->task->steps = 1;
+    succeed(user);
+    if (tasks_observed(e->runtime))
+        tasks_observe_wait(e->runtime, e->task);
+}
+
+enum mrn_code tasks_step_finish(struct mrn_context *context) {
+    struct maroon_task *task = &context->step->task;
+    if (task->undos == 0)
+        return MRN_CODE_OK;
+    struct ending ending = {context->runtime, task, context->response + sizeof(uint32_t),
+                            context->response_bytes, MRN_CODE_OK};
+    enum mrn_code code = check_long_response(context);
+    if (code == MRN_CODE_OK)
+        code = module_system(context, store_finishing, &ending);
+    if (code != MRN_CODE_OK)
+        return code;
+    (void)mrn_respond_bytes(context, &context->id, sizeof context->id);
+    context->waits = true;
+    return (enum mrn_code)WIRE_CODE_BEGUN;
 }
 
 void tasks_step(struct execution *execution, uint64_t id, uint32_t woken,

@@ -66,6 +66,7 @@ struct deferred_call {
     struct deferred_call *next;
     const struct schema_method *method;
     bool outside, undoes, child;
+    bool cleans;            /* a compensation that also runs on success */
     uint32_t outside_place; /* the method's index in schema.outside */
     uint32_t place;         /* of an external or child call: the value that a wait returns */
     uint32_t names_bytes, request_bytes;
@@ -300,8 +301,8 @@ void tasks_deferred_reset(struct task_step *step);
 /* Within the method: appends a deferred call to the step. */
 struct deferred_call *tasks_defer(struct task_step *step, const struct schema_method *method,
                                   bool outside, const void *request);
-/* Within module_system, when the step commits. `succeeded`: the whole call has succeeded, so its
- * compensations are not stored. */
+/* Within module_system, when the step commits. `succeeded`: the whole call has succeeded, so of
+ * its compensations only the cleanups are stored. */
 void tasks_deferred_store(struct runtime *runtime, struct task_step *step, bool succeeded);
 
 /* ---- compensations.c: within module_system, except tasks_compensate ---- */
@@ -312,7 +313,7 @@ bool tasks_awaits_descendants(const struct maroon_task *task);
 void tasks_compensate(struct execution *execution, const struct maroon_task *task);
 void tasks_compensation_store(struct maroon_task *task, const struct deferred_call *deferred,
                               uint64_t text);
-/* Deletes the compensations of a call that has succeeded. */
+/* Deletes the compensations of a call that has succeeded, except for its cleanups. */
 void tasks_compensations_delete(struct maroon_task *task);
 /* Lists them in `facts`, newest first. */
 void tasks_compensations_show(const struct maroon_task *task, struct maroon_task_facts *facts);
@@ -450,7 +451,7 @@ void tasks_selector_check(const struct runtime *runtime, const char *selector,
 void tasks_turn(struct maroon_task *task, uint64_t turn);
 /* Whether the call has been woken, but has not run yet. */
 bool tasks_woken(const struct maroon_task *task);
-/* Whether the call has failed and is compensating, even if it is paused. */
+/* Whether the call is running its compensations or cleanups, even if it is paused. */
 bool tasks_is_compensating(const struct maroon_task *task);
 /* Completes the call's wait with `woken`. A paused call runs only after it is resumed. */
 void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t woken);
@@ -458,7 +459,7 @@ void tasks_wake_up(struct runtime *runtime, struct maroon_task *task, uint32_t w
 /* A watched row of a paused call has changed. */
 void tasks_wake_paused(struct runtime *runtime, struct maroon_task *task, uint32_t place);
 
-/* Cancels a child of a failed call. False: it has failed or was canceled already. */
+/* Cancels a child of a failed call. False: it is ending already. */
 bool tasks_cancel_child(struct runtime *runtime, struct maroon_task *task);
 
 /* ---- validation ---- */

@@ -39,6 +39,15 @@ async function errorsOf(steps) {
 }
 
 /**
+ * Adds the fix to an error about a function that only semantics 2 has.
+ * @param {string} error
+ */
+function explain(error) {
+  const isNewer = /(for import|exported member( named)?|Property) ['"](cancel|withTimeout|onEnd)['"]/.test(error);
+  return isNewer && readManifest().semantics < 2 ? `${error}\n  It needs \`option (maroon.semantics) = 2;\` in the .proto file.` : error;
+}
+
+/**
  * @param {string | undefined} command
  * @param {string} argument
  */
@@ -47,7 +56,7 @@ async function run(command, argument) {
   if (command === "test") return runTests(argument);
   const types = command === "build" ? checkTypes("tsconfig.json", readManifest()) : Promise.resolve();
   const errors = await errorsOf([writeModule(argument), types]);
-  if (errors.length > 0) throw new BuildError(errors);
+  if (errors.length > 0) throw new BuildError(errors.map(explain));
   return 0;
 }
 

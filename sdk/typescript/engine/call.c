@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include <maroon/code.h>
+#include <maroon/log.h>
 
 #include "engine.h"
 #include "heap.h"
@@ -112,6 +113,30 @@ bool call_check_rejections(bool at_end) {
     return true;
 }
 
+/* ---- lost cleanup ---- */
+
+static uint32_t committed_writes;
+
+void call_note_failure(JSValueConst failure) {
+    if (engine.method != NULL && engine.method->durable)
+        JS_DefinePropertyValue(ctx, failure, engine.writes_before,
+                               JS_NewUint32(ctx, engine.write_count), 0);
+}
+
+/* Before the first wait, the rollback also covers whatever the writes were meant to clean up.
+ * runtime/testing.ts looks for the start of the text. */
+static void warn_of_lost_writes(JSValueConst error) {
+    static const char TEXT[] =
+        "a throw rolled back writes that followed its Failure, as in `finally` or `catch`; clean "
+        "up with onEnd or onFailure, or commit first with `await sleep(0)`";
+    if (!engine.has_waited || engine.write_count == committed_writes || !JS_IsError(ctx, error))
+        return;
+    JSValue before = JS_GetProperty(ctx, error, engine.writes_before);
+    if (JS_VALUE_GET_TAG(before) == JS_TAG_INT &&
+        (uint32_t)JS_VALUE_GET_INT(before) != engine.write_count)
+        mrn_call_log(MRN_LOG_WARNING, TEXT, sizeof TEXT - 1);
+}
+
 /* ---- the call ---- */
 
 /* Takes the pending exception, and returns its code. */
@@ -156,7 +181,9 @@ static uint32_t settle(JSValue *result) {
         JSPromiseStateEnum state =
             is_promise ? JS_PromiseState(ctx, *result) : JS_PROMISE_FULFILLED;
         if (state == JS_PROMISE_REJECTED) {
-            JS_Throw(ctx, JS_PromiseResult(ctx, *result));
+            JSValue error = JS_PromiseResult(ctx, *result);
+            warn_of_lost_writes(error);
+            JS_Throw(ctx, error);
             return fail(false);
         }
         if (!call_check_rejections(state == JS_PROMISE_FULFILLED || !waits_pending()))
@@ -171,6 +198,7 @@ static uint32_t settle(JSValue *result) {
             return fail(false);
         }
         engine.has_waited = true;
+        committed_writes = engine.write_count;
         engine.latest_change = UINT64_MAX;
         if (!waits_next())
             return fail(false);

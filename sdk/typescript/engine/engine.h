@@ -34,6 +34,8 @@ extern struct engine {
     JSAtom type;      /* on a decoded object that omits fields: its position in layout.messages */
     JSAtom code;      /* a symbol: the result code of an error that is not `internal` */
     JSAtom from_call; /* a symbol: marks the Failure of an external call or a child call */
+    JSAtom writes_before; /* a symbol: `write_count` when a Failure was created */
+    uint32_t write_count;
     JSValue new_failure, describe; /* see runtime/native.ts */
     bool has_waited;
     uint64_t latest_change; /* of the row that this step read or wrote last */
@@ -64,6 +66,9 @@ static inline bool call_allows(enum need need, const char *owner, const char *na
 
 /* Ends the call with the text and the stack of the pending exception. JavaScript cannot catch that. */
 _Noreturn void call_stop(uint32_t code);
+
+/* Marks a new Failure, so that writes between now and its throw can be reported. */
+void call_note_failure(JSValueConst failure);
 
 void call_track_rejection(JSContext *context, JSValueConst promise, JSValueConst reason,
                           JS_BOOL handled, void *user);
@@ -117,8 +122,8 @@ void scans_define(JSValueConst native);
 
 void waits_define(JSValueConst native);
 bool waits_pending(void);
-/* Commits the step, waits for one event and delivers it. The call is suspended in here, so JavaScript
- * must not be running. */
+/* Commits the step, waits for one event and delivers it. Returns at once if only the losers of races are
+ * pending, and drops them. The call is suspended in here, so JavaScript must not be running. */
 bool waits_next(void);
 
 #endif

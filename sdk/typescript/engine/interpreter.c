@@ -252,6 +252,106 @@ int qjs_add_fast_promise_all(JSContext *ctx) {
     return 0;
 }
 
+/* ---- the losers of races ---- */
+
+#define CHAIN_MAX 8 /* a longer chain of promises counts as observed */
+
+/* Whether the function only returns a literal, as in `() => "timeout"`. */
+static bool returns_literal(const JSObject *function) {
+    const JSFunctionBytecode *code = function->u.func.function_bytecode;
+    for (int at = 0; at < code->byte_code_len;) {
+        uint8_t op = code->byte_code_buf[at];
+        if (!(op >= OP_push_minus1 && op <= OP_push_const8) && op != OP_push_i32 &&
+            op != OP_push_const && op != OP_push_atom_value && op != OP_push_empty_string &&
+            op != OP_undefined && op != OP_null && op != OP_push_false && op != OP_push_true &&
+            op != OP_object && op != OP_define_field && op != OP_return && op != OP_return_undef)
+            return false;
+        at += short_opcode_info(op).size;
+    }
+    return true;
+}
+
+static bool is_observed(JSValueConst promise, int known_references, int depth);
+
+/* Whether a call of this resolving function can be noticed. `quiet`: it fulfills the promise, which
+ * nothing else could reject. */
+/* NOLINTNEXTLINE(misc-no-recursion): CHAIN_MAX */
+static bool settles_observed(JSValueConst function, bool quiet, int depth) {
+    const JSPromiseFunctionData *data = JS_GetOpaque(function, JS_CLASS_PROMISE_RESOLVE_FUNCTION);
+    if (data == NULL)
+        data = JS_GetOpaque(function, JS_CLASS_PROMISE_REJECT_FUNCTION);
+    if (data == NULL)
+        return true;
+    return !data->presolved->already_resolved &&
+           ((!quiet && !qjs_is_handled(data->promise)) ||
+            is_observed(data->promise, data->presolved->ref_count, depth + 1));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): CHAIN_MAX */
+static bool handler_has_effect(JSValueConst handler, int depth) {
+    const JSCFunctionDataRecord *element = JS_GetOpaque(handler, JS_CLASS_C_FUNCTION_DATA);
+    if (element != NULL && element->func == count_settled)
+        return settles_observed(element->data[ALL_RESOLVE], false, depth);
+    if (element != NULL && element->func == js_promise_all_resolve_element)
+        return settles_observed(element->data[3], false, depth);
+    if (JS_VALUE_GET_OBJ(handler)->class_id == JS_CLASS_BYTECODE_FUNCTION)
+        return !returns_literal(JS_VALUE_GET_OBJ(handler));
+    return settles_observed(handler, false, depth);
+}
+
+/* Without a handler, the outcome passes to the promise that `then` returned. */
+/* NOLINTNEXTLINE(misc-no-recursion): CHAIN_MAX */
+static bool reaction_has_effect(const struct list_head *link, int depth) {
+    const JSPromiseReactionData *reaction = list_entry(link, JSPromiseReactionData, link);
+    bool handles = !JS_IsUndefined(reaction->handler);
+    return (handles && handler_has_effect(reaction->handler, depth)) ||
+           (!JS_IsUndefined(reaction->resolving_funcs[0]) &&
+            settles_observed(reaction->resolving_funcs[0], handles, depth));
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): CHAIN_MAX */
+static bool is_observed(JSValueConst promise, int known_references, int depth) {
+    if (depth == CHAIN_MAX || JS_VALUE_GET_OBJ(promise)->header.ref_count > known_references)
+        return true;
+    struct list_head *link;
+    for (int rejects = 0; rejects < 2; rejects++)
+        list_for_each(link, &promise_data(promise)->promise_reactions[rejects]) {
+            if (reaction_has_effect(link, depth))
+                return true;
+        }
+    return false;
+}
+
+bool qjs_is_observed(JSValueConst promise) {
+    return is_observed(promise, 1, 0);
+}
+
+bool qjs_has_effect(JSValueConst function) {
+    return handler_has_effect(function, 0);
+}
+
+/* Freeing a reaction can free objects, so that waits until the walk is over. */
+void qjs_drop_lost_reactions(JSRuntime *rt) {
+    struct list_head lost, *object, *link, *next;
+    init_list_head(&lost);
+    list_for_each(object, &rt->gc_obj_list) {
+        JSGCObjectHeader *header = list_entry(object, JSGCObjectHeader, link);
+        JSPromiseData *data = header->gc_obj_type == JS_GC_OBJ_TYPE_JS_OBJECT
+                                  ? promise_data(JS_MKPTR(JS_TAG_OBJECT, header))
+                                  : NULL;
+        for (int rejects = 0; data != NULL && rejects < 2; rejects++)
+            list_for_each_safe(link, next, &data->promise_reactions[rejects]) {
+                if (reaction_has_effect(link, 0))
+                    continue;
+                list_del(link);
+                list_add_tail(link, &lost);
+            }
+    }
+    list_for_each_safe(link, next, &lost) {
+        promise_reaction_data_free(rt, list_entry(link, JSPromiseReactionData, link));
+    }
+}
+
 /* ---- positions ---- */
 
 /* `next`: the instruction after the current one, or NULL for the start of the function. */

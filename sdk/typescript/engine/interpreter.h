@@ -70,6 +70,14 @@ bool qjs_is_handled(JSValueConst promise);
 /* Gives Promise.all and Promise.allSettled a fast path for an array of ordinary promises. */
 int qjs_add_fast_promise_all(JSContext *ctx);
 
+/* Whether the program could notice that this pending promise is fulfilled. It cannot if the caller has the
+ * only reference, and all handlers belong to races that are over. */
+bool qjs_is_observed(JSValueConst promise);
+/* The same for a call of this function, which may be the one that resolves such a promise. */
+bool qjs_has_effect(JSValueConst function);
+/* Frees such handlers of all promises. Each would keep the result of its race alive. */
+void qjs_drop_lost_reactions(JSRuntime *rt);
+
 /* ---- positions ---- */
 
 /* Returns true to end the walk. Lines count from 1. */

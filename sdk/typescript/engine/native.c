@@ -46,6 +46,11 @@ static JSValue native_caller(NATIVE_PARAMETERS) {
     return text_decode((const uint8_t *)bytes, mrn_call_caller(bytes, sizeof bytes));
 }
 
+static JSValue native_note_failure(NATIVE_PARAMETERS) {
+    call_note_failure(argv[0]);
+    return JS_UNDEFINED;
+}
+
 static JSValue native_random(NATIVE_PARAMETERS) {
     return JS_NewFloat64(ctx, (double)(mrn_call_random() >> 11) * 0x1p-53);
 }
@@ -147,6 +152,8 @@ void engine_open(void) {
     engine.type = define_symbol(native, "type");
     engine.code = define_symbol(native, "code");
     engine.from_call = define_symbol(native, "fromCall");
+    engine.writes_before = define_symbol(native, "writesBefore");
+    engine_define(native, "noteFailure", native_note_failure, 1, 0);
     engine_define(native, "define", native_define, 1, 0);
     engine_define(native, "serve", native_serve, 3, 0);
     engine_define(native, "id", native_id, 0, 0);

@@ -217,6 +217,7 @@ static JSValue write_row(int position, JSValueConst object, bool insert) {
     void *mark = scratch_begin(table->row);
     JSValue stored = store(position, object, row, insert);
     scratch_end(mark);
+    engine.write_count += !JS_IsException(stored);
     return stored;
 }
 
@@ -233,7 +234,9 @@ static JSValue table_delete(NATIVE_PARAMETERS) {
     char *key = STACK_STRUCT(table->row);
     if (!call_allows(NEED_WRITES, table->name, "delete") || !encode_key(table, argv, key))
         return JS_EXCEPTION;
-    return JS_NewBool(ctx, mrn_row_delete((uint32_t)magic, key) != 0);
+    bool deleted = mrn_row_delete((uint32_t)magic, key) != 0;
+    engine.write_count += deleted;
+    return JS_NewBool(ctx, deleted);
 }
 
 static JSValue table_count(NATIVE_PARAMETERS) {

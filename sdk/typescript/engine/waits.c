@@ -21,11 +21,16 @@
 #define COLLECT_OFTEN_BYTES (384U << 10)
 #define COLLECT_APART_BYTES (64U << 10)
 #define SAVED_MAX_BYTES (1U << 20)
+/* Between collections, each wait looks for losers among this many timers and row waits. That is more than a
+ * wait can watch. */
+#define EXAMINED_MAX 128
 
 struct waiter {
     struct waiter *next;
     JSValue target; /* a promise, or the callback of a timer with an id */
+    JSValue check;  /* of `until`: decides whether an event ends the wait; else undefined */
     uint64_t due_us, interval_us;
+    bool expires;                   /* due_us is from withTimeout */
     uint32_t place;                 /* from the node; MRN_WAIT_OVER for a timer */
     uint32_t timer_id;              /* 0 unless from setTimeout or setInterval */
     const struct message *response; /* of a call */
@@ -45,7 +50,8 @@ static struct waiter *add_waiter(uint64_t due_us, uint32_t row_bytes) {
     struct waiter *waiter = js_malloc(ctx, sizeof *waiter + row_bytes);
     if (waiter == NULL)
         return NULL;
-    *waiter = (struct waiter){.target = JS_UNDEFINED, .due_us = due_us, .place = MRN_WAIT_OVER};
+    *waiter = (struct waiter){
+        .target = JS_UNDEFINED, .check = JS_UNDEFINED, .due_us = due_us, .place = MRN_WAIT_OVER};
     *waits.end = waiter;
     waits.end = &waiter->next;
     return waiter;
@@ -57,7 +63,30 @@ static void remove_waiter(struct waiter **link) {
     if (waiter->next == NULL)
         waits.end = link;
     JS_FreeValue(ctx, waiter->target);
+    JS_FreeValue(ctx, waiter->check);
     js_free(ctx, waiter);
+}
+
+/* Returns the link to the waiter of a promise; it is NULL if there is none. */
+static struct waiter **find_waiter(JSValueConst promise) {
+    struct waiter **link = &waits.first;
+    while (*link != NULL && JS_VALUE_GET_PTR((*link)->target) != JS_VALUE_GET_PTR(promise))
+        link = &(*link)->next;
+    return link;
+}
+
+/* Removes the timers and row waits whose end the program could not notice, such as the losers of races. */
+static void drop_losers(uint32_t examined_max) {
+    for (struct waiter **link = &waits.first; *link != NULL && examined_max > 0;) {
+        const struct waiter *waiter = *link;
+        bool stays = waiter->response != NULL || waiter->interval_us > 0;
+        if (!stays && !(waiter->timer_id != 0 ? qjs_has_effect : qjs_is_observed)(waiter->target)) {
+            remove_waiter(link);
+            continue;
+        }
+        examined_max -= !stays;
+        link = &(*link)->next;
+    }
 }
 
 static JSValue promise_for(struct waiter *waiter) {
@@ -125,7 +154,30 @@ static JSValue native_clear_timer(NATIVE_PARAMETERS) {
     return JS_UNDEFINED;
 }
 
+static JSValue native_with_timeout(NATIVE_PARAMETERS) {
+    uint64_t timeout_us;
+    if (!call_allows(NEED_DURABLE, "withTimeout", NULL) ||
+        !to_us(argv[1], "withTimeout", &timeout_us))
+        return JS_EXCEPTION;
+    bool is_promise = qjs_class_of(argv[0]) == QJS_PROMISE;
+    struct waiter *waiter = is_promise ? *find_waiter(argv[0]) : NULL;
+    if (waiter == NULL && (!is_promise || JS_PromiseState(ctx, argv[0]) == JS_PROMISE_PENDING))
+        return JS_ThrowTypeError(ctx, "withTimeout: expected the promise of a call, a row wait or "
+                                      "a sleep; to limit an async function, make it a child call");
+    if (waiter != NULL && from_now(timeout_us) < waiter->due_us) {
+        waiter->due_us = from_now(timeout_us);
+        waiter->expires = true;
+    }
+    return JS_DupValue(ctx, argv[0]);
+}
+
 /* ---- rows ---- */
+
+static void remember_row(struct waiter *waiter, const char *row) {
+    const struct table *table = waiter->table;
+    memcpy(waiter->row, row, table->key_bytes);
+    memcpy(waiter->row + table->key_bytes, row + table->change_offset, sizeof(uint64_t));
+}
 
 static JSValue table_changed(NATIVE_PARAMETERS) {
     const struct table *table = &layout.tables[magic];
@@ -138,8 +190,9 @@ static JSValue table_changed(NATIVE_PARAMETERS) {
     if (waiter == NULL)
         return JS_EXCEPTION;
     waiter->table = table;
-    memcpy(waiter->row, row, table->key_bytes);
-    memcpy(waiter->row + table->key_bytes, row + table->change_offset, sizeof(uint64_t));
+    remember_row(waiter, row);
+    if (argc > 2 && JS_IsFunction(ctx, argv[2]))
+        waiter->check = JS_DupValue(ctx, argv[2]);
     return promise_for(waiter);
 }
 
@@ -148,10 +201,11 @@ static JSValue native_add_changed(NATIVE_PARAMETERS) {
     return JS_UNDEFINED;
 }
 
-/* The losers of Promise.race keep waiting, so a loop can pile up waiters for one row. They share a watch. */
-__attribute__((noinline)) static uint32_t watch_row(const struct waiter *waiter) {
+/* Waiters for the same copy of a row share a watch, from `first` on. */
+__attribute__((noinline)) static uint32_t watch_row(const struct waiter *waiter,
+                                                    const struct waiter *first) {
     const struct table *table = waiter->table;
-    for (const struct waiter *other = waits.first; other != waiter; other = other->next)
+    for (const struct waiter *other = first; other != waiter; other = other->next)
         if (other->table == table &&
             memcmp(other->row, waiter->row, table->key_bytes + sizeof(uint64_t)) == 0)
             return other->place;
@@ -165,7 +219,7 @@ static bool watch_rows(void) {
     bool any = false;
     for (struct waiter *waiter = waits.first; waiter != NULL; waiter = waiter->next) {
         if (waiter->table != NULL)
-            waiter->place = watch_row(waiter);
+            waiter->place = watch_row(waiter, waits.first);
         any |= waiter->place != MRN_WAIT_OVER;
     }
     return any;
@@ -173,19 +227,21 @@ static bool watch_rows(void) {
 
 /* ---- calls ---- */
 
-enum action { ACTION_CALL, ACTION_BEGIN, ACTION_COMPENSATE };
+enum action { ACTION_CALL, ACTION_BEGIN, ACTION_COMPENSATE, ACTION_CLEAN_UP };
 
 static const struct method *method_of(int magic) {
     return magic & EXTERNAL ? &layout.externals[magic & ~EXTERNAL] : &layout.methods[magic];
 }
 
-static JSValue new_failure(uint32_t code);
+static JSValue new_failure(uint32_t code, JSValue message);
+static JSValue error_message(void);
 
 static JSValue begin(uint32_t position, const char *request, uint64_t delay_us) {
     uint64_t id = mrn_task_begin(position, request, delay_us);
     if (id != 0)
         return JS_NewBigUint64(ctx, id);
-    JSValue failure = new_failure(MRN_CODE_RESOURCE_EXHAUSTED); /* its queue is full */
+    JSValue failure =
+        new_failure(MRN_CODE_RESOURCE_EXHAUSTED, error_message()); /* its queue is full */
     if (JS_IsException(failure))
         return failure;
     JS_DeleteProperty(ctx, failure, engine.from_call, 0); /* no promise will deliver it later */
@@ -194,10 +250,16 @@ static JSValue begin(uint32_t position, const char *request, uint64_t delay_us) 
 
 static JSValue submit(int magic, enum action action, const char *request, uint64_t delay_us) {
     uint32_t position = (uint32_t)(magic & ~EXTERNAL);
+    uint32_t method = magic & EXTERNAL ? MRN_OUTSIDE + position : position;
+    engine.write_count += action == ACTION_BEGIN || action == ACTION_CALL;
     if (action == ACTION_BEGIN)
         return begin(position, request, delay_us);
     if (action == ACTION_COMPENSATE) {
-        mrn_task_on_failure(magic & EXTERNAL ? MRN_OUTSIDE + position : position, request);
+        mrn_task_on_failure(method, request);
+        return JS_UNDEFINED;
+    }
+    if (action == ACTION_CLEAN_UP) {
+        mrn_task_on_end(method, request);
         return JS_UNDEFINED;
     }
     struct waiter *waiter = add_waiter(NEVER, 0);
@@ -246,6 +308,23 @@ static JSValue client_on_failure(NATIVE_PARAMETERS) {
     return send(magic, ACTION_COMPENSATE, argv[0], 0);
 }
 
+static JSValue client_on_end(NATIVE_PARAMETERS) {
+    if (!call_allows(NEED_DURABLE, method_of(magic)->name, "onEnd"))
+        return JS_EXCEPTION;
+    return send(magic, ACTION_CLEAN_UP, argv[0], 0);
+}
+
+static JSValue native_cancel(NATIVE_PARAMETERS) {
+    int64_t id;
+    if (!call_allows(NEED_WRITES, "cancel", NULL))
+        return JS_EXCEPTION;
+    if (!JS_IsBigInt(ctx, argv[0]) || JS_ToBigInt64(ctx, &id, argv[0]) < 0)
+        return JS_ThrowTypeError(ctx, "cancel: expected a call's id, which is a bigint");
+    bool canceled = mrn_task_cancel((uint64_t)id) != 0;
+    engine.write_count += canceled;
+    return JS_NewBool(ctx, canceled);
+}
+
 /* `magic`: EXTERNAL or 0. */
 static JSValue native_client(NATIVE_PARAMETERS) {
     int target = magic | JS_VALUE_GET_INT(argv[0]);
@@ -256,19 +335,19 @@ static JSValue native_client(NATIVE_PARAMETERS) {
         engine_define(client, "begin", client_begin, 1, target);
         engine_define(client, "later", client_later, 2, target);
     }
-    if (magic == EXTERNAL || (!method->read_only && !method->durable))
+    bool compensates = magic == EXTERNAL || (!method->read_only && !method->durable);
+    if (compensates)
         engine_define(client, "onFailure", client_on_failure, 1, target);
+    if (compensates && layout.semantics >= 2)
+        engine_define(client, "onEnd", client_on_end, 1, target);
     return client;
 }
 
 /* ---- delivering events ---- */
 
-static JSValue new_failure(uint32_t code) {
-    char text[ERROR_MAX_BYTES];
-    bool valid;
-    JSValue arguments[] = {
-        JS_NewUint32(ctx, code),
-        text_decode_lossy((const uint8_t *)text, mrn_call_error(text, sizeof text), &valid)};
+/* Takes `message`. */
+static JSValue new_failure(uint32_t code, JSValue message) {
+    JSValue arguments[] = {JS_NewUint32(ctx, code), message};
     if (JS_IsException(arguments[1]))
         return JS_EXCEPTION;
     JSValue failure = JS_Call(ctx, engine.new_failure, JS_UNDEFINED, COUNT(arguments), arguments);
@@ -278,17 +357,66 @@ static JSValue new_failure(uint32_t code) {
     return failure;
 }
 
+static JSValue error_message(void) {
+    char text[ERROR_MAX_BYTES];
+    bool valid;
+    return text_decode_lossy((const uint8_t *)text, mrn_call_error(text, sizeof text), &valid);
+}
+
 __attribute__((noinline)) static bool deliver_response(const struct waiter *waiter) {
     char *response = memset(STACK_STRUCT(waiter->response), 0, waiter->response->bytes);
     void *mark = scratch_begin(waiter->response);
     uint32_t code = mrn_task_answer(waiter->place, response);
-    JSValue outcome =
-        code == MRN_CODE_OK ? decode_message(waiter->response, response) : new_failure(code);
+    JSValue outcome = code == MRN_CODE_OK ? decode_message(waiter->response, response)
+                                          : new_failure(code, error_message());
     scratch_end(mark);
     if (JS_IsException(outcome))
         return false;
     qjs_settle(ctx, waiter->target, outcome, code != MRN_CODE_OK);
     JS_FreeValue(ctx, outcome);
+    return true;
+}
+
+/* Takes the value. An exception rejects the promise. */
+static void end_wait(struct waiter **link, JSValue value, bool reject) {
+    reject |= JS_IsException(value);
+    value = JS_IsException(value) ? JS_GetException(ctx) : value;
+    qjs_settle(ctx, (*link)->target, value, reject);
+    JS_FreeValue(ctx, value);
+    remove_waiter(link);
+}
+
+static JSValue new_timeout(void) {
+    return new_failure(MRN_CODE_DEADLINE_EXCEEDED,
+                       JS_NewString(ctx, "the wait has exceeded its timeout"));
+}
+
+/* A job, with the promise of `until` and whether its row has changed. The check returns the row for which to
+ * wait next, or else an array with the result. */
+static JSValue run_check(JSContext *context, int argc, JSValueConst *argv) {
+    (void)context, (void)argc;
+    struct waiter *waiter = *find_waiter(argv[0]);
+    char *row = memset(STACK_STRUCT(waiter->table->row), 0, waiter->table->row->bytes);
+    JSValue next = JS_Call(ctx, waiter->check, JS_UNDEFINED, 1, &argv[1]);
+    if (qjs_class_of(next) == QJS_ARRAY)
+        end_wait(find_waiter(argv[0]), JS_GetPropertyUint32(ctx, next, 0), false);
+    else if (JS_IsException(next) || !rows_identify(waiter->table, next, row))
+        end_wait(find_waiter(argv[0]), JS_EXCEPTION, true);
+    else if (waiter->expires && waiter->due_us <= mrn_call_time_us())
+        end_wait(find_waiter(argv[0]), new_timeout(), true);
+    else
+        remember_row(waiter, row);
+    JS_FreeValue(ctx, next);
+    return JS_UNDEFINED;
+}
+
+static bool deliver_row(struct waiter **link, bool changed) {
+    JSValueConst arguments[] = {(*link)->target, JS_NewBool(ctx, changed)};
+    if (!JS_IsUndefined((*link)->check)) {
+        (*link)->place = MRN_WAIT_OVER;
+        return JS_EnqueueJob(ctx, run_check, COUNT(arguments), arguments) == 0;
+    }
+    end_wait(link, arguments[1], false);
     return true;
 }
 
@@ -299,11 +427,11 @@ static bool deliver_place(uint32_t place) {
             link = &(*link)->next;
             continue;
         }
-        if (waiter->table != NULL)
-            qjs_settle(ctx, waiter->target, JS_TRUE, false);
-        else if (!deliver_response(waiter))
+        bool is_call = waiter->table == NULL;
+        if (!(is_call ? deliver_response(waiter) : deliver_row(link, true)))
             return false;
-        remove_waiter(link);
+        if (is_call)
+            remove_waiter(link);
     }
     return true;
 }
@@ -311,9 +439,10 @@ static bool deliver_place(uint32_t place) {
 /* The callback may clear timers, so the list is updated first. */
 static bool deliver_timer(struct waiter **link) {
     struct waiter *waiter = *link;
-    if (waiter->timer_id == 0) { // NOLINT(clang-analyzer-core.NullDereference): a link of the list
-        qjs_settle(ctx, waiter->target, waiter->table != NULL ? JS_FALSE : JS_UNDEFINED, false);
-        remove_waiter(link);
+    if (waiter->table != NULL) // NOLINT(clang-analyzer-core.NullDereference): a link of the list
+        return deliver_row(link, false);
+    if (waiter->timer_id == 0) {
+        end_wait(link, JS_UNDEFINED, false);
         return true;
     }
     JSValue callback = JS_DupValue(ctx, waiter->target);
@@ -329,8 +458,8 @@ static bool deliver_timer(struct waiter **link) {
 
 /* ---- waiting ---- */
 
-/* Returns the link to the timer that is due first, or NULL. The timeouts of row waits do not count the time
- * in which the cluster is down, unless a sleep is pending too. */
+/* Returns the link to the timer that is due first, or NULL. The timeouts of row waits and calls do not count
+ * the time in which the cluster is down, unless a sleep is pending too. */
 static struct waiter **first_timer(uint32_t *ret_flags) {
     struct waiter **first = NULL;
     *ret_flags = 0;
@@ -339,13 +468,30 @@ static struct waiter **first_timer(uint32_t *ret_flags) {
             continue;
         if (first == NULL || (*link)->due_us < (*first)->due_us)
             first = link;
-        *ret_flags |= (*link)->table == NULL ? MRN_WAIT_SLEEP : 0;
+        *ret_flags |= (*link)->table == NULL && (*link)->response == NULL ? MRN_WAIT_SLEEP : 0;
     }
     return first;
 }
 
 static void end_step(void) {
     (void)mrn_task_wait(0, MRN_WAIT_SLEEP | MRN_WAIT_FOR(MRN_WAIT_OVER));
+}
+
+/* The timeout of withTimeout has passed. Timers run before an epoch's transactions, so this yields first: a
+ * result that arrives with the deadline wins. The node decides the outcome of a call. */
+static bool expire(struct waiter **link) {
+    struct waiter *waiter = *link;
+    end_step();
+    if (waiter->response != NULL) {
+        waiter->due_us = NEVER;
+        mrn_task_expire(waiter->place);
+        return true;
+    }
+    if (waiter->table != NULL &&
+        mrn_task_wait(0, MRN_WAIT_FOR(watch_row(waiter, waiter))) != MRN_WAIT_OVER)
+        return deliver_row(link, true);
+    end_wait(link, new_timeout(), true);
+    return true;
 }
 
 /* Collecting small objects costs about 7 units of fuel per byte. Below level 9 that counts toward the work
@@ -368,7 +514,9 @@ static void shrink_heap(void) {
         return;
     if (counts && collects_apart(used_bytes))
         end_step();
+    qjs_drop_lost_reactions(engine.runtime);
     JS_RunGC(engine.runtime);
+    drop_losers(UINT32_MAX);
     used_bytes = heap_scrub();
     waits.collect_at_bytes =
         used_bytes +
@@ -389,7 +537,10 @@ static void follow_rewind(uint64_t expected_us) {
 
 bool waits_next(void) {
     uint32_t flags;
+    drop_losers(EXAMINED_MAX);
     shrink_heap();
+    if (!waits_pending())
+        return true;
     struct waiter **timer = first_timer(&flags);
     uint64_t now_us = mrn_call_time_us(), due_us = timer != NULL ? (*timer)->due_us : NEVER;
     /* A wait that is over before it starts would not commit, so look first. */
@@ -403,7 +554,7 @@ bool waits_next(void) {
     follow_rewind(place == MRN_WAIT_OVER && timer != NULL && due_us > now_us ? due_us : now_us);
     if (place != MRN_WAIT_OVER)
         return deliver_place(place);
-    return timer == NULL || deliver_timer(timer);
+    return timer == NULL || ((*timer)->expires ? expire(timer) : deliver_timer(timer));
 }
 
 void waits_define(JSValueConst native) {
@@ -412,6 +563,8 @@ void waits_define(JSValueConst native) {
     engine_define(native, "setTimeout", native_set_timer, 2, false);
     engine_define(native, "setInterval", native_set_timer, 2, true);
     engine_define(native, "clearTimer", native_clear_timer, 1, 0);
+    engine_define(native, "withTimeout", native_with_timeout, 2, 0);
+    engine_define(native, "cancel", native_cancel, 1, 0);
     engine_define(native, "addChanged", native_add_changed, 2, 0);
     engine_define(native, "ownMethod", native_client, 1, 0);
     engine_define(native, "externalMethod", native_client, 1, EXTERNAL);

@@ -20,6 +20,9 @@ export enum Code {
   Unauthenticated = 16,
 }
 
+/** In an application, the engine learns of each new `Failure` through this. */
+export const hooks: { onFailure?: (failure: Failure) => void } = {};
+
 /**
  * An error whose code and message reach the caller. A failed external call or child call throws one.
  * Any other exception fails the call as `Code.Internal`.
@@ -30,6 +33,7 @@ export class Failure extends Error {
   constructor(code: Code, message: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
+    hooks.onFailure?.(this);
   }
 }
 Failure.prototype.name = "Failure";

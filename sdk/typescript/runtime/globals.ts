@@ -20,7 +20,8 @@ function logger(level: Level): (...values: unknown[]) => void {
 function timer(start: (callback: () => void, delayMs: number) => number) {
   return (callback: (...values: unknown[]) => void, delayMs?: number, ...values: unknown[]): number => {
     if (typeof callback !== "function") throw new TypeError("a timer's callback must be a function");
-    return start(() => callback(...values), Number(delayMs) || 0);
+    // The engine can tell that a promise's own resolving function no longer has an effect.
+    return start(values.length > 0 ? () => callback(...values) : callback, Number(delayMs) || 0);
   };
 }
 

@@ -74,6 +74,8 @@ export interface Method {
 }
 
 export interface Layout {
+  /** The option (maroon.semantics). */
+  semantics: number;
   messages: Message[];
   tables: Table[];
   methods: Method[];

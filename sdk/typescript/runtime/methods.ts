@@ -1,5 +1,5 @@
 // The types of clients and of an author's functions, and the hand-over of those functions to the engine.
-import { type Arguments, Code, Failure, type Init } from "./common";
+import { type Arguments, Code, Failure, hooks, type Init } from "./common";
 import { framesOf, inspect, originalName, summaryOf } from "./inspect";
 import { native } from "./native";
 
@@ -16,6 +16,11 @@ export interface Startable<Request> {
 export interface Compensation<Request> {
   /** Makes this call if the current durable call fails. Compensations run newest first. */
   onFailure(...request: Arguments<Request>): void;
+}
+
+export interface Cleanup<Request> {
+  /** Like `onFailure`, but the call is also made on success, before the result is delivered. */
+  onEnd(...request: Arguments<Request>): void;
 }
 
 export type Handler<Request, Response> = (request: Request) => Init<Response>;
@@ -53,6 +58,7 @@ export function serve(methods: [name: string, handler: unknown][]): void {
   for (const [name, handler] of methods) {
     if (typeof handler !== "function") throw new TypeError(`the export ${name} must be a function, and is ${inspect(handler)}`);
   }
+  hooks.onFailure = native.noteFailure;
   native.serve(
     methods.map(([, handler]) => handler),
     (code, message) => new Failure(code, message),

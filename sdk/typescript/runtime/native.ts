@@ -28,6 +28,7 @@ interface Native {
   id(): bigint;
   /** Returns the encoded caller (maroon/module.h), with its zeros. */
   caller(): string;
+  noteFailure(failure: Error): void;
   random(): number;
   log(level: number, text: string): void;
   encodeText(text: string): Uint8Array;
@@ -59,6 +60,8 @@ interface Native {
   setTimeout(callback: () => void, delayMs: number): number;
   setInterval(callback: () => void, delayMs: number): number;
   clearTimer(id: number | undefined): void;
+  withTimeout<Result>(wait: Promise<Result>, timeoutMs: number): Promise<Result>;
+  cancel(id: bigint): boolean;
   ownMethod(method: number): unknown;
   externalMethod(method: number): unknown;
 }

@@ -188,13 +188,22 @@ function exists(row: Record<symbol, unknown>): boolean {
   return row[native.change] !== 0;
 }
 
-async function until(table: AnyTable, key: unknown[], test: (row: object) => boolean, timeoutMs = Infinity) {
-  const deadlineMs = Date.now() + timeoutMs;
-  for (let timedOut = false; ;) {
-    const row = table.getOrDefault(...key);
-    if (exists(row) && test(row)) return row;
-    if (timedOut) return undefined;
-    timedOut = !(await table.changed(row, deadlineMs - Date.now())) || Date.now() >= deadlineMs;
+/** `changed` with a function that the engine calls after each event. It returns the row to wait for, or an array with the result. */
+type CheckedWait = (row: object, timeoutMs: number, check: (changed: boolean) => object) => Promise<unknown>;
+
+/** The result is a single wait of the engine, so that `withTimeout` can limit it, and a lost race frees it. */
+function until(table: AnyTable, key: unknown[], test: (row: object) => boolean, timeoutMs = Infinity): Promise<unknown> {
+  try {
+    const deadlineMs = Date.now() + timeoutMs;
+    const check = (timedOut: boolean) => {
+      const row = table.getOrDefault(...key);
+      return exists(row) && test(row) ? [row] : timedOut ? [] : row;
+    };
+    const first = check(false);
+    if (Array.isArray(first)) return Promise.resolve(first[0]);
+    return (table.changed as CheckedWait)(first, deadlineMs - Date.now(), (changed) => check(!changed || Date.now() >= deadlineMs));
+  } catch (error) {
+    return Promise.reject(error);
   }
 }
 
@@ -211,7 +220,7 @@ export function createTable(position: number, keyCount: number, indexes: [name: 
   const table = native.table(position) as AnyTable;
   native.addChanged(table, position);
   table.until = (...args) =>
-    until(table, args.slice(0, keyCount), args[keyCount] as (row: object) => boolean, args[keyCount + 1] as number | undefined);
+    until(table, args.slice(0, keyCount), args[keyCount] as (row: object) => boolean, args[keyCount + 1] as number | undefined) as never;
   table.watch = (...key) => watch(table, key);
   return Object.assign(table, Object.fromEntries(indexes.map(([name, fields], i) => [name, createIndex(position, i, fields)])));
 }

@@ -76,6 +76,8 @@ const idle: Connection[] = [];
 class Session {
   private readonly functions = new Map<number, (request: unknown) => unknown>();
   private ended = false;
+  /** The log line about cleanup that a throw has rolled back. */
+  private lostWrites: string | undefined;
 
   constructor(
     private readonly layout: Layout,
@@ -94,6 +96,7 @@ class Session {
     this.ended = true;
     for (const line of log.split("\n")) if (line !== "") context.diagnostic(line);
     idle.push(this.connection);
+    if (this.lostWrites !== undefined && this.layout.semantics >= 2) throw new Error(this.lostWrites);
   }
 
   readonly sandbox: Sandbox<Record<string, object>> = {
@@ -106,7 +109,11 @@ class Session {
       await this.send({ op: "skip", us: Math.round(delayMs * 1000) });
     },
     now: async () => new Date(Math.floor(Number((await this.send({ op: "time" }))["time_us"]) / 1000)),
-    log: async () => String((await this.send({ op: "log" }))["text"]),
+    log: async () => {
+      const text = String((await this.send({ op: "log" }))["text"]);
+      this.lostWrites ??= text.split("\n").find((line) => line.includes("a throw rolled back writes"));
+      return text;
+    },
     seed: async (tables) => {
       for (const [name, rows = []] of Object.entries(tables)) {
         const table = this.layout.tables.findIndex((candidate) => candidate.name === name);

@@ -15,6 +15,8 @@ struct run {
     uint32_t places[OPS_MAX];
 };
 
+static uint64_t latest_begun;
+
 static void record(uint32_t program, uint32_t op, enum plays_phase phase, uint32_t value) {
     struct plays_event event = {.number = (uint32_t)plays_event_count(),
                                 .program = program,
@@ -23,6 +25,7 @@ static void record(uint32_t program, uint32_t op, enum plays_phase phase, uint32
                                 .value = value,
                                 .version = VERSION,
                                 .call = mrn_id(),
+                                .begun = latest_begun,
                                 .time_us = mrn_time_us()};
     plays_event_insert(&event);
 }
@@ -45,6 +48,47 @@ static uint32_t join(struct run *run, size_t op) {
                : provider_pay_answer(run->task, run->places[op], &nothing);
 }
 
+#ifndef MRN_SEMANTICS_1
+enum { ON_END = 7, EXPIRED = 1000 }; /* cleanup.py */
+
+/* Returns the id of the routine's call, or 0 if the trace does not have it yet. */
+static uint64_t call_of(const struct plays_plan *plan, uint32_t start) {
+    struct plays_event event;
+    for (uint32_t number = 0; plays_event_get(number, &event); number++) {
+        if (event.program != plan->program || event.phase == PLAYS_PHASE_TOUCHED)
+            continue;
+        if (event.op == start)
+            return event.call;
+        if (event.phase == PLAYS_PHASE_FINISHED && plan->ops[event.op].kind == PLAYS_KIND_BEGIN &&
+            plan->ops[event.op].a == start)
+            return event.begun;
+    }
+    return 0;
+}
+
+/* Returns false if the operation is not one of semantics 2. */
+static bool perform_cleanup(struct run *run, uint32_t op, uint32_t *ret_value) {
+    const struct plays_op *it = &run->plan->ops[op];
+    struct plays_effect effect = {.program = run->plan->program, .op = op};
+    *ret_value = 0;
+    if (it->kind == PLAYS_KIND_CANCEL) {
+        *ret_value = mrn_cancel(call_of(run->plan, it->a));
+    } else if (it->kind == PLAYS_KIND_UNDO && it->a == ON_END) {
+        effect.time_us = mrn_time_us() + it->b * MILLISECOND;
+        plays_undo_on_end(run->task, &effect);
+    } else if (it->kind == PLAYS_KIND_REFUND && it->a == ON_END) {
+        provider_refund_on_end(run->task, &effect);
+    } else if (it->kind == PLAYS_KIND_JOIN && it->b >= 2) {
+        mrn_timeout(run->task, run->places[it->a], (it->b / 2 - 1) * MILLISECOND);
+        record(effect.program, EXPIRED + it->a, PLAYS_PHASE_TOUCHED, 0);
+        *ret_value = join(run, it->a);
+    } else {
+        return false;
+    }
+    return true;
+}
+#endif
+
 /* Returns the operation's value. */
 static uint32_t perform(struct run *run, uint32_t op, enum plays_kind kind, uint32_t a,
                         uint64_t b_us) {
@@ -52,6 +96,11 @@ static uint32_t perform(struct run *run, uint32_t op, enum plays_kind kind, uint
     struct plays_effect effect = {.program = run->plan->program, .op = op};
     struct plays_plan other = *run->plan;
     struct plays_cell cell;
+#ifndef MRN_SEMANTICS_1
+    uint32_t value;
+    if (perform_cleanup(run, op, &value))
+        return value;
+#endif
     other.start = a;
     plays_cell_get(effect.program, a, &cell);
     switch (kind) {
@@ -72,7 +121,7 @@ static uint32_t perform(struct run *run, uint32_t op, enum plays_kind kind, uint
                                    : provider_pay_ask(task, &effect);
         break;
     case PLAYS_KIND_CHILD: run->places[op] = plays_run_ask(task, &other); break;
-    case PLAYS_KIND_BEGIN: plays_run_later(b_us, &other); break;
+    case PLAYS_KIND_BEGIN: latest_begun = plays_run_later(b_us, &other); break;
     case PLAYS_KIND_JOIN: return join(run, a);
     case PLAYS_KIND_RACE: return race(task, &cell, b_us);
     case PLAYS_KIND_UNDO:
@@ -100,8 +149,9 @@ enum mrn_code plays_run(struct mrn_task *task, const struct plays_plan *plan,
         if (kind == PLAYS_KIND_FAIL)
             return mrn_fail(MRN_CODE_OUT_OF_RANGE, "as planned");
         uint32_t value = perform(&run, op, kind, a, b * MILLISECOND);
-        if (kind == PLAYS_KIND_JOIN && b && value != MRN_CODE_OK)
-            return (enum mrn_code)value;
+        if (kind == PLAYS_KIND_JOIN && (b & 1) &&
+            value != MRN_CODE_OK) /* a timeout stays the parent's own */
+            return value == MRN_CODE_DEADLINE_EXCEEDED ? MRN_CODE_ABORTED : (enum mrn_code)value;
         record(plan->program, op, PLAYS_PHASE_FINISHED, value);
     }
 }

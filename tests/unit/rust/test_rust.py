@@ -66,6 +66,14 @@ class Sdk(Case):
         replies = self.app("sandbox", "kinds/target/kinds.wasm", text_input=json.dumps(command, separators=",:") + "\n")
         self.assertIn("a Duration is negative", replies)
 
+    def test_cleanup(self):
+        self.app("new", "cleanup", "--lang", "rust")
+        shutil.copytree(ROOT / "tests/unit/rust/cleanup", self.home / "cleanup", dirs_exist_ok=True)
+        shutil.copy(ROOT / "tests/unit/typescript/cleanup/cleanup.proto", self.home / "cleanup")
+        self.check_and_test("cleanup")
+        self.edit("cleanup/cleanup.proto", "option (maroon.semantics) = 2;", "")
+        self.assertIn("HasOptionMaroonSemantics2", self.app("build", "cleanup", succeeds=False))
+
 
 class Examples(Case):
     def test_examples(self):

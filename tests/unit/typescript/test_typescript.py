@@ -80,6 +80,20 @@ class Sdk(Case):
         self.assertIn("  /** Excludes `name`, `inner`. */\n  number?: bigint | undefined;", types)
         self.assertIn("  foreign?: other_v1_Scalars | undefined;", types)
 
+    def test_races(self):
+        self.run_project("races")
+
+    def test_cleanup(self):
+        project = self.run_project("cleanup")
+        output = self.check(project, "env", "LOSE_WRITES=1", CTL, "app", "test", ".", "cleanup in finally", status=1)
+        self.assertRegex(output, r"Error: .*a throw rolled back writes .* clean up with onEnd")
+
+        schema = project / "cleanup.proto"
+        schema.write_text(schema.read_text().replace("option (maroon.semantics) = 2;", ""))
+        output = self.check(project, CTL, "app", "build", status=1)
+        for name in ("cancel", "withTimeout", "onEnd"):
+            self.assertRegex(output, rf"\b{name}\b.*\n  It needs `option \(maroon.semantics\) = 2;`")
+
     def test_libraries(self):
         self.run_project("libraries")
 

@@ -157,6 +157,18 @@ void mrn_task_on_failure(uint32_t method, const void *request) {
     (void)request;
 }
 
+void mrn_task_on_end(uint32_t method, const void *request) {
+    mrn_task_on_failure(method, request);
+}
+
+uint32_t mrn_task_cancel(uint64_t id) {
+    return id != 0;
+}
+
+void mrn_task_expire(uint32_t place) {
+    (void)place;
+}
+
 uint32_t mrn_call_error(char *ret_text, uint32_t room_bytes) {
     return (uint32_t)snprintf(ret_text, room_bytes, "%s", node_message);
 }

@@ -1,0 +1,134 @@
+#include "runtime/tasks/cleanup.h"
+
+#include <inttypes.h>
+
+#include "common/mutant.h"
+#include "runtime/exec/module.h"
+#include "runtime/tasks/children.h"
+#include "runtime/tasks/observe.h"
+#include "runtime/tasks/queues.h"
+#include "runtime/tasks/room.h"
+
+void tasks_check_cleanup_allowed(void) {
+    const struct runtime *runtime = module_current->runtime;
+    if (module_current->application->schema->semantics < 2 ||
+        !runtime_has(runtime, FEATURE_CLEANUP))
+        module_stop(MRN_CODE_UNIMPLEMENTED, "cleanups, cancellations and timeouts need `option "
+                                            "(maroon.semantics) = 2;` and cluster level 9");
+    if (tasks_is_legacy(runtime))
+        module_stop_reason(REASON_CHILD_TABLES, NULL, "%s", "");
+}
+
+/* ---- cancellation ---- */
+
+static bool is_of_application(const struct runtime *runtime, const struct maroon_task *task,
+                              const struct row_application *application) {
+    if (task->code != 0 && application->code != 0)
+        return runtime_code_record(runtime, task->code - 1)->application ==
+               runtime_code_record(runtime, application->code - 1)->application;
+    const struct method_entry *method = runtime_method_find(runtime, task->service, task->method);
+    return method != NULL && method->application == application;
+}
+
+uint32_t mrn_task_cancel(uint64_t id) {
+    struct runtime *runtime = module_current->runtime;
+    struct maroon_task task;
+    module_may_write();
+    tasks_check_cleanup_allowed();
+    const struct row_application *application = module_enter(tasks_application(runtime));
+    bool cancels = id != module_current->context->id && tasks_read(runtime, id, &task) &&
+                   task.stage != TASKS_SCHEDULE && task.stage != MAROON_STAGE_ENDED &&
+                   is_of_application(runtime, &task, application) &&
+                   (MUTANT(cleanup_cancel_lost) || tasks_cancel_child(runtime, &task));
+    if (cancels && !MUTANT(cleanup_cancel_lost)) {
+        tasks_unwatch(&task);
+        task.woken = TASKS_CANCELED_BY_CODE;
+        tasks_store(runtime, &task);
+    }
+    (void)module_enter(application);
+    return cancels;
+}
+
+void tasks_explain_cancellation(struct runtime *runtime, const struct maroon_task *task) {
+    struct mrn_context *context = &runtime->context;
+    struct maroon_child link;
+    if (task->result == MRN_CODE_DEADLINE_EXCEEDED)
+        (void)mrn_fail(context, MRN_CODE_DEADLINE_EXCEEDED,
+                       "the child call was canceled, because its timeout has passed");
+    else if (task->woken == TASKS_CANCELED_BY_CODE)
+        (void)mrn_fail(context, MRN_CODE_CANCELED, "the application canceled it");
+    else if (tasks_child_link(runtime, task->id, &link) && (link.canceled & CHILD_CANCELED))
+        (void)runtime_fail_reason(context, REASON_PARENT_FAILED, NULL, "%" PRIu64, link.parent);
+    else if (!tasks_queue_fail_refused(runtime, task))
+        (void)mrn_fail(context, MRN_CODE_CANCELED, "an operator canceled it");
+}
+
+/* ---- timeouts ---- */
+
+bool tasks_awaits_requests(const struct maroon_task *task) {
+    struct maroon_child link;
+    return task->undos > 0 || (tasks_child_link(module_current->runtime, task->id, &link) &&
+                               (link.canceled & CHILD_OVERDUE) && !MUTANT(cleanup_child_unsettled));
+}
+
+static bool is_unsent(const struct maroon_outside *ask) {
+    return (ask->taken == 0 || MUTANT(cleanup_sent_write_dropped)) &&
+           (!tasks_in_doubt(module_current->runtime, ask) || MUTANT(cleanup_restore_forgotten) ||
+            MUTANT(cleanup_sent_write_dropped));
+}
+
+bool tasks_drops_overdue(const struct maroon_outside *ask) {
+    return (ask->room_bytes & ROOM_IS_OVERDUE) && is_unsent(ask) &&
+           !MUTANT(cleanup_returned_write_kept);
+}
+
+/* Returns false if no external call is at this place. */
+static bool expire_external(struct task_step *step, uint32_t place) {
+    struct maroon_outside_scan scan = maroon_outside_by_task_from(step->task.id, place);
+    struct maroon_outside ask;
+    if (!maroon_outside_next(&scan, &ask) || ask.place != place)
+        return false;
+    if (ask.answered)
+        return true;
+    ask.room_bytes |= ROOM_IS_OVERDUE;
+    if (is_unsent(&ask) || tasks_external_reads(&step->task, &ask)) {
+        tasks_parts_drop(&ask);
+        tasks_hold_forget(&ask);
+        ask.answered = 1;
+        ask.code = MRN_CODE_DEADLINE_EXCEEDED;
+        ask.answer_bytes = sizeof TASKS_OVERDUE_TEXT - 1;
+        ask.free_us = UINT64_MAX;
+        pieces_write(ask.id, PIECE_ANSWER, 0, TASKS_OVERDUE_TEXT, ask.answer_bytes);
+        tasks_observe_response(module_current->runtime, &ask, ask.code, TASKS_OVERDUE_TEXT,
+                               ask.answer_bytes);
+        step->quiet_below = 0;
+    }
+    tasks_claim_save(&ask);
+    return true;
+}
+
+/* A child that is ending already keeps its own result. */
+static void expire_child(struct runtime *runtime, const struct maroon_task *parent,
+                         uint32_t place) {
+    struct maroon_child_scan scan = maroon_child_by_parent_from(parent->id, CHILD_RUNNING, place);
+    struct maroon_child link;
+    if (!maroon_child_next(&scan, &link) || link.place != place)
+        return;
+    link.canceled |= CHILD_OVERDUE;
+    maroon_child_save(&link);
+    struct maroon_task child = tasks_get(runtime, link.id);
+    if (!tasks_cancel_child(runtime, &child))
+        return;
+    child.result = MRN_CODE_DEADLINE_EXCEEDED;
+    tasks_store(runtime, &child);
+}
+
+void mrn_task_expire(uint32_t place) {
+    struct task_step *step = tasks_waiting_step();
+    struct runtime *runtime = module_current->runtime;
+    tasks_check_cleanup_allowed();
+    const struct row_application *application = module_enter(tasks_application(runtime));
+    if (!expire_external(step, place))
+        expire_child(runtime, &step->task, place);
+    (void)module_enter(application);
+}

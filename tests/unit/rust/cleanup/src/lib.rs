@@ -1,0 +1,74 @@
+//! Cleanups, cancellations, timeouts and races. The schema is that of the test in TypeScript.
+mod generated;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use generated::maroon::{App, Result, Status, Task};
+use generated::*;
+
+const SECOND: Duration = Duration::from_secs(1);
+
+fn job(name: &str) -> Job {
+    Job { name: name.into(), ..Default::default() }
+}
+
+impl Jobs for App {
+    fn run(task: &mut Task, request: Job) -> Result<Job> {
+        match request.name.as_str() {
+            "atOnce" | "wait" => {
+                jobs::write::on_end(task, &job("cleanup"));
+                jobs::write::on_failure(task, &job("undo"));
+                bank::release::on_end(task, &request);
+                if request.name == "wait" {
+                    task.sleep(10 * SECOND);
+                }
+            }
+            "timeQuote" => return bank::quote::ask(task, &request).with_timeout(task, SECOND),
+            "timePay" => return bank::pay::ask(task, &request).with_timeout(task, SECOND),
+            "timeChild" => return jobs::run::ask(task, &job("wait")).with_timeout(task, SECOND),
+            "loseToTimer" => {
+                for _ in 0..request.count {
+                    assert!(!jobs::run::ask(task, &job("sleep")).ready(task, SECOND / 2));
+                }
+            }
+            "loseToRow" => {
+                for _ in 0..request.count {
+                    let note = Note::get_or_default(Note::count() as u32);
+                    let written = note.watch(task);
+                    drop(jobs::write::ask(task, &request));
+                    while task.wait_any(SECOND) != Some(written) {
+                        if Note::get(note.id).is_some() {
+                            break;
+                        }
+                    }
+                }
+            }
+            "failToJoin" => {
+                for _ in 0..request.count {
+                    let calls = ["fail", "sleep"].map(|name| jobs::run::ask(task, &job(name)));
+                    assert!(task.join(calls).is_err());
+                    task.sleep(SECOND / 2);
+                }
+            }
+            "sleep" => task.sleep(SECOND),
+            _ => return Err(Status::aborted("as planned")),
+        }
+        Ok(request)
+    }
+
+    fn write(request: Job) -> Result<Job> {
+        Note { id: Note::count() as u32, text: request.name, ..Default::default() }.insert();
+        Ok(Job::default())
+    }
+
+    fn stop(request: Job) -> Result<Job> {
+        Ok(Job { count: maroon::cancel(request.call).into(), ..Default::default() })
+    }
+
+    fn list_notes(_: Job) -> Result<Job> {
+        let texts: Vec<_> = (0..).map_while(Note::get).map(|note| note.text).collect();
+        Ok(job(&texts.join(",")))
+    }
+}

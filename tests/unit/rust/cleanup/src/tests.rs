@@ -1,0 +1,57 @@
+use super::maroon::test::Sandbox;
+use super::maroon::Code;
+use super::*;
+
+fn sandbox() -> Sandbox {
+    let mut app = Sandbox::with_crashes();
+    app.mock(bank::RELEASE, Ok(Job::default()));
+    app
+}
+
+fn notes(app: &mut Sandbox) -> String {
+    app.call(jobs::LIST_NOTES, &Job::default()).unwrap().name
+}
+
+#[test]
+fn cleanups_run_on_success() {
+    for name in ["atOnce", "wait"] {
+        let mut app = sandbox();
+        assert_eq!(app.call(jobs::RUN, &job(name)), Ok(job(name)));
+        assert_eq!(notes(&mut app), "cleanup");
+        assert_eq!(app.requests(bank::RELEASE).len(), 1);
+    }
+}
+
+#[test]
+fn a_call_is_canceled_once() -> Result<()> {
+    let mut app = sandbox();
+    let call = app.begin(jobs::RUN, &job("wait"));
+    let stop = Job { call: call.id(), ..Default::default() };
+    assert_eq!([app.call(jobs::STOP, &stop)?.count, app.call(jobs::STOP, &stop)?.count], [1, 0]);
+    assert_eq!(app.finish(call).unwrap_err().code(), Code::Canceled);
+    assert_eq!(notes(&mut app), "undo,cleanup");
+    Ok(())
+}
+
+#[test]
+fn a_timeout_stops_reads_and_children_but_no_payment() {
+    let mut app = sandbox();
+    for name in ["timeQuote", "timeChild"] {
+        assert_eq!(app.call(jobs::RUN, &job(name)).unwrap_err().code(), Code::DeadlineExceeded);
+    }
+    assert_eq!(notes(&mut app), "undo,cleanup");
+    let call = app.begin(jobs::RUN, &job("timePay"));
+    app.skip(5 * SECOND);
+    app.respond(bank::PAY, 0, Ok(job("paid")));
+    assert_eq!(app.finish(call), Ok(job("paid")));
+}
+
+#[test]
+fn a_loop_outlives_the_limit_on_uncollected_calls() {
+    for name in ["loseToTimer", "loseToRow", "failToJoin"] {
+        let mut app = Sandbox::new();
+        let request = Job { count: 2500, ..job(name) };
+        assert_eq!(app.call(jobs::RUN, &request), Ok(request));
+        app.log();
+    }
+}

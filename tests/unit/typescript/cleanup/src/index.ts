@@ -1,0 +1,106 @@
+import { bank, cancel, Code, Failure, id, type Job, jobs, notes, sleep, withTimeout } from "../gen";
+
+const HOUR_MS = 3600_000;
+
+export function write({ name }: Partial<Job>) {
+  notes.insert({ id: notes.count(), text: name });
+  return {};
+}
+
+export const stop = ({ call }: Job) => ({ count: Number(cancel(call)) });
+
+export const listNotes = () => ({ name: notes.byKey().map(({ text }) => text).toArray().join() });
+
+
+function register() {
+  jobs.write.onEnd({ name: "first" });
+  jobs.write.onFailure({ name: "undo" });
+  jobs.write.onEnd({ name: "second" });
+}
+
+const outcome = (wait: Promise<unknown>) => wait.then(() => "done", (error: Failure) => Code[error.code]);
+
+const JOBS: Record<string, (job: Job) => unknown> = {
+  atOnce: () => (register(), "result"),
+  async wait() {
+    register();
+    await sleep(HOUR_MS);
+    return "result";
+  },
+  async fail() {
+    register();
+    await sleep(1);
+    throw new Failure(Code.Aborted, "as planned");
+  },
+  failAtOnce() {
+    register();
+    throw new Failure(Code.Aborted, "as planned");
+  },
+  external() {
+    bank.release.onEnd({});
+    void bank.pay({});
+    void jobs.run({ name: "wait" });
+    return "result";
+  },
+  self: () => cancel(id()),
+  later: () => jobs.write.later(HOUR_MS, { name: "reminder" }),
+  async cancelAndFail({ call }) {
+    cancel(call);
+    throw new Failure(Code.Aborted, "as planned");
+  },
+  async cancelChild() {
+    return outcome(jobs.run({ name: "cancelParent", call: id() }));
+  },
+  async cancelParent({ call }) {
+    register();
+    cancel(call);
+    await sleep(HOUR_MS);
+  },
+  pay: async () => (await bank.pay({})).name,
+  timeQuote: () => outcome(withTimeout(bank.quote({}), 1000)),
+  timePay: () => outcome(withTimeout(bank.pay({}), 1000)),
+  timeChild: async () => `${await outcome(withTimeout(jobs.run({ name: "wait" }), 1000))} after ${listNotes().name}`,
+  timePayingChild: () => outcome(withTimeout(jobs.run({ name: "pay" }), 1000)),
+  timeRow: () => outcome(withTimeout(notes.changed(notes.getOrDefault(0)), 1000)),
+  timeUntil: () => outcome(withTimeout(notes.until(1, () => true), 1000)),
+  timeTie: () => outcome(withTimeout(sleep(1000), 1000)),
+  timeWithDeadline() {
+    jobs.write.later(1000, { name: "just in time" });
+    return outcome(withTimeout(notes.until(0, () => true), 1000));
+  },
+  timeFunction() {
+    try {
+      return withTimeout(outcome(sleep(1)), 1000);
+    } catch (error) {
+      return String(error);
+    }
+  },
+  async loop({ count }) {
+    let timeouts = 0;
+    for (let turn = 0; turn < count; turn += 4) {
+      await withTimeout(jobs.stop({}), HOUR_MS);
+      const row = notes.getOrDefault(turn);
+      for (const wait of [() => notes.changed(row), () => notes.until(turn, () => true), () => jobs.run({ name: "sleep" })]) {
+        timeouts += Number((await outcome(withTimeout<unknown>(wait(), 1))) === "DeadlineExceeded");
+      }
+    }
+    return timeouts;
+  },
+  sleep: () => sleep(HOUR_MS),
+  async writeBeforeThrow() {
+    await sleep(1);
+    write({ name: "rolled back" });
+    throw new Failure(Code.Aborted, "as planned");
+  },
+  async writeInFinally() {
+    try {
+      await jobs.run({ name: "failAtOnce" });
+    } finally {
+      write({ name: "lost" });
+    }
+  },
+};
+
+export async function run(job: Job) {
+  return { name: String(await JOBS[job.name]!(job)) };
+}

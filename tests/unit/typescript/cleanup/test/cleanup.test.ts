@@ -1,0 +1,106 @@
+import assert from "node:assert/strict";
+import process from "node:process";
+import { test } from "node:test";
+import { Code, Failure, start } from "../gen/testing";
+
+const HOUR_MS = 3600_000;
+
+for (const [name, notes] of Object.entries({ atOnce: "second,first", wait: "second,first", fail: "second,undo,first", failAtOnce: "" })) {
+  test(`cleanups run once, newest first: ${name}`, async (t) => {
+    const { jobs, sandbox } = await start(t, { crash: true });
+    const result = await jobs.run({ name }).then(({ name }) => name, (error: Failure) => error.code);
+    assert.equal(result, name.startsWith("fail") ? Code.Aborted : "result");
+    assert.equal((await jobs.listNotes({})).name, notes);
+    await sandbox.skip(2 * HOUR_MS);
+    assert.equal((await jobs.listNotes({})).name, notes);
+    await sandbox.log();
+  });
+}
+
+test("the result waits for an external cleanup, but not for other calls", async (t) => {
+  const { jobs, bank, sandbox } = await start(t, { crash: true });
+  const call = await jobs.run.begin({ name: "external" });
+  await bank.release.respond(0, new Failure(Code.FailedPrecondition, "not yet"));
+  await sandbox.skip(5000);
+  assert.equal(await call.waits(), true);
+  assert.equal((await jobs.stop({ call: call.id })).count, 0);
+  await bank.release.respond(1, {});
+  assert.equal(await call.waits(), false);
+  assert.equal((await call.result()).name, "result");
+  assert.equal((await bank.pay.requests()).length, 1);
+  await sandbox.skip(HOUR_MS);
+  assert.equal((await jobs.listNotes({})).name, "second,first");
+  assert.match(await sandbox.log(), /not yet/);
+});
+
+test("cancel ends a waiting call once, and only if its step commits", async (t) => {
+  const { jobs, sandbox } = await start(t, { crash: true });
+  const call = await jobs.run.begin({ name: "wait" });
+  await assert.rejects(jobs.run({ name: "cancelAndFail", call: call.id }));
+  assert.equal(await call.waits(), true);
+  assert.equal((await jobs.stop({ call: call.id })).count, 1);
+  await assert.rejects(call.result(), { code: Code.Canceled, message: "the application canceled it" });
+  assert.equal((await jobs.listNotes({})).name, "second,undo,first");
+  for (const id of [call.id, 0n, 12345n]) assert.equal((await jobs.stop({ call: id })).count, 0);
+  assert.equal((await jobs.run({ name: "self" })).name, "false");
+  assert.equal(await sandbox.log(), "");
+});
+
+test("cancel stops a delayed call, and a child can cancel its parent", async (t) => {
+  const { jobs, sandbox } = await start(t);
+  assert.equal((await jobs.stop({ call: BigInt((await jobs.run({ name: "later" })).name) })).count, 1);
+  await assert.rejects(jobs.run({ name: "cancelChild" }), { code: Code.Canceled });
+  await sandbox.skip(2 * HOUR_MS);
+  assert.equal((await jobs.listNotes({})).name, "second,undo,first");
+  await sandbox.log();
+});
+
+const OUTCOMES = {
+  timeQuote: /^DeadlineExceeded$/,
+  timeRow: /^DeadlineExceeded$/,
+  timeUntil: /^DeadlineExceeded$/,
+  timeChild: /^DeadlineExceeded after second,undo,first$/,
+  timeTie: /^done$/,
+  timeWithDeadline: /^done$/,
+  timeFunction: /^TypeError: withTimeout: .*make it a child call/,
+};
+for (const [name, outcome] of Object.entries(OUTCOMES)) {
+  test(`withTimeout: ${name}`, async (t) => {
+    const { jobs, sandbox } = await start(t, { crash: true });
+    const before = await sandbox.now();
+    assert.match((await jobs.run({ name })).name, outcome);
+    assert.equal(Math.floor((Number(await sandbox.now()) - Number(before)) / 1000), name === "timeFunction" ? 0 : 1);
+    await sandbox.log();
+  });
+}
+
+for (const [name, outcome] of Object.entries({ timePay: "done", timePayingChild: "DeadlineExceeded" })) {
+  test(`a timeout waits for a payment in flight: ${name}`, async (t) => {
+    const { jobs, bank, sandbox } = await start(t, { crash: true });
+    const call = await jobs.run.begin({ name });
+    await sandbox.skip(HOUR_MS);
+    assert.equal(await call.waits(), true);
+    await bank.pay.respond(0, {});
+    assert.equal((await call.result()).name, outcome);
+    await sandbox.log();
+  });
+}
+
+// A leak of 11 bytes per turn would exceed the limit on saved memory at full size.
+test("a loop of timeouts needs constant memory", async (t) => {
+  const { jobs, sandbox } = await start(t);
+  const count = process.env["SOAK"] ? 100_000 : 8000;
+  assert.equal((await jobs.run({ name: "loop", count })).name, String((count / 4) * 3));
+  await sandbox.log();
+});
+
+test("writes before a Failure exists are rolled back without a warning", async (t) => {
+  const { jobs, sandbox } = await start(t);
+  await assert.rejects(jobs.run({ name: "writeBeforeThrow" }), { code: Code.Aborted });
+  assert.doesNotMatch(await sandbox.log(), /rolled back writes/);
+});
+
+test("cleanup in finally", { skip: !process.env["LOSE_WRITES"] }, async (t) => {
+  const { jobs } = await start(t);
+  await assert.rejects(jobs.run({ name: "writeInFinally" }), { code: Code.Aborted });
+});
