@@ -11,8 +11,9 @@
 const struct ctl_flag ctl_flags[] = {
     {OWN("--all", all, SWITCH)},
     {OWN("--allow", allow, ALLOW), .value = "LIST",
-     .choices = "package stored-values waiting-calls",
-     .text = "Accept changes that the plan flags: `package`, `stored-values` or `waiting-calls`, "
+     .choices = "package stored-values waiting-calls workers",
+     .text = "Accept changes that the plan flags: `package`, `stored-values`, `waiting-calls` or "
+             "`workers`, "
              "separated by commas. `--yes` does not imply this."},
     {OWN("--allow-stale", allow_stale, SWITCH)},
     {OWN("--any-zone", any_zone, SWITCH)},

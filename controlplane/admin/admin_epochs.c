@@ -17,6 +17,7 @@
 #include "controlplane/admin/admin_usage.h"
 #include "controlplane/arbiter/arbiter_values.h"
 #include "controlplane/revocation/revoker.h"
+#include "proto/actions.h"
 #include "proto/reasons.h"
 
 #define LATELY_MS 60000
@@ -147,6 +148,10 @@ json_t *admin_alarms(const struct admin_setup *setup, const struct mailbox_facts
                    "call; start a gateway whose outside-file has the service and its url");
         add_cause(array, service);
     }
+    uint64_t missing_ms = atomic_load(&status->calls.missing_worker_ns) / 1000000;
+    if (missing_ms && clock_now_ms() < missing_ms + ACTIONS_PAUSE_MAX_MS * 3 / 2)
+        add(array, "actions wait for a worker: none is reachable, accepts the secret and has their "
+                   "version; no call fails meanwhile; see outside_away in the gateway logs");
     admin_clock_alarms(facts, array);
     admin_members_alarms(setup, facts, array);
     admin_security_alarms(setup, array);

@@ -160,8 +160,8 @@ unsigned admin_deploy_plan(const struct admin_setup *setup, const char *code, co
         return admin_say(MHD_HTTP_BAD_REQUEST, "code is missing, or not 64 hex digits", ret_body);
     if (allow && *allow && !schema_allow_parse(allow, &allowed))
         return admin_say(MHD_HTTP_BAD_REQUEST,
-                         "allow must be a comma-separated list of package, stored-values and "
-                         "waiting-calls",
+                         "allow must be a comma-separated list of package, stored-values, "
+                         "waiting-calls and workers",
                          ret_body);
     struct planning p = {.page = codes_lock(mailbox_codes(setup->mailbox))};
     unsigned status = answer(&p, &hash, allowed, ret_body);

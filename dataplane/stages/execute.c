@@ -60,6 +60,9 @@ static void tell_calls(struct stage *s) {
     atomic_store_explicit(&s->status->calls.runs_left_out, facts.runs_left_out,
                           memory_order_relaxed);
     atomic_store_explicit(&s->status->calls.rows_expired, facts.rows_expired, memory_order_relaxed);
+    if (facts.missing_workers >
+        atomic_exchange(&s->status->calls.missing_workers, facts.missing_workers))
+        atomic_store(&s->status->calls.missing_worker_ns, s->execute.worker->now_ns);
     if (!stays_untaken(&s->execute, *calls.untaken != '\0'))
         memset(calls.untaken, 0, sizeof calls.untaken);
     mailbox_text_store(s->status->calls.untaken, calls.untaken, sizeof calls.untaken);

@@ -224,6 +224,13 @@ groups:
         annotations:
           summary: Durable calls wait for an external service that no gateway calls
           runbook: docs/reference/alarms.md#applications-and-durable-calls
+      - alert: MaroonActionsWait
+        expr: maroon_alarm{alarm="actions_wait"} == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Actions wait for a worker
+          runbook: docs/reference/alarms.md#applications-and-durable-calls
       - alert: MaroonExternalCallsHeld
         expr: maroon_alarm{alarm="external_calls_held"} == 1
         labels: {severity: warning}

@@ -289,7 +289,7 @@ struct runtime_facts {
     bool stopped;
     /* since open, not state: */
     uint64_t transactions, transactions_failed, malformed, results_evicted, idempotent_repeats,
-        controls_ignored, late_answers;
+        controls_ignored, late_answers, missing_workers;
     uint64_t runs_left_out; /* of methods that run by the clock */
     uint64_t rows_expired;
     uint64_t by_code[MRN_CODE_COUNT];

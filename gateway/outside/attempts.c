@@ -10,7 +10,9 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "proto/actions.h"
 #include "proto/parts.h"
+#include "schema/schema.h"
 #include <maroon/code.h>
 #include <maroon/error.h>
 
@@ -163,14 +165,34 @@ static void decide(struct outside_call *call, const struct judge_verdict *v) {
         outside_call_postpone(call, v);
 }
 
+/* The attempt does not count, and an operator's release stays valid. The call waits at the nodes, where
+ * it takes nobody's place. Probing limits the attempts while workers are down; an outdated worker keeps
+ * serving other calls, so this one backs off by itself. */
+static void wait_for_worker(struct outside_call *call, const struct judge_verdict *v) {
+    struct judge_verdict waiting = *v;
+    snprintf(waiting.message, sizeof waiting.message, ACTIONS_NO_WORKER "%.400s", v->message);
+    text_clean_string(waiting.message);
+    uint64_t pause_ms = v->outdated ? call->state.waited_s * 1000 / 4 : v->retry_after_ms;
+    waiting.retry_after_ms = pause_ms < ACTIONS_PAUSE_MAX_MS ? pause_ms : ACTIONS_PAUSE_MAX_MS;
+    call->attempts--;
+    call->state.attempts = 0; /* for the length of the pause; the nodes have the count */
+    outside_call_postpone(call, &waiting);
+}
+
 static void conclude(struct outside_call *call, struct judge_verdict *v) {
     struct outside_queue *queue = call->queue;
-    judge_outage_add(&queue->outage, &call->policy, v->class, now_ms(call));
+    judge_outage_add(&queue->outage, &call->policy, v->outdated ? JUDGE_TURNED_AWAY : v->class,
+                     now_ms(call));
     if (!queue->outage.probing)
         queue->probe = NULL;
     mask(call, v->message);
     log_service(call, v);
-    decide(call, v);
+    update_age(call);
+    if (call->messages.action && v->class == JUDGE_NOT_STARTED &&
+        call->state.waited_s < call->policy.wait_for_s)
+        wait_for_worker(call, v);
+    else
+        decide(call, v);
 }
 
 /* A 401 did no work, and may only mean that the token was revoked. The attempt is repeated with a new
@@ -208,6 +230,7 @@ static void on_reply(void *context, const struct http_answer *a) {
     struct outside_call *call = context;
     char type[HEADER_BYTES], encoding[HEADER_BYTES], location[HEADER_BYTES];
     call->http = NULL;
+    loop_timer_clear(call->of->loop, &call->timer);
     if (retry_with_new_token(call, a))
         return;
     const struct judge_reply reply = {
@@ -229,7 +252,9 @@ static void on_reply(void *context, const struct http_answer *a) {
         .now_s = time(NULL),
         .rest = call->format.rest,
         .unread = is_unread(call),
-        .keyless = !call->sent_key};
+        .keyless = !call->sent_key,
+        .action = call->messages.action != NULL,
+        .withheld = !http_call_was_sent(a->call)};
     struct judge_verdict v;
     judge_reply(&reply, &call->policy, &v);
     if (v.class == JUDGE_SUCCESS)
@@ -297,6 +322,17 @@ static bool take_token(struct outside_call *call, const struct services_entry *s
     return call->token != NULL;
 }
 
+static void check_accepted(void *context) {
+    struct outside_call *call = context;
+    struct judge_verdict v = {.class = JUDGE_NOT_STARTED,
+                              .code = MRN_CODE_UNAVAILABLE,
+                              .message = "the worker is unreachable, or a computation blocks it"};
+    if (http_call_was_sent(call->http))
+        return;
+    outside_call_abort(call);
+    conclude(call, &v);
+}
+
 static void send_request(struct outside_call *call, const struct services_entry *service,
                          const struct outside_request *request) {
     assert(may_send(call));
@@ -306,6 +342,8 @@ static void send_request(struct outside_call *call, const struct services_entry 
         turn_away(call, MRN_CODE_INTERNAL, "the URL is invalid or too long");
         return;
     }
+    if (call->messages.action)
+        loop_timer_set(call->of->loop, &call->timer, OUTSIDE_CONNECT_MS, check_accepted, call);
     count_attempt(call);
     atomic_fetch_add(&call->of->counts.attempts, 1);
 }
@@ -372,6 +410,25 @@ static void send_rest(struct outside_call *call, struct services_entry *service)
         send_attempt(call, service);
 }
 
+/* Another version may be safe to repeat where the call's own is not. */
+static void send_action(struct outside_call *call, const struct services_entry *service) {
+    if (call->messages.exact)
+        send_attempt(call, service);
+    else
+        leave(call, "the gateway knows no version of the application that matches the request");
+}
+
+/* Workers remember no keys, so only the action's declaration makes a retry safe. */
+static void apply_action_settings(struct outside_call *call, const struct services_entry *service) {
+    const struct schema_method *action = call->messages.action;
+    call->format = (struct messages_format){.proto = true};
+    call->policy = services_policy_of_action(service, call->ask->method);
+    call->sent_key = action->idempotent;
+    call->state.reads = action->reads;
+    call->state.keyless = !action->idempotent;
+    call->queue->has_unrepeatable_actions |= !action->idempotent && !action->reads;
+}
+
 static void apply_settings(struct outside_call *call, const struct services_entry *service) {
     bool rest = service->protocol == SERVICES_REST;
     const struct http_rule *route = call->messages.route;
@@ -406,13 +463,18 @@ static void attempt(void *context) {
         return;
     }
     outside_call_set_stage(call, OUTSIDE_SENDING);
-    apply_settings(call, service);
+    if (call->messages.action)
+        apply_action_settings(call, service);
+    else
+        apply_settings(call, service);
     update_age(call);
     enum judge_action action = judge_before(&call->state, &call->policy);
     if (action != JUDGE_SEND)
         outside_call_report(call, action, NULL);
     else if (probe_delay_ms(call))
         loop_timer_set(call->of->loop, &call->timer, probe_delay_ms(call), attempt, call);
+    else if (call->messages.action)
+        send_action(call, service);
     else if (call->format.rest)
         send_rest(call, service);
     else

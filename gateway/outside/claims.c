@@ -260,6 +260,7 @@ static void claim(struct outside_queue *queue) {
         request.max = outside_queue_claimable(queue);
     queue->asked_for = request.max;
     request.long_messages = o->nodes_track_doubt;
+    request.actions = o->nodes_take_offers; /* both need level 9 */
     request.services = &queue->id;
     request.n_services = 1;
     queue->asked_ns = loop_now_ns(o->loop);

@@ -25,7 +25,8 @@
 #define OUTSIDE_ROUNDS_PER_LEASE 3 /* of renewals */
 #define OUTSIDE_BUCKET_BITS 14
 #define OUTSIDE_NS_PER_MS UINT64_C(1000000)
-#define OUTSIDE_RESEND_MS 100 /* after a node failed to respond */
+#define OUTSIDE_CONNECT_MS 5000 /* for an action, until the worker asks for the request's body */
+#define OUTSIDE_RESEND_MS 100   /* after a node failed to respond */
 /* Escapes, names and indentation make JSON many times longer than the message that it encodes. */
 #define OUTSIDE_BODY_MAX_BYTES (UINT32_C(16) << 20)
 
@@ -67,6 +68,7 @@ struct outside_queue {
     uint32_t id;    /* wire_name_id */
     uint32_t limit; /* at-once, or what the descriptors allow; 0: the service is no longer listed */
     bool needs_level, keyless;
+    bool has_unrepeatable_actions; /* it has had a call of one */
     uint32_t calls[OUTSIDE_STAGE_COUNT];
     struct outside_offer offer;
 
@@ -186,7 +188,7 @@ struct outside_request {
     size_t body_bytes;
     const char *headers[3]; /* those of the protocol */
     size_t header_count;
-    char timeout[48]; /* one of `headers` */
+    char timeout[48], action[64]; /* among `headers` */
 };
 
 /* Returns MRN_ERR_NOT_FOUND if no known type encodes the request, MRN_ERR_INVALID if its route cannot

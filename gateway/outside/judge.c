@@ -110,7 +110,7 @@ static bool judge_incomplete(const struct judge_reply *r, struct judge_verdict *
                  "HTTP status %ld: the response may be truncated, because it has neither a "
                  "Content-Length nor chunked encoding",
                  r->status);
-    classify(v, r->error == MRN_ERR_UNAVAILABLE ? JUDGE_NOT_STARTED : JUDGE_UNKNOWN,
+    classify(v, r->error == MRN_ERR_UNAVAILABLE || r->withheld ? JUDGE_NOT_STARTED : JUDGE_UNKNOWN,
              r->error == MRN_ERR_TIMEOUT ? MRN_CODE_DEADLINE_EXCEEDED : MRN_CODE_UNAVAILABLE);
     return true;
 }
@@ -311,15 +311,42 @@ static void judge_error(const struct judge_reply *r, const struct policy *policy
         classify(v, is_turned_away(r) ? JUDGE_TURNED_AWAY : JUDGE_UNKNOWN, code);
 }
 
+/* ---- actions ---- */
+
+/* A response without one of the worker's outcomes comes from a proxy, or from another server. It can
+ * prove that the action did not start, but it never ends a call. */
+static void judge_worker(const struct judge_reply *r, struct judge_verdict *v) {
+    if (header_is(r->outcome, "done")) {
+        judge_success(r, v);
+        return;
+    }
+    const struct error error = read_connect_error(r, v);
+    v->outdated = header_is(r->outcome, "outdated");
+    if (r->withheld || v->outdated || header_is(r->outcome, "not-started"))
+        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+    else if (header_is(r->outcome, "failed"))
+        classify(v, JUDGE_TURNED_AWAY, error.code);
+    else if (header_is(r->outcome, "failed-final"))
+        classify(v, class_of_refusal(r), error.code);
+    else if (header_is(r->outcome, "unusable"))
+        classify(v, JUDGE_UNUSABLE, MRN_CODE_INTERNAL);
+    else if (!r->outcome && (is_not_started(r) || is_turned_away(r)))
+        classify(v, JUDGE_NOT_STARTED, MRN_CODE_UNAVAILABLE);
+    else
+        classify(v, JUDGE_UNKNOWN, error.code);
+}
+
 void judge_reply(const struct judge_reply *r, const struct policy *policy,
                  struct judge_verdict *v) {
     memset(v, 0, sizeof *v);
-    if (r->unread && is_success(r->status)) {
+    if (r->unread && is_success(r->status) && !r->action) {
         classify(v, JUDGE_SUCCESS, MRN_CODE_OK);
         return;
     }
     bool complete = !judge_incomplete(r, v);
-    if (complete && is_success(r->status))
+    if (complete && r->action)
+        judge_worker(r, v);
+    else if (complete && is_success(r->status))
         judge_success(r, v);
     else if (complete)
         judge_error(r, policy, v);

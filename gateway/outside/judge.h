@@ -47,12 +47,15 @@ struct judge_reply {
     bool rest;               /* the service has protocol = rest */
     bool unread;             /* the method has no use for the body of a success */
     bool keyless;            /* the request had no idempotency key */
+    bool action;             /* the request went to a worker */
+    bool withheld;           /* its body was never sent */
 };
 
 struct judge_verdict {
     enum judge_class class;
     uint32_t code;           /* enum mrn_code; OK only with SUCCESS */
     bool has_body;           /* SUCCESS: the body is the response; otherwise it is empty */
+    bool outdated;           /* NOT_STARTED: the worker runs, but cannot serve this call */
     uint64_t retry_after_ms; /* 0 if the service asked for no delay */
     char message[JUDGE_MESSAGE_BYTES]; /* printable UTF-8 */
 };

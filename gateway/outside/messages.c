@@ -24,12 +24,12 @@ static bool serves(const struct schema *schema, const char *name) {
     return false;
 }
 
-static const struct schema_message *bounds_of(const struct schema *schema,
-                                              const Maroon__V1__Ask *ask) {
+static const struct schema_method *declaration_of(const struct schema *schema,
+                                                  const Maroon__V1__Ask *ask) {
     for (uint32_t i = 0; schema && i < schema->outside_count; i++)
         if (!strcmp(schema->outside[i].service, ask->service) &&
             !strcmp(schema->outside[i].name, ask->method))
-            return schema->outside[i].response;
+            return &schema->outside[i];
     return NULL;
 }
 
@@ -67,10 +67,13 @@ bool messages_find(const Maroon__V1__Ask *ask, const Maroon__V1__TaskLine *task,
         best = match;
         size_t index = (size_t)(method - service->descriptor->methods);
         const struct http_rules *routes = &service->routes[index];
+        const struct schema_method *declared = declaration_of(service->schema, ask);
         *ret_messages =
             (struct messages){.catalog = catalog,
                               .method = method,
-                              .bounds = task ? bounds_of(service->schema, ask) : NULL,
+                              .bounds = task && declared ? declared->response : NULL,
+                              .action = declared && declared->action ? declared : NULL,
+                              .version = declared ? service->schema->version : 0,
                               .reads = service->reads[index],
                               .route = routes->count ? routes->list : NULL,
                               .semantics = service->schema ? service->schema->semantics : 0,

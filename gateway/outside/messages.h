@@ -16,6 +16,8 @@ struct messages {
     const ProtobufCMethodDescriptor *method; /* in `catalog` */
     const struct schema_message *bounds;     /* of the response; NULL if no method will read it */
     bool reads;                              /* the method is NO_SIDE_EFFECTS */
+    const struct schema_method *action;      /* in `catalog`; NULL unless the method is an action */
+    uint32_t version;                        /* (maroon.version) of the application */
     const struct http_rule *route;           /* in `catalog`; NULL if the method has none */
     uint32_t semantics;                      /* of the application; 0: unknown */
     bool exact;                              /* the types are those of the call's own version */

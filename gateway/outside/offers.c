@@ -24,7 +24,8 @@ static struct outside_queue *queue_by_id(struct outside *o, uint32_t id) {
 
 /* Without keys, a call that was leased to a dead gateway would be held, although nobody sent it. */
 bool outside_offer_wanted(const struct outside_queue *queue) {
-    return queue->of->nodes_take_offers && queue->limit && !queue->keyless && !queue->of->draining;
+    return queue->of->nodes_take_offers && queue->limit && !queue->keyless &&
+           !queue->has_unrepeatable_actions && !queue->of->draining;
 }
 
 uint32_t outside_offer_update(struct outside_queue *queue) {

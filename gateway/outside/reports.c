@@ -293,7 +293,11 @@ void outside_call_report(struct outside_call *call, enum judge_action action,
         describe_hold(call, HELD_IN_DOUBT " for longer than retry-for-s; last attempt: ", last);
         break;
     case JUDGE_HOLD_KEYLESS:
-        describe_hold(call, HELD_IN_DOUBT ", and idempotency-header is none; last attempt: ", last);
+        describe_hold(call,
+                      call->messages.action
+                          ? HELD_IN_DOUBT ", and the action is not IDEMPOTENT; last attempt: "
+                          : HELD_IN_DOUBT ", and idempotency-header is none; last attempt: ",
+                      last);
         break;
     case JUDGE_KEEP_HELD: describe_hold(call, "", call->ask->message); break;
     }

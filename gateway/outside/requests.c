@@ -5,9 +5,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "schema/schema.h"
 #include <maroon/error.h>
 
-#define CONNECT_MS 5000
 #define OWN_HEADERS_MAX 6
 
 _Static_assert(SERVICES_HEADERS_MAX + OWN_HEADERS_MAX <= HTTP_HEADERS_MAX, "all headers fit");
@@ -16,17 +16,27 @@ static void add_header(struct outside_request *request, const char *header) {
     request->headers[request->header_count++] = header;
 }
 
+/* A worker turns the call away if its own version is lower, or its action less safe to repeat. */
+static const char *action_header(const struct messages *messages, struct outside_request *request) {
+    snprintf(request->action, sizeof request->action, "Maroon-Action: %u %s", messages->version,
+             messages->action->reads        ? "NO_SIDE_EFFECTS"
+             : messages->action->idempotent ? "IDEMPOTENT"
+                                            : "NONE");
+    return request->action;
+}
+
 static int make_connect(const struct outside_call *call, const struct services_entry *service,
                         struct outside_request *request) {
     request->body =
-        messages_request(&call->messages, call->ask, service->proto, &request->body_bytes);
+        messages_request(&call->messages, call->ask, call->format.proto, &request->body_bytes);
     if (!request->body)
         return MRN_ERR_NOT_FOUND;
     snprintf(request->timeout, sizeof request->timeout, "Connect-Timeout-Ms: %u",
              call->policy.timeout_ms);
-    add_header(request, service->proto ? "Content-Type: application/proto"
-                                       : "Content-Type: application/json");
-    add_header(request, "Connect-Protocol-Version: 1");
+    add_header(request, call->format.proto ? "Content-Type: application/proto"
+                                           : "Content-Type: application/json");
+    add_header(request, call->messages.action ? action_header(&call->messages, request)
+                                              : "Connect-Protocol-Version: 1");
     add_header(request, request->timeout);
     if (asprintf(&request->url, "%s/%s/%s", service->url, service->there, call->ask->method) >= 0)
         return 0;
@@ -88,6 +98,7 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
                          void (*done)(void *context, const struct http_answer *answer)) {
     char key[SERVICES_NAME_BYTES + 96], bearer[OAUTH_TOKEN_MAX_BYTES + 32];
     uint32_t timeout_ms = call->policy.timeout_ms;
+    const char *key_header = call->messages.action ? "Idempotency-Key" : service->key_header;
     const struct http_tls tls = {service->ca_file, service->certificate_file, service->key_file};
     struct http_options options = {
         .url = request->url,
@@ -95,12 +106,14 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
         .body = request->body,
         .body_bytes = request->body_bytes,
         .headers = {"Accept-Encoding: identity"},
-        .connect_timeout_ms = timeout_ms < CONNECT_MS ? timeout_ms : CONNECT_MS,
+        .connect_timeout_ms = timeout_ms < OUTSIDE_CONNECT_MS ? timeout_ms : OUTSIDE_CONNECT_MS,
         .timeout_ms = timeout_ms,
         .answer_max_bytes = OUTSIDE_BODY_MAX_BYTES,
         .send_once = true,
+        /* So a worker that is stopping or blocked has certainly not started the action. */
+        .await_continue = call->messages.action != NULL,
         /* A reused connection may turn out to be dead, which would put the call in doubt. */
-        .fresh_connection = !*service->key_header,
+        .fresh_connection = !*key_header,
         .cache_authorities = true,
         .tls = &tls,
         .done = done,
@@ -108,8 +121,8 @@ int outside_request_send(struct outside_call *call, const struct services_entry 
     size_t count = 1;
     for (size_t i = 0; i < request->header_count; i++)
         options.headers[count++] = request->headers[i];
-    if (*service->key_header) {
-        snprintf(key, sizeof key, "%s: %s", service->key_header, call->ask->key);
+    if (*key_header) {
+        snprintf(key, sizeof key, "%s: %s", key_header, call->ask->key);
         options.headers[count++] = key;
     }
     if (call->token) {

@@ -10,6 +10,7 @@
 #include "common/lines.h"
 #define BLANKS " \t"
 #define TOKEN_CHARACTERS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_."
+#define TIMEOUT_MAX_MS 600000
 #define KEY_HEADER "Idempotency-Key"
 #define POLICY_KEYS                                                           \
     "timeout-ms, attempts, pause-ms, pause-max-ms, retry-for-s, wait-for-s, " \
@@ -174,7 +175,7 @@ static const struct number {
     size_t offset; /* in struct policy */
     uint32_t least, greatest;
 } numbers[] = {
-    {"timeout-ms", offsetof(struct policy, timeout_ms), 10, 600000},
+    {"timeout-ms", offsetof(struct policy, timeout_ms), 10, TIMEOUT_MAX_MS},
     {"attempts", offsetof(struct policy, attempts), 1, 1000},
     {"pause-ms", offsetof(struct policy, pause_ms), 1, 3600000},
     {"pause-max-ms", offsetof(struct policy, pause_max_ms), 1, 3600000},
@@ -399,6 +400,30 @@ static bool check_services(struct reading *r) {
     return true;
 }
 
+/* ---- the fallback file ---- */
+
+static bool take_fallback_section(void *user, char *title) {
+    struct reading *r = user;
+    r->method = NULL;
+    r->service = services_find(r->services, title);
+    if (!r->service)
+        return begin_service(r, title);
+    if (r->service->url)
+        r->service = NULL;
+    return true;
+}
+
+static bool take_fallback_key(void *user, const char *key, const char *written) {
+    return !((struct reading *)user)->service || take_key(user, key, written);
+}
+
+/* Later errors still name the first file. */
+static bool read_fallback(struct reading *r) {
+    const char *path = getenv(SERVICES_FALLBACK_VARIABLE);
+    struct reading second = *r;
+    return !path || ini_read(&second.ini, path, take_fallback_section, take_fallback_key, &second);
+}
+
 /* ---- the interface ---- */
 
 struct services *services_open(const char *path, char ret_text[SERVICES_TEXT_BYTES]) {
@@ -412,7 +437,8 @@ struct services *services_open(const char *path, char ret_text[SERVICES_TEXT_BYT
                                 .secrets = &services->secrets,
                                 .error = ret_text,
                                 .warning = services->warning}};
-    if (ini_read(&r.ini, path, take_section, take_key, &r) && check_services(&r))
+    if (ini_read(&r.ini, path, take_section, take_key, &r) && read_fallback(&r) &&
+        check_services(&r))
         return services;
     services_close(services);
     return NULL;
@@ -476,7 +502,8 @@ static void fill_unset(struct policy *policy, const struct policy *from) {
             policy->statuses[i] = from->statuses[i];
 }
 
-struct policy services_policy_of(const struct services_entry *service, const char *method) {
+static struct policy policy_of(const struct services_entry *service, const char *method,
+                               const struct policy *preferred) {
     static const struct policy defaults = {.timeout_ms = 30000,
                                            .attempts = 5,
                                            .pause_ms = 500,
@@ -486,6 +513,17 @@ struct policy services_policy_of(const struct services_entry *service, const cha
     const struct services_method *section = find_method(service, method);
     struct policy policy = section ? section->policy : service->policy;
     fill_unset(&policy, &service->policy);
+    fill_unset(&policy, preferred);
     fill_unset(&policy, &defaults);
     return policy;
+}
+
+struct policy services_policy_of(const struct services_entry *service, const char *method) {
+    return policy_of(service, method, &(struct policy){0});
+}
+
+struct policy services_policy_of_action(const struct services_entry *service, const char *method) {
+    static const struct policy preferred = {
+        .timeout_ms = TIMEOUT_MAX_MS, .wait_for_s = UINT32_MAX, .has_wait_for_s = true};
+    return policy_of(service, method, &preferred);
 }

@@ -29,6 +29,10 @@
 #define SERVICES_NAME_BYTES 201
 #define SERVICES_PATH_BYTES INI_PATH_BYTES
 
+/* `maroonctl app dev` names a second file in this environment variable. Its sections apply to the
+ * services that have no `url` in the first. */
+#define SERVICES_FALLBACK_VARIABLE "MAROONCTL_WORKER_FILE"
+
 #define SERVICES_USER_AGENT "User-Agent: maroon"
 
 enum services_protocol {
@@ -99,5 +103,7 @@ bool services_has_header(const struct services_entry *service, const char *name)
 
 /* Returns the policy for calls of this method. */
 struct policy services_policy_of(const struct services_entry *service, const char *method);
+/* The same for an action, which by default may take ten minutes, and waits for a worker forever. */
+struct policy services_policy_of_action(const struct services_entry *service, const char *method);
 
 #endif

@@ -400,6 +400,8 @@ struct mailbox_status {
         _Atomic uint64_t parked, parked_since_ns; /* for lack of room; CLOCK_MONOTONIC */
         /* Of services outside, since the start; CLOCK_MONOTONIC when the last was seen. */
         _Atomic uint64_t late_answers, late_answer_ns;
+        _Atomic uint64_t missing_workers,
+            missing_worker_ns;          /* the same for actions that had to wait */
         _Atomic uint64_t runs_left_out; /* of methods that run by the clock, since the start */
         _Atomic uint64_t rows_expired;  /* since the start */
         /* Name of a service outside that no gateway may call, though some wait for it; "": none. What is read

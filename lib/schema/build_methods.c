@@ -54,6 +54,7 @@ static void build_method(struct build *build, const struct build_place *place, c
     to->service = service;
     to->name = declared->name;
     to->reads = options != NULL && options->idempotency_level == 1;
+    to->idempotent = options != NULL && options->idempotency_level == 2;
     to->durable = options != NULL && options->durable;
     to->internal = options != NULL && options->internal;
     to->every = options != NULL && options->every != NULL ? options->every : "";
@@ -86,6 +87,8 @@ static void build_service(struct build *build, const struct build_place *place, 
         struct schema_method *to = external ? &schema->outside[schema->outside_count++]
                                             : &schema->methods[schema->method_count++];
         build_method(build, place, service, declared->method[m], (int32_t)m, to);
+        to->action = external && schema->semantics >= 2 &&
+                     build_option_number(declared->options, OPTION_ACTIONS) != 0;
         if (external && (to->durable || to->internal || *to->every != '\0'))
             build_report(build, place, PLACE_SERVICE_METHOD, (int32_t)m, "remove the option",
                          "%s.%s: its service is external: durable, internal and every are for "

@@ -123,6 +123,7 @@ void changes_stored_rows(struct changes *c, const struct changes_table *t);
 void changes_stored_requests(struct changes *c);
 void changes_waiting(struct changes *c, const struct changes_table *t); /* indexes and limits */
 void changes_clients(struct changes *c);
+void changes_actions(struct changes *c);
 void changes_routes(struct changes *c); /* c->active may be NULL */
 void changes_access(struct changes *c); /* also for a first version */
 

@@ -239,13 +239,16 @@ static void compare_outside(struct changes *c) {
         const struct schema_method *a = &c->active->outside[i];
         changes_method_name(a, name);
         if (changes_find_method(c->next->outside, c->next->outside_count, a) == NULL)
-            changes_add(c, 0, name, "", "- outside call");
+            changes_add(c, 0, name, "", a->action ? "- action" : "- outside call");
     }
     for (uint32_t i = 0; i < c->next->outside_count; i++) {
         const struct schema_method *n = &c->next->outside[i];
         changes_method_name(n, name);
         if (changes_find_method(c->active->outside, c->active->outside_count, n) == NULL)
-            changes_add(c, 0, name, "gateways must know where it is", "+ outside call");
+            changes_add(c, 0, name,
+                        n->action ? "its calls wait until a worker has it"
+                                  : "gateways must know where it is",
+                        n->action ? "+ action" : "+ outside call");
     }
 }
 

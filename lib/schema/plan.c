@@ -111,6 +111,7 @@ static void check_all(struct changes *c) {
     if (c->active != NULL) {
         changes_stored_requests(c);
         changes_clients(c);
+        changes_actions(c);
     }
     changes_access(c);
 }

@@ -16,14 +16,16 @@
 /* Bits that classify a change. A change without marks is harmless. */
 enum schema_mark {
     SCHEMA_BREAKS_CLIENTS = 1, /* some clients of the active version will get errors */
-    SCHEMA_NEEDS_PACKAGE = 2,  /* each of these three needs its --allow flag */
+    SCHEMA_NEEDS_PACKAGE = 2,  /* each SCHEMA_NEEDS_ mark needs its --allow flag */
     SCHEMA_NEEDS_STORED_VALUES = 4,
     SCHEMA_NEEDS_WAITING_CALLS = 8,
+    SCHEMA_NEEDS_WORKERS = 64,
     SCHEMA_REFUSED = 16,      /* no flag allows it; the note gives the fix */
     SCHEMA_WIDENS_ACCESS = 32 /* a method admits callers that the active version refuses */
 };
-#define SCHEMA_NEEDS_ANY \
-    (SCHEMA_NEEDS_PACKAGE | SCHEMA_NEEDS_STORED_VALUES | SCHEMA_NEEDS_WAITING_CALLS)
+#define SCHEMA_NEEDS_ANY                                                              \
+    (SCHEMA_NEEDS_PACKAGE | SCHEMA_NEEDS_STORED_VALUES | SCHEMA_NEEDS_WAITING_CALLS | \
+     SCHEMA_NEEDS_WORKERS)
 
 /* ---- the cluster, as far as a plan needs it ---- */
 

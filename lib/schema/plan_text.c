@@ -11,7 +11,8 @@ static const struct {
     enum schema_mark mark;
 } FLAGS[] = {{"package", SCHEMA_NEEDS_PACKAGE},
              {"stored-values", SCHEMA_NEEDS_STORED_VALUES},
-             {"waiting-calls", SCHEMA_NEEDS_WAITING_CALLS}};
+             {"waiting-calls", SCHEMA_NEEDS_WAITING_CALLS},
+             {"workers", SCHEMA_NEEDS_WORKERS}};
 #define FLAG_COUNT (sizeof FLAGS / sizeof FLAGS[0])
 
 bool schema_allow_parse(const char *list, uint32_t *ret_marks) {

@@ -228,10 +228,11 @@ struct schema_table {
 struct schema_method {
     const char *service, *name; /* `service` is fully qualified */
     const struct schema_message *request, *response;
-    bool reads;                                            /* NO_SIDE_EFFECTS */
-    bool durable, internal;                                /* maroon/options.proto */
-    const char *every;                                     /* its schedule; "": none */
-    struct schema_zone zone;                               /* of `every` */
+    bool reads;              /* NO_SIDE_EFFECTS */
+    bool durable, internal;  /* maroon/options.proto */
+    bool action, idempotent; /* its service has (maroon.actions); IDEMPOTENT */
+    const char *every;       /* its schedule; "": none */
+    struct schema_zone zone; /* of `every` */
     uint32_t (*call)(const void *request, void *response); /* NULL until it is bound */
     uint32_t idempotency_span_s;                           /* 0: the cluster's setting */
     uint32_t work;                    /* (maroon.work), and at least SCHEMA_WORK_DEFAULT */

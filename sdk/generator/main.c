@@ -282,6 +282,7 @@ static void generate(Schema__PluginAnswer *answer, const Schema__PluginRequest *
         return;
     }
     plugin_translate_schedules(&report, report.files[report.file_count - 1]);
+    plugin_mark_actions(&report, language->write == plugin_write_typescript);
     size_t set_bytes;
     uint32_t abi = choose_abi(&report, language);
     plugin_expand_tables(&report, abi);

@@ -79,6 +79,11 @@ void plugin_embed_zone(struct plugin_report *report, const char *method,
                        Schema__MethodOptions *options);
 void plugin_check_proto2(struct plugin_report *report, const struct schema *schema);
 
+/* ---- actions.c ---- */
+
+/* Checks each service with (maroon.actions), and makes it external, which is how nodes see it. */
+void plugin_mark_actions(struct plugin_report *report, bool has_worker);
+
 /* ---- routes.c ---- */
 
 /* Checks the REST routes and webhooks of the descriptor set. */

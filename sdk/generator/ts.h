@@ -25,6 +25,7 @@ struct ts {
     FILE *out;
     struct ts_scope module;   /* what index.ts exports: types, clients and tables */
     struct ts_scope handlers; /* the functions that the author exports */
+    struct ts_scope actions;  /* the same for src/actions.ts; empty without actions */
     void *strings;            /* a chain for places_keep */
 };
 
@@ -48,7 +49,7 @@ void ts_take(struct ts *ts, struct ts_scope *scope, const char *name, const char
 /* Whether the space-separated list has the word. */
 bool ts_is_among(const char *word, const char *list);
 
-/* Fills ts->module and ts->handlers. */
+/* Fills ts->module, ts->handlers and ts->actions. */
 void ts_choose_names(struct ts *ts);
 /* The name of a message, an enum or a service, by its full name. */
 const char *ts_name_of(const struct ts *ts, const char *full_name);
@@ -81,5 +82,10 @@ void ts_write_clients(struct ts *ts);
 void ts_write_handlers(struct ts *ts);
 void ts_write_test_clients(struct ts *ts);
 void ts_write_layout(struct ts *ts);
+
+/* ---- ts_actions.c ---- */
+
+void ts_write_action_types(struct ts *ts);
+void ts_write_worker(struct ts *ts);
 
 #endif

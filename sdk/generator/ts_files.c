@@ -39,6 +39,8 @@ static void write_main(struct ts *ts) {
                  "import * as $app from \"../src/index\";\n"
                  "import type * as $ from \"./maroon\";\n"
                  "import * as $methods from \"./maroon/methods\";\n");
+    if (ts->actions.count > 0) /* for the type checker */
+        ts_print(ts, "import type {} from \"./worker\";\n");
     ts_write_type_imports(ts);
     ts_write_handlers(ts);
 }
@@ -49,6 +51,8 @@ static void write_testing(struct ts *ts) {
     const char *dot = strrchr(file, '.');
     ts_print(ts, "import { layout as $layout } from \"./layout\";\n"
                  "import * as $ from \"./maroon/testing\";\n");
+    if (ts->actions.count > 0)
+        ts_print(ts, "import { withActions as $withActions } from \"./maroon/test-actions\";\n");
     ts_write_type_imports(ts);
     ts_print(ts, "export * from \"./maroon/testing\";\n");
     ts_write_test_clients(ts);
@@ -59,24 +63,36 @@ static void write_testing(struct ts *ts) {
              "%s<$Application> {\n  return $.startApplication($layout, ",
              promise);
     write_string(ts, ts_format(ts, "%.*s.wasm", dot != NULL ? (int)(dot - file) : 0, file));
-    ts_print(ts, ", context, options) as %s<$Application>;\n}\n", promise);
+    ts_print(ts, ", context, options)%s as %s<$Application>;\n}\n",
+             ts->actions.count > 0 ? ".then($withActions(options, () => import(\"./worker\")))"
+                                   : "",
+             promise);
+}
+
+/* Lists the methods that the author implements. */
+static void write_functions(struct ts *ts, const struct schema_method *methods, uint32_t count) {
+    const char *separator = "";
+    for (const struct schema_method *method = methods; method < methods + count; method++) {
+        const char *subject = ts_method_subject(ts, method), *name = ts_handler_name(ts, method);
+        if (name == NULL)
+            continue;
+        const Schema__Location *location = plugin_location_of(ts->report, subject);
+        ts_print(ts, "%s\n    { \"name\": \"%s\", \"export\": \"%s\", \"location\": ", separator,
+                 subject, name);
+        write_string(ts, ts_format(ts, "%s:%d:%d", plugin_file_of(ts->report, subject)->name,
+                                   location != NULL ? location->span[0] + 1 : 1,
+                                   location != NULL ? location->span[1] + 1 : 1));
+        ts_print(ts, " }");
+        separator = ",";
+    }
 }
 
 /* For sdk/typescript/builder/project.mjs. */
 static void write_manifest(struct ts *ts, const struct plugin_output *output) {
     ts_print(ts, "{\n  \"methods\": [");
-    for (uint32_t i = 0; i < ts->schema->method_count; i++) {
-        const struct schema_method *method = &ts->schema->methods[i];
-        const char *subject = ts_method_subject(ts, method);
-        const Schema__Location *location = plugin_location_of(ts->report, subject);
-        ts_print(ts,
-                 "%s\n    { \"name\": \"%s\", \"export\": \"%s\", \"location\": ", i > 0 ? "," : "",
-                 subject, ts_handler_name(ts, method));
-        write_string(ts, ts_format(ts, "%s:%d:%d", plugin_file_of(ts->report, subject)->name,
-                                   location != NULL ? location->span[0] + 1 : 1,
-                                   location != NULL ? location->span[1] + 1 : 1));
-        ts_print(ts, " }");
-    }
+    write_functions(ts, ts->schema->methods, ts->schema->method_count);
+    ts_print(ts, "\n  ],\n  \"actions\": [");
+    write_functions(ts, ts->schema->outside, ts->schema->outside_count);
     ts_print(ts, "\n  ],\n  \"semantics\": %u,\n  \"schema\": \"", ts->schema->semantics);
     for (size_t i = 0; i < output->set_bytes; i++)
         ts_print(ts, "%02x", output->set[i]);
@@ -87,12 +103,20 @@ void plugin_write_typescript(struct plugin_output *output) {
     static const struct {
         const char *name;
         void (*write)(struct ts *ts); /* NULL: the manifest */
-    } FILES[] = {{"types.ts", ts_write_types},  {"layout.ts", ts_write_layout},
-                 {"index.ts", write_index},     {"main.ts", write_main},
-                 {"testing.ts", write_testing}, {"manifest.json", NULL}};
+        bool needs_actions;
+    } FILES[] = {{"types.ts", ts_write_types, false},
+                 {"layout.ts", ts_write_layout, false},
+                 {"index.ts", write_index, false},
+                 {"main.ts", write_main, false},
+                 {"testing.ts", write_testing, false},
+                 {"manifest.json", NULL, false},
+                 {"actions.ts", ts_write_action_types, true},
+                 {"worker.ts", ts_write_worker, true}};
     struct ts ts = {.schema = output->schema, .report = output->report};
     ts_choose_names(&ts);
     for (size_t i = 0; i < sizeof FILES / sizeof FILES[0]; i++) {
+        if (FILES[i].needs_actions && ts.actions.count == 0)
+            continue;
         char *text = NULL;
         size_t length_bytes;
         ts.out = plugin_must(open_memstream(&text, &length_bytes));
@@ -109,5 +133,6 @@ void plugin_write_typescript(struct plugin_output *output) {
                         plugin_must(strdup(ts_format(&ts, GENERATED "%s", file->text))));
     free(ts.module.names);
     free(ts.handlers.names);
+    free(ts.actions.names);
     places_free(ts.strings);
 }

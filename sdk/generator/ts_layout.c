@@ -45,6 +45,11 @@ static void write_field(struct ts *ts, const struct schema_field *field) {
                  SCHEMA_NOWHERE);
     write_number(ts, "limit", is_array ? field->max_count : field->max_bytes + field->limit, 0);
     write_number(ts, "oneof", field->choice, 0);
+    if (ts->actions.count > 0) { /* only a worker reads them */
+        write_number(ts, "number", field->number, 0);
+        if (field->coding == SCHEMA_ZIGZAG || field->coding == SCHEMA_FIXED)
+            ts_print(ts, ", coding: \"%s\"", field->coding == SCHEMA_FIXED ? "fixed" : "zigzag");
+    }
     if (element != NULL) {
         ts_print(ts, ", stride: %u, element: ", element->value_bytes);
         write_field(ts, element);

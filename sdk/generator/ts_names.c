@@ -125,7 +125,7 @@ const char *ts_method_subject(struct ts *ts, const struct schema_method *method)
 }
 
 const char *ts_handler_name(struct ts *ts, const struct schema_method *method) {
-    return name_in(&ts->handlers, ts_method_subject(ts, method));
+    return name_in(method->action ? &ts->actions : &ts->handlers, ts_method_subject(ts, method));
 }
 
 const char *ts_global(struct ts *ts, const char *name) {
@@ -214,6 +214,24 @@ static void name_handlers(struct ts *ts) {
     }
 }
 
+static void name_actions(struct ts *ts) {
+    const struct schema_method *methods = ts->schema->outside,
+                               *end = methods + ts->schema->outside_count;
+    for (const struct schema_method *method = methods; method < end; method++) {
+        if (!method->action)
+            continue;
+        const char *name = ts_camel(ts, method->name, false);
+        bool qualified = ts_is_among(name, RESERVED) || strcmp(name, "then") == 0;
+        for (const struct schema_method *other = methods; other < end; other++)
+            qualified |= other->action && strcmp(other->service, method->service) != 0 &&
+                         strcmp(ts_camel(ts, other->name, false), name) == 0;
+        if (qualified)
+            name = ts_format(ts, "%s%s", ts_name_of(ts, method->service),
+                             ts_camel(ts, method->name, true));
+        ts_take(ts, &ts->actions, name, ts_method_subject(ts, method));
+    }
+}
+
 void ts_choose_names(struct ts *ts) {
     const struct schema *schema = ts->schema;
     name_types(ts, true);
@@ -223,4 +241,5 @@ void ts_choose_names(struct ts *ts) {
     for (uint32_t i = 0; i < schema->table_count; i++)
         name_table(ts, &schema->tables[i]);
     name_handlers(ts);
+    name_actions(ts);
 }

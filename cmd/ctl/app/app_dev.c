@@ -21,6 +21,7 @@
 #include "ctl/app/app_language.h"
 #include "ctl/app/app_process.h"
 #include "ctl/app/app_watch.h"
+#include "ctl/app/app_worker.h"
 #include "ctl/ctl.h"
 #include "ctl/ctl_app.h"
 #include "ctl/ctl_clock.h"
@@ -53,6 +54,7 @@ struct dev {
     int signals;
     uint64_t clock_polled_ms;
     struct app_watch *sources;
+    struct app_worker worker;
     struct linked_file outside, auth;
     struct schema *schema; /* of what is served */
     bool served;           /* once: what does not start then is the application's fault */
@@ -115,6 +117,7 @@ static void stop(struct dev *dev) {
     end(&dev->gateway);
     end(&dev->logs);
     end(&dev->node);
+    app_worker_stop(&dev->worker);
     dev->active = false;
     (void)nftw(dev->store, remove_entry, 16, FTW_DEPTH | FTW_PHYS);
 }
@@ -319,7 +322,7 @@ static void tell_durable(const struct dev *dev, const struct schema *schema) {
     for (uint32_t i = 0; i < schema->outside_count; i++) {
         const char *service = schema->outside[i].service;
         if ((i == 0 || strcmp(service, schema->outside[i - 1].service) != 0) &&
-            !is_listed(dev, service))
+            !schema->outside[i].action && !is_listed(dev, service))
             printf("%s/" OUTSIDE_FILE " has no entry for %s: add [%s] and its url\n",
                    dev->directory, service, service);
     }
@@ -476,6 +479,8 @@ static bool renew(struct dev *dev) {
     bool deploys = schema && ends(object, ".wasm");
     if (deploys != dev->deploys)
         stop(dev);
+    if (dev->language == &app_language_typescript)
+        app_worker_restart(&dev->worker, dev->directory, dev->store, schema);
     bool well =
         deploys ? change(dev, object, schema, begin_ms) : replace(dev, object, schema, begin_ms);
     schema_close(dev->schema);
@@ -522,6 +527,7 @@ static bool watch(struct dev *dev) {
             read(dev->signals, &signal, sizeof signal) > 0) {
             if (signal.ssi_signo != SIGCHLD)
                 return true;
+            app_worker_reap(&dev->worker);
             if (ended(dev->node) || ended(dev->gateway)) {
                 fprintf(stderr, "%s exited: waiting for a change\n",
                         ended(dev->node) ? "the node" : "the gateway");

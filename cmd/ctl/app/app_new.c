@@ -92,7 +92,10 @@ static void print_files(const struct app_example *example, const char *name) {
         for (const struct app_example_file *file = example->files; file->path; file++) {
             char *path = path_of(file, name);
             if (role_of(file->path) == role)
-                printf("%s  %s%s\n", path, PURPOSES[role], role == ROLE_TESTS ? name : "");
+                printf("%s  %s%s\n", path,
+                       strcmp(file->path, "src/actions.ts") ? PURPOSES[role]
+                                                            : "its actions, which run in Node.js",
+                       role == ROLE_TESTS ? name : "");
             free(path);
         }
     for (const struct app_example_file *file = example->files; file->path; file++)

@@ -49,7 +49,8 @@ static int test(const char *directory, const char *pattern) {
 
 static const char *const WATCHED[] = {"*.proto", "*.ts",  "*.mts",  "*.js",
                                       "*.mjs",   "*.cjs", "*.json", NULL};
-static const char *const IGNORED[] = {"gen", "build", "test", "package-lock.json", NULL};
+static const char *const IGNORED[] = {
+    "gen", "build", "test", "dist/worker.mjs", "package-lock.json", NULL};
 
 const struct app_language app_language_typescript = {
     .name = "ts",

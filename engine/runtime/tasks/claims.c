@@ -8,6 +8,7 @@
 
 #include "runtime/exec/module.h"
 #include "runtime/exec/report.h"
+#include "runtime/tasks/actions.h"
 #include "runtime/tasks/cleanup.h"
 #include "runtime/tasks/keys.h"
 #include "runtime/tasks/observe.h"
@@ -216,6 +217,7 @@ static void take(const struct maroon_claim_request *request, uint64_t service, u
         if (!maroon_outside_next(&scan, &ask) || ask.free_us > now_us)
             return;
         if ((!request->long_messages && needs_long_messages(runtime, &ask)) ||
+            (!request->actions && tasks_may_be_action(runtime, &ask)) ||
             !tasks_claim_fits(runtime, &ask))
             continue;
         uint32_t mark =
@@ -494,6 +496,7 @@ static void leave(struct maroon_outside *ask, const struct maroon_answer_request
         tasks_claim_ended(ask, request->attempts, false);
         if (request->message[0] != '\0')
             keep_message(ask, request->message);
+        tasks_note_missing_worker(runtime_here(), ask);
     }
     tasks_observe_external(runtime_here(), RUNTIME_EVENT_EXTERNAL_DUE, ask);
     if (ask->taken == 0 && ask->undoes == 0 && maroon_task_get(ask->task, &task) &&

@@ -14,6 +14,7 @@
 
 #define CONNECTIONS_KEPT 128
 #define AUTHORITIES_KEPT_S 600
+#define CONTINUE_TIMEOUT_MS 86400000L /* libcurl would then send the body unasked */
 #define BULK_READ_BYTES 262144
 /* A machine that lost its power is noticed within 5 + 3 x 2 s, also where nothing is sent. */
 #define KEEPALIVE_IDLE_S 5
@@ -26,6 +27,9 @@ struct http_call {
     struct http_call *next, *previous;
     struct http_handle http;
     char *request_body;
+    const char *unsent_body; /* with await_continue: what libcurl has yet to read */
+    size_t unsent_bytes;
+    bool awaits_continue; /* and it has not asked for any of it */
     bool cancelled, send_once;
     bool cached_authorities;
     bool finished;         /* `done` is running */
@@ -196,7 +200,34 @@ static int on_send(void *context, char *remote, char *local, int remote_port, in
         (call->cancelled ||
          !call->check_server(call->context, server_certificate(call->http.easy))))
         return CURL_PREREQFUNC_ABORT;
+    if (call->awaits_continue)
+        return CURL_PREREQFUNC_OK;
     return call->sends++ && call->send_once ? CURL_PREREQFUNC_ABORT : CURL_PREREQFUNC_OK;
+}
+
+static size_t on_body_wanted(char *buffer, size_t size, size_t count, void *context) {
+    struct http_call *call = context;
+    size_t length = size * count < call->unsent_bytes ? size * count : call->unsent_bytes;
+    call->sends += call->awaits_continue;
+    call->awaits_continue = false;
+    memcpy(buffer, call->unsent_body, length);
+    call->unsent_body += length;
+    call->unsent_bytes -= length;
+    return length;
+}
+
+/* An empty body is sent in chunks, so that there is something to withhold. */
+static CURLcode withhold_body(struct http_call *call, const char *body, size_t body_bytes) {
+    CURL *easy = call->http.easy;
+    call->unsent_body = body;
+    call->unsent_bytes = body_bytes;
+    call->awaits_continue = true;
+    CURLcode bad = curl_easy_setopt(easy, CURLOPT_READFUNCTION, on_body_wanted);
+    bad |= curl_easy_setopt(easy, CURLOPT_READDATA, call);
+    bad |= curl_easy_setopt(easy, CURLOPT_EXPECT_100_TIMEOUT_MS, CONTINUE_TIMEOUT_MS);
+    bad |= curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE,
+                            body_bytes ? (curl_off_t)body_bytes : (curl_off_t)-1);
+    return bad;
 }
 
 static CURLcode configure_request(struct http_call *call, const struct http_options *options) {
@@ -212,8 +243,13 @@ static CURLcode configure_request(struct http_call *call, const struct http_opti
             body = call->request_body;
         }
         bad |= curl_easy_setopt(easy, CURLOPT_POST, 1L);
-        bad |= curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
-        bad |= curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)options->body_bytes);
+        if (options->await_continue) {
+            bad |= withhold_body(call, body, options->body_bytes);
+        } else {
+            bad |= curl_easy_setopt(easy, CURLOPT_POSTFIELDS, body);
+            bad |= curl_easy_setopt(easy, CURLOPT_POSTFIELDSIZE_LARGE,
+                                    (curl_off_t)options->body_bytes);
+        }
     }
     if (options->method && strcmp(options->method, "HEAD") == 0)
         bad |= curl_easy_setopt(easy, CURLOPT_NOBODY, 1L);
@@ -253,7 +289,8 @@ static int call_configure(struct http_call *call, const struct http_options *opt
     for (int i = 0; i < HTTP_HEADERS_MAX && options->headers[i]; i++)
         if (http_handle_add_header(&call->http, options->headers[i]))
             return MRN_ERR_NO_MEMORY;
-    if (http_handle_add_header(&call->http, "Expect:"))
+    if (http_handle_add_header(&call->http,
+                               options->await_continue ? "Expect: 100-continue" : "Expect:"))
         return MRN_ERR_NO_MEMORY;
     CURL *easy = call->http.easy;
     long connect_ms = options->connect_timeout_ms ? (long)options->connect_timeout_ms : 1000;
@@ -352,11 +389,10 @@ void http_client_cancel(struct http_client *client, struct http_call *call) {
     }
 }
 
-/* Whether libcurl failed before any byte of the request could leave. The count covers its own
- * repeats: a request that went out on a kept connection that died, and then found nobody listening,
+/* The count covers libcurl's own repeats: a request that went out on a kept connection that died, and then found nobody listening,
  * was sent. */
-static bool never_sent(const struct http_call *call) {
-    return call->sends == 0;
+bool http_call_was_sent(const struct http_call *call) {
+    return call->sends > 0;
 }
 
 static bool ended_by_close(const struct http_answer *answer) {
@@ -372,7 +408,7 @@ static int call_error(const struct http_call *call, CURLcode code) {
         return 0;
     if (call->http.too_large)
         return MRN_ERR_TOO_LARGE;
-    if (never_sent(call))
+    if (!http_call_was_sent(call))
         return MRN_ERR_UNAVAILABLE;
     return code == CURLE_OPERATION_TIMEDOUT ? MRN_ERR_TIMEOUT : MRN_ERR_UNKNOWN_OUTCOME;
 }
@@ -419,8 +455,8 @@ char *http_answer_take_body(const struct http_answer *answer) {
 /* The server's authority may be new, or only in the directory. Returns whether the call has restarted. */
 static bool retry_uncached(struct http_call *call, CURLcode code) {
     CURLM *multi = call->client->multi;
-    if (code != CURLE_PEER_FAILED_VERIFICATION || !call->cached_authorities || !never_sent(call) ||
-        call->cancelled)
+    if (code != CURLE_PEER_FAILED_VERIFICATION || !call->cached_authorities ||
+        !!http_call_was_sent(call) || call->cancelled)
         return false;
     curl_multi_remove_handle(multi, call->http.easy);
     use_cached_authorities(call, false);
@@ -438,7 +474,7 @@ static void collect_finished(struct http_client *client) {
         curl_easy_getinfo(message->easy_handle, CURLINFO_PRIVATE, (char **)&call);
         if (retry_uncached(call, code))
             continue;
-        if (code != CURLE_OK && never_sent(call))
+        if (code != CURLE_OK && !http_call_was_sent(call))
             client->names_doubted_ns = loop_now_ns(client->loop) + NAMES_KEPT_NS;
         call_finish(call, code);
     }

@@ -54,6 +54,9 @@ struct http_options {
     size_t answer_max_bytes;               /* of the kept body; without `data` */
     bool bulk;                             /* megabytes are to come: larger reads */
     bool send_once; /* fails with _UNKNOWN_OUTCOME where libcurl would send the request again */
+    /* Sends the body only after the server's 100 Continue. Until then, the request counts as unsent:
+     * it may move to another connection, and a failure is MRN_ERR_UNAVAILABLE. */
+    bool await_continue;
     bool fresh_connection; /* opens a connection for this request alone */
     /* Without a ca_file: keeps the system's authorities in memory for ten minutes. Loading them takes
      * about 50 ms of CPU time, which every connection would otherwise spend. */
@@ -87,6 +90,9 @@ int http_client_call(struct http_client *client, const struct http_options *opti
 const char *http_answer_header(const struct http_answer *answer, const char *name);
 /* Inside `done`: hands over the kept body, malloc'ed, NULL when it is empty. */
 char *http_answer_take_body(const struct http_answer *answer);
+
+/* Whether the server may have the request. Also inside `done`, for `answer->call`. */
+bool http_call_was_sent(const struct http_call *call);
 
 /* Ends a call; `done` will not be called. */
 void http_client_cancel(struct http_client *client, struct http_call *call);

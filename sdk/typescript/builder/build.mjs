@@ -1,8 +1,8 @@
 // @ts-check
 // Builds or tests the TypeScript application in the current directory, whose code is already generated.
 // maroonctl runs it (cmd/ctl/app/app_typescript.c):
-//   node build.mjs build OUTPUT.wasm   checks the types and builds the module
-//   node build.mjs quick OUTPUT.wasm   builds the module without checking the types
+//   node build.mjs build OUTPUT.wasm   checks the types, and builds the module and the worker
+//   node build.mjs quick OUTPUT.wasm   builds them without checking the types
 //   node build.mjs test PATTERN        checks the types of the tests, and runs them
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
@@ -11,6 +11,7 @@ import { createModule } from "./image.mjs";
 import { BuildError, installPackages, readManifest } from "./project.mjs";
 import { runTests } from "./test.mjs";
 import { checkTypes } from "./types.mjs";
+import { bundleWorker, writeWorker } from "./worker.mjs";
 
 /** @param {string} output */
 async function writeModule(output) {
@@ -55,8 +56,11 @@ async function run(command, argument) {
   installPackages();
   if (command === "test") return runTests(argument);
   const types = command === "build" ? checkTypes("tsconfig.json", readManifest()) : Promise.resolve();
-  const errors = await errorsOf([writeModule(argument), types]);
+  const worker = bundleWorker(readManifest());
+  const errors = await errorsOf([writeModule(argument), worker, types]);
   if (errors.length > 0) throw new BuildError(errors.map(explain));
+  const code = await worker;
+  if (code !== undefined) writeWorker(code);
   return 0;
 }
 

@@ -2,10 +2,12 @@
 // Bundles the application with esbuild, and reports what the engine cannot run.
 import { existsSync } from "node:fs";
 import { builtinModules } from "node:module";
-import { BuildError, ENTRY, esbuildErrors, formatMessage, loadEsbuild } from "./project.mjs";
+import { resolve } from "node:path";
+import { ACTIONS, BuildError, ENTRY, esbuildErrors, formatMessage, loadEsbuild } from "./project.mjs";
 import { SourceMap } from "./source-map.mjs";
 
-const USE_EXTERNAL = "declare a service with option (maroon.external) = true in the .proto file, and await its methods";
+const USE_EXTERNAL = "declare a service with (maroon.actions) or (maroon.external) in the .proto file, and await its methods";
+const ONLY_IN_WORKER = `${ACTIONS} runs only in the worker; call an action through its service, which "../gen" exports`;
 
 /** Globals that authors know from elsewhere, and their alternatives. Libraries may test for them. */
 const MISSING_GLOBALS = new Map([
@@ -52,6 +54,25 @@ function refuseNodeModules(errors) {
 }
 
 /**
+ * Refuses each import of a file, with this advice.
+ * @param {string} file
+ * @param {string} text
+ * @returns {import("esbuild").Plugin}
+ */
+export function refuseImports(file, text) {
+  return {
+    name: "maroon-imports",
+    setup(build) {
+      build.onResolve({ filter: /^\.|actions|gen/ }, async ({ path, kind, resolveDir, importer, pluginData }) => {
+        if (pluginData === MARK || importer.includes("node_modules")) return undefined;
+        const found = await build.resolve(path, { kind, resolveDir, importer, pluginData: MARK });
+        return found.path === resolve(file) ? { errors: [{ text }] } : undefined;
+      });
+    },
+  };
+}
+
+/**
  * Reports the author's uses of missing globals, and removes the marks without moving any column.
  * @param {string} code
  * @param {SourceMap} map
@@ -73,19 +94,20 @@ function checkGlobals(code, map, errors) {
 
 /**
  * Returns an error for each method without an exported function.
- * @param {import("./project.mjs").Manifest} manifest
+ * @param {string} entry
+ * @param {import("./project.mjs").Declaration[]} methods
  */
-async function checkExports(manifest) {
+export async function checkExports(entry, methods) {
   const result = await loadEsbuild()
-    .build({ entryPoints: [ENTRY], bundle: true, packages: "external", format: "esm", write: false, metafile: true, logLevel: "silent" })
+    .build({ entryPoints: [entry], bundle: true, packages: "external", format: "esm", write: false, metafile: true, logLevel: "silent" })
     .catch(() => undefined); // The main build reports why.
   if (result === undefined) return [];
   const exported = Object.values(result.metafile.outputs)[0].exports;
-  const others = exported.filter((name) => !manifest.methods.some((method) => method.export === name));
+  const others = exported.filter((name) => !methods.some((method) => method.export === name));
   const hint = others.length > 0 ? ` (no method has the name of these exports: ${others.join(", ")})` : "";
-  return manifest.methods
+  return methods
     .filter((method) => !exported.includes(method.export))
-    .map((method) => `${method.location}: error: ${method.name} has no function; export \`${method.export}\` from ${ENTRY}${hint}`);
+    .map((method) => `${method.location}: error: ${method.name} has no function; export \`${method.export}\` from ${entry}${hint}`);
 }
 
 /**
@@ -112,13 +134,13 @@ export async function bundle(manifest) {
     sourcesContent: false,
     legalComments: "none",
     define: { ...Object.fromEntries(marks), "process.env.NODE_ENV": '"production"' },
-    plugins: [refuseNodeModules(errors)],
+    plugins: [refuseNodeModules(errors), ...(manifest.actions.length > 0 ? [refuseImports(ACTIONS, ONLY_IN_WORKER)] : [])],
     logLevel: "silent",
     logOverride: { "import-is-undefined": "silent" }, // checkExports has a better message.
   });
   const [result, missing] = await Promise.all([
     building.catch((failure) => void errors.push(...esbuildErrors(failure))),
-    checkExports(manifest),
+    checkExports(ENTRY, manifest.methods),
   ]);
   errors.push(...missing);
   if (result === undefined) throw new BuildError(errors);

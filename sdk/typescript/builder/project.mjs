@@ -6,14 +6,19 @@ import { createRequire } from "node:module";
 import { join, resolve } from "node:path";
 
 export const ENTRY = "src/index.ts";
+export const ACTIONS = "src/actions.ts";
+export const WORKER = "dist/worker.mjs";
 
 /**
  * What the generator tells the builder.
  * @typedef {object} Manifest
  * @property {number} semantics the option (maroon.semantics)
  * @property {string} schema the descriptor set, in hexadecimal
- * @property {{name: string, export: string, location: string}[]} methods
+ * @property {Declaration[]} methods
+ * @property {Declaration[]} actions
  */
+
+/** @typedef {{name: string, export: string, location: string}} Declaration */
 
 /** Errors for the author. Each starts with a file and a line, if there is one. */
 export class BuildError extends Error {
@@ -72,7 +77,7 @@ export function installPackages() {
 export function listFiles(folder) {
   const entries = existsSync(folder) ? readdirSync(folder, { withFileTypes: true }) : [];
   return entries
-    .filter(({ name }) => !name.startsWith(".") && name !== "node_modules" && join(folder, name) !== "build")
+    .filter(({ name }) => !name.startsWith(".") && name !== "node_modules" && !["build", WORKER].includes(join(folder, name)))
     .flatMap((entry) => (entry.isDirectory() ? listFiles(join(folder, entry.name)) : [join(folder, entry.name)]))
     .sort();
 }

@@ -5,7 +5,7 @@ import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { existsSync, mkdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { isAbsolute, join } from "node:path";
-import { BuildError, ENTRY, listFiles, packagePath } from "./project.mjs";
+import { ACTIONS, BuildError, ENTRY, listFiles, packagePath } from "./project.mjs";
 
 /** @param {string[]} files */
 function digestOf(files) {
@@ -18,19 +18,22 @@ function digestOf(files) {
 }
 
 /**
- * Moves an error about a method's signature from the generated main.ts to the author's function.
+ * Moves an error about a method's signature from the generated main.ts or worker.ts to the author's function.
  * @param {string} error
  * @param {import("./project.mjs").Manifest} manifest
  */
 function relocate(error, manifest) {
-  const match = /^gen\/main\.ts:(\d+):\d+: error (TS\d+): /.exec(error);
-  const line = match && readFileSync("gen/main.ts", "utf8").split("\n")[Number(match[1]) - 1];
-  const method = manifest.methods.find((candidate) => line?.includes(`$app.${candidate.export} `));
+  const match = /^gen\/(?:main|worker)\.ts:(\d+):\d+: error (TS\d+): /.exec(error);
+  const [generated, entry, methods] = error.startsWith("gen/worker")
+    ? ["gen/worker.ts", ACTIONS, manifest.actions]
+    : ["gen/main.ts", ENTRY, manifest.methods];
+  const line = match && readFileSync(generated, "utf8").split("\n")[Number(match[1]) - 1];
+  const method = methods.find((candidate) => line?.includes(`$app.${candidate.export} `));
   if (!match || !method) return error;
   const text = `error: ${method.export} does not fit ${method.name}: ${error.slice(match[0].length)}`;
   const declaration = new RegExp(`\\b(function|const|let|var|as)\\s+${method.export}\\b`);
   const isMissing = match[2] === "TS2339" || match[2] === "TS2551";
-  for (const file of isMissing ? [] : [ENTRY, ...listFiles("src")]) {
+  for (const file of isMissing ? [] : [entry, ...listFiles("src")]) {
     const position = readFileSync(file, "utf8")
       .split("\n")
       .findIndex((source) => declaration.test(source));

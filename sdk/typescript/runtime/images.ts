@@ -1,10 +1,11 @@
 // For tests: converts between JavaScript values and the images that the sandbox exchanges
 // (docs/internals/abi.md). The values are those that an application sees, without properties for unset fields.
+// protobuf.ts shares the functions that concern only values.
 import { Buffer } from "node:buffer";
 import { inspect } from "node:util";
 import type { Field, Layout, Message } from "./layout";
 
-const SPAN_DEPTH_MAX = 32;
+export const SPAN_DEPTH_MAX = 32;
 const NS_PER_MS = 1e6;
 const INTEGERS = {
   int32: [-(2 ** 31), 2 ** 31 - 1],
@@ -33,7 +34,27 @@ export function nsOfDate(date: Date): bigint {
   return BigInt(date.getTime()) * 1_000_000n + BigInt(extra?.timeMs === date.getTime() ? extra.ns : 0);
 }
 
-type Properties = Record<string, unknown>;
+export type Properties = Record<string, unknown>;
+
+/** Returns the value that stands for a message with these fields. */
+export function valueOf(message: Message, fields: Properties): unknown {
+  const { seconds, nanos } = fields as { seconds: bigint; nanos: number };
+  const [only] = Object.values(fields);
+  switch (message.form) {
+    case "plain":
+      return fields;
+    case "timestamp":
+      return dateOfNs(seconds * 1_000_000_000n + BigInt(nanos));
+    case "duration":
+      return Number(seconds) * 1000 + nanos / NS_PER_MS;
+    case "wrapper":
+      return only;
+    case "struct":
+      return Object.fromEntries(only as Map<string, unknown>);
+    case "value":
+      return "nullValue" in fields ? null : (only ?? null);
+  }
+}
 
 class Reader {
   constructor(
@@ -46,22 +67,7 @@ class Reader {
     for (const field of message.fields) {
       if (field.hasOffset === undefined || this.image[at + field.hasOffset]) fields[field.name] = this.value(field, at);
     }
-    const { seconds, nanos } = fields as { seconds: bigint; nanos: number };
-    const [only] = Object.values(fields);
-    switch (message.form) {
-      case "plain":
-        return fields;
-      case "timestamp":
-        return dateOfNs(seconds * 1_000_000_000n + BigInt(nanos));
-      case "duration":
-        return Number(seconds) * 1000 + nanos / NS_PER_MS;
-      case "wrapper":
-        return only;
-      case "struct":
-        return Object.fromEntries(only as Map<string, unknown>);
-      case "value":
-        return "nullValue" in fields ? null : (only ?? null);
-    }
+    return valueOf(message, fields);
   }
 
   private value(field: Field, base: number): unknown {
@@ -109,7 +115,7 @@ class Reader {
   }
 }
 
-function check(condition: boolean, path: string, wanted: string, value: unknown): asserts condition {
+export function check(condition: boolean, path: string, wanted: string, value: unknown): asserts condition {
   if (!condition) throw new TypeError(`${path}: expected ${wanted}, got ${inspect(value, { depth: 0, maxStringLength: 40 })}`);
 }
 
@@ -146,6 +152,29 @@ function fieldsOf(message: Message, value: unknown, path: string): Properties {
   }
 }
 
+/** Yields each field that a value sets, with its content and its path for errors. */
+export function* setFields(message: Message, value: unknown, path: string): Generator<[Field, unknown, string]> {
+  const fields = fieldsOf(message, value, path);
+  const chosen = new Map<number, string>();
+  for (const field of message.fields) {
+    const item = field.name in Object.prototype && !Object.hasOwn(fields, field.name) ? undefined : fields[field.name];
+    if (item === undefined) continue;
+    if (field.oneof !== undefined) {
+      const other = chosen.get(field.oneof);
+      if (other !== undefined) throw new TypeError(`${path}.${field.name}: is in a oneof with ${other}; set one of them to undefined`);
+      chosen.set(field.oneof, field.name);
+    }
+    yield [field, item, message.form === "plain" ? `${path}.${field.name}` : path];
+  }
+}
+
+export function checkInteger(kind: keyof typeof INTEGERS, value: unknown, path: string): bigint {
+  const [min, max] = INTEGERS[kind];
+  const fits = (typeof min === "bigint" ? typeof value === "bigint" : Number.isInteger(value)) && min <= (value as bigint);
+  check(fits && (value as bigint) <= max, path, `${typeof min === "bigint" ? "a bigint" : "an integer"} from ${min} to ${max}`, value);
+  return BigInt(value as bigint);
+}
+
 class Writer {
   private image = Buffer.alloc(1024);
   private usedBytes = 0;
@@ -165,18 +194,7 @@ class Writer {
   }
 
   message(message: Message, value: unknown, at: number, path: string): void {
-    const fields = fieldsOf(message, value, path);
-    const chosen = new Map<number, string>();
-    for (const field of message.fields) {
-      const item = field.name in Object.prototype && !Object.hasOwn(fields, field.name) ? undefined : fields[field.name];
-      if (item === undefined) continue;
-      if (field.oneof !== undefined) {
-        const other = chosen.get(field.oneof);
-        if (other !== undefined) throw new TypeError(`${path}.${field.name}: is in a oneof with ${other}; set one of them to undefined`);
-        chosen.set(field.oneof, field.name);
-      }
-      this.value(field, item, at, message.form === "plain" ? `${path}.${field.name}` : path);
-    }
+    for (const [field, item, itemPath] of setFields(message, value, path)) this.value(field, item, at, itemPath);
   }
 
   /** Writes the count of a field, and returns where its content goes. */
@@ -213,18 +231,11 @@ class Writer {
         check(typeof value === "boolean", path, "a boolean", value);
         return void this.image.writeUInt8(Number(value), at);
       case "int32":
-      case "uint32": {
-        const [min, max] = INTEGERS[field.kind];
-        const fits = typeof value === "number" && Number.isInteger(value) && value >= min && value <= max;
-        check(fits, path, `an integer from ${min} to ${max}`, value);
-        return void this.image.writeUInt32LE(value >>> 0, at);
-      }
+      case "uint32":
+        return void this.image.writeUInt32LE(Number(BigInt.asUintN(32, checkInteger(field.kind, value, path))), at);
       case "int64":
-      case "uint64": {
-        const [min, max] = INTEGERS[field.kind];
-        check(typeof value === "bigint" && value >= min && value <= max, path, `a bigint from ${min} to ${max}`, value);
-        return void this.image.writeBigUInt64LE(BigInt.asUintN(64, value), at);
-      }
+      case "uint64":
+        return void this.image.writeBigUInt64LE(BigInt.asUintN(64, checkInteger(field.kind, value, path)), at);
       case "float":
       case "double":
         check(typeof value === "number", path, "a number", value);

@@ -35,6 +35,9 @@ export interface Field {
   /** For a list, a map or a boxed message: one element, at offset 0, and its size. */
   element?: Field;
   stride?: number;
+  /** For protobuf, in a schema with actions. An integer without `coding` is a varint. */
+  number?: number;
+  coding?: "zigzag" | "fixed";
 }
 
 export interface Message {

@@ -54,7 +54,7 @@ export interface Sandbox<Tables = unknown> {
    * Deploys a version, by default the project itself, as `maroonctl app deploy` does. Returns the plan, or rejects with it.
    * See `StartOptions.version`.
    */
-  deploy(version?: string, options?: { allow?: readonly ("package" | "stored-values" | "waiting-calls")[] }): Promise<string>;
+  deploy(version?: string, options?: { allow?: readonly ("package" | "stored-values" | "waiting-calls" | "workers")[] }): Promise<string>;
 }
 
 export interface StartOptions {
@@ -62,6 +62,8 @@ export interface StartOptions {
   crash?: boolean;
   /** Start in another version: a module, or a folder with the files that differ. The path is relative to the project. */
   version?: string;
+  /** Run the functions of src/actions.ts, until a test mocks them. An idempotent one runs twice for each call. */
+  actions?: boolean;
 }
 
 /** The part of the context of `node:test` that the library uses. */

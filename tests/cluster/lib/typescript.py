@@ -1,4 +1,5 @@
 """What tests of TypeScript applications share: the engine, and one cached installation of their npm packages."""
+import hashlib
 import os
 import pathlib
 import subprocess
@@ -16,8 +17,9 @@ def download(build):
         print("skipped: the TypeScript engine is missing; run `make typescript`")
         sys.exit(SKIPPED)
     cache = os.environ.get("MAROON_CACHE") or os.environ.get("XDG_CACHE_HOME", os.path.expanduser("~/.cache")) + "/maroon"
-    packages = pathlib.Path(cache) / "typescript-npm"
-    install = ["sh", ROOT / "tests/store/install.sh", packages, ROOT / "tests/unit/typescript/npm"]
+    source = ROOT / "tests/unit/typescript/npm"  # Checkouts with other packages may share the cache.
+    packages = pathlib.Path(cache) / "typescript-npm" / hashlib.sha256((source / "package-lock.json").read_bytes()).hexdigest()[:16]
+    install = ["sh", ROOT / "tests/store/install.sh", packages, source]
     if subprocess.run(install, env={**os.environ, "STORE_INSTALL_S": "300"}).returncode != 0:
         sys.exit(SKIPPED)
     return packages / "node_modules"

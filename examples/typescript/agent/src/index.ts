@@ -1,10 +1,11 @@
 import {
+  actions,
   Code,
   type Conversation,
   entries,
   Failure,
+  type Init,
   type JsonObject,
-  llm,
   type Message,
   Role,
   type RunRequest,
@@ -12,14 +13,13 @@ import {
   sleep,
   type ToolCall,
   type TranscriptRequest,
-  web,
 } from "../gen";
 
 const TURNS_MAX = 200;
 
 const TOOLS: Record<string, (input: JsonObject) => Promise<string>> = {
   async search({ query }) {
-    return (await web.search({ query: String(query) })).summary;
+    return (await actions.search({ query: String(query) })).summary;
   },
   async wait({ seconds }) {
     await sleep(Number(seconds) * 1000);
@@ -29,19 +29,20 @@ const TOOLS: Record<string, (input: JsonObject) => Promise<string>> = {
 
 export async function run({ conversation, prompt }: RunRequest): Promise<RunResponse> {
   // A request may have 1 MiB, and a waiting call 1.25 MiB. Summarize a conversation that can grow beyond that.
-  const messages: Message[] = [];
-  const append = (message: Message) => {
+  const messages: Init<Message>[] = [];
+  const append = (message: Init<Message>) => {
     entries.insert({ conversation, position: messages.length, message });
     messages.push(message);
   };
 
-  append({ role: Role.User, text: prompt, toolCalls: [] });
+  append({ role: Role.User, text: prompt });
   for (let turn = 1; turn <= TURNS_MAX; turn++) {
-    const reply = await llm.complete({ messages });
+    const reply = await actions.complete({ messages });
     append({ ...reply, role: Role.Assistant });
     if (reply.toolCalls.length === 0) return { answer: reply.text, turns: turn };
 
-    for (const text of await Promise.all(reply.toolCalls.map(callTool))) append({ role: Role.Tool, text, toolCalls: [] });
+    const results = await Promise.all(reply.toolCalls.map(callTool));
+    reply.toolCalls.forEach(({ id }, i) => append({ role: Role.Tool, text: results[i], toolCallId: id }));
   }
   throw new Failure(Code.Aborted, `no answer after ${TURNS_MAX} turns`);
 }
@@ -52,10 +53,10 @@ export function getTranscript({ conversation, position }: TranscriptRequest): Co
 }
 
 /** Runs a tool. An error is returned as text, so that the model can try something else. */
-async function callTool({ name, input = {} }: ToolCall): Promise<string> {
+async function callTool({ name, arguments: input }: ToolCall): Promise<string> {
   if (!Object.hasOwn(TOOLS, name)) return `Error: no tool named "${name}"`;
   try {
-    return await TOOLS[name](input);
+    return await TOOLS[name](JSON.parse(input));
   } catch (error) {
     return String(error);
   }

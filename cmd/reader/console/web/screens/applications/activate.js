@@ -15,6 +15,7 @@ const RISKS = {
   package: "Another package replaces this application and takes over its tables.",
   "stored-values": "Some stored values read differently afterwards.",
   "waiting-calls": "Some waiting calls may fail or be paused.",
+  workers: "Outdated workers may misread the requests of actions.",
 };
 
 /** @param {Plan} plan */

@@ -1,0 +1,128 @@
+/* Checks that workers and calls of different versions understand each other.
+ *
+ * A worker turns away calls of a higher (maroon.version), and serves all others with its own code. So
+ * a change to an action needs a higher version, and must suit the calls of older ones. changes_stored.c
+ * compares the types of their fields, as for any external service. */
+#include "schema/changes.h"
+
+static const struct schema_method *find_external(const struct schema *schema,
+                                                 const struct schema_method *like) {
+    return changes_find_method(schema->outside, schema->outside_count, like);
+}
+
+static int repeatability(const struct schema_method *method) {
+    return method->reads ? 2 : method->idempotent;
+}
+
+/* ---- messages ---- */
+
+static bool has_values(const struct schema_enum *values, const struct schema_enum *other) {
+    const Schema__Enum *declared = other->declared;
+    for (size_t i = 0; i < declared->n_value; i++)
+        if (changes_value_name(values, declared->value[i]->number, NULL) == NULL)
+            return false;
+    return true;
+}
+
+/* With `exactly`, also compares the field's type. Workers ignore names and bounds. */
+static bool has_field(const struct schema_field *field, const struct schema_field *other,
+                      bool exactly) {
+    if (field == NULL || !exactly)
+        return field != NULL;
+    return changes_kind(field) == changes_kind(other) && changes_same_encoding(field, other) &&
+           (field->has_offset == SCHEMA_NOWHERE) == (other->has_offset == SCHEMA_NOWHERE) &&
+           (changes_kind(field) != SCHEMA_ENUM ||
+            has_values(changes_value(field)->values, changes_value(other)->values));
+}
+
+/* Whether `message` has all fields of `other`, at any depth. */
+/* NOLINTNEXTLINE(misc-no-recursion): CHANGES_DEPTH_MAX */
+static bool has_fields(struct changes *c, const struct schema_message *message,
+                       const struct schema_message *other, bool exactly) {
+    if (message == NULL || other == NULL || c->depth == CHANGES_DEPTH_MAX ||
+        changes_seen(c, (struct changes_seen){other, NULL, message, CHANGES_EXTERNAL_REQUEST}))
+        return true;
+    bool has_all = true;
+    c->depth++;
+    for (uint32_t i = 0; has_all && i < other->field_count; i++) {
+        const struct schema_field *wanted = &other->fields[i];
+        const struct schema_field *field = join_find(message, wanted->number);
+        has_all = has_field(field, wanted, exactly) &&
+                  has_fields(c, changes_message(field), changes_message(wanted), exactly);
+    }
+    c->depth--;
+    return has_all;
+}
+
+static bool is_same_message(struct changes *c, const struct schema_message *a,
+                            const struct schema_message *b) {
+    c->seen_count = 0;
+    return has_fields(c, a, b, true) && has_fields(c, b, a, true);
+}
+
+/* ---- outdated workers ---- */
+
+/* A worker of `other` would accept calls of the next version. */
+static void check_version(struct changes *c, const struct schema *other) {
+    char name[SCHEMA_SUBJECT_BYTES], note[SCHEMA_ERROR_BYTES];
+    for (uint32_t i = 0; other->version >= c->next->version && i < other->outside_count; i++) {
+        const struct schema_method *o = &other->outside[i], *n = find_external(c->next, o);
+        if (!o->action || n == NULL || !n->action ||
+            (is_same_message(c, o->request, n->request) &&
+             is_same_message(c, o->response, n->response)))
+            continue;
+        changes_method_name(n, name);
+        snprintf(note, sizeof note,
+                 "outdated workers would not notice: raise (maroon.version) above %u",
+                 other->version);
+        changes_add(c, SCHEMA_NEEDS_WORKERS, name, note, "changed messages");
+    }
+}
+
+/* ---- waiting calls ---- */
+
+/* What the next worker does to the calls of an action that know it as `old`; NULL: it serves them. */
+static const char *hazard(struct changes *c, const struct schema_method *old,
+                          const struct schema_method *next, const char **ret_change) {
+    static const char TURNED_AWAY[] = "new workers turn away the requests of waiting calls";
+    c->seen_count = 0;
+    if (next == NULL || next->action != old->action) {
+        *ret_change = old->action ? "- action" : "now an action";
+        return old->action || next != NULL ? TURNED_AWAY : NULL;
+    }
+    if (!old->action)
+        return NULL;
+    if (repeatability(next) < repeatability(old)) {
+        *ret_change = old->reads ? "- NO_SIDE_EFFECTS" : "- IDEMPOTENT";
+        return TURNED_AWAY;
+    }
+    *ret_change = "request loses a field";
+    return has_fields(c, next->request, old->request, false)
+               ? NULL
+               : "new workers ignore it in the requests of waiting calls";
+}
+
+static void check_waiting(struct changes *c) {
+    char name[SCHEMA_SUBJECT_BYTES];
+    const struct schema *old = c->old->schema;
+    for (uint32_t i = 0; c->old->calls > 0 && i < old->outside_count; i++) {
+        const struct schema_method *o = &old->outside[i];
+        const char *change;
+        if (hazard(c, o, find_external(c->active, o), &change) != NULL)
+            continue; /* an earlier deployment has caused it */
+        const char *note = hazard(c, o, find_external(c->next, o), &change);
+        changes_method_name(o, name);
+        if (note != NULL)
+            changes_add(c, SCHEMA_NEEDS_WAITING_CALLS, name, note, "%s", change);
+    }
+}
+
+/* A rollback leaves the workers as they are. */
+void changes_actions(struct changes *c) {
+    for (uint32_t i = 0; !c->rollback && i < c->basis->version_count; i++) {
+        c->old = &c->basis->versions[i];
+        check_version(c, c->old->schema);
+        check_waiting(c);
+    }
+    c->old = NULL;
+}

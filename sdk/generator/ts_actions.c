@@ -1,0 +1,41 @@
+/* actions.ts, which the author's actions import, and worker.ts, which lists them. */
+#include "sdk/generator/ts.h"
+
+/* The reference gives actions the globals of Node.js, without a tsconfig.json of their own. */
+void ts_write_action_types(struct ts *ts) {
+    ts_print(ts, "/// <reference types=\"node\" />\n");
+    ts_write_type_imports(ts);
+    ts_print(ts, "export * from \"./maroon/actions\";\n");
+}
+
+/* The builder finds an action by the text "$app.NAME " in the line of an error. */
+void ts_write_worker(struct ts *ts) {
+    const struct schema *schema = ts->schema;
+    ts_print(ts, "import * as $app from \"../src/actions\";\n"
+                 "import \"./actions\";\n"
+                 "import { layout as $layout } from \"./layout\";\n"
+                 "import type * as $ from \"./maroon/common\";\n"
+                 "import type * as $attempts from \"./maroon/attempts\";\n");
+    ts_write_type_imports(ts);
+    ts_print(ts, "\nconst $actions: $attempts.Action[] = [\n");
+    for (uint32_t i = 0; i < schema->outside_count; i++) {
+        const struct schema_method *method = &schema->outside[i];
+        if (!method->action)
+            continue;
+        ts_print(ts,
+                 "  { name: \"%s/%s\", method: $layout.externals[%u]!, idempotency: \"%s\", "
+                 "run: $app.%s satisfies $attempts.Handler<%s, %s> },\n",
+                 method->service, method->name, i,
+                 method->reads        ? "NO_SIDE_EFFECTS"
+                 : method->idempotent ? "IDEMPOTENT"
+                                      : "NONE",
+                 ts_handler_name(ts, method), ts_message_type(ts, method->request),
+                 method->response->field_count == 0
+                     ? "unknown"
+                     : ts_format(ts, "$.Init<%s>", ts_message_type(ts, method->response)));
+    }
+    ts_print(ts,
+             "];\n\nexport default { version: %u, layout: $layout, actions: $actions } satisfies "
+             "$attempts.Project;\n",
+             schema->version);
+}

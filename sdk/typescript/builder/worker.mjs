@@ -1,0 +1,56 @@
+// @ts-check
+// Bundles the project's actions with the worker. Packages stay in node_modules, so they work as in any program.
+import { existsSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { checkExports, refuseImports } from "./bundle.mjs";
+import { ACTIONS, BuildError, esbuildErrors, loadEsbuild, WORKER } from "./project.mjs";
+
+const ONLY_IN_NODES = 'actions cannot use tables or call methods; import types and Failure from "../gen/actions"';
+
+/** Node.js reads a source map only if that was enabled before it loaded the file, so the worker loads itself again. */
+const MAIN = `
+if (import.meta.url.endsWith("?mapped")) {
+  const { serve } = await import("./gen/maroon/worker");
+  serve((await import("./gen/worker")).default);
+} else {
+  process.setSourceMapsEnabled(true);
+  await import(import.meta.url + "?mapped");
+}`;
+
+/**
+ * Returns the worker's code, or undefined if the schema has no actions.
+ * @param {import("./project.mjs").Manifest} manifest
+ */
+export async function bundleWorker(manifest) {
+  if (manifest.actions.length === 0) return undefined;
+  if (!existsSync(ACTIONS)) throw new BuildError([`maroonctl: ${ACTIONS} is missing; it must export a function for each action`]);
+  const errors = await checkExports(ACTIONS, manifest.actions);
+  const result = await loadEsbuild()
+    .build({
+      stdin: { contents: MAIN, resolveDir: "." },
+      outfile: WORKER,
+      write: false,
+      bundle: true,
+      packages: "external",
+      platform: "node",
+      format: "esm",
+      target: "node18",
+      sourcemap: "inline",
+      sourcesContent: false,
+      plugins: [refuseImports("gen/index.ts", ONLY_IN_NODES)],
+      logLevel: "silent",
+    })
+    .catch((failure) => void errors.push(...esbuildErrors(failure)));
+  if (result === undefined || errors.length > 0) throw new BuildError(errors);
+  return result.outputFiles[0].text;
+}
+
+/**
+ * Replaces the file in one step, because a worker may be starting.
+ * @param {string} code
+ */
+export function writeWorker(code) {
+  mkdirSync(dirname(WORKER), { recursive: true });
+  writeFileSync(`${WORKER}.new`, code);
+  renameSync(`${WORKER}.new`, WORKER);
+}

@@ -1,0 +1,49 @@
+// Runs one attempt of an action, for the worker and for tests.
+import type { Buffer } from "node:buffer";
+import { type Context, Failure as ActionFailure } from "./actions";
+import { Code, Failure } from "./common";
+import type { Layout, Method } from "./layout";
+import { encodeMessage } from "./protobuf";
+
+/** From the least to the most safe to repeat. */
+export const IDEMPOTENCY_LEVELS = ["NONE", "IDEMPOTENT", "NO_SIDE_EFFECTS"] as const;
+
+export type Handler<Request, Response> = (request: Request, context: Context) => Response | PromiseLike<Response>;
+
+export interface Action {
+  /** As in "shop.v1.Actions/Charge". */
+  name: string;
+  method: Method;
+  idempotency: (typeof IDEMPOTENCY_LEVELS)[number];
+  run: Handler<never, unknown>;
+}
+
+/** The default export of the generated worker.ts. */
+export interface Project {
+  /** The option (maroon.version). */
+  version: number;
+  layout: Layout;
+  actions: Action[];
+}
+
+/** The values of `outcome` are those of the response header Maroon-Outcome. */
+export type Result =
+  | { outcome: "done"; response: Buffer }
+  | { outcome: "failed" | "failed-final"; error: Failure }
+  | { outcome: "unknown" | "unusable"; error: unknown };
+
+export async function attempt(layout: Layout, { method, run }: Action, request: unknown, context: Context): Promise<Result> {
+  let value;
+  try {
+    value = await run(request as never, context);
+  } catch (error) {
+    if (!(error instanceof Failure && typeof error.code === "number" && error.code in Code)) return { outcome: "unknown", error };
+    return { outcome: error instanceof ActionFailure && error.final ? "failed-final" : "failed", error };
+  }
+  try {
+    const { form, fields } = layout.messages[method.response]!;
+    return { outcome: "done", response: encodeMessage(layout, method.response, form === "plain" && fields.length === 0 ? {} : value) };
+  } catch (error) {
+    return { outcome: "unusable", error };
+  }
+}

@@ -1,0 +1,190 @@
+// The worker: a stateless HTTP server that runs actions for gateways (docs/reference/actions.md).
+//
+// A gateway sends a request's body only after 100 Continue, and an action starts only after the whole body.
+// Until then, a worker may close a connection or exit without leaving any call in doubt.
+import { Buffer } from "node:buffer";
+import * as http from "node:http";
+import * as https from "node:https";
+import type { AddressInfo, Socket } from "node:net";
+import { performance } from "node:perf_hooks";
+import process from "node:process";
+import { clearTimeout, setTimeout } from "node:timers";
+import { inspect } from "node:util";
+import { type Action, attempt, IDEMPOTENCY_LEVELS, type Project, type Result } from "./attempts";
+import { Code } from "./common";
+import { decodeMessage } from "./protobuf";
+import { followCertificate, followSecrets, listenAddress, log, maskSecrets } from "./worker-settings";
+
+/** Load balancers choose a worker for each connection, so a new worker gets its share after this time. */
+const CONNECTION_MAX_MS = 1000;
+const REQUEST_MAX_BYTES = 2 ** 21;
+const MESSAGE_MAX_LENGTH = 500;
+const TIMEOUT_MAX_MS = 600_000;
+const LISTEN_BACKLOG = 4096;
+/** The status that the Connect protocol gives to each code. */
+const STATUSES = [200, 499, 500, 400, 504, 404, 409, 403, 429, 400, 409, 400, 501, 500, 503, 500, 401];
+
+type Refusal = { outcome: "not-started" | "outdated"; code: Code; message: string };
+
+/** Resolves to undefined if the body is incomplete or too long. */
+function readBody(request: http.IncomingMessage): Promise<Buffer | undefined> {
+  const chunks: Buffer[] = [];
+  let lengthBytes = 0;
+  return new Promise((resolve) => {
+    request.on("data", (chunk: Buffer) => {
+      lengthBytes += chunk.length;
+      if (lengthBytes > REQUEST_MAX_BYTES) request.destroy();
+      else chunks.push(chunk);
+    });
+    request.on("end", () => resolve(lengthBytes > REQUEST_MAX_BYTES ? undefined : Buffer.concat(chunks)));
+    request.on("close", () => resolve(undefined));
+  });
+}
+
+function errorOf(result: Exclude<Result, { outcome: "done" }> | Refusal): { code: Code; message: string } {
+  if (!("error" in result)) return result;
+  if (result.outcome === "failed" || result.outcome === "failed-final") return result.error;
+  const summary = result.error instanceof Error ? String(result.error) : inspect(result.error, { depth: 0 });
+  return { code: Code.Internal, message: `the action ${result.outcome === "unusable" ? "returned an invalid result:" : "threw"} ${summary}` };
+}
+
+class Worker {
+  private readonly actions: Map<string, Action>;
+  private readonly isAuthorized = followSecrets();
+  private readonly server: http.Server;
+  private readonly firstUseMs = new WeakMap<Socket, number>();
+  /** Requests whose gateways wait for a response. */
+  private openCount = 0;
+  private draining = false;
+
+  constructor(private readonly project: Project) {
+    this.actions = new Map(project.actions.map((action) => [action.name, action]));
+    let secure: https.Server | undefined;
+    followCertificate((certificate) => (secure ? secure.setSecureContext(certificate) : (secure = https.createServer(certificate))));
+    this.server = secure ?? http.createServer();
+    this.server.on("request", (request, response) => void this.handle(request, response));
+    this.server.on("checkContinue", (request, response) => void this.handle(request, response));
+  }
+
+  listen(): void {
+    this.server.on("error", (error) => {
+      log(error.message);
+      if (!this.server.listening) process.exit(1);
+    });
+    this.server.listen({ ...listenAddress(), backlog: LISTEN_BACKLOG }, () => {
+      const { address, port } = this.server.address() as AddressInfo;
+      log(`serves version ${this.project.version} on ${address}:${port}`);
+    });
+  }
+
+  /** Stops listening, and exits when the attempts in flight have ended. */
+  drain(): void {
+    if (this.openCount > 0) log(`waits for ${this.openCount} attempts to end`);
+    this.draining = true;
+    this.server.close();
+    this.exitIfDrained();
+  }
+
+  private exitIfDrained(): void {
+    if (this.draining && this.openCount === 0) process.stderr.write("", () => process.exit());
+  }
+
+  /** Decides by the headers alone. The URL may have a prefix. */
+  private admit({ method, url = "", headers }: http.IncomingMessage): Action | Refusal {
+    const outdated = (message: string): Refusal => ({ outcome: "outdated", code: Code.Unimplemented, message });
+    const notStarted = (code: Code, message: string): Refusal => ({ outcome: "not-started", code, message });
+    if (!this.isAuthorized(headers.authorization ?? "")) {
+      return notStarted(Code.Unauthenticated, "the worker does not accept the secret; check `header = Authorization: Bearer ...`");
+    }
+    if (this.draining) return notStarted(Code.Unavailable, "the worker is stopping");
+    const [version, idempotency] = String(headers["maroon-action"]).split(" ");
+    const level = IDEMPOTENCY_LEVELS.findIndex((name) => name === idempotency);
+    if (method !== "POST" || level < 0 || headers["idempotency-key"] === undefined) {
+      return notStarted(Code.Unavailable, "the request is not a gateway's call of an action");
+    }
+    if (!(Number(version) <= this.project.version)) {
+      return outdated(`the call has version ${version}, and the worker only ${this.project.version}; update the workers`);
+    }
+    const name = url.split("/").slice(-2).join("/");
+    const action = this.actions.get(name);
+    if (action === undefined) return outdated(`the worker has no action ${name}`);
+    return IDEMPOTENCY_LEVELS.indexOf(action.idempotency) < level ? outdated(`the worker's ${name} is not ${idempotency}`) : action;
+  }
+
+  private async handle(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
+    if (!this.firstUseMs.has(request.socket)) this.firstUseMs.set(request.socket, performance.now());
+    const admitted = this.admit(request);
+    if ("outcome" in admitted) return this.respond(response, admitted);
+
+    const abort = new AbortController();
+    const timeoutMs = Math.min(Number(request.headers["connect-timeout-ms"]) || Infinity, TIMEOUT_MAX_MS);
+    const timer = setTimeout(() => response.destroy(), timeoutMs);
+    this.openCount++;
+    response.on("close", () => {
+      clearTimeout(timer);
+      if (!response.writableEnded) abort.abort();
+      this.openCount--;
+      this.exitIfDrained();
+    });
+    if (request.headers.expect !== undefined) response.writeContinue();
+    const body = await readBody(request);
+    if (body !== undefined) this.respond(response, await this.run(admitted, body, String(request.headers["idempotency-key"]), abort.signal));
+  }
+
+  private async run(action: Action, body: Buffer, key: string, signal: AbortSignal): Promise<Result | Refusal> {
+    const { layout } = this.project;
+    let request;
+    try {
+      request = decodeMessage(layout, action.method.request, body);
+    } catch (error) {
+      return { outcome: "outdated", code: Code.Unimplemented, message: `the worker cannot decode the request: ${String(error)}` };
+    }
+    const result = await attempt(layout, action, request, { key, signal });
+    if (result.outcome === "unknown") log(`${action.name} with key ${key} threw`, result.error);
+    if (result.outcome === "unusable") log(`${action.name} with key ${key} returned an invalid result: ${String(result.error)}`);
+    if (result.outcome === "done" && signal.aborted) log(`${action.name} with key ${key} succeeded after its gateway had stopped waiting`);
+    return result;
+  }
+
+  private respond(response: http.ServerResponse, result: Result | Refusal): void {
+    const ageMs = performance.now() - this.firstUseMs.get(response.req.socket)!;
+    const send = (status: number, type: string, body: Buffer) => {
+      const closing = this.draining || ageMs > CONNECTION_MAX_MS ? { Connection: "close" } : {};
+      response.writeHead(status, { "Content-Type": type, "Content-Length": body.length, "Maroon-Outcome": result.outcome, ...closing });
+      response.end(body);
+    };
+    if (result.outcome === "done") return send(200, "application/proto", result.response);
+    const { code, message } = errorOf(result);
+    const name = Code[code].replace(/(?<!^)[A-Z]/g, "_$&").toLowerCase();
+    // Passing through UTF-8 replaces half a surrogate pair, which is not valid in JSON.
+    const text = Buffer.from(maskSecrets(String(message)).slice(0, MESSAGE_MAX_LENGTH)).toString();
+    send(STATUSES[code]!, "application/json", Buffer.from(JSON.stringify({ code: name, message: text })));
+  }
+}
+
+/** One action's stray error must not put all other attempts in doubt. */
+export function serve(project: Project): void {
+  let worker: Worker;
+  try {
+    worker = new Worker(project);
+    worker.listen();
+  } catch (error) {
+    log((error as Error).message);
+    process.exit(1);
+  }
+  let signaled = false;
+  for (const signal of ["SIGTERM", "SIGINT"]) {
+    process.on(signal, () => {
+      if (signaled) process.exit(1);
+      signaled = true;
+      worker.drain();
+    });
+  }
+  process.stderr.on("error", () => undefined); // Logging that error would cause another.
+  process.on("unhandledRejection", (error) => log("unhandled rejection", error));
+  process.on("uncaughtException", (error) => {
+    log("stops after an uncaught exception", error);
+    process.exitCode = 1;
+    worker.drain();
+  });
+}

@@ -1,0 +1,18 @@
+import { actions, Code, Failure, hasty, type Order, payouts, sleep, type Values } from "../gen";
+import { describe } from "./describe";
+
+export async function pay(order: Order) {
+  if (order.delayMs > 0) await sleep(order.delayMs);
+  return { ...actions, ...hasty }[order.action as "once"](order);
+}
+
+export async function regret(order: Order): Promise<never> {
+  actions.keyed.onFailure({ name: `refund ${order.name}` });
+  await payouts.pay(order);
+  throw new Failure(Code.Aborted, "regretted");
+}
+
+export async function mirror(values: Values) {
+  await actions.nothing();
+  return { ...(await actions.reflect(values)), seenByMethod: describe(values) };
+}

@@ -1,0 +1,275 @@
+"""Actions on one node: every cell of the outcome table, also when the worker or the gateway is killed around the provider's commit.
+With --rollout: updates of workers and of the application in either order, secrets, TLS, and a gateway of the last release."""
+import base64
+import concurrent.futures
+import itertools
+import re
+import shutil
+import signal
+import sys
+
+from lib import cluster as c
+from lib import errand, http, local, payout, released, scenario, typescript
+from lib.process import Process, wait_until
+from lib.solo import Solo
+
+KINDS = ("once", "keyed", "read")
+ALARM = "actions wait for a worker"
+DECLINED = "failed_precondition"
+# A script, and for each of KINDS the outcome, the number of requests, and the number of payments.
+TABLE = {
+    ("ok",): [("ok", 1, 1)] * 3,
+    ("fail",): [(DECLINED, 1, 0)] * 3,
+    ("final",): [(DECLINED, 1, 0)] * 3,
+    ("commit stray",): [("ok", 1, 1)] * 3,
+    ("throw", "ok"): [("held", 1, 0), ("ok", 2, 1), ("ok", 2, 1)],
+    ("commit throw", "fail", "ok"): [("held", 1, 1), ("ok", 3, 1), (DECLINED, 2, 1)],
+    ("throw", "fail", "final"): [("held", 1, 0), (DECLINED, 3, 0), (DECLINED, 2, 0)],
+    ("throw",) * 6 + ("ok",): [("held", 1, 0), ("ok", 7, 1), ("internal", 5, 0)],
+    ("commit invalid",): [("held", 1, 1), ("held", 1, 1), ("internal", 5, 1)],
+    ("commit long",): [("held", 1, 1), ("held", 1, 1), ("resource_exhausted", 5, 1)],
+}
+VALUES = {"flag": True, "small": -2 ** 31, "large": str(2 ** 64 - 1), "smallZigzag": -3, "zigzags": [str(-2 ** 63), "5"], "smallFixed": -7,
+          "fixed": [str(2 ** 64 - 2), "0"], "floats": [1.5, -0.25], "real": 1e-300, "text": "\ufeff\U0001f914" * 20000, "words": ["", "tea"],
+          "blob": base64.b64encode(bytes(range(256))).decode(), "colors": ["COLOR_RED", "COLOR_UNSPECIFIED"], "maybe": 0, "number": "0",
+          "orders": {"-1": {"name": "a"}, "0": {}}, "inner": {"order": {"delayMs": 9}, "inner": {}}, "time": "1969-12-31T23:59:58.500Z",
+          "span": "-1.500s", "json": {"a": [None, 1, "x", False, {}], "b": {"c": []}}, "wrapped": "-1"}
+
+
+class Site(payout.Client):
+    def __init__(self, cluster):
+        self.cluster, self.folder, self.outside = cluster, payout.create(cluster.workdir), cluster.workdir / "outside.conf"
+        self.address = payout.free_address()
+        self.outside.write_text(payout.sections(f"http://{self.address}"))
+        self.solo = Solo(cluster, local.free_port(), gateway_flags=("--outside-file", self.outside))
+        super().__init__(self.solo.address, self.solo.admin, payout.Provider())
+        self.solo.deploy(self.folder)
+        self.worker = None
+
+    def start_worker(self, folder=None, **settings):
+        self.worker = payout.start_worker(self.cluster, folder or self.folder, self.address, self.provider, **settings)
+
+    def replace_worker(self, folder=None, **settings):
+        """Returns the old worker, which may still be draining."""
+        old = self.worker
+        old.signal(signal.SIGTERM)
+        wait_until(lambda: not payout.is_listening(self.address), 60, "the worker stops listening")
+        self.start_worker(folder, **settings)
+        return old
+
+    def begin_each(self, title, *script, kinds=KINDS):
+        for kind in kinds:
+            self.begin(f"{kind} {title}", kind, *script)
+        return [f"{kind} {title}" for kind in kinds]
+
+    def wait_requested(self, names):
+        wait_until(lambda: all(self.provider.requests[name] for name in names), 60, "the provider has the requests")
+
+    def wait_turned_away(self, names, reason):
+        for name in names:
+            wait_until(lambda call=self.ids[name]: reason in self.solo.ctl("task", "show", call).stdout, 60, f"{name}: {reason}")
+            assert not self.provider.requests[name] and not self.result(name), name
+
+    def expect(self, names, cells):
+        outcomes = self.outcomes(names)
+        found = {name: (outcomes[name], len(self.provider.requests[name]), self.provider.ledger[name]) for name in names}
+        assert found == dict(zip(names, cells)), {name: (found[name], cell) for name, cell in zip(names, cells) if found[name] != cell}
+
+    def has_alarm(self):
+        return any(ALARM in alarm for alarm in self.solo.alarms())
+
+
+# ---- the table ----
+
+def waits_for_a_worker(site):
+    """The wait uses up none of a read's attempts."""
+    names = site.begin_each("down") + site.begin_each("down, then flaky", *["throw"] * 4, "ok", kinds=["read"])
+    wait_until(site.has_alarm, 60, "the alarm")
+    site.start_worker()
+    site.expect(names, [("ok", 1, 1)] * 3 + [("ok", 5, 1)])
+
+
+def follows_the_table(site):
+    names = [name for script in TABLE for name in site.begin_each(str(script), *script)]
+    site.expect(names, [cell for cells in TABLE.values() for cell in cells])
+    reason = site.held()["once ('throw', 'ok')"]
+    assert "not IDEMPOTENT" in reason and "threw Error: throw with ***" in reason, reason
+    assert re.search(r"src/actions\.ts:\d+", site.worker.log_path.read_text()), "stacks name the source"
+
+
+def an_operator_retries(site):
+    """A provider without keys cannot speak for the earlier attempt."""
+    site.begin("retried", "once", "commit throw", "final", "commit stray")
+    for cell in (("held", 1, 1), ("held", 2, 1), ("ok", 3, 2)):
+        site.expect(["retried"], [cell])
+        site.solo.ctl("task", "retry", site.ids["retried"], check=cell[0] == "held")
+
+
+def converts_values(site):
+    reflection = site.solo.call(payout.PAYOUTS, "Mirror", VALUES).expect(200).json()
+    assert reflection["seenByAction"] == reflection["seenByMethod"], reflection
+    again = site.solo.call(payout.PAYOUTS, "Mirror", reflection["values"]).expect(200).json()
+    assert again["seenByMethod"] == reflection["seenByMethod"], again
+
+
+def compensates(site):
+    site.begin("regretted", "once", method="Regret")
+    assert site.outcomes(["regretted"]) == {"regretted": "aborted"}
+    assert (site.provider.ledger["regretted"], site.provider.ledger["refund regretted"]) == (1, 1)
+
+
+def times_out(site):
+    names = site.begin_each("timeout", "commit hang", kinds=("hastyOnce", "hastyKeyed", "hastyRead"))
+    assert list(site.outcomes(names).values()) == ["held", "held", "deadline_exceeded"]
+    assert [min(len(site.provider.requests[name]), 2) for name in names] == [1, 2, 2]
+    assert all(site.provider.ledger[name] == 1 for name in names)
+    wait_until(lambda: site.provider.aborted >= set(names), 60, "the signals abort")
+    site.provider.release()
+
+
+def dies_while_blocked(site):
+    """The kernel has accepted these requests, but the worker has not."""
+    site.worker.pause()
+    names = site.begin_each("blocked", kinds=("once", "hastyOnce"))
+    site.wait_turned_away(names[1:], "no worker has started it")
+    site.worker.kill()
+    site.start_worker()
+    site.expect(names, [("ok", 1, 1)] * 2)
+
+
+def survives_an_uncaught_exception(site):
+    site.begin("uncaught", "once", "commit uncaught")
+    site.expect(["uncaught"], [("ok", 1, 1)])
+    assert site.worker.popen.wait(60) == 1
+    site.start_worker()
+
+
+def is_killed(site, victim):
+    names = site.begin_each(f"{victim.name} before", "hang", "ok") + site.begin_each(f"{victim.name} after", "commit hang", "ok")
+    site.wait_requested(names)
+    victim.kill()
+    victim.start()
+    site.solo.wait_ready()
+    site.expect(names, [("held", 1, 0), ("ok", 2, 1), ("ok", 2, 1), ("held", 1, 1), ("ok", 2, 1), ("ok", 2, 1)])
+    site.provider.release()
+
+
+def table(cluster):
+    site = Site(cluster)
+    for check in (waits_for_a_worker, follows_the_table, an_operator_retries, converts_values, compensates, times_out, dies_while_blocked,
+                  survives_an_uncaught_exception):
+        check(site)
+    is_killed(site, site.worker)
+    is_killed(site, site.solo.gateway)
+    wait_until(lambda: not site.has_alarm(), 60, "the alarm ends")
+
+
+# ---- rollouts ----
+
+def edit(path, old, new):
+    assert old in path.read_text(), old
+    path.write_text(path.read_text().replace(old, new))
+
+
+def skips_the_released_gateway(site):
+    site.solo.gateway.stop()
+    old = Process("released", [released.programs("ec82abc2")[1], "--key-range", 7, "--http-port", local.free_port(),
+                               "--outside-file", site.outside, *site.solo.connect_flags], site.cluster.workdir)
+    site.cluster.others.append(old.start())
+    wait_until(lambda: any("no gateway is configured" in alarm for alarm in site.solo.alarms()), 60, "nobody claims it", alive=[old])
+    assert http.metric_sum(http.metrics(f"127.0.0.1:{old.command[4]}"), "maroon_outside_attempts_total") == 0
+    old.stop()
+    site.solo.gateway.start()
+    site.solo.wait_ready()
+
+
+def restarts_under_load(site):
+    numbers, done = itertools.count(), []
+
+    def pay():
+        while not done:
+            name = f"load {next(numbers)}"
+            site.solo.call(payout.PAYOUTS, "Pay", {"name": name, "action": "once"}).expect(200)
+            assert site.provider.ledger[name] == 1, name
+
+    site.begin("long", "once", "slow")
+    site.wait_requested(["long"])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        clients, workers = [pool.submit(pay) for _ in range(6)], []
+        try:
+            for _ in range(4):
+                wait_until(lambda wanted=len(site.provider.ledger) + 30: len(site.provider.ledger) > wanted, 60, "payments continue")
+                workers.append(site.replace_worker())
+        finally:
+            done.append(True)
+        for client in clients:
+            client.result()
+    assert workers[0].alive(), "it waits for the long attempt"
+    site.provider.release()
+    site.expect(["long"], [("ok", 1, 1)])
+    assert [worker.popen.wait(60) for worker in workers] == [0] * len(workers)
+
+
+def updates_the_application_first(site):
+    proto = site.folder / "payout.proto"
+    edit(proto, "uint32 delay_ms = 3;", "uint32 delay_ms = 3; string memo = 4;")
+    refusal = site.solo.ctl("app", "deploy", site.folder, "--yes", check=False)
+    assert refusal.returncode != 0 and "raise (maroon.version) above 1" in refusal.stdout, refusal
+    edit(proto, "(maroon.version) = 1", "(maroon.version) = 2")
+    site.solo.deploy(site.folder)
+    wait_until(lambda: site.solo.call(payout.PAYOUTS, "Pay", {"memo": "x", "delayMs": 10 ** 9}, {"Prefer": "respond-async"}).status == 202,
+               60, "the gateway knows the field")
+    for kind in KINDS:
+        site.begin(f"{kind} memo", kind, memo="important")
+    names = [f"{kind} memo" for kind in KINDS]
+    site.wait_turned_away(names, "the call has version 2")
+    site.replace_worker()
+    site.expect(names, [("ok", 1, 1)] * 3)
+    assert all(site.provider.requests[name][0]["memo"] == "important" for name in names)
+
+
+def updates_the_workers_first(site):
+    """The new worker serves old calls, unless the gateway would repeat an action that is no longer idempotent."""
+    proto, previous = site.folder / "payout.proto", shutil.copytree(site.folder / "dist", site.cluster.workdir / "previous/dist").parent
+    edit(proto, "(maroon.version) = 2", "(maroon.version) = 3")
+    edit(proto, "string memo = 4;", "string memo = 4; bool urgent = 5;")
+    edit(proto, "rpc Keyed(Order) returns (Receipt) { option idempotency_level = IDEMPOTENT; }", "rpc Keyed(Order) returns (Receipt);")
+    refusal = site.solo.ctl("app", "deploy", site.folder, "--yes", check=False)
+    assert refusal.returncode != 0 and re.search(r"Actions.Keyed +- IDEMPOTENT.*--allow waiting-calls", refusal.stdout), refusal
+    site.replace_worker()
+    once, keyed, read = site.begin_each("old call")
+    site.wait_turned_away([keyed], "is not IDEMPOTENT")
+    site.expect([once, read], [("ok", 1, 1)] * 2)
+    site.replace_worker(previous)
+    site.expect([keyed], [("ok", 1, 1)])
+
+
+def rotates_the_secret_over_tls(site):
+    tls, secrets = errand.certificates(site.cluster.workdir / "tls", "127.0.0.1"), site.cluster.workdir / "secrets"
+    secrets.write_text(f"{payout.SECRET}\n")
+    site.replace_worker(site.cluster.workdir / "previous", MAROON_WORKER_SECRET_FILE=secrets, MAROON_WORKER_TLS_CERT=tls / "shelf.crt",
+                        MAROON_WORKER_TLS_KEY=tls / "shelf.key")
+    site.outside.write_text(payout.sections(f"https://{site.address}", "second-secret", f"ca-file = {tls}/authority.crt\n"))
+    names = site.begin_each("new secret")
+    site.wait_turned_away(names[:1], "does not accept the secret")
+    secrets.write_text(f"{payout.SECRET}\nsecond-secret\n")
+    site.expect(names, [("ok", 1, 1)] * 3)
+    secrets.write_text("")
+    wait_until(lambda: "keeps using the last valid" in site.worker.tail(), 60, "the worker refuses the empty file")
+    site.expect(site.begin_each("empty file"), [("ok", 1, 1)] * 3)
+
+
+def rollout(cluster):
+    site = Site(cluster)
+    names = site.begin_each("released", kinds=["once"])
+    skips_the_released_gateway(site)
+    site.start_worker()
+    site.expect(names, [("ok", 1, 1)])
+    for check in (restarts_under_load, updates_the_application_first, updates_the_workers_first, rotates_the_secret_over_tls):
+        check(site)
+    assert not site.held()
+
+
+if __name__ == "__main__":
+    typescript.download(c.absolute(c.BUILD))
+    scenario.application(rollout if "--rollout" in sys.argv else table, root=False)
