@@ -10,7 +10,6 @@ import {
   type Proposal,
   type ProposalKey,
   proposals,
-  sleep,
   State,
   type SubmitRequest,
 } from "../gen";
@@ -41,11 +40,8 @@ export async function submit(request: SubmitRequest): Promise<Proposal> {
   mail("Please decide");
   setTimeout(() => mail("Reminder"), REMINDER_MS);
 
-  await Promise.race([proposals.until(key.id, ({ state }) => state !== State.Pending), sleep(DEADLINE_MS)]);
-
-  // The row decides, because a decision may have arrived together with the deadline.
-  const proposal = getProposal(key);
-  return proposal.state === State.Pending ? close(proposal, State.TimedOut) : proposal;
+  const decided = await proposals.until(key.id, ({ state }) => state !== State.Pending, DEADLINE_MS);
+  return decided ?? close(getProposal(key), State.TimedOut);
 }
 
 export function decide({ id, approve, comment }: DecideRequest): Proposal {

@@ -58,6 +58,10 @@ impl Jobs for App {
         Ok(request)
     }
 
+    fn run_in_turn(task: &mut Task, request: Job) -> Result<Job> {
+        Self::run(task, request)
+    }
+
     fn write(request: Job) -> Result<Job> {
         Note { id: Note::count() as u32, text: request.name, ..Default::default() }.insert();
         Ok(Job::default())

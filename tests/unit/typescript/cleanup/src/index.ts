@@ -61,6 +61,7 @@ const JOBS: Record<string, (job: Job) => unknown> = {
   timePay: () => outcome(withTimeout(bank.pay({}), 1000)),
   timeChild: async () => `${await outcome(withTimeout(jobs.run({ name: "wait" }), 1000))} after ${listNotes().name}`,
   timePayingChild: () => outcome(withTimeout(jobs.run({ name: "pay" }), 1000)),
+  timeQueued: () => outcome(withTimeout(jobs.runInTurn({ name: "atOnce" }), 1000)),
   timeRow: () => outcome(withTimeout(notes.changed(notes.getOrDefault(0)), 1000)),
   timeUntil: () => outcome(withTimeout(notes.until(1, () => true), 1000)),
   timeTie: () => outcome(withTimeout(sleep(1000), 1000)),
@@ -104,3 +105,5 @@ const JOBS: Record<string, (job: Job) => unknown> = {
 export async function run(job: Job) {
   return { name: String(await JOBS[job.name]!(job)) };
 }
+
+export const runInTurn = run;

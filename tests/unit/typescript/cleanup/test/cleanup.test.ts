@@ -55,6 +55,21 @@ test("cancel stops a delayed call, and a child can cancel its parent", async (t)
   await sandbox.log();
 });
 
+test("queued calls can be canceled and time out, and a cleanup keeps its slot", async (t) => {
+  const { jobs, bank, sandbox } = await start(t, { crash: true });
+  const holder = await jobs.runInTurn.begin({ name: "external" });
+  const canceled = await jobs.runInTurn.begin({ name: "atOnce" });
+  assert.equal((await jobs.run({ name: "timeQueued" })).name, "DeadlineExceeded");
+  const last = await jobs.runInTurn.begin({ name: "self" });
+  assert.equal((await jobs.stop({ call: canceled.id })).count, 1);
+  await assert.rejects(canceled.result(), { code: Code.Canceled, message: "the application canceled it" });
+  assert.deepEqual([await holder.waits(), await last.waits()], [true, true]);
+  await bank.release.respond(0, {});
+  assert.deepEqual([await holder.waits(), await last.waits()], [false, false]);
+  assert.equal((await jobs.listNotes({})).name, "");
+  await sandbox.log();
+});
+
 const OUTCOMES = {
   timeQuote: /^DeadlineExceeded$/,
   timeRow: /^DeadlineExceeded$/,
