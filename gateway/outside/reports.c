@@ -197,7 +197,7 @@ static struct nodes_question *submit(struct outside_call *call) {
     if (call->response_bytes > part_bytes)
         select_part(call, part_bytes, &request);
     request.task = call->ask ? call->ask->task : 0;
-    request.again = report->again;
+    request.again = report->again || call->state.reads; /* a read that timed out is not late */
     request.offer_end = outside_offer_update(call->queue);
     if (call->ask && call->ask->level) {
         request.retry_after_us = report->retry_after_ms * 1000;

@@ -1,11 +1,12 @@
 """Timeouts, cleanups and cancellations in C, with a real node, gateway and provider."""
 import json
+import socket
 import threading
 
 import live  # noqa: F401 (it makes `lib` importable)
 
 from lib import cluster as c
-from lib import mock, scenario
+from lib import http, mock, scenario
 from lib.local import free_port
 from lib.process import wait_until
 from lib.solo import Solo
@@ -58,7 +59,9 @@ class Bank(mock.Server):
 
 def timeouts(cluster):
     bank, outside = Bank(keep_alive=False), cluster.workdir / "outside.conf"
-    outside.write_text(f"[one.v1.Bank]\nurl = http://127.0.0.1:{bank.server_port}\n[one.v1.Closed]\nurl = http://127.0.0.1:{free_port()}\n")
+    closed = socket.socket()
+    closed.bind(("127.0.0.1", 0))  # it never listens
+    outside.write_text(f"[one.v1.Bank]\nurl = {bank.url}\n[one.v1.Closed]\nurl = http://127.0.0.1:{closed.getsockname()[1]}\n")
     solo = Solo(cluster, free_port(), gateway_flags=("--outside-file", outside))
     for name in ("one", "two"):
         solo.deploy(solo.write(name, PROTO, SOURCE.replace("NAME", name)))
@@ -75,16 +78,18 @@ def timeouts(cluster):
 
     payment, release = begin(PAY, 3), begin(RELEASE)
     wait_until(lambda: {"Pay", "Release"} <= set(bank.methods), 120, "the requests arrive")
-    for kind, timeout_s in ((QUOTE, 3), (CLOSED, 1), (UNLISTED, 0)):
-        assert (result := run(kind, timeout_s).json())["code"] == "deadline_exceeded", (kind, result)
     solo.restart()
+    for kind, timeout_s in ((CLOSED, 1), (UNLISTED, 0), (QUOTE, 1)):
+        assert (result := run(kind, timeout_s).json())["code"] == "deadline_exceeded", (kind, result)
     assert (stage(payment), stage(release)) == ("waiting", "undoing")
     bank.gate.set()
-    assert run(PAY, 3).json() == {"kind": 7} and run(RELEASE).json()["kind"] == RELEASE
+    assert (results := [run(PAY, 3).json(), run(RELEASE).json()]) == [{"kind": 7, "call": "0"}, {"kind": RELEASE, "call": "1"}], results
 
     sleeper = begin(SLEEP)
     assert [solo.call(f"{name}.v1.Jobs", "Stop", {"call": sleeper}).json().get("kind", 0) for name in ("two", "one", "one")] == [0, 1, 0]
     assert run(SLEEP).json() == {"code": "canceled", "message": "the application canceled it"}
+
+    assert http.request(solo.admin, "/v1/status").json()["durableCalls"]["lateAnswers"] == "0", "a dropped read is not late"
 
     solo.write("old", PROTO.replace("(maroon.semantics)", "(maroon.abi)"), SOURCE.replace("NAME", "old"))
     assert "add `option (maroon.semantics) = 2;`" in solo.ctl("app", "build", "old", check=False).stderr
